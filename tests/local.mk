@@ -119,7 +119,7 @@ UNIT_TESTS += tests/unit/test_topology tests/unit/test_exchange
 UNIT_TESTS += tests/unit/test_gossip tests/unit/test_consensus
 BATS_TESTS += tests/bats/gossip.bats tests/bats/papers.bats
 BATS_TESTS += tests/bats/optimizer-keys.bats
-BATS_TESTS += tests/bats/part-rules.bats
+BATS_TESTS += tests/bats/part-rules.bats tests/bats/weights.bats
 BATS_TESTS += tests/bats/recalibrate.bats
 EXTRA_DIST += tests/bats/virtual.bash tests/bats/few-sync.bash
 tests_unit_test_topology_SOURCES = tests/unit/test_topology.c $(TOPOLOGY_SOURCES)
@@ -257,6 +257,7 @@ check_PROGRAMS += tests/tools/shares
 tests_tools_shares_SOURCES = tests/tools/shares.c $(libebsp_so_1_SOURCES)
 tests_tools_shares_LDADD =
 UNIT_TESTS += tests/unit/test_dealer tests/unit/test_program tests/unit/test_levels
+UNIT_TESTS += tests/unit/test_weights
 FUZZERS += tests/fuzz/fuzz_program
 BATS_TESTS += tests/bats/program.bats tests/bats/program-faults.bats \
 	tests/bats/program-commands.bats tests/bats/program-models.bats

@@ -81,6 +81,25 @@ recorded() {
     [ "$status" -ne 0 ]
 }
 
+# Two epochs of backup:shared=0.3 under global_batch, whose rates have cancelled
+# the sums of its weights.  Today all its updates of two pushes have one rate.
+@test "a run whose rates have cancelled its weights replays and resumes so" {
+    local epochs rates='[.[] | select(.event == "commit" and .pushes == 2).lr * 1e6 |
+        round][-6:] | unique | length'
+    tar -xf "$BATS_TEST_DIRNAME/../stored/cancelled-weights.tar.xz"
+    expect 0 train cancelled-weights/job.json -r new
+    jq_true -s "$rates == 1" <new/events.jsonl
+    for epochs in 4 6; do
+        expect 0 train --resume cancelled-weights --epochs "$epochs"
+        jq_true -s "$rates > 1" <cancelled-weights/events.jsonl
+        run_ebsp replay cancelled-weights --json
+        jq_true --argjson n "$(recorded cancelled-weights)" \
+            '.alone == null and .actions == $n' <<<"$output"
+    done
+    expect 0 train --resume new --epochs 4
+    jq_true -s "$rates == 1" <new/events.jsonl
+}
+
 @test "events that were packed in the first format are read, also behind later ones" {
     tar -xf "$BATS_TEST_DIRNAME/../stored/pack-1.tar.xz"
     ebsp trace --events pack-1/run | cmp - pack-1/events

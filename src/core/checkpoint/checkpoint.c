@@ -289,6 +289,8 @@ add_sums(struct buf *b, const struct checkpoint_state *st)
         buf_addf(b, ", \"evaluations\": %" PRIu32 "},\n", st->patience.n);
     }
     add_verdict(b, &st->verdict);
+    if (!st->cancels_weights)
+        buf_adds(b, " \"weights_act\": true,\n");
     buf_adds(b, " \"staleness_histogram\": [");
     for (int i = 0; i < POLICY_HOST_HISTOGRAM; i++)
         buf_addf(b, "%s%" PRIu64, i ? ", " : "", st->histogram[i]);

@@ -166,6 +166,7 @@ read_sums(const struct jcur *root, struct checkpoint_state *st, struct err *err)
         memcpy((char *)st + checkpoint_sums[i].offset, &v, sizeof v);
     }
     st->verdict = verdict_from_json(jcur_key(root, "verdict").v);
+    st->cancels_weights = !jcur_has(root, "weights_act");
     st->best_accuracy = NAN;
     memset(bins, 0, sizeof bins);
     if (read_patience(root, &st->patience, err) != 0 ||

@@ -19,4 +19,5 @@ libebsp_a_SOURCES += \
 	src/core/ledger/recalibration.c src/core/ledger/recalibration.h \
 	src/core/ledger/retained.c \
 	src/core/ledger/shared.c src/core/ledger/shared.h \
-	src/core/ledger/teacher_source.c src/core/ledger/teacher_source.h
+	src/core/ledger/teacher_source.c src/core/ledger/teacher_source.h \
+	src/core/ledger/weights.c src/core/ledger/weights.h

@@ -97,6 +97,7 @@ read_policy(struct event *e, struct err *err)
     v->max_workers = (uint32_t)workers;
     v->has_peers = jcur_has(&e->at, "peers");
     v->is_recounted = jcur_has(&e->at, "recounted");
+    v->cancels_weights = !jcur_has(&e->at, "weights_act");
     return get_u32(e, "peers", 1, JOB_MAX_WORKERS, &v->n_peers, err);
 }
 

@@ -92,10 +92,11 @@ struct event_hello { /* also for "ready" */
 struct event_policy { /* all are required */
     const char *spec, *plugin_version;
     uint32_t max_workers;
-    int64_t clock_ns;  /* the policy's clock at this event */
-    bool has_peers;    /* it is decentralized; absent: false */
-    uint32_t n_peers;  /* workers that scale the learning rate */
-    bool is_recounted; /* that number follows the workers; absent: false */
+    int64_t clock_ns;     /* the policy's clock at this event */
+    bool has_peers;       /* it is decentralized; absent: false */
+    uint32_t n_peers;     /* workers that scale the learning rate */
+    bool is_recounted;    /* that number follows the workers; absent: false */
+    bool cancels_weights; /* as in struct ledger */
 };
 
 struct event_start {

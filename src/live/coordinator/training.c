@@ -114,6 +114,19 @@ coordinator_settle(struct coordinator *co)
         co->placement->start_due(co);
 }
 
+/* A stored run may have a model without a checkpoint, which takes its rule from
+ * the others: the events record one rule for all. */
+static void
+agree_on_weights(struct coordinator *co)
+{
+    bool cancels = false;
+
+    for (uint32_t i = 0; i < co->n_models; i++)
+        cancels |= co->model[i].ledger.cancels_weights;
+    for (uint32_t i = 0; i < co->n_models; i++)
+        co->model[i].ledger.cancels_weights = cancels;
+}
+
 /* What a replay needs to create the same policy.  `clock` is the time of the
  * policy's clock at this event's `t`. */
 static void
@@ -126,6 +139,8 @@ policy_event(struct coordinator *co)
     events_str(e, "plugin_version", co->c.policy->p.version);
     events_uint(e, "max_workers", policy_host_get_max_workers(co->host));
     events_int(e, "clock", co->clock.now_ns);
+    if (!co->model->ledger.cancels_weights)
+        events_uint(e, "weights_act", 1);
     CALL_OPTIONAL(co->placement->describe_policy, co);
     events_end(e);
 }
@@ -157,6 +172,7 @@ coordinator_begin_training(struct coordinator *co)
     co->clock.now_ns = co->state.start_ns = clock_now_ns();
     co->clock.last_event_ns = co->clock.now_ns;
     co->state.phase = COORDINATOR_TRAINING;
+    agree_on_weights(co);
     policy_event(co);
     for (uint32_t i = 0; i < co->n_slots; i++)
         if (co->slot[i].state == SLOT_READY &&
