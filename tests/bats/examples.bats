@@ -218,32 +218,13 @@ tutorial_runs() {
 
 readme=$EBSP_SRCDIR/README.md
 
-@test "the commands of the README run" {
-    local n=0
-    sed -n 's/^\$ \(ebsp .*\)/\1/p' "$readme" >commands
-    while IFS= read -r command; do
-        n=$((n + 1))
-        run --separate-stderr bash -euo pipefail -c "$command" </dev/null
-        [ "$status" -eq 0 ] || { echo "$command: $stderr" && return 1; }
-    done <commands
-    [ "$n" -ge 2 ]
-}
-
-@test "output shown in the README has the program's words" {
-    # With a pace, because the cost of bsp is printed only if computing, not
-    # other load, explains the duration of a run.
-    ebsp train models/lenet5-digits.json -p balance -n 4 --epochs 1 \
-        --set data.train=1024 --set data.test=128 --set eval_every=0.5 \
-        --pace 1000 -r run >out 2>err
-    # numbers, names and what may come at any time
-    local forms='s/[0-9][0-9.]*[kM]*/N/g; s|^\(run directory\) .*|\1 RUN|; s|--resume [^ ]*|--resume RUN|
-        s/  \(ETA\|superstep\|plan\) .*//; /^\.*$/d'
-    sed -n '/^\$ ebsp train/,/^```$/p' "$readme" | sed "1d; \$d; $forms" |
-        sort -u >shown
-    sed "$forms" out err | sort -u >said
-    [ -s shown ]
-    # every line shown is one of the output
-    [ -z "$(comm -23 shown said)" ] || { comm -23 shown said && return 1; }
+# The leg "readme" of check-all types all its commands as they are printed.
+@test "the job of the README trains, and its simulation runs" {
+    sed -n '/^```json/,/^```$/{/^```/!p}' "$readme" >job.json
+    grep -E '^ebsp (train|simulate) ' "$readme" | sed 's/,gpu-box/:2/' >commands
+    [ "$(wc -l <commands)" -ge 2 ]
+    bash -euo pipefail commands
+    json_true runs/*/summary.json '.policy == "elasticbsp" and .status == "done"'
 }
 
 @test "the README has at most 150 lines" {
@@ -251,15 +232,15 @@ readme=$EBSP_SRCDIR/README.md
 }
 
 @test "the figures of the README are those of the recorded race" {
-    local race=$EBSP_SRCDIR/bench/results/race.json scene row range
+    local race=$EBSP_SRCDIR/bench/results/race.json scene row
     for scene in lora trainer-1; do
         mapfile -t row < <(jq --arg scene "$scene" '.scenes[] | select(.scene == $scene) |
             .bound, (INDEX(.rows[]; .contender) | .ddp, ."by-hand", .ebsp | .of_alone)' "$race")
         grep -F "$(printf '| %.1f | %.2f | %.2f | %.2f |' "${row[@]}")" "$readme"
     done
-    mapfile -t range < <(jq '[.scenes[].rows[] | select(.contender == "ebsp" and
-        .of_ddp and (.of_alone | not)) | .of_ddp] | min, max' "$race")
-    grep -F "$(printf 'is %.2f to %.2f times as fast as under DDP' "${range[@]}")" "$readme"
+    jq_true '.scenes[].rows[] | select(.contender == "ebsp" and .of_ddp and
+        (.of_alone | not)) | .of_ddp > 0.9 and .of_ddp < 1.1' "$race"
+    grep -F 'is as fast as under DDP' "$readme"
 }
 
 @test "the picture of the README is what make timeline draws" {
@@ -308,9 +289,10 @@ readme=$EBSP_SRCDIR/README.md
 # links FILE: the files that a Markdown page links to, without anchors.
 links() { grep -oP '\]\(\K[^):#]+(?=[)#])' "$1" | sort -u; }
 
-@test "the README links every page of the manual and of docs/" {
-    diff <(links "$readme" | grep -E '^(man/|docs/.*\.md$)') \
-        <(cd "$EBSP_SRCDIR" && printf '%s\n' man/*.pod docs/*.md | sort)
+@test "the README links every page of docs/, and one of these the whole manual" {
+    cd "$EBSP_SRCDIR"
+    diff <(links README.md | grep '^docs/.*\.md$') <(printf '%s\n' docs/*.md | sort)
+    diff <(links docs/manual.md) <(printf '../%s\n' man/*.pod | sort)
 }
 
 @test "the index of examples/ links every program" {

@@ -111,14 +111,14 @@ page_options() {
     done
 }
 
-@test "ebsp help, ebsp(1) and the README group the subcommands alike" {
+@test "ebsp help, ebsp(1) and docs/manual.md group the subcommands alike" {
     # Each line is a heading, or a subcommand below it.
     "$EBSP" help | sed -n '/^Help:/q; s/^\([A-Z].*\):$/\1/p
         s/^  \([a-z]*\) .*/\1/p' >groups
     [ "$(grep -c '^[A-Z]' groups)" -ge 4 ]
     sed -n '/^=head1 SUBCOMMANDS/,/^=head1 OPTIONS/{s/^=head2 //p
         s/^=item L<ebsp-\(.*\)(1)>/\1/p}' "$man/ebsp.1.pod" | diff groups -
-    sed -n '/^\* \*\*Scripts:/q; /^\* \*\*Train:/,$p' "$EBSP_SRCDIR/README.md" |
+    sed -n '/^\* \*\*Scripts:/q; /^\* \*\*Train:/,$p' "$EBSP_SRCDIR/docs/manual.md" |
         grep -oP '^\* \*\*\K[^:]+|man/ebsp-\K[a-z]+(?=\.1\.pod)' | diff groups -
 }
 
