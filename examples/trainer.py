@@ -2,7 +2,7 @@
 """The Hugging Face Trainer teaches a tiny GPT-2 to count.
 
     python3 trainer.py
-    ebsp run -n 2 -p balance -- python3 trainer.py
+    ebsp run -n 2 -- python3 trainer.py
 
 The script has no line for ebsp. Both commands log the same losses.
 """

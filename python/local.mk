@@ -92,6 +92,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_lockstep/window.py \
 	python/ebsp/_lockstep/windows.py \
 	python/ebsp/_nested.py \
+	python/ebsp/_policy.py \
 	python/ebsp/_process.py \
 	python/ebsp/_proof/__init__.py \
 	python/ebsp/_proof/arrays.py \

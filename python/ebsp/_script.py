@@ -20,6 +20,7 @@ LIBRARIES = ("ebsp", PACKAGE, "rich", "torch", "tqdm")
 LENGTH = re.compile(r"\blen\([\w.]+\)")
 DIVISION = re.compile(r"/=? *len\([\w.]+\)")
 DIVISION_BY_SAMPLES = re.compile(r"/=? *len\([\w.]+\.(dataset|sampler)\)")
+_IMPORT = re.compile(r"\s*(from|import( .*,)?) +ebsp\b")
 
 
 def get_module(frame: FrameType) -> str:
@@ -80,6 +81,12 @@ def _list_files() -> Iterator[str]:
                 file == os.path.join(root, stem + end) for root in roots
                 for end in (".py", os.sep + "__init__.py")):
             yield file
+
+
+def imports_ebsp() -> bool:
+    """Whether the script has such a line, which need not have run yet."""
+    return any(_IMPORT.match(line) for file in _list_files()
+               for line in linecache.getlines(file))
 
 
 def digest_code() -> int:

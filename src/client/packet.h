@@ -24,6 +24,8 @@
  *                        <----------  RESULT, or REFUSE  and so on
  *   TELL, REPORT, SIGNAL ---------->
  *
+ * The Python package may send TRAINER in the place of OPEN (_policy.py).
+ *
  * A packet is one message of SOCK_SEQPACKET: a struct, then its arrays. */
 #ifndef EBSP_CLIENT_PACKET_H
 #define EBSP_CLIENT_PACKET_H
@@ -69,7 +71,8 @@ enum packet_type {
     PACKET_PARTS,
     PACKET_ASK_PARTS, /* only a head */
     PACKET_SIGNAL,
-    PACKET_LAST = PACKET_SIGNAL
+    PACKET_TRAINER, /* a head, then advice as text */
+    PACKET_LAST = PACKET_TRAINER
 };
 
 struct packet_head {

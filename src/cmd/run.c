@@ -13,7 +13,6 @@
 #include "live/run/prepare.h"
 
 #include <stdio.h>
-#include <string.h>
 
 struct options {
     struct session_options session;
@@ -105,6 +104,8 @@ print_plan(const struct train *t)
     printf("command  %s\n", t->job.program.text);
     printf("folder   %s\n", str_show(shown, t->job.program.dir));
     printf("policy   %s\n", str_show(shown, t->policy.spec));
+    if (t->options->is_policy_open && t->job.program.joins_trainers)
+        puts("         or balance, if the script has a trainer");
     printf("workers  %u on%s", t->job.workers,
            h->n || h->takes_joiners ? "" : " this machine");
     for (size_t i = 0; i < h->n; i++)
@@ -116,43 +117,21 @@ print_plan(const struct train *t)
         printf("servers  %u\n", t->servers);
 }
 
+/* A second start plans anew, because lockstep may have other workers. */
 static int
-load_job(struct options *o, struct job *j, struct err *err)
+load_job(const struct options *o, struct job *j, struct err *err)
 {
-    struct overrides *set = &o->session.overrides;
+    const struct session_options *s = &o->session;
     char *path = NULL;
     int r;
 
-    if (o->session.run.resume && !(path = session_find_job(&o->session, err)))
+    if (s->run.resume && !s->run.is_second_start &&
+        !(path = session_find_job(s, err)))
         return -1;
-    r = program_options_override(&o->program, set, err);
-    if (r == 0)
-        r = job_load_program(j, path, o->program.argv, set->v, set->n, err);
+    r = job_load_program(j, path, o->program.argv, s->overrides.v,
+                         s->overrides.n, err);
     mem_free(path);
     return r;
-}
-
-static bool
-names_policy(const struct overrides *set)
-{
-    for (size_t i = 0; i < set->n; i++)
-        if (strcmp(set->v[i].path, "policy") == 0)
-            return true;
-    return false;
-}
-
-/* The default policy does not train what the script trains alone.  Under --ddp
- * it trains what torchrun does. */
-static void
-tell_of_default(const struct session_options *o, const struct job *j)
-{
-    if (j->workers > 1 && !j->program.is_ddp && !o->run.resume &&
-        !o->run.quiet && !names_policy(&o->overrides))
-        fprintf(stderr,
-                "ebsp run: note: the default policy bsp multiplies the "
-                "mini-batch by %u, the number of workers; -p balance does "
-                "not\n",
-                j->workers);
 }
 
 static int
@@ -164,6 +143,7 @@ run_program(struct options *o, struct train *t, struct err *err)
     if (load_job(o, &t->job, err) != 0 ||
         program_env_describe(&t->job.program, &t->program_env, err) != 0)
         return -1;
+    o->session.run.is_policy_open = program_is_policy_open(&t->job);
     r = session_check(&o->session, t, err);
     if (r != 0)
         return r;
@@ -171,9 +151,25 @@ run_program(struct options *o, struct train *t, struct err *err)
         print_plan(t);
         return 0;
     }
-    session_announce(&o->session, t);
-    tell_of_default(&o->session, &t->job);
+    if (!o->session.run.is_second_start)
+        session_announce(&o->session, t);
     return prepare_servers(t, err) == 0 ? train_run(t, err) : -1;
+}
+
+/* Only a running script can tell that it has a trainer, and by then the workers
+ * are set up for dealt mini-batches.  So they are started again. */
+static int
+run_in_lockstep(struct options *o, struct train *t, struct err *err)
+{
+    if (!o->session.run.quiet)
+        fputs("ebsp run: note: the script has a trainer, so it starts again "
+              "under the policy balance; -p balance saves the first start\n",
+              stderr);
+    session_begin_again(&o->session, t);
+    if (overrides_add(&o->session.overrides, "policy", "balance",
+                      "the script's trainer") != 0)
+        return err_nomem(err);
+    return run_program(o, t, err);
 }
 
 /* The program's traceback ends the message, and is too long for a struct err.
@@ -202,7 +198,11 @@ run(int argc, char **argv, struct err *err)
     if (r == 0)
         r = session_begin(&o.session, err);
     if (r == 0)
+        r = program_options_override(&o.program, &o.session.overrides, err);
+    if (r == 0)
         r = run_program(&o, &t, err);
+    if (r == 0 && t.unstarted)
+        r = run_in_lockstep(&o, &t, err);
     if (r < 0 && t.last_lines.len > 0)
         print_failure(&t, err);
     program_options_release(&o.program);

@@ -230,11 +230,23 @@ on_note(void *ctx, const char *line)
     fprintf(stderr, "%s\n", line);
 }
 
+/* The default policy does not train what a script trains alone. */
 static void
-on_begin(void *ctx, const char *run)
+tell_of_default(const struct session_options *o, const struct job *j)
+{
+    if (o->run.is_policy_open && j->workers > 1 && !o->run.quiet)
+        fprintf(stderr,
+                "%s: note: the default policy bsp multiplies the mini-batch "
+                "by %u, the number of workers; -p balance does not\n",
+                o->run.command, j->workers);
+}
+
+static void
+on_begin(void *ctx, const struct train *t, const char *run)
 {
     const struct session_options *o = ctx;
 
+    tell_of_default(o, &t->job);
     supervised_report_begin(&o->supervised, run);
 }
 
@@ -337,8 +349,8 @@ session_announce(const struct session_options *o, const struct train *t)
 
 /* ---- the end of the run -------------------------------------------------- */
 
-void
-session_end(struct session_options *o, struct train *t)
+static void
+release_train(struct train *t)
 {
     dataset_free(t->data);
     run_models_release(t);
@@ -349,6 +361,23 @@ session_end(struct session_options *o, struct train *t)
     job_release(&t->job);
     buf_release(&t->program_env);
     buf_release(&t->last_lines);
+}
+
+void
+session_begin_again(struct session_options *o, struct train *t)
+{
+    o->run.resume = o->unstarted = t->unstarted;
+    o->run.run_dir = NULL;
+    o->run.is_second_start = true;
+    release_train(t);
+    *t = (struct train){.options = &o->run, .views = VIEWS_INIT};
+}
+
+void
+session_end(struct session_options *o, struct train *t)
+{
+    release_train(t);
+    mem_free(o->unstarted);
     overrides_release(&o->overrides);
     emulate_release(&o->emulate);
     if (t->signal) { /* so that the caller sees it */

@@ -15,6 +15,7 @@ struct session_options {
     struct run_options run;
     struct run_handlers handlers;
     struct supervised supervised;
+    char *unstarted; /* the memory of run.resume after session_begin_again */
     bool json, dry_run, supervise;
     uint64_t max_coordinator_restarts;
 };
@@ -38,6 +39,8 @@ int session_check(const struct session_options *o, struct train *t,
                   struct err *err);
 /* Prints what a user should know before the start. */
 void session_announce(const struct session_options *o, const struct train *t);
+/* Empties t, and makes the next train_run use the directory t->unstarted. */
+void session_begin_again(struct session_options *o, struct train *t);
 /* Releases o and t.  If a signal interrupted the run, it ends the process by
  * that signal. */
 void session_end(struct session_options *o, struct train *t);

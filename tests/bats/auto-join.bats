@@ -36,9 +36,9 @@ print(sitecustomize.mark, os.environ["EBSP_HOOK"],
     stderr_has "Hugging Face Trainer, Lightning, Fabric or accelerate"
 }
 
-@test "--no-auto-join and other policies leave Python as it is" {
+@test "--no-auto-join leaves Python as it is" {
     local options
-    for options in "-p balance --no-auto-join" "-p asp"; do
+    for options in "-p balance --no-auto-join" "-p asp --no-auto-join"; do
         rm -rf run
         # shellcheck disable=SC2086,SC2016 # several words; for the inner shell
         PYTHONPATH=/own expect 3 run -r run -n 1 $options -- \
@@ -53,6 +53,100 @@ write_library() {
     touch own/transformers/__init__.py
     printf '%s\n' 'class Trainer:' '    def train(self): pass' \
         >own/transformers/trainer.py
+}
+
+# write_script LINE...: train.py trains with that Trainer, and has these lines
+# behind it.  In lockstep it is a loop in NumPy, which saves the time of imports.
+write_script() {
+    write_library
+    export PYTHONPATH=$PWD/own:$PYTHONPATH
+    printf '%s\n' 'import os, runpy, sys' \
+        'if os.getenv("EBSP_LOCKSTEP"):' \
+        '    runpy.run_path("loop.py")' '    sys.exit()' \
+        'from transformers.trainer import Trainer' \
+        'Trainer().train()' 'open("trained-alone", "w")' "$@" >train.py
+    printf '%s\n' 'import ebsp, numpy as np' 'w = np.zeros(2)' \
+        'for _ in ebsp.join({"w": w}, [np.arange(4)] * 6, epochs=1):' \
+        '    w += 1' '    ebsp.step()' >loop.py
+}
+
+@test "without -p the Trainer runs under balance, and trains what it does alone" {
+    alone hugging_face
+    expect 0 run -r run -n 2 -- "$python" -m unchanged hugging_face
+    stderr_has 'starts again under the policy balance'
+    [[ $stderr != *multiplies* ]]
+    have_passed 2
+    json_true run/summary.json '.policy == "balance" and .status == "done"'
+    expect 0 replay run
+    expect 0 chaos --check run
+}
+
+@test "a host over ssh and a joiner follow the run into balance" {
+    need_sshd
+    write_script
+    start_sshd 127.0.0.1 127.0.0.2
+    invite run -n 2 --supervise --env EBSP_LIBRARY --ssh "$sshd_client" \
+        --hosts 127.0.0.2 -- "$python" train.py
+    joiner a invitation -- "$python" train.py
+    finish "$run"
+    [ "$status" -eq 0 ] || { cat log && return 1; }
+    joiner_ends a 0
+    json_true run/summary.json '.policy == "balance" and .workers == 2'
+    [ ! -e trained-alone ]
+}
+
+@test "a joiner's trainer decides if the run has no worker of its own" {
+    write_script
+    invite run -n 1 -- "$python" train.py
+    joiner a invitation -- "$python" train.py
+    finish "$run"
+    [ "$status" -eq 0 ] || { cat log && return 1; }
+    joiner_ends a 0
+    json_true run/summary.json '.policy == "balance"'
+}
+
+@test "a chosen policy that deals stops a trainer before its first step" {
+    local policy
+    write_script
+    for policy in bsp ssp elasticbsp; do
+        expect 3 run -r "$policy" -n 2 -p "$policy" -- "$python" train.py
+        stderr_has "\"$policy\": use -p balance, or add the lines of examples/with_hf_trainer.py"
+    done
+    [ ! -e trained-alone ]
+}
+
+@test "a script that imports ebsp behind its trainer keeps bsp" {
+    write_script 'import ebsp' 'runpy.run_path("loop.py")'
+    expect 0 run -r run -n 2 -- "$python" train.py
+    json_true run/summary.json '.policy == "bsp"'
+    [ -e trained-alone ]
+}
+
+@test "a script whose line for a trainer was declined can still join" {
+    write_script
+    expect 0 run -r run -n 2 -p bsp -- "$python" -c 'import ebsp._policy, runpy
+ebsp._policy.ask_for_lockstep()
+runpy.run_path("loop.py")'
+}
+
+@test "without -p the options about shares choose balance" {
+    expect 0 run --dry-run --max-batch 0:4 true
+    stdout_has 'policy   balance'
+    expect 0 run --dry-run --mini-batches whole true
+    stdout_has 'policy   balance'
+}
+
+# bats test_tags=slow
+@test "Lightning, Fabric and accelerate need no -p either" {
+    local case
+    for case in "lightning lightning" fabric accelerate; do
+        rm -rf run passed-*
+        # shellcheck disable=SC2086 # several words
+        alone $case
+        # shellcheck disable=SC2086
+        expect 0 run -r run -n 2 -- "$python" -m unchanged $case
+        have_passed 2
+    done
 }
 
 # bats test_tags=slow
@@ -213,7 +307,7 @@ leaves_to_one() {
         --hosts 127.0.0.2 -- "${command[@]}"
     joiner a invitation -- "${command[@]}"
     finish "$run"
-    [ "$status" -eq 0 ] || ! cat log
+    [ "$status" -eq 0 ] || { cat log && return 1; }
     joiner_ends a 0
     have_passed 2
 }

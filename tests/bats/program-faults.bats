@@ -68,9 +68,14 @@ setup() { program_setup; }
     stderr_has "has joined already"
 }
 
-@test "one line names all workers that have not joined yet" {
+has_logged_waits() { [ "$(grep -c 'has not joined yet' run/log)" -ge "$1" ]; }
+
+@test "one line names all workers that have not joined yet, and is shown once" {
     EBSP_TEST_SECOND=20 bg log ebsp run -r run -n 3 tail -f /dev/null
-    wait_for log 'for workers 0 (.*), 1 (.*), 2 (.*): `tail .*` has not joined yet'
+    wait_for run/log 'for workers 0 (.*), 1 (.*), 2 (.*): `tail .*` has not joined yet'
+    within 40 has_logged_waits 3
+    [ "$(grep -c 'has not joined yet' log)" -eq 1 ]
+    grep '^ebsp: note: .* has not joined yet' log
 }
 
 @test "only a descendant of the agent can join" {

@@ -5,26 +5,37 @@ from __future__ import annotations
 import os
 import sys
 
-from .. import _process
+from .. import _policy, _process, _script
 from .._error import Error
 
 _claimant: int | None = None  # the process, which a fork has inherited
+_imports_later = False  # ebsp, in a run that deals mini-batches
 
 
 def is_open() -> bool:
-    """A script that imports ebsp decides for itself what joins."""
-    return ("ebsp" not in sys.modules and _claimant is None
-            and not _process.is_alone())
+    """A script that imports ebsp decides for itself what joins. Where
+    mini-batches are dealt, it may train something else before that import."""
+    global _imports_later
+    if ("ebsp" in sys.modules or _imports_later or _claimant is not None
+            or _process.is_alone()):
+        return False
+    _imports_later = not _process.is_lockstep() and _script.imports_ebsp()
+    return not _imports_later
 
 
-def take() -> bool:
-    """Returns whether the training that begins is the one to join."""
+def take(example: str = "plain.py") -> bool:
+    """Returns whether the training that begins is the one to join. The example
+    has the lines that it needs where mini-batches are dealt."""
     global _claimant
     if _claimant == os.getpid():
         raise Error("the command begins a second training, but a run has only "
                     "one: start each with an `ebsp run` of its own, or choose "
                     "one with a line; see TRAINERS in ebsp-python(7)")
     if not is_open():
+        return False
+    if not _process.is_lockstep():
+        _policy.ask_for_lockstep(f"add the lines of examples/{example}; see "
+                                 "TRAINERS in ebsp-dealt(7)")
         return False
     _claimant = os.getpid()
     if library := os.environ.get("EBSP_HOOK_LIBRARY"):

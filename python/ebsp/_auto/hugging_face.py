@@ -9,7 +9,7 @@ from . import claim
 
 
 def _join(trainer: Any) -> None:
-    if claim.take():
+    if claim.take("with_hf_trainer.py"):
         from ..torch._lockstep import hugging_face
         hugging_face.join(trainer)
 

@@ -10,7 +10,7 @@ from . import claim
 
 
 def _join(trainer: Any) -> None:
-    if claim.take():
+    if claim.take("with_lightning.py"):
         from ..torch._lockstep.lightning import Strategy
         Strategy.take_over(trainer)
 

@@ -42,8 +42,8 @@ static const struct argp_option options[] = {
      "mini_batches)",
      GROUP_PROGRAM},
     {"no-auto-join", OPT_NO_AUTO_JOIN, NULL, 0,
-     "under -p balance a trainer joins only if its script has the line for "
-     "that (job: auto_join)",
+     "a trainer joins only if its script has the line for that "
+     "(job: auto_join)",
      GROUP_PROGRAM},
     {"send", OPT_SEND, "DIR", 0,
      "copy this folder to the hosts, without what git ignores, and run it "

@@ -100,9 +100,6 @@ program_ask_about_join(const struct program *p)
 {
     if (p->is_ddp)
         return "does it use DistributedDataParallel?";
-    if (!p->is_lockstep)
-        return "does it call `ebsp.join`? A trainer joins by itself only under "
-               "-p balance.";
     if (!p->joins_trainers)
         return "does it call `ebsp.join`?";
     return "does it call `ebsp.join`? Without that it must train with the "
@@ -259,6 +256,10 @@ program_read(struct job *j, const struct jcur *root, struct err *err)
      * says nothing about the next one. */
     if (!faults.v || !jcur_has(&faults, "min_iteration"))
         j->faults.iteration.least_ns = j->faults.iteration.most_ns;
+    /* These settings are about shares, which bsp would refuse. */
+    if (!jcur_has(root, "policy") && !p->is_ddp &&
+        (p->max_batch.text || p->mini_batches != PROGRAM_AUTO))
+        j->policy = "balance";
     j->eval_every = 0;
     follow_model(j);
     return 0;
@@ -295,6 +296,15 @@ program_dump_model(const struct job *j, struct buf *to, struct err *err)
 
     json_decref(v);
     return r;
+}
+
+bool
+program_is_policy_open(const struct job *j)
+{
+    const char *origin = json_doc_origin(&j->doc, "policy");
+
+    return !j->program.is_ddp && origin && strcmp(origin, "default") == 0 &&
+           strcmp(j->policy, "bsp") == 0;
 }
 
 int

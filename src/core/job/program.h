@@ -95,6 +95,8 @@ int program_take_model(struct job *j, const struct jcur *object,
                        struct err *err);
 /* Appends the object that program_take_model takes, as JSON. */
 int program_dump_model(const struct job *j, struct buf *to, struct err *err);
+/* Is the policy bsp only by default, so that a trainer may have another? */
+bool program_is_policy_open(const struct job *j);
 /* Chooses between lockstep and dealing by what the policy offers.  Fails as
  * policy_fit_check_program does. */
 int program_set_lockstep(struct job *j, bool is_offered, struct err *err);

@@ -95,13 +95,14 @@ struct coordinator_config {
     const struct augment_config *augment;
     const struct coordinator_model *models; /* of a job with "models" */
     const struct policy_lib *policy;
-    const char *run;      /* run directory */
-    const char *resume;   /* checkpoint folder, or NULL */
-    bool is_restarted;    /* by --supervise: it has reached its hosts before */
-    const char *host;     /* loopback address for workers on this machine */
-    const uint8_t *key;   /* IO_KEY_BYTES */
-    uint32_t script_seed; /* see struct join */
-    bool tls_always;      /* on the loopback address, too */
+    const char *run;    /* run directory */
+    const char *resume; /* checkpoint folder, or NULL */
+    bool is_restarted;  /* by --supervise: it has reached its hosts before */
+    bool is_policy_open, is_second_start; /* as in struct run_options */
+    const char *host;        /* loopback address for workers on this machine */
+    const uint8_t *key;      /* IO_KEY_BYTES */
+    uint32_t script_seed;    /* see struct join */
+    bool tls_always;         /* on the loopback address, too */
     const char *remote_host; /* address for workers on other machines; NULL:
                                 there are none */
     uint16_t remote_port;    /* 0: any */
@@ -275,6 +276,9 @@ const char *coordinator_get_checkpoint(const struct coordinator *co);
 /* True if the training has ended with a checkpoint, but the program that was to
  * evaluate and save that model has failed. */
 bool coordinator_lacks_saver(const struct coordinator *co);
+/* True if it has ended before the training, because the policy is open and the
+ * script can join only in lockstep. */
+bool coordinator_wants_lockstep(const struct coordinator *co);
 /* Says how much work is lost if this process ends now. */
 void coordinator_tell_of_unsaved(const struct coordinator *co);
 /* Has a checkpoint with at least so many updates been written? */

@@ -231,6 +231,7 @@ struct coordinator {
         int64_t now_ns;        /* time of the event being handled */
         int64_t last_event_ns; /* time of the last push */
         int64_t logged_ns;     /* when a wait was last logged */
+        bool has_noted_start;  /* the user knows that workers are loading */
         int64_t tick_ns;       /* the last tick, by clock_boot_ns */
         int64_t excused_ns;    /* silence before this does not count: the
                                   coordinator did not run */

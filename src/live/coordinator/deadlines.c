@@ -49,7 +49,8 @@ is_late(const struct worker_slot *w, enum slot_state state, int64_t now)
     return w->state == state && !w->start_at_ns && now - w->since_ns > QUIET_NS;
 }
 
-/* Logs the workers that have connected but are not ready, all in one line. */
+/* Logs the workers that have connected but are not ready, all in one line.
+ * Imports and data take their time, so the terminal shows it only once. */
 static void
 log_joined(struct coordinator *co, int64_t now)
 {
@@ -70,9 +71,13 @@ log_joined(struct coordinator *co, int64_t now)
     if (n > MAX_NAMED)
         buf_addf(&names, " and %u more", n - MAX_NAMED);
     if (n > 0 && !names.bad) {
+        bool is_known = co->clock.has_noted_start || co->c.is_second_start;
+
+        co->clock.has_noted_start = true;
         co->engine->describe_joined(co, how, sizeof how);
-        log_warn(co->c.log, "run", "waiting %.0f s for worker%s %s: %s",
-                 seconds(now - since_ns), n > 1 ? "s" : "", names.data, how);
+        log_line(co->c.log, is_known ? LOG_INFO : LOG_NOTE, "run",
+                 "waiting %.0f s for worker%s %s: %s", seconds(now - since_ns),
+                 n > 1 ? "s" : "", names.data, how);
         co->clock.logged_ns = now;
     }
     buf_release(&names);

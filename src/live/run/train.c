@@ -245,8 +245,9 @@ on_news(void *ctx)
 
         if (cluster_write_known(&r->t->cluster, r->run, &why) != 0)
             log_warn(&r->log, "run", "%s", why.text);
+        progress_clear(&r->progress);
         if (o->handlers->on_begin)
-            o->handlers->on_begin(o->ctx, r->run);
+            o->handlers->on_begin(o->ctx, r->t, r->run);
         r->reported = true;
     }
     run_files_watch_lead(r->files);
@@ -397,7 +398,7 @@ find_checkpoint(struct running *r, struct err *err)
 {
     if (r->t->models)
         return run_models_open(r->t, r->run, &r->log, err);
-    if (!r->t->options->resume)
+    if (!r->t->options->resume || r->t->options->is_second_start)
         return 0;
     if (checkpoint_find(r->run, &r->log, &r->checkpoint, err) != 0)
         return err_wrap(err, "resume");
@@ -559,7 +560,8 @@ finish(struct running *r, struct err *err)
     if (!strstr(failure->text, r->told))
         buf_clear(&r->t->last_lines);
     if (failure->code != ERR_OK) {
-        if (!r->reported && stored_job_restore(r->run, &r->earlier_job))
+        if (!r->reported && !r->t->options->is_second_start &&
+            stored_job_restore(r->run, &r->earlier_job))
             buf_adds(&way, "\nthe run keeps the settings that it had before "
                            "this command");
         describe_next_steps(r, failure, &way);
@@ -617,7 +619,9 @@ run_loop(struct running *r)
     while (!coordinator_is_over(r->coordinator))
         uv_run(&r->loop, UV_RUN_DEFAULT);
     launcher_close_stdin(r->launcher);
-    coordinator_release_joiners(r->coordinator, r->t->signal != 0);
+    coordinator_release_joiners(r->coordinator,
+                                r->t->signal ||
+                                    coordinator_wants_lockstep(r->coordinator));
     r->stdin_closed_ns = over_ns = clock_now_ns();
     while (launcher_get_running(r->launcher) > 0 ||
            (coordinator_has_joiners(r->coordinator) &&
@@ -667,6 +671,8 @@ run_all(struct running *r, struct err *err)
         .run = r->run,
         .resume = r->checkpoint,
         .is_restarted = r->t->options->is_restarted,
+        .is_policy_open = r->t->options->is_policy_open,
+        .is_second_start = r->t->options->is_second_start,
         .host = loopback,
         .key = r->key,
         .script_seed = r->script_seed,
@@ -709,6 +715,10 @@ run_all(struct running *r, struct err *err)
     coordinator_start_workers(r->coordinator);
     run_loop(r);
     progress_clear(&r->progress);
+    if (coordinator_wants_lockstep(r->coordinator) && !r->t->signal) {
+        r->t->unstarted = mem_strdup(r->run);
+        return r->t->unstarted ? 0 : err_nomem(err);
+    }
     x = finish(r, err);
     bring_files_home(r);
     return x;

@@ -27,7 +27,8 @@ struct run_handlers {
     void (*on_note)(void *ctx, const char *line);
     /* The data is open, and the run is about to start (prepare.h). */
     void (*on_announce)(void *ctx, const struct train *t);
-    void (*on_begin)(void *ctx, const char *run); /* the training begins */
+    /* The training begins. */
+    void (*on_begin)(void *ctx, const struct train *t, const char *run);
     /* The run was successful.  summary: the text of summary.json. */
     void (*on_result)(void *ctx, const struct train *t, const char *run,
                       const struct buf *summary, const struct train_session *s);
@@ -40,6 +41,8 @@ struct run_options {
     const char *run_dir;   /* of a new run; NULL: job and time name it */
     const char *resume;    /* run directory to resume, or NULL */
     bool is_restarted;     /* --supervise resumes it */
+    bool is_policy_open;   /* the user has chosen none, so a script may */
+    bool is_second_start;  /* a script has done so, and the run begins again */
     const char *invite;    /* file for an invitation, or NULL */
     const char *advertise; /* the address in invitations, or NULL */
     struct cluster_options cluster;
@@ -71,6 +74,9 @@ struct train {
     struct buf
         last_lines; /* set by train_run: of the program that failed first */
     int signal;     /* set by train_run: the signal that interrupted it, or 0 */
+    /* Set by train_run if the script needs lockstep and nothing was trained:
+     * the run directory, in which to begin again.  Free it with mem_free. */
+    char *unstarted;
 };
 
 int train_run(struct train *t, struct err *err);

@@ -69,6 +69,7 @@ static const char *const names[] = {
     [MSG_VALUES] = "VALUES",
     [MSG_EARLY] = "EARLY",
     [MSG_SCRIPT] = "SCRIPT",
+    [MSG_TRAINER] = "TRAINER",
 };
 
 const char *

@@ -80,8 +80,9 @@ enum msg_type {
     MSG_ENDED,
     MSG_VALUES, /* in this file */
     MSG_EARLY,  /* msg_lockstep.h */
-    MSG_SCRIPT, /* msg_program.h */
-    MSG_LAST = MSG_SCRIPT
+    MSG_SCRIPT, /* from here on: msg_program.h */
+    MSG_TRAINER,
+    MSG_LAST = MSG_TRAINER
 };
 const char *msg_name(uint16_t type); /* "ORDER"; "?" when unknown */
 

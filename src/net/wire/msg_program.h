@@ -5,6 +5,8 @@
  *   coordinator                      agent
  *              <------------------  SCRIPT      JSON: job/command/command.h
  *   SCRIPT     ------------------>              to a joiner whose script fits
+ *              <------------------  TRAINER     if the script needs lockstep
+ *   TRAINER    ------------------>              the run keeps its policy
  *              <------------------  MODEL       JSON: tensors, loop, ahead
  *   ACCEPT     ------------------>              a byte, 1: memory is shared
  *              <------------------  READY

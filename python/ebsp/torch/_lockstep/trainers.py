@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import Any, Callable, Iterator
 
-from ... import _process
+from ... import _policy, _process
 from ..._error import Error
 from ..._lockstep.cuts import Grain, Plan
 from ..._lockstep.loop import Loop
@@ -123,6 +123,7 @@ class Planner:
 
 def check_policy(what: str) -> None:
     if not _process.is_lockstep():
+        _policy.ask_for_lockstep()
         raise Error(f"{what} needs `ebsp run -p balance`; for other policies "
                     "see TRAINERS in ebsp-dealt(7)")
 

@@ -118,7 +118,10 @@ program_check_joined(struct worker_slot *w, int64_t now_ns)
 void
 program_describe_joined(const struct coordinator *co, char *to, size_t cap)
 {
-    str_printf(to, cap, "`%.200s` has not joined yet", co->c.job->program.text);
+    str_printf(to, cap,
+               "`%.200s` has not joined yet, which is normal while it imports "
+               "and loads",
+               co->c.job->program.text);
 }
 
 /* The mini-batches that a program has read ahead go to the others only when it

@@ -138,6 +138,32 @@ program_on_model(struct worker_slot *w, const struct frame_head *h,
                : -1;
 }
 
+/* ---- a script that needs lockstep ---------------------------------------- */
+
+/* As with the model, the run's own workers decide as long as there is one. */
+int
+program_on_trainer(struct worker_slot *w, const struct frame_head *h,
+                   const void *body, struct err *err)
+{
+    struct coordinator *co = w->coordinator;
+
+    (void)h, (void)body, (void)err;
+    if (!co->c.is_policy_open || co->program.dealer.queue) {
+        if (conn_send_type(w->conn, MSG_TRAINER) != 0)
+            conn_close(w->conn, false);
+    } else if (!program_must_wait(w)) {
+        co->program.wants_lockstep = true;
+        coordinator_interrupt(co, "the script needs lockstep");
+    }
+    return 0;
+}
+
+bool
+coordinator_wants_lockstep(const struct coordinator *co)
+{
+    return co->program.wants_lockstep;
+}
+
 /* ---- initial values ------------------------------------------------------ */
 
 bool

@@ -65,6 +65,7 @@ struct run_program {
     uint32_t owner;         /* rank whose model the others must have */
     struct command command; /* with its files as they were at the start */
     const struct worker_slot *giver; /* asked for initial values, or NULL */
+    bool wants_lockstep;             /* see coordinator_wants_lockstep */
     bool has_settings;
     uint8_t notice[WIRE_MAX_NOTICE]; /* the lead's last one */
     uint32_t notice_size;
@@ -102,6 +103,8 @@ void program_describe_joined(const struct coordinator *co, char *to,
 int program_read_model(struct worker_slot *w, const struct frame_head *h,
                        const void *body, struct err *err);
 int program_send_accept(struct worker_slot *w, struct err *err);
+int program_on_trainer(struct worker_slot *w, const struct frame_head *h,
+                       const void *body, struct err *err);
 int program_on_model(struct worker_slot *w, const struct frame_head *h,
                      const void *body, struct err *err);
 /* Asks the lowest rank for its initial values, unless the store has them. */
@@ -116,6 +119,8 @@ void program_take_back(struct worker_slot *w);
 void program_forget(struct worker_slot *w);
 
 /* compare.c */
+/* Is this a joiner's worker that has come before the run's own ones? */
+bool program_must_wait(const struct worker_slot *w);
 int program_note_command(struct coordinator *co, struct err *err);
 int program_on_script(struct worker_slot *w, const struct frame_head *h,
                       const void *body, struct err *err);

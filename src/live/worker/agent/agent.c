@@ -62,6 +62,7 @@ on_connected(struct worker *w)
 
     if (a->stage <= AGENT_DESCRIBED && !a->script_text.bad)
         agent_send(a, MSG_SCRIPT, &a->script_text);
+    agent_report_trainer(a);
     agent_send_told(a);
     if (a->ask.wants)
         agent_send_ask(a, &a->ask);
@@ -376,6 +377,7 @@ static const struct worker_frame frames[] = {
     {MSG_DEAL, agent_on_deal, NULL},
     {MSG_TOTAL, agent_on_total, NULL},
     {MSG_SCRIPT, on_script, NULL},
+    {MSG_TRAINER, agent_on_trainer_declined, NULL},
     {MSG_ACCEPT, on_accept, NULL},
     {MSG_INITIAL, on_initial, NULL},
     {MSG_RANGE, agent_on_range, agent_place_range},

@@ -99,6 +99,10 @@ struct agent {
         bool is_handled; /* the program has a handler for it */
         bool awaits_checkpoint;
     } signal; /* that the program has put off until `linger` is due */
+    struct {
+        bool is_waiting;
+        char advice[256]; /* empty: the program reports a refusal itself */
+    } trainer;
     struct model_in model;
     struct buf script_text; /* the body of SCRIPT */
     struct buf model_text;
@@ -148,6 +152,14 @@ int agent_give_memory(struct agent *a, bool is_shared, struct err *err);
 /* Returns a vector that the program can read, for parameters that were not
  * pulled as they are. */
 float *agent_get_spare(const struct agent *a);
+
+/* trainer.c */
+/* Handles the packet TRAINER, of n bytes. */
+void agent_on_trainer(struct agent *a, size_t n);
+/* Tells the coordinator, if a trainer waits for its answer. */
+void agent_report_trainer(const struct agent *a);
+int agent_on_trainer_declined(struct worker *w, const struct frame_head *h,
+                              const void *body, struct err *err);
 
 /* signal.c */
 /* Handles the packet SIGNAL of n bytes. */

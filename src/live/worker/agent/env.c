@@ -106,7 +106,7 @@ agent_set_environment(struct job *job, const struct join *j, struct err *err)
         return err_nomem(err);
     if (job->program.is_ddp) /* the script chooses its GPU by LOCAL_RANK */
         return prepare_rank(err);
-    if (job->program.is_lockstep && job->program.joins_trainers &&
+    if (job->program.joins_trainers &&
         program_env_add_hook(PROGRAM_HOOK_AUTO, err) != 0)
         return -1;
     return choose_gpu(j) == 0 ? 0 : err_nomem(err);

@@ -166,7 +166,10 @@ on_packet(struct agent *a, size_t n, struct err *err)
     if (type > PACKET_LAST) /* a packet of a later version */
         return 0;
     if (a->stage == AGENT_STARTED) {
-        on_description(a, n);
+        if (type == PACKET_TRAINER)
+            agent_on_trainer(a, n);
+        else
+            on_description(a, n);
         return 0;
     }
     if (a->stage < AGENT_ACCEPTED)

@@ -90,8 +90,7 @@ check_python(const struct program *p, const char *python, bool is_elsewhere,
 
     /* A trainer that joins by itself gets the package of this ebsp. */
     if (!try_command(load, &t, err) &&
-        !(p->is_lockstep && p->joins_trainers &&
-          strstr(t.line, "No module named 'ebsp'")))
+        !(p->joins_trainers && strstr(t.line, "No module named 'ebsp'")))
         return err_set(err, ERR_CONFIG,
                        "%s cannot join: %s; ebsp-python(7) says how to install "
                        "the library%s",

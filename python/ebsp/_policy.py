@@ -1,0 +1,31 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Asks a run that deals mini-batches for a policy that a trainer can join."""
+from __future__ import annotations
+
+import contextlib
+import os
+import socket
+import struct
+
+_PACKET_TRAINER = 18  # as in src/client/packet.h
+_HEAD = struct.Struct("II")
+
+
+def ask_for_lockstep(advice: str = "") -> None:
+    """A run without -p ends this process, and begins again under balance.
+
+    Any other run fails and shows `advice`, which says how to change the script
+    for its policy. Without advice it lets this call return instead.
+    """
+    if os.environ.get("EBSP_HOOK") != "auto":  # the run expects no trainer
+        return
+    with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as agent, \
+            contextlib.suppress(ConnectionError):
+        agent.settimeout(None)  # the script may have set a default
+        agent.connect("\0" + os.environ["EBSP_WORKER"])
+        agent.send(_HEAD.pack(_PACKET_TRAINER, _HEAD.size) + advice.encode())
+        if agent.recv(1):
+            return
+    # The worker has been stopped. An exception would let a `finally` of the
+    # script save a model that was never trained.
+    os._exit(1)

@@ -1,0 +1,64 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A trainer, such as that of Lightning, can join only in lockstep.  Where
+ * mini-batches are dealt, its program says so and waits.  The coordinator then
+ * either stops all workers and begins again in lockstep, or declines. */
+#include "live/worker/agent/agent.h"
+
+#include "base/str.h"
+#include "live/worker/worker_impl.h"
+
+#include <unistd.h>
+
+void
+agent_report_trainer(const struct agent *a)
+{
+    if (a->trainer.is_waiting)
+        agent_send(a, MSG_TRAINER, &(struct buf)BUF_INIT(0));
+}
+
+void
+agent_on_trainer(struct agent *a, size_t n)
+{
+    size_t head = sizeof(struct packet_head);
+
+    str_printf(a->trainer.advice, sizeof a->trainer.advice, "%.*s",
+               (int)(n - head), a->packet + head);
+    a->trainer.is_waiting = true;
+    agent_report_trainer(a);
+}
+
+/* The program goes on after this answer, and may still join. */
+static void
+let_go_on(struct agent *a)
+{
+    const struct packet_head head = {PACKET_REFUSE, sizeof head};
+
+    (void)packet_send(a->fd, &head, NULL, 0, NULL, 0);
+    uv_close((uv_handle_t *)&a->poll, NULL);
+    close(a->fd);
+    a->fd = -1;
+    a->peer = 0;
+}
+
+int
+agent_on_trainer_declined(struct worker *w, const struct frame_head *h,
+                          const void *body, struct err *err)
+{
+    struct agent *a = w->model->engine_state;
+    struct err why = ERR_INIT;
+
+    (void)body;
+    if (!a->trainer.is_waiting || a->stage != AGENT_STARTED)
+        return worker_refuse(h, err);
+    a->trainer.is_waiting = false;
+    if (!*a->trainer.advice) {
+        let_go_on(a);
+        return 0;
+    }
+    err_set(&why, ERR_CONFIG,
+            "the script's trainer cannot join by itself under policy "
+            "\"%.100s\": use -p balance, or %s",
+            a->job.policy, a->trainer.advice);
+    uplink_end(&w->up, &why);
+    return 0;
+}
