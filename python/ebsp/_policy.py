@@ -14,8 +14,8 @@ _HEAD = struct.Struct("II")
 def ask_for_lockstep(advice: str = "") -> None:
     """A run without -p ends this process, and begins again under balance.
 
-    Any other run fails and shows `advice`, which says how to change the script
-    for its policy. Without advice it lets this call return instead.
+    Any other run fails and shows `advice`. Without advice it lets this call
+    return instead.
     """
     if os.environ.get("EBSP_HOOK") != "auto":  # the run expects no trainer
         return

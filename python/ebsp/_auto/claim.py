@@ -23,9 +23,9 @@ def is_open() -> bool:
     return not _imports_later
 
 
-def take(example: str = "plain.py") -> bool:
-    """Returns whether the training that begins is the one to join. The example
-    has the lines that it needs where mini-batches are dealt."""
+def take(example: str = "") -> bool:
+    """Returns whether the training that begins is the one to join. An example
+    has the lines with which it could join where mini-batches are dealt."""
     global _claimant
     if _claimant == os.getpid():
         raise Error("the command begins a second training, but a run has only "
@@ -34,8 +34,9 @@ def take(example: str = "plain.py") -> bool:
     if not is_open():
         return False
     if not _process.is_lockstep():
-        _policy.ask_for_lockstep(f"add the lines of examples/{example}; see "
-                                 "TRAINERS in ebsp-dealt(7)")
+        other = (f", or add the lines of examples/{example}; see TRAINERS in "
+                 "ebsp-dealt(7)")
+        _policy.ask_for_lockstep("use -p balance" + (other if example else ""))
         return False
     _claimant = os.getpid()
     if library := os.environ.get("EBSP_HOOK_LIBRARY"):

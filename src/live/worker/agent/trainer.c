@@ -57,7 +57,7 @@ agent_on_trainer_declined(struct worker *w, const struct frame_head *h,
     }
     err_set(&why, ERR_CONFIG,
             "the script's trainer cannot join by itself under policy "
-            "\"%.100s\": use -p balance, or %s",
+            "\"%.100s\": %s",
             a->job.policy, a->trainer.advice);
     uplink_end(&w->up, &why);
     return 0;
