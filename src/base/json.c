@@ -3,6 +3,7 @@
 
 #include "base/buf.h"
 #include "base/err.h"
+#include "base/json/mistake.h"
 #include "base/json/place.h"
 #include "base/mem.h"
 #include "base/str.h"
@@ -51,7 +52,7 @@ json_doc_parse(struct json_doc *d, const char *name, const char *text,
     d->root = json_loadb(d->text, len, JSON_REJECT_DUPLICATES, &je);
     if (!d->root) {
         err_set(err, ERR_CONFIG, "%s:%d:%d: %s", name, je.line, je.column,
-                je.text);
+                json_name_mistake(&je, d->text, len));
         json_doc_release(d);
         return -1;
     }

@@ -10,6 +10,7 @@ libebsp_a_SOURCES += \
 	src/base/hint.c src/base/hint.h \
 	src/base/json.c src/base/json.h \
 	src/base/json/cursor.c \
+	src/base/json/mistake.c src/base/json/mistake.h \
 	src/base/json/place.c src/base/json/place.h \
 	src/base/json/pos.c \
 	src/base/json/python.c src/base/json/python.h \

@@ -452,3 +452,25 @@ way_out() {
     expect 3 eval given.safetensors
     expect 0 eval given.safetensors --data-dir here/sets
 }
+
+@test "a comment or a trailing comma in JSON is named" {
+    local text
+    for text in '// a\n{}' '{"a": 1 /* b */}' '{"é": [ # b\n]}' '{} // a'; do
+        printf '%b' "$text" >j.json
+        expect 3 train j.json
+        stderr_has 'JSON allows no comments'
+    done
+    for text in '{"a": 1,\n}' '{"a": [1,\n]}'; do
+        printf '%b' "$text" >j.json
+        expect 3 bench lenet5-digits --scenario j.json
+        stderr_has 'j.json:2:1: JSON allows no trailing comma'
+    done
+    for text in '{"a": "\\#"}' '{"a": 1/2}' '{"a": }' '{"a": ",}'; do
+        printf '%b' "$text" >j.json
+        expect 3 train j.json
+        stderr_has " near '"
+    done
+    printf '%s\n' '{"text": "a"}' '{"text": "b",}' >t.jsonl
+    expect 3 train gpt-small --data t.jsonl
+    stderr_has 'JSON allows no trailing comma'
+}

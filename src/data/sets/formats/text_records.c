@@ -3,6 +3,7 @@
 
 #include "base/buf.h"
 #include "base/err.h"
+#include "base/json/mistake.h"
 #include "base/json/python.h"
 #include "base/mem.h"
 #include "base/str.h"
@@ -295,7 +296,7 @@ take_record(struct text_records *r, const char *text, size_t n, struct err *err)
         status = err_nomem(err);
     } else if (!turns_out_stray(r)) {
         status = err_set(err, ERR_CONFIG, "damaged JSON in this record: %s%s",
-                         str_show(shown, why.text),
+                         str_show(shown, json_name_mistake(&why, text, n)),
                          r->n_records == 0 ? "; " PLAIN_HINT : "");
     }
     json_decref(record);
