@@ -133,3 +133,10 @@ birds() {
     stderr_has 'samples are no pictures'
     expect 2 data show
 }
+
+@test "an empty column of labels is named, with the way to choose another" {
+    printf '%s\n' size,kind,notes 7,a, 2,b, 9,a, 2,b, 5,a, >t.csv
+    expect 3 data show t.csv
+    stderr_has 'column "notes" is empty; choose another one with --set data.label=NAME'
+    expect 0 data show t.csv --set data.label=kind
+}

@@ -296,10 +296,14 @@ choose_label(struct look *l, struct err *err)
     const struct looked *label = &l->column[l->label];
     const struct column_cells *c = &label->cells;
     const char *unused;
+    char shown[STR_SHOWN];
 
     if (c->n == 0)
-        return err_set(err, ERR_CONFIG, "%s: the label's column is empty",
-                       l->name);
+        return err_set(err, ERR_CONFIG,
+                       "%s: the label's column \"%s\" is empty; choose another "
+                       "one with --set data.label=NAME",
+                       l->name,
+                       str_show(shown, sheet_get_name(l->sheet, l->label)));
     if (!label->is_told && guess(l, l->label, &unused, err) != 0)
         return -1;
     l->to->is_target =
