@@ -28,12 +28,7 @@ case " $* " in
 esac
 exec "$EBSP" "$@" "${less[@]}"
 END
-    cat >bin/pkg-config <<'END'
-#!/usr/bin/env bash
-# As after `make install`, of which install.bats is the proof.
-echo "-I$EBSP_SRCDIR/include"
-END
-    chmod +x bin/ebsp bin/pkg-config
+    chmod +x bin/ebsp
     PATH=$PWD/bin:$PATH
 }
 
