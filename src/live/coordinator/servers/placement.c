@@ -132,13 +132,15 @@ on_have(void *ctx, uint32_t k, const struct msg_have *m)
 
 /* ---- the table ----------------------------------------------------------- */
 
+/* The cause comes last, because it may end with quoted output. */
 static void
 on_lost(void *ctx, uint32_t k, const struct err *why)
 {
-    struct err err = ERR_INIT;
+    const struct coordinator *co = ctx;
+    struct err err = *why;
 
-    err_set(&err, why->code, "%s; its part of the parameters is gone",
-            why->text);
+    if (co->state.phase != COORDINATOR_STARTING)
+        err_wrap(&err, "a part of the parameters is gone");
     servers_on_lost(ctx, k, &err);
 }
 
