@@ -38,3 +38,20 @@ load jobs
     stderr_has 'no column "rates", did you mean "rate"?'
     expect 2 top run -d 0
 }
+
+@test "top and report call a host by the name that was given" {
+    local view
+    cat >ssh <<'END'
+#!/usr/bin/env bash
+while [ "$1" != -- ]; do shift || exit; done
+exec sh -c "${*:3}"
+END
+    chmod +x ssh
+    blobs_job j.json
+    expect 0 train j.json -r run --hosts somebody@127.0.0.2,somebody@127.0.0.3 \
+        --ssh "$PWD/ssh" --remote-path "$EBSP"
+    for view in top:--once report:--text; do
+        expect 0 "${view%:*}" "${view#*:}" run
+        [[ $output =~ 0\ +somebody@127.0.0.2\ .*1\ +somebody@127.0.0.3\  ]]
+    done
+}

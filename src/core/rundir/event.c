@@ -75,8 +75,11 @@ read_hello(struct event *e, struct err *err)
     int64_t pid = 0;
 
     if (get_text(e, "host", &e->hello.host, err) != 0 ||
+        get_text(e, "alias", &e->hello.alias, err) != 0 ||
         jcur_int_or(&e->at, "pid", 1, INT32_MAX, &pid, err) != 0)
         return -1;
+    if (!*e->hello.alias)
+        e->hello.alias = e->hello.host;
     e->hello.pid = (int32_t)pid;
     return 0;
 }

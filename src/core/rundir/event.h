@@ -84,8 +84,9 @@ struct event_run {
     uint32_t job;      /* number of job-NUMBER.json */
 };
 
-struct event_hello { /* also for "ready" */
-    const char *host;
+struct event_hello {   /* also for "ready" */
+    const char *host;  /* what the machine calls itself */
+    const char *alias; /* what the user calls it, which may be the same */
     int32_t pid;
 };
 

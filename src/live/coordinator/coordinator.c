@@ -95,10 +95,7 @@ on_peer(void *ctx, struct conn *c, const struct msg_hello *hello,
     if (away_since_ns)
         outage_tell_return(w, away_since_ns);
     events_begin(co->c.events, clock_now_ns(), "hello");
-    events_uint(co->c.events, "rank", w->rank);
-    events_uint(co->c.events, "life", w->life);
-    events_str(co->c.events, "host", w->host);
-    events_uint(co->c.events, "pid", w->pid);
+    slot_describe_process(w);
     events_end(co->c.events);
     coordinator_send_emulation(w);
     if (co->engine->is_idle_until_ready)

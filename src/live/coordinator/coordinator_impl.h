@@ -294,6 +294,11 @@ struct msg_address coordinator_get_address(const struct coordinator *co,
 extern const struct conn_handlers slot_handlers;
 void slot_attach(struct worker_slot *w, struct conn *c,
                  const struct msg_hello *hello);
+/* The name that the user has given to its host, which ssh and add-worker take.
+ * w->host is what the machine calls itself. */
+const char *slot_name_host(const struct worker_slot *w);
+/* Adds to an event which process the worker is, and where. */
+void slot_describe_process(const struct worker_slot *w);
 /* Closes the connection; none of its handlers run again. */
 void slot_detach(struct worker_slot *w);
 /* Limits the size of the frames that the worker may send. */

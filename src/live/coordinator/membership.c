@@ -79,10 +79,7 @@ coordinator_worker_ready(struct coordinator *co, struct worker_slot *w)
     w->trust.bad = w->trust.parked = false;
     order_drop_copy(&w->order);
     events_begin(co->c.events, co->clock.now_ns, "ready");
-    events_uint(co->c.events, "rank", w->rank);
-    events_uint(co->c.events, "life", w->life);
-    events_str(co->c.events, "host", w->host);
-    events_uint(co->c.events, "pid", w->pid);
+    slot_describe_process(w);
     events_seconds(co->c.events, "setup", w->sums.setup_ns);
     events_end(co->c.events);
     log_info(co->c.log, "run",

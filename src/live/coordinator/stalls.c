@@ -108,18 +108,6 @@ is_later_than(const struct worker_slot *w, int64_t limit_ns)
 
 /* ---- naming -------------------------------------------------------------- */
 
-/* These warnings send the user to the host, so they have the name that ssh and
- * add-worker take.  w->host is what the machine calls itself. */
-static const char *
-name_host(const struct worker_slot *w)
-{
-    const struct coordinator_config *c = &w->coordinator->c;
-
-    return w->seat || c->starter->is_here(c->starter_ctx, w->rank)
-               ? w->host
-               : c->starter->get_host(c->starter_ctx, w->rank);
-}
-
 static void
 add_ctl(const struct coordinator *co, const char *before, struct buf *to)
 {
@@ -167,7 +155,7 @@ name_if_stalled(struct worker_slot *w)
     add_remedy(w, &remedy);
     log_warn(w->coordinator->c.log, "run",
              "worker %u (%s) has made no step for %s: %s\n%s", w->rank,
-             name_host(w), show_time(time, w->stall.delay_ns),
+             slot_name_host(w), show_time(time, w->stall.delay_ns),
              describe_doing(w, doing, sizeof doing),
              remedy.bad ? "" : remedy.data);
     buf_release(&remedy);
@@ -194,7 +182,7 @@ stalls_check_finishing(struct worker_slot *w, int64_t now)
     add_ctl(co, "to end the run without it: ", &remedy);
     log_warn(co->c.log, "run",
              "worker %u (%s) still runs %s after the training: %s\n%s stop",
-             w->rank, name_host(w), show_time(time, delay_ns),
+             w->rank, slot_name_host(w), show_time(time, delay_ns),
              has_reported(w) ? w->stall.doing : "its program has not ended",
              remedy.bad ? "" : remedy.data);
     buf_release(&remedy);
@@ -226,7 +214,7 @@ name_for_stop(struct worker_slot *w)
         co->c.log, "checkpoint",
         "the last checkpoint waits for worker %u (%s): %s\n%s are not "
         "saved yet",
-        w->rank, name_host(w), describe_doing(w, doing, sizeof doing),
+        w->rank, slot_name_host(w), describe_doing(w, doing, sizeof doing),
         trained_model_describe_unsaved(co->model, unsaved, sizeof unsaved));
 }
 

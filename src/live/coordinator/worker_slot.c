@@ -15,6 +15,30 @@ slot_set_limits(const struct worker_slot *w)
     conn_set_limits(w->conn, co->engine->max_body, transfer_max_bulk(w->model));
 }
 
+const char *
+slot_name_host(const struct worker_slot *w)
+{
+    const struct coordinator_config *c = &w->coordinator->c;
+
+    return w->seat || c->starter->is_here(c->starter_ctx, w->rank)
+               ? w->host
+               : c->starter->get_host(c->starter_ctx, w->rank);
+}
+
+void
+slot_describe_process(const struct worker_slot *w)
+{
+    struct events *e = w->coordinator->c.events;
+    const char *alias = slot_name_host(w);
+
+    events_uint(e, "rank", w->rank);
+    events_uint(e, "life", w->life);
+    events_str(e, "host", w->host);
+    events_uint(e, "pid", w->pid);
+    if (strcmp(alias, w->host) != 0)
+        events_str(e, "alias", alias);
+}
+
 void
 slot_attach(struct worker_slot *w, struct conn *c,
             const struct msg_hello *hello)

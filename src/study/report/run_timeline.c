@@ -135,7 +135,7 @@ on_run(struct run_timeline *s, const struct event *e, struct err *err)
 static int
 on_ready(struct run_timeline *s, const struct event *e, struct err *err)
 {
-    struct timeline_worker w = {.rank = e->rank, .host = e->hello.host};
+    struct timeline_worker w = {.rank = e->rank, .host = e->hello.alias};
 
     return CALL(s, on_worker, &w, err);
 }

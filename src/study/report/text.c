@@ -9,8 +9,9 @@
 #include <math.h>
 #include <string.h>
 
-#define HOST   16
-#define COLUMN 11
+#define MIN_HOST 16
+#define MAX_HOST 48
+#define COLUMN   11
 
 /* Columns of the overview. */
 static const struct column {
@@ -153,17 +154,29 @@ consensus(const struct run_data_peers *p, FILE *f)
                 p->n_cut);
 }
 
+static int
+get_host_width(const struct run_data *a)
+{
+    size_t most = MIN_HOST;
+
+    for (size_t r = 0; r < a->n_workers; r++)
+        if (a->worker[r].host && strlen(a->worker[r].host) > most)
+            most = strlen(a->worker[r].host);
+    return most < MAX_HOST ? (int)most : MAX_HOST;
+}
+
 static void
 workers(const struct run_data *a, FILE *f)
 {
     char label[160], host[STR_SHOWN];
+    int width = get_host_width(a);
 
     str_escape(label, sizeof label, a->label, strlen(a->label));
-    fprintf(f, "\n%s: seconds of the workers%s\n%-7s %-16s %10s", label,
+    fprintf(f, "\n%s: seconds of the workers%s\n%-7s %-*s %10s", label,
             json_is_true(json_object_get(a->summary.root, "resumed"))
                 ? " since the run was resumed"
                 : "",
-            "worker", "host", "iterations");
+            "worker", width, "host", "iterations");
     for (int k = 0; k < N_PARTS; k++)
         fprintf(f, " %*s", COLUMN - 1, part_names[k]);
     fputc('\n', f);
@@ -173,7 +186,7 @@ workers(const struct run_data *a, FILE *f)
         if (!w->is_used)
             continue;
         fprintf(f, "%-7zu %s %10llu", r,
-                str_cell(host, w->host ? w->host : "", HOST),
+                str_cell(host, w->host ? w->host : "", width),
                 (unsigned long long)w->iterations);
         for (int k = 0; k < N_PARTS; k++)
             fprintf(f, " %*.3f", COLUMN - 1, w->part_s[k]);
