@@ -426,6 +426,12 @@ terminals(void)
     ok(!strstr(t.seen, "--resume"), "lines end where it ends");
     is_int(close_terminal(&t), 0, "q quits");
 
+    open_terminal(&t, run, 40);
+    ok(wait_for(&t, "q quit") && strstr(t.seen, "--resume") &&
+           strstr(t.seen, "staleness") && strstr(t.seen, "most"),
+       "a window that is high enough wraps the head between words");
+    is_int(close_terminal(&t), 0, "and quits");
+
     setenv("NO_COLOR", "1", 1);
     open_terminal(&t, run, 100);
     ok(wait_for(&t, "q quit") && !strstr(t.seen, "31m") &&

@@ -8,6 +8,9 @@
 #include <string.h>
 #include <unistd.h>
 
+#define MIN_ROWS 4 /* of workers, which a wrapped head must leave */
+#define INDENT   2 /* of the rest of a wrapped line */
+
 static SCREEN *screen; /* a process has one terminal */
 
 bool
@@ -70,30 +73,58 @@ get_attributes(enum top_look look)
     return a;
 }
 
-static void
-draw_line(int y, const struct top_line *l)
+/* The length of the whole words that fit.  Only a word that is wider than the
+ * screen is cut. */
+static size_t
+fit_words(const char *text, int columns)
+{
+    size_t width = columns > 0 ? (size_t)columns : 1, n = width;
+
+    if (strlen(text) <= width)
+        return strlen(text);
+    while (n > 0 && text[n] != ' ')
+        n--;
+    return n > 0 ? n : width;
+}
+
+/* Draws from row y on, and wraps no further than into row `last`.  Returns the
+ * next free row. */
+static size_t
+draw_line(size_t y, size_t last, const struct top_line *l)
 {
     attr_t a = get_attributes(l->look);
+    const char *text = l->text;
+    int x = 0;
 
     attron(a);
-    mvaddnstr(y, 0, l->text, COLS);
+    do {
+        size_t n = fit_words(text, COLS - x);
+
+        mvaddnstr((int)y, x, text, (int)n);
+        text += n + strspn(text + n, " ");
+        x = INDENT;
+    } while (++y <= last && *text);
     attroff(a);
+    return y;
 }
 
 size_t
 top_screen_draw(const struct top_page *p, size_t first, size_t *rows)
 {
     size_t height = LINES > 0 ? (size_t)LINES : 1, n = p->n - p->n_head;
+    size_t needed = p->n_head + (n < MIN_ROWS ? n : MIN_ROWS) + 1;
+    size_t spare = height > needed ? height - needed : 0, y = 0;
 
-    *rows = height > p->n_head + 1 ? height - p->n_head - 1 : 0;
+    erase();
+    /* The last line of the head has the titles of the columns. */
+    for (size_t i = 0; i < p->n_head && y < height; i++)
+        y = draw_line(y, i + 1 < p->n_head ? i + spare : y, &p->line[i]);
+    *rows = height > y + 1 ? height - y - 1 : 0;
     if (first + *rows > n)
         first = n > *rows ? n - *rows : 0;
-    erase();
-    for (size_t y = 0; y < p->n_head && y < height; y++)
-        draw_line((int)y, &p->line[y]);
     for (size_t i = 0; i < *rows && first + i < n; i++)
-        draw_line((int)(p->n_head + i), &p->line[p->n_head + first + i]);
-    if (height > p->n_head) {
+        y = draw_line(y, y, &p->line[p->n_head + first + i]);
+    if (height > y) {
         move((int)height - 1, 0);
         addnstr("q quit   < > sort   r reverse   arrows scroll", COLS - 1);
     }
