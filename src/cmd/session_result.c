@@ -103,8 +103,9 @@ print_baseline(const struct train *t, double accuracy, double loss)
     if (d->n_classes)
         printf("always guessing %s gives %.2f%%\n", guess, 100 * base.accuracy);
     else
-        printf("always guessing %s gives an error of %s\n", guess,
-               evaluation_error_text(error, d, base.loss));
+        printf(
+            "always guessing %s gives an error of %s\n", guess,
+            evaluation_error_text(error, evaluation_get_error(d, base.loss)));
     if (baseline_is_beaten(d, &base, accuracy, loss))
         return;
     fflush(stdout); /* the result first, when both go to the same file */

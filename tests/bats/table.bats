@@ -192,8 +192,14 @@ members() {
     }
     shows 'test error [0-9].*evaluated at epoch 2' train table -r run "$@"
     json_true run/summary.json '.test_accuracy == null and .best_accuracy == null'
-    shows 'accuracy -, best -, test loss [0-9]' top --once run
-    shows ' - +- +[0-9]' report --text run
+    [[ $output =~ test\ error\ ([0-9.]+) ]]
+    local error=${BASH_REMATCH[1]}
+    shows "test error $error, best [0-9.]+, test loss [0-9]" top --once run
+    shows "status +best error +error +loss.*done +[0-9.]+ +$error " report --text run
+    expect 0 report run -o page.html
+    grep -F "<dt>final error</dt><dd>$error<" page.html
+    grep -q 'Test error against samples' page.html
+    run ! grep 'accuracy</dt>' page.html
     shows $'\ntest loss [0-9]' replay run
     ebsp replay run --json | jq_true '.test_accuracy == null and .test_loss > 0'
     ebsp eval run --json | jq_true '.test_accuracy == null and .test_loss > 0'

@@ -5,6 +5,7 @@
 #include "base/rate.h"
 #include "base/str.h"
 #include "cmd/top/top.h"
+#include "core/job/evaluate.h"
 #include "core/rundir/rundir.h"
 #include "live/run/progress.h"
 
@@ -175,6 +176,25 @@ add_peers(struct top_view *v, const struct run_stats_peers *p)
                          ", cut edges %llu", (unsigned long long)p->cuts);
 }
 
+/* The last evaluation, with the figures that it has. */
+static const char *
+describe_evaluation(char to[160], const struct run_stats *t)
+{
+    char figure[96] = "", a[32], b[32];
+
+    if (!isnan(t->error))
+        (void)str_printf(figure, sizeof figure, "%s error %s, best %s, ",
+                         t->measured, evaluation_error_text(a, t->error),
+                         evaluation_error_text(b, t->best_error));
+    else if (!isnan(t->best_accuracy))
+        (void)str_printf(figure, sizeof figure, "%s accuracy %s, best %s, ",
+                         t->measured, top_decimal(a, t->accuracy, 2, 100, "%"),
+                         top_decimal(b, t->best_accuracy, 2, 100, "%"));
+    (void)str_printf(to, 160, "%s%s loss %s", figure, t->measured,
+                     top_decimal(a, t->test_loss, 4, 1, ""));
+    return to;
+}
+
 /* Each model takes the place of the run's loss and accuracy. */
 static void
 describe_models(struct top_view *v, const struct run_stats *t)
@@ -187,12 +207,14 @@ describe_models(struct top_view *v, const struct run_stats *t)
 
         (void)str_printf(
             v->training + len, sizeof v->training - len,
-            "%s%s: %s %s, loss %s, accuracy %s", len ? "; " : "",
+            "%s%s: %s %s, loss %s, %s %s", len ? "; " : "",
             str_escape(name, sizeof name, m->name, strlen(m->name)),
             m->phase == RUN_TRAINING ? "epoch" : "ended at epoch",
             top_decimal(a, run_stats_epoch(m), 2, 1, ""),
             top_decimal(b, run_stats_loss(m), 4, 1, ""),
-            top_decimal(c, m->accuracy, 2, 100, "%"));
+            isnan(m->error) ? "accuracy" : "error",
+            isnan(m->error) ? top_decimal(c, m->accuracy, 2, 100, "%")
+                            : evaluation_error_text(c, m->error));
     }
 }
 
@@ -204,7 +226,7 @@ make_head(struct top_view *v, const struct top_source *s,
     const struct top_past *past =
         are_rare(t->updates, s->now - t->started) ? NULL : window;
     double rate = get_rate(s, past), mean = NAN;
-    char a[32], b[32], c[32], d[32], steps[80] = "";
+    char a[32], b[32], c[32], d[32], steps[80] = "", scores[160];
     uint32_t n_workers =
         s->life == TOP_ENDED ? t->workers : run_stats_present(t);
 
@@ -219,12 +241,9 @@ make_head(struct top_view *v, const struct top_source *s,
                      !past && t->samples_before ? " since the resume" : "",
                      (unsigned long long)t->version,
                      s->behind ? " (events are still being read)" : "");
-    (void)str_printf(v->training, sizeof v->training,
-                     "loss %s, %s accuracy %s, best %s, %s loss %s",
-                     top_decimal(a, run_stats_loss(t), 4, 1, ""), t->measured,
-                     top_decimal(b, t->accuracy, 2, 100, "%"),
-                     top_decimal(c, t->best_accuracy, 2, 100, "%"), t->measured,
-                     top_decimal(d, t->test_loss, 4, 1, ""));
+    (void)str_printf(v->training, sizeof v->training, "loss %s, %s",
+                     top_decimal(a, run_stats_loss(t), 4, 1, ""),
+                     describe_evaluation(scores, t));
     if (t->model)
         describe_models(v, t);
     if (t->has_peers)

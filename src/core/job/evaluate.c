@@ -178,10 +178,17 @@ get_unit(const struct dataset *d)
     return deviation;
 }
 
-const char *
-evaluation_error_text(char to[32], const struct dataset *d, double loss)
+double
+evaluation_get_error(const struct dataset *d, double loss)
 {
-    double error = sqrt(loss) * get_unit(d);
+    return d && d->n_classes == 0 ? sqrt(loss) * get_unit(d) : NAN;
+}
+
+const char *
+evaluation_error_text(char to[32], double error)
+{
+    if (isnan(error))
+        return "-";
 
     snprintf(to, 32, error >= 1000 && error < 1e20 ? "%.0f" : "%.4g", error);
     return to;
@@ -212,6 +219,7 @@ evaluation_text(char to[96], const struct dataset *d, const char *of,
                  loss);
     else
         snprintf(to, 96, "error %s, %s loss %.4f",
-                 evaluation_error_text(number, d, loss), of, loss);
+                 evaluation_error_text(number, evaluation_get_error(d, loss)),
+                 of, loss);
     return to;
 }

@@ -24,9 +24,11 @@ struct evaluation {
 const char *evaluation_text(char to[96], const struct dataset *d,
                             const char *of, double accuracy, double loss);
 
-/* Only that error, for a mean squared error of `loss`: "12.34". */
-const char *evaluation_error_text(char to[32], const struct dataset *d,
-                                  double loss);
+/* Only that error, for a mean squared error of `loss`.  NAN if the data have
+ * classes, or if d is NULL. */
+double evaluation_get_error(const struct dataset *d, double loss);
+/* "12.34", or "-" for NAN. */
+const char *evaluation_error_text(char to[32], double error);
 
 struct evaluator;
 

@@ -310,6 +310,7 @@ read_eval(struct event *e, struct err *err)
            get_seconds(e, "at", &v->at_s, err) != 0 ||
            get_seconds(e, "took", &v->took_s, err) != 0 ||
            get_measure(e, "loss", &v->loss, err) != 0 ||
+           get_measure(e, "error", &v->error, err) != 0 ||
            get_measure(e, "own_accuracy", &v->own_accuracy, err) != 0 ||
            get_measure(e, "accuracy", &v->accuracy, err) != 0;
 }

@@ -202,6 +202,7 @@ struct event_eval {
     double at_s; /* seconds of training at the snapshot */
     double took_s;
     double loss, accuracy;
+    double error;        /* of a regression, in the unit of its targets */
     double own_accuracy; /* mean of the workers' models */
     bool is_validation;  /* of validation samples, not of those for testing */
 };

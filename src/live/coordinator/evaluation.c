@@ -33,11 +33,17 @@ trained_model_evaluate(struct trained_model *m, bool final)
 }
 
 static void
-describe_accuracy(struct events *e, const struct evaluation *v)
+describe_scores(const struct trained_model *m, const struct evaluation *v)
 {
+    struct events *e = m->c.events;
+    double error = evaluation_get_error(m->c.data, v->loss);
+
+    events_num(e, "loss", v->loss);
     events_num(e, "accuracy", v->accuracy);
     if (!isnan(v->worst))
         events_num(e, "worst", v->worst);
+    if (!isnan(error))
+        events_num(e, "error", error);
 }
 
 /* The kept model on the test samples. */
@@ -49,8 +55,7 @@ on_tested(struct trained_model *m, const struct eval_thread_result *r)
                                   r->best.samples, r->eval.worst};
     events_begin(m->c.events, clock_now_ns(), "best");
     events_uint(m->c.events, "samples", r->best.samples);
-    events_num(m->c.events, "loss", r->eval.loss);
-    describe_accuracy(m->c.events, &r->eval);
+    describe_scores(m, &r->eval);
     events_seconds(m->c.events, "took", r->cost_ns);
     events_end(m->c.events);
     log_info(m->c.log, "evaluation",
@@ -90,8 +95,7 @@ eval_event(struct trained_model *m, const struct eval_thread_result *r)
     events_begin(m->c.events, clock_now_ns(), "eval");
     events_uint(m->c.events, "samples", r->samples);
     events_seconds(m->c.events, "at", r->taken_ns - m->state->start_ns);
-    events_num(m->c.events, "loss", r->eval.loss);
-    describe_accuracy(m->c.events, &r->eval);
+    describe_scores(m, &r->eval);
     events_seconds(m->c.events, "took", r->cost_ns);
     if (trained_model_has_validation(m))
         events_str(m->c.events, "of", "validation");

@@ -356,6 +356,8 @@ put_scores(json_t *v, const struct summary *s)
     PUT("train_loss", number(s->st.loss));
     PUT("test_loss", number(test.loss));
     PUT("test_accuracy", number(test.accuracy));
+    if (m->c.data && m->c.data->n_classes == 0)
+        PUT("test_error", number(evaluation_get_error(m->c.data, test.loss)));
     if (!isnan(test.worst))
         PUT("test_worst", number(test.worst));
     if (!isnan(m->eval.own.accuracy))

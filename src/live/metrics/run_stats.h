@@ -87,6 +87,7 @@ struct run_stats {
     double loss_sum, loss_one;                 /* fading mean: sum, weight */
     double lr;                                 /* of the last update, or NaN */
     double accuracy, best_accuracy, test_loss; /* NaN before the first */
+    double error, best_error;                  /* of a regression, else NaN */
     const char *measured; /* by evaluations: "test" or "validation" samples */
     uint64_t eval_samples;
     uint64_t stale[RUN_STALENESS], stale_count, stale_sum, stale_max;

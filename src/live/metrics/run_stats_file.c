@@ -55,6 +55,8 @@ static const struct field of_run[] = {
     OF_RUN(accuracy, REAL),
     OF_RUN(best_accuracy, REAL),
     OF_RUN(test_loss, REAL),
+    OF_RUN(error, REAL),
+    OF_RUN(best_error, REAL),
     OF_RUN(eval_samples, U64),
     OF_RUN(stale, U64),
     OF_RUN(stale_count, U64),

@@ -19,6 +19,8 @@ run_stats_clear(struct run_stats *t)
                             .accuracy = NAN,
                             .best_accuracy = NAN,
                             .test_loss = NAN,
+                            .error = NAN,
+                            .best_error = NAN,
                             .measured = "test",
                             .superstep_s = NAN,
                             .peers = {.distance = NAN, .own_accuracy = NAN},
@@ -73,6 +75,8 @@ on_eval(struct run_stats *t, const struct event *e)
     t->eval_samples = (uint64_t)e->eval.samples;
     t->measured = e->eval.is_validation ? "validation" : "test";
     t->test_loss = e->eval.loss;
+    t->error = e->eval.error;
+    t->best_error = fmin(t->best_error, t->error);
     t->peers.own_accuracy = e->eval.own_accuracy;
     t->accuracy = e->eval.accuracy;
     if (!(t->best_accuracy >= t->accuracy))

@@ -71,6 +71,10 @@ take_curves(struct run_data *a)
         f->best_accuracy = fmax(f->best_accuracy, a->accuracy.point[i].max);
     if (a->accuracy.n)
         f->accuracy = curve_mean(&a->accuracy.point[a->accuracy.n - 1]);
+    for (size_t i = 0; i < a->error.n; i++)
+        f->best_error = fmin(f->best_error, a->error.point[i].min);
+    if (a->error.n)
+        f->error = curve_mean(&a->error.point[a->error.n - 1]);
     if (a->test_loss.n)
         f->test_loss = curve_mean(&a->test_loss.point[a->test_loss.n - 1]);
     if (a->train_loss.n)
@@ -114,6 +118,8 @@ take_facts(struct run_data *a)
         .samples = (double)a->samples,
         .accuracy = NAN,
         .best_accuracy = NAN,
+        .error = NAN,
+        .best_error = NAN,
         .test_loss = NAN,
         .train_loss = NAN,
         .mean_staleness = NAN,
@@ -141,6 +147,7 @@ take_facts(struct run_data *a)
     take(a, "samples_per_second", &f->rate);
     take(a, "test_accuracy", &f->accuracy);
     take(a, "best_accuracy", &f->best_accuracy);
+    take(a, "test_error", &f->error);
     take(a, "test_loss", &f->test_loss);
     take(a, "train_loss", &f->train_loss);
     take(a, "updates", &f->updates);
@@ -220,6 +227,24 @@ run_data_conclude(struct run_data *a, struct err *err)
     }
     a->facts.link_share = get_link_share(a);
     return 0;
+}
+
+double
+run_data_get_fact(const struct run_data *a, size_t offset)
+{
+    double v;
+
+    memcpy(&v, (const char *)&a->facts + offset, sizeof v);
+    return v;
+}
+
+bool
+run_data_have_fact(const struct run_data *a, size_t n, size_t offset)
+{
+    for (size_t i = 0; i < n; i++)
+        if (!isnan(run_data_get_fact(&a[i], offset)))
+            return true;
+    return false;
 }
 
 double

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include "base/mem.h"
 #include "study/report/figures.h"
 
 #include <math.h>
@@ -20,6 +21,12 @@ static const struct curve *
 get_accuracy(const struct run_data *a)
 {
     return &a->accuracy;
+}
+
+static const struct curve *
+get_error(const struct run_data *a)
+{
+    return &a->error;
 }
 
 static const struct curve *
@@ -215,7 +222,7 @@ draw(struct page *p, const struct run_data *a, size_t n, const struct view *v,
     plot_begin(&b, &f, x, v->y);
     if (isfinite(least))
         buf_adds(&b, "set logscale y\nset format y '%g'\n");
-    else if (!v->is_noisy)
+    else if (v->scale == 100) /* a percentage */
         buf_adds(&b, "set yrange [*:*<100]\n");
     buf_addf(&b, "set xrange [0:%.7g]\n", last / unit);
     if (put_curves(&b, a, n, v, axis, unit, least, &p->why) != 0)
@@ -243,6 +250,11 @@ figures_learning(struct page *p, const struct run_data *a, size_t n)
          .y = "accuracy, %",
          .get = get_accuracy,
          .scale = 100},
+        {.title = is_validated ? "Validation error" : "Test error",
+         .about = "in the unit of the targets",
+         .y = "error",
+         .get = get_error,
+         .scale = 1},
         {.title = "Loss",
          .about = is_validated ? "of the mini-batches of the workers, and of "
                                  "the validation data"
@@ -256,9 +268,11 @@ figures_learning(struct page *p, const struct run_data *a, size_t n)
     };
 
     html_section(p, "learning", "Learning");
-    for (size_t i = 0; i < 2; i++)
+    for (size_t i = 0; i < ARRAY_LEN(views); i++)
         for (int axis = 0; axis < 2; axis++)
             draw(p, a, n, &views[i], axis);
-    draw(p, a, n, &views[0], AXIS_BYTES);
+    for (size_t i = 0; i < ARRAY_LEN(views); i++)
+        if (!views[i].is_noisy)
+            draw(p, a, n, &views[i], AXIS_BYTES);
     html_section_end(p);
 }

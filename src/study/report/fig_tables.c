@@ -3,6 +3,7 @@
 #include "study/report/figures.h"
 
 #include "base/mem.h"
+#include "core/job/evaluate.h"
 #include "core/rundir/verdict.h"
 
 #include <math.h>
@@ -56,6 +57,12 @@ figures_parts(struct page *p)
 
 typedef const char *show_fn(char *to, double v);
 
+static const char *
+show_error(char *to, double v)
+{
+    return isfinite(v) ? evaluation_error_text(to, v) : html_fixed(to, v);
+}
+
 /* A number of a run.  better: 1 if the greatest is best, -1 if the least is, 0
  * if neither. */
 static const struct fact {
@@ -70,6 +77,8 @@ static const struct fact {
     }
     FACT("best accuracy", best_accuracy, html_percent, 1),
     FACT("final accuracy", accuracy, html_percent, 1),
+    FACT("best error", best_error, show_error, -1),
+    FACT("final error", error, show_error, -1),
     FACT("test loss", test_loss, html_fixed, -1),
     FACT("time", seconds, html_seconds, 0),
     FACT("samples/s", rate, html_count, 1),
@@ -86,20 +95,17 @@ static const struct fact {
 #undef FACT
 };
 
-/* The last one is only of decentralized runs. */
+/* Lists the facts that any of the runs has, and returns their number.  The last
+ * one is only of decentralized runs. */
 static size_t
-count_facts(const struct run_data *a, size_t n)
+choose_facts(const struct run_data *a, size_t n, struct fact *to)
 {
-    return ARRAY_LEN(facts) - !run_data_have_peers(a, n);
-}
+    size_t n_chosen = 0;
 
-static double
-get_fact(const struct run_data *a, const struct fact *f)
-{
-    double v;
-
-    memcpy(&v, (const char *)&a->facts + f->offset, sizeof v);
-    return v;
+    for (size_t k = 0; k < ARRAY_LEN(facts) - !run_data_have_peers(a, n); k++)
+        if (run_data_have_fact(a, n, facts[k].offset))
+            to[n_chosen++] = facts[k];
+    return n_chosen;
 }
 
 static double
@@ -108,33 +114,35 @@ best_of(const struct run_data *a, size_t n, const struct fact *f)
     double best = NAN;
 
     for (size_t i = 0; i < n; i++)
-        best = f->better > 0 ? fmax(best, get_fact(&a[i], f))
-                             : fmin(best, get_fact(&a[i], f));
+        best = f->better > 0 ? fmax(best, run_data_get_fact(&a[i], f->offset))
+                             : fmin(best, run_data_get_fact(&a[i], f->offset));
     return f->better ? best : NAN;
 }
 
 static void
-tiles(struct page *p, const struct run_data *a)
+tiles(struct page *p, const struct run_data *a, const struct fact *f,
+      size_t n_facts)
 {
     char text[HTML_NUMBER];
 
     fputs("<dl class=\"tiles wide\">\n<div><dt>status</dt><dd>", p->f);
     html_text(p, a->facts.status);
     fputs("</dd></div>\n", p->f);
-    for (size_t k = 0; k < count_facts(a, 1); k++)
-        fprintf(p->f, "<div><dt>%s</dt><dd>%s</dd></div>\n", facts[k].name,
-                facts[k].show(text, get_fact(a, &facts[k])));
+    for (size_t k = 0; k < n_facts; k++)
+        fprintf(p->f, "<div><dt>%s</dt><dd>%s</dd></div>\n", f[k].name,
+                f[k].show(text, run_data_get_fact(a, f[k].offset)));
     fputs("</dl>\n", p->f);
 }
 
 static void
-comparison(struct page *p, const struct run_data *a, size_t n)
+comparison(struct page *p, const struct run_data *a, size_t n,
+           const struct fact *f, size_t n_facts)
 {
     const char *heads[ARRAY_LEN(facts) + 4] = {"run", "workers", "status"};
     char text[HTML_NUMBER];
 
-    for (size_t k = 0; k < count_facts(a, n); k++)
-        heads[k + 3] = facts[k].name;
+    for (size_t k = 0; k < n_facts; k++)
+        heads[k + 3] = f[k].name;
     fputs("<div class=\"wide\">", p->f);
     html_table(p, heads);
     for (size_t i = 0; i < n; i++) {
@@ -145,12 +153,12 @@ comparison(struct page *p, const struct run_data *a, size_t n)
         fputs("</th>", p->f);
         html_cell(p, html_count(text, a[i].facts.workers));
         html_cell(p, a[i].facts.status);
-        for (size_t k = 0; k < count_facts(a, n); k++) {
-            double v = get_fact(&a[i], &facts[k]);
+        for (size_t k = 0; k < n_facts; k++) {
+            double v = run_data_get_fact(&a[i], f[k].offset);
 
             fprintf(p->f, "<td%s>%s</td>",
-                    v == best_of(a, n, &facts[k]) ? " class=\"best\"" : "",
-                    facts[k].show(text, v));
+                    v == best_of(a, n, &f[k]) ? " class=\"best\"" : "",
+                    f[k].show(text, v));
         }
     }
     html_table_end(p);
@@ -191,11 +199,14 @@ outcomes(struct page *p, const struct run_data *a, size_t n)
 void
 figures_overview(struct page *p, const struct run_data *a, size_t n)
 {
+    struct fact f[ARRAY_LEN(facts)];
+    size_t n_facts = choose_facts(a, n, f);
+
     html_section(p, "overview", "Overview");
     if (n == 1)
-        tiles(p, a);
+        tiles(p, a, f, n_facts);
     else
-        comparison(p, a, n);
+        comparison(p, a, n, f, n_facts);
     if (run_data_have_peers(a, n))
         fputs("<p class=\"note wide\">In a decentralized run, updates are "
               "mixes. Bytes count only what went over connections, not models "

@@ -30,6 +30,7 @@ on_start(void *ctx, const struct timeline_start *v, struct err *err)
     curve_cut(&a->train_loss, 1, samples);
     curve_cut(&a->test_loss, 1, samples);
     curve_cut(&a->accuracy, 1, samples);
+    curve_cut(&a->error, 1, samples);
     curve_cut(&a->superstep, 0, v->at_s - v->zero_s);
     curve_cut(&a->predicted, 0, v->at_s - v->zero_s);
     run_data_peers_start(&a->peers, v->at_s - v->zero_s);
@@ -195,6 +196,7 @@ on_eval(void *ctx, const struct timeline_eval *v, struct err *err)
 
     a->is_validated = v->is_validation;
     if (curve_add(&a->test_loss, v->trained_s, samples, v->loss, err) != 0 ||
+        curve_add(&a->error, v->trained_s, samples, v->error, err) != 0 ||
         run_data_peers_evaluated(&a->peers, v, err) != 0)
         return -1;
     return curve_add(&a->accuracy, v->trained_s, samples, v->accuracy, err);
@@ -308,6 +310,7 @@ run_data_release(struct run_data *a)
     curve_release(&a->train_loss);
     curve_release(&a->test_loss);
     curve_release(&a->accuracy);
+    curve_release(&a->error);
     curve_release(&a->superstep);
     curve_release(&a->predicted);
     run_data_peers_release(&a->peers);

@@ -59,6 +59,7 @@ struct run_data_facts {
     const char *policy, *name;
     double workers, seconds, epochs, samples, rate;
     double accuracy, best_accuracy, test_loss, train_loss;
+    double error, best_error; /* of a regression */
     double updates, pushes, dropped, lost;
     double waiting_share, mean_staleness, max_staleness;
     double link_share; /* of the time: workers only pushed or pulled */
@@ -87,8 +88,8 @@ struct run_data {
     uint64_t samples; /* applied */
     uint64_t updates, n_pushes; /* n_pushes: arrived pushes */
     /* x: seconds of training, samples */
-    struct curve train_loss, test_loss, accuracy;
-    bool is_validated; /* the last two are of validation samples */
+    struct curve train_loss, test_loss, accuracy, error;
+    bool is_validated; /* the last three are of validation samples */
     /* x: seconds of training, number; y: seconds */
     struct curve superstep, predicted;
     uint64_t n_supersteps;
@@ -120,6 +121,10 @@ double run_data_sum(const struct run_data *a, double *wait_s);
 /* Seconds of transfer of all workers; *hidden_s: those hidden behind
  * computing. */
 double run_data_transfer(const struct run_data *a, double *hidden_s);
+/* The number at this offset of its facts. */
+double run_data_get_fact(const struct run_data *a, size_t offset);
+/* Does any of the runs know that number? */
+bool run_data_have_fact(const struct run_data *a, size_t n, size_t offset);
 /* Is any of the runs decentralized? */
 bool run_data_have_peers(const struct run_data *a, size_t n);
 /* Sets labels that distinguish the runs: policies if they differ, else

@@ -409,6 +409,7 @@ on_eval(struct run_timeline *s, const struct event *e, struct err *err)
                               .samples = e->eval.samples,
                               .loss = e->eval.loss,
                               .accuracy = e->eval.accuracy,
+                              .error = e->eval.error,
                               .is_validation = e->eval.is_validation,
                               .own_accuracy = e->eval.own_accuracy,
                               .rank = e->rank};

@@ -92,10 +92,10 @@ struct timeline_eval {
     double took_s;
     double trained_s; /* seconds of training of the snapshot */
     int64_t samples;
-    double loss, accuracy; /* NAN: not finite */
-    bool is_validation;    /* of validation samples, not of those for testing */
-    double own_accuracy;   /* mean of workers' models; NAN: unknown */
-    uint32_t rank;         /* for on_own_eval */
+    double loss, accuracy, error; /* NAN: not finite */
+    bool is_validation;  /* of validation samples, not of those for testing */
+    double own_accuracy; /* mean of workers' models; NAN: unknown */
+    uint32_t rank;       /* for on_own_eval */
 };
 
 /* Any other event. */

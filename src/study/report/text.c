@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/rate.h"
 #include "base/str.h"
+#include "core/job/evaluate.h"
 #include "core/rundir/verdict.h"
 
 #include <math.h>
@@ -13,24 +14,30 @@
 #define MAX_HOST 48
 #define COLUMN   11
 
-/* Columns of the overview. */
+/* Columns of the overview.  One that no run has is left out. */
 static const struct column {
     const char *name;
     size_t offset;
     double scale;
     const char *unit;
     int decimals;
-    bool is_rate; /* a small one gets more decimals */
+    enum {
+        AS_FIXED,
+        AS_RATE,
+        AS_ERROR
+    } form; /* small rates get more decimals */
 } columns[] = {
 #define AT(member) offsetof(struct run_data_facts, member)
-    {"best acc.", AT(best_accuracy), 100, "%", 2, false},
-    {"accuracy", AT(accuracy), 100, "%", 2, false},
-    {"loss", AT(test_loss), 1, "", 4, false},
-    {"seconds", AT(seconds), 1, "", 2, false},
-    {"samples/s", AT(rate), 1, "", 1, true},
-    {"waiting", AT(waiting_share), 100, "%", 1, false},
-    {"staleness", AT(mean_staleness), 1, "", 2, false},
-    {"max", AT(max_staleness), 1, "", 0, false},
+    {"best acc.", AT(best_accuracy), 100, "%", 2, AS_FIXED},
+    {"accuracy", AT(accuracy), 100, "%", 2, AS_FIXED},
+    {"best error", AT(best_error), 1, "", 0, AS_ERROR},
+    {"error", AT(error), 1, "", 0, AS_ERROR},
+    {"loss", AT(test_loss), 1, "", 4, AS_FIXED},
+    {"seconds", AT(seconds), 1, "", 2, AS_FIXED},
+    {"samples/s", AT(rate), 1, "", 1, AS_RATE},
+    {"waiting", AT(waiting_share), 100, "%", 1, AS_FIXED},
+    {"staleness", AT(mean_staleness), 1, "", 2, AS_FIXED},
+    {"max", AT(max_staleness), 1, "", 0, AS_FIXED},
 #undef AT
 };
 
@@ -38,13 +45,14 @@ static void
 put(FILE *f, const struct column *c, const struct run_data *a)
 {
     char text[64] = "-";
-    double v;
+    double v = run_data_get_fact(a, c->offset);
 
-    memcpy(&v, (const char *)&a->facts + c->offset, sizeof v);
-    if (isfinite(v))
+    if (isfinite(v) && c->form == AS_ERROR)
+        (void)evaluation_error_text(text, v);
+    else if (isfinite(v))
         (void)str_printf(text, sizeof text, "%.*f%s",
-                         c->is_rate ? rate_decimals(v, c->decimals)
-                                    : c->decimals,
+                         c->form == AS_RATE ? rate_decimals(v, c->decimals)
+                                            : c->decimals,
                          v * c->scale, c->unit);
     fprintf(f, " %*s", COLUMN - 1, text);
 }
@@ -67,13 +75,15 @@ overview(const struct run_data *a, size_t n, FILE *f)
 
     fprintf(f, "%-*s %-10s", width, "run", "status");
     for (size_t k = 0; k < ARRAY_LEN(columns); k++)
-        fprintf(f, " %*s", COLUMN - 1, columns[k].name);
+        if (run_data_have_fact(a, n, columns[k].offset))
+            fprintf(f, " %*s", COLUMN - 1, columns[k].name);
     fputc('\n', f);
     for (size_t i = 0; i < n; i++) {
         fprintf(f, "%s %-10.10s", str_cell(cell, a[i].label, width),
                 a[i].facts.status);
         for (size_t k = 0; k < ARRAY_LEN(columns); k++)
-            put(f, &columns[k], &a[i]);
+            if (run_data_have_fact(a, n, columns[k].offset))
+                put(f, &columns[k], &a[i]);
         fputc('\n', f);
     }
     for (size_t i = 0; i < n; i++) {
