@@ -45,6 +45,7 @@ document.getElementById("f").onload = (e) => {
                 (n) => d.getElementById(n).textContent.length > 5)).length,
         repeated: ids.filter((v, i) => ids.indexOf(v) !== i),
         wide: d.documentElement.scrollWidth,
+        overview: all("#overview table").map((v) => v.getBoundingClientRect().right),
         // figures that are cut off, or have to be scrolled
         cut: all("figure:not(.wide) .scroll:has(> svg)").filter((v) =>
             v.scrollWidth > v.clientWidth).length,
@@ -90,6 +91,15 @@ END
 figure() {
     TITLE=$1 perl -0777 -ne '
         for (m{<figure.*?</figure>}gs) { print if /\Q$ENV{TITLE}\E/ }' page.html
+}
+
+@test "the overview fits a window of 1200 pixels" {
+    requires command -v chromium
+    train peers gossip
+    train elastic elasticbsp:lookahead=4
+    expect 0 report peers elastic -o page.html
+    inspect page.html 1200
+    json_true found.json '.overview | length > 0 and max <= 1176'
 }
 
 @test "the figures of a run fit a phone" {

@@ -55,6 +55,8 @@ figures_parts(struct page *p)
 
 /* ---- results ------------------------------------------------------------- */
 
+#define TABLE_FACTS 8 /* so many fit side by side in a window */
+
 typedef const char *show_fn(char *to, double v);
 
 static const char *
@@ -134,16 +136,19 @@ tiles(struct page *p, const struct run_data *a, const struct fact *f,
     fputs("</dl>\n", p->f);
 }
 
+/* The first table also says what the runs are. */
 static void
 comparison(struct page *p, const struct run_data *a, size_t n,
-           const struct fact *f, size_t n_facts)
+           const struct fact *f, size_t n_facts, bool is_first)
 {
     const char *heads[ARRAY_LEN(facts) + 4] = {"run", "workers", "status"};
+    size_t n_heads = is_first ? 3 : 1;
     char text[HTML_NUMBER];
 
     for (size_t k = 0; k < n_facts; k++)
-        heads[k + 3] = f[k].name;
-    fputs("<div class=\"wide\">", p->f);
+        heads[n_heads++] = f[k].name;
+    heads[n_heads] = NULL;
+    fputs("<div class=\"wide results\">", p->f);
     html_table(p, heads);
     for (size_t i = 0; i < n; i++) {
         html_row(p);
@@ -151,8 +156,10 @@ comparison(struct page *p, const struct run_data *a, size_t n,
         html_swatch(p, i);
         html_text(p, a[i].label);
         fputs("</th>", p->f);
-        html_cell(p, html_count(text, a[i].facts.workers));
-        html_cell(p, a[i].facts.status);
+        if (is_first) {
+            html_cell(p, html_count(text, a[i].facts.workers));
+            html_cell(p, a[i].facts.status);
+        }
         for (size_t k = 0; k < n_facts; k++) {
             double v = run_data_get_fact(&a[i], f[k].offset);
 
@@ -206,7 +213,10 @@ figures_overview(struct page *p, const struct run_data *a, size_t n)
     if (n == 1)
         tiles(p, a, f, n_facts);
     else
-        comparison(p, a, n, f, n_facts);
+        for (size_t k = 0; k < n_facts; k += TABLE_FACTS)
+            comparison(p, a, n, f + k,
+                       n_facts - k < TABLE_FACTS ? n_facts - k : TABLE_FACTS,
+                       k == 0);
     if (run_data_have_peers(a, n))
         fputs("<p class=\"note wide\">In a decentralized run, updates are "
               "mixes. Bytes count only what went over connections, not models "
