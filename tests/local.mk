@@ -71,7 +71,7 @@ EXTRA_DIST += tests/torch/jobnet.py tests/torch/refdata.py \
 
 # data
 UNIT_TESTS += tests/unit/test_table tests/unit/test_csv tests/unit/test_npy
-UNIT_TESTS += tests/unit/test_csv_guess tests/unit/test_baseline
+UNIT_TESTS += tests/unit/test_csv_guess tests/unit/test_baseline tests/unit/test_setback
 UNIT_TESTS += tests/unit/test_exact tests/unit/test_dataset \
 	tests/unit/test_assign tests/unit/test_loader tests/unit/test_prepared \
 	tests/unit/test_hold_out tests/unit/test_stopping

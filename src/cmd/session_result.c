@@ -116,6 +116,19 @@ print_baseline(const struct train *t, double accuracy, double loss)
 }
 
 static void
+warn_of_setback(const struct train *t, const json_t *summary)
+{
+    if (!*text(summary, "setback"))
+        return;
+    fflush(stdout);
+    fprintf(stderr, "%s: warning: %s%s\n", t->options->command,
+            text(summary, "setback"),
+            t->data
+                ? "; with --set data.validation=0.1 a run keeps its best model"
+                : "");
+}
+
+static void
 print_scores(const struct train *t, const json_t *summary,
              const struct train_session *s)
 {
@@ -141,6 +154,7 @@ print_scores(const struct train *t, const json_t *summary,
     if (isfinite(worst))
         printf("test accuracy of the worst group %.2f%%\n", 100 * worst);
     print_baseline(t, accuracy, loss);
+    warn_of_setback(t, summary);
 }
 
 static void
@@ -167,7 +181,7 @@ print_models(const struct train *t, const json_t *models)
 /* Prints the accuracy and the loss that a program has reported for the final
  * parameters. */
 static void
-print_told(const json_t *summary)
+print_told(const struct train *t, const json_t *summary)
 {
     double accuracy = train_get_number(summary, "test_accuracy");
     double loss = train_get_number(summary, "test_loss");
@@ -177,6 +191,7 @@ print_told(const json_t *summary)
                isfinite(loss) ? ", " : "\n");
     if (isfinite(loss))
         printf("test loss %.4f\n", loss);
+    warn_of_setback(t, summary);
 }
 
 static void
@@ -216,7 +231,7 @@ print(const struct train *t, const char *run, const struct json_doc *doc,
     else if (t->models)
         print_models(t, json_object_get(summary, "models"));
     else
-        print_told(summary);
+        print_told(t, summary);
     printf("run directory %s\n", str_show(shown, run));
     if (fs_has(run, "events.pack"))
         printf("its events.jsonl has only the latest events; `ebsp trace "

@@ -196,3 +196,20 @@ score() { grep -aoE '\\"accuracy\\": [0-9.e-]+' "$1" | head -n 1 | cut -d ' ' -f
         json_true $run/bench.json '[.cells[].samples] == [1440, 1440]'
     done
 }
+
+@test "a run that ends far worse than it was warns, unless it keeps its best model" {
+    line_job j.json
+    set -- j.json -n 1 --set batch=320
+    expect 0 train "$@" -r good
+    [[ $stderr != *'far worse'* ]]
+    # Each step overshoots, so that the error grows by 40 %.
+    set -- "$@" --set optimizer.lr=1.2
+    expect 0 train "$@" -r bad
+    stderr_has 'warning: the model ends far worse than it was: its test error is '
+    json_true bad/summary.json '.setback | test("and was [0-9.]+ at epoch 1$")'
+    expect 0 train "$@" -r resumed --epochs 1
+    expect 0 train --resume resumed --epochs 2
+    stderr_has ' at epoch 1; with --set data.validation'
+    expect 0 train "$@" -r kept --set data.validation=0.1 --set batch=288
+    [[ $stderr != *'far worse'* ]]
+}

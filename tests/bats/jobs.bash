@@ -108,6 +108,15 @@ are_faults_over() {
     done <schedule
 }
 
+# line_job FILE: a linear model for points on a line.
+line_job() {
+    awk 'BEGIN { print "x,y"; for (i = 0; i < 400; i++) print sin(i) "," 999 * sin(i) }' >line.csv
+    echo '{"name": "line", "data": {"type": "csv", "path": "line.csv"},
+        "layers": [{"type": "dense", "units": 1, "init": {"type": "constant", "value": 0}},
+            {"type": "mse"}],
+        "batch": 10, "epochs": 4, "optimizer": {"type": "sgd", "lr": 0.01}}' >"$1"
+}
+
 # own_data NAME: sets `data`, the option that gives a job for data of one's own
 # some: three classes.
 # shellcheck disable=SC2034 # data is the caller's

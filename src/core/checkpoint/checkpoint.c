@@ -283,6 +283,11 @@ add_sums(struct buf *b, const struct checkpoint_state *st)
     }
     if (!isnan(st->best_accuracy))
         buf_addf(b, " \"best_accuracy\": %.17g,\n", st->best_accuracy);
+    if (st->peak.samples) {
+        buf_adds(b, " \"peak\": {");
+        score_write(&st->peak, b);
+        buf_adds(b, "},\n");
+    }
     if (st->patience.best.samples) {
         buf_adds(b, " \"patience\": {");
         score_write(&st->patience.best, b);

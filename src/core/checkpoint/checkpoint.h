@@ -28,6 +28,7 @@ struct checkpoint_state {
     uint64_t failed_checkpoints;
     uint64_t samples, steps;  /* for a program, as in struct ledger */
     double best_accuracy;     /* NaN: none yet */
+    struct score peak;        /* the best evaluation; samples 0: none */
     struct patience patience; /* best.samples 0: no evaluation yet */
     uint64_t histogram[POLICY_HOST_HISTOGRAM];
     struct verdict verdict; /* of a program, about the steps so far */

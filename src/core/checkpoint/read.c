@@ -137,6 +137,15 @@ check_hash(const struct jcur *root, const char *key, uint64_t hash,
 
 /* Reads the state of early stopping, which older checkpoints do not have. */
 static int
+read_peak(const struct jcur *root, struct score *to, struct err *err)
+{
+    struct jcur at = jcur_key(root, "peak");
+
+    *to = (struct score){.samples = 0};
+    return at.v ? score_read(to, &at, err) : 0;
+}
+
+static int
 read_patience(const struct jcur *root, struct patience *p, struct err *err)
 {
     struct jcur at = jcur_key(root, "patience");
@@ -170,6 +179,7 @@ read_sums(const struct jcur *root, struct checkpoint_state *st, struct err *err)
     st->best_accuracy = NAN;
     memset(bins, 0, sizeof bins);
     if (read_patience(root, &st->patience, err) != 0 ||
+        read_peak(root, &st->peak, err) != 0 ||
         jcur_num(root, "wall_seconds", 0, INFINITY, &st->wall_seconds, err) !=
             0 ||
         jcur_num_or(root, "best_accuracy", 0, 1, &st->best_accuracy, err) !=

@@ -41,6 +41,7 @@ libebsp_a_SOURCES += \
 	src/core/job/range_codec.c \
 	src/core/job/range_codec.h \
 	src/core/job/refusals/refusals.c src/core/job/refusals/refusals.h \
+	src/core/job/setback.c src/core/job/setback.h \
 	src/core/job/share.c src/core/job/share.h \
 	src/core/job/shared/shared.c src/core/job/shared/shared.h \
 	src/core/job/start.c src/core/job/start.h \

@@ -97,6 +97,7 @@ trained_model_get_sums(const struct trained_model *m,
         m->before.wall_seconds + training_state_get_seconds(m->state);
     st->failed_checkpoints = m->before.failed_checkpoints + m->saved.n_failed;
     st->best_accuracy = m->eval.best_accuracy;
+    st->peak = m->eval.peak;
     st->patience = m->kept.patience;
     st->verdict = coordinator_get_verdict(m->coordinator);
     st->samples = m->ledger.samples;

@@ -1,12 +1,41 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Evaluations of a model: starting one, and handling the result. */
 #include "base/clock.h"
+#include "base/fs.h"
+#include "base/mem.h"
 #include "base/str.h"
+#include "core/job/setback.h"
 #include "live/coordinator/coordinator_impl.h"
 
 #include <math.h>
 
 #define SNAPSHOT_BYTES ((size_t)1 << 30) /* limit for waiting snapshots */
+
+/* The last evaluation of a session ends after its last checkpoint, so only its
+ * summary has it. */
+void
+trained_model_recall_peak(struct trained_model *m)
+{
+    char *path = fs_join(m->c.dir, "summary.json");
+    struct json_doc doc = {0};
+
+    if (m->before.peak.samples)
+        m->eval.peak = m->before.peak;
+    if (path && json_doc_load(&doc, path, NULL) == 0) {
+        struct jcur root = jcur_root(&doc);
+        struct score last = SCORE_NONE;
+
+        last.samples =
+            (uint64_t)json_integer_value(jcur_key(&root, "samples").v);
+        (void)jcur_num_or(&root, "test_accuracy", 0, 1, &last.accuracy, NULL);
+        (void)jcur_num_or(&root, "test_loss", -INFINITY, INFINITY, &last.loss,
+                          NULL);
+        if (last.samples <= m->samples_before)
+            setback_update_peak(&m->eval.peak, m->c.data, &last);
+    }
+    json_doc_release(&doc);
+    mem_free(path);
+}
 
 void
 trained_model_evaluate(struct trained_model *m, bool final)
@@ -116,6 +145,9 @@ trained_model_take_evaluation(struct trained_model *m,
                               const struct eval_thread_result *r,
                               uint64_t version)
 {
+    struct score now = {r->eval.accuracy, r->eval.loss, r->samples, NAN};
+
+    setback_update_peak(&m->eval.peak, m->c.data, &now);
     m->eval.accuracy = r->eval.accuracy;
     m->eval.loss = r->eval.loss;
     m->eval.worst = r->eval.worst;

@@ -3,7 +3,9 @@
 #include "base/buf.h"
 #include "base/clock.h"
 #include "base/json.h"
+#include "base/str.h"
 #include "core/job/models/models.h"
+#include "core/job/setback.h"
 #include "core/ledger/models.h"
 #include "live/coordinator/coordinator_impl.h"
 
@@ -341,6 +343,26 @@ put_pushes(json_t *v, const struct summary *s)
     return r;
 }
 
+/* A run that keeps its best model loses nothing by a bad end. */
+static int
+put_setback(json_t *v, const struct trained_model *m)
+{
+    struct score last = {.accuracy = m->eval.accuracy, .loss = m->eval.loss};
+    double epoch = trained_model_epoch_of(m, m->eval.peak.samples);
+    struct setback s;
+    char when[48] = "";
+
+    if (m->kept.best || !setback_find(&s, m->c.data, &m->eval.peak, &last))
+        return 0;
+    if (epoch > 0)
+        (void)str_printf(when, sizeof when, " at epoch %.4g", epoch);
+    return json_object_set_new(
+        v, "setback",
+        json_sprintf("the model ends far worse than it was: its test %s is %s, "
+                     "and was %s%s",
+                     s.figure, s.last, s.peak, when));
+}
+
 static int
 put_scores(json_t *v, const struct summary *s)
 {
@@ -366,7 +388,7 @@ put_scores(json_t *v, const struct summary *s)
     if (m->kept.best)
         PUT("best_model", best_json(m));
     PUT("eval_seconds", number(seconds(m->eval.ns)));
-    return r;
+    return r | put_setback(v, m);
 }
 
 static int

@@ -26,7 +26,7 @@ trained_model_init(struct trained_model *m, struct coordinator *co,
     m->t = job_get_segments(c->job);
     m->eval.accuracy = m->eval.best_accuracy = m->eval.loss = NAN;
     m->eval.own.accuracy = m->eval.worst = NAN;
-    m->kept.score = m->kept.test = SCORE_NONE;
+    m->eval.peak = m->kept.score = m->kept.test = SCORE_NONE;
 }
 
 int
@@ -62,6 +62,7 @@ trained_model_load(struct trained_model *m, bool share, int reserved_fd,
     m->ledger.steps = m->before.steps;
     m->ledger.cancels_weights = m->before.cancels_weights;
     m->samples_before = ledger_get_samples(&m->ledger);
+    trained_model_recall_peak(m);
     m->has_params = true;
     return 0;
 }

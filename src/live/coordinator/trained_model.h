@@ -88,8 +88,9 @@ struct trained_model {
     struct {
         struct epoch_timer timer;
         double accuracy, loss, worst, best_accuracy;
-        uint64_t samples; /* consumed by the newest evaluated model */
-        uint64_t version; /* of that model */
+        struct score peak; /* see job/setback.h */
+        uint64_t samples;  /* consumed by the newest evaluated model */
+        uint64_t version;  /* of that model */
         int64_t ns;
         struct {
             double sum, n;   /* accuracies that wait for the run's evaluation */
@@ -149,6 +150,8 @@ void trained_model_failf(struct trained_model *m, enum err_code code,
 
 /* evaluation.c */
 #define COORDINATOR_TARGET_REACHED "target accuracy reached"
+/* Finds the best evaluation of the sessions before a resume. */
+void trained_model_recall_peak(struct trained_model *m);
 /* Starts an evaluation of the current parameters. */
 void trained_model_evaluate(struct trained_model *m, bool final);
 /* Takes the result for this version of the parameters.  It may end the
