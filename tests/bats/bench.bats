@@ -306,3 +306,14 @@ EOF_SCENARIO
     expect 0 bench j.json --virtual --seeds 1 -o central -p bsp
     [[ $output$(ebsp report central --text)$(ebsp report central -o -) != *distance* ]]
 }
+
+@test "live cells run on --hosts, with the options that reach them" {
+    local_ssh
+    blobs_job j.json
+    expect 0 bench j.json --seeds 1 -o out --hosts local:2,127.0.0.2 \
+        --ssh "$PWD/ssh" --remote-path "$EBSP" --insecure
+    json_true out/runs/*/summary.json '.workers == 3'
+    grep -q '"alias":"127.0.0.2"' out/runs/*/events.jsonl
+    expect 2 bench j.json --virtual --hosts local:2
+    stderr_has '--hosts is for live runs'
+}

@@ -41,12 +41,7 @@ load jobs
 
 @test "top and report call a host by the name that was given" {
     local view
-    cat >ssh <<'END'
-#!/usr/bin/env bash
-while [ "$1" != -- ]; do shift || exit; done
-exec sh -c "${*:3}"
-END
-    chmod +x ssh
+    local_ssh
     blobs_job j.json
     expect 0 train j.json -r run --hosts somebody@127.0.0.2,somebody@127.0.0.3 \
         --ssh "$PWD/ssh" --remote-path "$EBSP"

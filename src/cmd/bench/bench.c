@@ -120,6 +120,7 @@ parse(int key, char *arg, struct argp_state *state)
     switch (key) {
     case ARGP_KEY_INIT:
         state->child_inputs[0] = &o->overrides;
+        state->child_inputs[1] = &o->cluster;
         return 0;
     case 'p':
         split_policies(o, arg, state);
@@ -174,6 +175,7 @@ parse(int key, char *arg, struct argp_state *state)
 }
 
 static const struct argp_child children[] = {{&job_argp, 0, NULL, 0},
+                                             {&cluster_words_argp, 0, NULL, 0},
                                              {NULL, 0, NULL, 0}};
 
 static const struct argp argp = {
@@ -277,6 +279,8 @@ bench(const struct bench_options *o, struct err *err)
 {
     struct tuning_notice notice = {"ebsp bench", ""};
     struct bench b = {.jobs = (unsigned)o->jobs,
+                      .train_option = o->cluster.v,
+                      .n_train_options = o->cluster.n,
                       .tuning = {.effort = TUNING_QUICK},
                       .folder = {.lock = -1}};
     char *out = NULL, name[RUNDIR_SAFE_CAP];
@@ -336,6 +340,17 @@ set_jobs(struct bench_options *o, struct err *err)
 }
 
 static int
+set_hosts(struct bench_options *o, struct err *err)
+{
+    if (o->is_virtual && (o->cluster.options.hosts || o->cluster.n > 0))
+        return err_set(err, ERR_USAGE,
+                       "%s is for live runs: with --virtual, --workers and "
+                       "--scenario describe the machines",
+                       o->cluster.options.hosts ? "--hosts" : o->cluster.v[0]);
+    return cluster_override(&o->cluster.options, &o->overrides, err);
+}
+
+static int
 run(int argc, char **argv, struct err *err)
 {
     struct bench_options o = {.seeds = 3, .target = NAN};
@@ -348,11 +363,16 @@ run(int argc, char **argv, struct err *err)
     if (r == 0)
         r = set_jobs(&o, err);
     if (r == 0)
+        r = set_hosts(&o, err);
+    if (r == 0)
         r = bench(&o, err);
     for (size_t i = 0; i < o.n_policies; i++)
         mem_free(o.policy[i]);
     mem_free(o.policy);
     mem_free(o.scenario);
+    for (size_t i = 0; i < o.cluster.n; i++)
+        mem_free(o.cluster.v[i]);
+    mem_free(o.cluster.v);
     overrides_release(&o.overrides);
     return r;
 }

@@ -3,6 +3,7 @@
 #ifndef EBSP_CMD_BENCH_BENCH_H
 #define EBSP_CMD_BENCH_BENCH_H
 
+#include "cmd/options/cluster.h"
 #include "cmd/options/overrides.h"
 #include "study/experiment/bench.h"
 
@@ -21,6 +22,7 @@ struct bench_options {
     bool has_seed, is_virtual, json, quiet;
     double pace_ms, target; /* NAN: not given */
     struct overrides overrides;
+    struct cluster_words cluster;
 };
 
 /* report.c: runs all missing cells, with progress, and prints the

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "cmd/options/numbers.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -90,10 +91,9 @@ parse_tunnel(struct cluster_options *o, const char *arg,
 }
 
 static error_t
-parse(int key, char *arg, struct argp_state *state)
+take(struct cluster_options *o, int key, const char *arg,
+     struct argp_state *state)
 {
-    struct cluster_options *o = state->input;
-
     switch (key) {
     case OPT_HOSTS:
         o->hosts = arg;
@@ -134,6 +134,35 @@ parse(int key, char *arg, struct argp_state *state)
     }
 }
 
+static error_t
+parse(int key, char *arg, struct argp_state *state)
+{
+    return take(state->input, key, arg, state);
+}
+
+static error_t
+parse_words(int key, char *arg, struct argp_state *state)
+{
+    struct cluster_words *w = state->input;
+    const struct argp_option *o = options;
+    error_t r = take(&w->options, key, arg, state);
+    char **more;
+
+    if (r != 0 || key == OPT_HOSTS)
+        return r;
+    while (o->key != key)
+        o++;
+    more = mem_resize(w->v, w->n, w->n + 1, sizeof *more);
+    if (!more)
+        return ENOMEM;
+    w->v = more;
+    more[w->n] =
+        mem_printf("--%s%s%s", o->name, arg ? "=" : "", arg ? arg : "");
+    return more[w->n++] ? 0 : ENOMEM;
+}
+
+const struct argp cluster_words_argp = {.options = options,
+                                        .parser = parse_words};
 const struct argp cluster_argp = {.options = options, .parser = parse};
 const struct argp program_cluster_argp = {.options = options + 2,
                                           .parser = parse};

@@ -18,6 +18,8 @@ struct bench_handlers {
 struct bench {
     struct experiment experiment;
     struct folder folder;
+    char *const *train_option; /* for the ebsp train of each live run */
+    size_t n_train_options;
     uint64_t samples; /* of one run */
     unsigned jobs;    /* runs at the same time in virtual time, 1 to POOL_MAX */
     struct tuning tuning; /* of the convolutions, before the first cell */

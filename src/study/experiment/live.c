@@ -78,6 +78,8 @@ make_args(struct args *a, const struct live *l, const struct cell *c,
     add(a, mem_strdup("train"));
     add(a, mem_strdup("--quiet"));
     add(a, mem_printf("--run-dir=%s", l->run));
+    for (size_t i = 0; i < l->b->n_train_options; i++)
+        add(a, mem_strdup(l->b->train_option[i]));
     add_overrides(a, s->override, s->n_overrides);
     add_overrides(a, own, n);
     experiment_free_overrides(own, n);
