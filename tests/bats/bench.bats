@@ -317,3 +317,25 @@ EOF_SCENARIO
     expect 2 bench j.json --virtual --hosts local:2
     stderr_has '--hosts is for live runs'
 }
+
+@test "a loss has a target and a verdict" {
+    line_job j.json
+    # asp makes four times as many updates, at the same rate.
+    set -- bench j.json --virtual -n 4 -p bsp,asp --convention updates -q -o out
+    expect 0 "$@"
+    [[ $output =~ \;\ final\ loss\ -0\.[0-9]+\ \(.*\)\ better ]]
+    expect 0 "$@" --target-loss 0.5 --baseline asp
+    stdout_has 'target loss 0.5'
+    json_true out/bench.json '.groups[0] | .reached == 3 and
+        ([.against.speedup, .against.final_loss] | all(.verdict == "worse"))'
+    # shellcheck disable=SC2016 # a variable of jq
+    json_true out/bench.json '.cells[0] | .target_seconds as $t |
+        .curve | all((.loss <= 0.5) == (.seconds >= $t))'
+    expect 0 report out -o page.html
+    grep -q 'Time to the target loss' page.html
+    run ! grep -i accuracy page.html
+    expect 0 "$@" --target-loss 1e-20
+    stdout_has '3 never reached it'
+    expect 2 "$@" --target-loss 0.5 --target 0.5
+    stderr_has 'either --target-accuracy or --target-loss'
+}

@@ -24,6 +24,7 @@
 
 #define MAX_SEEDS   10000
 #define MAX_PACE_MS 1e6
+#define MAX_LOSS    1e30
 
 enum {
     OPT_BASELINE = 0x100,
@@ -31,6 +32,7 @@ enum {
     OPT_SCENARIO,
     OPT_CONVENTION,
     OPT_TARGET,
+    OPT_TARGET_LOSS,
     OPT_VIRTUAL,
     OPT_PACE,
     OPT_DATA_DIR,
@@ -55,6 +57,9 @@ static const struct argp_option options[] = {
      8},
     {"target-accuracy", OPT_TARGET, "A", 0,
      "measure the time until test accuracy A (0..1) (job: target_accuracy)", 9},
+    {"target", OPT_TARGET, NULL, OPTION_ALIAS | OPTION_HIDDEN, NULL, 9},
+    {"target-loss", OPT_TARGET_LOSS, "L", 0,
+     "measure the time until test loss L instead", 9},
     {"virtual", OPT_VIRTUAL, NULL, 0, "train in virtual time", 10},
     {"jobs", 'j', "N", 0,
      "with --virtual, N runs at a time; default one per processor", 11},
@@ -144,6 +149,10 @@ parse(int key, char *arg, struct argp_state *state)
         cmd_positive(state, "target-accuracy", arg, NUMBER_SHARE, 1,
                      &o->target);
         return 0;
+    case OPT_TARGET_LOSS:
+        cmd_positive(state, "target-loss", arg, NUMBER_PLAIN, MAX_LOSS,
+                     &o->target_loss);
+        return 0;
     case OPT_VIRTUAL:
         o->is_virtual = true;
         return 0;
@@ -213,6 +222,18 @@ find_baseline(struct experiment *s, const char *spec, struct err *err)
 }
 
 static int
+set_target(struct experiment *s, const struct bench_options *o, struct err *err)
+{
+    s->target_loss = o->target_loss;
+    if (o->target_loss == 0)
+        s->target = isnan(o->target) ? s->job.target_accuracy : o->target;
+    else if (!isnan(o->target))
+        return err_set(err, ERR_USAGE,
+                       "give either --target-accuracy or --target-loss");
+    return 0;
+}
+
+static int
 make_experiment(struct experiment *s, const struct bench_options *o,
                 struct err *err)
 {
@@ -236,7 +257,8 @@ make_experiment(struct experiment *s, const struct bench_options *o,
                 "ebsp bench: note: what %s emulates itself is left out; "
                 "scenarios say what is emulated\n",
                 o->job);
-    s->target = isnan(o->target) ? s->job.target_accuracy : o->target;
+    if (set_target(s, o, err) != 0)
+        return -1;
     s->first_seed = o->has_seed ? o->seed : s->job.seed;
     for (size_t i = 0; i < o->n_policies; i++)
         if (experiment_add_policy(s, o->policy[i], err) != 0)

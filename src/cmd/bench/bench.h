@@ -21,6 +21,7 @@ struct bench_options {
     uint64_t workers, seeds, seed, jobs; /* jobs 0: one per processor */
     bool has_seed, is_virtual, json, quiet;
     double pace_ms, target; /* NAN: not given */
+    double target_loss;     /* 0: not given */
     struct overrides overrides;
     struct cluster_words cluster;
 };

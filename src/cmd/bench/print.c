@@ -73,26 +73,32 @@ has_metric(const json_t *bench, const char *metric)
     return false;
 }
 
-/* Data without classes have no accuracy. */
-static bool
-has_only_loss(const json_t *bench)
+/* How the tables show the "figure" of bench.json. */
+static const struct figure {
+    const char *name, *target, *final, *best; /* as in bench.json */
+    const char *titles, *difference, *unit;
+    double scale;
+    int digits;
+} figures[] = {
+    {"accuracy", "target_accuracy", "final_accuracy", "best_accuracy",
+     "final %          best %", "final points", " %", 100, 2},
+    {"loss", "target_loss", "final_loss", "best_loss",
+     "final loss       best loss", "final loss", "", 1, 4},
+};
+
+static const struct figure *
+get_figure(const json_t *bench)
 {
-    return has_metric(bench, "final_loss") &&
-           !has_metric(bench, "final_accuracy");
+    return &figures[!strcmp(word(bench, "figure"), figures[1].name)];
 }
 
 static void
-print_scores(FILE *to, const json_t *g, bool is_loss)
+print_scores(FILE *to, const json_t *g, const struct figure *f)
 {
     char final[48], best[48];
 
-    if (is_loss) {
-        put_mean(final, sizeof final, g, "final_loss", 1, 4);
-        fprintf(to, "%31s", final);
-        return;
-    }
-    put_mean(final, sizeof final, g, "final_accuracy", 100, 2);
-    put_mean(best, sizeof best, g, "best_accuracy", 100, 2);
+    put_mean(final, sizeof final, g, f->final, f->scale, f->digits);
+    put_mean(best, sizeof best, g, f->best, f->scale, f->digits);
     fprintf(to, "%15s %15s", final, best);
 }
 
@@ -111,16 +117,15 @@ static void
 print_rows(FILE *to, const json_t *bench, const char *scenario,
            const char *convention)
 {
-    bool target = json_is_number(json_object_get(bench, "target_accuracy"));
-    bool is_loss = has_only_loss(bench);
+    const struct figure *f = get_figure(bench);
+    bool target = !isnan(result_get(bench, f->target));
     bool peers = has_metric(bench, "distance");
     int width = get_policy_width(bench);
     size_t i;
     json_t *g;
 
     fprintf(to, "  %-*s %5s %s%31s %15s %8s %14s %9s", width, "policy", "runs",
-            target ? "   seconds to target  " : "",
-            is_loss ? "final loss" : "final %          best %", "samples/s",
+            target ? "   seconds to target  " : "", f->titles, "samples/s",
             "waiting", "staleness", "bytes");
     if (peers)
         fprintf(to, " %15s %9s", "own %", "distance");
@@ -148,7 +153,7 @@ print_rows(FILE *to, const json_t *bench, const char *scenario,
         if (target)
             fprintf(to, "%14s (%lld/%lld) ", time, count(g, "reached"),
                     count(g, "runs"));
-        print_scores(to, g, is_loss);
+        print_scores(to, g, f);
         fprintf(to, " %15s %8s %14s %9s", rate,
                 isnan(get(g, "waiting_share", "mean")) ? "-" : wait,
                 isnan(get(g, "mean_staleness", "mean")) ? "-" : stale, bytes);
@@ -171,7 +176,7 @@ print_rows(FILE *to, const json_t *bench, const char *scenario,
 
 /* "1.77x (1.60 .. 1.95) better" */
 static void
-put_pairs(char *to, size_t cap, const json_t *pairs, double scale,
+put_pairs(char *to, size_t cap, const json_t *pairs, double scale, int digits,
           const char *unit)
 {
     double mean = result_get(pairs, "mean") * scale;
@@ -191,10 +196,10 @@ put_pairs(char *to, size_t cap, const json_t *pairs, double scale,
     else
         snprintf(why, sizeof why, "%s", verdict);
     if (isnan(result_get(pairs, "low")))
-        snprintf(to, cap, "%.2f%s %s", mean, unit, why);
+        snprintf(to, cap, "%.*f%s %s", digits, mean, unit, why);
     else
-        snprintf(to, cap, "%.2f%s (%.2f .. %.2f) %s", mean, unit,
-                 result_get(pairs, "low") * scale,
+        snprintf(to, cap, "%.*f%s (%.*f .. %.*f) %s", digits, mean, unit,
+                 digits, result_get(pairs, "low") * scale, digits,
                  result_get(pairs, "high") * scale, why);
 }
 
@@ -202,8 +207,8 @@ static void
 print_pairs(FILE *to, const json_t *bench, const char *scenario,
             const char *convention)
 {
-    bool target = json_is_number(json_object_get(bench, "target_accuracy"));
-    bool is_loss = has_only_loss(bench);
+    const struct figure *f = get_figure(bench);
+    bool target = !isnan(result_get(bench, f->target));
     int width = get_policy_width(bench);
     size_t i;
     json_t *g;
@@ -215,25 +220,22 @@ print_pairs(FILE *to, const json_t *bench, const char *scenario,
     json_array_foreach(json_object_get(bench, "groups"), i, g)
     {
         const json_t *a = json_object_get(g, "against");
-        char speedup[96], rate[96], accuracy[96];
+        char speedup[96], rate[96], final[96];
 
         if (strcmp(word(g, "scenario"), scenario) != 0 ||
             strcmp(word(g, "convention"), convention) != 0 ||
             !json_is_object(a))
             continue;
-        put_pairs(speedup, sizeof speedup, json_object_get(a, "speedup"), 1,
+        put_pairs(speedup, sizeof speedup, json_object_get(a, "speedup"), 1, 2,
                   "x");
         put_pairs(rate, sizeof rate, json_object_get(a, "samples_per_second"),
-                  1, "x");
-        put_pairs(accuracy, sizeof accuracy,
-                  json_object_get(a, "final_accuracy"), 100, "");
+                  1, 2, "x");
+        put_pairs(final, sizeof final, json_object_get(a, f->final), f->scale,
+                  f->digits, "");
         fprintf(to, "  %-*s", width, word(g, "policy"));
         if (target)
             fprintf(to, " to target %s;", speedup);
-        fprintf(to, " samples/s %s", rate);
-        if (!is_loss)
-            fprintf(to, "; final points %s", accuracy);
-        fputc('\n', to);
+        fprintf(to, " samples/s %s; %s %s\n", rate, f->difference, final);
     }
 }
 
@@ -241,7 +243,8 @@ void
 bench_print(FILE *to, const json_t *bench)
 {
     const json_t *conventions = json_object_get(bench, "conventions");
-    double target = result_get(bench, "target_accuracy");
+    const struct figure *f = get_figure(bench);
+    double target = result_get(bench, f->target);
     char shown[STR_SHOWN];
     size_t i, k;
     json_t *scenario, *convention;
@@ -249,7 +252,7 @@ bench_print(FILE *to, const json_t *bench)
     fprintf(to, "%s, %s time", str_show(shown, word(bench, "job")),
             strcmp(word(bench, "mode"), "live") ? "virtual" : "real");
     if (!isnan(target))
-        fprintf(to, ", target accuracy %g %%", 100 * target);
+        fprintf(to, ", target %s %g%s", f->name, f->scale * target, f->unit);
     fputc('\n', to);
     json_array_foreach(json_object_get(bench, "scenarios"), i, scenario)
     {

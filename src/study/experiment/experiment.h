@@ -42,6 +42,7 @@ struct experiment {
     uint32_t workers;     /* as given, or 0 */
     double pace_ms;       /* as given, or 0 */
     double target;        /* accuracy; 0: none */
+    double target_loss;   /* in its place; 0: none */
     struct scenario *scenario;
     size_t n_scenarios;
     enum convention convention[3];
@@ -152,6 +153,10 @@ int result_take_curve(json_t *result, json_t *curve);
 /* Seconds until the accuracy was first reached, interpolated linearly from the
  * previous evaluation; NAN: never. */
 double result_time_to(const json_t *result, double accuracy);
+/* Like result_time_to, until the loss was first as low as this. */
+double result_time_to_loss(const json_t *result, double loss);
+/* The lowest loss of its evaluations, or NAN. */
+double result_get_best_loss(const json_t *result);
 
 /* ---- virtual.c ----------------------------------------------------------- */
 

@@ -78,26 +78,51 @@ result_failed(const struct err *why, json_t *curve)
     return NULL;
 }
 
-double
-result_time_to(const json_t *result, double accuracy)
+/* sign: 1 for a figure that is to rise, -1 for one that is to fall. */
+static double
+time_to(const json_t *result, const char *key, double sign, double target)
 {
     double before = NAN, at = NAN; /* of the previous evaluation */
     size_t i;
     json_t *point;
 
-    if (!(accuracy > 0))
+    if (!(target > 0))
         return NAN;
+    target *= sign;
     json_array_foreach(json_object_get(result, "curve"), i, point)
     {
-        double a = result_get(point, "accuracy");
+        double a = sign * result_get(point, key);
         double t = result_get(point, "seconds");
 
-        if (a >= accuracy)
-            return before < accuracy
-                       ? at + (t - at) * (accuracy - before) / (a - before)
+        if (a >= target)
+            return before < target
+                       ? at + (t - at) * (target - before) / (a - before)
                        : t;
         before = a;
         at = t;
     }
     return NAN;
+}
+
+double
+result_time_to(const json_t *result, double accuracy)
+{
+    return time_to(result, "accuracy", 1, accuracy);
+}
+
+double
+result_time_to_loss(const json_t *result, double loss)
+{
+    return time_to(result, "loss", -1, loss);
+}
+
+double
+result_get_best_loss(const json_t *result)
+{
+    const json_t *curve = json_object_get(result, "curve");
+    double best = NAN;
+
+    for (size_t i = 0; i < json_array_size(curve); i++)
+        best = fmin(best, result_get(json_array_get(curve, i), "loss"));
+    return best;
 }

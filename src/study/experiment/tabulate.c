@@ -12,7 +12,7 @@
 static const char *const metrics[] = {
     "target_seconds", "final_accuracy", "best_accuracy", "samples_per_second",
     "waiting_share",  "mean_staleness", "max_staleness", "bytes",
-    "own_accuracy",   "distance",       "final_loss"};
+    "own_accuracy",   "distance",       "final_loss",    "best_loss"};
 
 /* Returns a value of the last evaluation, or NaN if there is none or the run
  * has diverged. */
@@ -34,8 +34,12 @@ measure(const struct experiment *s, const struct cell *c, const char *metric)
 {
     if (!c->result || result_is(c->result, "failed"))
         return NAN;
-    if (metric == metrics[0])
-        return result_time_to(c->result, s->target);
+    if (!strcmp(metric, "target_seconds"))
+        return s->target_loss > 0
+                   ? result_time_to_loss(c->result, s->target_loss)
+                   : result_time_to(c->result, s->target);
+    if (!strcmp(metric, "best_loss"))
+        return result_get_best_loss(c->result);
     if (metric == metrics[7])
         return result_get(c->result, "bytes_pushed") +
                result_get(c->result, "bytes_pulled") +
@@ -71,6 +75,8 @@ cell_json(const struct experiment *s, const struct cell *c)
             (void)json_object_set_new(v, numbers[i], json_null());
     if (!json_object_get(v, "run"))
         (void)json_object_set_new(v, "run", json_null());
+    (void)json_object_set_new(v, "best_loss",
+                              result_number(result_get_best_loss(c->result)));
     (void)json_object_set_new(v, "target_seconds",
                               result_number(measure(s, c, metrics[0])));
     return v;
@@ -86,51 +92,62 @@ interval_json(const struct interval *i)
                      "high", result_number(i->high));
 }
 
-enum comparison { SPEEDUP, RATE, ACCURACY };
+/* What is compared with the baseline.  A ratio is above 1 where the policy is
+ * better; a difference is the policy's value less that of the baseline. */
+static const struct comparison {
+    const char *key, *metric;
+    bool is_ratio, is_less_better;
+} comparisons[] = {
+    {"speedup", "target_seconds", true, true},
+    {"samples_per_second", "samples_per_second", true, false},
+    {"final_accuracy", "final_accuracy", false, false},
+    {"final_loss", "final_loss", false, true},
+};
 
 static double
 compare(const struct experiment *s, const struct cell *base,
-        const struct cell *c, enum comparison how)
+        const struct cell *c, const struct comparison *how)
 {
-    switch (how) {
-    case SPEEDUP:
-        return measure(s, base, metrics[0]) / measure(s, c, metrics[0]);
-    case RATE:
-        return measure(s, c, metrics[3]) / measure(s, base, metrics[3]);
-    case ACCURACY:
-        break;
-    }
-    return measure(s, c, metrics[1]) - measure(s, base, metrics[1]);
+    double own = measure(s, c, how->metric);
+    double other = measure(s, base, how->metric);
+
+    if (!how->is_ratio)
+        return own - other;
+    return how->is_less_better ? other / own : own / other;
 }
 
 static const char *
-get_verdict(const struct interval *i, double equal, size_t left_out)
+get_verdict(const struct interval *i, const struct comparison *how,
+            size_t left_out)
 {
+    double equal = how->is_ratio ? 1 : 0;
+    bool is_above_better = how->is_ratio || !how->is_less_better;
+
     if (left_out > 0 || isnan(i->low))
         return "unknown";
-    if (i->low > equal)
-        return "better";
-    return i->high < equal ? "worse" : "within noise";
+    if (i->low <= equal && i->high >= equal)
+        return "within noise";
+    return (i->low > equal) == is_above_better ? "better" : "worse";
 }
 
 /* v: a buffer of n_seeds values. */
 static json_t *
 pairs_json(const struct experiment *s, const struct cell *base,
-           const struct cell *cells, enum comparison how, double *v)
+           const struct cell *cells, const struct comparison *how, double *v)
 {
     struct interval i;
     size_t left_out;
 
     for (uint32_t k = 0; k < s->n_seeds; k++)
         v[k] = compare(s, &base[k], &cells[k], how);
-    i = how == ACCURACY ? stats_mean(v, s->n_seeds)
-                        : stats_geometric(v, s->n_seeds);
+    i = how->is_ratio ? stats_geometric(v, s->n_seeds)
+                      : stats_mean(v, s->n_seeds);
     left_out = s->n_seeds - i.n;
     return json_pack("{s:I, s:I, s:o, s:o, s:o, s:s}", "pairs", (json_int_t)i.n,
                      "left_out", (json_int_t)left_out, "mean",
                      result_number(i.mean), "low", result_number(i.low), "high",
                      result_number(i.high), "verdict",
-                     get_verdict(&i, how == ACCURACY ? 0 : 1, left_out));
+                     get_verdict(&i, how, left_out));
 }
 
 struct counts {
@@ -164,14 +181,16 @@ group_json(const struct experiment *s, size_t scenario, size_t convention,
     const struct cell *base =
         experiment_get_cells(s, scenario, convention, s->baseline);
     struct counts n = count(s, cells);
-    json_t *g = json_pack("{s:s, s:s, s:s, s:I, s:I, s:I, s:I, s:I, s:I}",
-                          "scenario", s->scenario[scenario].name, "convention",
-                          convention_names[s->convention[convention]], "policy",
-                          s->policy[policy].spec, "runs", n.runs, "diverged",
-                          n.diverged, "failed", n.failed, "missing", n.missing,
-                          "reached", n.reached, "censored",
-                          s->target > 0 ? n.runs - n.reached : 0);
-    json_t *against = json_null();
+    json_t *g =
+        json_pack("{s:s, s:s, s:s, s:I, s:I, s:I, s:I, s:I, s:I}", "scenario",
+                  s->scenario[scenario].name, "convention",
+                  convention_names[s->convention[convention]], "policy",
+                  s->policy[policy].spec, "runs", n.runs, "diverged",
+                  n.diverged, "failed", n.failed, "missing", n.missing,
+                  "reached", n.reached, "censored",
+                  s->target > 0 || s->target_loss > 0 ? n.runs - n.reached : 0);
+    json_t *against = policy == s->baseline ? json_null() : json_object();
+    int r = 0;
 
     for (size_t m = 0; g && m < ARRAY_LEN(metrics); m++) {
         struct interval i;
@@ -181,19 +200,31 @@ group_json(const struct experiment *s, size_t scenario, size_t convention,
         i = stats_mean(v, s->n_seeds);
         (void)json_object_set_new(g, metrics[m], interval_json(&i));
     }
-    if (policy != s->baseline)
-        against = json_pack(
-            "{s:o, s:o, s:o}", "speedup",
-            pairs_json(s, base, cells, SPEEDUP, v), "samples_per_second",
-            pairs_json(s, base, cells, RATE, v), "final_accuracy",
-            pairs_json(s, base, cells, ACCURACY, v));
-    if (g && json_object_set_new(g, "against", against) == 0)
+    for (size_t k = 0; policy != s->baseline && k < ARRAY_LEN(comparisons); k++)
+        r |=
+            json_object_set_new(against, comparisons[k].key,
+                                pairs_json(s, base, cells, &comparisons[k], v));
+    if (json_object_set_new(g, "against", against) == 0 && r == 0)
         return g;
     json_decref(g);
     return NULL;
 }
 
 /* ---- bench.json ---------------------------------------------------------- */
+
+/* Data without classes have only a loss.  Otherwise the target decides, and
+ * without one a language model goes by its loss. */
+static bool
+is_about_loss(const struct experiment *s)
+{
+    for (size_t i = 0; i < s->n_cells; i++)
+        if (!isnan(measure(s, &s->cell[i], "best_loss")) &&
+            isnan(measure(s, &s->cell[i], "best_accuracy")))
+            return true;
+    return s->target_loss > 0 ||
+           (s->target == 0 &&
+            json_is_type(json_object_get(s->job.doc.root, "data"), "text"));
+}
 
 static int
 add_axes(const struct experiment *s, json_t *v)
@@ -247,12 +278,15 @@ experiment_tabulate(const struct experiment *s, struct err *err)
         checksum = settings_checksum(settings, s, NULL, err);
     json_decref(settings);
     if (checksum)
-        v = json_pack("{s:i, s:s, s:s, s:s, s:s, s:o, s:f}", "format", 1, "job",
-                      s->job.name, "mode", s->is_virtual ? "virtual" : "live",
-                      "settings", checksum, "baseline",
-                      s->policy[s->baseline].spec, "target_accuracy",
-                      s->target > 0 ? json_real(s->target) : json_null(),
-                      "confidence", STATS_CONFIDENCE);
+        v = json_pack(
+            "{s:i, s:s, s:s, s:s, s:s, s:o, s:o, s:s, s:f}", "format", 1, "job",
+            s->job.name, "mode", s->is_virtual ? "virtual" : "live", "settings",
+            checksum, "baseline", s->policy[s->baseline].spec,
+            "target_accuracy",
+            s->target > 0 ? json_real(s->target) : json_null(), "target_loss",
+            s->target_loss > 0 ? json_real(s->target_loss) : json_null(),
+            "figure", is_about_loss(s) ? "loss" : "accuracy", "confidence",
+            STATS_CONFIDENCE);
     mem_free(checksum);
     if (v && add_axes(s, v) == 0) {
         r = 0;

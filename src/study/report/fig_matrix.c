@@ -61,6 +61,30 @@ show_points(char *to, double v)
     return to;
 }
 
+/* What the policies are judged by. */
+static const struct measure {
+    const char *name, *target, *final, *best; /* keys of bench.json */
+    const char *final_head, *difference_head, *best_head;
+    const char *axis, *range, *unit, *time_title;
+    double scale;
+    const char *(*show)(char *to, double v);
+    const char *(*show_difference)(char *to, double v);
+} measures[] = {
+    {"accuracy", "target_accuracy", "final_accuracy", "best_accuracy",
+     "final accuracy", "difference, points", "best accuracy", "accuracy, %",
+     "[*:*<100]", "&#8239;%", "Time to the target accuracy", 100, html_percent,
+     show_points},
+    {"loss", "target_loss", "final_loss", "best_loss", "final loss",
+     "difference", "best loss", "loss", "[*:*]", " (loss)",
+     "Time to the target loss", 1, html_fixed, html_fixed},
+};
+
+static const struct measure *
+get_measure(const struct matrix *m, const struct matrix_setting *s)
+{
+    return &measures[matrix_is_about_loss(m, s)];
+}
+
 /* Writes a ratio or difference to the baseline, with its interval and
  * verdict. */
 static void
@@ -115,32 +139,25 @@ runs(struct page *p, const json_t *g, bool has_target)
 static void
 table(struct page *p, const struct matrix *m, const struct matrix_setting *s)
 {
-    static const char *const heads[] = {"policy",
-                                        "reached",
-                                        "time to target",
-                                        "speedup",
-                                        "final accuracy",
-                                        "difference, points",
-                                        "best accuracy",
-                                        "samples/s",
-                                        "throughput",
-                                        "waiting",
-                                        "staleness, mean",
-                                        "bytes",
-                                        NULL};
-    static const char *const no_target[] = {"policy",
-                                            "runs",
-                                            "final accuracy",
-                                            "difference, points",
-                                            "best accuracy",
-                                            "samples/s",
-                                            "throughput",
-                                            "waiting",
-                                            "staleness, mean",
-                                            "bytes",
-                                            NULL};
-    bool has_target =
-        isfinite(matrix_number(m->doc.root, "target_accuracy")) != 0;
+    const struct measure *by = get_measure(m, s);
+    const char *const heads[] = {
+        "policy",      "reached",         "time to target",
+        "speedup",     by->final_head,    by->difference_head,
+        by->best_head, "samples/s",       "throughput",
+        "waiting",     "staleness, mean", "bytes",
+        NULL};
+    const char *const no_target[] = {"policy",
+                                     "runs",
+                                     by->final_head,
+                                     by->difference_head,
+                                     by->best_head,
+                                     "samples/s",
+                                     "throughput",
+                                     "waiting",
+                                     "staleness, mean",
+                                     "bytes",
+                                     NULL};
+    bool has_target = isfinite(matrix_number(m->doc.root, by->target)) != 0;
 
     fputs("<div class=\"wide results\">", p->f);
     html_table(p, has_target ? heads : no_target);
@@ -158,9 +175,9 @@ table(struct page *p, const struct matrix *m, const struct matrix_setting *s)
             interval(p, json_object_get(g, "target_seconds"), html_seconds);
             against(p, g, "speedup", show_ratio);
         }
-        interval(p, json_object_get(g, "final_accuracy"), html_percent);
-        against(p, g, "final_accuracy", show_points);
-        interval(p, json_object_get(g, "best_accuracy"), html_percent);
+        interval(p, json_object_get(g, by->final), by->show);
+        against(p, g, by->final, by->show_difference);
+        interval(p, json_object_get(g, by->best), by->show);
         interval(p, json_object_get(g, "samples_per_second"), html_count);
         against(p, g, "samples_per_second", show_ratio);
         interval(p, json_object_get(g, "waiting_share"), html_percent);
@@ -199,25 +216,6 @@ consensus_table(struct page *p, const struct matrix *m,
         interval(p, json_object_get(g, "final_accuracy"), html_percent);
         interval(p, json_object_get(g, "own_accuracy"), html_percent);
         interval(p, json_object_get(g, "distance"), show_distance);
-    }
-    html_table_end(p);
-    fputs("</div>\n", p->f);
-}
-
-static void
-loss_table(struct page *p, const struct matrix *m,
-           const struct matrix_setting *s)
-{
-    static const char *const heads[] = {"policy", "final loss", NULL};
-
-    fputs("<div class=\"wide results\">", p->f);
-    html_table(p, heads);
-    for (size_t k = 0; k < matrix_count(m, "policies"); k++) {
-        const json_t *g = matrix_group(m, s, matrix_policy(m, k));
-
-        html_row(p);
-        html_name(p, matrix_policy(m, k));
-        interval(p, json_object_get(g, "final_loss"), html_fixed);
     }
     html_table_end(p);
     fputs("</div>\n", p->f);
@@ -266,6 +264,7 @@ put_policy(struct buf *b, const struct matrix *m,
            const struct matrix_setting *s, size_t policy, const char *axis,
            double unit)
 {
+    const struct measure *by = get_measure(m, s);
     const json_t *cell, *point;
     bool any = false;
     size_t i, k;
@@ -278,11 +277,11 @@ put_policy(struct buf *b, const struct matrix *m,
         json_array_foreach(json_object_get(cell, "curve"), k, point)
         {
             double x = matrix_number(point, axis);
-            double y = matrix_number(point, "accuracy");
+            double y = matrix_number(point, by->name);
 
             if (!isfinite(x) || !isfinite(y))
                 continue;
-            buf_addf(b, "%.7g %.7g\n", x / unit, 100 * y);
+            buf_addf(b, "%.7g %.7g\n", x / unit, by->scale * y);
             any = true;
         }
         buf_adds(b, "\n");
@@ -295,9 +294,9 @@ static void
 curve_table(struct page *p, const struct matrix *m,
             const struct matrix_setting *s)
 {
-    static const char *const heads[] = {
-        "policy",         "seed", "status",    "seconds",
-        "final accuracy", "best", "to target", NULL};
+    const struct measure *by = get_measure(m, s);
+    const char *const heads[] = {"policy",       "seed", "status",    "seconds",
+                                 by->final_head, "best", "to target", NULL};
     const json_t *cell;
     char text[HTML_NUMBER];
     size_t i;
@@ -313,8 +312,8 @@ curve_table(struct page *p, const struct matrix *m,
         html_cell(p, html_count(text, matrix_number(cell, "seed")));
         html_cell(p, matrix_text(cell, "status"));
         html_cell(p, html_seconds(text, matrix_number(cell, "seconds")));
-        html_cell(p, html_percent(text, matrix_number(cell, "final_accuracy")));
-        html_cell(p, html_percent(text, matrix_number(cell, "best_accuracy")));
+        html_cell(p, by->show(text, matrix_number(cell, by->final)));
+        html_cell(p, by->show(text, matrix_number(cell, by->best)));
         html_cell(p, html_seconds(text, matrix_number(cell, "target_seconds")));
     }
     html_table_end(p);
@@ -325,13 +324,14 @@ curves(struct page *p, const struct matrix *m, const struct matrix_setting *s,
        const char *axis)
 {
     bool is_time = !strcmp(axis, "seconds");
-    struct figure f = {.title = is_time ? "Test accuracy against time"
-                                        : "Test accuracy against samples",
+    const struct measure *by = get_measure(m, s);
+    char title[64];
+    struct figure f = {.title = title,
                        .about = "A line for each policy and seed.",
                        .width = 560,
                        .height = 330};
     double last = last_x(m, s, axis), unit = 1;
-    double target = matrix_number(m->doc.root, "target_accuracy");
+    double target = matrix_number(m->doc.root, by->target);
     struct buf b = BUF_INIT(PLOT_MAX), plot = BUF_INIT(1 << 16);
     const char *style =
         most_points(m, s) <= FEW_POINTS ? "linespoints pt 7 ps 0.6" : "lines";
@@ -343,8 +343,11 @@ curves(struct page *p, const struct matrix *m, const struct matrix_setting *s,
         snprintf(x, sizeof x, "%s of training", plot_time_unit(last, &unit));
     else
         snprintf(x, sizeof x, "%s", plot_sample_unit(last, &unit));
-    plot_begin(&b, &f, x, "accuracy, %");
-    buf_addf(&b, "set xrange [0:%.7g]\nset yrange [*:*<100]\n", last / unit);
+    snprintf(title, sizeof title, "Test %s against %s", by->name,
+             is_time ? "time" : "samples");
+    plot_begin(&b, &f, x, by->axis);
+    buf_addf(&b, "set xrange [0:%.7g]\nset yrange %s\n", last / unit,
+             by->range);
     for (size_t k = 0; k < matrix_count(m, "policies"); k++) {
         if (!put_policy(&b, m, s, k, axis, unit))
             continue;
@@ -356,7 +359,7 @@ curves(struct page *p, const struct matrix *m, const struct matrix_setting *s,
         buf_addf(&b,
                  "set arrow from graph 0, first %.7g to graph 1, first %.7g "
                  "nohead lw 1 dt 2 lc rgb \"#%06x\"\n",
-                 100 * target, 100 * target, PLOT_MARK);
+                 by->scale * target, by->scale * target, PLOT_MARK);
     }
     buf_adds(&plot, "\n");
     buf_add(&b, plot.data, plot.len);
@@ -469,6 +472,7 @@ dots(struct page *p, const struct matrix *m, const struct matrix_setting *s,
 static void
 describe(struct page *p, const struct matrix *m, const struct matrix_setting *s)
 {
+    const struct measure *by = get_measure(m, s);
     struct buf b = BUF_INIT((size_t)1 << 20);
 
     fputs("<div class=\"wide\"><p class=\"note\">", p->f);
@@ -476,9 +480,9 @@ describe(struct page *p, const struct matrix *m, const struct matrix_setting *s)
     fputs("<br>Learning rate: convention <b>", p->f);
     html_text(p, s->convention);
     fputs("</b>. Target: ", p->f);
-    if (isfinite(matrix_number(m->doc.root, "target_accuracy")))
-        fprintf(p->f, "%.4g&#8239;%%",
-                100 * matrix_number(m->doc.root, "target_accuracy"));
+    if (isfinite(matrix_number(m->doc.root, by->target)))
+        fprintf(p->f, "%.4g%s",
+                by->scale * matrix_number(m->doc.root, by->target), by->unit);
     else
         fputs("none", p->f);
     fputs(". Baseline: ", p->f);
@@ -513,13 +517,9 @@ figures_matrix(struct page *p, const struct matrix *m)
         table(p, m, &s);
         if (matrix_has_peers(m, &s))
             consensus_table(p, m, &s);
-        if (matrix_has_only_loss(m, &s)) {
-            loss_table(p, m, &s);
-        } else {
-            curves(p, m, &s, "seconds");
-            curves(p, m, &s, "samples");
-        }
-        dots(p, m, &s, "target_seconds", "Time to the target accuracy", NULL);
+        curves(p, m, &s, "seconds");
+        curves(p, m, &s, "samples");
+        dots(p, m, &s, "target_seconds", get_measure(m, &s)->time_title, NULL);
         dots(p, m, &s, "samples_per_second", "Throughput",
              "samples per second");
         html_section_end(p);

@@ -136,10 +136,12 @@ matrix_has_peers(const struct matrix *m, const struct matrix_setting *s)
 }
 
 bool
-matrix_has_only_loss(const struct matrix *m, const struct matrix_setting *s)
+matrix_is_about_loss(const struct matrix *m, const struct matrix_setting *s)
 {
-    return has_metric(m, s, "final_loss") &&
-           !has_metric(m, s, "final_accuracy");
+    /* Older benchmarks name no figure. */
+    return !strcmp(matrix_text(m->doc.root, "figure"), "loss") ||
+           (has_metric(m, s, "final_loss") &&
+            !has_metric(m, s, "final_accuracy"));
 }
 
 double
@@ -262,7 +264,7 @@ matrix_write_text(const struct matrix *m, FILE *f)
 
     for (size_t i = 0; matrix_get_setting(m, i, &s); i++) {
         bool has_peers = matrix_has_peers(m, &s);
-        bool is_loss = matrix_has_only_loss(m, &s);
+        bool is_loss = matrix_is_about_loss(m, &s);
 
         str_escape(text, sizeof text, s.scenario, strlen(s.scenario));
         fprintf(f, "%s%s", i ? "\n" : "", text);

@@ -26,8 +26,8 @@ bool matrix_has_cell(const json_t *cell, const struct matrix_setting *s,
                      const char *policy);
 /* True if a group of the setting has a consensus distance. */
 bool matrix_has_peers(const struct matrix *m, const struct matrix_setting *s);
-/* Data without classes have no accuracy. */
-bool matrix_has_only_loss(const struct matrix *m,
+/* True if policies are judged by their loss, not by their accuracy. */
+bool matrix_is_about_loss(const struct matrix *m,
                           const struct matrix_setting *s);
 /* Members, and members of members; NAN and "" when unknown. */
 double matrix_number(const json_t *v, const char *key);
