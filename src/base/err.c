@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "base/err.h"
 
+#include "base/shortage.h"
+
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -60,7 +62,7 @@ err_wrap(struct err *e, const char *fmt, ...)
 int
 err_nomem(struct err *e)
 {
-    return err_set(e, ERR_NOMEM, "out of memory");
+    return shortage_fail(e, NULL);
 }
 
 void

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "base/mem.h"
 
+#include "base/shortage.h"
+
 #include <stdarg.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -24,6 +26,14 @@ must_fail(void)
     return fail_after >= 0 && fail_after-- == 0;
 }
 
+static void *
+noted(void *p, size_t n_bytes)
+{
+    if (!p)
+        shortage_note(n_bytes);
+    return p;
+}
+
 void *
 mem_alloc(size_t n, size_t size)
 {
@@ -31,7 +41,7 @@ mem_alloc(size_t n, size_t size)
 
     if (must_fail() || __builtin_mul_overflow(n, size, &bytes))
         return NULL;
-    return calloc(bytes ? bytes : 1, 1);
+    return noted(calloc(bytes ? bytes : 1, 1), bytes);
 }
 
 void *
@@ -42,7 +52,7 @@ mem_resize(void *p, size_t old_n, size_t n, size_t size)
 
     if (must_fail() || __builtin_mul_overflow(n, size, &bytes))
         return NULL;
-    q = realloc(p, bytes ? bytes : 1);
+    q = noted(realloc(p, bytes ? bytes : 1), bytes);
     if (q && n > old_n)
         memset(q + old_n * size, 0, (n - old_n) * size);
     return q;
@@ -57,7 +67,7 @@ mem_alloc_aligned(size_t n_bytes)
     if (must_fail() || n_bytes > SIZE_MAX - align)
         return NULL;
     n_bytes = (n_bytes + align - 1) & ~(align - 1);
-    p = aligned_alloc(align, n_bytes ? n_bytes : align);
+    p = noted(aligned_alloc(align, n_bytes ? n_bytes : align), n_bytes);
     if (!p)
         return NULL;
     if (align == HUGE_PAGE)

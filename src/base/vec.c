@@ -3,6 +3,7 @@
 
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/shortage.h"
 
 #include <stdint.h>
 #include <string.h>
@@ -114,5 +115,5 @@ vec_need(float **v, size_t n, struct err *err)
 {
     if (!*v)
         *v = mem_alloc_aligned(n * sizeof **v);
-    return *v ? 0 : err_nomem(err);
+    return *v ? 0 : shortage_fail(err, "a vector of the model's size");
 }

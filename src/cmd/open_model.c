@@ -5,6 +5,7 @@
 #include "base/fs.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/shortage.h"
 #include "base/str.h"
 #include "base/vec.h"
 #include "cmd/load_job.h"
@@ -163,7 +164,7 @@ load_params(struct model *m, const char *name, struct err *err)
 
     m->params = mem_alloc_aligned(t->n_floats * sizeof *m->params);
     if (!m->params)
-        return err_nomem(err);
+        return shortage_fail(err, "the parameters of the model");
     for (const struct segment *s = t->seg; s < t->seg + t->n; s++)
         m->params[s->offset + s->count - 1] = NAN;
     if (init_from_read(&m->job, NULL, m->params, NULL, err) != 0)

@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/rng.h"
+#include "base/shortage.h"
 
 /* Random numbers per array; the others repeat them.  Drawing a hundred million
  * would take longer than measuring. */
@@ -28,7 +29,7 @@ dummy_init(struct dummy *d, const struct graph *g, size_t n, struct err *err)
     d->label = mem_alloc(n * graph_get_positions(g), sizeof *d->label);
     d->key = mem_alloc(n, sizeof *d->key);
     if (!d->x || !d->params || !d->grads || !d->label || !d->key)
-        return err_nomem(err);
+        return shortage_fail(err, "a trial step of the model");
     /* Ordinary magnitudes: denormals would slow the kernels down. */
     rng_init(&rng, 1);
     for (size_t i = 0; i < n_inputs && i < DRAWN; i++)

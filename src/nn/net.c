@@ -4,6 +4,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/shortage.h"
 #include "base/vec.h"
 #include "nn/cpu/par.h"
 #include "nn/plan.h"
@@ -97,7 +98,7 @@ grow_arena(struct net *n, size_t bytes, struct err *err)
     n->arena_bytes = 0;
     n->arena = mem_alloc_aligned(bytes);
     if (!n->arena)
-        return err_nomem(err);
+        return shortage_fail(err, "the activations of a mini-batch");
     n->arena_bytes = bytes;
     return 0;
 }

@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "base/json.h"
 #include "base/mem.h"
+#include "base/shortage.h"
 #include "base/vec.h"
 #include "nn/cpu/cache.h"
 #include "nn/cpu/par.h"
@@ -260,7 +261,7 @@ optim_new(const struct optim_config *c, const struct segtab *t, struct err *err)
     }
     if (ok)
         return o;
-    err_nomem(err);
+    shortage_fail(err, "the state of the optimizer");
     optim_free(o);
     return NULL;
 }

@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/shortage.h"
 #include "nn/cpu/par.h"
 #include "nn/cpu/peak.h"
 #include "nn/dummy.h"
@@ -57,7 +58,7 @@ rig_init(struct rig *r, const struct graph *g, size_t batch, struct err *err)
     r->best_ns = mem_alloc(r->plan->n_ops, sizeof *r->best_ns);
     r->plan->spent_ns = r->spent_ns;
     if (!r->arena || !r->zeros || !r->spent_ns || !r->best_ns)
-        return err_nomem(err);
+        return shortage_fail(err, "the activations of a mini-batch");
     return 0;
 }
 

@@ -209,3 +209,18 @@ refused() { # JQ-FILTER TEXT...: exit 3, says each TEXT, starts nothing
     expect 3 train j.json --data-dir j.json
     stderr_has "Not a directory"
 }
+
+@test "what is too large for the memory is named with its size" {
+    [ -z "${EBSP_SANITIZE:-}" ] || skip "sanitizers need all of the address space"
+    blobs_job j.json 'del(.input) | .data.features = 1000'
+    ulimit -v 3000000
+    expect 4 train j.json --set data.train=1M
+    stderr_has 'out of memory: cannot get 4.0 GB for the data set'
+    expect 3 train j.json --set data.train=1M --set data.features=100k
+    stderr_has 'its 1000120 samples need 400.1 GB'
+    set -- train j.json --set 'layers[0].units=1M'
+    expect 4 "$@"
+    stderr_has 'cannot get 4.0 GB for the state of the optimizer'
+    expect 4 "$@" --set optimizer.momentum=0
+    stderr_has 'cannot get 4.0 GB for the parameters of the model'
+}

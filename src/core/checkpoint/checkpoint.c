@@ -8,6 +8,7 @@
 #include "base/fs.h"
 #include "base/json.h"
 #include "base/mem.h"
+#include "base/shortage.h"
 #include "core/checkpoint/checkpoint_impl.h"
 #include "core/checkpoint/manifest.h"
 #include "core/rundir/rundir.h"
@@ -105,7 +106,7 @@ snapshot_new(const struct job *job, struct store *store,
 
     if (!s || copy_planes(s, job, store) != 0) {
         snapshot_free(s);
-        err_nomem(err);
+        shortage_fail(err, "a checkpoint");
         return NULL;
     }
     s->version = store_get_version(store);
@@ -127,7 +128,7 @@ snapshot_new(const struct job *job, struct store *store,
     if (s->params)
         return s;
     snapshot_free(s);
-    err_nomem(err);
+    shortage_fail(err, "a copy of the parameters");
     return NULL;
 }
 

@@ -5,6 +5,7 @@
 #include "base/fs.h"
 #include "base/mem.h"
 #include "base/os/installed.h"
+#include "base/shortage.h"
 #include "base/vec.h"
 #include "core/checkpoint/checkpoint.h"
 #include "core/job/models/models.h"
@@ -39,7 +40,7 @@ open_file(struct model *m, struct err *err)
     t = job_get_segments(&m->job);
     m->params = mem_alloc_aligned(t->n_floats * sizeof(float));
     if (!m->params)
-        return err_nomem(err);
+        return shortage_fail(err, "the parameters of the model");
     return tensors_load(m->file, t, m->params, err);
 }
 

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "base/os/cache.h"
 #include "base/os/installed.h"
+#include "base/shortage.h"
 #include "core/job/fit.h"
 #include "core/job/job.h"
 #include "data/sets/archive.h"
@@ -241,7 +242,7 @@ read_array(struct dataset *d, struct input *in, size_t *n, struct err *err)
         to[i] = (char *)d->memory + i * k;
     d->train.x = d->memory;
     r = to && d->memory ? npy_samples_read(in, &h, layout, to, err)
-                        : err_nomem(err);
+                        : shortage_fail(err, "the data set");
     mem_free(to);
     return r == 0 ? input_verify(in, err) : -1;
 }

@@ -2,6 +2,7 @@
 /* A worker's current order, and the messages that belong to it. */
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/shortage.h"
 #include "core/ledger/ledger.h"
 #include "core/ledger/measures.h"
 
@@ -52,7 +53,7 @@ order_narrow(struct order *s, struct ledger *l,
         s->narrow.params = mem_alloc_aligned(n * sizeof *s->narrow.params);
     }
     if (!s->narrow.place || !s->narrow.params)
-        return err_nomem(err);
+        return shortage_fail(err, "the parameters of the model");
     if (subnet_set(&l->subnet, j->graph, &j->doc, how->end - how->begin, err) !=
         0)
         return -1;

@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/os/thread_pool.h"
+#include "base/shortage.h"
 #include "base/vec.h"
 #include "core/store/store_impl.h"
 #include "nn/range.h"
@@ -166,7 +167,7 @@ store_sum_added(struct store *s, struct err *err)
     if (!s->sum)
         s->sum = mem_alloc_aligned(s->t->n_floats * sizeof(float));
     if (!s->sum)
-        return err_nomem(err);
+        return shortage_fail(err, "the sum of the gradients");
     pass_run(&p);
     s->is_summed = true;
     s->n_added = 0;
@@ -331,7 +332,7 @@ apply(struct store *s, struct pass pass, double lr, struct err *err)
     struct params *p = store_get_writable(s);
 
     if (!p)
-        return err_nomem(err);
+        return shortage_fail(err, "a copy of the parameters");
     pass.s = s;
     pass.from = s->now->v;
     pass.to = p->v;

@@ -2,6 +2,7 @@
 /* Pushes that cover only a part of the vector. */
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/shortage.h"
 #include "base/vec.h"
 #include "core/store/store_impl.h"
 
@@ -13,7 +14,7 @@ static int
 zero(float **v, size_t n, struct err *err)
 {
     if (!*v && !(*v = mem_alloc_aligned(n * sizeof **v)))
-        return err_nomem(err);
+        return shortage_fail(err, "a vector of the model's size");
     memset(*v, 0, n * sizeof **v);
     return 0;
 }

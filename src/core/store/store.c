@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/os/machine.h"
 #include "base/os/thread_pool.h"
+#include "base/shortage.h"
 #include "base/str.h"
 #include "core/store/store_impl.h"
 #include "net/wire/frame.h"
@@ -100,7 +101,7 @@ store_new(const struct segtab *t, const struct optim_config *o,
         s->n_slots = options->n_slots;
     s->now = params_new(s);
     if (!s->now) {
-        err_nomem(err);
+        shortage_fail(err, "the parameters of the model");
         goto fail;
     }
     s->now->refs = 1;
@@ -331,7 +332,7 @@ store_replace(struct store *s, const float *v, struct err *err)
     uint64_t version = s->now->version;
 
     if (!p)
-        return err_nomem(err);
+        return shortage_fail(err, "a copy of the parameters");
     memcpy(p->v, v, s->t->n_floats * sizeof *v);
     store_publish(s, p);
     p->version = version;

@@ -7,6 +7,7 @@
 #include "base/json.h"
 #include "base/mem.h"
 #include "base/rng.h"
+#include "base/shortage.h"
 #include "base/str.h"
 #include "data/sets/kind.h"
 #include "data/sets/sets.h"
@@ -115,6 +116,21 @@ struct layout {
     uint64_t x[2], label[2], target[2], group[2];
 };
 
+static int
+refuse_size(const struct dataset *d, size_t n, struct err *err)
+{
+    size_t each = data_sample_bytes(d) + (size_t)d->n_targets * sizeof(float) +
+                  (has_labels(d) ? sizeof(int32_t) : 0) +
+                  (d->n_groups ? sizeof(int32_t) : 0);
+    char bytes[32];
+
+    return err_set(err, ERR_CONFIG,
+                   "%s: too large: at most %d samples and %d GiB, but its %zu "
+                   "samples need %s",
+                   d->source, DATA_MAX_SAMPLES, (int)(DATA_MAX_BYTES >> 30), n,
+                   str_bytes(bytes, (double)n * (double)each));
+}
+
 /* Sets d->n_bytes. */
 static int
 lay_out(struct dataset *d, struct layout *l, struct err *err)
@@ -133,9 +149,7 @@ lay_out(struct dataset *d, struct layout *l, struct err *err)
             !place(&at, n, (uint64_t)d->n_targets * sizeof(float),
                    &l->target[i]) ||
             !place(&at, d->n_groups ? n : 0, sizeof(int32_t), &l->group[i]))
-            return err_set(
-                err, ERR_CONFIG, "%s: too large: at most %d samples and %d GiB",
-                d->source, DATA_MAX_SAMPLES, (int)(DATA_MAX_BYTES >> 30));
+            return refuse_size(d, l->n[0] + l->n[1], err);
     }
     d->n_bytes = (size_t)at;
     return 0;
@@ -173,7 +187,7 @@ data_alloc(struct dataset *d, size_t n_train, size_t n_test,
         return -1;
     base = mem_alloc_aligned(d->n_bytes);
     if (!base)
-        return err_nomem(err);
+        return shortage_fail(err, "the data set");
     point_into(d, &l, base, to);
     return 0;
 }
@@ -391,7 +405,10 @@ open_request(struct data_request *r, struct err *err)
         d->hash = data_fingerprint(d);
     return d;
 fail:
-    err_set(err, why.code, "%s", why.text);
+    if (why.code == ERR_NOMEM && shortage_is_noted())
+        shortage_fail(err, "the data set");
+    else
+        err_set(err, why.code, "%s", why.text);
     dataset_free(d);
     return NULL;
 }

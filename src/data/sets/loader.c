@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/rng.h"
+#include "base/shortage.h"
 #include "data/sets/augment.h"
 #include "data/sets/windows.h"
 
@@ -92,7 +93,7 @@ make_room(struct loader *l, size_t n, struct err *err)
     l->group = mem_alloc(n, sizeof *l->group);
     l->key = mem_alloc(n, sizeof *l->key);
     if (!l->x || !l->target || !l->label || !l->group || !l->key)
-        return err_nomem(err);
+        return shortage_fail(err, "the samples of a mini-batch");
     l->cap = n;
     return 0;
 }

@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "base/shortage.h"
 #include "core/ledger/recalibration.h"
 #include "net/io/task_thread.h"
 
@@ -61,7 +62,8 @@ test_best(struct eval_thread *w, struct eval_thread_result *r,
     struct evaluator *e = w->evaluator;
     size_t n_bytes = graph_get_segments(w->graph)->n_floats * sizeof(float);
     float *params = mem_alloc_aligned(n_bytes);
-    int x = params ? best_load(w->best, params, &r->err) : err_nomem(&r->err);
+    int x = params ? best_load(w->best, params, &r->err)
+                   : shortage_fail(&r->err, "the best model");
 
     r->best = best_get_score(w->best);
     evaluator_choose(e, &w->data->test);

@@ -3,6 +3,7 @@
 #include "base/buf.h"
 #include "base/clock.h"
 #include "base/mem.h"
+#include "base/shortage.h"
 #include "live/coordinator/coordinator_impl.h"
 
 #include <unistd.h>
@@ -235,7 +236,7 @@ slot_alloc_push(struct worker_slot *w, struct err *err)
         w->push = (float *)(void *)w->shared.base;
     if (!w->push)
         w->push = mem_alloc_aligned(vector_bytes(w));
-    return w->push ? 0 : err_nomem(err);
+    return w->push ? 0 : shortage_fail(err, "the gradients of a worker");
 }
 
 void

@@ -2,6 +2,7 @@
 /* The role of a server that holds parameters.  It gets them and the planes of
  * the optimizers from the coordinator, and gives them back on request. */
 #include "base/mem.h"
+#include "base/shortage.h"
 #include "live/paramserver/param_server_impl.h"
 #include "net/codec/copy.h"
 #include "net/io/deliver.h"
@@ -92,7 +93,7 @@ fill_answer(struct param_server *s, struct answer *a, uint32_t plane,
         return err_set(err, ERR_PROTO, "COMMAND: there is no plane %u", plane);
     a->copy = mem_alloc_aligned(n_bytes);
     if (!a->copy)
-        return err_nomem(err);
+        return shortage_fail(err, "the parameters of the model");
     memcpy(a->copy, get_vector(s, (int)plane), n_bytes);
     return 0;
 }

@@ -3,6 +3,7 @@
 
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/shortage.h"
 #include "net/codec/impl.h"
 
 struct codec {
@@ -87,7 +88,7 @@ codec_memory_new(const struct codec *c, struct err *err)
     return m;
 fail:
     codec_memory_free(m);
-    err_nomem(err);
+    shortage_fail(err, "the compression of gradients");
     return NULL;
 }
 

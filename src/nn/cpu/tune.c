@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/shortage.h"
 #include "nn/cpu/par.h"
 #include "nn/cpu/tune_times.h"
 #include "nn/dummy.h"
@@ -267,7 +268,7 @@ time_way(struct tuner *t, enum images images, enum way way, struct err *err)
         arena = mem_alloc_aligned(p->arena_bytes);
         r = arena ? time_plan(t, p, arena, way, way == WAY_DIRECT ? NULL : to,
                               err)
-                  : err_nomem(err);
+                  : shortage_fail(err, "the activations of a mini-batch");
         if (r == 0)
             tune_times_take(to, &t->trial, way);
     } else {

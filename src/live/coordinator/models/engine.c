@@ -3,6 +3,7 @@
  * set and the ledger of the model that an order names. */
 #include "base/fs.h"
 #include "base/mem.h"
+#include "base/shortage.h"
 #include "core/rundir/rundir.h"
 #include "live/coordinator/models/models.h"
 #include "live/coordinator/network/dataset_sender.h"
@@ -95,7 +96,7 @@ alloc_push(struct worker_slot *w, struct err *err)
         if (co->model[m].t->n_floats > most)
             most = co->model[m].t->n_floats;
     w->push = mem_alloc_aligned(most * sizeof *w->push);
-    return w->push ? 0 : err_nomem(err);
+    return w->push ? 0 : shortage_fail(err, "the gradients of a worker");
 }
 
 /* A worker may fetch each data set once. */

@@ -2,6 +2,7 @@
 /* Under a decentralized policy the store holds only the last snapshot.  So
  * evaluations, checkpoints and the end of the run wait for a new one. */
 #include "base/clock.h"
+#include "base/shortage.h"
 #include "base/str.h"
 #include "live/coordinator/central/central.h"
 #include "live/coordinator/coordinator_impl.h"
@@ -136,7 +137,7 @@ evaluate_own(struct coordinator *co, bool is_final, struct err *err)
             continue;
         p = store_alloc_params(co->model->ledger.store);
         if (!p)
-            return err_nomem(err);
+            return shortage_fail(err, "a copy of the parameters");
         memcpy(p->v, co->slot[i].push, co->model->t->n_floats * sizeof *p->v);
         if (eval_thread_submit_own(co->model->eval_thread, i, p,
                                    ledger_get_samples(&co->model->ledger),

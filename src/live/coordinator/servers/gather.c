@@ -4,6 +4,7 @@
  * coordinator's store has them. */
 #include "base/clock.h"
 #include "base/mem.h"
+#include "base/shortage.h"
 #include "live/coordinator/central/central.h"
 #include "live/coordinator/coordinator_impl.h"
 
@@ -59,7 +60,7 @@ servers_evaluate(struct trained_model *m, bool is_final, struct err *err)
         return central_evaluate(m, is_final, err);
     x.params = store_alloc_params(m->ledger.store);
     if (!x.params)
-        return err_nomem(err);
+        return shortage_fail(err, "a copy of the parameters");
     if (gather(m->coordinator, &x, &x.params->v, 1, on_evaluation, err) == 0)
         return 0;
     store_unref(x.params);

@@ -4,6 +4,7 @@
  * network. */
 #include "base/buf.h"
 #include "base/mem.h"
+#include "base/shortage.h"
 #include "core/ledger/stages.h"
 #include "live/coordinator/central/central.h"
 #include "live/coordinator/coordinator_impl.h"
@@ -109,7 +110,7 @@ alloc_answer(struct worker_slot *w, struct err *err)
 {
     w->push =
         mem_alloc_aligned(pipeline_get_max_bulk(get_pipeline(w->coordinator)));
-    return w->push ? 0 : err_nomem(err);
+    return w->push ? 0 : shortage_fail(err, "the gradients of a worker");
 }
 
 static int

@@ -6,6 +6,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "base/shortage.h"
 
 #include <ebsp/policy.h>
 
@@ -145,7 +146,7 @@ init(struct worker *w, struct err *err)
             k == MSG_VALUES_PARAMS ? p->most_floats * sizeof(float)
                                    : pipeline_count_bytes(p, p->most_numbers));
         if (!s->input[k])
-            return err_nomem(err);
+            return shortage_fail(err, "a stage of the model");
     }
     return s ? 0 : err_nomem(err);
 }
