@@ -91,6 +91,16 @@ same_bits() {
     json_true cut/summary.json '.resumed and (.servers | length) == 2'
 }
 
+@test "a server that cannot start has lost no parameters" {
+    local_ssh
+    blobs_job job.json
+    run_ebsp train job.json -n 1 --hosts local,127.0.0.2 --servers 2 \
+        --ssh "$PWD/ssh" --remote-path "$PWD/absent"
+    [ "$status" -ne 0 ]
+    stderr_has "parameter server 1"
+    [[ $stderr != *'is gone'* ]]
+}
+
 @test "a killed server ends the run, which reports the cause" {
     blobs_job job.json '.epochs = 1000 | .checkpoint_every = 1'
     bg log ebsp train job.json -r run --servers 2 --pace 5
@@ -99,7 +109,7 @@ same_bits() {
     kill -KILL "$(server_pid 1)"
     finish "$train"
     [ "$status" -eq 5 ]
-    grep -q "parameter server 1 .*killed by signal 9 (Killed); its part" log
+    grep -q "a part of the parameters is gone: parameter server 1 .*killed by signal 9 (Killed)" log
     grep -q "to go on: ebsp train --resume run" log
     # the next loss finds the checkpoint that this one has left
     before=$(server_pid 1 | tail -n 1)
