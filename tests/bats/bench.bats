@@ -3,6 +3,7 @@
 # ebsp bench: what tests/unit/test_experiment.c cannot see.
 load ebsp
 load jobs
+load ../tools/stand-in-ssh
 
 setup() {
     ebsp_setup
@@ -308,7 +309,7 @@ EOF_SCENARIO
 }
 
 @test "live cells run on --hosts, with the options that reach them" {
-    local_ssh
+    make_ssh
     blobs_job j.json
     expect 0 bench j.json --seeds 1 -o out --hosts local:2,127.0.0.2 \
         --ssh "$PWD/ssh" --remote-path "$EBSP" --insecure

@@ -27,16 +27,6 @@ EOF
     rm "$1.base"
 }
 
-# local_ssh: writes ./ssh, which runs the command of any host on this machine.
-local_ssh() {
-    cat >ssh <<'END'
-#!/usr/bin/env bash
-while [ "$1" != -- ]; do shift || exit; done
-exec sh -c "${*:3}"
-END
-    chmod +x ssh
-}
-
 # hash_of RUN: checksum of the parameters that a run reached.
 hash_of() {
     jq_true -r .params_hash "$1/summary.json" || fail_later "$1 has no checksum"

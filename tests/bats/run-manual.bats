@@ -59,7 +59,10 @@ told() {
     blobs_job bad.json '.layers[3] = {"type": "mse"} | .optimizer.lr = 1e6'
     blobs_job held.json '.data.validation = 0.1'
     blobs_job norm.json '.layers = [{type: "batchnorm"}] + .layers | .recalibrate = 20'
+    line_job line.json
+    make_ssh
     echo 'j.json
+        line.json --set data.validation=0.1 --hosts 127.0.0.1 --ssh ./ssh
         held.json --set robust.type=kl
         j.json -p asp --servers 1
         j.json -p backup --slow 0:3 --pace 5

@@ -4,6 +4,7 @@
 # Parameter servers: processes that hold the parameters, a range each.
 load ebsp
 load jobs
+load ../tools/stand-in-ssh
 load ../tools/rogue # applied_once
 
 # A network whose ranges travel in many pieces.
@@ -92,7 +93,7 @@ same_bits() {
 }
 
 @test "a server that cannot start has lost no parameters" {
-    local_ssh
+    make_ssh
     blobs_job job.json
     run_ebsp train job.json -n 1 --hosts local,127.0.0.2 --servers 2 \
         --ssh "$PWD/ssh" --remote-path "$PWD/absent"

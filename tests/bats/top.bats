@@ -4,6 +4,7 @@
 # A run in a table.  Its logic, and the terminal, are in tests/unit/test_top.c.
 load ebsp
 load jobs
+load ../tools/stand-in-ssh
 
 # bats test_tags=heavy
 @test "top shows a running, a stopped and a killed run" {
@@ -41,7 +42,7 @@ load jobs
 
 @test "top and report call a host by the name that was given" {
     local view
-    local_ssh
+    make_ssh
     blobs_job j.json
     expect 0 train j.json -r run --hosts somebody@127.0.0.2,somebody@127.0.0.3 \
         --ssh "$PWD/ssh" --remote-path "$EBSP"
