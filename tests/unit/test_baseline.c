@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What guessing reaches, and when a model is better. */
-#include "core/job/baseline.h"
+#include "core/job/outcome/baseline.h"
 #include "tap.h"
 
 #include <math.h>

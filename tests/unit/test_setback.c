@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "core/job/setback.h"
+#include "core/job/outcome/setback.h"
 #include "data/sets/dataset.h"
 #include "tap.h"
 

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 libebsp_a_SOURCES += \
 	src/core/job/codec_bytes.c src/core/job/codec_bytes.h \
-	src/core/job/baseline.c src/core/job/baseline.h \
+	src/core/job/outcome/baseline.c src/core/job/outcome/baseline.h \
 	src/core/job/batch.c src/core/job/batch.h \
 	src/core/job/codecs.c src/core/job/codecs.h \
 	src/core/job/data.c \
@@ -41,7 +41,7 @@ libebsp_a_SOURCES += \
 	src/core/job/range_codec.c \
 	src/core/job/range_codec.h \
 	src/core/job/refusals/refusals.c src/core/job/refusals/refusals.h \
-	src/core/job/setback.c src/core/job/setback.h \
+	src/core/job/outcome/setback.c src/core/job/outcome/setback.h \
 	src/core/job/share.c src/core/job/share.h \
 	src/core/job/shared/shared.c src/core/job/shared/shared.h \
 	src/core/job/start.c src/core/job/start.h \

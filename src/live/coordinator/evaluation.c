@@ -4,7 +4,7 @@
 #include "base/fs.h"
 #include "base/mem.h"
 #include "base/str.h"
-#include "core/job/setback.h"
+#include "core/job/outcome/setback.h"
 #include "live/coordinator/coordinator_impl.h"
 
 #include <math.h>

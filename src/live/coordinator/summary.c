@@ -5,7 +5,7 @@
 #include "base/json.h"
 #include "base/str.h"
 #include "core/job/models/models.h"
-#include "core/job/setback.h"
+#include "core/job/outcome/setback.h"
 #include "core/ledger/models.h"
 #include "live/coordinator/coordinator_impl.h"
 

@@ -88,7 +88,7 @@ struct trained_model {
     struct {
         struct epoch_timer timer;
         double accuracy, loss, worst, best_accuracy;
-        struct score peak; /* see job/setback.h */
+        struct score peak; /* see job/outcome/setback.h */
         uint64_t samples;  /* consumed by the newest evaluated model */
         uint64_t version;  /* of that model */
         int64_t ns;

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "core/job/setback.h"
+#include "core/job/outcome/setback.h"
 
 #include "base/str.h"
-#include "core/job/baseline.h"
+#include "core/job/outcome/baseline.h"
 
 #include <math.h>
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "core/job/baseline.h"
+#include "core/job/outcome/baseline.h"
 
 #include "base/err.h"
 #include "base/mem.h"

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finds out whether a run has ended far worse than its best evaluation.  The
  * data set is NULL for a program. */
-#ifndef EBSP_CORE_JOB_SETBACK_H
-#define EBSP_CORE_JOB_SETBACK_H
+#ifndef EBSP_CORE_JOB_OUTCOME_SETBACK_H
+#define EBSP_CORE_JOB_OUTCOME_SETBACK_H
 
 #include "core/job/stopping.h"
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What is reached without learning: by always answering with the commonest
  * class, or the mean target, of the samples for training. */
-#ifndef EBSP_CORE_JOB_BASELINE_H
-#define EBSP_CORE_JOB_BASELINE_H
+#ifndef EBSP_CORE_JOB_OUTCOME_BASELINE_H
+#define EBSP_CORE_JOB_OUTCOME_BASELINE_H
 
 #include "core/job/evaluate.h"
 
