@@ -342,8 +342,8 @@ make_row(struct top_row *r, uint32_t rank, const struct top_source *s,
                           .samples = w->share,
                           .suspicion =
                               w->votes ? w->suspicion / (double)w->votes : NAN};
-    str_escape(r->host, sizeof r->host, *w->host ? w->host : "-",
-               *w->host ? strlen(w->host) : 1);
+    str_escape(r->host, sizeof r->host, *w->alias ? w->alias : "-",
+               *w->alias ? strlen(w->alias) : 1);
     if (seconds > 0)
         r->rate = (double)(w->iterations - then->iterations) / seconds;
     for (int k = 0; k < RUN_PARTS; k++) {

@@ -135,7 +135,6 @@ check_hash(const struct jcur *root, const char *key, uint64_t hash,
     return 0;
 }
 
-/* Reads the state of early stopping, which older checkpoints do not have. */
 static int
 read_peak(const struct jcur *root, struct score *to, struct err *err)
 {
@@ -145,6 +144,7 @@ read_peak(const struct jcur *root, struct score *to, struct err *err)
     return at.v ? score_read(to, &at, err) : 0;
 }
 
+/* Reads the state of early stopping, which older checkpoints do not have. */
 static int
 read_patience(const struct jcur *root, struct patience *p, struct err *err)
 {

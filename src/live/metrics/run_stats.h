@@ -50,7 +50,7 @@ const char *run_stats_part_name(enum run_stats_part p);
 struct run_stats_worker {
     bool known; /* has had a process in this session */
     enum run_stats_state state;
-    char host[64];                         /* "" until it is known */
+    char host[64], alias[64];              /* "" until it is known */
     uint64_t starts, iterations, rejected; /* processes; pushes */
     double part[RUN_PARTS];                /* seconds; without current wait */
     double since;                          /* start of the state */

@@ -82,15 +82,25 @@ static const struct field of_run[] = {
 };
 
 static const struct field of_worker[] = {
-    OF_WORKER(known, FLAG),     OF_WORKER(state, U32),
-    OF_WORKER(host, TEXT),      OF_WORKER(starts, U64),
-    OF_WORKER(iterations, U64), OF_WORKER(rejected, U64),
-    OF_WORKER(part, REAL),      OF_WORKER(since, REAL),
-    OF_WORKER(present_s, REAL), OF_WORKER(joined, REAL),
-    OF_WORKER(last_push, REAL), OF_WORKER(staleness, REAL),
-    OF_WORKER(share, REAL),     OF_WORKER(suspicion, REAL),
-    OF_WORKER(votes, U64),      OF_WORKER(base, U64),
-    OF_WORKER(mixed, U64),      {0},
+    OF_WORKER(known, FLAG),
+    OF_WORKER(state, U32),
+    OF_WORKER(host, TEXT),
+    OF_WORKER(alias, TEXT),
+    OF_WORKER(starts, U64),
+    OF_WORKER(iterations, U64),
+    OF_WORKER(rejected, U64),
+    OF_WORKER(part, REAL),
+    OF_WORKER(since, REAL),
+    OF_WORKER(present_s, REAL),
+    OF_WORKER(joined, REAL),
+    OF_WORKER(last_push, REAL),
+    OF_WORKER(staleness, REAL),
+    OF_WORKER(share, REAL),
+    OF_WORKER(suspicion, REAL),
+    OF_WORKER(votes, U64),
+    OF_WORKER(base, U64),
+    OF_WORKER(mixed, U64),
+    {0},
 };
 
 _Static_assert(sizeof(enum run_stats_phase) == sizeof(uint32_t) &&

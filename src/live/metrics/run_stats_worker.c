@@ -55,7 +55,8 @@ on_hello(struct run_stats *t, struct run_stats_worker *w, const struct event *e)
 {
     w->known = true;
     run_stats_enter(t, w, RUN_STARTS);
-    run_stats_copy_text(w->host, sizeof w->host, e->hello.alias);
+    run_stats_copy_text(w->host, sizeof w->host, e->hello.host);
+    run_stats_copy_text(w->alias, sizeof w->alias, e->hello.alias);
 }
 
 static void
