@@ -257,7 +257,7 @@ check_PROGRAMS += tests/tools/shares
 tests_tools_shares_SOURCES = tests/tools/shares.c $(libebsp_so_1_SOURCES)
 tests_tools_shares_LDADD =
 UNIT_TESTS += tests/unit/test_dealer tests/unit/test_program tests/unit/test_levels
-UNIT_TESTS += tests/unit/test_weights
+UNIT_TESTS += tests/unit/test_scaling
 FUZZERS += tests/fuzz/fuzz_program
 BATS_TESTS += tests/bats/program.bats tests/bats/program-faults.bats \
 	tests/bats/program-commands.bats tests/bats/program-models.bats

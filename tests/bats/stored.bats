@@ -91,6 +91,7 @@ recorded() {
     jq_true -s "$rates == 1" <new/events.jsonl
     for epochs in 4 6; do
         expect 0 train --resume cancelled-weights --epochs "$epochs"
+        stderr_has "goes on cancelling the policy's weights"
         jq_true -s "$rates > 1" <cancelled-weights/events.jsonl
         run_ebsp replay cancelled-weights --json
         jq_true --argjson n "$(recorded cancelled-weights)" \

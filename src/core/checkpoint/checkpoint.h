@@ -32,7 +32,7 @@ struct checkpoint_state {
     struct patience patience; /* best.samples 0: no evaluation yet */
     uint64_t histogram[POLICY_HOST_HISTOGRAM];
     struct verdict verdict; /* of a program, about the steps so far */
-    bool cancels_weights;   /* as in struct ledger */
+    bool cancels_weights;   /* see ledger/scaling.h */
     /* The parameters have changed without an update, so a checkpoint of the
      * same version is replaced.  This is not saved. */
     bool is_revised;

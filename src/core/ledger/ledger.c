@@ -6,7 +6,6 @@
 #include "core/job/policy_fit.h"
 #include "core/ledger/init_from.h"
 #include "core/ledger/stages.h"
-#include "core/ledger/weights.h"
 #include "core/policy/host.h"
 #include "net/wire/frame.h"
 
@@ -427,7 +426,8 @@ add_push(struct ledger *l, struct order *s, const float *push, double weight,
         l->policy_weight += order_weight(s, weight);
         l->is_weighed |= s->weight_per_sample != 1;
     }
-    l->added_weight += weight;
+    scaling_add(&l->scaling, weight,
+                s->is_sized ? (double)s->samples / l->job->batch : 1);
     l->has_moves = term.kind != EBSP_PUSH_GRADIENT;
     if (s->is_sized) {
         l->n_sized++;
@@ -452,15 +452,13 @@ ledger_commit_added(struct ledger *l, double weight, uint32_t pushes,
                     bool is_covered, double *lr, struct err *err)
 {
     double factor = is_covered ? weight : normalize_weight(l, weight);
-    const struct weights w = {
+    const struct scaling_update u = {
         .n = (double)(pushes - l->n_sized) +
              (double)l->sized_samples / l->job->batch,
-        .added = is_covered ? 1 : l->added_weight,
         .commit = weight,
         .applied = factor * (is_covered ? 1 : store_get_weight(l->store)),
-        .has_shared = l->has_shared};
-    double k =
-        l->cancels_weights ? weights_get_cancelling_k(&w) : weights_get_k(&w);
+        .is_covered = is_covered};
+    double k = scaling_commit(&l->scaling, &u);
 
     *lr = ledger_rate(l, assign_get_done(l->assign) + l->added.samples, k);
     l->update.weight = factor;
@@ -472,8 +470,8 @@ ledger_commit_added(struct ledger *l, double weight, uint32_t pushes,
         return -1;
     ledger_mark_done(l);
     l->n_sized = l->sized_samples = 0;
-    l->policy_weight = l->added_weight = 0;
-    l->is_weighed = l->has_shared = false;
+    l->policy_weight = 0;
+    l->is_weighed = false;
     return 0;
 }
 

@@ -6,6 +6,7 @@
 
 #include "core/job/job.h"
 #include "core/ledger/ranking.h"
+#include "core/ledger/scaling.h"
 #include "core/ledger/shared.h"
 #include "core/ledger/suspicion.h"
 #include "core/policy/exchange.h"
@@ -123,10 +124,7 @@ struct ledger {
     uint64_t carried;        /* samples that all workers carry */
     struct batch_list added; /* ADDed since the last commit */
     bool has_moves;          /* these are deltas or models */
-    bool has_shared;         /* a step on shared samples is among them */
-    double added_weight;     /* their weights, as the policy has given them */
-    /* A stored run keeps the rule with which it has begun (weights.h). */
-    bool cancels_weights;
+    struct scaling scaling;
     /* The added contributions whose size the policy chose, and their
      * samples. */
     uint64_t n_sized, sized_samples;

@@ -20,4 +20,4 @@ libebsp_a_SOURCES += \
 	src/core/ledger/retained.c \
 	src/core/ledger/shared.c src/core/ledger/shared.h \
 	src/core/ledger/teacher_source.c src/core/ledger/teacher_source.h \
-	src/core/ledger/weights.c src/core/ledger/weights.h
+	src/core/ledger/scaling.c src/core/ledger/scaling.h

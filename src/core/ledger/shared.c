@@ -85,7 +85,6 @@ ledger_shared_add(struct ledger *l, double weight, struct err *err)
     const struct shared_work *w = &l->shared.work;
 
     assign_count_shared(l->assign, w->steps > 0 ? w->steps : 1);
-    l->has_shared = true;
     return store_add(l->store, w->vector[0],
                      w->steps > 0 ? EBSP_PUSH_DELTA : EBSP_PUSH_GRADIENT,
                      weight, err);

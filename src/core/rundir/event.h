@@ -97,7 +97,7 @@ struct event_policy { /* all are required */
     bool has_peers;       /* it is decentralized; absent: false */
     uint32_t n_peers;     /* workers that scale the learning rate */
     bool is_recounted;    /* that number follows the workers; absent: false */
-    bool cancels_weights; /* as in struct ledger */
+    bool cancels_weights; /* see ledger/scaling.h */
 };
 
 struct event_start {

@@ -94,16 +94,29 @@ driver_debias(void *ctx, uint32_t rounds, struct err *err)
     return store_debias(co->model->ledger.store, rounds, err);
 }
 
+static void
+warn_of_cancelling(const struct trained_model *m)
+{
+    if (m->c.job->lr_scaling != LR_SCALING_NONE && !m->ledger.has_moves)
+        log_warn(m->c.log, "run",
+                 "an earlier ebsp has begun this run, so its learning rate "
+                 "goes on cancelling the policy's weights; in a new run they "
+                 "act");
+}
+
 static int
 driver_commit(void *ctx, double weight, uint32_t pushes, uint64_t samples,
               bool is_covered, uint32_t task, struct err *err)
 {
     struct coordinator *co = ctx;
     struct trained_model *m = co->selected;
+    bool had_cancelled = m->ledger.scaling.has_cancelled;
     double lr;
 
     if (ledger_commit(&m->ledger, weight, pushes, is_covered, &lr, err) != 0)
         return -1;
+    if (m->ledger.scaling.has_cancelled && !had_cancelled)
+        warn_of_cancelling(m);
     CALL_OPTIONAL(co->placement->on_commit, co);
     coordinator_commit_event(m, weight, lr, pushes, samples, is_covered, task);
     return 0;

@@ -60,7 +60,7 @@ trained_model_load(struct trained_model *m, bool share, int reserved_fd,
         m->eval.best_accuracy = m->before.best_accuracy;
     m->ledger.samples = m->before.samples;
     m->ledger.steps = m->before.steps;
-    m->ledger.cancels_weights = m->before.cancels_weights;
+    m->ledger.scaling.cancels = m->before.cancels_weights;
     m->samples_before = ledger_get_samples(&m->ledger);
     trained_model_recall_peak(m);
     m->has_params = true;

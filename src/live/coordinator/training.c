@@ -122,9 +122,9 @@ agree_on_weights(struct coordinator *co)
     bool cancels = false;
 
     for (uint32_t i = 0; i < co->n_models; i++)
-        cancels |= co->model[i].ledger.cancels_weights;
+        cancels |= co->model[i].ledger.scaling.cancels;
     for (uint32_t i = 0; i < co->n_models; i++)
-        co->model[i].ledger.cancels_weights = cancels;
+        co->model[i].ledger.scaling.cancels = cancels;
 }
 
 /* What a replay needs to create the same policy.  `clock` is the time of the
@@ -139,7 +139,7 @@ policy_event(struct coordinator *co)
     events_str(e, "plugin_version", co->c.policy->p.version);
     events_uint(e, "max_workers", policy_host_get_max_workers(co->host));
     events_int(e, "clock", co->clock.now_ns);
-    if (!co->model->ledger.cancels_weights)
+    if (!co->model->ledger.scaling.cancels)
         events_uint(e, "weights_act", 1);
     CALL_OPTIONAL(co->placement->describe_policy, co);
     events_end(e);

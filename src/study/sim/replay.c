@@ -181,7 +181,8 @@ on_policy(struct replay *p, struct err *err)
                                    &hc.tasks, err) != 0)
         return -1;
     for (uint32_t i = 0; p->l && i < p->learners->n; i++)
-        p->learners->ledger[i]->cancels_weights = p->e.policy.cancels_weights;
+        p->learners->ledger[i]->scaling =
+            (struct scaling){.cancels = p->e.policy.cancels_weights};
     p->has_policy = true;
     p->has_peers = p->e.policy.has_peers;
     if (p->l && ledger_set_peers(learner_get_ledger(p->l), p->e.policy.n_peers,
