@@ -335,8 +335,20 @@ EOF_SCENARIO
     expect 0 report out -o page.html
     grep -q 'Time to the target loss' page.html
     run ! grep -i accuracy page.html
+    expect 0 "$@" --target-accuracy 0.5
+    stdout_has 'data without classes need --target-loss'
     expect 0 "$@" --target-loss 1e-20
     stdout_has '3 never reached it'
     expect 2 "$@" --target-loss 0.5 --target 0.5
     stderr_has 'either --target-accuracy or --target-loss'
+}
+
+@test "cells in which weights were cancelled are named" {
+    blobs_job j.json
+    set -- bench j.json --virtual -p asp -o out
+    expect 0 "$@" --seeds 1
+    sed -i 's/"weights_act": *true,//' out/cells/*
+    expect 0 "$@" --seeds 2
+    expect 0 "$@" --seeds 3
+    stderr_has 'an earlier ebsp has made 1 of the cells'
 }

@@ -253,6 +253,8 @@ bench_print(FILE *to, const json_t *bench)
             strcmp(word(bench, "mode"), "live") ? "virtual" : "real");
     if (!isnan(target))
         fprintf(to, ", target %s %g%s", f->name, f->scale * target, f->unit);
+    else if (!isnan(result_get(bench, "target_accuracy")))
+        fputs(", no target: data without classes need --target-loss", to);
     fputc('\n', to);
     json_array_foreach(json_object_get(bench, "scenarios"), i, scenario)
     {

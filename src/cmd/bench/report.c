@@ -98,6 +98,12 @@ report_start(const struct reporter *t)
                 b->folder.damaged.text);
     if (t->quiet)
         return;
+    if (b->folder.n_cancelling > 0)
+        fprintf(stderr,
+                "ebsp bench: note: an earlier ebsp has made %zu of the cells, "
+                "and its lr_scaling cancelled weights; for a policy that "
+                "weighs gradients, use a new folder (--out)\n",
+                b->folder.n_cancelling);
     if (b->folder.has_no_locks)
         fprintf(stderr,
                 "ebsp bench: note: %s: the file system has no locks, so "

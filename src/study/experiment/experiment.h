@@ -100,10 +100,11 @@ int experiment_count_samples(const struct experiment *s, uint64_t *samples,
 
 struct folder {
     char *path;
-    int lock;           /* descriptor; -1 */
-    bool has_no_locks;  /* does not keep out a second ebsp bench */
-    size_t n_damaged;   /* unreadable files of cells ... */
-    struct err damaged; /* ... and the error of the first */
+    int lock;            /* descriptor; -1 */
+    bool has_no_locks;   /* does not keep out a second ebsp bench */
+    size_t n_cancelling; /* cells of the earlier rule of ledger/scaling.h */
+    size_t n_damaged;    /* unreadable files of cells ... */
+    struct err damaged;  /* ... and the error of the first */
 };
 
 /* Creates the folder, locks it, and reads the results of finished cells.

@@ -172,6 +172,8 @@ take_result(struct folder *f, struct cell *c, const char *path, struct err *err)
                         path);
         else
             c->result = json_incref(result);
+        f->n_cancelling +=
+            c->result && !json_object_get(doc.root, "weights_act");
     }
     if (why.code != ERR_OK) {
         f->n_damaged++;
@@ -234,7 +236,8 @@ folder_keep(const struct folder *f, const struct cell *c, struct err *err)
     if (!is_finished(c->result))
         return 0;
     path = cell_path(f, "cells", c, ".json");
-    v = json_pack("{s:s, s:O}", "settings", c->settings, "result", c->result);
+    v = json_pack("{s:s, s:b, s:O}", "settings", c->settings, "weights_act",
+                  true, "result", c->result);
     r = path && v ? write_json(path, v, err) : err_nomem(err);
     json_decref(v);
     mem_free(path);
