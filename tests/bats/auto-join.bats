@@ -105,6 +105,29 @@ write_script() {
     json_true run/summary.json '.policy == "balance"'
 }
 
+@test "no worker is stopped before it has come to its trainer" {
+    write_script
+    mkfifo go
+    # shellcheck disable=SC2016 # for the inner shell
+    bg log ebsp run -r run -n 2 -- sh -c '
+        if [ "$EBSP_RANK$EBSP_LOCKSTEP" = 1 ]; then cat go >prepared; fi
+        exec "$0" train.py' "$python"
+    local pid=$!
+    wait_for run/log 'rank=0 has a trainer' 120
+    timeout 60 sh -c 'echo data >go'
+    finish "$pid"
+    [ "$status" -eq 0 ]
+    [ "$(<prepared)" = data ]
+}
+
+@test "a command whose first training is not meant to join is told the remedy" {
+    write_script
+    set -- -n 1 --max-restarts 0 -- sh -c "$python train.py && $python loop.py"
+    run_ebsp run "$@"
+    stderr_has 'add --no-auto-join'
+    expect 0 run --no-auto-join "$@"
+}
+
 @test "a chosen policy that deals stops a trainer before its first step" {
     local policy
     write_script

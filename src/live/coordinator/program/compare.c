@@ -197,8 +197,8 @@ program_judge_differences(const struct worker_slot *w)
 
 /* The first model is the standard for all others, so it comes from one of the
  * run's own workers as long as there is one. */
-bool
-program_must_wait(const struct worker_slot *w)
+static bool
+must_wait(const struct worker_slot *w)
 {
     const struct coordinator *co = w->coordinator;
 
@@ -218,7 +218,7 @@ program_put_off_model(struct worker_slot *w, const struct frame_head *h,
 {
     struct waiting_model *m = &w->program.waiting;
 
-    if (!program_must_wait(w))
+    if (!must_wait(w))
         return false;
     program_drop_model(w);
     *m = (struct waiting_model){handle, BUF_INIT(FRAME_MAX_BODY + 1)};
@@ -240,7 +240,7 @@ program_retry_model(struct worker_slot *w)
     struct frame_head h = {.type = MSG_MODEL, .body_len = (uint32_t)m.text.len};
     struct err err = ERR_INIT;
 
-    if (program_must_wait(w))
+    if (must_wait(w))
         return;
     w->program.waiting = (struct waiting_model){0};
     if (buf_ok(&m.text, &err) != 0 || m.handle(w, &h, m.text.data, &err) != 0)

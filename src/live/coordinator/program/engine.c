@@ -101,6 +101,8 @@ program_check_joined(struct worker_slot *w, int64_t now_ns)
 
     if (w->program.has_trained) {
         deadline_check_ready(w, true, now_ns);
+    } else if (w->program.has_trainer) {
+        program_answer_trainer(w);
     } else if (w->program.waiting.handle) {
         program_retry_model(w);
     } else if ((double)waited_ns / (double)NS_PER_S > p->join_limit) {

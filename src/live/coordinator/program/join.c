@@ -140,21 +140,44 @@ program_on_model(struct worker_slot *w, const struct frame_head *h,
 
 /* ---- a script that needs lockstep ---------------------------------------- */
 
-/* As with the model, the run's own workers decide as long as there is one. */
+/* A script that still prepares its data could leave half a file behind, so none
+ * is stopped before all have come to their trainers. */
+static bool
+have_all_trainers(const struct coordinator *co)
+{
+    for (uint32_t i = 0; i < co->n_slots; i++) {
+        const struct worker_slot *w = &co->slot[i];
+
+        if (w->state >= SLOT_EXPECTED && w->state <= SLOT_CUT &&
+            !w->is_vacant && !w->program.has_trainer)
+            return false;
+    }
+    return true;
+}
+
+void
+program_answer_trainer(struct worker_slot *w)
+{
+    struct coordinator *co = w->coordinator;
+
+    if (!co->c.is_policy_open || co->program.dealer.queue) {
+        w->program.has_trainer = false;
+        if (conn_send_type(w->conn, MSG_TRAINER) != 0)
+            conn_close(w->conn, false);
+    } else if (have_all_trainers(co)) {
+        co->program.wants_lockstep = true;
+        coordinator_interrupt(co, "the script needs lockstep");
+    }
+}
+
 int
 program_on_trainer(struct worker_slot *w, const struct frame_head *h,
                    const void *body, struct err *err)
 {
-    struct coordinator *co = w->coordinator;
-
     (void)h, (void)body, (void)err;
-    if (!co->c.is_policy_open || co->program.dealer.queue) {
-        if (conn_send_type(w->conn, MSG_TRAINER) != 0)
-            conn_close(w->conn, false);
-    } else if (!program_must_wait(w)) {
-        co->program.wants_lockstep = true;
-        coordinator_interrupt(co, "the script needs lockstep");
-    }
+    log_info(w->coordinator->c.log, "run", "rank=%u has a trainer", w->rank);
+    w->program.has_trainer = true;
+    program_answer_trainer(w);
     return 0;
 }
 
@@ -217,6 +240,7 @@ program_on_cut(struct worker_slot *w)
 
     program_forget_totals(w);
     program_drop_model(w);
+    w->program.has_trainer = false;
     if (!p->dealer.queue)
         return;
     if (p->giver == w)
@@ -244,6 +268,7 @@ program_forget(struct worker_slot *w)
     struct prefetch_queue *q;
 
     w->program.has_sent_script = w->program.has_other_script = false;
+    w->program.has_trainer = false;
     w->program.has_other_command = w->program.has_other_samples = false;
     if (!w->coordinator->program.dealer.queue)
         return;

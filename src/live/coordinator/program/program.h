@@ -52,6 +52,7 @@ struct slot_program {
     uint32_t signal_until; /* see program_note_signal */
     struct totals *totals; /* its last numbers for totals.c, or NULL */
     bool has_sent_script;
+    bool has_trainer; /* which waits for the answer to TRAINER */
     /* Warnings have said in what it differs from the run. */
     bool has_other_script, has_other_command, has_other_samples;
     struct waiting_model waiting;
@@ -103,6 +104,8 @@ void program_describe_joined(const struct coordinator *co, char *to,
 int program_read_model(struct worker_slot *w, const struct frame_head *h,
                        const void *body, struct err *err);
 int program_send_accept(struct worker_slot *w, struct err *err);
+/* Decides about a trainer that waits, if that is possible by now. */
+void program_answer_trainer(struct worker_slot *w);
 int program_on_trainer(struct worker_slot *w, const struct frame_head *h,
                        const void *body, struct err *err);
 int program_on_model(struct worker_slot *w, const struct frame_head *h,
@@ -119,8 +122,6 @@ void program_take_back(struct worker_slot *w);
 void program_forget(struct worker_slot *w);
 
 /* compare.c */
-/* Is this a joiner's worker that has come before the run's own ones? */
-bool program_must_wait(const struct worker_slot *w);
 int program_note_command(struct coordinator *co, struct err *err);
 int program_on_script(struct worker_slot *w, const struct frame_head *h,
                       const void *body, struct err *err);

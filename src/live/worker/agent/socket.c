@@ -229,6 +229,13 @@ admit(struct agent *a, int fd, struct err *err)
         peer.uid != geteuid() || !proc_descends(peer.pid, getpid()))
         return err_set(err, ERR_PROTO,
                        "only a process that \"ebsp run\" has started can join");
+    if (a->peer && a->job.program.joins_trainers &&
+        !proc_descends(a->peer, getpid()))
+        return err_set(
+            err, ERR_PROTO,
+            "process %d has joined already, and has ended; if it had "
+            "a trainer that is to train alone, add --no-auto-join",
+            (int)a->peer);
     if (a->peer)
         return err_set(
             err, ERR_PROTO, "process %d has joined already%s", (int)a->peer,
