@@ -148,6 +148,7 @@ EXTRA_DIST += tests/unit/pictures.h
 
 # wire, io
 UNIT_TESTS += tests/unit/test_local tests/unit/test_local_socket \
+	tests/unit/test_old_kernel \
 	tests/unit/test_link
 EXTRA_DIST += tests/unit/local_rig.h
 BATS_TESTS += tests/bats/peers.bats

@@ -31,7 +31,7 @@ libebsp_a_SOURCES += \
 	src/base/vec.c src/base/vec.h \
 	src/base/os/cache.c src/base/os/cache.h \
 	src/base/os/cgroup.c src/base/os/cgroup.h \
-	src/base/os/confine.c src/base/os/confine.h \
+	src/base/os/confine.c src/base/os/confine.h src/base/os/kernel.h \
 	src/base/os/gpus.c src/base/os/gpus.h \
 	src/base/os/installed.c src/base/os/installed.h \
 	src/base/os/limits.c src/base/os/limits.h \

@@ -2,9 +2,9 @@
 #include "base/os/confine.h"
 
 #include "base/err.h"
+#include "base/os/kernel.h"
 
 #include <fcntl.h>
-#include <linux/landlock.h>
 #include <stdint.h>
 #include <sys/prctl.h>
 #include <sys/syscall.h>

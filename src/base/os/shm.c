@@ -2,6 +2,7 @@
 #include "base/os/shm.h"
 
 #include "base/err.h"
+#include "base/os/kernel.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -63,14 +64,15 @@ int
 shm_new_in(struct shm *m, int fd, size_t n_bytes, enum shm_peers peers,
            struct err *err)
 {
-    int seals = FIXED | F_SEAL_SEAL;
-
     *m = (struct shm){.fd = fd, .n_bytes = n_bytes};
     if (m->fd < 0 || ftruncate(m->fd, (off_t)n_bytes) != 0 || map(m, true) != 0)
         goto fail;
-    if (peers == SHM_PEERS_READ) /* our own mapping stays writable */
-        seals |= F_SEAL_FUTURE_WRITE;
-    if (fcntl(m->fd, F_ADD_SEALS, seals) != 0)
+    /* Our own mapping stays writable.  Linux before 5.1 lacks this seal, and
+     * there only their own mappings keep the peers from writing. */
+    if (peers == SHM_PEERS_READ &&
+        fcntl(m->fd, F_ADD_SEALS, F_SEAL_FUTURE_WRITE) != 0 && errno != EINVAL)
+        goto fail;
+    if (fcntl(m->fd, F_ADD_SEALS, FIXED | F_SEAL_SEAL) != 0)
         goto fail;
     return 0;
 fail:
@@ -124,12 +126,8 @@ shm_attach_named(struct shm *m, uint32_t pid, uint32_t fd, const char *name)
 static void
 make_pages(const struct shm *m)
 {
-#ifdef MADV_POPULATE_WRITE
     (void)madvise(m->base, m->n_bytes < MAX_AHEAD ? m->n_bytes : MAX_AHEAD,
                   MADV_POPULATE_WRITE);
-#else
-    (void)m;
-#endif
 }
 
 int

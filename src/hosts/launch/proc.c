@@ -5,6 +5,7 @@
 #include "base/err.h"
 #include "base/fs.h"
 #include "base/mem.h"
+#include "base/os/kernel.h"
 #include "base/str.h"
 
 #include <ctype.h>
