@@ -107,7 +107,7 @@ PKG_CHECK_MODULES([ZLIB], [zlib], [], [EBSP_NEED([zlib], [zlib1g-dev])])
 PKG_CHECK_MODULES([IMAGE], [libjpeg libpng >= 1.6 libwebp], [], [EBSP_NEED([libjpeg, libpng or libwebp], [libjpeg-dev, libpng-dev or libwebp-dev])])
 PKG_CHECK_MODULES([XXHASH], [libxxhash >= 0.8], [], [EBSP_NEED([xxHash], [libxxhash-dev])])
 # Its functions that choose among the vector instructions at run time; without
-# them those of the baseline are used, a quarter of the speed.
+# them src/net/wire/hash_avx2.c takes their place.
 AS_VAR_COPY([ebsp_libs], [LIBS])
 LIBS="$XXHASH_LIBS $LIBS"
 AC_MSG_CHECKING([whether xxHash chooses vector instructions])

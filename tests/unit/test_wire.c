@@ -67,6 +67,26 @@ test_frame_layout(void)
     wire_sum_free(sum);
 }
 
+static void
+test_wide_sums(void)
+{
+    static uint8_t v[100000];
+    struct wire_sum *sum = wire_sum_new();
+    uint64_t narrow;
+
+    for (size_t i = 0; i < sizeof v; i++) {
+        v[i] = (uint8_t)(i % 251);
+        wire_sum_add(sum, v + i, 1);
+    }
+    narrow = wire_sum_get(sum);
+    ok(wire_hash(v, sizeof v) == narrow, "wide registers give the same sum");
+    wire_sum_clear(sum);
+    wire_sum_add(sum, v, 7);
+    wire_sum_add(sum, v + 7, sizeof v - 7);
+    ok(wire_sum_get(sum) == narrow, "also behind a short piece");
+    wire_sum_free(sum);
+}
+
 /* Overwrites n bytes at `at` of a good header, then decodes it. */
 static const char *
 refuse(size_t at, uint64_t v, int n)
@@ -753,6 +773,7 @@ main(void)
     is_str(msg_name(MSG_LAST + 1), "?", "unknown message");
     is_str(msg_name(65535), "?", "greatest type");
     test_frame_layout();
+    test_wide_sums();
     test_frame_limits();
     test_frame_flips();
     test_round_trips();

@@ -3,6 +3,7 @@
 
 #include "base/err.h"
 #include "base/mem.h"
+#include "net/wire/hash_avx2.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -17,6 +18,13 @@
 #ifdef XXHASH_DISPATCHES
 #    define XXH_DISPATCH_DISABLE_REPLACE
 #    include <xxh_x86dispatch.h> /* the same sums, with wider registers */
+#elif defined(HASH_AVX2)
+#    define XXH3_64bits_dispatch(p, n)                                         \
+        (__builtin_cpu_supports("avx2") ? hash_avx2(p, n) : XXH3_64bits(p, n))
+#    define XXH3_64bits_update_dispatch(state, p, n)                           \
+        (__builtin_cpu_supports("avx2")                                        \
+             ? hash_avx2_add(state, p, n)                                      \
+             : (void)XXH3_64bits_update(state, p, n))
 #else
 #    define XXH3_64bits_dispatch        XXH3_64bits
 #    define XXH3_64bits_update_dispatch XXH3_64bits_update
