@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include "base/buf.h"
 #include "base/err.h"
+#include "base/fs.h"
+#include "base/mem.h"
 #include "cmd/top/top.h"
 
 #include <ncurses.h>
@@ -10,6 +13,8 @@
 
 #define MIN_ROWS 4 /* of workers, which a wrapped head must leave */
 #define INDENT   2 /* of the rest of a wrapped line */
+
+#define MAX_DESCRIPTION ((size_t)32 << 10)
 
 static SCREEN *screen; /* a process has one terminal */
 
@@ -31,10 +36,46 @@ wants_colours(void)
     return !no || !*no;
 }
 
+/* The ncurses of the portable wheel expects other names of folders than Linux
+ * systems have.  So this puts the description itself into TERMINFO. */
+static bool
+hand_over_description(const char *term)
+{
+    const char *const places[][2] = {{getenv("TERMINFO"), ""},
+                                     {getenv("HOME"), "/.terminfo"},
+                                     {"/etc", "/terminfo"},
+                                     {"/lib", "/terminfo"},
+                                     {"/usr/share", "/terminfo"}};
+    struct buf file = BUF_INIT(MAX_DESCRIPTION);
+    struct buf hex = BUF_INIT(3 * MAX_DESCRIPTION);
+    bool found = false;
+
+    for (size_t i = 0; term && !found && i < ARRAY_LEN(places); i++) {
+        char *path;
+
+        if (!places[i][0])
+            continue;
+        path =
+            mem_printf("%s%s/%.1s/%s", places[i][0], places[i][1], term, term);
+        buf_clear(&file);
+        found = path && fs_read_regular(path, &file, NULL) == 0;
+        mem_free(path);
+    }
+    buf_adds(&hex, "hex:");
+    for (size_t i = 0; i < file.len; i++)
+        buf_addf(&hex, "%02X", (unsigned char)file.data[i]);
+    found = found && hex.data && setenv("TERMINFO", hex.data, 1) == 0;
+    buf_release(&file);
+    buf_release(&hex);
+    return found;
+}
+
 int
 top_screen_open(struct err *err)
 {
     screen = newterm(NULL, stdout, stdin);
+    if (!screen && hand_over_description(getenv("TERM")))
+        screen = newterm(NULL, stdout, stdin);
     if (!screen)
         return err_set(err, ERR_SYS,
                        "the terminal \"%s\" (TERM) is not known; --once prints "
