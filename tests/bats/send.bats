@@ -121,6 +121,44 @@ listing() { (cd "$1" && find . ! -type d -printf '%p %y %m %s %l\n' | sort); }
     stderr_has '--send-ebsp copies this one there'
 }
 
+# host_has NAME SCRIPT: a program of the host.
+host_has() {
+    printf '#!/bin/sh\n%s\n' "$2" >"$sshd_dir/bin/$1"
+    chmod +x "$sshd_dir/bin/$1"
+}
+
+@test "a host that cannot run this ebsp gets nothing, and the way out is named" {
+    local needed
+    needed=$({ ldd "$EBSP" | awk '$3 ~ /^\// && $1 !~ /^lib[cm]\.so/ { print $3 }' &&
+        ls "$EBSP" "$EBSP_BUILDDIR"/{plugins/*.so,libebsp.so.1}; } | xargs objdump -p |
+        sed -n 's/.* GLIBC_2\.\([0-9]*\).*/\1/p' | sort -n | tail -n 1)
+    rm "$sshd_dir/bin/ebsp"
+    host_has getconf "echo glibc 2.$((needed - 1))"
+    send 3 --send-ebsp
+    stderr_has "has glibc 2.$((needed - 1)), but this ebsp needs glibc 2.$needed or later"
+    ((needed <= 28)) ||
+        stderr_has './quickstart wheel && pip install --force-reinstall --no-deps build/ebsp-*.whl'
+    host_has getconf 'echo glibc 2.9'
+    send 3 --send-ebsp
+    stderr_has --remote-path
+    host_has getconf false
+    host_has ldd 'echo musl libc >&2'
+    send 3 --send-ebsp
+    stderr_has 'the host has musl'
+    host_has uname 'echo Linux vax'
+    send 3 --send-ebsp
+    stderr_has "the host is Linux vax, but this ebsp is for $(uname -sm)"
+    stderr_has --remote-path
+    [ ! -e "$sshd_dir/home/.cache/ebsp/bundle" ]
+
+    # The very release is enough.  This tar saves the time of the transfer.
+    rm "$sshd_dir/bin/uname"
+    host_has getconf "echo glibc 2.$needed"
+    host_has tar false
+    send 3 --send-ebsp
+    stderr_has 'sending ebsp ('
+}
+
 # bats test_tags=slow
 @test "a host with another ebsp gets this one once, with the Python package" {
     requires /usr/bin/python3 -c 'import numpy'

@@ -20,6 +20,7 @@ libebsp_a_SOURCES += \
 	src/hosts/launch/send/fetch.h \
 	src/hosts/launch/send/fetcher.c \
 	src/hosts/launch/send/giver.c \
+	src/hosts/launch/send/glibc.c \
 	src/hosts/launch/send/glibc_names.h \
 	src/hosts/launch/send/git.c \
 	src/hosts/launch/send/install.c \

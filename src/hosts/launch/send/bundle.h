@@ -45,6 +45,12 @@ void bundle_release(struct bundle *b);
 /* Has this ebsp what a program needs: libebsp.so.1 and the Python package? */
 bool bundle_has_client(void);
 
+/* ---- glibc.c ------------------------------------------------------------- */
+
+/* Returns N if glibc 2.N is the oldest that all files of the bundle run with,
+ * or 0 if none of them asks for a release. */
+unsigned bundle_find_glibc(const struct bundle *b);
+
 /* ---- install.c ----------------------------------------------------------- */
 
 /* `ssh` runs sh on the host, and `own` is where the host may have ebsp.  That

@@ -18,10 +18,20 @@
 #define WANTED   "ebsp-wanted"
 #define MAX_FILE ((size_t)2 << 30)
 
+/* packaging/manylinux builds for this release of glibc 2. */
+#define WHEEL_GLIBC "28"
+#define USE_WHEEL                                                              \
+    "the portable wheel needs only 2." WHEEL_GLIBC                             \
+    "; install it here, from the source of ebsp:\n"                            \
+    "./quickstart wheel && pip install --force-reinstall --no-deps "           \
+    "build/ebsp-*.whl"
+
 /* The shell reads all of this block before it runs any of it, and the tar file
  * is sent only after WANTED.  So the shell takes none of the file for commands.
- * A bundle gets its name when it is complete and has proved to run.  A host of
- * another architecture keeps its own ebsp, also if that lacks a part. */
+ * A bundle gets its name when it is complete and has proved to run.  A host
+ * that cannot run it keeps its own ebsp, also if that lacks a part.  One that
+ * does not tell its C library gets the bundle on trial.  The user sees four
+ * lines of 100 characters at most (launch/explain.c). */
 static const char script[] =
     "echo; echo \"$greeting\"\n"
     "greets() {\n"
@@ -30,11 +40,29 @@ static const char script[] =
     "greets $trial && exit $not_needed\n"
     "to=$HOME/" BUNDLE_CACHE "/$name\n"
     "[ ! -x \"$to/ebsp\" ] || exit 0\n"
-    "if [ \"$(uname -sm)\" != \"$system\" ]; then\n"
+    "refuse() {\n"
     "    greets --receive && exit $not_needed\n"
-    "    echo \"the host is $(uname -sm), but this ebsp is for $system\" >&2\n"
+    "    printf '%s\\n' \"$@\" >&2\n"
     "    exit 3\n"
-    "fi\n"
+    "}\n"
+    "build='build ebsp on such a host, and name it with --remote-path'\n"
+    "[ \"$(uname -sm)\" = \"$system\" ] || refuse \\\n"
+    "    \"the host is $(uname -sm), but this ebsp is for $system\" \\\n"
+    "    \"$build\"\n"
+    "needs=\"but this ebsp needs glibc 2.$glibc or later\"\n"
+    "has=$(getconf GNU_LIBC_VERSION 2>/dev/null || ldd --version 2>&1)\n"
+    "case $has in\n"
+    "musl*) refuse \"the host has musl, $needs\" \\\n"
+    "    'use a container with glibc there' ;;\n"
+    "'glibc 2.'[0-9]*)\n"
+    "    minor=${has#*.}\n"
+    "    minor=${minor%%[!0-9]*}\n"
+    "    if [ $minor -lt $glibc ]; then\n"
+    "        set -- \"the host has $has, $needs\"\n"
+    "        [ $minor -ge " WHEEL_GLIBC " ] || refuse \"$1\" \"$build\"\n"
+    "        refuse \"$1\" '" USE_WHEEL "'\n"
+    "    fi\n"
+    "esac\n"
     "mkdir -p \"${to%/*}\" && part=$(mktemp -d \"$to.XXXXXX\") || exit 3\n"
     "trap 'rm -rf \"$part\"' EXIT\n"
     "trap 'exit 3' HUP PIPE TERM\n"
@@ -93,28 +121,25 @@ write_member(int fd, const char *name, const void *bytes, size_t n,
 /* The starter comes last: without it a part of a bundle fails its trial.
  * `lost` is why the host takes nothing more. */
 static int
-write_bundle(int fd, struct err *lost, struct err *err)
+write_bundle(int fd, const struct bundle *b, struct err *lost, struct err *err)
 {
     struct buf bytes = BUF_INIT(MAX_FILE);
-    struct bundle b;
     char size[32];
-    int r = bundle_init(&b, err);
+    int r = 0;
 
-    if (r == 0)
-        dprintf(STDERR_FILENO, JOIN_NOTE "sending ebsp (%s) to ~/%s\n",
-                str_bytes(size, (double)b.n_bytes), BUNDLE_CACHE);
-    for (size_t i = 0; r == 0 && i < b.n; i++) {
+    dprintf(STDERR_FILENO, JOIN_NOTE "sending ebsp (%s) to ~/%s\n",
+            str_bytes(size, (double)b->n_bytes), BUNDLE_CACHE);
+    for (size_t i = 0; r == 0 && i < b->n; i++) {
         buf_clear(&bytes);
-        r = fs_read_regular(b.v[i].source, &bytes, err);
+        r = fs_read_regular(b->v[i].source, &bytes, err);
         if (r == 0)
-            r = write_member(fd, b.v[i].name, bytes.data, bytes.len, lost);
+            r = write_member(fd, b->v[i].name, bytes.data, bytes.len, lost);
     }
     if (r == 0)
         r = write_member(fd, "ebsp", starter, strlen(starter), lost);
     if (r == 0)
         (void)fs_write_all(fd, zeros, sizeof zeros, NULL); /* the end */
     buf_release(&bytes);
-    bundle_release(&b);
     return r;
 }
 
@@ -122,15 +147,16 @@ write_bundle(int fd, struct err *lost, struct err *err)
 
 /* `own` has no character that is special to a shell, but for a leading ~/. */
 static void
-write_script(int fd, const char *name, const char *own, const char *trial)
+write_script(int fd, const char *name, const char *own, const char *trial,
+             unsigned glibc)
 {
     struct utsname u = {0};
 
     (void)uname(&u);
     dprintf(fd,
             "{\nname=%s own=%s trial=%s not_needed=%d system='%s %s'\n"
-            "greeting='" JOIN_GREETING "%d %s'\n%s}\n",
-            name, own, trial, BUNDLE_NOT_NEEDED, u.sysname, u.machine,
+            "glibc=%u greeting='" JOIN_GREETING "%d %s'\n%s}\n",
+            name, own, trial, BUNDLE_NOT_NEEDED, u.sysname, u.machine, glibc,
             WIRE_VERSION, join_version(), script);
 }
 
@@ -140,13 +166,18 @@ bundle_run_installer(const char *name, const char *own, const char *trial,
 {
     struct err lost = ERR_INIT;
     struct piped shell;
+    struct bundle b;
     int r = 0;
 
-    if (piped_start(&shell, ssh, false, err) != 0)
+    if (bundle_init(&b, err) != 0 ||
+        piped_start(&shell, ssh, false, err) != 0) {
+        bundle_release(&b);
         return -1;
-    write_script(shell.to, name, own, trial);
+    }
+    write_script(shell.to, name, own, trial, bundle_find_glibc(&b));
     if (piped_pass_lines(&shell, WANTED))
-        r = write_bundle(shell.to, &lost, err);
+        r = write_bundle(shell.to, &b, &lost, err);
+    bundle_release(&b);
     *status = piped_wait(&shell);
     if (lost.code == ERR_OK)
         return r;
