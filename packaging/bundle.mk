@@ -2,7 +2,8 @@
 # `make bundle`: one archive with ebsp and the libraries it needs, which runs
 # wherever it is unpacked.  `make wheel`: the same and the Python package, for
 # pip.
-EXTRA_DIST += packaging/bundle packaging/start.py packaging/wheel
+EXTRA_DIST += packaging/add-command packaging/bundle packaging/conda_install.py \
+	packaging/lacking.py packaging/manylinux packaging/start.py packaging/wheel
 
 # The program of the bundle looks for libraries beside itself.  RPATH, unlike
 # RUNPATH, comes before LD_LIBRARY_PATH and holds for libraries of libraries.

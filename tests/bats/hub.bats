@@ -359,7 +359,7 @@ count() { grep -c "$1" requestsown || true; }
     [ "$(ebsp generate tuned a --tokens 20 --seed 1)" = "$want" ]
 }
 
-# A wheel has Debian's libcurl, as this program does.  Here it gets an /etc in which
+# A wheel has the libcurl of another system.  Here the program gets an /etc in which
 # the certificates lie only where another distribution has them.
 # bats test_tags=slow
 @test "the certificates of other distributions are found" {

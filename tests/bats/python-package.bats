@@ -13,15 +13,17 @@ teardown() { sshd_teardown; }
 # A virtual environment sees the packages of the system's Python only.
 export EBSP_TORCH_PYTHON=/usr/bin/python3
 
-# The files of the package in source/, because pip builds where they are.
+# copy_source [FILE...]: the files of the package and these go into source/, because
+# pip builds where they are.
 copy_source() {
     mkdir source
     (cd "$EBSP_SRCDIR" && cp -r --parents --no-preserve=mode pyproject.toml \
         setup.py MANIFEST.in configure.ac LICENSE python include src/client \
-        "$OLDPWD/source")
+        "$@" "$OLDPWD/source")
 }
 
-# installs WHAT: into a virtual environment, where it then trains.
+# installs WHAT PATTERN: into a virtual environment, where it then trains.  The
+# pattern is the reason why it has no command.
 installs() {
     local module version
     for module in venv pip setuptools wheel; do
@@ -30,7 +32,7 @@ installs() {
     unset PYTHONPATH EBSP_LIBRARY
     "$python" -m venv --system-site-packages --without-pip env
     run -0 env/bin/python -m pip install --no-build-isolation --no-index "$1"
-    [[ $output == *"without the command"* ]]
+    [[ $output == *"without the command"$2 ]]
     version=$("$EBSP" --version | awk 'NR == 1 { print $2 }')
     grep '^Tag: py3-none-linux' env/lib/*/*/"ebsp-$version.dist-info/WHEEL"
     ls env/lib/*/*/ebsp/{py.typed,libebsp.so.1,torch/__init__.py}
@@ -38,21 +40,23 @@ installs() {
 }
 
 # bats test_tags=plain
-@test "pip installs from a folder, and leaves build/ to autotools" {
-    copy_source
-    installs ./source
+@test "pip installs from a folder, names what is missing, and leaves build/ alone" {
+    copy_source quickstart packaging
+    echo '#error absent' >dnnl.h
+    CPPFLAGS=-I$PWD installs ./source '*dnnl.h*libdnnl-dev*'
     [ ! -e source/build ]
 }
 
 # bats test_tags=plain
-@test "pip installs from a git repository" {
+@test "pip installs from a git repository, also if the command fails to build" {
     requires git --version
-    copy_source
+    copy_source quickstart packaging
+    echo 'echo too old; exit 1' >source/packaging/add-command
     git -C source init -q
     git -C source add .
     git -C source -c user.name=test -c user.email=test@ebsp.example \
         commit -q -m all
-    installs "git+file://$PWD/source"
+    installs "git+file://$PWD/source" '*has failed*too old*'
 }
 
 # bats test_tags=slow
@@ -65,6 +69,19 @@ installs() {
     [[ $output == *"without the command"* ]]
     [ ! -e env/bin/ebsp ]
     ls env/lib/*/*/ebsp/libebsp.so.1
+}
+
+# bats test_tags=slow
+@test "pip builds the command from a git repository of the whole source" {
+    needs venv
+    requires test -e "$EBSP_SRCDIR/.git"
+    unset MAKEFLAGS MFLAGS MAKELEVEL MAKEOVERRIDES PYTHONPATH EBSP_LIBRARY
+    "$python" -m venv --system-site-packages env
+    requires env/bin/pip download --quiet --dest index setuptools wheel
+    CFLAGS=-O0 env/bin/pip install "git+file://$(realpath "$EBSP_SRCDIR")"
+    EBSP=$PWD/env/bin/ebsp
+    expect 0 train lenet5-digits -r job --epochs 1 --set data.train=256
+    python=$PWD/env/bin/python passes 2 arrays.py
 }
 
 # install_wheel: builds it, and installs it into the virtual environment env/.
