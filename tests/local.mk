@@ -327,10 +327,12 @@ BATS_TESTS += tests/bats/saved.bats tests/bats/zipline.bats
 
 # build, manual
 BATS_TESTS += tests/bats/policy-pages.bats tests/bats/complete.bats
-BATS_TESTS += tests/bats/quickstart.bats tests/bats/manual.bats \
+BATS_TESTS += tests/bats/quickstart.bats tests/bats/first-run.bats \
+	tests/bats/manual.bats \
 	tests/bats/helpers.bats tests/bats/install.bats tests/bats/dist.bats \
 	tests/bats/bundle.bats tests/bats/deb.bats
-EXTRA_DIST += tests/legs.bash tests/skips tests/distro tests/newest-python
+EXTRA_DIST += tests/legs.bash tests/skips tests/distro tests/roots \
+	tests/newest-python
 
 # docs
 BATS_TESTS += tests/bats/job-manual.bats tests/bats/run-manual.bats \

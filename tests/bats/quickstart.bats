@@ -170,7 +170,7 @@ END
 # A tree whose configure does nothing and whose make writes the results that
 # are in the file TARGET.trs, or fails when there is none.
 fake_project() {
-    mkdir -p tree/{src,plugins,models,scenarios,completions,man,tests}
+    mkdir -p tree/{src,plugins,models,scenarios,completions,man,tests,packaging}
     touch tree/{configure.ac,Makefile.am,Makefile.in}
     printf '#!/bin/sh\ntouch config.status\n' >tree/configure
     chmod +x tree/configure
@@ -211,14 +211,15 @@ END
     done
     instead_of distro 'echo "0 passed, 0 failed"'
     instead_of newest-python 'echo python'
+    instead_of ../packaging/manylinux true
 }
 
 # The targets that each command makes; each has one result.  The installation of
-# PyTorch is one more.
+# PyTorch is one more, and so is the wheel.
 of_check=(lint all check-unit check-together check-debian-torch check-asan-live
     check-alone)
 of_check_all=(check-slow check-asan check-asan-system check-asan-heavy check-clang
-    check-tsan check-valgrind check-fuzz lint-deep distcheck wheel)
+    check-tsan check-valgrind check-fuzz lint-deep distcheck)
 
 # instead_of NAME SCRIPT: takes the place of tests/NAME.
 instead_of() {
@@ -385,16 +386,16 @@ END
 
 @test "the last line of check-all counts the results on another system, too" {
     fake_project
-    # It is asked three times: for the source, and twice for the wheel.
+    # It is asked six times: for the source, thrice for the wheel, twice for the README.
     instead_of distro 'echo "$1: fine"; echo "3 passed, 0 failed, 1 skipped"'
     run -0 tree/quickstart check-all
     [[ $output == *"trixie: fine"* ]]
-    [ "${lines[-1]}" = "28 passed, 0 failed, 3 skipped" ]
+    [ "${lines[-1]}" = "37 passed, 0 failed, 6 skipped" ]
     # one that cannot be tried
     local end='echo "0 passed, 0 failed, 1 skipped"; exit 77'
     instead_of distro "echo 'distro: skipped: no right to mount here (?)'; $end"
     run -0 tree/quickstart check-all
-    [ "${lines[-1]}" = "19 passed, 0 failed, 3 skipped" ]
+    [ "${lines[-1]}" = "19 passed, 0 failed, 6 skipped" ]
     instead_of distro "echo 'distro: skipped: no mirror answers'; $end"
     run -1 tree/quickstart check-all trixie
     [ "${lines[-1]}" = "0 passed, 1 failed" ]
@@ -404,13 +405,13 @@ END
     fake_project
     instead_of distro 'echo "7 passed, 2 failed"; exit 1'
     run -1 tree/quickstart check-all
-    [ "${lines[-1]}" = "40 passed, 6 failed" ]
+    [ "${lines[-1]}" = "61 passed, 12 failed" ]
     instead_of distro 'echo "no end"; kill -KILL $$'
     run -1 tree/quickstart check-all
-    [ "${lines[-1]}" = "19 passed, 3 failed" ]
+    [ "${lines[-1]}" = "19 passed, 6 failed" ]
     instead_of distro 'echo "7 passed, 0 failed"; exit 5'
     run -1 tree/quickstart check-all
-    [ "${lines[-1]}" = "40 passed, 3 failed" ]
+    [ "${lines[-1]}" = "61 passed, 6 failed" ]
 }
 
 @test "tagged names the files in which bats finds a case with these tags" {
