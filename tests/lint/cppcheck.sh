@@ -5,6 +5,7 @@
 
 rule="cppcheck finds nothing"
 if have cppcheck; then
+    need_version "$rule" 2.10 cppcheck
     mapfile -t sources < <(files 'src/*.c' 'plugins/*.c' 'tests/unit/*.c' \
         'tests/fuzz/*.c')
     # Left out: uninitvar and invalidFunctionArg, for 2.10 does not see that a

@@ -10,9 +10,8 @@ for program in clang-format-14 clang-format ''; do
 done
 if [ -z "$program" ]; then
     skip "$rule" "clang-format is not installed"
-elif ! "$program" --version | grep -q 'version 14\.'; then
-    skip "$rule" "$("$program" --version) is not version 14"
 else
+    need_version "$rule" 14 "$program"
     # Old headers under tests/abi are frozen as they were.
     mapfile -t sources < <(files '*.[ch]' '*.[ch]pp' |
         matches -v '^tests/abi/.*\.h$')

@@ -25,7 +25,7 @@ files() {
             match+=(-o -path "./$pattern")
         done
         find . \( -path './build*' -o -path ./_build -o -path ./.git \
-            -o -path ./autom4te.cache -o -name Makefile.in \
+            -o -path ./runs -o -path ./autom4te.cache -o -name Makefile.in \
             -o -name aclocal.m4 -o -name 'con*.h.in' -o -name configure \) \
             -prune -o -type f \( "${match[@]:1}" \) -print | sed 's|^\./||'
     fi | LC_ALL=C sort -u
@@ -63,6 +63,16 @@ skip() {
 }
 
 have() { command -v "$1" >/dev/null; }
+
+# need_version RULE VERSION COMMAND...: skips the rule and ends the lint, unless the
+# linter has this version.  The sources are kept clean for that of Debian 12, and
+# each other one has opinions of its own.
+need_version() {
+    [[ $("${@:3}" --version) =~ [0-9]+(\.[0-9]+)+ && ${BASH_REMATCH[0]}. == "$2".* ]] &&
+        return
+    skip "$1" "${*: -1} is not version $2"
+    done_linting
+}
 
 # The flags that every source file needs, for tools that look at it alone.
 lint_cflags() {

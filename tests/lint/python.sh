@@ -14,7 +14,7 @@ sys.exit(not all(map(importlib.util.find_spec, sys.argv[1:])))' "$@" 2>/dev/null
 rule="flake8 finds nothing"
 if has_modules flake8; then
     verdict "$rule" "$("$python" -m flake8 python examples tests/python \
-        tests/pytest tests/torch/tools tests/standin setup.py packaging/start.py \
+        tests/pytest tests/torch/tools tests/standin setup.py packaging \
         bench/{choice.py,language.py,layers.py,own.py,pytorch,race*.py} \
         bench/{pages.py,script.py,tables} \
         experiments experiments/{reproduce,run} 2>&1 ||
@@ -25,6 +25,7 @@ fi
 
 rule="mypy --strict finds nothing"
 if has_modules mypy numpy torch; then
+    need_version "$rule" 1.0 "$python" -m mypy
     verdict "$rule" "$("$python" -m mypy --cache-dir=/dev/null \
         --no-error-summary 2>&1 || echo "exit status $?")"
 else

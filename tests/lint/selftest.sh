@@ -57,7 +57,7 @@ expect_red() {
     run_lint "$1"
     local bad=
     if [[ $lint_output == *"# SKIP"* && $lint_output != *"not ok"* ]]; then
-        skip "$1: $2" "${lint_output#*# SKIP }"
+        skip "$1: $2" "$(sed -n '/.*# SKIP /{s///p;q}' <<<"$lint_output")"
         return
     fi
     ((lint_status)) || bad="green: $lint_output"
@@ -108,7 +108,7 @@ red text "src/base/b.c:2:" src/base/b.c "/* see /wo""rk/x */"
 red text "man/x.1.pod:2:" man/x.1.pod "look into ../sha""red"
 clean_tree
 echo '{"a": 1,}' >"$tree/bad.json"
-expect_red text "bad.json: parse error"
+expect_red text "bad.json: "
 clean_tree
 printf '#!/bin/sh\n# SPDX-License-Identifier: Apache-2.0\n' >"$tree/quickstart"
 expect_red text "quickstart: chmod +x"

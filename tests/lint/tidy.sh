@@ -14,6 +14,7 @@ if ! have clang-tidy; then
     skip "$rule" "clang-tidy is not installed"
     done_linting
 fi
+need_version "$rule" 14 clang-tidy
 read -ra cflags <<<"$(lint_cflags | tr '\n' ' ')"
 # tests/abi/plugin.c is compiled with the header that POLICY_H names.
 cflags+=(-std=gnu11 '-DPOLICY_H="ebsp/policy.h"')
