@@ -25,7 +25,7 @@ files() {
             match+=(-o -path "./$pattern")
         done
         find . \( -path './build*' -o -path ./_build -o -path ./.git \
-            -o -path ./runs -o -path ./autom4te.cache -o -name Makefile.in \
+            -o -path ./runs -o -path ./autom4te.cache -o -name Makefile.in -o -name '*~' \
             -o -name aclocal.m4 -o -name 'con*.h.in' -o -name configure \) \
             -prune -o -type f \( "${match[@]:1}" \) -print | sed 's|^\./||'
     fi | LC_ALL=C sort -u
