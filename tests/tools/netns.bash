@@ -19,10 +19,10 @@ netns_holders=() # process ids; the coordinator's is the last
 
 need_netns() {
     local tool
+    [ "$(id -u)" -eq 0 ] || skip "network namespaces need root"
     for tool in ip tc nsenter unshare setpriv; do
         command -v "$tool" >/dev/null || skip "needs: $tool"
     done
-    [ "$(id -u)" -eq 0 ] || skip "network namespaces need root"
     unshare -n true 2>/dev/null || skip "network namespaces are not permitted"
 }
 
