@@ -9,6 +9,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_arrays.py \
 	python/ebsp/_auto/__init__.py \
 	python/ebsp/_auto/accelerate.py \
+	python/ebsp/_auto/alone.py \
 	python/ebsp/_auto/check.py \
 	python/ebsp/_auto/claim.py \
 	python/ebsp/_auto/fabric.py \

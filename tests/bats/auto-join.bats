@@ -74,7 +74,7 @@ write_script() {
     alone hugging_face
     expect 0 run -r run -n 2 -- "$python" -m unchanged hugging_face
     stderr_has 'starts again under the policy balance'
-    [[ $stderr != *multiplies* ]]
+    [[ $stderr != *multiplies* && $stderr != *'trains without the run'* ]]
     have_passed 2
     json_true run/summary.json '.policy == "balance" and .status == "done"'
     expect 0 replay run
@@ -126,6 +126,16 @@ write_script() {
     run_ebsp run "$@"
     stderr_has 'add --no-auto-join'
     expect 0 run --no-auto-join "$@"
+}
+
+@test "a loop without its two lines is told them at its first step, once" {
+    need_newest_python
+    expect 3 run -r run -n 1 -- "$python" -c 'import sys, torch
+opt = torch.optim.SGD([torch.ones(1, requires_grad=True)])
+for _ in range(2):
+    opt.step()
+    print("stepped", file=sys.stderr)'
+    stderr_has $'loader = ebsp.join(model, opt, loader)\nstepped\nstepped'
 }
 
 @test "a chosen policy that deals stops a trainer before its first step" {

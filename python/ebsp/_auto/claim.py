@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import os
 import sys
+from typing import Callable
 
 from .. import _policy, _process, _script
 from .._error import Error
 
+when_taken: list[Callable[[], None]] = []
 _claimant: int | None = None  # the process, which a fork has inherited
 _imports_later = False  # ebsp, in a run that deals mini-batches
 
@@ -39,6 +41,8 @@ def take(example: str = "") -> bool:
         _policy.ask_for_lockstep("use -p balance" + (other if example else ""))
         return False
     _claimant = os.getpid()
+    for function in when_taken:
+        function()
     if library := os.environ.get("EBSP_HOOK_LIBRARY"):
         os.environ.setdefault("EBSP_LIBRARY", library)
     return True

@@ -29,7 +29,8 @@ _HOOKS = {
              "pytorch_lightning": "_auto.lightning",
              "lightning.fabric": "_auto.fabric",
              "lightning_fabric": "_auto.fabric",
-             "accelerate": "_auto.accelerate"}}
+             "accelerate": "_auto.accelerate",
+             "torch": "_auto.alone"}}
 _HOOKS["check"] = {**_HOOKS["auto"], "torch": "_auto.check"}
 
 

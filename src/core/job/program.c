@@ -102,13 +102,12 @@ program_ask_about_join(const struct program *p)
         return "does it use DistributedDataParallel?";
     if (!p->joins_trainers)
         return "does it call `ebsp.join`?";
-    if (!p->is_lockstep)
-        return "does it call `ebsp.join`? If it has a trainer, try -p balance. "
-               "A script for torchrun needs --ddp.";
-    return "does it call `ebsp.join`? Without that it must train with the "
-           "Hugging Face Trainer, Lightning, Fabric or accelerate, keep "
-           "PYTHONPATH, and not import ebsp. A script for torchrun needs "
-           "--ddp.";
+    return "does it call `ebsp.join`? ebsp-tutorial(7) shows the two lines. "
+           "The "
+           "Hugging Face Trainer, Lightning, Fabric or accelerate needs none, "
+           "unless the script has an import of ebsp or PYTHONPATH is replaced. "
+           "A script "
+           "for torchrun needs --ddp.";
 }
 
 /* ---- reading ------------------------------------------------------------- */
