@@ -46,7 +46,8 @@ program() {
     diff ran - <<<"$PWD $PWD/tree/build/venv/bin/python3 run -n 2 -p balance -- python3 code/train.py --lr 1"
     [ "$(xargs <installed)" = "numpy torch" ]
     rm made installed
-    STATUS=4 run -4 tree/quickstart run --hosts a,b -- code/train.py
+    STATUS=4 run -4 tree/quickstart run --hosts a,b -- python3 code/train.py
+    [[ ${lines[-1]} == *'has failed with status 4' ]]
     grep ' run -p balance --hosts a,b -- python3 code/train.py$' ran
     [[ ! -e made && ! -e installed ]]
 }
@@ -59,8 +60,11 @@ program() {
         '    from transformers.trainer import Trainer' >code/train.py
     CONDA_PREFIX=$PWD/mine tree/quickstart run code/train.py
     [ "$(xargs <installed)" = "torch accelerate transformers" ]
+    rm code/requirements.txt
+    echo timm >requirements.txt
     CONDA_PREFIX=/other VIRTUAL_ENV=$PWD/mine tree/quickstart run code/train.py
     grep -F "$PWD/mine/bin/python3" ran
+    grep -x timm installed
     [ ! -e tree/build/venv ]
 }
 
