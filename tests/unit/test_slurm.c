@@ -145,6 +145,9 @@ test_gpus(void)
 {
     is_str(show_gpus("JobId=7 x\n" NODES "   TresPerJob=gres:gpu:7\n"),
            "--gpus=3 --gpus=1 --gpus=3", "the GPUs of each node");
+    is_str(show_gpus("JobId=7 x\n" NODES "   TresPerJob=gres/gpu:7\n"),
+           "--gpus=3 --gpus-per-node=1 --gpus=3",
+           "newer versions are asked otherwise beside an unused type");
     is_str(show_gpus("JobId=7 x\n" NODES "   TresPerTask=cpu=4,gres/gpu=1\n"),
            "--gpus=3 --gpus=1 --gpus=3", "as newer versions write a request");
     is_str(show_gpus("JobId=7 x\n" NODES "   TresPerNode=gres:gpu:1\n"),

@@ -96,11 +96,15 @@ add_value(char option[CAP_OPTION], const char *name, const char *value)
 /* ---- options of srun ----------------------------------------------------- */
 
 /* Slurm accepts types only if the job has named them, and a sum only if the job
- * has not named several.  It refuses --gres where the nodes have unequal
- * numbers of GPUs, so the option is --gpus. */
+ * has not named several.  Slurm 22.05 refuses a request per node where the
+ * nodes have unequal numbers of GPUs, so the option is --gpus.  But 24.11,
+ * which writes "gres/", never grants that on a node with a type of which the
+ * job has got none. */
 static void
-ask_for_gpus(char option[CAP_OPTION], const char *allocated, bool by_type)
+ask_for_gpus(char option[CAP_OPTION], const char *allocated,
+             const char *per_job)
 {
+    bool by_type = count_types(per_job) > 1, is_per_node = false;
     char resource[CAP_ITEM];
     uint64_t sum = 0, n;
 
@@ -108,14 +112,17 @@ ask_for_gpus(char option[CAP_OPTION], const char *allocated, bool by_type)
     while (next_resource(&allocated, resource)) {
         const char *count = strrchr(resource, ':');
 
-        if (!is_gpu(resource) || !count || !str_u64(count + 1, &n) || n == 0)
+        if (!is_gpu(resource) || !count || !str_u64(count + 1, &n))
             continue;
         sum += n;
-        if (by_type)
+        if (n == 0)
+            is_per_node = strncmp(per_job, "gres/", 5) == 0;
+        else if (by_type)
             add_value(option, "--gpus=", resource + strlen("gpu:"));
     }
     if (sum > 0 && !by_type)
-        (void)str_printf(option, CAP_OPTION, "--gpus=%llu",
+        (void)str_printf(option, CAP_OPTION, "--gpus%s=%llu",
+                         is_per_node ? "-per-node" : "",
                          (unsigned long long)sum);
 }
 
@@ -172,7 +179,7 @@ read_nodes(struct slurm *s, const char *job, const char *list, struct err *err)
     struct expand e;
 
     ask_for_gpus(gpus, find_field(list, " GRES="),
-                 count_types(find_field(job, " TresPerJob=")) > 1);
+                 find_field(job, " TresPerJob="));
     ask_for_others(others, find_field(job, " TresPerNode="));
     if (!*gpus)
         return 0;
