@@ -123,7 +123,9 @@ refuses() {
 
 @test "the conformance suite finds actions that are not reproducible" {
     refuses STATIC_STATE 'the same events give other actions'
-    refuses ADDRESS_DEPENDENT 'the same events give other actions'
+    # If malloc gives the next object the same address, only two at a time differ.
+    refuses ADDRESS_DEPENDENT 'other actions'
+    stderr_has 'the same events'
 }
 
 @test "the conformance suite finds plugins that would fail in a later ebsp" {

@@ -210,10 +210,14 @@ shared() {
     [ -e "$EBSP_SHARED/$1" ] || skip "no $1 beside the source"
 }
 
+# jq 1.7 keeps numbers as they are written: it prints 0.0, and 0.10000000000000001
+# is not 0.1.  This filter makes doubles of them, as earlier versions do by themselves.
+as_doubles='if (1.0 | tojson) == "1" then . else walk(if type == "number" then . + 0 else . end) end'
+
 # json FILE EXPRESSION: prints what jq finds, strings without quotes.
 json() {
     command -v jq >/dev/null || skip "needs: jq"
-    jq -r "$2" -- "$1"
+    jq -r "$as_doubles | $2" -- "$1"
 }
 
 # jq_true ARG...: runs jq, which must print something, and neither false nor null.
@@ -228,7 +232,7 @@ jq_true() {
 # json_true FILE EXPRESSION: the jq expression holds; else shows the file.
 json_true() {
     command -v jq >/dev/null || skip "needs: jq"
-    jq_true "$2" -- "$1" >/dev/null && return
+    jq_true "$as_doubles | $2" -- "$1" >/dev/null && return
     echo "not true in $1: $2"
     cat -- "$1"
     return 1

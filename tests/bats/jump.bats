@@ -30,7 +30,7 @@ jump_train() {
     run_ebsp train job.json -r run --ssh "$sshd_client" --hosts "$hosts" "$@"
 }
 
-refusals() { grep -c 'drop connection .* past MaxStartups' "$sshd_dir/0.log"; }
+refusals() { grep -ci 'drop connection .* MaxStartups' "$sshd_dir/0.log"; }
 
 @test "16 hosts behind one jump host: it is never asked for too much" {
     start_cluster 9 16

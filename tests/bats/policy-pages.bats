@@ -21,7 +21,7 @@ table() {
     jq -r --arg name "$1" '.[] | select(.name == $name) | .options[] |
         .name + " " + (
             if .type == "word" then .words
-            else .type + " from \(.minimum) to \(.maximum)" end
+            else .type + " from \(.minimum + 0) to \(.maximum + 0)" end
         ) + " default " + .default' list.json | sort
 }
 

@@ -60,7 +60,7 @@ in_order() {
     job "$linear | .shared = {coded: 50, noise: 0.1}"
     expect 0 train j.json -q -r run -p backup:backups=0,shared=0.2
     [ "\"$(hash_of run)\"" = "$(simulated params_hash -n 4 --speeds 1 -p backup:backups=0,shared=0.2)" ]
-    jq -es 'map(select(.event == "add") | .weight) | unique == [0.2]' run/events.jsonl
+    jq -es 'map(select(.event == "add") | .weight + 0) | unique == [0.2]' run/events.jsonl
     expect 0 train --resume run -q --epochs 3 -p backup:k=2,shared=0.5
     in_order 1
     replays
