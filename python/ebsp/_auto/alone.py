@@ -13,8 +13,8 @@ from . import claim
 
 _WARNING = """\
 ebsp: warning: the script trains without the run, which will fail unless \
-something joins later. A loop of your own needs these two lines before it; see \
-ebsp-tutorial(7):
+something joins later. A loop of your own needs these two lines before it; \
+see ebsp-tutorial(7):
     import ebsp.torch as ebsp
     loader = ebsp.join(model, opt, loader)"""
 
