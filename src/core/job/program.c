@@ -103,11 +103,9 @@ program_ask_about_join(const struct program *p)
     if (!p->joins_trainers)
         return "does it call `ebsp.join`?";
     return "does it call `ebsp.join`? ebsp-tutorial(7) shows the two lines. "
-           "The "
-           "Hugging Face Trainer, Lightning, Fabric or accelerate needs none, "
-           "unless the script has an import of ebsp or PYTHONPATH is replaced. "
-           "A script "
-           "for torchrun needs --ddp.";
+           "The Hugging Face Trainer, Lightning, Fabric or accelerate needs "
+           "none, unless the script has an import of ebsp or PYTHONPATH is "
+           "replaced. A script for torchrun needs --ddp.";
 }
 
 /* ---- reading ------------------------------------------------------------- */

@@ -152,6 +152,8 @@ int agent_give_memory(struct agent *a, bool is_shared, struct err *err);
 /* Returns a vector that the program can read, for parameters that were not
  * pulled as they are. */
 float *agent_get_spare(const struct agent *a);
+/* Refuses the process that has connected.  It goes on, and may still join. */
+void agent_dismiss_peer(struct agent *a);
 
 /* trainer.c */
 /* Handles the packet TRAINER, of n bytes. */

@@ -268,6 +268,16 @@ agent_on_peer(uv_poll_t *p, int status, int events)
     uv_poll_start(&a->poll, UV_READABLE, on_readable);
 }
 
+void
+agent_dismiss_peer(struct agent *a)
+{
+    refuse(a->fd, "");
+    uv_close((uv_handle_t *)&a->poll, NULL);
+    close(a->fd);
+    a->fd = -1;
+    a->peer = 0;
+}
+
 int
 agent_listen(struct agent *a, struct err *err)
 {

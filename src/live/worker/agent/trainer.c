@@ -7,8 +7,6 @@
 #include "base/str.h"
 #include "live/worker/worker_impl.h"
 
-#include <unistd.h>
-
 void
 agent_report_trainer(const struct agent *a)
 {
@@ -27,19 +25,6 @@ agent_on_trainer(struct agent *a, size_t n)
     agent_report_trainer(a);
 }
 
-/* The program goes on after this answer, and may still join. */
-static void
-let_go_on(struct agent *a)
-{
-    const struct packet_head head = {PACKET_REFUSE, sizeof head};
-
-    (void)packet_send(a->fd, &head, NULL, 0, NULL, 0);
-    uv_close((uv_handle_t *)&a->poll, NULL);
-    close(a->fd);
-    a->fd = -1;
-    a->peer = 0;
-}
-
 int
 agent_on_trainer_declined(struct worker *w, const struct frame_head *h,
                           const void *body, struct err *err)
@@ -52,7 +37,7 @@ agent_on_trainer_declined(struct worker *w, const struct frame_head *h,
         return worker_refuse(h, err);
     a->trainer.is_waiting = false;
     if (!*a->trainer.advice) {
-        let_go_on(a);
+        agent_dismiss_peer(a);
         return 0;
     }
     err_set(&why, ERR_CONFIG,
