@@ -117,7 +117,6 @@ print_plan(const struct train *t)
         printf("servers  %u\n", t->servers);
 }
 
-/* A second start plans anew, because lockstep may have other workers. */
 static int
 load_job(const struct options *o, struct job *j, struct err *err)
 {
@@ -125,8 +124,7 @@ load_job(const struct options *o, struct job *j, struct err *err)
     char *path = NULL;
     int r;
 
-    if (s->run.resume && !s->run.is_second_start &&
-        !(path = session_find_job(s, err)))
+    if (s->run.resume && !(path = session_find_job(s, err)))
         return -1;
     r = job_load_program(j, path, o->program.argv, s->overrides.v,
                          s->overrides.n, err);
@@ -151,13 +149,14 @@ run_program(struct options *o, struct train *t, struct err *err)
         print_plan(t);
         return 0;
     }
-    if (!o->session.run.is_second_start)
+    if (!o->session.run.unstarted)
         session_announce(&o->session, t);
     return prepare_servers(t, err) == 0 ? train_run(t, err) : -1;
 }
 
 /* Only a running script can tell that it has a trainer, and by then the workers
- * are set up for dealt mini-batches.  So they are started again. */
+ * are set up for dealt mini-batches.  So the run is planned and started again.
+ */
 static int
 run_in_lockstep(struct options *o, struct train *t, struct err *err)
 {

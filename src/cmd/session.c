@@ -366,9 +366,8 @@ release_train(struct train *t)
 void
 session_begin_again(struct session_options *o, struct train *t)
 {
-    o->run.resume = o->unstarted = t->unstarted;
-    o->run.run_dir = NULL;
-    o->run.is_second_start = true;
+    o->run.unstarted = o->unstarted = t->unstarted;
+    o->run.resume = NULL;
     release_train(t);
     *t = (struct train){.options = &o->run, .views = VIEWS_INIT};
 }

@@ -15,7 +15,7 @@ struct session_options {
     struct run_options run;
     struct run_handlers handlers;
     struct supervised supervised;
-    char *unstarted; /* the memory of run.resume after session_begin_again */
+    char *unstarted; /* the memory of run.unstarted */
     bool json, dry_run, supervise;
     uint64_t max_coordinator_restarts;
 };

@@ -220,10 +220,13 @@ take_crashes(void)
 int
 watchdog_start(const struct watchdog_limits *l, struct err *err)
 {
+    static bool has_started;
     sigset_t all, mine;
     pthread_t thread;
     int r;
 
+    if (has_started)
+        return 0;
     limits = *l;
     owner = pthread_self();
     sigfillset(&all);
@@ -234,6 +237,7 @@ watchdog_start(const struct watchdog_limits *l, struct err *err)
         errno = r;
         return err_errno(err, "the watchdog of the policy");
     }
+    has_started = true;
     pthread_detach(thread);
     take_crashes();
     return 0;

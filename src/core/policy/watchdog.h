@@ -28,8 +28,8 @@ struct watchdog_limits {
         .warn_s = 10, .end_s = 60                                              \
     }
 
-/* Call it once per process, in the thread that makes all calls of hosts.
- * Previous signal actions run after these. */
+/* Call it in the thread that makes all calls of hosts; further calls do
+ * nothing.  Previous signal actions run after these. */
 int watchdog_start(const struct watchdog_limits *limits, struct err *err);
 
 /* ---- for hosts ----------------------------------------------------------- */

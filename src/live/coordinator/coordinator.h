@@ -95,14 +95,15 @@ struct coordinator_config {
     const struct augment_config *augment;
     const struct coordinator_model *models; /* of a job with "models" */
     const struct policy_lib *policy;
-    const char *run;    /* run directory */
-    const char *resume; /* checkpoint folder, or NULL */
-    bool is_restarted;  /* by --supervise: it has reached its hosts before */
-    bool is_policy_open, is_second_start; /* as in struct run_options */
-    const char *host;        /* loopback address for workers on this machine */
-    const uint8_t *key;      /* IO_KEY_BYTES */
-    uint32_t script_seed;    /* see struct join */
-    bool tls_always;         /* on the loopback address, too */
+    const char *run;      /* run directory */
+    const char *resume;   /* checkpoint folder, or NULL */
+    bool is_restarted;    /* by --supervise: it has reached its hosts before */
+    bool is_policy_open;  /* the user has chosen none, so a script may */
+    bool is_second_start; /* a script has done so, and the run begins again */
+    const char *host;     /* loopback address for workers on this machine */
+    const uint8_t *key;   /* IO_KEY_BYTES */
+    uint32_t script_seed; /* see struct join */
+    bool tls_always;      /* on the loopback address, too */
     const char *remote_host; /* address for workers on other machines; NULL:
                                 there are none */
     uint16_t remote_port;    /* 0: any */

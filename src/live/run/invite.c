@@ -94,8 +94,8 @@ invite_prepare(struct train *t, struct err *err)
                        "example.org:4711 or [2001:db8::7]:4711, got \"%s\"",
                        o->advertise);
     if (check_options(t, err) != 0 ||
-        (o->resume && roster_exists(o->resume) &&
-         roster_load(&t->roster, o->resume, err) != 0) ||
+        (train_get_old_dir(t) && roster_exists(train_get_old_dir(t)) &&
+         roster_load(&t->roster, train_get_old_dir(t), err) != 0) ||
         choose_address(t, &given, err) != 0)
         return -1;
     choose_advertised(&t->roster, &given);

@@ -69,7 +69,7 @@ preflight_check(struct train *t, struct err *err)
         preflight_note(t, "ebsp: warning: %s", t->cluster.no_address.text);
     workers_share_cpus(&t->cluster, &t->job);
     if (job_open_policy(&t->job, &t->policy, err) != 0 ||
-        (!t->options->is_second_start && watchdog_start(&limits, err) != 0))
+        watchdog_start(&limits, err) != 0)
         return -1;
     if (policy_fit_rehearse(&t->job, &t->policy, t->servers > 0, &t->has_peers,
                             err) != 0)

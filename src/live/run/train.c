@@ -398,7 +398,7 @@ find_checkpoint(struct running *r, struct err *err)
 {
     if (r->t->models)
         return run_models_open(r->t, r->run, &r->log, err);
-    if (!r->t->options->resume || r->t->options->is_second_start)
+    if (!r->t->options->resume)
         return 0;
     if (checkpoint_find(r->run, &r->log, &r->checkpoint, err) != 0)
         return err_wrap(err, "resume");
@@ -560,7 +560,7 @@ finish(struct running *r, struct err *err)
     if (!strstr(failure->text, r->told))
         buf_clear(&r->t->last_lines);
     if (failure->code != ERR_OK) {
-        if (!r->reported && !r->t->options->is_second_start &&
+        if (!r->reported && r->t->options->resume &&
             stored_job_restore(r->run, &r->earlier_job))
             buf_adds(&way, "\nthe run keeps the settings that it had before "
                            "this command");
@@ -672,7 +672,7 @@ run_all(struct running *r, struct err *err)
         .resume = r->checkpoint,
         .is_restarted = r->t->options->is_restarted,
         .is_policy_open = r->t->options->is_policy_open,
-        .is_second_start = r->t->options->is_second_start,
+        .is_second_start = r->t->options->unstarted != NULL,
         .host = loopback,
         .key = r->key,
         .script_seed = r->script_seed,
@@ -697,7 +697,7 @@ run_all(struct running *r, struct err *err)
     if (!r->coordinator ||
         views_start(&r->t->views, &r->t->options->views, r->run,
                     r->log.start_ns, r->t->options->quiet, &r->log, err) != 0 ||
-        begin_run(r, r->t->options->resume != NULL, err) != 0)
+        begin_run(r, train_get_old_dir(r->t) != NULL, err) != 0)
         return -1;
     if (make_workers(r, err) != 0 ||
         invite_begin(r->t, r->run, coordinator_get_remote_port(r->coordinator),
@@ -747,8 +747,8 @@ train_run(struct train *t, struct err *err)
                           .before_ctx = &r->progress};
     progress_init(&r->progress, r->t->data,
                   o->quiet || o->verbose ? NULL : stderr);
-    r->run = o->resume ? mem_strdup(o->resume)
-                       : rundir_new(o->run_dir, t->job.name, err);
+    r->run = train_get_old_dir(t) ? mem_strdup(train_get_old_dir(t))
+                                  : rundir_new(o->run_dir, t->job.name, err);
     if (!r->run) {
         mem_free(r);
         return err_set(err, ERR_NOMEM, "out of memory");
@@ -768,7 +768,7 @@ train_run(struct train *t, struct err *err)
             uv_signal_init(&r->loop, &r->signal[i]);
             r->signal[i].data = r;
         }
-        if (open_run(r, o->resume != NULL, err) == 0 &&
+        if (open_run(r, train_get_old_dir(t) != NULL, err) == 0 &&
             find_checkpoint(r, err) == 0 &&
             teacher_source_keep(&t->job, r->run, err) == 0)
             x = run_all(r, err);

@@ -42,7 +42,7 @@ struct run_options {
     const char *resume;    /* run directory to resume, or NULL */
     bool is_restarted;     /* --supervise resumes it */
     bool is_policy_open;   /* the user has chosen none, so a script may */
-    bool is_second_start;  /* a script has done so, and the run begins again */
+    const char *unstarted; /* run directory in which a script has done so */
     const char *invite;    /* file for an invitation, or NULL */
     const char *advertise; /* the address in invitations, or NULL */
     struct cluster_options cluster;
@@ -80,6 +80,13 @@ struct train {
 };
 
 int train_run(struct train *t, struct err *err);
+
+/* Returns the run directory if an earlier start has made it, else NULL. */
+static inline const char *
+train_get_old_dir(const struct train *t)
+{
+    return t->options->resume ? t->options->resume : t->options->unstarted;
+}
 
 /* Keeps the parameters of the job's "init_from" in its folder, unless the run
  * is resumed, and points the job there. */
