@@ -12,6 +12,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_auto/alone.py \
 	python/ebsp/_auto/check.py \
 	python/ebsp/_auto/claim.py \
+	python/ebsp/_auto/command.py \
 	python/ebsp/_auto/fabric.py \
 	python/ebsp/_auto/hugging_face.py \
 	python/ebsp/_auto/lightning.py \

@@ -20,7 +20,6 @@ LIBRARIES = ("ebsp", PACKAGE, "rich", "torch", "tqdm")
 LENGTH = re.compile(r"\blen\([\w.]+\)")
 DIVISION = re.compile(r"/=? *len\([\w.]+\)")
 DIVISION_BY_SAMPLES = re.compile(r"/=? *len\([\w.]+\.(dataset|sampler)\)")
-_IMPORT = re.compile(r"\s*(from|import( .*,)?) +ebsp\b")
 
 
 def get_module(frame: FrameType) -> str:
@@ -60,7 +59,7 @@ def find_use(caller: FrameType, use: re.Pattern[str]) -> str | None:
     return f"{file}:{number}: {found[0].lstrip('/= ')}"
 
 
-def _list_files() -> Iterator[str]:
+def list_files() -> Iterator[str]:
     """The script, and the modules that it has imported from its own folder."""
     # Some modules import others when they are asked for an attribute.
     files = {name: vars(module).get("__file__")
@@ -83,16 +82,10 @@ def _list_files() -> Iterator[str]:
             yield file
 
 
-def imports_ebsp() -> bool:
-    """Whether the script has such a line, which need not have run yet."""
-    return any(_IMPORT.match(line) for file in _list_files()
-               for line in linecache.getlines(file))
-
-
 def digest_code() -> int:
     """A hash of the script's own source files; 0 if it is unknown."""
     try:
-        texts = [Path(file).read_bytes() for file in _list_files()]
+        texts = [Path(file).read_bytes() for file in list_files()]
     except OSError:
         return 0
     return digest(texts) if texts else 0

@@ -62,7 +62,7 @@ write_script() {
     export PYTHONPATH=$PWD/own:$PYTHONPATH
     printf '%s\n' 'import os, runpy, sys' \
         'if os.getenv("EBSP_LOCKSTEP"):' \
-        '    runpy.run_path("loop.py")' '    sys.exit()' \
+        '    runpy.run_module("loop")' '    sys.exit()' \
         'from transformers.trainer import Trainer' \
         'Trainer().train()' 'open("trained-alone", "w")' "$@" >train.py
     printf '%s\n' 'import ebsp, numpy as np' 'w = np.zeros(2)' \
@@ -79,6 +79,26 @@ write_script() {
     json_true run/summary.json '.policy == "balance" and .status == "done"'
     expect 0 replay run
     expect 0 chaos --check run
+}
+
+@test "Lightning trains without a line what it does alone" {
+    alone lightning lightning
+    equals_alone "$python" -m unchanged lightning lightning
+    # The steps in which it tests the cut do not count as its speed.
+    jq_true -s 'map(select(.event == "push" and .rank == 0) | .untimed == 1)
+        | .[:4] == [true, true, true, false]' run/events.jsonl
+}
+
+@test "Fabric trains without a line what it does alone, and only the lead saves" {
+    alone fabric
+    equals_alone "$python" -m unchanged fabric
+    [[ $stderr != *"without gathering them"* ]]
+    [ "$(echo saved-[01])" = saved-0 ]
+}
+
+@test "accelerate trains without a line what it does alone" {
+    alone accelerate
+    equals_alone "$python" -m unchanged accelerate
 }
 
 @test "a host over ssh and a joiner follow the run into balance" {
@@ -120,9 +140,33 @@ write_script() {
     [ "$(<prepared)" = data ]
 }
 
-@test "a command whose first training is not meant to join is told the remedy" {
+@test "a command keeps bsp if a later part of it joins" {
+    local command
     write_script
-    set -- -n 1 --max-restarts 0 -- sh -c "$python train.py && $python loop.py"
+    python_in_path
+    echo 'import loop' >main.py
+    # shellcheck disable=SC2016 # for the script
+    printf '%s\n' 'python3 train.py' 'python3 "$PWD/main.py"' >both.sh
+    printf '%s\n' 'import os' 'os.system("python3 train.py")' \
+        'os.system("python3 loop.py")' >driver.py
+    for command in 'python3 train.py && python3 -m loop' 'sh both.sh' 'python3 driver.py'; do
+        rm -rf run trained-alone
+        expect 0 run -r run -n 1 --max-restarts 0 -- sh -c "$command"
+        json_true run/summary.json '.policy == "bsp"'
+        [ -e trained-alone ]
+    done
+}
+
+@test "a script that is only mentioned in a comment does not keep bsp" {
+    write_script '"""Compare python3 loop.py."""' '# import loop'
+    printf '%s\n' "$python train.py # not loop.py" >start.sh
+    expect 0 run -r run -n 1 -- sh start.sh
+    json_true run/summary.json '.policy == "balance"'
+}
+
+@test "a command that computes the name of the part that joins is told the remedy" {
+    write_script
+    set -- -n 1 --max-restarts 0 -- sh -c "$python train.py && $python l*p.py"
     run_ebsp run "$@"
     stderr_has 'add --no-auto-join'
     expect 0 run --no-auto-join "$@"
@@ -209,9 +253,8 @@ runpy.run_path("loop.py")'
 }
 
 # bats test_tags=slow
-@test "Lightning joins under both names, and takes the line under the old one" {
+@test "Lightning joins under its old name, by itself or by a line" {
     alone lightning lightning
-    equals_alone "$python" -m unchanged lightning lightning
     equals_alone "$python" -m unchanged lightning pytorch_lightning
     WITH_LINE=1 PYTHONPATH=$programs:$EBSP_SRCDIR/python \
         EBSP_LIBRARY=$EBSP_BUILDDIR/libebsp.so.1 \
@@ -219,20 +262,8 @@ runpy.run_path("loop.py")'
 }
 
 # bats test_tags=slow
-@test "the steps in which a trainer tests the cut do not count as its speed" {
-    alone lightning lightning
-    equals_alone "$python" -m unchanged lightning lightning
-    jq_true -s 'map(select(.event == "push" and .rank == 0) | .untimed == 1)
-        | .[:4] == [true, true, true, false]' run/events.jsonl
-}
-
-# bats test_tags=slow
-@test "Fabric joins by itself or by a line, and only the lead saves" {
+@test "Fabric joins by a line, and only the lead saves" {
     alone fabric
-    equals_alone "$python" -m unchanged fabric
-    [[ $stderr != *"without gathering them"* ]]
-    [ "$(echo saved-[01])" = saved-0 ]
-    rm saved-0
     WITH_LINE=1 PYTHONPATH=$programs:$EBSP_SRCDIR/python \
         EBSP_LIBRARY=$EBSP_BUILDDIR/libebsp.so.1 \
         equals_alone "$python" -m unchanged fabric

@@ -63,21 +63,27 @@ takes() {
     [ "$(sort -u sizes)" != 8 ]
 }
 
-# bats test_tags=slow
-@test "a trainer's worker is lost in a window, and the model is the same" {
-    local way
+# loses_in_a_window TRAINER WAY
+loses_in_a_window() {
     need_newest_python
-    for way in hugging_face:auto hugging_face:cut lightning:auto \
-        accelerate:whole; do
-        rm -rf run shared-* passed-*
-        echo 1 >do-crash-1
-        expect 0 run -r run -n 2 --on-worker-loss drop \
-            -p "$EBSP_BUILDDIR/tests/tools/restless.so" \
-            --mini-batches "${way#*:}" -- \
-            "$python" "$programs/trainers.py" "${way%:*}"
-        json_true run/summary.json '.workers_lost == 1'
-        have_passed 1
-    done
+    rm -rf run shared-* passed-*
+    echo 1 >do-crash-1
+    expect 0 run -r run -n 2 --on-worker-loss drop \
+        -p "$EBSP_BUILDDIR/tests/tools/restless.so" --mini-batches "$2" -- \
+        "$python" "$programs/trainers.py" "$1"
+    json_true run/summary.json '.workers_lost == 1'
+    have_passed 1
+}
+
+@test "the Trainer's worker is lost in a window, and the model is the same" {
+    loses_in_a_window hugging_face auto
+}
+
+# bats test_tags=slow
+@test "so it is with cut mini-batches, with Lightning and with accelerate" {
+    loses_in_a_window hugging_face cut
+    loses_in_a_window lightning auto
+    loses_in_a_window accelerate whole
 }
 
 # bats test_tags=slow

@@ -13,4 +13,5 @@ the script has imported that library. Launchers import these libraries, too, so
     check.py         ends other scripts under `ebsp check`, and tests --ddp
     loops.py         finds the loader that trains in a script's own loop
     claim.py         whether this process may join
+    command.py       whether another part of the command will
 """

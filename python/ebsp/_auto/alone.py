@@ -8,8 +8,7 @@ from __future__ import annotations
 import sys
 from typing import Any
 
-from .. import _script
-from . import claim
+from . import claim, command
 
 _WARNING = """\
 ebsp: warning: the script trains without the run, which will fail unless \
@@ -23,7 +22,7 @@ _has_stepped = False
 
 def _before_step(*_: Any) -> None:
     global _has_stepped
-    if not _has_stepped and claim.is_open():
+    if not _has_stepped and claim.is_open() and not command.has_lines():
         print(_WARNING, file=sys.stderr)
     _has_stepped = True
 
@@ -32,5 +31,5 @@ def install(package: Any) -> None:
     """PyTorch 1.13 has no hook for the steps of all optimizers."""
     register = getattr(sys.modules.get("torch.optim.optimizer"),
                        "register_optimizer_step_pre_hook", None)
-    if register and claim.is_open() and not _script.imports_ebsp():
+    if register and claim.is_open():
         claim.when_taken.append(register(_before_step).remove)

@@ -6,23 +6,20 @@ import os
 import sys
 from typing import Callable
 
-from .. import _policy, _process, _script
+from .. import _policy, _process
 from .._error import Error
+from . import command
 
 when_taken: list[Callable[[], None]] = []
 _claimant: int | None = None  # the process, which a fork has inherited
-_imports_later = False  # ebsp, in a run that deals mini-batches
 
 
 def is_open() -> bool:
     """A script that imports ebsp decides for itself what joins. Where
-    mini-batches are dealt, it may train something else before that import."""
-    global _imports_later
-    if ("ebsp" in sys.modules or _imports_later or _claimant is not None
-            or _process.is_alone()):
-        return False
-    _imports_later = not _process.is_lockstep() and _script.imports_ebsp()
-    return not _imports_later
+    mini-batches are dealt, a command may train something else before that."""
+    return ("ebsp" not in sys.modules and _claimant is None
+            and not _process.is_alone()
+            and (_process.is_lockstep() or not command.has_lines()))
 
 
 def take(example: str = "") -> bool:
