@@ -15,7 +15,9 @@ else
     # Old headers under tests/abi are frozen as they were.
     mapfile -t sources < <(files '*.[ch]' '*.[ch]pp' |
         matches -v '^tests/abi/.*\.h$')
-    verdict "$rule" "$("$program" --dry-run -Werror "${sources[@]}" 2>&1 ||
-        true)"
+    # shellcheck disable=SC2317,SC2329 # findings calls it
+    compare() { "$program" --dry-run -Werror "$@"; }
+    settings=$("$program" --version && files '*.clang-format' | xargs cat)
+    verdict "$rule" "$(findings "$settings" 64 compare "${sources[@]}")"
 fi
 done_linting

@@ -12,12 +12,15 @@ strict=(-Wall -Wextra -Wpedantic -Wundef -Werror -fsyntax-only)
 # includes HEADER: a source file that includes it twice
 twice() { printf '#include "%s"\n' "$1" "$1"; }
 
-verdict "every header compiles alone" "$(
-    for file in $(files 'src/*.h' 'include/*.h' 'plugins/*.h' \
-        'tests/unit/*.h'); do
-        twice "$file" | "${cc[@]}" "${cflags[@]}" -I. -std=c11 "${strict[@]}" \
-            -x c - 2>&1 || echo "$file does not compile alone"
-    done)"
+# shellcheck disable=SC2317,SC2329 # findings calls it
+compile() {
+    twice "$1" | "${cc[@]}" "${cflags[@]}" -I. -std=c11 "${strict[@]}" -x c - ||
+        echo "$1 does not compile alone"
+}
+
+mapfile -t headers < <(files {src,include,plugins,tests/unit}/'*.h')
+verdict "every header compiles alone" \
+    "$(findings "$("${cc[@]}" --version && c_settings)" 1 compile "${headers[@]}")"
 
 verdict "every header has a guard named after its path" "$(
     for file in $(files 'src/*.h'); do

@@ -74,15 +74,51 @@ need_version() {
     done_linting
 }
 
+libraries=(jansson libuv libcrypto libssl libarchive zlib libxxhash libjpeg libpng
+    libwebp libpcre2-8)
+
 # The flags that every source file needs, for tools that look at it alone.
 lint_cflags() {
     echo -D_GNU_SOURCE -DEBSP_{BIN,INCLUDE,JOB,POLICY,SCENARIO}_DIR='""'
     echo "-Isrc -Iinclude -Iplugins -Itests/unit"
     [ ! -e "${EBSP_BUILDDIR:-}/config.h" ] ||
         echo "-DHAVE_CONFIG_H -I$EBSP_BUILDDIR"
-    pkg-config --cflags jansson libuv libcrypto libssl libarchive zlib libxxhash \
-        libjpeg libpng libwebp libpcre2-8
+    pkg-config --cflags "${libraries[@]}"
 }
+
+# What a C file depends on, apart from its own includes.  tests/abi/plugin.c names
+# the header of policies by a macro.
+c_settings() {
+    getconf GNU_LIBC_VERSION
+    pkg-config --modversion "${libraries[@]}"
+    cat "${EBSP_BUILDDIR:-}/config.h" include/ebsp/policy.h 2>/dev/null || true
+}
+
+# findings SETTINGS N LINTER FILE...: prints what the function LINTER says of the
+# files.  It gets N at a time, on all processors.  The user's cache remembers the
+# files of which it has said nothing, by a hash of all that could change this: the
+# SETTINGS, the scripts of the lint, the file, and what that includes.
+findings() (
+    passed=${XDG_CACHE_HOME:-$HOME/.cache}/ebsp/lint todo=() marks=()
+    said=$(mktemp -d)
+    trap 'rm -rf "$said"' EXIT
+    mkdir -p "$passed"
+    find "$passed" -type f -mtime +30 -delete 2>/dev/null || true
+    settings=$(cat - "$lint_dir"/{lint.bash,"${0##*/}"} <<<"$1 $3" | sha256sum)
+    perl "$lint_dir/hashes" "$settings" "${@:4}" >"$said/hashes" || echo "hashes has failed"
+    while read -r hash file; do
+        [ -e "$passed/$hash" ] || todo+=("$file") marks+=("$passed/$hash")
+    done <"$said/hashes"
+    for ((i = 0, at_once = $(nproc) * $2; i < ${#todo[@]}; i += $2)); do
+        ((i < at_once)) || wait -n || true
+        {
+            "$3" "${todo[@]:i:$2}" || echo "exit status $?"
+            [ -s "$said/$i.txt" ] || touch "${marks[@]:i:$2}"
+        } &>>"$said/$i.txt" &
+    done
+    wait
+    ((i == 0)) || cat "$said"/*.txt
+)
 
 # done_linting: the plan; the exit status.
 done_linting() {

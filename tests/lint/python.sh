@@ -11,14 +11,19 @@ has_modules() {
 sys.exit(not all(map(importlib.util.find_spec, sys.argv[1:])))' "$@" 2>/dev/null
 }
 
+check_style() { "$python" -m flake8 "$@"; }
+# shellcheck disable=SC2317,SC2329 # findings calls it
+check_types() {
+    "$python" -m mypy --cache-dir=/dev/null --no-error-summary --config-file "$1"
+}
+
 rule="flake8 finds nothing"
 if has_modules flake8; then
-    verdict "$rule" "$("$python" -m flake8 python examples tests/python \
-        tests/pytest tests/torch/tools tests/standin setup.py packaging \
-        bench/{choice.py,language.py,layers.py,own.py,pytorch,race*.py} \
-        bench/{pages.py,script.py,tables} \
-        experiments experiments/{reproduce,run} 2>&1 ||
-        echo "exit status $?")"
+    mapfile -t sources < <(files {python,examples,packaging,experiments}/'*.py' \
+        tests/{python,pytest,torch/tools,standin}/'*.py' tests/tools/startup.py setup.py \
+        bench/{choice,language,layers,own,pages,'pytorch/*','race*',script}.py \
+        bench/tables experiments/{reproduce,run})
+    verdict "$rule" "$(findings "$(check_style --version)" 64 check_style "${sources[@]}")"
 else
     skip "$rule" "flake8 is not installed"
 fi
@@ -26,8 +31,10 @@ fi
 rule="mypy --strict finds nothing"
 if has_modules mypy numpy torch; then
     need_version "$rule" 1.0 "$python" -m mypy
-    verdict "$rule" "$("$python" -m mypy --cache-dir=/dev/null \
-        --no-error-summary 2>&1 || echo "exit status $?")"
+    # Types cross files, so all are checked again if one has changed.
+    settings=$(echo "$python" && { files '*.py' '*.pyi' && scripts python; } |
+        xargs -d '\n' sha256sum)
+    verdict "$rule" "$(findings "$settings" 1 check_types pyproject.toml)"
 else
     skip "$rule" "mypy, NumPy or PyTorch is not installed"
 fi

@@ -144,6 +144,8 @@ clean_tree
 run_lint tidy
 echo '#define TWICE(x) x * 2' >>"$tree/src/base/a.h"
 expect_red tidy "src/base/a.h:8"
+# A file that has failed is not remembered.
+expect_red tidy "src/base/a.c: clang-tidy has failed"
 clean_tree
 # shellcheck disable=SC2016 # the dollar signs are the bad example
 printf '#!/bin/sh\n# SPDX-License-Identifier: Apache-2.0\nrm $1\n' >"$tree/b.sh"

@@ -4,14 +4,20 @@
 # shellcheck source=tests/lint/lint.bash
 . "$(dirname "${BASH_SOURCE[0]}")/lint.bash"
 
+# shellcheck disable=SC2317,SC2329 # findings calls it
+check_scripts() { shellcheck -x -f gcc -- "$@"; }
+# A test is a subshell: what `run` sets and a test changes looks lost.
+# shellcheck disable=SC2317,SC2329
+check_cases() { shellcheck -f gcc -e SC2030,SC2031,SC2154 -- "$@"; }
+
 if have shellcheck; then
-    verdict "shellcheck finds nothing in scripts" "$(
-        { files '*.sh' '*.bash' && scripts sh; } | sort -u |
-            xargs -r -d '\n' shellcheck -x -f gcc -- 2>&1 || true)"
-    # A test is a subshell: what `run` sets and a test changes looks lost.
-    verdict "shellcheck finds nothing in BATS files" "$(
-        files '*.bats' | xargs -r -d '\n' shellcheck -f gcc \
-            -e SC2030,SC2031,SC2154 -- 2>&1 || true)"
+    settings=$(shellcheck --version && files '*.shellcheckrc' | xargs -r cat)
+    mapfile -t sources < <({ files '*.sh' '*.bash' && scripts sh; } | sort -u)
+    verdict "shellcheck finds nothing in scripts" \
+        "$(findings "$settings" 4 check_scripts "${sources[@]}")"
+    mapfile -t sources < <(files '*.bats')
+    verdict "shellcheck finds nothing in BATS files" \
+        "$(findings "$settings" 4 check_cases "${sources[@]}")"
 else
     skip "shellcheck finds nothing" "shellcheck is not installed"
 fi

@@ -19,51 +19,21 @@ read -ra cflags <<<"$(lint_cflags | tr '\n' ' ')"
 # tests/abi/plugin.c is compiled with the header that POLICY_H names.
 cflags+=(-std=gnu11 '-DPOLICY_H="ebsp/policy.h"')
 budget=(-Xclang -analyzer-config -Xclang "max-nodes=${EBSP_TIDY_NODES:-10000}")
-findings=$(mktemp -d)
-trap 'rm -rf "$findings"' EXIT
+settings=$(clang-tidy --version && c_settings && echo "${budget[*]}" &&
+    files '*.clang-tidy' src/base/{err,json}.h | xargs cat "$lint_dir/analyzer.h")
 
-# A build folder remembers the inputs in which nothing was found, as empty files
-# that are named by a hash.
-passed=${EBSP_BUILDDIR:-$findings}/tests/lint/tidy.passed
-mkdir -p "$passed"
-settings=$({
-    clang-tidy --version
-    echo "${cflags[*]} ${budget[*]}"
-    files '*.clang-tidy' | xargs cat "$lint_dir/analyzer.h"
-} | sha256sum)
-
-# hash_of FILE FLAG...: covers the settings, the file and the headers of the
-# project that it includes.
-hash_of() {
-    local word inputs=("$1")
-    for word in $(cc -MM -MG -nostdinc -w "${cflags[@]}" "$@" 2>/dev/null); do
-        [ ! -f "$word" ] || inputs+=("$word")
-    done
-    sha256sum - "${inputs[@]}" <<<"$settings" | sha256sum | cut -c 1-64
-}
-
-# tidy FILE: prints the findings.
+# shellcheck disable=SC2317,SC2329 # findings calls it
 tidy() {
-    local hash said model=(-include "$lint_dir/analyzer.h")
+    local text model=(-include "$lint_dir/analyzer.h")
     # Where the functions are defined they cannot be modelled.
     [[ $1 != src/base/@(err|json/cursor).c && -e src/base/json.h ]] || model=()
-    hash=$(hash_of "$1" "${model[@]}")
-    [ ! -e "$passed/$hash" ] || return 0
-    if said=$(clang-tidy --quiet "$1" -- "${cflags[@]}" "${budget[@]}" \
-        "${model[@]}" 2>&1); then
-        : >"$passed/$hash"
-    else
-        matches -vE '^[0-9]+ warnings? .*(generated|treated)' <<<"$said"
-        echo "$1: clang-tidy has failed"
-    fi
+    text=$(clang-tidy --quiet "$1" -- "${cflags[@]}" "${budget[@]}" \
+        "${model[@]}" 2>&1) && return
+    matches -vE '^[0-9]+ warnings? .*(generated|treated)' <<<"$text"
+    echo "$1: clang-tidy has failed"
 }
 
 (($#)) || set -- {src,plugins,tests,bench}/'*.c'
-n=0
-while IFS= read -r file; do
-    ((n++ < $(nproc))) || wait -n || true
-    tidy "$file" >"$findings/$n.txt" &
-done < <(files "$@")
-wait
-verdict "$rule" "$(cat "$findings"/*.txt)"
+mapfile -t sources < <(files "$@")
+verdict "$rule" "$(findings "$settings" 1 tidy "${sources[@]}")"
 done_linting
