@@ -18,11 +18,17 @@ legs_into() {
         sed -nE "s/^(any${other:-}) +//p" "$(dirname "${BASH_SOURCE[0]}")/skips")
 }
 
+# is_good_reason LINE: the line is about a case, about tests/distro or about a file.
 is_good_reason() {
-    local pattern
+    local pattern reason
+    case $1 in
+    *"# SKIP "*) reason=${1#*"# SKIP "} ;;
+    *": skipped: "*) reason=${1#*": skipped: "} ;;
+    *) reason=${1#*" - "} ;;
+    esac
     for pattern in "${good_reasons[@]}"; do
         # shellcheck disable=SC2053 # it is a pattern
-        [[ $1 != *@("# SKIP "|" - "|"skipped: ")$pattern ]] || return 0
+        [[ $reason != $pattern ]] || return 0
     done
     return 1
 }
@@ -64,7 +70,8 @@ times_of() {
         $1 == ":seconds:" && !cases { printf "%6.1f %s\n", $2, name }'
 }
 
-# tally FOLDER: adds up the results below it, shows what failed.
+# tally FOLDER LOG: adds up the results below it, and shows what failed.  LOG keeps the
+# output of those tests, because a later leg may run them again.
 tally() {
     local file name bad unlisted p=0 f=0 s=0
     while read -r file; do
@@ -80,6 +87,7 @@ tally() {
             echo "--- ${file#"$1/"}"
             grep -E '^:test-result: (FAIL|XPASS|ERROR)' "$file"
             explain "${file%.trs}.log"
+            cat "${file%.trs}.log" >>"$2"
         fi
     done < <(results "$1")
     passed=$((passed + p)) failed=$((failed + f)) skipped=$((skipped + s))
@@ -99,7 +107,7 @@ leg() {
     printf '\n== %s\n' "$name"
     ("$@") >"$log" 2>&1 </dev/null || status=$?
     if [ -n "$(results "$folder")" ]; then
-        tally "$folder"
+        tally "$folder" "$log"
     elif ((status == 0)); then
         passed=$((passed + 1))
         printf 'passed'

@@ -280,7 +280,7 @@ BATS_TESTS += $(PYTHON_TESTS) tests/bats/lockstep.bats \
 	tests/bats/lockstep-rest.bats
 EXTRA_DIST += tests/bats/python.bash tests/python tests/pytest tests/torch/tools
 
-# a stand-in for a GPU; its first test builds it into tests/standin/built
+# a stand-in for a GPU; its first test builds it into the user's cache
 BATS_TESTS += tests/bats/standin.bats
 EXTRA_DIST += tests/standin/README.md tests/standin/build.sh \
 	tests/standin/standin.py tests/standin/standin.cpp \
@@ -332,7 +332,7 @@ BATS_TESTS += tests/bats/quickstart.bats tests/bats/first-run.bats \
 	tests/bats/helpers.bats tests/bats/install.bats tests/bats/dist.bats \
 	tests/bats/bundle.bats tests/bats/deb.bats
 EXTRA_DIST += tests/legs.bash tests/skips tests/distro tests/roots \
-	tests/newest-python
+	tests/newest-python tests/python.lock tests/tools/startup.py tests/README.md
 
 # docs
 BATS_TESTS += tests/bats/job-manual.bats tests/bats/run-manual.bats \
@@ -404,7 +404,7 @@ LINT_TESTS = \
 EXTRA_DIST += $(BATS_TESTS) $(LINT_TESTS) \
 	tests/unit/csv_files.h \
 	tests/unit/tap.h tests/fuzz/corpus tests/timed tests/variant tests/suppressions \
-	tests/lint/lint.bash tests/lint/analyzer.h tests/bats/ebsp.bash \
+	tests/lint/lint.bash tests/lint/hashes tests/lint/analyzer.h tests/bats/ebsp.bash \
 	tests/bats/run-bats tests/bats/tagged tests/.clang-tidy
 
 if FUZZING
@@ -499,6 +499,9 @@ check-slow:
 check-debian-torch:
 	+export EBSP_TORCH_PYTHON=/usr/bin/python3 PYTEST_ADDOPTS='-m "not newest"' && \
 	tags=core && also=tests/pytest/run.sh && $(CHECK_TAGGED)
+check-python:
+	+also=tests/pytest/run.sh $(MAKE) check-together BATS_IN_ORDER="`cd $(srcdir) && \
+		grep -lE '^load python|use_python|python_in_path' $(BATS_IN_ORDER) | xargs`"
 check-system:
 	status=0; \
 	$(MAKE) check-together || status=$$?; \
@@ -570,7 +573,7 @@ print-dist:
 print-prefix:
 	@echo '$(prefix)'
 .PHONY: check-unit check-quick check-together check-alone check-slow \
-	check-debian-torch check-system check-live check-clang check-asan \
+	check-debian-torch check-python check-system check-live check-clang check-asan \
 	check-asan-live check-asan-system check-asan-heavy \
 	check-tsan check-valgrind check-fuzz lint lint-deep print-dist print-prefix
 
@@ -579,7 +582,7 @@ CLEANFILES += check-unit.log check-timed.log check-quick.log check-together.log 
 	check-valgrind-generated.log \
 	lint.log $(LINT_TESTS:.sh=.log) $(LINT_TESTS:.sh=.trs)
 distclean-local:
-	rm -rf variants findings tests/lint/tidy.passed tests/standin/built
+	rm -rf variants findings tests/standin/built
 
 # A policy that changes the shares of programs in lockstep in every round.
 check_PROGRAMS += tests/tools/restless.so

@@ -103,11 +103,12 @@ bg() {
 # within SECONDS CMD...: until CMD succeeds.  EBSP_TEST_PATIENCE multiplies
 # the limit on slow builds (sanitizers, valgrind).
 within() {
-    local end=$((SECONDS + $1 * ${EBSP_TEST_PATIENCE:-1}))
+    local end=$((SECONDS + $1 * ${EBSP_TEST_PATIENCE:-1})) tries=0
     shift
     until "$@"; do
         ((SECONDS <= end)) || return 1
-        sleep 0.05
+        # A long wait must not take the processors from what it waits for.
+        sleep "$((tries++ < 20 ? 50 : 150))e-3"
     done
 }
 
@@ -165,9 +166,9 @@ preloading() {
 # This keeps the user's cache, because each test gets a home folder of its own.
 users_cache=${XDG_CACHE_HOME:-$HOME/.cache}
 
-# newest_python: prints the Python with the newest PyTorch; fails without one.
+# newest_python [OPTION]: prints the Python with the newest PyTorch; fails without one.
 newest_python() {
-    XDG_CACHE_HOME=$users_cache "$EBSP_SRCDIR/tests/newest-python" --installed
+    XDG_CACHE_HOME=$users_cache "$EBSP_SRCDIR/tests/newest-python" "${1:---installed}"
 }
 
 # use_python [PYTHON]: from here on $python is this interpreter, started so that it
@@ -175,8 +176,7 @@ newest_python() {
 # the one with the newest PyTorch, else Debian's.
 # shellcheck disable=SC2120 # other files pass one
 use_python() {
-    local runtime real=${1:-${EBSP_TORCH_PYTHON:-}}
-    [ -n "$real" ] || real=$(newest_python) || real=/usr/bin/python3
+    local runtime real=${1:-$(newest_python --default)}
     runtime=$(sanitizer_runtime)
     python=$BATS_TEST_TMPDIR.python/python3
     mkdir -p "${python%/*}"
@@ -187,6 +187,7 @@ use_python() {
         # shellcheck disable=SC2016 # the script expands it
         [ -z "$runtime" ] || printf 'export LD_PRELOAD="%s libstdc++.so.6" %s\n' \
             "$runtime" 'ASAN_OPTIONS="$ASAN_OPTIONS:detect_leaks=0"'
+        echo "export EBSP_TEST_STARTUP='${EBSP_TEST_STARTUP:-}'" # also over ssh
         printf 'exec "%s" "$@"\n' "$real"
     } >"$python"
     chmod +x "$python"

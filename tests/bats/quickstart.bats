@@ -214,12 +214,12 @@ END
     instead_of ../packaging/manylinux true
 }
 
-# The targets that each command makes; each has one result.  The installation of
+# The targets that each command makes; each has one result.  Each installation of
 # PyTorch is one more, and so is the wheel.
-of_check=(lint all check-unit check-together check-debian-torch check-asan-live
-    check-alone)
-of_check_all=(check-slow check-asan check-asan-system check-asan-heavy check-clang
-    check-tsan check-valgrind check-fuzz lint-deep distcheck)
+of_check=(lint all check-unit check-together check-debian-torch check-asan-live)
+of_check_all=(check-together check-alone check-slow check-python check-asan
+    check-asan-system check-asan-heavy check-clang check-tsan check-valgrind check-fuzz
+    lint-deep distcheck)
 
 # instead_of NAME SCRIPT: takes the place of tests/NAME.
 instead_of() {
@@ -239,14 +239,14 @@ instead_of() {
     echo ':test-result: PASS 2 - fine' >>check-unit.trs
     run tree/quickstart check
     [ "$status" -eq 0 ]
-    [ "${lines[-1]}" = "9 passed, 0 failed" ]
+    [ "${lines[-1]}" = "8 passed, 0 failed" ]
 }
 
 @test "check counts again, not on top, when it runs again" {
     fake_project
     tree/quickstart check
     run tree/quickstart check
-    [ "${lines[-1]}" = "8 passed, 0 failed" ]
+    [ "${lines[-1]}" = "7 passed, 0 failed" ]
 }
 
 # skip_in TARGET REASON: one more result of this target is a skip.
@@ -261,37 +261,37 @@ skip_in() {
     skip_in check-together 'needs: command -v chromium'
     run -1 tree/quickstart check
     [[ $output == *"tests/skips lacks the reason: x.bats 2 "*chromium* ]]
-    [ "${lines[-1]}" = "8 passed, 1 failed, 1 skipped" ]
+    [ "${lines[-1]}" = "7 passed, 1 failed, 1 skipped" ]
     printf 'ID=ubuntu\nID_LIKE=debian\n' >os-release
     run -0 tree/quickstart check
-    [ "${lines[-1]}" = "8 passed, 0 failed, 2 skipped" ]
+    [ "${lines[-1]}" = "7 passed, 0 failed, 2 skipped" ]
 }
 
 @test "check lists failed and skipped parts" {
     fake_project
     skip_in check-together 'needs: a GPU'
-    echo ':test-result: FAIL 2 - broken' >>check-alone.trs
+    echo ':test-result: FAIL 2 - broken' >>check-debian-torch.trs
     run tree/quickstart check
     [ "$status" -eq 1 ]
     [[ $output == *"FAIL 2 - broken"*"the reason"* ]]
-    [ "${lines[-1]}" = "8 passed, 1 failed, 1 skipped" ]
+    [ "${lines[-1]}" = "7 passed, 1 failed, 1 skipped" ]
 }
 
 @test "a build that breaks is a failed check" {
     fake_project
-    rm check-alone.trs
+    rm check-debian-torch.trs
     run tree/quickstart check
     [ "$status" -eq 1 ]
-    [[ $output == *"exit status 2"*"check-alone.trs: No such file"* ]]
-    [ "${lines[-1]}" = "7 passed, 1 failed" ]
+    [[ $output == *"exit status 2"*"check-debian-torch.trs: No such file"* ]]
+    [ "${lines[-1]}" = "6 passed, 1 failed" ]
 }
 
 @test "PyTorch that cannot be installed is a failed check" {
     fake_project
     instead_of newest-python 'echo "no index" >&2; exit 1'
     run -1 tree/quickstart check
-    [[ $output == *"newest PyTorch"*"exit status 1"*"no index"* ]]
-    [ "${lines[-1]}" = "7 passed, 1 failed" ]
+    [[ $output == *"locked PyTorch"*"exit status 1"*"no index"* ]]
+    [ "${lines[-1]}" = "6 passed, 1 failed" ]
 }
 
 @test "the download of PyTorch ends with a check that fails early" {
@@ -302,14 +302,43 @@ skip_in() {
     ended "$(<download)"
 }
 
-@test "the newest Python is found only when its installation is complete" {
-    local script=$EBSP_SRCDIR/tests/newest-python
-    unset EBSP_NEWEST_PYTHON XDG_CACHE_HOME
-    mkdir -p .cache/ebsp/newest
+@test "an environment of Python belongs to one lock, and counts when it is complete" {
+    local script=$EBSP_SRCDIR/tests/newest-python folder
+    unset EBSP_NEWEST_PYTHON EBSP_TORCH_PYTHON XDG_CACHE_HOME
+    requires /usr/bin/python3 -c 'import ensurepip'
+    export EBSP_PYTHON_LOCK=$PWD/lock PIP_NO_INDEX=1
+    echo uv==0 >lock
+    run ! "$script"
     run -1 "$script" --installed
-    touch .cache/ebsp/newest/complete
-    [ "$("$script" --installed)" = "$PWD/.cache/ebsp/newest/bin/python" ]
+    [ "$("$script" --default)" = /usr/bin/python3 ]
+    folder=$(echo "$PWD"/.cache/ebsp/python/*/)
+    mkdir .cache/ebsp/python/unused
+    touch -d '40 days ago' "$folder/complete" .cache/ebsp/python/unused/complete
+    [ "$("$script")" = "${folder}bin/python" ]
+    [ "$("$script" --installed)" = "${folder}bin/python" ]
+    [ ! -e .cache/ebsp/python/unused ]
+    echo torch==1 >>lock
+    run -1 "$script" --installed
     [ "$(EBSP_NEWEST_PYTHON=mine "$script")" = mine ]
+}
+
+@test "the newest releases are proposed as the next lock only if they pass" {
+    fake_project
+    echo torch==1 >tree/tests/python.lock
+    instead_of newest-python '[ "$1" != --propose ] || echo torch==2 >"$2"'
+    run -0 tree/quickstart check-all newest
+    [[ $output == *"> torch==2"*"To lock them"* ]]
+    echo ':test-result: FAIL 2 - broken' >>check-python.trs
+    run -1 tree/quickstart check-all newest
+    [[ $output == *"> torch==2"* && $output != *"To lock them"* ]]
+    [ "$(<tree/tests/python.lock)" = torch==1 ]
+}
+
+@test "quickstart works through a symbolic link" {
+    fake_project
+    ln -s tree/quickstart link
+    run -0 ./link train
+    [[ ${lines[-1]} == "run: train "* ]]
 }
 
 @test "a release that does not build is a failed check" {
@@ -317,7 +346,7 @@ skip_in() {
     rm distcheck.trs
     run tree/quickstart check-all
     [ "$status" -eq 1 ]
-    [ "${lines[-1]}" = "18 passed, 1 failed" ]
+    [ "${lines[-1]}" = "21 passed, 1 failed" ]
 }
 
 @test "lint comes first, and a failed lint or build ends the check" {
@@ -378,10 +407,10 @@ END
     fake_project
     cp -r "$EBSP_SRCDIR/.ci" tree
     run -0 tree/.ci/run
-    [ "${lines[-1]}" = "8 passed, 0 failed" ]
+    [ "${lines[-1]}" = "7 passed, 0 failed" ]
     echo ':test-result: FAIL 2 - broken' >>check-unit.trs
     run -1 tree/.ci/run
-    [ "${lines[-1]}" = "8 passed, 1 failed" ]
+    [ "${lines[-1]}" = "7 passed, 1 failed" ]
 }
 
 @test "the last line of check-all counts the results on another system, too" {
@@ -390,12 +419,12 @@ END
     instead_of distro 'echo "$1: fine"; echo "3 passed, 0 failed, 1 skipped"'
     run -0 tree/quickstart check-all
     [[ $output == *"trixie: fine"* ]]
-    [ "${lines[-1]}" = "37 passed, 0 failed, 6 skipped" ]
+    [ "${lines[-1]}" = "40 passed, 0 failed, 6 skipped" ]
     # one that cannot be tried
     local end='echo "0 passed, 0 failed, 1 skipped"; exit 77'
     instead_of distro "echo 'distro: skipped: no right to mount here (?)'; $end"
     run -0 tree/quickstart check-all
-    [ "${lines[-1]}" = "19 passed, 0 failed, 6 skipped" ]
+    [ "${lines[-1]}" = "22 passed, 0 failed, 6 skipped" ]
     instead_of distro "echo 'distro: skipped: no mirror answers'; $end"
     run -1 tree/quickstart check-all trixie
     [ "${lines[-1]}" = "0 passed, 1 failed" ]
@@ -405,13 +434,13 @@ END
     fake_project
     instead_of distro 'echo "7 passed, 2 failed"; exit 1'
     run -1 tree/quickstart check-all
-    [ "${lines[-1]}" = "61 passed, 12 failed" ]
+    [ "${lines[-1]}" = "64 passed, 12 failed" ]
     instead_of distro 'echo "no end"; kill -KILL $$'
     run -1 tree/quickstart check-all
-    [ "${lines[-1]}" = "19 passed, 6 failed" ]
+    [ "${lines[-1]}" = "22 passed, 6 failed" ]
     instead_of distro 'echo "7 passed, 0 failed"; exit 5'
     run -1 tree/quickstart check-all
-    [ "${lines[-1]}" = "61 passed, 6 failed" ]
+    [ "${lines[-1]}" = "64 passed, 6 failed" ]
 }
 
 @test "tagged names the files in which bats finds a case with these tags" {

@@ -9,8 +9,10 @@ restless=$EBSP_BUILDDIR/tests/tools/restless.so
 
 # need_standin: from here on $python can import it, and there are two devices.
 need_standin() {
-    local built=$EBSP_BUILDDIR/tests/standin/built
+    local built
     need_newest_python
+    built=$(newest_python | cat - "$EBSP_SRCDIR"/tests/standin/*.{?pp,py,sh} | sha256sum)
+    built=$users_cache/ebsp/standin/${built:0:16}
     requires command -v "${CXX:-g++}"
     "$EBSP_SRCDIR/tests/standin/build.sh" "$python" "$built"
     export PYTHONPATH=$PYTHONPATH:$built CUDA_VISIBLE_DEVICES=0,1

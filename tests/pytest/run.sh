@@ -1,13 +1,11 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
 # Runs the unit tests of the Python package, and prints one TAP result for each.
-# Arguments go to pytest.  The Python is EBSP_TORCH_PYTHON, else the newest one
-# if it is installed, else Debian's.
+# Arguments go to pytest.
 set -euo pipefail
 
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
-python=${EBSP_TORCH_PYTHON:-$("$here/../newest-python" --installed ||
-    echo /usr/bin/python3)}
+python=$("$here/../newest-python" --default)
 
 if ! "$python" -c 'import numpy, pytest' 2>/dev/null; then
     echo "1..0 # SKIP needs: pytest and NumPy for $python"

@@ -1,0 +1,71 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Lets a test's Python start sooner. The locked environment runs the file that
+EBSP_TEST_STARTUP names before anything else.
+
+A tiny training spends most of its time on two things that it does not need.
+The garbage collector walks over all that the imports make, again and again.
+And an optimizer imports PyTorch's compiler, only to tell it to keep out.
+"""
+from __future__ import annotations
+
+import atexit
+import functools
+import gc
+import sys
+from importlib.machinery import PathFinder
+from typing import Any, Callable
+
+Function = Callable[..., Any]
+
+
+def _until_compiler(plain: Function, original: Function) -> Function:
+    @functools.wraps(original)
+    def choose(*arguments: Any, **options: Any) -> Any:
+        chosen = original if "torch._dynamo" in sys.modules else plain
+        return chosen(*arguments, **options)
+    return choose
+
+
+def _patch_compile(module: Any) -> None:
+    decorate = module._disable_dynamo
+
+    def disable(fn: Function | None = None, **options: Any) -> Any:
+        original = decorate(fn, **options)
+        return _until_compiler(fn, original) if fn else original
+    module._disable_dynamo = disable
+
+
+def _patch_optimizer(module: Any) -> None:
+    decorate = module._use_grad_for_differentiable
+
+    def use_grad(step: Function) -> Function:
+        def plain(self: Any, *arguments: Any, **options: Any) -> Any:
+            needs_graph = self.defaults["differentiable"]
+            with module.torch.set_grad_enabled(needs_graph):
+                return step(self, *arguments, **options)
+        return _until_compiler(plain, decorate(step))
+    module._use_grad_for_differentiable = use_grad
+
+
+_PATCHES = {"torch._compile": _patch_compile,
+            "torch.optim.optimizer": _patch_optimizer}
+
+
+class _Finder:
+    def find_spec(self, name: str, path: Any = None,
+                  target: Any = None) -> Any:
+        if name not in _PATCHES:
+            return None
+        spec: Any = PathFinder.find_spec(name, path)
+        execute = spec.loader.exec_module
+
+        def execute_and_patch(module: Any) -> None:
+            execute(module)
+            _PATCHES[name](module)
+        spec.loader.exec_module = execute_and_patch
+        return spec
+
+
+sys.meta_path.insert(0, _Finder())
+gc.set_threshold(200_000)
+atexit.register(gc.freeze)
