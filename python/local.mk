@@ -88,6 +88,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_lockstep/run.py \
 	python/ebsp/_lockstep/singles.py \
 	python/ebsp/_lockstep/steps.py \
+	python/ebsp/_lockstep/stopwatch.py \
 	python/ebsp/_lockstep/stored.py \
 	python/ebsp/_lockstep/totals.py \
 	python/ebsp/_lockstep/way.py \
@@ -101,6 +102,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_proof/causes.py \
 	python/ebsp/_proof/finding.py \
 	python/ebsp/_proof/trials.py \
+	python/ebsp/_read_ahead.py \
 	python/ebsp/_script.py \
 	python/ebsp/_site/sitecustomize.py \
 	python/ebsp/_sketch.py \

@@ -28,6 +28,17 @@ def draw_shares(rng, ranks):
     return tuple((rank, rng.randint(rank == 0, 9), 0) for rank in range(ranks))
 
 
+def read_ahead(batches, lag, deliver, exhaust):
+    """Yields each mini-batch when `lag` further ones have been delivered."""
+    for i in range(len(batches) + lag):
+        if i < len(batches):
+            deliver(batches[i])
+        else:
+            exhaust()
+        if i >= lag:
+            yield batches[i - lag]
+
+
 class Group:
     """Worker 0. `others` has what the other workers give to a gather."""
 

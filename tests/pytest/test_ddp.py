@@ -39,7 +39,7 @@ def read(sizes):
         if next(issued, None):
             reading.deliver()
         else:
-            reading.is_exhausted = True
+            reading.ahead.exhaust()
 
     return reading, deliver
 

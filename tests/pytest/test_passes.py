@@ -1,14 +1,22 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Which mini-batch a backward pass computes, in lockstep."""
+"""The samples and weights of backward passes in lockstep, and their times."""
+from contextlib import nullcontext
 from dataclasses import replace
+from types import SimpleNamespace
+
+import pytest
 
 from ebsp import _abi
-from ebsp._lockstep.cuts import Cut
-from ebsp._lockstep.passes import Passes
+from ebsp._lockstep.cuts import Cut, Cutter, Plan
+from ebsp._lockstep.passes import Pass, Passes
+from ebsp._lockstep.steps import Steps
+from ebsp._lockstep.stopwatch import Stopwatch
+from ebsp._lockstep.window import Context, Window
+from fakes import Group, divide, draw_shares, read_ahead
 
 
 def make_passes(clock=lambda: 1):
-    return Passes(clock, has_optimizer=True)
+    return Passes(Stopwatch(clock), has_optimizer=True)
 
 
 def make_cut(key, count=4):
@@ -16,35 +24,110 @@ def make_cut(key, count=4):
                range(count), count)
 
 
-def test_a_loop_that_reads_ahead_computes_its_mini_batches_in_order(trials):
+def make_steps(passes, find_pass, is_sum=False, others=()):
+    return Steps(Group(*others), None, passes, None, None,
+                 SimpleNamespace(is_on=False),
+                 SimpleNamespace(find_pass=find_pass), is_sum)
+
+
+def test_the_passes_of_a_loop_that_reads_ahead_and_accumulates(trials):
     for rng in trials:
-        passes, lag, n = make_passes(), rng.randint(0, 4), rng.randint(5, 20)
-        computed = []
-        for key in range(n + lag):
-            if key < n:
-                passes.deliver(make_cut(key))
-            else:
-                passes.exhaust()
-            if key >= lag:
-                computed.append(passes.begin_pass().key)
-        assert computed == list(range(n))
-        assert (passes.lag, passes.n_computed) == (lag, n)
+        passes, is_sum = make_passes(), rng.random() < 0.5
+        steps = make_steps(passes, passes.guess, is_sum)
+        cuts = [make_cut(key, rng.randint(0, 8)) for key in range(12)]
+        counts = []
+        for cut in read_ahead(cuts, rng.randint(0, 4), passes.deliver,
+                              passes.ahead.exhaust):
+            is_last = rng.random() < 0.4
+            with nullcontext() if is_last else steps.no_sync():
+                made = steps.begin_pass()
+            assert made == Pass(cut, cut.count / 8, is_last, 1, is_sum)
+            assert made.scale == (cut.count > 0 if is_sum else made.weight)
+            counts.append(cut.count)
+            n, weight = len(counts), sum(counts) / 8
+            assert steps.foresee_weights(made) == (made.scale * n, weight)
+            steps.end_pass(made)
+            assert passes.sum_weights() == (n, weight)
+            if is_last:
+                assert passes.describe_step()["samples"] == sum(counts)
+                passes.end_exchange()
+                counts = []
+
+
+def begin_window(rank, shares, sizes, is_whole):
+    """Returns a window of this rank, its passes and its steps."""
+    cutter, passes = Cutter(rank, 1, divide), make_passes()
+    cutter.announce(0, shares)
+    plan = Plan(len(sizes), is_whole=is_whole)
+    cuts = cutter.cut_window(0, sizes, plan)
+    context = Context(
+        SimpleNamespace(rank=rank, read_clock=int), passes,
+        SimpleNamespace(has_next=bool, first_key=0), None,
+        SimpleNamespace(count=int), None)
+    window = Window(context, plan, cuts, (cut for cut in cuts if cut.own))
+    window.begin(None, is_local=False)
+    return window, passes, make_steps(passes, lambda: passes.current)
+
+
+@pytest.mark.parametrize("is_whole", [False, True])
+def test_a_window_gives_each_mini_batch_the_weight_one(trials, is_whole):
+    for rng in trials:
+        shares = draw_shares(rng, rng.randint(1, 4))
+        sizes = rng.choices(range(1, 9), k=rng.randint(1, 6))
+        weights = [0] * len(sizes)
+        for rank in range(len(shares)):
+            window, passes, steps = begin_window(rank, shares, sizes, is_whole)
+            for cut in window:
+                made = steps.begin_pass()
+                steps.end_pass(made)
+                assert made.cut is cut
+                weights[cut.key] += made.weight
+            *earlier, last = passes.made
+            assert last.is_last and not any(x.is_last for x in earlier)
+            assert passes.sum_weights() == pytest.approx(
+                (len(sizes), sum(x.weight for x in passes.made)))
+            assert passes.ahead.lag is None
+        assert weights == pytest.approx([1] * len(sizes))
+
+
+def test_a_trainer_may_give_a_pass_of_a_window_another_weight():
+    window, _, steps = begin_window(0, ((0, 1, 0), (1, 1, 0)), [8], False)
+    cut = window.take()
+    window.reweigh(0.125)
+    assert steps.begin_pass() == Pass(cut, 0.125, is_last=True)
+
+
+@pytest.mark.parametrize("count, accumulates, weight", [
+    (4, False, 30), (4, True, 0.75), (0, False, 0)])
+def test_a_weight_of_the_script_holds_for_one_pass(count, accumulates, weight):
+    passes = make_passes()
+    steps = make_steps(passes, passes.guess, others=[10])
+    passes.deliver(make_cut(0, count))
+    steps.weigh(30)
+    with steps.no_sync() if accumulates else nullcontext():
+        assert steps.begin_pass().weight == weight
+    assert steps.begin_pass().weight == count / 8
+
+
+def test_weights_are_rounded_alike_by_all_versions_of_python():
+    assert make_passes().sum_weights(*[Pass(None, 0.1)] * 10) == (
+        10, 0.9999999999999999)
 
 
 def test_further_passes_compute_the_same_mini_batch():
     passes = make_passes()
-    assert passes.begin_pass() is None
+    assert passes.guess() == Pass(None, 1.0)
     passes.deliver(make_cut(7))
-    assert [passes.begin_pass().key for _ in range(3)] == [7, 7, 7]
+    assert [passes.guess().cut.key for _ in range(3)] == [7, 7, 7]
     assert len(passes.new) == 1
 
 
 def test_mini_batches_that_the_loop_leaves_out_count_with_the_next():
     passes = make_passes()
-    passes.fix_lag(0)
+    passes.ahead.set_lag(0)
     for key in range(3):
         passes.deliver(make_cut(key))
-    assert passes.begin_pass().key == 2
+    assert passes.guess().cut.key == 2
     assert passes.describe_step()["samples"] == 12
 
 
@@ -53,11 +136,12 @@ def test_a_window_of_whole_mini_batches_reports_only_the_own_samples():
     cuts = [replace(make_cut(key, count), is_whole=True)
             for key, count in enumerate([0, 8, 8, 0])]
     passes.begin_window(cuts, 4)
-    passes.weigh_window(4, 2)
+    passes.weigh_window((4, 2))
     step = passes.describe_step()
-    assert (step["batches"], step["samples"], passes.n_computed) == (4, 16, 4)
+    assert (step["batches"], step["samples"]) == (4, 16)
+    assert passes.ahead.n_computed == 4
     assert step["flags"] & _abi.COLLECT_WHOLE
-    assert passes.get_own_factor(1) == 2
+    assert passes.sum_weights() == (4, 2)
 
 
 def test_the_samples_of_a_lost_member_are_reported_with_their_exchange():
@@ -88,7 +172,7 @@ def test_the_first_two_steps_of_a_size_are_not_timed():
     passes, flags = make_passes(), []
     for key, count in enumerate([4, 4, 4, 5, 4]):
         passes.deliver(make_cut(key, count))
-        passes.begin_pass()
+        passes.guess()
         flags.append(passes.describe_step()["flags"])
         passes.end_exchange()
     assert [x == _abi.COLLECT_UNTIMED for x in flags] == [1, 1, 0, 1, 0]
@@ -109,8 +193,8 @@ def test_a_step_with_other_work_is_not_timed():
     for key in range(4):
         passes.deliver(make_cut(key))
         if key == 2:
-            passes.spoil_time()
-        passes.begin_pass()
+            passes.stopwatch.spoil()
+        passes.guess()
         flags.append(passes.describe_step()["flags"])
         passes.end_exchange()
     assert [x == _abi.COLLECT_UNTIMED for x in flags] == [1, 1, 1, 0]
@@ -118,11 +202,11 @@ def test_a_step_with_other_work_is_not_timed():
 
 def test_the_time_of_an_evaluation_is_reported_once():
     passes, times = make_passes(iter([100, 130]).__next__), []
-    passes.go_away()
-    passes.go_away()
+    passes.stopwatch.go_away()
+    passes.stopwatch.go_away()
     for key in range(2):
         passes.deliver(make_cut(key))
-        passes.begin_pass()
+        passes.guess()
         times.append(passes.describe_step()["away_ns"])
         passes.end_exchange()
     assert times == [30, 0]

@@ -51,7 +51,7 @@ def _deliver(method: Any, self: Any) -> Any:
     try:
         data = method(self)
     except StopIteration:
-        reading.is_exhausted = True
+        reading.ahead.exhaust()
         raise
     if _rank:
         _rank.deliver(reading, monotonic_ns() - began_ns)

@@ -17,7 +17,7 @@ from .._client import Client, Entry
 from .._error import Error, is_out_of_memory
 from .._libraries import ddp
 from .._lockstep.group import Group, Place, Result
-from .._lockstep.passes import UNTIMED_STEPS
+from .._lockstep.stopwatch import UNTIMED_STEPS
 from .divisors import Divisors
 from .reading import Batch, Reading
 from .shares import LEAST, Divider
@@ -46,7 +46,6 @@ class Rank:
         self._last: Batch | None = None  # that a pass has computed
         self._is_syncing = False  # DDP reduces the gradients of the next pass
         self._is_in_pass = False
-        self._weight = 1.0
         self._lengths: set[int] = set()  # of the model's last inputs
         self._n_in_hand = 0  # samples that the model trains on
         self._reading: Reading | None = None  # that the last pass computed
@@ -74,12 +73,13 @@ class Rank:
     # ---- the loop ----
 
     def deliver(self, reading: Reading, waited_ns: int) -> None:
-        if reading is self._reading and reading.n_computed:
+        if reading is self._reading and reading.ahead.n_computed:
             self._data_ns += waited_ns
         elif not self._new:  # it evaluates, or begins an epoch
             self._away_ns = monotonic_ns() - self._stepped_ns
         reading.deliver()
-        self.has_cut |= bool(reading.pending) and reading.pending[-1].is_cut
+        if pending := reading.ahead.pending:
+            self.has_cut |= pending[-1].is_cut
         if reading in self._delivered:
             self._delivered.remove(reading)
         self._delivered = [*self._delivered[-1:], reading]
@@ -90,23 +90,24 @@ class Rank:
         if not reading or reading is not self._reading and not (
                 torch.is_grad_enabled()):
             return None
-        if reading.pending:
-            return reading.pending[0]
-        return None if reading.is_exhausted else self._last
+        if reading.ahead.pending:
+            return reading.ahead.pending[0]
+        return None if reading.ahead.is_exhausted else self._last
 
     def weigh(self, gradient: torch.Tensor) -> torch.Tensor | None:
         """The hook of each parameter. It runs before DDP sees the gradient."""
         self._begin_pass()
-        if self._weight == 1 or gradient is None:
+        if not self._last or self._last.weight == 1 or gradient is None:
             return None
-        return gradient * self._weight
+        return gradient * self._last.weight
 
     def count_in_hand(self, is_training: bool) -> None:
         """A forward pass begins. An evaluation has no limit."""
         if not is_training:
             self._n_in_hand = 0
-        elif self._delivered and (reading := self._delivered[-1]).pending:
-            self._n_in_hand = max(len(x.rows) for x in reading.pending)
+        elif self._delivered and self._delivered[-1].ahead.pending:
+            reading = self._delivered[-1]
+            self._n_in_hand = max(len(x.rows) for x in reading.ahead.pending)
             self.divider.check_limit(reading.loader, self._n_in_hand)
 
     def begin_forward(self, is_syncing: bool, lengths: set[int]) -> None:
@@ -127,18 +128,18 @@ class Rank:
             return
         self._is_in_pass = True
         ddp.call_after_pass(self._end_pass)
-        live = [x for x in self._delivered if x.pending]
+        live = [x for x in self._delivered if x.ahead.pending]
         self._delivered = []
-        if self._reading in live[:-1] and not live[-1].n_computed:
+        if self._reading in live[:-1] and not live[-1].ahead.n_computed:
             live.reverse()  # the other loader was read beside the training
         if live:
             self._reading = live[-1]
         new = self._reading.compute(self._lengths) if self._reading else []
         if self._reading and new:
-            self._last, self._weight = new[-1], new[-1].weight
+            self._last = new[-1]
             self.verdict.note_pass(self._reading, self._last)
         self.divisors.settle(self._last)
-        if len(new) > 1 or sum(not x.is_exhausted for x in live) > 1:
+        if len(new) > 1 or sum(not x.ahead.is_exhausted for x in live) > 1:
             self._is_regular = False
         self._new += new
 
@@ -195,10 +196,10 @@ class Rank:
         reading, obstacle = self._reading, self.divider.obstacle
         if obstacle or not reading:
             return obstacle or "the script reads no DataLoader"
-        backlog, self._backlog = self._backlog, len(reading.pending)
+        backlog, self._backlog = self._backlog, len(reading.ahead.pending)
         if self._is_regular and self._backlog <= backlog:
             return reading.offer(2 * len(self._new) + 1)
-        if reading.n_computed > 4 * len(self._new) and not self._away_ns:
+        if reading.ahead.n_computed > 4 * len(self._new) and not self._away_ns:
             return "a backward pass has more than one mini-batch"
         return None
 

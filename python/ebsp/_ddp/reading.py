@@ -9,6 +9,7 @@ from typing import Any, Callable, Iterator, List, NamedTuple, Sequence
 
 from torch.distributed import get_rank
 
+from .._read_ahead import ReadAhead
 from . import samplers
 
 _MOST_PENDING = 4096  # a loop that evaluates never computes any
@@ -57,12 +58,7 @@ class Reading:
         self._issued: deque[Batch] = deque()
         self._n_issued = 0
         self._most_issued = 0  # by any rank
-        # Those that are delivered, and not computed.
-        self.pending: deque[Batch] = deque(maxlen=_MOST_PENDING)
-        self.lag: int | None = None  # mini-batches that the loop takes ahead
-        self._is_lag_unsure = False
-        self.is_exhausted = False
-        self.n_computed = 0
+        self.ahead: ReadAhead[Batch] = ReadAhead(_MOST_PENDING)
         return self._issue()
 
     def __len__(self) -> int:
@@ -100,33 +96,19 @@ class Reading:
 
     def deliver(self) -> None:
         if self._issued:
-            self.pending.append(self._issued.popleft())
+            self.ahead.deliver(self._issued.popleft())
 
     def compute(self, lengths: set[int]) -> list[Batch]:
-        """Takes the mini-batches that are new in this backward pass. A loop
-        that reads several ahead computes one in each pass. The lengths of the
-        model's inputs tell it from a loop that has skipped mini-batches."""
-        if not self.pending:
-            return []
-        if self.lag is None:
-            self.lag = len(self.pending) - 1
-            self._is_lag_unsure = self.lag > 1 and lengths.isdisjoint(
-                len(batch.rows) for batch in self.pending)
-        if (len(self.pending[-1].rows) in lengths
-                and len(self.pending[0].rows) not in lengths
-                and len(self.pending) > self.lag):
-            self.lag = 0
-        n = len(self.pending) - self.lag
-        if self.lag > 1 or self.is_exhausted:
-            n = 1
-        self.n_computed += max(n, 0)
-        return [self.pending.popleft() for _ in range(n)]
+        """Takes the mini-batches that are new in this backward pass. The
+        inputs of the model have these lengths."""
+        self.ahead.confirm(lambda batch: len(batch.rows) in lengths)
+        return self.ahead.compute(in_bursts=True)
 
     def offer(self, n: int) -> dict[str, Any] | str:
         """The next n mini-batches that no rank has issued, or why not."""
         if obstacle := samplers.find_obstacle(self.loader):
             return obstacle
-        if self._is_lag_unsure:
+        if self.ahead.is_unsure:
             return ("the loop has skipped mini-batches or reads ahead, and no "
                     "input of the model has the samples on its first axis")
         self._draw(max(self._most_issued - self._n_issued, 0) + n)

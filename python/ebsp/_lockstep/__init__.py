@@ -34,7 +34,8 @@ part itself writes its attributes.
     claims.py      which files the living workers of this machine write
     feeds.py       the same mini-batches in all workers
     epochs.py      where the run is, and which epochs a newcomer skips
-    passes.py      which mini-batch a backward pass computes, and its weight
+    passes.py      a backward pass, and those that an exchange stands for
+    stopwatch.py   the times that a step reports
     group.py       the collective calls
     cuts.py        who computes which samples
 

@@ -175,17 +175,17 @@ class ArrayRun(LockstepRun):
             if name not in push or array.shape != push[name].shape:
                 raise Error(f'the model has no "{name}" of the shape '
                             f"{array.shape}")
-        scale = steps.begin_pass()
-        steps.end_pass()
+        made = steps.begin_pass()
+        steps.end_pass(made)
         self._judge()
         if steps.keeps_gradients():
-            factor = steps.keep_gradients(scale)
+            factor = steps.keep_gradients(made.scale)
             return {name: factor * x if factor else np.zeros_like(x)
                     for name, x in arrays.items()}
         with steps.exchanging():
             for name, array in arrays.items():
                 push[name][...] = array
-        result = steps.exchange(bytes(name in arrays for name in push), scale)
+        result = steps.exchange(bytes(x in arrays for x in push), made.scale)
         total = self._arrays.name_parts(result.sum).items()
         return {name: x if result.factor == 1 else result.factor * x
                 for (name, x), is_there in zip(total, result.present)

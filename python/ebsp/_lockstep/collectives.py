@@ -102,13 +102,14 @@ class Collectives:
 
     def _is_in_loop(self) -> bool:
         """A loop that reads ahead computes after its loader has ended."""
-        passes = self._passes
+        ahead = self._passes.ahead
         return (self._epochs.is_inside or not self._has_loader
-                or passes.is_exhausted and bool(passes.pending)
+                or ahead.is_exhausted and bool(ahead.pending)
                 or any(holds() for holds in self._extensions))
 
     def _has_computed(self, cut: Cut) -> bool:
-        return cut is self._passes.current and not self._passes.is_in_window
+        return (cut is self._passes.current.cut
+                and not self._passes.is_in_window)
 
     def _is_evaluating(self, cut: Cut) -> bool:
         """A script may also go on training in the mode of its evaluation."""

@@ -64,14 +64,13 @@ class Ending:
         """The share that the script was computing. 0 if it was doing something
         else, such as an evaluation, which no limit makes smaller."""
         passes, replica = self._passes, self._replica
-        n_ahead = 0 if passes.is_exhausted else passes.lag or 0
         # Between two passes for one mini-batch some optimizer has not stepped.
-        is_in_step = not passes.is_exhausted and (
+        is_in_step = not passes.ahead.is_exhausted and (
             not passes.is_between_steps() or len(set(replica.steps)) > 1)
         if replica.is_evaluating() or not (
-                len(passes.pending) > n_ahead or passes.new or is_in_step):
+                passes.ahead.find_next() or passes.new or is_in_step):
             return 0
-        cuts = *passes.pending, *passes.new, passes.current
+        cuts = *passes.ahead.pending, *passes.new, passes.current.cut
         return max((len(cut.own) for cut in cuts if cut), default=0)
 
     def _check_trained(self) -> None:
@@ -81,8 +80,8 @@ class Ending:
             if group.leads:
                 group.client.report(_abi.REPORT_HOPELESS)
             _exit_early()
-        if passes.is_exhausted and passes.pending and not (
-                passes.current or any(self._replica.steps)):
+        if passes.ahead.is_exhausted and passes.ahead.pending and not (
+                passes.current.cut or any(self._replica.steps)):
             group.client.report(_abi.REPORT_HOPELESS)
             _exit(1, "the script has made no backward pass: if it leaves out "
                   "short mini-batches, use drop_last=True, because len(x) is "

@@ -40,7 +40,7 @@ class Evaluation:
         None if this worker has called `evaluate` itself."""
         group = self._group
         self._local.average()
-        self._passes.go_away()
+        self._passes.stopwatch.go_away()
         while self._membership.is_live and group.size > 1:
             result = group.call(
                 _abi.COLLECT_PLAIN, "an evaluation",

@@ -51,12 +51,12 @@ class Exchange:
 
     def sum_gradients(self, present: bytes, scale: float,
                       flags: int = 0) -> Result:
-        """The push has the sum of the passes' gradients, each multiplied as
-        Steps.begin_pass has said, divided by `scale`."""
+        """The push has the sum of the passes' gradients, each multiplied by
+        its Pass.scale, divided by `scale`."""
         passes = self._passes
         is_new = not (passes.has_optimizer
-                      and passes.n_unstepped > passes.n_passes)
-        multiple, weight = passes.get_weights()
+                      and passes.n_unstepped > len(passes.made))
+        multiple, weight = passes.sum_weights()
         result = self._collect(self._describe_call(
             "a backward pass", present, scale * multiple, weight, is_new,
             flags))
@@ -132,7 +132,7 @@ class Exchange:
         passes = self._passes
         if passes.has_unreported():
             fields = passes.describe_step()
-        elif self._has_loader or passes.current or not is_new:
+        elif self._has_loader or passes.current.cut or not is_new:
             return {}
         else:
             fields = {"samples": 1, "total": self._group.size,

@@ -24,7 +24,7 @@ class LinkWatch:
     def check_accumulation(self, result: Result) -> None:
         """Notices exchanges that only accumulate and take much of the time."""
         passes = self._passes
-        if passes.new and passes.n_unstepped > passes.n_passes:
+        if passes.new and passes.n_unstepped > len(passes.made):
             self._idle_transfer_ns += self._last_transfer_ns
         self._last_transfer_ns = result.transfer_ns
         elapsed_ns = monotonic_ns() - self._began_ns

@@ -49,11 +49,11 @@ class LocalSteps:
 
     # ---- steps ----
 
-    def keep_gradients(self, scale: float) -> float:
-        """See Steps.keep_gradients."""
+    def keep_gradients(self) -> None:
+        """The passes end without an exchange."""
         self._n_kept += 1
         self._has_moved = True
-        return self._passes.keep(scale)
+        self._passes.discard()
 
     def count_step(self) -> None:
         """The mean ends the step, so that the script evaluates and saves it.
@@ -75,7 +75,7 @@ class LocalSteps:
     def _take_due_mean(self) -> None:
         if self._may_overlap():
             self._begin_overlap()
-        elif self._passes.lag and not self._has_loader:
+        elif self._passes.ahead.lag and not self._has_loader:
             self.average()  # because the loop reads ahead
         elif not self._changes_after_step:
             self.average()
@@ -105,7 +105,8 @@ class LocalSteps:
         return self._count_steps() >= self._period
 
     def _has_ended_epoch(self) -> bool:
-        return self._passes.is_exhausted and not self._passes.pending
+        ahead = self._passes.ahead
+        return ahead.is_exhausted and not ahead.pending
 
     # ---- the mean ----
 

@@ -15,7 +15,7 @@ from .feeds import Feed
 from .group import Group
 from .local import LocalSteps
 from .membership import Membership
-from .passes import Passes
+from .passes import Pass, Passes
 from .replica import Replica
 from .rows import share_like_batch
 from .singles import Singles
@@ -49,7 +49,7 @@ class Reader(Protocol):
 
     def close(self) -> None: ...
 
-    def begin_pass(self) -> float:
+    def find_pass(self) -> Pass:
         """See steps.Batches."""
 
 
@@ -62,6 +62,7 @@ class Loop:
         self._group, self._replica = group, replica
         self._epochs, self._passes, self._feed = epochs, passes, feed
         self._membership, self._local = membership, local
+        self._ahead, self._stopwatch = passes.ahead, passes.stopwatch
         self._totals = totals
         self._singles = Singles(group, passes, feed, totals)
         self._reader: Reader = self._singles
@@ -82,9 +83,9 @@ class Loop:
     def position(self) -> int:
         self._has_asked_position = True
         if self._epochs.is_inside:
-            return self._passes.count_taken()
+            return self._ahead.count_taken()
         has_entered = self._prepare() and self._membership.state
-        return self._passes.n_computed if has_entered else 0
+        return self._ahead.n_computed if has_entered else 0
 
     def share(self, rows: Any) -> Any:
         if not self._membership.is_live:
@@ -111,12 +112,12 @@ class Loop:
         epochs.move_run(self._feed.read_epoch())
         if not is_entry:
             self._feed.reset()
-            self._totals.forget(sum(cut.count for cut in passes.pending))
+            self._totals.forget(sum(cut.count for cut in self._ahead.pending))
             passes.begin_iteration()
-            passes.forget_lag()
+            self._ahead.forget_lag()
             self._group.cutter.abandon()
-        self._is_entered_late = passes.n_computed > 0
-        passes.skip(skip)
+        self._is_entered_late = self._ahead.n_computed > 0
+        self._ahead.skip(skip)
         self._n_earlier_passes = passes.n_begun
         self._n_taken_before = 1
         self._reader = reader or self._singles
@@ -126,7 +127,7 @@ class Loop:
         self._check_own_count()
         # A newcomer may wait for this place, so it serves even if gradients of
         # the last epoch still wait for their step.
-        if not is_entry and passes.n_passes == 0:
+        if not is_entry and not passes.made:
             self._local.between_steps(begins_iteration=True)
         epochs.go_inside()
         self._turn = turn = object()
@@ -141,12 +142,12 @@ class Loop:
         self._turn = None
         self._epochs.go_outside()
         # A loop that reads ahead may exhaust the loader before its first pass.
-        is_epoch = self._has_passed() or self._passes.is_exhausted
+        is_epoch = self._has_passed() or self._ahead.is_exhausted
         if self._membership.is_live and is_epoch:
             self._note_end()
         elif self._membership.is_live:
             self._epochs.note_peek()
-        self._passes.go_away()
+        self._stopwatch.go_away()
 
     def _has_passed(self) -> bool:
         """Whether the run has made a backward pass in this iteration."""
@@ -154,8 +155,8 @@ class Loop:
                 or self._passes.n_begun > self._n_earlier_passes)
 
     def _note_end(self) -> None:
-        passes = self._passes
-        if self._is_entered_late and not (passes.is_exhausted
+        ahead = self._ahead
+        if self._is_entered_late and not (ahead.is_exhausted
                                           or self._has_asked_position):
             outcome = ("ebsp has ended it where the script left the one before"
                        if self._has_enough() else "has left it early, but if "
@@ -164,7 +165,7 @@ class Loop:
                 f"the script has entered an epoch in its middle, and {outcome}"
                 "; write `enumerate(loader, ebsp.position())`")
         self._check_own_count()
-        self._epochs.note_end(0 if passes.is_exhausted else passes.n_computed)
+        self._epochs.note_end(0 if ahead.is_exhausted else ahead.n_computed)
 
     def _check_own_count(self) -> None:
         """A loop that has joined by itself cannot ask for the run's steps, and
@@ -183,12 +184,12 @@ class Loop:
     # ---- mini-batches ----
 
     def _deliver(self, turn: object) -> Iterator[Any]:
-        passes, membership = self._passes, self._membership
+        membership = self._membership
         try:
             if self._turn is turn and not membership.is_live:
                 self._return()
             while self._turn is turn and membership.is_live:
-                self._reader.open(self._epochs.current, passes.n_computed)
+                self._reader.open(self._epochs.current, self._ahead.n_computed)
                 while not self._has_enough() and (item := self._take()):
                     yield item[0]
                     del item
@@ -211,9 +212,9 @@ class Loop:
     def _has_enough(self) -> bool:
         """A script that has entered an epoch in its middle counts from 0, and
         would miss the place at which it has left the epoch before."""
-        n_taken = self._passes.count_taken()
+        n_taken = self._ahead.count_taken()
         return (self._is_entered_late and not self._has_asked_position
-                and not self._passes.lag
+                and not self._ahead.lag
                 and n_taken == self._epochs.run.left_at)
 
     def _take(self) -> tuple[Any] | None:
@@ -227,17 +228,17 @@ class Loop:
             return None
         self._n_taken_before -= 1
         if self._n_taken_before < 0 and passes.is_between_steps():
-            passes.count_loading(clock() - began_ns)
+            self._stopwatch.count_loading(clock() - began_ns)
             self._local.between_steps()
             membership.rest_if_idle(_abi.COLLECT_IF_FIRST)
             began_ns = clock()
         if self._n_taken_before <= 0 and self._lacks_room():
             self._await_room()
             began_ns = clock()
-        is_starting = passes.n_computed == 0
+        is_starting = self._ahead.n_computed == 0
         item = self._reader.take() if membership.is_live else None
         if item and not is_starting:
-            passes.count_loading(clock() - began_ns)
+            self._stopwatch.count_loading(clock() - began_ns)
         return item
 
     def _lacks_room(self) -> bool:
@@ -263,15 +264,15 @@ class Loop:
 
     def _exhaust(self) -> None:
         passes = self._passes
-        passes.exhaust()
-        if not (self._has_passed() or len(passes.pending) < 3):
+        self._ahead.exhaust()
+        if not (self._has_passed() or len(self._ahead.pending) < 3):
             self._group.warn(
                 "a loop over the joined loader had no backward pass, and each "
                 "worker saw only its share of the samples: to evaluate on "
                 "them or to take statistics, read it under torch.no_grad(); "
                 "to train, do not store the mini-batches or test their size")
         elif (passes.has_optimizer and passes.n_unstepped
-              >= max(passes.n_computed, _FEW_PASSES)):
+              >= max(self._ahead.n_computed, _FEW_PASSES)):
             self._group.warn(
                 "an epoch had no step of a joined optimizer: pass all "
                 "optimizers to ebsp.join, or newcomers and checkpoints lack "
@@ -283,8 +284,8 @@ class Loop:
     def prepare_pass(self) -> None:
         """The loader has made all calls."""
 
-    def begin_pass(self) -> float:
-        return self._reader.begin_pass()
+    def find_pass(self) -> Pass:
+        return self._reader.find_pass()
 
     # ---- a worker that is not live ----
 

@@ -102,7 +102,7 @@ class Membership:
         self.has_gone_live = True
         state, self.state = self.state, None
         if state:
-            self._passes.take_unstepped(state["unstepped"])
+            self._passes.set_unstepped(state["unstepped"])
         if state and self._values:
             self._compare_settings(state)
             self._replica.read_values(ctypes.addressof(self._values))
@@ -244,24 +244,23 @@ class Membership:
     def end(self, entries: dict[str, Any]) -> bool:
         """Gives the final state, with these further entries. False if the
         others go on."""
-        next_epoch = self._epochs.next if self._passes.is_exhausted else 0
+        epoch = self._epochs.next if self._passes.ahead.is_exhausted else 0
         if self._feed:
             self._epochs.end_run()
             self._feed.reset()
             self._passes.begin_iteration()
             self._group.cutter.abandon()
         give(self._group, self._replica, _abi.COLLECT_END, "its end",
-             lambda: {**self._save(), **entries, "final": True},
-             epoch=next_epoch)
+             lambda: {**self._save(), **entries, "final": True}, epoch=epoch)
         return self._group.is_over
 
     def _save(self) -> dict[str, Any]:
         passes, replica = self._passes, self._replica
         progress = self._epochs.describe(max(replica.steps))
-        position = passes.n_computed
+        position = passes.ahead.n_computed
         return {"progress": dataclasses.asdict(progress),
-                "position": position, "lag": passes.lag,
-                "pending": [cut.source for cut in passes.pending],
+                "position": position, "lag": passes.ahead.lag,
+                "pending": [cut.source for cut in passes.ahead.pending],
                 "checks": self._drift.save(),
                 "cutter": self._group.cutter.save(),
                 "feed": self._feed.save(position) if self._feed else None,

@@ -10,7 +10,7 @@ from .cuts import make_key
 from .group import Group
 from .local import LocalSteps
 from .membership import Membership
-from .passes import Passes
+from .passes import Pass, Passes
 from .replica import Replica
 from .totals import Totals, like
 
@@ -32,7 +32,7 @@ class Rows:
         self._n_late = 0
 
     def position(self) -> int:
-        return self._passes.count_taken()
+        return self._passes.ahead.count_taken()
 
     # ---- ebsp.share ----
 
@@ -55,7 +55,7 @@ class Rows:
     def _redeliver(self, own: Any) -> Any:
         """Gives what the members had been given when this worker entered."""
         membership = self._membership
-        was_live = membership.has_gone_live or bool(self._passes.current)
+        was_live = membership.has_gone_live or bool(self._passes.current.cut)
         if not self._redelivered:
             membership.note_astray()
             if not self._group.is_member:
@@ -78,7 +78,7 @@ class Rows:
 
     def _cut_rows(self, rows: Any) -> Any:
         passes, cutter = self._passes, self._group.cutter
-        key = make_key(0, passes.count_taken())
+        key = make_key(0, passes.ahead.count_taken())
         numbers = _list_numbers(rows) if self._shares_once else None
         cut = cutter.cut(key, rows if isinstance(rows, int)
                          else numbers or len(rows))
@@ -102,7 +102,7 @@ class Rows:
             return
         if self._group.is_over:
             self._go_on_late()
-        elif not (self._passes.pending or self._passes.current):
+        elif not (self._passes.ahead.pending or self._passes.current.cut):
             self._prepare_unshared_pass()
 
     def _prepare_unshared_pass(self) -> None:
@@ -119,12 +119,11 @@ class Rows:
                 "ebsp.share, so every worker computes a whole mini-batch of "
                 "its own and the gradient is their mean")
 
-    def begin_pass(self) -> float:
-        passes, n_pending = self._passes, len(self._passes.pending)
-        cut = passes.begin_pass()
-        if n_computed := n_pending - len(passes.pending):
-            self._shares_once = n_computed == 1
-        return cut.fraction if cut else 1.0
+    def find_pass(self) -> Pass:
+        found = self._passes.guess()
+        if found.n_new:
+            self._shares_once = found.n_new == 1
+        return found
 
 
 def share_like_batch(group: Group, passes: Passes, rows: Any) -> Any:

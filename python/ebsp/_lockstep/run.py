@@ -29,6 +29,7 @@ from .passes import Passes
 from .replica import Replica
 from .rows import Rows
 from .steps import Batches, Steps
+from .stopwatch import Stopwatch
 from .totals import Totals
 from .window import Context
 from .windows import Windows
@@ -49,7 +50,8 @@ class LockstepRun:
         self._replica = replica
         self.group = group = Group(client, self._locate)
         self.epochs = epochs = Epochs()
-        self.passes = passes = Passes(group.read_clock, has_optimizer)
+        self.stopwatch = Stopwatch(group.read_clock)
+        self.passes = passes = Passes(self.stopwatch, has_optimizer)
         self.totals = totals = Totals(group)
         self.figures = Figures(group)
         self.files = Files(group)
@@ -93,7 +95,7 @@ class LockstepRun:
         self.files.watch()
         if not self._replica.keep:
             self.files.keep_earlier(self.membership.is_founder)
-        _whereabouts.watch(self.group.client, lambda: self.passes.is_away)
+        _whereabouts.watch(self.group.client, self.stopwatch.is_away)
 
     def offer_windows(self, joined: Any, read: ReadWindows) -> None:
         """`read` begins an iteration over windows of a size, or returns None
@@ -109,13 +111,13 @@ class LockstepRun:
 
     def is_whole(self) -> bool:
         """Whether the pass under way has all rows of its mini-batch."""
-        cut = self.passes.current
+        cut = self.passes.current.cut
         return cut.is_whole or cut.count == cut.n_rows if cut else (
             self.group.size == 1)
 
     def _locate(self) -> Place:
         iteration, steps = self.epochs.run.iteration, self._replica.steps
-        mark = hash((iteration, self.passes.n_computed, *steps))
+        mark = hash((iteration, self.passes.ahead.n_computed, *steps))
         return Place(max(steps), mark % 2**64, iteration)
 
     # ---- the functions of _process.Run ----
@@ -129,7 +131,7 @@ class LockstepRun:
             self.evaluation.call_in_all("has a part that only the lead runs")
         if not (self.group.leads and self.membership.has_arrived()):
             return False
-        self.passes.go_away()
+        self.stopwatch.go_away()
         self._kept.note_evaluation()
         if not (self.loop and self.loop.has_trainer):  # which follows the lead
             self.files.note_evaluation()

@@ -8,7 +8,7 @@ from typing import Any
 from .cuts import Cut
 from .feeds import Feed
 from .group import Group
-from .passes import Passes
+from .passes import Pass, Passes
 from .stored import Stored
 from .totals import Totals
 
@@ -22,7 +22,7 @@ class Singles:
 
     def __init__(self, group: Group, passes: Passes, feed: Feed,
                  totals: Totals) -> None:
-        self._group, self._passes = group, passes
+        self._group, self._passes, self._ahead = group, passes, passes.ahead
         self._feed, self._totals = feed, totals
         self._stored = Stored()
         self._n_stored = 0  # steps since the loader has ended
@@ -55,24 +55,22 @@ class Singles:
     def close(self) -> None:
         """Passes on stored mini-batches may still follow."""
 
-    def begin_pass(self) -> float:
-        passes, n_pending = self._passes, len(self._passes.pending)
-        is_first = passes.lag is None
-        cut = passes.begin_pass()
-        if is_first and passes.lag:
+    def find_pass(self) -> Pass:
+        is_first = self._ahead.lag is None
+        found = self._passes.guess()
+        if is_first and self._ahead.lag:
             self._group.cutter.hold_steady()
-        self._watch_stored(n_pending)
-        if cut and self._gives_advice:
-            self._watch_accumulation(cut, n_pending - len(passes.pending))
-        return self._stored.weigh(
-            cut.fraction if cut else 1.0,
-            is_after_end=passes.is_exhausted and n_pending == 0)
+        is_after_end = self._ahead.is_exhausted and not found.n_new
+        self._watch_stored(is_after_end)
+        if found.cut and self._gives_advice:
+            self._watch_accumulation(found.cut, found.n_new)
+        return self._stored.weigh(found, is_after_end)
 
-    def _watch_stored(self, n_pending: int) -> None:
+    def _watch_stored(self, is_after_end: bool) -> None:
         """Notices steps on mini-batches that the loader has not just given."""
-        if n_pending > 0 or not self._passes.is_exhausted:
+        if not is_after_end:
             self._n_stored = 0
-        elif self._passes.n_unstepped == 0 and self._passes.n_computed > 1:
+        elif self._passes.n_unstepped == 0 and self._ahead.n_computed > 1:
             self._n_stored += 1
         if self._n_stored == _STORED_STEPS and self._group.size > 1:
             self._group.warn(

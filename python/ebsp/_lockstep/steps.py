@@ -18,7 +18,7 @@ from .exchange import Exchange
 from .group import Group, Result
 from .local import LocalSteps
 from .membership import Membership
-from .passes import Passes
+from .passes import Pass, Passes
 from .replica import Replica
 
 _MANY_PASSES = 1000  # without a step
@@ -33,8 +33,8 @@ class Batches(Protocol):
     def prepare_pass(self) -> None:
         """Makes the calls that are still due before a backward pass."""
 
-    def begin_pass(self) -> float:
-        """Returns the fraction of its mini-batch that the pass computes."""
+    def find_pass(self) -> Pass:
+        """The pass that begins, as a window has stated it or as guessed."""
 
 
 class Steps:
@@ -44,12 +44,11 @@ class Steps:
         self._group, self._replica, self._passes = group, replica, passes
         self._membership, self._exchange = membership, exchange
         self._local, self._batches = local, batches
-        self.exchanging = passes.exchanging
+        self.exchanging = passes.stopwatch.exchanging
         self.is_sum = is_sum  # the loss is no mean
         self._is_syncing = True  # outside of no_sync()
         self._weight: float | None = None  # of the next pass
         self.has_weighed = False  # the script has called `weigh`
-        self._fraction = 0.0  # of the pass under way
         self._counts_once = False  # the next pass, although its loss is a sum
         self._is_owed = False  # a gradient for the last mini-batch
 
@@ -67,11 +66,6 @@ class Steps:
     def exchanges_after_pass(self) -> bool:
         return self._is_syncing and not self._passes.is_in_window
 
-    @property
-    def is_last_pass(self) -> bool:
-        """Whether the next exchange is expected before another pass."""
-        return self.exchanges_after_pass or self._passes.ends_window
-
     def weigh(self, n: float) -> None:
         if not 0 <= n < math.inf:
             raise Error(f"ebsp.weigh({n}): expected a number from 0")
@@ -85,10 +79,10 @@ class Steps:
         """Whether no gradient has come of the mini-batch in hand, while the
         others may wait with theirs. A window ends with an exchange anyway."""
         passes = self._passes
-        is_new = passes.find_in_hand() is not passes.current
+        is_new = passes.find_in_hand() is not passes.current.cut
         return (self._membership.is_live and self._group.size > 1
                 and self.exchanges_after_pass and (self._is_owed or is_new)
-                and (passes.n_unstepped == 0 or passes.n_passes > 0))
+                and (passes.n_unstepped == 0 or bool(passes.made)))
 
     def take_weight(self) -> float | None:
         """What the script has passed to `weigh` since the last pass."""
@@ -108,54 +102,52 @@ class Steps:
         self._batches.prepare_pass()
         return self._membership.is_live
 
-    def begin_pass(self) -> float:
-        """Returns what the gradient of the pass is multiplied by. With 0 it
-        does not count, whatever it is."""
-        n_pending = len(self._passes.pending)
-        self._fraction = self._batches.begin_pass()
-        self._is_owed |= len(self._passes.pending) < n_pending
-        weight = self.take_weight()
-        counts_once, self._counts_once = self._counts_once, False
-        if self.is_sum and not counts_once:
-            return float(self._fraction > 0)
-        if weight is not None:
-            self._fraction = self._reweigh(weight if self._fraction else 0)
-        return self._fraction
+    def begin_pass(self) -> Pass:
+        """Adds what the script has said about the pass to what its loop shows.
+        """
+        passes = self._passes
+        passes.count_begun()
+        found = self._batches.find_pass()
+        self._is_owed |= found.n_new > 0
+        is_sum = self.is_sum and not self._counts_once
+        given, self._counts_once = self.take_weight(), False
+        weight = (found.weight if is_sum or given is None
+                  else self._reweigh(found, given))
+        is_last = found.is_last if passes.is_in_window else self._is_syncing
+        return Pass(found.cut, weight, is_last, found.n_new, is_sum)
 
-    def _reweigh(self, weight: float) -> float:
+    def _reweigh(self, found: Pass, weight: float) -> float:
         """In a window the weight matters only beside those of other members
         for the same mini-batch, of which the pass may redo only a part."""
-        cut = self._passes.current
+        cut, weight = found.cut, weight if found.weight else 0
         if not (cut and self._passes.is_in_window):
             return self._normalize(weight)
         if cut.is_whole or self.are_local:
-            return self._fraction
+            return found.weight
         part = sum(map(len, cut.parts.values())) / cut.n_rows
         return part * self._normalize(weight)
 
     def _normalize(self, weight: float) -> float:
         """The coordinator divides by the sum of the weights of an exchange.
         Where that has several passes, each needs its own sum."""
-        if self.exchanges_after_pass and self._passes.n_passes == 0:
+        if self.exchanges_after_pass and not self._passes.made:
             return weight
         found = self._group.gather("ebsp.weigh()", weight,
                                    _abi.COLLECT_BY_USER)
         total = math.fsum(found.values())
         return weight / total if total else 0.0
 
-    def foresee_weights(self, scale: float) -> tuple[float, float]:
-        """Returns the factor and the weight of an exchange that follows the
-        pass under way. A wrong guess costs only time."""
-        passes = self._passes
-        multiple, weight = passes.get_weights()
-        if passes.is_in_window:
-            return scale * multiple, weight
-        return scale * (multiple + 1), weight + self._fraction
+    def foresee_weights(self, coming: Pass,
+                        divisor: float = 1.0) -> tuple[float, float]:
+        """Returns the factor and the weight of an exchange that follows this
+        pass. A wrong guess costs only time."""
+        multiple, weight = self._passes.sum_weights(coming)
+        return coming.scale / divisor * multiple, weight
 
-    def end_pass(self) -> None:
+    def end_pass(self, ended: Pass) -> None:
         """The pass has reached parameters, or the share abstains."""
         passes, self._is_owed = self._passes, False
-        passes.end_pass(self._fraction)
+        passes.add(ended)
         if passes.n_unstepped == _MANY_PASSES and passes.has_optimizer:
             self._group.warn(f"{_MANY_PASSES} backward passes without a step "
                              "of a joined optimizer: pass all optimizers to "
@@ -190,14 +182,16 @@ class Steps:
     def keep_gradients(self, scale: float) -> float:
         """Returns what the sum of the passes' gradients is multiplied by. The
         only member sends nothing but its times."""
+        multiple, weight = self._passes.sum_weights()
+        factor = weight and scale * multiple / weight
         if self._local.is_on:
-            return self._local.keep_gradients(scale)
-        factor = self._passes.get_own_factor(scale)
+            self._local.keep_gradients()
+            return factor
         nothing = bytes(self._group.client.start.n_tensors)
         return factor * self.exchange(nothing, scale).factor
 
     def count_step(self, optimizer: int) -> None:
         if self._membership.is_live:
             self._replica.count_step(optimizer)
-        self._passes.count_step()
+        self._passes.set_unstepped(0)
         self._local.count_step()

@@ -8,6 +8,7 @@ import weakref
 from typing import Any, Iterator
 
 from .feeds import find_rows
+from .passes import Pass
 
 
 class Stored:
@@ -25,17 +26,17 @@ class Stored:
             self._witnesses = [weakref.ref(rows) for rows in find_rows(batch)
                                if hasattr(rows, "ndim")]
 
-    def weigh(self, fraction: float, is_after_end: bool) -> float:
-        """The weight of a pass. `fraction` is that of the last mini-batch, and
-        stored ones are taken to come in their first order."""
+    def weigh(self, found: Pass, is_after_end: bool) -> Pass:
+        """Corrects the weight of a pass. It has that of the last mini-batch,
+        but stored ones are taken to come in their first order."""
         if self._n_batches > 1 and not self._is_storing():
-            return fraction
+            return found
         if not is_after_end:
-            self._fractions.append(fraction)
+            self._fractions.append(found.weight)
         elif self._n_batches > 2 and self._fractions:
             self._again = self._again or itertools.cycle(self._fractions)
-            return next(self._again)
-        return fraction
+            return Pass(found.cut, next(self._again))
+        return found
 
     def _is_storing(self) -> bool:
         return bool(self._witnesses) and all(x() is not None

@@ -18,7 +18,7 @@ from .exchange import Exchange
 from .feeds import Feed
 from .figures import Figures
 from .group import Group, Result
-from .passes import Passes
+from .passes import Pass, Passes
 from .totals import Totals
 
 
@@ -41,7 +41,7 @@ class _Piece(NamedTuple):
     rows: range
 
 
-class _Pass(NamedTuple):
+class _OwnPiece(NamedTuple):
     """A piece of this worker, or a stand-in."""
 
     batch: int
@@ -59,12 +59,13 @@ class Window:
         self._group, self._passes = context.group, context.passes
         self._context, self._plan, self._cuts = context, plan, cuts
         self.is_whole = cuts[0].is_whole
+        self._length = sum(cut.size > 0 for cut in cuts)
         self.largest = max(cut.n_rows for cut in cuts)
         self.ends_epoch = not context.feed.has_next()
         # What the next exchange stands for, and the passes that it waits for.
         self._pieces = [piece for i, cut in enumerate(cuts)
                         for piece in _list_pieces(i, cut)]
-        self._own = deque(_Pass(i, cut, batches.__next__)
+        self._own = deque(_OwnPiece(i, cut, batches.__next__)
                           for i, cut in enumerate(cuts) if cut.own)
         self._combine: Callable[[], None] | None = None
         self._ahead: Window | None = None
@@ -72,14 +73,13 @@ class Window:
         self.is_due = False  # the exchange
         self._n_taken = 0  # passes
         self.index = 0  # of the mini-batch of the pass under way
-        self.weight = 0.0  # of that pass; 1 for a whole mini-batch
 
         self.tokens: dict[int, float] = {}  # of each mini-batch
         self.own_tokens: list[tuple[int, int]] = []
         self._tokens_told_at: int | None = None  # see Group.n_changes
 
     def __len__(self) -> int:
-        return sum(cut.size > 0 for cut in self._cuts)
+        return self._length
 
     @property
     def n_left(self) -> int:
@@ -164,19 +164,22 @@ class Window:
         """The rows of this worker's next pass."""
         own = self._own.popleft()
         self.index, self._n_taken = own.batch, self._n_taken + 1
-        self.weight = own.cut.count / max(own.cut.n_rows, 1)
-        self._passes.begin_piece(own.cut, is_last=not self._own)
+        self._state_pass(own.cut)
         self._context.totals.count(own.cut.count)
         return self._load(own)
+
+    def _state_pass(self, cut: Cut) -> None:
+        self._passes.state(Pass(cut, cut.count / max(cut.n_rows, 1),
+                                is_last=not self._own))
 
     def reweigh(self, weight: float) -> None:
         """The pass under way has another part in its mini-batch than its rows
         have."""
-        self.weight = weight
+        self._passes.state(replace(self._passes.current, weight=weight))
 
     def load_part(self, rows: range) -> Any:
         """Loads some of the rows of the pass under way once more."""
-        cut = self._passes.current
+        cut = self._passes.current.cut
         assert cut
         return self._context.feed.defer(
             replace(cut, own=cut.own[rows.start:rows.stop]))()
@@ -198,19 +201,19 @@ class Window:
         self._context.totals.count(whole.count - cut.count)
         cut.parts, cut.count, cut.is_whole = whole.parts, whole.count, True
         cut.own = whole.own or cut.own
-        self.is_whole, self.weight = True, float(cut.count > 0)
-        self._pieces = _list_pieces(0, cut)
+        self.is_whole, self._pieces = True, _list_pieces(0, cut)
         self._passes.add_samples(-sum(own.cut.count for own in self._own))
         self._own.clear()
-        self._passes.begin_piece(cut, is_last=True)
+        self._state_pass(cut)
         self._announce_weights()
         return (self._context.feed.defer(cut)(),) if cut.count else None
 
-    def _load(self, own: _Pass) -> Any:
+    def _load(self, own: _OwnPiece) -> Any:
         began_ns = self._group.read_clock()
         batch = own.load()
         if own.cut.key != self._context.feed.first_key:  # which starts it
-            self._passes.count_loading(self._group.read_clock() - began_ns)
+            self._passes.stopwatch.count_loading(
+                self._group.read_clock() - began_ns)
         return batch
 
     # ---- the exchange ----
@@ -229,7 +232,8 @@ class Window:
                 with self._context.exchange.carrying(self):
                     self._combine()
             self.is_due = self._pieces is not pieces
-            self._passes.end_window()
+            # A step is due also in a worker whose script has made no pass.
+            self._passes.set_unstepped(max(self._passes.n_unstepped, 1))
             self._announce_weights()
             if self._own or not self.is_due:
                 return
@@ -271,9 +275,9 @@ class Window:
     def _announce_weights(self) -> None:
         """Mini-batches that the window has adopted do not make the gradient
         larger."""
-        self._passes.weigh_window(
+        self._passes.weigh_window((
             self._weigh(None) * len(self) / len(self._cuts),
-            self._weigh([self._group.rank]))
+            self._weigh([self._group.rank])))
 
     # ---- lost members ----
 
@@ -299,7 +303,7 @@ class Window:
                      for cut in cutter.cut_again(self._cuts[x.batch], x.rows)]
         for piece, cut in found:
             if cut.own:
-                self._own.append(_Pass(piece.batch, cut, feed.defer(cut)))
+                self._own.append(_OwnPiece(piece.batch, cut, feed.defer(cut)))
                 self._passes.add_samples(cut.count)
         return [_Piece(piece.batch, rank, rows) for piece, cut in found
                 for rank, rows in cut.parts.items() if rows]

@@ -11,6 +11,7 @@ from .._grouped import Grouped
 from .cuts import Plan
 from .local import LocalSteps
 from .loop import Loop
+from .passes import Pass
 from .window import Context, Window
 
 _POLL_SECONDS = 0.2
@@ -38,7 +39,7 @@ class Windows:
     def is_in_whole_pass(self) -> bool:
         """Then the other workers are at other mini-batches, and no call can be
         made with them."""
-        window, cut = self.current, self._passes.current
+        window, cut = self.current, self._passes.current.cut
         return bool(window and window.is_due and cut and cut.is_whole)
 
     def note_call(self) -> None:
@@ -99,20 +100,20 @@ class Windows:
             self._plan.way.begin_window(window.is_whole, window.largest,
                                         len(window) == self._plan.size)
         if window.ends_epoch:
-            self._passes.exhaust()
+            self._passes.ahead.exhaust()
         elif self._plan.count_tokens and (ahead := self._take_from_feed()):
             window.read_ahead(ahead)
             self._ahead = ahead
         return (window,) if self._group.is_active else None
 
-    def begin_pass(self) -> float:
-        self._passes.count_begun()
+    def find_pass(self) -> Pass:
         if self._has_lacked_passes:
             self._group.fail(
                 "the backward passes of a window must be made inside the loop "
                 "over it, because the gradients are exchanged when that ends: "
                 "do not make a list of it")
-        return self.current.weight if self.current else 1.0
+        stated = self._passes.current
+        return stated if self.current else Pass(stated.cut, 1.0)
 
     def close(self) -> None:
         self._end()
@@ -120,7 +121,7 @@ class Windows:
 
     def _end(self) -> None:
         self.current = None
-        self._passes.leave_window()
+        self._passes.weigh_window(None)
 
     def _take_from_feed(self) -> Window | None:
         taken = self._feed.take_window()

@@ -13,6 +13,7 @@ from typing import Any, Callable, ContextManager, Iterable, Iterator, NoReturn
 from .._generators import Generators, are_equal
 from .._lockstep.cuts import Cut
 from .._lockstep.feeds import count_rows, take_rows
+from .._read_ahead import ReadAhead
 from . import causes
 from .causes import Gradient, Pass
 from .finding import WHOLE, Finding, conclude, give_up
@@ -46,8 +47,7 @@ class Trials:
         self._generators, self._is_sum = generators, reduction == "sum"
         self._has_loader, self._is_trainer = has_loader, is_trainer
         self._has_shared = self._has_gathered = False
-        self._given = -1  # the last trial that the script was given
-        self._lag: int | None = None  # trials that its loop takes ahead
+        self._ahead: ReadAhead[int] = ReadAhead()  # has the given trials
         self._computed: int | None = None  # by a forward pass under way
         self._is_used = True  # the last trial has been computed on
         self._seeds: dict[str, Any] = {}
@@ -65,12 +65,17 @@ class Trials:
 
     # ---- giving trials ----
 
+    @property
+    def _given(self) -> int:
+        """The last trial that the script was given, or -1."""
+        return self._ahead.count_taken() - 1
+
     def _begin_trial(self) -> int:
         """Returns its kind."""
-        self._given += 1
+        self._ahead.deliver(self._given + 1)
         self._is_used = False
         if self._computed is None:
-            self._judge_before(self._given - (self._lag or 0))
+            self._judge_before(self._locate())
         kind = self._given % len(_KINDS)
         if kind == _WHOLE:
             self._seeds = self._generators.save()
@@ -80,10 +85,10 @@ class Trials:
     def repeat(self, batches: Iterable[Any],
                collate: Callable[[Any], Any] = lambda x: x) -> Iterator[Any]:
         """The loop over a loader. A peek at it does not count."""
-        if self._lag is None:
-            self._given = -1
+        if self._ahead.lag is None:
+            self._ahead.restart()
         source = iter(batches)
-        while self._lag is not None or self._given < _MOST_AHEAD:
+        while self._ahead.lag is not None or self._given < _MOST_AHEAD:
             if (self._given + 1) % len(_KINDS) == _WHOLE:
                 self._take_batch(source)
             if self._batch is None:
@@ -91,7 +96,7 @@ class Trials:
             cut = _cut(self._begin_trial(), count_rows(self._batch))
             self._sizes[self._given] = cut.count
             yield collate(copy.deepcopy(take_rows(self._batch, cut)))
-        self._given = -1
+        self._ahead.restart()
         yield from map(collate, source)
 
     def _take_batch(self, source: Iterator[Any]) -> None:
@@ -101,8 +106,8 @@ class Trials:
                 self._batch = batch
 
     def _locate(self) -> int:
-        """The trial that the script has in hand."""
-        return self._given - (self._lag or 0)
+        """The trial that the script has in hand, or -1."""
+        return self._ahead.count_due() - 1
 
     def _recall(self, x: Any) -> Any:
         """The argument that this call had for the whole mini-batch."""
@@ -118,7 +123,7 @@ class Trials:
         """Without a loader the trials begin after the first step, because
         earlier calls may have been a peek."""
         self._has_shared = True
-        if self._given < 0 if self._has_loader else self._lag is None:
+        if self._given < 0 if self._has_loader else self._ahead.lag is None:
             return rows
         if not self._has_loader and self._is_used:
             self._begin_trial()
@@ -150,8 +155,7 @@ class Trials:
     def note_forward(self) -> None:
         if not (self._given >= 0 if self._has_loader else self._has_shared):
             return
-        if self._lag is None:
-            self._lag = max(self._given, 0)
+        self._ahead.guess_lag()
         self._computed, self._is_used = self._locate(), True
 
     def note_gather(self) -> None:
@@ -185,7 +189,7 @@ class Trials:
 
     def _judge_before(self, end: int) -> None:
         """The trials before `end` are complete."""
-        while self._lag is not None and (
+        while self._ahead.lag is not None and (
                 (self._n_judged + 1) * len(_KINDS) <= end):
             self._judge_batch()
             if self._n_compared == _BATCHES:

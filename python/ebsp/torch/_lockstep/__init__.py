@@ -2,7 +2,7 @@
 """A PyTorch script in lockstep; see ebsp._lockstep.
 
     tensors.py     which tensors of the model travel
-    forward.py     finds how far a loop without a loader reads ahead
+    forward.py     watches the first forward pass of a loop without a loader
     queue.py       how far a worker without exchanges runs ahead of its GPU
     gradients.py   the exchange at the end of a backward pass
     gathers.py     gathers rows over the shares, with their gradients
@@ -50,6 +50,7 @@ from ... import _keep, _nested, _process
 from ..._client import Client
 from ..._libraries import accelerate, collectives, fabric, pytorch
 from ..._lockstep.cuts import Grain, Plan, round_up
+from ..._lockstep.passes import Pass
 from ..._lockstep.run import LockstepRun
 from ..._lockstep.window import Window
 from .._generators import TorchGenerators
@@ -69,6 +70,8 @@ from .verdict import Verdict
 
 
 class TorchRun(LockstepRun):
+    _replica: Replica
+
     def __init__(self, client: Client, tensors: Tensors,
                  optimizers: list[Optimizer], loader: Any,
                  keep: Sequence[object], reduction: str) -> None:
@@ -84,16 +87,12 @@ class TorchRun(LockstepRun):
                          None if loader is None else make_feed, reduction,
                          has_optimizer=bool(optimizers))
         self._forward = ForwardWatch(tensors.models, self.passes)
-        others = OtherLoaders(self, loader, self.sources)
+        self._others = others = OtherLoaders(self, loader, self.sources)
         others.watch()
-        strangers = StrangerWatch(self.group, tensors.trained)
+        self._strangers = StrangerWatch(self.group, tensors.trained)
         self.divisors = Divisors(self.group, self.collectives, self.stepping)
         gradients = Gradients(self.group, self.stepping, tensors, memory,
-                              replica.scalers, self.divisors,
-                              [self._forward.end, strangers.search_once,
-                               others.check_pass,
-                               replica.note_pass, replica.scalers.begin_pass],
-                              self._examine)
+                              replica.scalers, self.divisors, self._begin_pass)
         replica.scalers.watch()
         self.divisors.watch()
         gradients.watch()
@@ -112,8 +111,16 @@ class TorchRun(LockstepRun):
         # A decorator would import the compiler together with this package.
         self._gather = pytorch.uncompiled(self._gather_any)
 
-    def _examine(self, losses: Any) -> None:
-        self.verdict.examine(losses)
+    def _begin_pass(self, losses: Any) -> Pass:
+        """Does all that comes before a backward pass on these losses."""
+        self._strangers.search_once()
+        self._others.check_pass()
+        self._replica.note_pass()
+        self._forward.end()  # the guess of the pass needs what it has seen
+        coming = self.stepping.begin_pass()
+        self.divisors.begin_pass(coming.scale, losses)
+        self.verdict.examine(losses)  # with their corrected divisors
+        return coming
 
     def gather(self, x: Any) -> Any:
         return self._gather(x)
@@ -170,7 +177,7 @@ def _join_loader(run: TorchRun, given: Any) -> Any:
         return None
     loader, windowing = accelerate.unwrap(given), run.windowing
     if given is not loader:  # accelerate reads one mini-batch ahead
-        run.passes.fix_lag(1)
+        run.passes.ahead.set_lag(1, is_fixed=True)
 
     def count_skipped() -> int:
         return run.epochs.n_skipped and run.epochs.epoch()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Finds how far a loop reads ahead that calls ebsp.share."""
+"""Tells ReadAhead where the forward pass is among the calls of ebsp.share."""
 from __future__ import annotations
 
 from typing import Any, Sequence
@@ -21,18 +21,18 @@ class ForwardWatch:
 
     def begin(self) -> None:
         """The script calls share. Only the first pass is watched."""
-        if not (self._hooks or self._passes.current):
+        if not (self._hooks or self._passes.current.cut):
             self._hooks = [model.register_forward_pre_hook(self._note_forward)
                            for model in self._models]
 
     def end(self) -> None:
         """A backward pass begins."""
         if self._hooks:
-            n = len(self._passes.pending)
-            self._passes.suggest_lag(n - (self._n_before_forward or n))
+            ahead = self._passes.ahead
+            ahead.guess_lag(self._n_before_forward or len(ahead.pending))
         while self._hooks:
             self._hooks.pop().remove()
 
     def _note_forward(self, module: Module, inputs: Any) -> None:
         if torch.is_grad_enabled():
-            self._n_before_forward = len(self._passes.pending)
+            self._n_before_forward = len(self._passes.ahead.pending)

@@ -10,7 +10,7 @@ from __future__ import annotations
 from functools import lru_cache
 from itertools import compress
 from operator import attrgetter
-from typing import Any, Callable, Sequence
+from typing import Any, Callable
 
 import torch
 from torch import Tensor
@@ -19,6 +19,7 @@ from ..._abi import REPORT_UNCHECKED
 from ..._error import Error
 from ..._libraries.pytorch import get_version, measure_all, wrap_backward
 from ..._lockstep.group import Group, Result
+from ..._lockstep.passes import Pass
 from ..._lockstep.steps import Steps
 from .._table import as_real
 from .buckets import Buckets
@@ -29,6 +30,7 @@ from .scalers import Scalers
 from .tensors import Tensors
 
 _get_grad, _is_sparse = attrgetter("grad"), attrgetter("is_sparse")
+_NO_PASS = Pass()
 
 
 @lru_cache(maxsize=4)
@@ -41,13 +43,11 @@ def _mark(numbers: tuple[int, ...], n: int) -> bytes:
 class Gradients:
     def __init__(self, group: Group, steps: Steps, tensors: Tensors,
                  memory: Mapped, scalers: Scalers, divisors: Divisors,
-                 before_pass: Sequence[Callable[[], None]],
-                 examine: Callable[[Any], None]) -> None:
-        """`examine` gets the losses of each backward pass before it runs."""
-        self._group, self._steps = group, steps
+                 begin_pass: Callable[[Any], Pass]) -> None:
+        """`begin_pass` gets the losses of each pass before it runs."""
+        self._group, self._steps, self._begin_pass = group, steps, begin_pass
         self._tensors, self._memory = tensors, memory
-        self._scalers, self._before_pass = scalers, before_pass
-        self._divisors, self._examine = divisors, examine
+        self._scalers, self._divisors = scalers, divisors
         self._parameters = tensors.trained
         self._buckets = Buckets(group, tensors, memory)
         self._queue = Queue(tensors.device)
@@ -56,9 +56,10 @@ class Gradients:
         self._versions: dict[int, int] = {}  # of these, after their pass
         # Older gradients that were not set aside, each with its version.
         self._in_place: dict[int, tuple[Tensor, int]] = {}
-        self._scale = 0.0  # that the new gradients are to be multiplied by
-        self._is_in_pass = self._abstains = False
-        self._pass_scale = 0.0  # of the pass under way
+        self._running: Pass | None = None
+        # The last pass that counts. All new gradients are held in its scale.
+        self._counted = _NO_PASS
+        self._abstains = False
         self.n_exchanges = 0
 
     def watch(self) -> None:
@@ -71,8 +72,8 @@ class Gradients:
     def get_pass_factor(self) -> float | None:
         """What the run multiplies the gradient of the pass under way by. None
         in torch.autograd.grad."""
-        return (self._pass_scale / self._scalers.get_divisor()
-                if self._is_in_pass else None)
+        return (self._running.scale / self._scalers.get_divisor()
+                if self._running else None)
 
     def abstain(self) -> None:
         """Makes a pass that adds nothing, and has the weight of its share."""
@@ -83,38 +84,34 @@ class Gradients:
             self._abstains = False
 
     def _backward(self, own: Any, *args: Any, **options: Any) -> None:
-        if self._is_in_pass or not self._steps.takes_part():
+        if self._running or not self._steps.takes_part():
             own(*args, **options)
             return
         try:
             self._tensors.check_step()
         except Error as error:
             self._group.fail(str(error))
-        for listener in self._before_pass:
-            listener()
-        scale = self._pass_scale = self._steps.begin_pass()
-        self._divisors.begin_pass(scale, args[0] if args else None)
-        self._examine(args[0] if args else options.get("tensors"))
+        coming = self._begin_pass(args[0] if args else options.get("tensors"))
         keeps = self._steps.keeps_gradients()
         self._buckets.forget_pass()
-        self._set_aside(scale, keeps)
-        earlier = self._prepare(scale)
-        if self._steps.is_last_pass and not keeps and scale > 0:
+        self._set_aside(coming, keeps)
+        earlier = self._prepare(coming)
+        if coming.is_last and not keeps and coming.scale > 0:
             self._buckets.begin_pass(self._steps.foresee_weights(
-                scale / self._scalers.last_divisor), self._aside)
-        self._is_in_pass = True
+                coming, self._scalers.last_divisor), self._aside)
+        self._running = coming
         exchanges_now = False
         try:
             own(*args, **options)
             exchanges_now = self._steps.exchanges_after_pass and not keeps
         finally:
-            self._is_in_pass = False
+            self._running = None
             self._buckets.end_pass(exchanges_now)
             has_reached = self._note_new(earlier)
             self._versions = {} if exchanges_now else {
                 i: get_version(x) for i, x in self._new.items()}
         if has_reached or self._abstains:
-            self._steps.end_pass()
+            self._steps.end_pass(coming)
             if self._steps.exchanges_after_pass:
                 (self._keep if keeps else self._exchange)()
         self._divisors.end_pass()
@@ -123,10 +120,10 @@ class Gradients:
         """Exchanges at the end of a window, also without any pass. All older
         gradients are set aside, so that Result.factor spares them."""
         keeps = self._steps.keeps_gradients()
-        self._set_aside(0, keeps)
+        self._set_aside(_NO_PASS, keeps)
         (self._keep if keeps else self._exchange)()
 
-    def _set_aside(self, scale: float, keeps: bool) -> None:
+    def _set_aside(self, coming: Pass, keeps: bool) -> None:
         """A pass adds to a gradient in place where that gives the same, so
         that the device needs no room for a second one."""
         for i in list(self._new):
@@ -136,11 +133,12 @@ class Gradients:
         older = {i: x for i, x in self._find_gradients().items()
                  if i not in self._new}
         if not self._new:
-            self._scale = 0.0
+            self._counted = _NO_PASS
             self._steps.discard_passes()
-        dense = {i: x for i, x in older.items() if scale and not x.is_sparse
+        dense = {i: x for i, x in older.items()
+                 if coming.scale and not x.is_sparse
                  and self._parameters[i] not in self._tensors.sparse}
-        if dense and not (keeps and self._is_kept_as_it_is(scale)):
+        if dense and not (keeps and self._is_kept_as_it_is(coming)):
             norms = measure_all(list(dense.values())).tolist()
             dense = {i: x for (i, x), n in zip(dense.items(), norms) if n == 0}
         self._in_place = {i: (x, get_version(x)) for i, x in dense.items()}
@@ -151,8 +149,8 @@ class Gradients:
         return {i: x for i, x in enumerate(map(_get_grad, self._parameters))
                 if x is not None}
 
-    def _is_kept_as_it_is(self, scale: float) -> bool:
-        factor, weight = self._steps.foresee_weights(scale)
+    def _is_kept_as_it_is(self, coming: Pass) -> bool:
+        factor, weight = self._steps.foresee_weights(coming)
         return (self._steps.exchanges_after_pass and not self._steps.is_sum
                 and factor == weight)
 
@@ -164,20 +162,21 @@ class Gradients:
                 and get_version(gradient) != self._versions.get(i)
                 and not gradient.is_sparse and not gradient.any())
 
-    def _prepare(self, scale: float) -> dict[int, Tensor | None] | None:
+    def _prepare(self, coming: Pass) -> dict[int, Tensor | None] | None:
         """Autograd adds the pass to the new gradients as it is, so these get
         its scale. Before a pass that does not count they are taken away and
         returned."""
         earlier = {i: self._parameters[i].grad for i in self._new}
-        if scale == 0 or self._scale == 0:
+        scale, held = coming.scale, self._counted.scale
+        if scale == 0 or held == 0:
             for i in earlier:
                 self._parameters[i].grad = None
-        elif scale != self._scale:
+        elif scale != held:
             with torch.no_grad():
                 for gradient in self._new.values():
-                    gradient.mul_(self._scale / scale)
-        self._scale = scale or self._scale
-        return earlier if scale == 0 and self._scale else None
+                    gradient.mul_(held / scale)
+        self._counted = coming if scale else self._counted
+        return earlier if scale == 0 and held else None
 
     def _note_new(self, earlier: dict[int, Tensor | None] | None) -> bool:
         """Returns whether any parameter has a new gradient."""
@@ -197,7 +196,7 @@ class Gradients:
     def _keep(self) -> None:
         """In place of an exchange: the gradient is that of the own share."""
         self._queue.end_pass()
-        factor = self._steps.keep_gradients(self._scale)
+        factor = self._steps.keep_gradients(self._counted.scale)
         self.n_exchanges += 1
         with torch.no_grad():
             for gradient in self._new.values():
@@ -211,7 +210,7 @@ class Gradients:
         dense = self._find_dense()
         with torch.no_grad():
             present, flags = self._send(dense)
-        scale = self._scale / self._scalers.get_divisor()
+        scale = self._counted.scale / self._scalers.get_divisor()
         # Until here the device has mostly computed, as it would alone.
         with self._steps.exchanging():
             result = self._steps.exchange(present, scale, flags)
@@ -229,7 +228,7 @@ class Gradients:
     def _send(self, dense: dict[int, Tensor]) -> tuple[bytes, int]:
         """Returns which tensors the push has, and flags for the call."""
         n_entries = len(self._tensors.entries)
-        if not self._scale:
+        if not self._counted.scale:
             return bytes(n_entries), self._buckets.send({}, {}, dense)
         levels = {i: as_real(level.get()) for i, level
                   in enumerate(self._tensors.buffers, len(self._parameters))

@@ -126,7 +126,7 @@ class _Methods:
             state = run.membership.state
             if state and not state["final"]:
                 self._restore()  # the lead had begun this epoch already
-                position += run.passes.n_computed
+                position += run.passes.ahead.n_computed
             with contextlib.suppress(Left):
                 self._train_from(position, own, options)
                 self._epoch += 1

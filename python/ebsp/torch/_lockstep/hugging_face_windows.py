@@ -88,22 +88,23 @@ class Turns:
             trainer.args.fp16 or trainer.args.bf16, [trainer],
             is_coupled=self._is_coupled))
         n_tokens = None
-        if window.weight and window.tokens.get(window.index):
+        if self._run.passes.current.weight and window.tokens.get(window.index):
             window.reweigh((self._count_tokens(inputs) or 0)
                            / window.tokens[window.index])
+        stated = self._run.passes.current
         if window.tokens:
             n = math.fsum(window.tokens.values()) * len(window) / len(
                 window.tokens)
-            n_tokens = torch.full((), n * (window.weight or 1),
+            n_tokens = torch.full((), n * (stated.weight or 1),
                                   device=trainer.args.device)
         work = transformers.count_work(trainer, inputs)
         with self._watching_state(), transformers.wrapped_backward(
                 trainer, self._backward):
             loss, figures = self._step(step, model, inputs, n_tokens)
-        cut = self._run.passes.current
+        cut = stated.cut
         if cut and cut.count:  # a stand-in's loss may be NaN
             self._run.figures.add(
-                [loss * window.weight if window.weight else 0, figures,
+                [loss * stated.weight if stated.weight else 0, figures,
                  cut.key, *work])
 
     @contextlib.contextmanager
@@ -136,7 +137,7 @@ class Turns:
 
     def _backward(self, own: Any, loss: Tensor, **options: Any) -> Any:
         """The Trainer logs this tensor, of which autograd gets a multiple."""
-        self._run.divisors.settle(self._window.weight, [loss])
+        self._run.divisors.settle(self._run.passes.current.weight, [loss])
         return own(loss, **options)
 
     def _compute(self, model: Any, rows: Any) -> tuple[Tensor, float | None]:

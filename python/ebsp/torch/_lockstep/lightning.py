@@ -197,7 +197,8 @@ class Strategy(_Base):  # type: ignore[misc]
         if _is_first_member(self._run):
             _agree_on_folders(self.lightning_module.trainer, self._run.group)
         # Without a length Lightning reads ahead, to know the last mini-batch.
-        self._run.passes.fix_lag(int(self._count_batches() is None))
+        self._run.passes.ahead.set_lag(int(self._count_batches() is None),
+                                       is_fixed=True)
 
     def on_train_start(self) -> None:
         if self._loader is None:
@@ -278,11 +279,10 @@ class Strategy(_Base):  # type: ignore[misc]
         if not (self._run and self._turns):
             return super().training_step(*args, **options)
         self._follow_lead()
-        module, passes = self.lightning_module, self._run.passes
+        module, ahead = self.lightning_module, self._run.passes.ahead
         if window := self._turns.window:
             return self._turns.training_step(window, *args)
-        cut = passes.pending[-2 if passes.lag and not passes.is_exhausted
-                             else -1]
+        cut = ahead.pending[-2 if ahead.lag and not ahead.is_exhausted else -1]
         try:
             with lightning.wrapped_log(
                     module, functools.partial(_log, self._run, cut)):
@@ -310,7 +310,7 @@ class Strategy(_Base):  # type: ignore[misc]
     def on_validation_start(self) -> None:
         if self._run:
             self._run.local.average()
-            self._run.passes.go_away()
+            self._run.stopwatch.go_away()
 
 
 def _is_first_member(run: TorchRun) -> bool:

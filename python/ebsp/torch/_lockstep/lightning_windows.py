@@ -61,7 +61,7 @@ class Turns:
         size = trainer.accumulate_grad_batches
         # After a checkpoint of its own, Lightning counts on from there.
         offset = lightning.count_turns(trainer) - (
-            run.passes.n_computed if run.membership.state else 0)
+            run.passes.ahead.n_computed if run.membership.state else 0)
         self.window, self.is_idle = None, False
         if offset % size or not has_windows(self._module, n_batches):
             return None
@@ -144,7 +144,8 @@ class Turns:
 
         with lightning.wrapped_log(self._module, log):
             output = self._step(batch, *number)
-        self._run.divisors.settle(window.weight, [_get_loss(output), *logged])
+        self._run.divisors.settle(self._run.passes.current.weight,
+                                  [_get_loss(output), *logged])
         self._output = _nested.convert(
             output, lambda x: x.detach() if isinstance(x, Tensor) else x)
         return output
@@ -158,7 +159,7 @@ class Turns:
         stays this worker's."""
         reduction = options.get("reduce_fx", "mean")
         reduction = getattr(reduction, "__name__", reduction)
-        cut = self._run.passes.current
+        cut = self._run.passes.current.cut
         is_number = isinstance(value, (int, float)) or (
             isinstance(value, Tensor) and value.numel() == 1)
         if not (cut and is_number and reduction in _REDUCTIONS):

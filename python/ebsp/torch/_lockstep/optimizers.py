@@ -47,7 +47,7 @@ class Optimizers:
         """The script is about to use the gradient, and has made no pass. What
         it has put into `grad` by itself is left to `_check`."""
         if self._steps.lacks_pass() and (
-                self._passes.n_passes > 0
+                self._passes.made
                 or not any(map(_list_stepped, self._replica.optimizers))):
             self._abstain()
 
@@ -101,7 +101,7 @@ class Optimizers:
         steps each worker decides for itself, by the loss of its gradient."""
         def agreed() -> Any:
             loss = float(closure())
-            cut = self._passes.current
+            cut = self._passes.current.cut
             weight = cut.fraction if cut else 1.0
             if self._steps.are_local:
                 is_part = self._steps.is_sum and weight
@@ -132,8 +132,7 @@ class Optimizers:
                            "torch.autograd.grad does not")
 
     def _has_new_batch(self) -> bool:
-        passes = self._passes
-        return (len(passes.pending) > (passes.lag or 0)
+        return (self._passes.ahead.count_due() > 0
                 or self._gradients.n_exchanges == 0)
 
     def _fail(self, tensor: Tensor, advice: str) -> None:

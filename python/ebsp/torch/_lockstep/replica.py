@@ -131,6 +131,7 @@ class Replica:
 
     def note_pass(self) -> None:
         self._was_training = self._tensors.is_training()
+        self.scalers.forget_pass()
 
     def is_evaluating(self) -> bool:
         return self._was_training and not self._tensors.is_training()

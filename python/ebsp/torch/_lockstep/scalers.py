@@ -54,7 +54,7 @@ class Scalers:
 
     # ---- an exchange ----
 
-    def begin_pass(self) -> None:
+    def forget_pass(self) -> None:
         self._scaler = self._scale = None
 
     def get_scale(self) -> float | None:

@@ -77,9 +77,9 @@ class Planner:
         run, verdict = self._run, self._run.verdict
 
         def test() -> Outcome:
-            cut = run.passes.current
+            cut = run.passes.current.cut
             assert cut
-            run.passes.spoil_time()
+            run.stopwatch.spoil()
             return exact.CutTest(own, len(cut.own), window.load_part,
                                  run.generators, run.collectives,
                                  run.divisors).run()

@@ -16,8 +16,8 @@ from torch.nn import Module
 from ... import _abi, _advice
 from ..._generators import Generators
 from ..._lockstep.cuts import Cut
-from ..._lockstep.passes import UNTIMED_STEPS
 from ..._lockstep.run import LockstepRun
+from ..._lockstep.stopwatch import UNTIMED_STEPS
 from .._noise import Noise
 from . import exact
 from .exact import Outcome
@@ -53,7 +53,7 @@ class Verdict:
         return self._n_examined < EXAMINED_PASSES and self._can_examine()
 
     def _can_examine(self) -> bool:
-        cut = self._run.passes.current
+        cut = self._run.passes.current.cut
         return (cut is not None and cut.count > self._group.cutter.unit
                 and not self._run.is_whole())
 
@@ -88,7 +88,7 @@ class Verdict:
                               "the steps that its GradScaler leaves out")
         n_uses, self._n_uses = self._n_uses, self._run.collectives.n_uses
         self._gathers.expect_common_loss(None)
-        cut = self._run.passes.current
+        cut = self._run.passes.current.cut
         if cut and self._is_watched(cut):
             self._watch(losses, cut, gathers=n_uses < self._n_uses)
         elif self._run.is_whole() and not self._has_cut:
@@ -96,7 +96,7 @@ class Verdict:
 
     def _is_divided(self) -> bool:
         """Whether no worker has all rows of the mini-batch under way."""
-        cut = self._run.passes.current
+        cut = self._run.passes.current.cut
         return not (self._run.is_whole()
                     or cut and cut.n_rows in map(len, cut.parts.values()))
 
@@ -111,7 +111,7 @@ class Verdict:
 
     def _examine_layers(self) -> None:
         """No worker can examine a share of one sample, or of one group."""
-        cut, unit = self._run.passes.current, self._group.cutter.unit
+        cut, unit = self._run.passes.current.cut, self._group.cutter.unit
         if cut and max(map(len, cut.parts.values())) <= unit:
             self.give_up("each share has only one sample or group")
         if cut and exact.find_batch_norm(self._model):
