@@ -42,7 +42,9 @@ class Rank:
         self.is_uneven = False  # with Join a rank may run out of samples
         self.divisors = Divisors(self.group, self._begin_pass)
         self.verdict = Verdict(self.group, self.divider, models)
-        self.has_cut = False  # the loop has got an unequal share
+        # The loop has got an unequal share. This decides about calls, so it
+        # must not depend on how far the loader of this rank has prefetched.
+        self.has_cut = False
         self._last: Batch | None = None  # that a pass has computed
         self._is_syncing = False  # DDP reduces the gradients of the next pass
         self._is_in_pass = False

@@ -28,7 +28,8 @@ class Divider:
         self.shares = shares  # the latest
         self.obstacle: str | None = None  # why no loader may be cut
         self.trained: Any = None  # the loader that is known to train
-        self._has_cut = self._has_cut_early = False
+        self._has_planned_cut = False  # a collator may fail on it at once
+        self._has_cut_early = False
         group.judge(_abi.REPORT_SAME)  # as under torchrun; see verdict.py
 
     @property
@@ -44,7 +45,7 @@ class Divider:
             counts[counts.index(max(counts))] -= 1
             counts[counts.index(min(counts))] += 1
         if max(counts) > size:
-            self._has_cut = True
+            self._has_planned_cut = True
             self._group.warn(_ASSUMPTION)
         first = sum(counts[:rank])
         return Batch(rows[first:first + counts[rank]], size,
@@ -70,7 +71,7 @@ class Divider:
     def explain(self, error: BaseException) -> None:
         """The script has failed. It may need the batch size that it has set,
         or an even one, as mixup does."""
-        if self._has_cut and _ABOUT_SIZES.search(str(error)):
+        if self._has_planned_cut and _ABOUT_SIZES.search(str(error)):
             self._group.warn("the script may have failed because its share "
                              "differs from the batch size that it has set: "
                              f"{_advice.EQUAL_SHARES}")

@@ -25,7 +25,7 @@ class Broadcasts:
                  membership: Membership) -> None:
         self._group, self._replica = group, replica
         self._membership = membership
-        self._kept: dict[str, list[Any]] = {}
+        self._kept: dict[str, list[bytes]] = {}
         self._kept_at: list[int] = []  # the steps
         self._n_bytes = 0
 
@@ -52,7 +52,9 @@ class Broadcasts:
     def save(self) -> dict[str, Any]:
         """The entries that the lead adds to the final state."""
         self._forget_older()
-        return {"broadcasts": self._kept} if self._kept else {}
+        kept = {line: [_tree.unpack(memoryview(x)) for x in values]
+                for line, values in self._kept.items()}
+        return {"broadcasts": kept} if kept else {}
 
     def _keep(self, x: Any) -> None:
         """Keeps a copy, because the script may change its value later."""
@@ -60,8 +62,7 @@ class Broadcasts:
         parts = _tree.pack(x)
         self._n_bytes += sum(part.size for part in parts)
         if self._n_bytes <= _MOST_BYTES:
-            self._kept.setdefault(_name_line(), []).append(
-                _tree.unpack(memoryview(_tree.join(parts))))
+            self._kept.setdefault(_name_line(), []).append(_tree.join(parts))
 
     def _forget_older(self) -> None:
         if self._kept_at != self._replica.steps:

@@ -32,6 +32,16 @@ def _find_change_ns(path: str) -> int | None:
     return None
 
 
+def _writes(event: str, args: tuple[Any, ...]) -> bool:
+    """Without a mode it is os.open, with which libraries take locks."""
+    return event != "open" or not set(args[1] or "").isdisjoint("wa")
+
+
+def _creates_alone(event: str, args: tuple[Any, ...]) -> bool:
+    """Whether no other process can have the file, as with a temporary one."""
+    return event == "open" and bool(args[2] & os.O_EXCL)
+
+
 class Files:
     def __init__(self, group: Group) -> None:
         self._group = group
@@ -140,21 +150,20 @@ class Files:
     def _on_event(self, event: str, args: tuple[Any, ...]) -> None:
         if self._is_writing or self._group.is_over:
             return
-        # Without a mode it is os.open, with which libraries take locks and
-        # make temporary files.
-        is_own = event == "open" and args[2] & os.O_EXCL
-        writes = event != "open" or set(args[1] or "") & set("wa")
-        if not (writes or is_own) or self._caller != (os.getpid(),
-                                                      get_ident()):
+        if (not (_writes(event, args) or _creates_alone(event, args))
+                or self._caller != (os.getpid(), get_ident())):
             return
         if self._group.leads and not self._has_led:  # it takes over the files
             self._has_led, self._since_ns = True, time.time_ns()
+        self._note_change(event, args)
+
+    def _note_change(self, event: str, args: tuple[Any, ...]) -> None:
         path = find_watched_path(args[_CHANGES[event]])
         if replaced := find_replaced_path(event, args):
             self._copy_if_earlier(replaced)
             if event == "os.rename":
                 self._touched.add(replaced)
-        if path and is_own:
+        if path and _creates_alone(event, args):
             self._touched.add(path)
         elif path:
             self._check_write(path, is_moved=event == "os.rename")
