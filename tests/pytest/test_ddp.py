@@ -98,3 +98,7 @@ def test_an_error_about_sizes_is_blamed_on_unequal_shares(first, text, warns):
     divider.cut(shares, list(range(12)))
     divider.explain(AssertionError(text))
     assert any("may have failed" in x for x in group.warnings) == warns
+
+
+def test_the_reading_of_a_stream_is_true_although_it_has_no_length():
+    assert Reading(None, iter([[0]]), lambda loader: None)

@@ -64,6 +64,10 @@ class Reading:
     def __len__(self) -> int:
         return len(self._sampler)
 
+    def __bool__(self) -> bool:
+        """Python would ask for the length, which a stream does not have."""
+        return True
+
     def __iter__(self) -> Iterator[Any]:
         return self.begin(iter(self._sampler))
 
