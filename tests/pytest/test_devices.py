@@ -81,7 +81,7 @@ def make_pass(scalers, parameter, scale):
     loss = parameter.sum() * (scale or 1)
     if scale:
         watch.call_args[0][0](SimpleNamespace(get_scale=lambda: scale), loss)
-    scalers.begin_pass()
+    scalers.forget_pass()
     loss.backward()
 
 
