@@ -9,6 +9,7 @@ from ebsp import Error
 from ebsp._dealt.sources import count_indices, count_samples
 from ebsp._lockstep.cuts import Cut
 from ebsp._lockstep.feeds import Samples, count_rows, take_rows
+from ebsp._lockstep.passes import Pass
 from ebsp._lockstep.stored import Stored
 
 Pair = namedtuple("Pair", "x y")
@@ -54,5 +55,6 @@ def test_stored_mini_batches_keep_their_weights(stores, weights):
     for weight in 1, 2, 3:
         kept = [*kept * stores, np.ones(2)]
         stored.deliver(kept[-1])
-        assert stored.weigh(weight, is_after_end=False) == weight
-    assert [stored.weigh(3, is_after_end=True) for _ in weights] == weights
+        last = Pass(None, weight)
+        assert stored.weigh(last, is_after_end=False) == last
+    assert [stored.weigh(last, True).weight for _ in weights] == weights

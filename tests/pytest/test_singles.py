@@ -7,13 +7,14 @@ import pytest
 from ebsp._lockstep import singles
 from ebsp._lockstep.cuts import Cut
 from ebsp._lockstep.passes import Passes
+from ebsp._lockstep.stopwatch import Stopwatch
 from fakes import Group
 
 
 @pytest.mark.parametrize("was_alone", [False, True])
 def test_the_advice_also_comes_after_the_other_has_left(was_alone,
                                                         monkeypatch):
-    group, passes = Group(), Passes(lambda: 1, has_optimizer=True)
+    group, passes = Group(), Passes(Stopwatch(lambda: 1), has_optimizer=True)
     loop = singles.Singles(group, passes, None, None)
 
     def accumulate(seconds, size):
@@ -23,8 +24,8 @@ def test_the_advice_also_comes_after_the_other_has_left(was_alone,
         parts = {i: range(i == 0) for i in range(size)}
         for key in range(2):
             passes.deliver(Cut(key, (), 1, parts, range(1), 1))
-            passes.end_pass(loop.begin_pass())
-        passes.count_step()
+            passes.add(loop.find_pass())
+        passes.set_unstepped(0)
 
     accumulate(1, 1 if was_alone else 2)
     assert not group.warnings
