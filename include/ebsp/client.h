@@ -309,6 +309,9 @@ enum {
 /* Since 1.5.  With EBSP_COLLECT_MAY_HAND_OVER: the lead has saved a file that
  * it may read again, so a host with a copy of the folder does not take over. */
 #define EBSP_COLLECT_HAS_SAVED 4096u
+/* Since 1.7.  STEP: the program compares the times of its steps, so the run
+ * puts off its own trials of speeds.  One member may say it for all. */
+#define EBSP_COLLECT_TRIAL 8192u
 
 struct ebsp_bytes {
     const void *at;

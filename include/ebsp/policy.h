@@ -30,7 +30,7 @@ extern "C" {
 
 #define EBSP_POLICY_MAGIC     UINT32_C(0x50534245) /* "EBSP", little endian */
 #define EBSP_POLICY_ABI_MAJOR 1
-#define EBSP_POLICY_ABI_MINOR 4
+#define EBSP_POLICY_ABI_MINOR 5
 
 /* True if the struct that p points to is large enough to hold the field. */
 #define EBSP_HAS(p, type, field)                                               \
@@ -144,6 +144,10 @@ struct ebsp_event {
 #define EBSP_SHARE_MAY_LEAD (UINT32_C(1) << 3)
 /* PUSH, since ABI 1.4: no worker of this run can leave it to rest. */
 #define EBSP_SHARE_STAYS (UINT32_C(1) << 4)
+/* PUSH, since ABI 1.5: the program's trial of speeds is under way, so the
+ * policy should put off its own trials and rests.  The last push of a round
+ * tells this for the whole round. */
+#define EBSP_SHARE_TRIAL (UINT32_C(1) << 5)
 
 /* ---- actions: what is to be done ---------------------------------------- */
 
@@ -193,6 +197,9 @@ enum {
 #define EBSP_RELEASE_ANCHOR (UINT32_C(1) << 8)
 /* RELEASE in lockstep, since ABI 1.4: the pauses of all resting workers end. */
 #define EBSP_RELEASE_RECALL (UINT32_C(1) << 9)
+/* RELEASE in lockstep, since ABI 1.5: the share is given only to time it, so
+ * the coordinator puts off its own trials of speeds. */
+#define EBSP_RELEASE_TRIAL (UINT32_C(1) << 10)
 
 /* ADD: the push is kept until the worker's next PUSH, JOIN or LEAVE(LOST), and
  * may be ADDed again.  Its samples count once. */

@@ -20,10 +20,10 @@
 
 /* In lockstep version 1.0 never overlaps, and counts the exchange as a part of
  * the computing.  Up to 1.1 a plan has no least time to stay, and no exchange
- * is too short to be avoided; see also balance/legacy.c.  Versions 1.2 to 1.5
- * have the shares and rests of balance 1.4 to 1.7.  Up to 1.5 a script's worker
+ * is too short to be avoided; see also balance/legacy.c.  Versions 1.2 to 1.6
+ * have the shares and rests of balance 1.4 to 1.8.  Up to 1.5 a script's worker
  * that is left out always makes its last exchanges with the fewest bits. */
-#define AUTO_VERSION "1.6"
+#define AUTO_VERSION "1.7"
 
 #define YOUNG_ROUNDS   5   /* after a worker has joined */
 #define MUCH_FASTER    1.5 /* such a plan needs no patience */
@@ -64,7 +64,7 @@ static const struct ebsp_option options[] = {
         .words = "4|8|16|32",
         .type = EBSP_OPTION_WORD,
     },
-    VERSION_OPTION(AUTO_VERSION, "1.0|1.1|1.2|1.3|1.4|1.5|1.6"),
+    VERSION_OPTION(AUTO_VERSION, "1.0|1.1|1.2|1.3|1.4|1.5|1.6|1.7"),
 };
 
 static void
@@ -106,6 +106,7 @@ auto_create(const struct ebsp_host *host)
     c->b.recalls_late = c->b.corrects_late && !version_is(host, "1.3");
     c->b.is_robust = c->b.recalls_late && !version_is(host, "1.4");
     c->b.probes = c->b.is_robust && !version_is(host, "1.5");
+    c->b.knows_trials = c->b.probes && !version_is(host, "1.6");
     c->keeps_bits = c->b.probes;
     c->b.may_overlap = c->problem.may_overlap =
         !c->is_version_1_0 && (host->can & EBSP_CAN_OVERLAP);

@@ -48,6 +48,7 @@ struct balance {
     int recalls_late;     /* in lockstep, only when rests have cost time */
     int is_robust;        /* in lockstep; false: the rules of version 1.6 */
     int probes;           /* in lockstep; see probe.c */
+    int knows_trials;     /* uses EBSP_SHARE_TRIAL and EBSP_RELEASE_TRIAL */
     double gain;          /* sizes change to save this fraction of the time */
     uint32_t steps;       /* of each worker in a round */
     uint32_t overlap;     /* as in a RELEASE */

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The shares and rests of a program up to version 1.3 of balance, and up to 1.1
  * of auto.  A worker rests only when it has clearly prolonged many rounds or
- * gets no whole mini-batch, and the lead never does.  Stored runs replay by
- * these rules, so none of them may change. */
+ * gets no whole mini-batch, and the lead never does.  Up to balance 1.8 and
+ * auto 1.6 the length of a trainer's trial is guessed here, too.  Stored runs
+ * replay by these rules, so none of them may change. */
 #include "balance/balance.h"
 
 #include <math.h>
@@ -18,6 +19,7 @@
 /* A trainer times some windows of whole mini-batches and then tries to cut
  * them, if the windows are too short to be divided well. */
 #define ROUNDS_BEFORE_CUT 12
+#define CUT_ROUNDS        20
 #define SHORT_WINDOW      10 /* mini-batches for each worker but the first */
 
 void
@@ -36,14 +38,27 @@ legacy_time_push(struct balance *b, const struct ebsp_event *e)
         w->lockstep.rests = 0;
 }
 
-int
-legacy_awaits_cut(const struct balance *b)
+/* True if the program may soon try to cut the mini-batches that it has computed
+ * whole for so many rounds. */
+static int
+awaits_cut(const struct balance *b, uint64_t n_rounds)
 {
     const struct lockstep *l = &b->lockstep;
 
-    return l->window > 0 && l->n_whole_rounds < ROUNDS_BEFORE_CUT &&
+    return l->window > 0 && n_rounds < ROUNDS_BEFORE_CUT &&
            b->total >= 2 * (uint64_t)b->n_present &&
            l->window + SHORT_WINDOW < SHORT_WINDOW * b->n_present;
+}
+
+int
+legacy_puts_off_rests(const struct balance *b)
+{
+    const struct lockstep *l = &b->lockstep;
+
+    if (!b->is_eager)
+        return awaits_cut(b, l->n_whole_rounds);
+    return lockstep_is_frozen(b) || awaits_cut(b, l->n_rounds) ||
+           (l->window == 0 && l->has_had_window && l->n_of_kind < CUT_ROUNDS);
 }
 
 static int
@@ -55,7 +70,7 @@ leads(const struct worker *w)
 static int
 may_rest(const struct balance *b, const struct worker *w)
 {
-    return b->leaves_out && !leads(w) && !legacy_awaits_cut(b);
+    return b->leaves_out && !leads(w) && !legacy_puts_off_rests(b);
 }
 
 /* The round would be shortest, round_ns, without this worker.  is_spare: there

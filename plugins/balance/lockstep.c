@@ -207,6 +207,7 @@ lockstep_observe(struct balance *b, const struct ebsp_event *e)
     m->most = b->most && (!e->most || b->most < e->most) ? b->most : e->most;
     m->window = window;
     m->flags = e->flags;
+    b->lockstep.has_other_trial = (e->flags & EBSP_SHARE_TRIAL) != 0;
 }
 
 double
@@ -256,7 +257,9 @@ lockstep_is_frozen(const struct balance *b)
 int
 lockstep_puts_off_rests(const struct balance *b)
 {
-    return b->is_eager ? rest_is_put_off(b) : legacy_awaits_cut(b);
+    if (!b->knows_trials)
+        return legacy_puts_off_rests(b);
+    return lockstep_is_frozen(b) || b->lockstep.has_other_trial;
 }
 
 int
@@ -307,6 +310,7 @@ lockstep_choose(struct balance *b)
 {
     b->lockstep.n_rounds++;
     b->lockstep.n_of_kind++;
+    b->lockstep.is_probing = 0;
     if (!b->is_eager)
         legacy_choose(b);
     else if (!rest_choose(b) && !probe_choose(b) && !lockstep_is_frozen(b))

@@ -12,7 +12,7 @@
  * sizes.c     chooses the shares
  * rest.c      chooses the workers that rest
  * probe.c     changes the shares for a moment, to learn how the times follow
- * legacy.c    times and chooses as version 1.3 did, so that its runs replay */
+ * legacy.c    has the rules of earlier versions, so that their runs replay */
 #ifndef EBSP_BALANCE_LOCKSTEP_H
 #define EBSP_BALANCE_LOCKSTEP_H
 
@@ -87,19 +87,20 @@ struct probe {
 };
 
 struct lockstep {
-    uint32_t window;    /* whole mini-batches in a step; 0: they are cut */
-    uint32_t freeze;    /* the option */
-    int64_t times;      /* so many shares make a round */
-    uint64_t n_rounds;  /* with pushes */
-    uint64_t n_of_kind; /* of these, since the kind of share has changed */
-    int has_had_window;
+    uint32_t window;      /* whole mini-batches in a step; 0: they are cut */
+    uint32_t freeze;      /* the option */
+    int64_t times;        /* so many shares make a round */
+    uint64_t n_rounds;    /* with pushes */
+    uint64_t n_of_kind;   /* of these, since the kind of share has changed */
     struct short_window { /* the last one that has ended an epoch */
         uint32_t length;  /* 0: there was none */
         uint64_t round;   /* n_rounds at its end */
         uint64_t n_usual; /* rounds between the one before and it */
     } last_short;
-    int holds_rests; /* `auto` is about to make the exchange cheaper */
-    int recalls;     /* the next release calls the resting workers back */
+    int holds_rests;     /* `auto` is about to make the exchange cheaper */
+    int recalls;         /* the next release calls the resting workers back */
+    int has_other_trial; /* the last push had EBSP_SHARE_TRIAL */
+    int is_probing;      /* the shares in force are those of a probe */
 
     /* sizes.c */
     uint32_t n_splits;  /* that were different, for this kind of share */
@@ -122,6 +123,7 @@ struct lockstep {
 
     /* legacy.c */
     uint64_t n_whole_rounds; /* that have had a window */
+    int has_had_window;
 };
 
 /* ---- lockstep.c ---------------------------------------------------------- */
@@ -172,8 +174,6 @@ int sizes_have_settled(const struct balance *b);
 
 /* Returns true if it has set the shares itself. */
 int rest_choose(struct balance *b);
-/* True if the shares are frozen, or a trainer may still change their kind. */
-int rest_is_put_off(const struct balance *b);
 /* True if the options, the program and its lead allow a rest now. */
 int rest_is_possible(struct balance *b);
 /* Calls all resting workers back. */
@@ -184,8 +184,7 @@ int probe_choose(struct balance *b);
 
 void legacy_time_push(struct balance *b, const struct ebsp_event *e);
 void legacy_choose(struct balance *b);
-/* True if the program may soon try to cut the mini-batches that it now computes
- * whole. */
-int legacy_awaits_cut(const struct balance *b);
+/* Replaces lockstep_puts_off_rests up to version 1.8. */
+int legacy_puts_off_rests(const struct balance *b);
 
 #endif

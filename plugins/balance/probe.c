@@ -176,7 +176,8 @@ probe_choose(struct balance *b)
         return 0;
     judge_round(b);
     if (l->n_rounds <= probe->last_round && n == probe->n_workers) {
-        if (l->n_rounds == probe->last_round)
+        l->is_probing = l->n_rounds < probe->last_round;
+        if (!l->is_probing)
             restore_shares(b, n);
         return 1;
     }
@@ -186,5 +187,6 @@ probe_choose(struct balance *b)
     if (!is_due(b, largest) || !shift_shares(b, n, largest, goal.smallest))
         return 0;
     begin(b, n, largest);
+    l->is_probing = 1;
     return 1;
 }

@@ -32,13 +32,6 @@
 #define PAUSE_PER_TRY 50
 #define MOST_PAUSE_NS 3.6e12
 
-/* A trainer times some windows of whole mini-batches.  If they are too short to
- * be divided well, it then times some that are cut, and takes the faster kind.
- */
-#define WHOLE_ROUNDS 12
-#define CUT_ROUNDS   20
-#define SHORT_WINDOW 10 /* mini-batches for each worker but the first */
-
 #define EACH_TAKING_PART(w, b)                                                 \
     for (struct worker * (w) = (b)->workers;                                   \
          (w) < (b)->workers + (b)->n_workers; (w)++)                           \
@@ -419,10 +412,8 @@ find_lead(struct balance *b)
 
 /* A handover is not worth it for a worker that is no faster than the lead. */
 static void
-keep_equal_lead(struct balance *b)
+keep_equal_lead(struct balance *b, struct worker *lead)
 {
-    struct worker *lead = find_lead(b);
-
     EACH_TAKING_PART (w, b)
         if (lead->lockstep.is_needless && !w->lockstep.is_needless &&
             !is_faster(get_rank(b, w), get_rank(b, lead))) {
@@ -433,7 +424,7 @@ keep_equal_lead(struct balance *b)
 
 /* Some workers get no whole mini-batch, however fast they are. */
 static void
-send_spare_to_rest(struct balance *b)
+send_spare_to_rest(struct balance *b, struct worker *lead)
 {
     uint32_t n = lockstep_collect(b, 1, &(struct split_goal){0});
     int has_spare =
@@ -441,7 +432,7 @@ send_spare_to_rest(struct balance *b)
 
     if (has_spare) {
         (void)leave_slow_out(b, 0);
-        keep_equal_lead(b);
+        keep_equal_lead(b, lead);
     }
     EACH_TAKING_PART (w, b)
         if (lockstep_lacks_room(b, w) ? n > 0 && !has_flag(w, EBSP_SHARE_LEADS)
@@ -450,24 +441,10 @@ send_spare_to_rest(struct balance *b)
 }
 
 int
-rest_is_put_off(const struct balance *b)
-{
-    const struct lockstep *l = &b->lockstep;
-
-    if (lockstep_is_frozen(b))
-        return 1;
-    if (l->window == 0)
-        return l->has_had_window && l->n_of_kind < CUT_ROUNDS;
-    return l->n_rounds < WHOLE_ROUNDS &&
-           b->total >= 2 * (uint64_t)b->n_present &&
-           l->window + SHORT_WINDOW < SHORT_WINDOW * b->n_present;
-}
-
-int
 rest_is_possible(struct balance *b)
 {
-    return b->leaves_out && !rest_is_put_off(b) && !b->lockstep.holds_rests &&
-           find_lead(b);
+    return b->leaves_out && !lockstep_puts_off_rests(b) &&
+           !b->lockstep.holds_rests && find_lead(b);
 }
 
 void
@@ -527,7 +504,7 @@ check_rests(struct balance *b)
 int
 rest_choose(struct balance *b)
 {
-    const struct worker *lead;
+    struct worker *lead;
     struct choice c;
     double together_ns;
     uint32_t n;
@@ -537,9 +514,9 @@ rest_choose(struct balance *b)
         return 0;
     check_rests(b);
     lead = find_lead(b);
-    may_act = rest_is_possible(b);
+    may_act = lead && rest_is_possible(b);
     if (may_act && b->lockstep.window > 0)
-        send_spare_to_rest(b);
+        send_spare_to_rest(b, lead);
     together_ns = get_time_together(b, &n);
     /* A round that is not timed, like a short last window, proves nothing. */
     if (!lead || lead->lockstep.rests || n < 2 || get_last_round(b) == 0)

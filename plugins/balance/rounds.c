@@ -81,12 +81,14 @@ release(struct balance *b, uint32_t i, enum state state)
     int is_cheap = state == TRYING && w->is_barred;
     uint32_t steps = is_cheap ? 1 : b->steps;
     int is_local = steps > 1 || w->is_ahead;
+    int is_trial = b->knows_trials && b->lockstep.is_probing;
     struct ebsp_action a = {
         .struct_size = sizeof a,
         .kind = EBSP_ACTION_RELEASE,
         .worker = i,
         .flags = (w->lockstep.rests ? EBSP_RELEASE_REST : 0) |
                  (b->lockstep.recalls ? EBSP_RELEASE_RECALL : 0) |
+                 (is_trial ? EBSP_RELEASE_TRIAL : 0) |
                  (is_local ? EBSP_RELEASE_SCALED : 0),
         .steps = steps,
         .contribution = is_local ? EBSP_PUSH_DELTA : EBSP_PUSH_GRADIENT,

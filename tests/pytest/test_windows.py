@@ -65,23 +65,40 @@ def test_rows_are_cut_again_within_the_limits():
     assert list_own(again) == [[3, 4], [5, 6], [7]]
 
 
-def choose(size, batch, cut_time, is_exact=True, insists=False):
-    """Runs 40 windows, of which a whole one takes the time 100. Returns for
-    each whether it was whole."""
-    cutter, now, ways = make_cutter(((0, 1, 0), (1, 1, 0))), [0], []
+def play(size, batch, cut_time, is_exact=True, insists=False,
+         are_full=(True,) * 40):
+    """Runs windows, of which a whole one takes the time 100. Yields for each
+    whether it was whole, and whether its call told of a trial."""
+    cutter, now = make_cutter(((0, 1, 0), (1, 1, 0))), [0]
     group = SimpleNamespace(cutter=cutter, leads=True, size=2, client=(
         SimpleNamespace(memory=SimpleNamespace(workers=2))))
     way = Way(group, size, lambda: now[0])
-    for key in range(0, 40 * size, size):
-        cuts = cutter.cut_window(key, [batch] * size, Plan(size, way=way))
-        ways.append(cuts[0].is_whole)
-        way.begin_window(ways[-1], batch, True)
+    for k, is_full in enumerate(are_full):
+        cuts = cutter.cut_window(k * size, [batch] * size, Plan(size, way=way))
+        is_whole = cuts[0].is_whole
+        way.begin_window(is_whole, batch, is_full)
         way.test(lambda: is_exact)
         if insists:
             way.insist_on_cutting()
-        now[0] += 100 if ways[-1] else cut_time
+        now[0] += 100 if is_whole else cut_time
+        yield is_whole, way.is_on_trial()
         way.hear([way.tell(), None], cutter.uncut)
-    return ways
+
+
+def choose(*args, **options):
+    return [is_whole for is_whole, _ in play(*args, **options)]
+
+
+@pytest.mark.parametrize("size, cut_time, options, n", [
+    (2, 80, {}, 26), (2, 99, {}, 26), (2, 250, {}, 13), (14, 80, {}, 0),
+    (2, 80, {"is_exact": False}, 1), (2, 80, {"insists": True}, 0),
+    (2, 80, {"are_full": [True, False] * 40}, 48),
+    (2, 80, {"are_full": [True] + [False] * 99}, 72)])
+def test_the_calls_tell_of_a_trial_until_the_way_stays(size, cut_time,
+                                                       options, n):
+    ways, told = zip(*play(size, 8, cut_time, **options))
+    assert all(told[:n]) and not any(told[n:])
+    assert len(set(ways[max(n, 1):])) == 1
 
 
 @pytest.mark.parametrize("cut_time, n_cut, stays_cut", [

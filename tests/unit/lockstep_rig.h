@@ -51,6 +51,7 @@ struct world {
     struct rng rng;
     struct seat seat[N];
     uint32_t n, lead, n_steps, n_rests;
+    uint32_t n_on_trial; /* releases of worker 0 */
     double largest_growth;
     int64_t now_ns;
 };
@@ -63,6 +64,7 @@ on_release(void *ctx, uint32_t i, const struct policy_host_release *how,
 
     (void)finished, (void)err;
     s->seat[i].how = *how;
+    s->n_on_trial += i == 0 && how->is_trial;
     for (uint32_t k = 0; how->recalls && k < s->n; k++)
         s->seat[k].back_ns = 0;
     return 0;

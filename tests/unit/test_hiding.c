@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* When a run in lockstep hides its exchange in small parts. */
+/* When a run in lockstep hides its exchange in small parts, and how its
+ * trials give way to others. */
 #include "live/coordinator/lockstep/hiding.h"
+#include "live/coordinator/lockstep/trials.h"
 #include "tap.h"
 
 #define COMPUTE_NS 40000000
@@ -8,6 +10,7 @@
 #define LONG_NS    13000000
 
 struct run {
+    struct trials trials;
     struct hiding hiding;
     struct hiding_member member[2];
     int64_t last_ns[2]; /* the transfers that the next step tells of */
@@ -26,7 +29,9 @@ make_steps(struct run *r, int n, int64_t first_ns, int64_t second_ns)
         for (int i = 0; i < 2; i++)
             is_any_long |= hiding_count_member(&r->hiding, &r->member[i],
                                                COMPUTE_NS, r->last_ns[i]);
-        hiding_count_step(&r->hiding, is_any_long);
+        hiding_count_step(&r->hiding, is_any_long,
+                          trials_allow(&r->trials, TRIAL_OF_HIDING));
+        trials_count_step(&r->trials);
         r->last_ns[0] = has_few ? first_ns : 0;
         r->last_ns[1] = has_few ? second_ns : 0;
         n_few += has_few;
@@ -80,11 +85,35 @@ test_newcomer(void)
            "a newcomer with a slow link gets small parts after its first step");
 }
 
+static void
+test_other_trials(void)
+{
+    struct run r = {0};
+    int n_few = 0, n_allowed = 0;
+
+    for (int step = 0; step < 40; step++) {
+        trials_claim(&r.trials, TRIAL_OF_PROGRAM, 0);
+        n_allowed += trials_allow(&r.trials, TRIAL_OF_POLICY);
+        n_few += make_steps(&r, 1, SHORT_NS, LONG_NS);
+    }
+    ok(n_few == 0 && n_allowed == 0, "a program's trial is the only one");
+    ok(trials_allow(&r.trials, TRIAL_OF_POLICY),
+       "it ends with the first step that does not claim it");
+    trials_claim(&r.trials, TRIAL_OF_POLICY, 4);
+    trials_claim(&r.trials, TRIAL_OF_POLICY, 1);
+    is_int(make_steps(&r, 6, SHORT_NS, LONG_NS), 0,
+           "a policy's trial lasts as far as any member reads ahead");
+    is_int(make_steps(&r, 1, SHORT_NS, LONG_NS), 1,
+           "the trial that has waited follows at once");
+    is_int(make_steps(&r, 10, SHORT_NS, LONG_NS), 0, "it is made only once");
+}
+
 int
 main(void)
 {
     test_one_slow_link();
     test_fast_links();
     test_newcomer();
+    test_other_trials();
     return done();
 }

@@ -210,11 +210,6 @@ whole_mini_batches(void)
     s = run("balance", s, 11);
     ok(!s.seat[1].is_member && count_members(&s) == 2,
        "of more workers than mini-batches the slowest rests");
-    s = (struct world){
-        .device = {{.each = 10}, {.each = 100}}, .total = 4, .window = 2};
-    ok(!run("balance", s, 11).seat[1].how.rest &&
-           run("balance", s, 12).seat[1].how.rest,
-       "but only after a trainer could try to cut");
     s = (struct world){.device = {{.each = 25}, {.each = 25, .most = 3}},
                        .total = 4,
                        .window = 14};
@@ -442,6 +437,9 @@ probes_cost_little(void)
        "4000 steps have two probes of the same size");
     ok(r.seat[0].share == 30 && r.seat[2].share == 30 && r.n_rests == 0,
        "after which useful workers have their shares again");
+    is_int(r.n_on_trial, 10, "their releases tell of a trial");
+    is_int(run("balance:version=1.8", s, 4000).n_on_trial, 0,
+           "those of version 1.8 do not");
     ok(!is_probed("balance:leave_out=0", s) &&
            !is_probed("balance:freeze=900", s),
        "leave_out=0 and freeze prevent them");
@@ -450,6 +448,8 @@ probes_cost_little(void)
     s.compiling = 0;
     s.flags = EBSP_SHARE_STAYS;
     ok(!is_probed("balance", s), "workers that cannot rest have none");
+    s.flags = EBSP_SHARE_TRIAL;
+    ok(!is_probed("balance", s), "nor has a program during its own trial");
     s.flags = 0;
     s.device[0].most = 32;
     ok(!is_probed("balance", s), "nor has one without room");
@@ -549,6 +549,33 @@ only_the_useless_rest(void)
     end(&s);
 }
 
+/* A program has a useless worker.  It tells of a trial in its first n_trial
+ * steps, and cuts after n_whole.  Returns the steps up to the rest. */
+static uint32_t
+count_steps_to_rest(const char *spec, uint32_t n_trial, uint32_t n_whole)
+{
+    struct world s = {.device = {{.each = 10}, {.each = 400}}, .total = 4};
+
+    begin(&s, spec);
+    while (!s.seat[1].how.rest && s.n_steps < 100) {
+        s.flags = s.n_steps < n_trial ? EBSP_SHARE_TRIAL : 0;
+        step(&s, s.n_steps < n_whole ? 2 : 0);
+    }
+    end(&s);
+    return s.n_steps;
+}
+
+static void
+rests_wait_for_the_program(const char *spec, const char *older)
+{
+    is_int(count_steps_to_rest(spec, 60, 30), 61,
+           "a rest waits just as long as the program's trial takes");
+    ok(count_steps_to_rest(spec, 0, 100) < 8, "and not without a trial");
+    is_int(count_steps_to_rest(older, 60, 100), 12,
+           "older versions wait for 12 whole windows");
+    is_int(count_steps_to_rest(older, 60, 9), 9 + 20, "and for 20 cut ones");
+}
+
 int
 main(void)
 {
@@ -573,5 +600,7 @@ main(void)
     a_trial_may_fail();
     a_rest_outlasts_slow_steps();
     only_the_useless_rest();
+    rests_wait_for_the_program("balance", "balance:version=1.8");
+    rests_wait_for_the_program("auto", "auto:version=1.6");
     return done();
 }

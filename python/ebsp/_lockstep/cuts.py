@@ -41,6 +41,9 @@ class Chooser(Protocol):
     def test(self, is_exact_when_cut: Callable[[], bool]) -> None: ...
     def insist_on_cutting(self) -> None: ...
 
+    def is_on_trial(self) -> bool:
+        """Whether this member is comparing the times of the two ways."""
+
     def tell(self) -> Any:
         """What this member says in an exchange."""
 

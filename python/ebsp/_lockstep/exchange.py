@@ -20,6 +20,9 @@ from .replica import Replica
 class Cargo(Protocol):
     """Has figures of each member travel with an exchange of gradients."""
 
+    def is_on_trial(self) -> bool:
+        """Whether the figures belong to a trial of speeds."""
+
     def write_figures(self) -> Any: ...
 
     def read_figures(self, result: Result, told: dict[int, Any]) -> float:
@@ -57,6 +60,8 @@ class Exchange:
         is_new = not (passes.has_optimizer
                       and passes.n_unstepped > len(passes.made))
         multiple, weight = passes.sum_weights()
+        if self._cargo and self._cargo.is_on_trial():
+            flags |= _abi.COLLECT_TRIAL
         result = self._collect(self._describe_call(
             "a backward pass", present, scale * multiple, weight, is_new,
             flags))

@@ -4,6 +4,8 @@
 Whole ones are exact for any loss, and pay the fixed cost of a pass only once.
 But a short window cannot be divided finely. There the lead tests that a cut
 leaves the gradient as it is, times both ways, and keeps the faster one.
+Meanwhile its calls have COLLECT_TRIAL, so the run begins no trial of its own
+and sends no worker to rest.
 """
 from __future__ import annotations
 
@@ -16,6 +18,9 @@ from .group import Group
 _LEAST_GAIN = 0.1  # that cutting can bring at best; below it is not tried
 _TESTED_BATCHES = 3
 _WHOLE_WINDOWS, _CUT_WINDOWS = 8, 16  # in which the shares settle
+# A trial may never end, for example when no further window is full. After so
+# many windows the run no longer waits for it.
+_MOST_WINDOWS = 3 * (_WHOLE_WINDOWS + _CUT_WINDOWS)
 _TIMED_WINDOWS = 3  # the last ones of each way
 _HOPELESS = 1.25  # times as slow as whole mini-batches: the trial ends early
 _MARGIN = 0.97  # cutting stays if it takes less of their time
@@ -32,8 +37,8 @@ class Way:
         """`size` counts the mini-batches of a window."""
         self._group, self._size, self._clock = group, size, clock
         self._is_settled = self._needs_cut = False
-        self._is_worth_trying = False
-        self._n_tested = 0
+        self._is_worth_trying = self._is_on_trial = self._has_lost = False
+        self._n_tested = self._n_on_trial = 0
         self._times: dict[str, list[int]] = {_CUT: [], _WHOLE: []}
         self._timed: tuple[str, int] | None = None  # a way, and its start
 
@@ -50,6 +55,21 @@ class Way:
         has_small = any(0 < most < batch for _, _, most in group.cutter.latest)
         self._is_worth_trying = is_timed and is_whole and batch >= 2 * n and (
             has_small or n - 1 > _LEAST_GAIN * self._size)
+        if is_full:
+            self._is_on_trial = is_timed and self._is_open(is_whole)
+        self._n_on_trial += self._is_on_trial
+
+    def _is_open(self, is_whole: bool) -> bool:
+        """Whether later windows may take another way than this one."""
+        if self._is_settled:
+            return self._has_lost and not is_whole
+        if len(self._times[_WHOLE]) < _WHOLE_WINDOWS:
+            return self._is_worth_trying
+        return self._n_tested >= _TESTED_BATCHES
+
+    def is_on_trial(self) -> bool:
+        return (self._is_on_trial and not self._needs_cut
+                and self._n_on_trial <= _MOST_WINDOWS)
 
     def test(self, is_exact_when_cut: Callable[[], bool]) -> None:
         """A pass begins. The function tests its mini-batch, if that is needed.
@@ -72,9 +92,9 @@ class Way:
         whole_ns = median(whole[-_TIMED_WINDOWS:])
         self._is_settled = len(cut) >= _CUT_WINDOWS or (
             len(cut) >= _TIMED_WINDOWS and min(cut) > _HOPELESS * whole_ns)
-        has_lost = self._is_settled and (median(cut[-_TIMED_WINDOWS:])
-                                         > _MARGIN * whole_ns)
-        return _WHOLE if has_lost else _CUT
+        self._has_lost = self._is_settled and (median(cut[-_TIMED_WINDOWS:])
+                                               > _MARGIN * whole_ns)
+        return _WHOLE if self._has_lost else _CUT
 
     def hear(self, told: list[Any], first: int) -> None:
         if _NEEDS_CUT in told:

@@ -238,6 +238,10 @@ class Window:
             if self._own or not self.is_due:
                 return
 
+    def is_on_trial(self) -> bool:
+        """See exchange.Cargo."""
+        return bool(self._plan.way and self._plan.way.is_on_trial())
+
     def write_figures(self) -> Any:
         """See exchange.Cargo."""
         return {"logged": self._context.figures.send(),

@@ -58,6 +58,7 @@ struct policy_host_release {
     bool rest;        /* in lockstep: it gets no more shares */
     int64_t pause_ns; /* and stays away for at least so long */
     bool recalls;     /* in lockstep: the workers that rest are to return */
+    bool is_trial;    /* in lockstep: its share is given only to time it */
     uint32_t bits;    /* of each number: 32, 16, 8 or 4; 0: the job's codecs */
     uint32_t task;
 };

@@ -196,6 +196,7 @@ complete_sum(struct coordinator *co)
         l->last_step.epoch = lead->call.epoch;
         lockstep_check_step(co);
         lockstep_plan_hiding(co);
+        trials_count_step(&l->trials);
         lockstep_save_before_growth(co);
     }
     if (co->state.phase == COORDINATOR_TRAINING)

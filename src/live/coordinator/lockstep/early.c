@@ -85,7 +85,8 @@ lockstep_plan_hiding(struct coordinator *co)
             is_any_long |= hiding_count_member(h, &w->lockstep.hiding,
                                                w->push_msg.times.compute_ns,
                                                lockstep_get_transfer(w));
-    hiding_count_step(h, is_any_long);
+    hiding_count_step(h, is_any_long,
+                      trials_allow(&co->lockstep.trials, TRIAL_OF_HIDING));
 }
 
 /* ---- adding up ----------------------------------------------------------- */

@@ -39,9 +39,12 @@ hiding_count_member(const struct hiding *h, struct hiding_member *m,
 }
 
 void
-hiding_count_step(struct hiding *h, bool is_any_long)
+hiding_count_step(struct hiding *h, bool is_any_long, bool may_try)
 {
     h->n_hidden = is_any_long ? h->n_hidden + 1 : 0;
     h->had_few_parts = h->wants_few_parts;
-    h->wants_few_parts = !is_any_long || is_trial(h->n_hidden);
+    h->is_trial_due |= is_trial(h->n_hidden);
+    h->wants_few_parts = !is_any_long || (h->is_trial_due && may_try);
+    if (h->wants_few_parts)
+        h->is_trial_due = false;
 }

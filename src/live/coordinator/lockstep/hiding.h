@@ -13,7 +13,8 @@
 struct hiding {
     bool wants_few_parts; /* in the next step */
     bool had_few_parts;   /* in the step before it */
-    uint64_t n_hidden;    /* steps since all exchanges were last short */
+    bool is_trial_due;
+    uint64_t n_hidden; /* steps since all exchanges were last short */
 };
 
 struct hiding_member {
@@ -26,7 +27,8 @@ struct hiding_member {
  * those of a newcomer do. */
 bool hiding_count_member(const struct hiding *h, struct hiding_member *m,
                          int64_t compute_ns, int64_t transfer_ns);
-/* Call it when all members are counted. */
-void hiding_count_step(struct hiding *h, bool is_any_long);
+/* Call it when all members are counted.  A trial that is due waits for a step
+ * with `may_try`. */
+void hiding_count_step(struct hiding *h, bool is_any_long, bool may_try);
 
 #endif

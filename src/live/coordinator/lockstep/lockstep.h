@@ -32,6 +32,7 @@
  *   sum.c        the weighted sum of the pushes
  *   early.c      the parts of that sum that are made ahead of the calls
  *   hiding.c     whether such parts are worth their cost
+ *   trials.c     whose trial of speeds is under way
  *   results.c    sends results
  *   state.c      the lead's state, into and out of checkpoints */
 #ifndef EBSP_LIVE_COORDINATOR_LOCKSTEP_LOCKSTEP_H
@@ -44,6 +45,7 @@
 #include "live/coordinator/engine.h"
 #include "live/coordinator/gain/meter.h"
 #include "live/coordinator/lockstep/hiding.h"
+#include "live/coordinator/lockstep/trials.h"
 #include "live/coordinator/placement.h"
 #include "net/wire/msg_lockstep.h"
 
@@ -159,6 +161,7 @@ struct run_lockstep {
     struct sum sum;
     uint32_t n_counted; /* members in the early sums; 0: there are none */
     struct hiding hiding;
+    struct trials trials;
     struct range_codec pushed; /* decodes pushes */
     bool has_told_moves;       /* the run has said that steps are local */
     bool has_told_indivisible; /* and that a step cannot be divided */

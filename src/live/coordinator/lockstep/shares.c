@@ -25,12 +25,15 @@ is_whole(const struct worker_slot *w)
 static uint32_t
 get_flags(const struct worker_slot *w)
 {
+    const struct run_lockstep *l = &w->coordinator->lockstep;
+
     return (w->lockstep.call.flags & EBSP_COLLECT_UNTIMED ? EBSP_SHARE_UNTIMED
                                                           : 0) |
            (w->rank == w->coordinator->lead ? EBSP_SHARE_LEADS : 0) |
            (is_whole(w) ? EBSP_SHARE_WHOLE : 0) |
            (lockstep_may_take_lead(w) ? EBSP_SHARE_MAY_LEAD : 0) |
-           (w->coordinator->lockstep.keeps_members ? EBSP_SHARE_STAYS : 0);
+           (l->keeps_members ? EBSP_SHARE_STAYS : 0) |
+           (trials_allow(&l->trials, TRIAL_OF_POLICY) ? 0 : EBSP_SHARE_TRIAL);
 }
 
 void
@@ -187,6 +190,8 @@ lockstep_push(struct worker_slot *w)
     co->lockstep.is_whole = is_whole(w);
     if (m->total > co->lockstep.total)
         co->lockstep.total = m->total;
+    if (m->flags & EBSP_COLLECT_TRIAL)
+        trials_claim(&co->lockstep.trials, TRIAL_OF_PROGRAM, 0);
     push_accept(w);
     s->waited_ns = 0;
 }
@@ -321,6 +326,10 @@ lockstep_take(struct worker_slot *w, const struct policy_host_release *how,
     w->lockstep.least_pause_ns = how->pause_ns;
     if (how->recalls)
         lockstep_recall(w->coordinator);
+    /* The mini-batches that a loader has read ahead keep their shares. */
+    if (how->is_trial)
+        trials_claim(&w->coordinator->lockstep.trials, TRIAL_OF_POLICY,
+                     w->program.ahead);
     w->lockstep.way = (struct msg_way){how->steps, how->bits, how->overlap};
     return 0;
 }
