@@ -19,7 +19,7 @@ UNIT_TESTS += tests/unit/test_base tests/unit/test_adaptive_timeout tests/unit/t
 	tests/unit/test_machine tests/unit/test_gpus tests/unit/test_time_queue
 EXTRA_DIST += tests/unit/made_up_root.h
 UNIT_TESTS += tests/unit/test_number tests/unit/test_text \
-	tests/unit/test_json_place tests/unit/test_rate
+	tests/unit/test_json_place tests/unit/test_rate tests/unit/test_subprocess
 FUZZERS += tests/fuzz/fuzz_text tests/fuzz/fuzz_json_set \
 	tests/fuzz/fuzz_table tests/fuzz/fuzz_times
 UNIT_TESTS += tests/unit/test_times tests/unit/test_sniff \

@@ -4,16 +4,15 @@
 #include "base/buf.h"
 #include "base/fs.h"
 #include "base/mem.h"
+#include "base/os/subprocess.h"
 #include "base/str.h"
 
 #include <fcntl.h>
 #include <glob.h>
 #include <limits.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #define CUDA "CUDA_VISIBLE_DEVICES"
@@ -108,29 +107,13 @@ list_nvidia(const char *root, struct gpus *to)
     globfree(&found);
 }
 
-/* Starts a program whose standard output is `out`.  Returns -1 if it fails. */
-static pid_t
-spawn(char *const *argv, int out)
-{
-    posix_spawn_file_actions_t actions;
-    pid_t pid;
-
-    if (posix_spawn_file_actions_init(&actions) != 0)
-        return -1;
-    if (posix_spawn_file_actions_adddup2(&actions, out, STDOUT_FILENO) != 0 ||
-        posix_spawn(&pid, argv[0], &actions, NULL, argv, environ) != 0)
-        pid = -1;
-    posix_spawn_file_actions_destroy(&actions);
-    return pid;
-}
-
 /* WSL has one device file for all GPUs.  NVIDIA's driver brings a program that
  * prints a line "GPU 0: ..." for each. */
 static void
 list_wsl(const char *root, struct gpus *to)
 {
-    char path[PATH_MAX], option[] = "-L", line[256];
-    char *const argv[] = {path, option, NULL};
+    char path[PATH_MAX], line[256];
+    const char *const argv[] = {path, "-L", NULL};
     size_t n = 0;
     FILE *in;
     pid_t pid;
@@ -139,15 +122,18 @@ list_wsl(const char *root, struct gpus *to)
     if (!str_printf(path, sizeof path, "%s/usr/lib/wsl/lib/nvidia-smi", root) ||
         access(path, X_OK) != 0 || pipe2(fd, O_CLOEXEC) != 0)
         return;
-    pid = spawn(argv, fd[1]);
+    pid = subprocess_fork(SIGKILL);
+    if (pid == 0) {
+        subprocess_exec(path, argv, -1, fd[1], -1);
+        _exit(EXIT_FAILURE);
+    }
     close(fd[1]);
     in = fdopen(fd[0], "r");
     while (in && fgets(line, sizeof line, in))
         if (strncmp(line, "GPU ", 4) == 0)
             add_index(to, n++);
     (void)(in ? fclose(in) : close(fd[0]));
-    if (pid > 0)
-        (void)waitpid(pid, NULL, 0);
+    (void)subprocess_wait(pid);
 }
 
 /* AMD's driver lists processors and GPUs as nodes.  Only GPUs with the

@@ -8,17 +8,15 @@
 #include "base/err.h"
 #include "base/fs.h"
 #include "base/mem.h"
+#include "base/os/subprocess.h"
 #include "cmd/cmd.h"
 #include "cmd/options/numbers.h"
 #include "core/rundir/events_read.h"
 #include "study/experiment/memory_bound.h"
 
-#include <errno.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #define FEATURES    1000 /* inputs of the layer that has the parameters */
@@ -119,17 +117,16 @@ train(const struct options *o, const char *job, const char *run,
 {
     const char *argv[] = {"ebsp", "train",  job,           "-r",         run,
                           "-q",   "--echo", "--transport", o->transport, NULL};
-    int status = 0, rc;
-    pid_t pid;
+    pid_t pid = subprocess_fork(SIGTERM);
 
-    rc = posix_spawn(&pid, "/proc/self/exe", NULL, NULL,
-                     (char *const *)(uintptr_t)argv, environ);
-    if (rc != 0)
-        return err_set(err, ERR_SYS, "ebsp train: %s", strerror(rc));
-    while (waitpid(pid, &status, 0) < 0)
-        if (errno != EINTR)
-            return err_errno(err, "ebsp train");
-    if (WIFEXITED(status) && WEXITSTATUS(status) == 0)
+    if (pid < 0)
+        return err_errno(err, "ebsp train");
+    if (pid == 0) {
+        subprocess_exec("/proc/self/exe", argv, -1, -1, -1);
+        perror("ebsp train");
+        _exit(ERR_SYS);
+    }
+    if (subprocess_wait(pid) == 0)
         return 0;
     return err_set(err, ERR_FAIL, "ebsp train has failed, see above");
 }

@@ -6,6 +6,7 @@
 
 #include "base/fs.h"
 #include "base/mem.h"
+#include "base/os/subprocess.h"
 #include "base/str.h"
 #include "core/job/program_env.h"
 #include "hosts/launch/guard.h"
@@ -16,7 +17,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -130,7 +130,6 @@ run_script(const struct check *c, const char *path)
     struct pollfd end = {.events = POLLIN};
     int status, n;
 
-    (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
     (void)dup2(STDERR_FILENO, STDOUT_FILENO);
     if (set_environment(c, path, &err) != 0 ||
         guard_start(&guard, c->job.program.argv, &err) != 0) {
@@ -156,15 +155,12 @@ run_apart(const struct check *c, const char *path, enum ending *how,
             "ebsp: running the first steps of %s on this machine, with whole "
             "and with cut mini-batches\n",
             c->job.program.text);
-    fflush(NULL);
-    pid = fork();
+    pid = subprocess_fork(SIGKILL);
     if (pid < 0)
         return err_errno(err, "fork");
     if (pid == 0)
         _exit((int)run_script(c, path));
-    while (waitpid(pid, &status, 0) < 0)
-        if (errno != EINTR)
-            return err_errno(err, "waitpid");
+    status = subprocess_wait(pid);
     *how = WIFEXITED(status) ? (enum ending)WEXITSTATUS(status) : FAILED;
     return 0;
 }

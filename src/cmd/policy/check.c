@@ -3,11 +3,11 @@
  * a plugin that crashes or never returns is reported like any other fault. */
 #include "base/err.h"
 #include "base/json.h"
+#include "base/os/subprocess.h"
 #include "base/str.h"
 #include "cmd/policy/policy.h"
 #include "core/policy/conform/conform.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -76,19 +76,13 @@ check_outcome(const struct policy_args *args, const struct outcome *o,
 static int
 run_apart(const struct policy_args *args, struct outcome *o, struct err *err)
 {
-    int status;
-    pid_t pid;
+    pid_t pid = subprocess_fork(SIGKILL);
 
-    fflush(NULL);
-    pid = fork();
     if (pid < 0)
         return err_errno(err, "fork");
     if (pid == 0)
         _exit(run_suite(args, o) == 0 ? 0 : 1);
-    while (waitpid(pid, &status, 0) < 0)
-        if (errno != EINTR)
-            return err_errno(err, "waitpid");
-    return check_outcome(args, o, status, err);
+    return check_outcome(args, o, subprocess_wait(pid), err);
 }
 
 static int

@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "base/err.h"
+#include "base/os/subprocess.h"
 #include "hosts/launch/proc.h"
 #include "hosts/launch/slurm.h"
 #include "net/wire/join.h"
@@ -86,12 +87,11 @@ become_program(const char *const *argv)
 {
     sigset_t none;
 
-    (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
     for (int i = 1; i < NSIG; i++)
         (void)signal(i, SIG_DFL);
     sigemptyset(&none);
     sigprocmask(SIG_SETMASK, &none, NULL);
-    execvp(argv[0], (char **)(uintptr_t)argv);
+    subprocess_exec(argv[0], argv, -1, -1, -1);
     fprintf(stderr, "%s: %s\n", argv[0], strerror(errno));
     _exit(CANNOT_RUN);
 }
@@ -160,7 +160,7 @@ become_guard(int fd, const char *const *argv)
             close(i);
     (void)!open("/dev/null", O_RDONLY);
     w.p[1].fd = signalfd(-1, &all, SFD_CLOEXEC | SFD_NONBLOCK);
-    program = w.p[1].fd < 0 ? -1 : fork();
+    program = w.p[1].fd < 0 ? -1 : subprocess_fork(SIGKILL);
     if (program == 0)
         become_program(argv);
     if (program < 0) {
@@ -187,10 +187,9 @@ guard_start(struct guard *g, const char *const *argv, struct err *err)
 
     /* If the guard is killed, this process does its work. */
     (void)prctl(PR_SET_CHILD_SUBREAPER, 1);
-    (void)signal(SIGCHLD, SIG_DFL);
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, fd) != 0)
         return err_errno(err, "start \"%s\"", argv[0]);
-    pid = fork();
+    pid = subprocess_fork(0); /* it has to clean up after this process */
     if (pid == 0)
         become_guard(fd[1], argv);
     if (pid < 0) {
@@ -206,13 +205,12 @@ guard_start(struct guard *g, const char *const *argv, struct err *err)
 int
 guard_end(struct guard *g)
 {
-    int status = 0; /* the guard's own, unless it tells the program's */
+    int status; /* the guard's own, unless it tells the program's */
 
     if (g->pid == 0)
         return 0;
     (void)shutdown(g->fd, SHUT_WR);
-    while (waitpid(g->pid, &status, 0) < 0 && errno == EINTR)
-        continue;
+    status = subprocess_wait(g->pid);
     (void)recv(g->fd, &status, sizeof status, MSG_DONTWAIT);
     end_descendants(0, &status);
     close(g->fd);

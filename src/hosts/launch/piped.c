@@ -2,15 +2,12 @@
 #include "hosts/launch/piped.h"
 
 #include "base/err.h"
+#include "base/os/subprocess.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/prctl.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 void
@@ -26,12 +23,8 @@ become(const char *const *argv, int in, int out, bool is_quiet)
 {
     int errors = is_quiet ? open("/dev/null", O_WRONLY | O_CLOEXEC) : -1;
 
-    (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
     (void)signal(SIGPIPE, SIG_DFL);
-    if (errors >= 0)
-        (void)dup2(errors, STDERR_FILENO);
-    if (dup2(in, STDIN_FILENO) >= 0 && dup2(out, STDOUT_FILENO) >= 0)
-        execvp(argv[0], (char **)(uintptr_t)argv);
+    subprocess_exec(argv[0], argv, in, out, errors);
     _exit(PIPED_CANNOT_RUN);
 }
 
@@ -42,9 +35,8 @@ piped_start(struct piped *p, const char *const *argv, bool is_quiet,
     int in[2] = {-1, -1}, out[2] = {-1, -1};
     pid_t pid = -1;
 
-    (void)signal(SIGCHLD, SIG_DFL); /* if it is ignored, no status is kept */
     if (pipe2(in, O_CLOEXEC) == 0 && pipe2(out, O_CLOEXEC) == 0)
-        pid = fork();
+        pid = subprocess_fork(SIGKILL);
     if (pid == 0)
         become(argv, in[0], out[1], is_quiet);
     if (pid < 0) {
@@ -89,11 +81,7 @@ piped_pass_lines(const struct piped *p, const char *start)
 int
 piped_wait(struct piped *p)
 {
-    int status = 0;
-
     piped_close(&p->to);
     piped_close(&p->from);
-    while (waitpid(p->pid, &status, 0) < 0 && errno == EINTR)
-        continue;
-    return status;
+    return subprocess_wait(p->pid);
 }

@@ -3,18 +3,17 @@
 
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/os/subprocess.h"
 #include "base/rng.h"
 #include "base/str.h"
 #include "hosts/launch/proc.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/signalfd.h>
 #include <sys/wait.h>
@@ -34,21 +33,16 @@ fill_set(sigset_t *set)
 }
 
 static _Noreturn void
-exec_run(const struct train_process *c, const char *const *argv, pid_t parent)
+exec_run(const struct train_process *c, const char *const *argv)
 {
     sigset_t set;
 
     setpgid(0, 0);
-    if (prctl(PR_SET_PDEATHSIG, SIGTERM) != 0 || getppid() != parent)
-        _exit(ERR_SYS);
     fill_set(&set);
     sigprocmask(SIG_UNBLOCK, &set, NULL);
-    if (c->output >= 0 && (dup2(c->output, STDOUT_FILENO) < 0 ||
-                           dup2(c->output, STDERR_FILENO) < 0))
-        _exit(ERR_SYS);
-    /* putenv keeps the string, execv copies it. */
+    /* putenv keeps the string, exec copies it. */
     if (putenv((char *)(uintptr_t)c->marker) == 0)
-        execv("/proc/self/exe", (char *const *)(uintptr_t)argv);
+        subprocess_exec("/proc/self/exe", argv, -1, c->output, c->output);
     _exit(ERR_SYS);
 }
 
@@ -56,7 +50,6 @@ int
 train_process_start(struct train_process *c, const char *const *argv,
                     bool verbose, struct err *err)
 {
-    pid_t parent = getpid();
     uint64_t word;
     sigset_t set;
 
@@ -71,11 +64,11 @@ train_process_start(struct train_process *c, const char *const *argv,
     c->signals = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
     if (c->signals < 0)
         return err_errno(err, "signalfd");
-    c->pid = fork();
+    c->pid = subprocess_fork(SIGTERM);
     if (c->pid < 0)
         return err_errno(err, "fork");
     if (c->pid == 0)
-        exec_run(c, argv, parent);
+        exec_run(c, argv);
     setpgid(c->pid, c->pid); /* also in the child: either may be first */
     /* Some states last only for milliseconds: this process must not wait for a
      * processor before it hits them.  Where a higher priority is not permitted

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "live/run/coordinator_node.h"
 
+#include "base/os/subprocess.h"
 #include "core/rundir/run_address.h"
 #include "core/rundir/rundir.h"
 #include "hosts/launch/hosts.h"
@@ -38,15 +39,14 @@ coordinator_node_run(const struct run_address *c, char **argv)
 
     if (!is_in_job(c))
         return -1;
-    fflush(NULL);
-    pid = fork();
+    pid = subprocess_fork(SIGTERM);
     if (pid == 0) {
         (void)srun_become(c->slurm_job, c->slurm_node, isatty(STDOUT_FILENO),
                           argv, NULL);
         _exit(SRUN_ERROR);
     }
-    if (pid < 0 || waitpid(pid, &status, 0) != pid || !WIFEXITED(status) ||
-        WEXITSTATUS(status) == SRUN_ERROR)
+    status = subprocess_wait(pid);
+    if (!WIFEXITED(status) || WEXITSTATUS(status) == SRUN_ERROR)
         return -1;
     return WEXITSTATUS(status);
 }

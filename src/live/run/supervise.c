@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/os/shell.h"
+#include "base/os/subprocess.h"
 #include "net/wire/join.h"
 
 #include <errno.h>
@@ -13,7 +14,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
@@ -53,7 +53,6 @@ add_signal(sigset_t *set, int signum)
 static void
 take_signals(struct parent *p)
 {
-    signal(SIGCHLD, SIG_DFL); /* if ignored, waitpid would return no status */
     sigemptyset(&p->waited);
     sigaddset(&p->waited, SIGCHLD);
     for (size_t i = 0; i < ARRAY_LEN(ending); i++)
@@ -73,16 +72,13 @@ become_coordinator(const struct parent *p, pid_t parent)
     static const struct timespec now = {0, 0};
 
     setpgid(0, 0);
-    /* SIGTERM reports the parent's death; if it were ignored, the run would
-     * continue without supervision. */
-    signal(SIGTERM, SIG_DFL);
-    if (prctl(PR_SET_PDEATHSIG, SIGTERM) != 0 || getppid() != parent)
-        _exit(ERR_SYS);
     /* The terminal may be set up to stop a background group that writes. */
     signal(SIGTTOU, SIG_IGN);
     /* Drop signals sent to the old group: the parent forwards them. */
     while (sigtimedwait(&p->waited, NULL, &now) > 0)
         ;
+    if (getppid() != parent) /* one of them may have reported its death */
+        _exit(ERR_SYS);
     sigprocmask(SIG_SETMASK, &p->before, NULL);
 }
 
@@ -106,8 +102,7 @@ start(struct parent *p, struct err *err)
 
     if (pipe2(fd, O_CLOEXEC | O_NONBLOCK) != 0)
         return err_errno(err, "pipe");
-    fflush(NULL);
-    p->child = fork();
+    p->child = subprocess_fork(SIGTERM);
     if (p->child < 0) {
         err_errno(err, "fork");
         close(fd[0]);

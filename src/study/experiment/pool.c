@@ -5,6 +5,7 @@
 #include "base/err.h"
 #include "base/fs.h"
 #include "base/mem.h"
+#include "base/os/subprocess.h"
 #include "core/policy/watchdog.h"
 #include "study/experiment/experiment.h"
 
@@ -14,7 +15,6 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -33,22 +33,11 @@ struct pool {
     struct pollfd *pipes; /* [n]; fd -1: none */
 };
 
-/* Waits for a process; returns its status, as from waitpid. */
-static int
-reap(pid_t pid)
-{
-    int status = 0;
-
-    while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
-        continue;
-    return status;
-}
-
 static int
 free_slot(struct pool *p, unsigned i)
 {
     struct slot *s = &p->slot[i];
-    int status = reap(s->pid);
+    int status = subprocess_wait(s->pid);
 
     close(p->pipes[i].fd);
     p->pipes[i].fd = -1;
@@ -103,22 +92,6 @@ run_cell(const struct experiment *s, const struct cell *c)
                      json_text(err.text));
 }
 
-/* Like fork, but the child is killed when its parent ends. */
-static pid_t
-fork_child(struct err *err)
-{
-    pid_t parent = getpid(), pid;
-
-    fflush(NULL); /* or the child would write its copy, too */
-    pid = fork();
-    if (pid < 0)
-        err_errno(err, "fork");
-    if (pid == 0 &&
-        (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != parent))
-        _exit(ERR_SYS);
-    return pid;
-}
-
 static _Noreturn void
 run_child(const struct experiment *s, const struct cell *c, int fd)
 {
@@ -134,13 +107,14 @@ int
 pool_prepare(const struct experiment *s, const struct tuning *tuning,
              struct err *err)
 {
-    pid_t pid = fork_child(err);
+    pid_t pid = subprocess_fork(SIGKILL);
 
     if (pid == 0)
         _exit(virtual_prepare(s, tuning, NULL) == 0 ? 0 : ERR_FAIL);
-    if (pid > 0)
-        (void)reap(pid);
-    return pid > 0 ? 0 : -1;
+    if (pid < 0)
+        return err_errno(err, "fork");
+    (void)subprocess_wait(pid);
+    return 0;
 }
 
 struct pool *
@@ -175,8 +149,9 @@ pool_start(struct pool *p, struct cell *c, struct err *err)
         i++;
     if (pipe2(ends, O_CLOEXEC) != 0)
         return err_errno(err, "pipe2");
-    p->slot[i].pid = fork_child(err);
+    p->slot[i].pid = subprocess_fork(SIGKILL);
     if (p->slot[i].pid < 0) {
+        err_errno(err, "fork");
         close(ends[0]);
         close(ends[1]);
         return -1;

@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/os/subprocess.h"
 #include "base/str.h"
 
 #include <errno.h>
@@ -13,7 +14,6 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -58,18 +58,13 @@ close_fd(int *fd)
 
 /* -d ignores the user's settings, so that reports look the same everywhere. */
 static _Noreturn void
-become_gnuplot(int in, int out, int errors, pid_t parent)
+become_gnuplot(int in, int out, int errors)
 {
-    static char name[] = PROGRAM, defaults[] = "-d";
-    char *argv[] = {name, defaults, NULL};
+    static const char *const argv[] = {PROGRAM, "-d", NULL};
 
-    if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != parent ||
-        dup2(in, STDIN_FILENO) < 0 || dup2(out, STDOUT_FILENO) < 0 ||
-        dup2(errors, STDERR_FILENO) < 0)
-        _exit(126);
     setenv("LC_ALL", "C", 1);
     unsetenv("GNUTERM");
-    execvp(PROGRAM, argv);
+    subprocess_exec(PROGRAM, argv, in, out, errors);
     _exit(127);
 }
 
@@ -79,16 +74,15 @@ static int
 start(struct pipes *p, struct err *err)
 {
     int in[2] = {-1, -1}, out[2] = {-1, -1}, messages[2] = {-1, -1};
-    pid_t parent = getpid();
     int r = -1;
 
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, in) != 0 ||
         pipe2(out, O_CLOEXEC) != 0 || pipe2(messages, O_CLOEXEC) != 0) {
         err_errno(err, PROGRAM);
-    } else if ((p->pid = fork()) < 0) {
+    } else if ((p->pid = subprocess_fork(SIGKILL)) < 0) {
         err_errno(err, "fork");
     } else if (p->pid == 0) {
-        become_gnuplot(in[0], out[1], messages[1], parent);
+        become_gnuplot(in[0], out[1], messages[1]);
     } else {
         p->in = in[1];
         p->out = out[0];
@@ -186,15 +180,14 @@ gnuplot_draw(const char *script, size_t n, int max_seconds, struct buf *to,
                       .left = n,
                       .messages = BUF_INIT(MAX_MESSAGES),
                       .to = to};
-    int status = 0, r;
+    int status, r;
 
     if (start(&p, err) != 0)
         return -1;
     r = transfer(&p, clock_now_ns() + max_seconds * NS_PER_S, err);
     if (r != 0)
         kill(p.pid, SIGKILL);
-    while (waitpid(p.pid, &status, 0) < 0 && errno == EINTR)
-        ;
+    status = subprocess_wait(p.pid);
     if (r == 0 && (!WIFEXITED(status) || WEXITSTATUS(status) != 0))
         r = set_error(&p.messages, status, err);
     close_fd(&p.in);
