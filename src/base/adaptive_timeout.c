@@ -2,21 +2,13 @@
 #include "base/adaptive_timeout.h"
 
 #include "base/clock.h"
+#include "base/sort.h"
 #include "base/str.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 /* Factor from the MAD to the standard deviation of a normal distribution. */
 #define MAD_SCALE 1.4826
-
-static int
-compare(const void *a, const void *b)
-{
-    const int64_t *x = a, *y = b;
-
-    return (*x > *y) - (*x < *y);
-}
 
 static unsigned
 count(const struct adaptive_timeout *h)
@@ -28,7 +20,7 @@ count(const struct adaptive_timeout *h)
 static int64_t
 median(int64_t *v, unsigned n)
 {
-    qsort(v, n, sizeof *v, compare);
+    sort_i64(v, n);
     return n % 2 ? v[n / 2] : v[n / 2 - 1] + (v[n / 2] - v[n / 2 - 1]) / 2;
 }
 

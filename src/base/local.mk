@@ -23,6 +23,7 @@ libebsp_a_SOURCES += \
 	src/base/rd.c src/base/rd.h \
 	src/base/rng.c src/base/rng.h \
 	src/base/shortage.c src/base/shortage.h \
+	src/base/sort.c src/base/sort.h \
 	src/base/str.c src/base/str.h \
 	src/base/str_show.c \
 	src/base/synonym.c src/base/synonym.h \

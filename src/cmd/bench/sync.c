@@ -9,6 +9,7 @@
 #include "base/fs.h"
 #include "base/mem.h"
 #include "base/os/subprocess.h"
+#include "base/sort.h"
 #include "cmd/cmd.h"
 #include "cmd/options/numbers.h"
 #include "core/rundir/events_read.h"
@@ -131,14 +132,6 @@ train(const struct options *o, const char *job, const char *run,
     return err_set(err, ERR_FAIL, "ebsp train has failed, see above");
 }
 
-static int
-by_value(const void *a, const void *b)
-{
-    const double *x = a, *y = b;
-
-    return (*x > *y) - (*x < *y);
-}
-
 /* Reads the times between updates, sorted. */
 static int
 read_rounds(const char *path, double *s, size_t cap, size_t *n, struct err *err)
@@ -161,7 +154,7 @@ read_rounds(const char *path, double *s, size_t cap, size_t *n, struct err *err)
     events_reader_close(&r);
     if (more == 0 && *n == 0)
         return err_set(err, ERR_FAIL, "%s: no updates in it", path);
-    qsort(s, *n, sizeof *s, by_value);
+    sort_reals(s, *n);
     return more;
 }
 

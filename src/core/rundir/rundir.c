@@ -8,6 +8,7 @@
 #include "base/json.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/sort.h"
 #include "base/str.h"
 #include "base/text.h"
 #include "core/job/models/models.h"
@@ -301,14 +302,6 @@ rundir_best(const char *run)
     return fs_join(run, "best.safetensors");
 }
 
-static int
-by_version(const void *a, const void *b)
-{
-    const uint64_t *x = a, *y = b;
-
-    return (*x > *y) - (*x < *y);
-}
-
 int
 rundir_list_checkpoints(const char *run, uint64_t **version, size_t *n,
                         struct err *err)
@@ -327,7 +320,7 @@ rundir_list_checkpoints(const char *run, uint64_t **version, size_t *n,
     fs_names_free(names, n_names);
     if (!*version)
         return err_nomem(err);
-    qsort(*version, *n, sizeof **version, by_version);
+    sort_u64(*version, *n);
     return 0;
 }
 

@@ -13,13 +13,13 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/os/thread_pool.h"
+#include "base/sort.h"
 #include "base/vec.h"
 #include "core/store/store_impl.h"
 
 #include <ebsp/policy.h>
 
 #include <math.h>
-#include <stdlib.h>
 #include <string.h>
 
 /* Numbers of each push at a time: those of all pushes stay in the cache. */
@@ -257,14 +257,6 @@ measure_push(void *ctx, unsigned i)
     s->aggregator->distance[i] = isnan(square) ? INFINITY : sqrt(square);
 }
 
-static int
-compare(const void *a, const void *b)
-{
-    double x = *(const double *)a, y = *(const double *)b;
-
-    return (x > y) - (x < y);
-}
-
 /* Measures the distance of each push from `sum`.  Returns the median of m
  * distances, of which those that no push has are 0. */
 static double
@@ -275,7 +267,7 @@ measure(struct store *s, size_t m)
     thread_pool_run(s->pool, (unsigned)s->n_added, measure_push, s);
     for (size_t i = 0; i < m; i++)
         a->sorted[i] = i < s->n_added ? a->distance[i] : 0;
-    qsort(a->sorted, m, sizeof *a->sorted, compare);
+    sort_reals(a->sorted, m);
     return (a->sorted[(m - 1) / 2] + a->sorted[m / 2]) / 2;
 }
 

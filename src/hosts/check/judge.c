@@ -3,6 +3,7 @@
  * warning what would make it slow or may fail later. */
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/sort.h"
 #include "base/str.h"
 #include "hosts/check/check.h"
 #include "net/wire/join.h"
@@ -10,7 +11,6 @@
 #include <inttypes.h>
 #include <math.h>
 #include <stdarg.h>
-#include <stdlib.h>
 #include <string.h>
 
 #define MAX_CLOCK_S   1.0
@@ -97,14 +97,6 @@ check_clock(struct check_node *n, int64_t sent_ns, int64_t there_ns,
     n->clock_error_s = way / 2;
 }
 
-static int
-compare(const void *a, const void *b)
-{
-    const double *x = a, *y = b;
-
-    return (*x > *y) - (*x < *y);
-}
-
 double
 check_median(const double *v, size_t n)
 {
@@ -115,7 +107,7 @@ check_median(const double *v, size_t n)
         if (!isnan(v[i]))
             sorted[k++] = v[i];
     if (k > 0) {
-        qsort(sorted, k, sizeof *sorted, compare);
+        sort_reals(sorted, k);
         median = sorted[(k - 1) / 2];
     }
     mem_free(sorted);

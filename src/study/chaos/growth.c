@@ -3,11 +3,11 @@
 
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/sort.h"
 #include "base/str.h"
 
 #include <inttypes.h>
 #include <stdbool.h>
-#include <stdlib.h>
 
 int
 growth_add(struct growth *g, const struct growth_sample *s, struct err *err)
@@ -33,20 +33,12 @@ growth_release(struct growth *g)
     *g = (struct growth){0};
 }
 
-static int
-by_size(const void *x, const void *y)
-{
-    const uint64_t *a = x, *b = y;
-
-    return *a < *b ? -1 : *a > *b;
-}
-
 /* Descriptors: the minimum, because some samples include a file that is open
  * for a moment.  Memory: the median, because it goes up and down. */
 static uint64_t
 get_typical(uint64_t *v, size_t n, bool memory)
 {
-    qsort(v, n, sizeof *v, by_size);
+    sort_u64(v, n);
     return memory ? v[n / 2] : v[0];
 }
 

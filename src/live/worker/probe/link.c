@@ -12,12 +12,12 @@
 #include "base/mem.h"
 #include "base/rd.h"
 #include "base/rng.h"
+#include "base/sort.h"
 #include "base/str.h"
 #include "live/worker/probe/probe_impl.h"
 #include "net/io/conn.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #define MAX_BULK   ((uint32_t)16 << 20)
@@ -250,20 +250,12 @@ send_bulk(struct links *l, uint32_t n)
     buf_release(&body);
 }
 
-static int
-compare(const void *a, const void *b)
-{
-    const int64_t *x = a, *y = b;
-
-    return (*x > *y) - (*x < *y);
-}
-
 static void
 end_rounds(struct links *l)
 {
     struct asking *a = &l->a;
 
-    qsort(a->round_ns, a->n_rounds, sizeof *a->round_ns, compare);
+    sort_i64(a->round_ns, a->n_rounds);
     a->median_ns = a->round_ns[a->n_rounds / 2];
     probe_print("rtt_s", "%.9f", (double)a->median_ns / NS_PER_S);
     probe_print("rtt_min_s", "%.9f", (double)a->round_ns[0] / NS_PER_S);

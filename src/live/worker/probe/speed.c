@@ -6,6 +6,7 @@
 #include "base/fs.h"
 #include "base/json.h"
 #include "base/mem.h"
+#include "base/sort.h"
 #include "base/str.h"
 #include "base/vec.h"
 #include "core/step/network.h"
@@ -15,7 +16,6 @@
 #include <ebsp/policy.h>
 
 #include <inttypes.h>
-#include <stdlib.h>
 #include <string.h>
 
 #define MEASURE_NS (NS_PER_S / 2) /* least time to measure */
@@ -169,14 +169,6 @@ speed_probe_open_data(struct speed_probe *s, struct err *err)
 
 /* ---- computing ----------------------------------------------------------- */
 
-static int
-compare(const void *a, const void *b)
-{
-    const int64_t *x = a, *y = b;
-
-    return (*x > *y) - (*x < *y);
-}
-
 /* Computes one step on the i-th mini-batch of the first epoch, which
  * repeats. */
 static int
@@ -221,7 +213,7 @@ speed_probe_run(struct speed_probe *s, struct err *err)
         n++;
         spent = clock_now_ns() - start;
     }
-    qsort(s->step_ns, n, sizeof *s->step_ns, compare);
+    sort_i64(s->step_ns, n);
     probe_print("steps", "%zu", n);
     median = s->step_ns[n / 2];
     probe_print("step_s", "%.9f", (double)median / NS_PER_S);
