@@ -124,8 +124,10 @@ json_t *jcur_steps(const struct jcur *c);
 bool jcur_position(const struct jcur *c, bool of_key, int *line, int *column);
 
 /* These accept any value, and NULL.  The first returns "" unless the key has a
- * string, and the second compares the key "type". */
+ * string, the second NAN unless it has a number, and the third compares the key
+ * "type". */
 const char *json_get_text(const json_t *object, const char *key);
+double json_get_number(const json_t *object, const char *key);
 bool json_is_type(const json_t *object, const char *type);
 
 /* A new string; escapes bytes that are not UTF-8 (a path may have any) as

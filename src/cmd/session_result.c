@@ -15,14 +15,6 @@
 #include <stdio.h>
 #include <string.h>
 
-static const char *
-text(const json_t *summary, const char *key)
-{
-    const char *s = json_string_value(json_object_get(summary, key));
-
-    return s ? s : "";
-}
-
 /* Shows what the policy gained over bsp.  Only a hint: prints nothing when
  * the simulation fails, or when computing times do not explain the run,
  * because links were slow or workers lost.  Nor when workers computed only
@@ -76,14 +68,14 @@ print_verdict(const json_t *summary)
 static void
 print_best(const struct train *t, const json_t *best)
 {
-    const char *of = text(best, "of");
+    const char *of = json_get_text(best, "of");
     char score[96];
 
     printf("the best model is kept, that of epoch %.4g: %s %s\n",
-           train_get_number(best, "epoch"), of,
+           json_get_number(best, "epoch"), of,
            evaluation_text(score, t->data, of,
-                           train_get_number(best, "accuracy"),
-                           train_get_number(best, "loss")));
+                           json_get_number(best, "accuracy"),
+                           json_get_number(best, "loss")));
 }
 
 /* Prints what guessing reaches, and warns if the model does no better. */
@@ -118,11 +110,11 @@ print_baseline(const struct train *t, double accuracy, double loss)
 static void
 warn_of_setback(const struct train *t, const json_t *summary)
 {
-    if (!*text(summary, "setback"))
+    if (!*json_get_text(summary, "setback"))
         return;
     fflush(stdout);
     fprintf(stderr, "%s: warning: %s%s\n", t->options->command,
-            text(summary, "setback"),
+            json_get_text(summary, "setback"),
             t->data
                 ? "; with --set data.validation=0.1 a run keeps its best model"
                 : "");
@@ -133,9 +125,9 @@ print_scores(const struct train *t, const json_t *summary,
              const struct train_session *s)
 {
     char text[96];
-    double accuracy = train_get_number(summary, "test_accuracy");
-    double loss = train_get_number(summary, "test_loss");
-    double worst = train_get_number(summary, "test_worst");
+    double accuracy = json_get_number(summary, "test_accuracy");
+    double loss = json_get_number(summary, "test_loss");
+    double worst = json_get_number(summary, "test_worst");
     const json_t *best = json_object_get(summary, "best_model");
 
     if (json_is_object(best))
@@ -166,14 +158,15 @@ print_models(const struct train *t, const json_t *models)
         const json_t *v = json_array_get(models, m);
         const struct train one = {.options = t->options,
                                   .data = t->models[m].data};
-        double epochs = train_get_number(v, "epochs");
+        double epochs = json_get_number(v, "epochs");
         char name[STR_SHOWN], why[STR_SHOWN], wall[32];
 
         printf("model %s: %.4g epoch%s in %s%s%s\n",
-               str_show(name, text(v, "name")), epochs, epochs == 1 ? "" : "s",
-               str_duration(wall, train_get_number(v, "wall_seconds")),
-               *text(v, "stopped") ? ", " : "",
-               str_show(why, text(v, "stopped")));
+               str_show(name, json_get_text(v, "name")), epochs,
+               epochs == 1 ? "" : "s",
+               str_duration(wall, json_get_number(v, "wall_seconds")),
+               *json_get_text(v, "stopped") ? ", " : "",
+               str_show(why, json_get_text(v, "stopped")));
         print_scores(&one, v, &unknown);
     }
 }
@@ -183,8 +176,8 @@ print_models(const struct train *t, const json_t *models)
 static void
 print_told(const struct train *t, const json_t *summary)
 {
-    double accuracy = train_get_number(summary, "test_accuracy");
-    double loss = train_get_number(summary, "test_loss");
+    double accuracy = json_get_number(summary, "test_accuracy");
+    double loss = json_get_number(summary, "test_loss");
 
     if (isfinite(accuracy))
         printf("test accuracy %.2f%%%s", 100 * accuracy,
@@ -200,9 +193,9 @@ print(const struct train *t, const char *run, const struct json_doc *doc,
 {
     static const char by_ctl[] = "stopped "; /* "by ebsp ctl" */
     const json_t *summary = doc->root;
-    const char *why = text(summary, "stopped");
-    double samples = train_get_number(summary, "samples");
-    double lost = train_get_number(summary, "workers_lost");
+    const char *why = json_get_text(summary, "stopped");
+    double samples = json_get_number(summary, "samples");
+    double lost = json_get_number(summary, "workers_lost");
     struct buf command = BUF_INIT(1 << 16);
     char wall[32], rate[32], shown[STR_SHOWN];
 
@@ -213,13 +206,13 @@ print(const struct train *t, const char *run, const struct json_doc *doc,
     printf(
         "%.0f samples in %s (%s samples/s), %.0f updates, policy %s, "
         "waiting %.1f%%%s, max staleness %.0f\n",
-        samples, str_duration(wall, train_get_number(summary, "wall_seconds")),
-        rate_text(rate, train_get_number(summary, "samples_per_second")),
-        train_get_number(summary, "updates"), text(summary, "policy"),
-        100 * train_get_number(summary, "waiting_share"),
+        samples, str_duration(wall, json_get_number(summary, "wall_seconds")),
+        rate_text(rate, json_get_number(summary, "samples_per_second")),
+        json_get_number(summary, "updates"), json_get_text(summary, "policy"),
+        100 * json_get_number(summary, "waiting_share"),
         json_is_true(json_object_get(summary, "resumed")) ? " since the resume"
                                                           : "",
-        train_get_number(summary, "max_staleness"));
+        json_get_number(summary, "max_staleness"));
     if (lost > 0)
         printf("%.0f worker%s lost on the way, see %s/log\n", lost,
                lost == 1 ? " was" : "s were", str_show(shown, run));

@@ -195,7 +195,7 @@ cells_are_compared(void)
     bench = experiment_tabulate(&s, &e);
     if (!ok(bench != NULL, "bench.json %s", e.text))
         return;
-    ok(near(result_get(against(bench, 1, "speedup"), "mean"), 2), "twice");
+    ok(near(json_get_number(against(bench, 1, "speedup"), "mean"), 2), "twice");
     is_str(verdict(bench, 1, "speedup"), "better", "faster is better");
     is_str(verdict(bench, 1, "samples_per_second"), "within noise",
            "1, 0.98, 0.96: the interval contains 1");
@@ -203,16 +203,17 @@ cells_are_compared(void)
            "no difference at all");
     is_str(verdict(bench, 2, "speedup"), "unknown",
            "no verdict on incomplete pairs");
-    ok(result_get(against(bench, 2, "speedup"), "left_out") == 1,
+    ok(json_get_number(against(bench, 2, "speedup"), "left_out") == 1,
        "what is left out is counted");
     g = json_array_get(json_object_get(bench, "groups"), 2);
-    ok(result_get(g, "runs") == 3 && result_get(g, "reached") == 2 &&
-           result_get(g, "censored") == 1 &&
-           result_get(json_object_get(g, "target_seconds"), "n") == 2,
+    ok(json_get_number(g, "runs") == 3 && json_get_number(g, "reached") == 2 &&
+           json_get_number(g, "censored") == 1 &&
+           json_get_number(json_object_get(g, "target_seconds"), "n") == 2,
        "a censored run is counted, not averaged");
-    ok(near(result_get(json_object_get(g, "best_accuracy"), "mean"),
+    ok(near(json_get_number(json_object_get(g, "best_accuracy"), "mean"),
             (0.9 + 0.9 + 0.8) / 3) &&
-           near(result_get(json_object_get(g, "final_accuracy"), "mean"), 0.8),
+           near(json_get_number(json_object_get(g, "final_accuracy"), "mean"),
+                0.8),
        "best and final accuracy");
     json_decref(bench);
     for (size_t i = 0; i < 9; i++) {
@@ -233,8 +234,9 @@ divergence_has_no_final_accuracy(void)
 
     json_array_append_new(curve, result_point(1, 10, 1, 0.5));
     r = result_failed(&why, curve);
-    ok(result_is(r, "diverged") && isnan(result_get(r, "final_accuracy")) &&
-           result_get(r, "best_accuracy") == 0.5 &&
+    ok(result_is(r, "diverged") &&
+           isnan(json_get_number(r, "final_accuracy")) &&
+           json_get_number(r, "best_accuracy") == 0.5 &&
            result_time_to(r, 0.5) == 1 && isnan(result_time_to(r, 0.6)),
        "a run that diverged has a curve and no end");
     json_array_append_new(json_object_get(r, "curve"),

@@ -3,6 +3,7 @@
 #include "base/rate.h"
 #include "base/str.h"
 #include "cmd/bench/bench.h"
+#include "study/report/matrix.h"
 
 #include <math.h>
 #include <stdio.h>
@@ -11,21 +12,13 @@
 static double
 get(const json_t *group, const char *metric, const char *what)
 {
-    return result_get(json_object_get(group, metric), what);
+    return json_get_number(json_object_get(group, metric), what);
 }
 
 static long long
 count(const json_t *v, const char *key)
 {
     return (long long)json_integer_value(json_object_get(v, key));
-}
-
-static const char *
-word(const json_t *v, const char *key)
-{
-    const char *s = json_string_value(json_object_get(v, key));
-
-    return s ? s : "";
 }
 
 /* "0.912 +-0.004": the interval is symmetric. */
@@ -75,21 +68,18 @@ has_metric(const json_t *bench, const char *metric)
 
 /* How the tables show the "figure" of bench.json. */
 static const struct figure {
-    const char *name, *target, *final, *best; /* as in bench.json */
+    const struct matrix_figure *of;
     const char *titles, *difference, *unit;
-    double scale;
     int digits;
 } figures[] = {
-    {"accuracy", "target_accuracy", "final_accuracy", "best_accuracy",
-     "final %          best %", "final points", " %", 100, 2},
-    {"loss", "target_loss", "final_loss", "best_loss",
-     "final loss       best loss", "final loss", "", 1, 4},
+    {&matrix_accuracy, "final %          best %", "final points", " %", 2},
+    {&matrix_loss, "final loss       best loss", "final loss", "", 4},
 };
 
 static const struct figure *
 get_figure(const json_t *bench)
 {
-    return &figures[!strcmp(word(bench, "figure"), figures[1].name)];
+    return &figures[!strcmp(json_get_text(bench, "figure"), matrix_loss.name)];
 }
 
 static void
@@ -97,8 +87,8 @@ print_scores(FILE *to, const json_t *g, const struct figure *f)
 {
     char final[48], best[48];
 
-    put_mean(final, sizeof final, g, f->final, f->scale, f->digits);
-    put_mean(best, sizeof best, g, f->best, f->scale, f->digits);
+    put_mean(final, sizeof final, g, f->of->final, f->of->scale, f->digits);
+    put_mean(best, sizeof best, g, f->of->best, f->of->scale, f->digits);
     fprintf(to, "%15s %15s", final, best);
 }
 
@@ -118,7 +108,7 @@ print_rows(FILE *to, const json_t *bench, const char *scenario,
            const char *convention)
 {
     const struct figure *f = get_figure(bench);
-    bool target = !isnan(result_get(bench, f->target));
+    bool target = !isnan(json_get_number(bench, f->of->target));
     bool peers = has_metric(bench, "distance");
     int width = get_policy_width(bench);
     size_t i;
@@ -135,8 +125,8 @@ print_rows(FILE *to, const json_t *bench, const char *scenario,
         char time[48], rate[48], wait[48], stale[48];
         char bytes[32] = "-";
 
-        if (strcmp(word(g, "scenario"), scenario) != 0 ||
-            strcmp(word(g, "convention"), convention) != 0)
+        if (strcmp(json_get_text(g, "scenario"), scenario) != 0 ||
+            strcmp(json_get_text(g, "convention"), convention) != 0)
             continue;
         put_mean(time, sizeof time, g, "target_seconds", 1, 1);
         put_mean(rate, sizeof rate, g, "samples_per_second", 1,
@@ -148,7 +138,7 @@ print_rows(FILE *to, const json_t *bench, const char *scenario,
                  get(g, "max_staleness", "mean"));
         if (!isnan(get(g, "bytes", "mean")))
             (void)str_bytes(bytes, get(g, "bytes", "mean"));
-        fprintf(to, "  %-*s %5lld ", width, word(g, "policy"),
+        fprintf(to, "  %-*s %5lld ", width, json_get_text(g, "policy"),
                 count(g, "runs"));
         if (target)
             fprintf(to, "%14s (%lld/%lld) ", time, count(g, "reached"),
@@ -179,8 +169,8 @@ static void
 put_pairs(char *to, size_t cap, const json_t *pairs, double scale, int digits,
           const char *unit)
 {
-    double mean = result_get(pairs, "mean") * scale;
-    const char *verdict = word(pairs, "verdict");
+    double mean = json_get_number(pairs, "mean") * scale;
+    const char *verdict = json_get_text(pairs, "verdict");
     long long left_out = count(pairs, "left_out");
     char why[48] = "";
 
@@ -195,12 +185,12 @@ put_pairs(char *to, size_t cap, const json_t *pairs, double scale, int digits,
         snprintf(why, sizeof why, "one pair");
     else
         snprintf(why, sizeof why, "%s", verdict);
-    if (isnan(result_get(pairs, "low")))
+    if (isnan(json_get_number(pairs, "low")))
         snprintf(to, cap, "%.*f%s %s", digits, mean, unit, why);
     else
         snprintf(to, cap, "%.*f%s (%.*f .. %.*f) %s", digits, mean, unit,
-                 digits, result_get(pairs, "low") * scale, digits,
-                 result_get(pairs, "high") * scale, why);
+                 digits, json_get_number(pairs, "low") * scale, digits,
+                 json_get_number(pairs, "high") * scale, why);
 }
 
 static void
@@ -208,7 +198,7 @@ print_pairs(FILE *to, const json_t *bench, const char *scenario,
             const char *convention)
 {
     const struct figure *f = get_figure(bench);
-    bool target = !isnan(result_get(bench, f->target));
+    bool target = !isnan(json_get_number(bench, f->of->target));
     int width = get_policy_width(bench);
     size_t i;
     json_t *g;
@@ -216,23 +206,23 @@ print_pairs(FILE *to, const json_t *bench, const char *scenario,
     if (json_array_size(json_object_get(bench, "policies")) < 2)
         return;
     fprintf(to, "  against %s, pairs of the same seed (95 %% intervals):\n",
-            word(bench, "baseline"));
+            json_get_text(bench, "baseline"));
     json_array_foreach(json_object_get(bench, "groups"), i, g)
     {
         const json_t *a = json_object_get(g, "against");
         char speedup[96], rate[96], final[96];
 
-        if (strcmp(word(g, "scenario"), scenario) != 0 ||
-            strcmp(word(g, "convention"), convention) != 0 ||
+        if (strcmp(json_get_text(g, "scenario"), scenario) != 0 ||
+            strcmp(json_get_text(g, "convention"), convention) != 0 ||
             !json_is_object(a))
             continue;
         put_pairs(speedup, sizeof speedup, json_object_get(a, "speedup"), 1, 2,
                   "x");
         put_pairs(rate, sizeof rate, json_object_get(a, "samples_per_second"),
                   1, 2, "x");
-        put_pairs(final, sizeof final, json_object_get(a, f->final), f->scale,
-                  f->digits, "");
-        fprintf(to, "  %-*s", width, word(g, "policy"));
+        put_pairs(final, sizeof final, json_object_get(a, f->of->final),
+                  f->of->scale, f->digits, "");
+        fprintf(to, "  %-*s", width, json_get_text(g, "policy"));
         if (target)
             fprintf(to, " to target %s;", speedup);
         fprintf(to, " samples/s %s; %s %s\n", rate, f->difference, final);
@@ -244,30 +234,31 @@ bench_print(FILE *to, const json_t *bench)
 {
     const json_t *conventions = json_object_get(bench, "conventions");
     const struct figure *f = get_figure(bench);
-    double target = result_get(bench, f->target);
+    double target = json_get_number(bench, f->of->target);
     char shown[STR_SHOWN];
     size_t i, k;
     json_t *scenario, *convention;
 
-    fprintf(to, "%s, %s time", str_show(shown, word(bench, "job")),
-            strcmp(word(bench, "mode"), "live") ? "virtual" : "real");
+    fprintf(to, "%s, %s time", str_show(shown, json_get_text(bench, "job")),
+            strcmp(json_get_text(bench, "mode"), "live") ? "virtual" : "real");
     if (!isnan(target))
-        fprintf(to, ", target %s %g%s", f->name, f->scale * target, f->unit);
-    else if (!isnan(result_get(bench, "target_accuracy")))
+        fprintf(to, ", target %s %g%s", f->of->name, f->of->scale * target,
+                f->unit);
+    else if (!isnan(json_get_number(bench, "target_accuracy")))
         fputs(", no target: data without classes need --target-loss", to);
     fputc('\n', to);
     json_array_foreach(json_object_get(bench, "scenarios"), i, scenario)
     {
         json_array_foreach(conventions, k, convention)
         {
-            const char *name = word(scenario, "name");
+            const char *name = json_get_text(scenario, "name");
             const char *how = json_string_value(convention);
 
             fprintf(to, "\n%s", name);
             if (strcmp(how, "job") != 0)
                 fprintf(to, ", rate by %s", how);
             fprintf(to, ": %s\n",
-                    str_show(shown, word(scenario, "description")));
+                    str_show(shown, json_get_text(scenario, "description")));
             print_rows(to, bench, name, how);
             print_pairs(to, bench, name, how);
         }

@@ -56,7 +56,7 @@ on_end(void *ctx, const struct cell *c)
     int64_t now = clock_now_ns();
     double took = (double)(now - c->begin_ns) / 1e9;
     double spent = (double)(now - t->begin_ns) / 1e9;
-    double accuracy = result_get(c->result, "final_accuracy");
+    double accuracy = json_get_number(c->result, "final_accuracy");
     const char *status =
         json_string_value(json_object_get(c->result, "status"));
     const char *why = json_string_value(json_object_get(c->result, "failure"));
@@ -72,7 +72,8 @@ on_end(void *ctx, const struct cell *c)
     if (why)
         fprintf(stderr, "%s: %s", status, str_show(shown, why));
     else if (isnan(accuracy))
-        fprintf(stderr, "test loss %.4f", result_get(c->result, "final_loss"));
+        fprintf(stderr, "test loss %.4f",
+                json_get_number(c->result, "final_loss"));
     else
         fprintf(stderr, "accuracy %.2f%%", 100 * accuracy);
     fprintf(stderr, ", took %s", str_duration(seconds, took));

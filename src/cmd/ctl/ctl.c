@@ -169,23 +169,15 @@ print_remove(const struct ctl *c, const json_t *a)
     printf("worker %llu was asked to leave\n", (unsigned long long)c->rank);
 }
 
-static const char *
-get_text(const json_t *a, const char *key)
-{
-    const char *text = json_string_value(json_object_get(a, key));
-
-    return text ? text : "";
-}
-
 static void
 print_invite(const struct ctl *c, const json_t *a)
 {
     char name[STR_SHOWN], file[STR_SHOWN];
 
     if (strcmp(c->arg, "-") == 0)
-        fputs(get_text(a, "invitation"), stdout);
+        fputs(json_get_text(a, "invitation"), stdout);
     else
-        printf("%s is in %s\n", str_show(name, get_text(a, "name")),
+        printf("%s is in %s\n", str_show(name, json_get_text(a, "name")),
                str_show(file, c->arg));
 }
 
@@ -196,7 +188,7 @@ print_revoke(const struct ctl *c, const json_t *a)
     char shown[STR_SHOWN];
 
     (void)c;
-    printf("%s is revoked\n", str_show(shown, get_text(a, "invitation")));
+    printf("%s is revoked\n", str_show(shown, json_get_text(a, "invitation")));
     for (size_t i = 0; i < json_array_size(joiners); i++) {
         const char *name = json_string_value(json_array_get(joiners, i));
 
@@ -449,7 +441,7 @@ static int
 save_invitation(const char *path, json_t *answer, struct buf *text,
                 struct err *err)
 {
-    const char *line = get_text(answer, "invitation");
+    const char *line = json_get_text(answer, "invitation");
     struct invitation v;
     int r = invitation_parse(&v, line, strlen(line), err);
 

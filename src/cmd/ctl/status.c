@@ -14,14 +14,6 @@
 
 /* ---- values, which the answer may lack ----------------------------------- */
 
-static double
-number(const json_t *v, const char *key)
-{
-    const json_t *x = json_object_get(v, key);
-
-    return json_is_number(x) ? json_number_value(x) : NAN;
-}
-
 static unsigned long long
 count(const json_t *v, const char *key)
 {
@@ -56,7 +48,7 @@ static const char *
 decimal(char to[CELL], const json_t *v, const char *key, int digits,
         double factor, const char *unit)
 {
-    double x = number(v, key) * factor;
+    double x = json_get_number(v, key) * factor;
 
     if (isnan(x))
         (void)str_printf(to, CELL, "-");
@@ -68,7 +60,7 @@ decimal(char to[CELL], const json_t *v, const char *key, int digits,
 static const char *
 duration(char to[CELL], const json_t *v, const char *key)
 {
-    double x = number(v, key);
+    double x = json_get_number(v, key);
 
     if (isnan(x))
         return "-";
@@ -106,7 +98,7 @@ static void
 print_run(FILE *to, const json_t *v)
 {
     const json_t *models = json_object_get(v, "models");
-    double rate = number(v, "samples_per_second");
+    double rate = json_get_number(v, "samples_per_second");
     char a[CELL], b[CELL], c[CELL], d[CELL];
 
     print_text(to, "run         ", v, "run");
@@ -163,8 +155,8 @@ print_worker(FILE *to, const json_t *v, int host_width)
             count(v, "clock"), pair(heard, v, "last_heard", "silence_limit", 1),
             pair(iteration, v, "iteration_median", "iteration_limit", 2),
             count(v, "restarts"), count(v, "bad_pushes"));
-    if (!isnan(number(v, "share")))
-        fprintf(to, "  share %.0f", number(v, "share"));
+    if (!isnan(json_get_number(v, "share")))
+        fprintf(to, "  share %.0f", json_get_number(v, "share"));
     fputc('\n', to);
 }
 

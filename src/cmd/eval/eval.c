@@ -201,14 +201,6 @@ open_other(struct model *m, const json_t *learned, struct dataset **d,
     return 0;
 }
 
-static bool
-has_type(const json_t *learned, const char *name)
-{
-    const char *type = json_string_value(json_object_get(learned, "type"));
-
-    return type && strcmp(type, name) == 0;
-}
-
 /* Opens the test samples of the model's data. If --data names a table whose
  * means or words differ from the model's, it is another table, and all its rows
  * are used. Another folder of photos cannot be recognized in that way. */
@@ -217,14 +209,15 @@ open_test(const struct options *o, struct model *m, const json_t *learned,
           struct dataset **d, struct augment_config *augment, struct err *err)
 {
     struct err why = ERR_INIT;
-    int r = (has_type(learned, "npy") || has_type(learned, "raw")) && o->data
+    int r = (json_is_type(learned, "npy") || json_is_type(learned, "raw")) &&
+                    o->data
                 ? open_other(m, learned, d, augment, &why)
                 : cmd_open_data(&m->job, d, augment, &why);
 
-    if (o->data && has_type(learned, "csv") &&
+    if (o->data && json_is_type(learned, "csv") &&
         (r != 0 || !json_equal(learned, (*d)->encoding)))
         return open_other(m, learned, d, augment, err);
-    if (o->data && has_type(learned, "images"))
+    if (o->data && json_is_type(learned, "images"))
         fputs("ebsp eval: note: the folder is split as for training; --all "
               "counts all photos\n",
               stderr);
@@ -270,15 +263,15 @@ open_data(const struct options *o, struct model *m, struct dataset **d,
     json_t *learned = m->encoding ? json_loads(m->encoding, 0, NULL) : NULL;
     int r;
 
-    if (((o->all || o->data) && has_type(learned, "images") &&
+    if (((o->all || o->data) && json_is_type(learned, "images") &&
          keep_range(&m->job, learned, err) != 0) ||
-        (has_type(learned, "text") &&
+        (json_is_type(learned, "text") &&
          keep_tokenizer(&m->job, learned, err) != 0))
         r = -1;
     else if (!o->all)
         r = open_test(o, m, learned, d, augment, err);
-    else if (has_type(learned, "csv") || has_type(learned, "images") ||
-             has_type(learned, "text"))
+    else if (json_is_type(learned, "csv") || json_is_type(learned, "images") ||
+             json_is_type(learned, "text"))
         r = open_other(m, learned, d, augment, err);
     else
         r = err_set(

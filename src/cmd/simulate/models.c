@@ -108,7 +108,7 @@ simulate_print_models(const json_t *models)
 {
     for (size_t m = 0; m < json_array_size(models); m++) {
         const json_t *v = json_array_get(models, m);
-        double accuracy = result_get(v, "test_accuracy");
+        double accuracy = json_get_number(v, "test_accuracy");
         char name[STR_SHOWN];
 
         printf("  %s: %s after %.2f seconds, ",
@@ -118,7 +118,7 @@ simulate_print_models(const json_t *models)
                    : "all epochs done",
                json_number_value(json_object_get(v, "seconds")));
         if (isnan(accuracy))
-            printf("test loss %.4f\n", result_get(v, "test_loss"));
+            printf("test loss %.4f\n", json_get_number(v, "test_loss"));
         else
             printf("accuracy %.2f%%\n", 100 * accuracy);
     }

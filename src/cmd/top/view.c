@@ -270,14 +270,6 @@ static const char *const state_names[] = {
     [RUN_RUNNING] = "running", [RUN_IDLE] = "idle",
 };
 
-static double
-get_number(const json_t *v, const char *key)
-{
-    const json_t *x = json_object_get(v, key);
-
-    return json_is_number(x) ? json_number_value(x) : NAN;
-}
-
 /* The coordinator's status of a rank, or NULL. */
 static const json_t *
 find_status(const struct top_source *s, uint32_t rank)
@@ -315,8 +307,8 @@ make_state(struct top_row *r, const struct run_stats_worker *w,
     if (!state)
         state = s->life <= TOP_DENIED ? state_names[w->state] : "-";
     str_escape(r->state, sizeof r->state, state, strlen(state));
-    r->heard = get_number(status, "last_heard");
-    r->limit = get_number(status, "silence_limit");
+    r->heard = json_get_number(status, "last_heard");
+    r->limit = json_get_number(status, "silence_limit");
 }
 
 static void

@@ -113,7 +113,5 @@ void train_add_old_files(const struct train *t, const char *run,
 /* Shows those lines if they apply. */
 void train_warn_of_old_files(const struct train *t, const char *run,
                              const struct coordinator *co, struct log *log);
-/* A number of summary.json; NAN when it has none. */
-double train_get_number(const json_t *summary, const char *key);
 
 #endif

@@ -26,18 +26,10 @@ chaos_judge(struct chaos_result *r, int which, enum chaos_verdict v,
     va_end(ap);
 }
 
-static double
-get_own_accuracy(const json_t *summary)
-{
-    const json_t *v = json_object_get(summary, "test_accuracy");
-
-    return json_is_number(v) ? json_number_value(v) : NAN;
-}
-
 static bool
 has_only_loss(const json_t *summary)
 {
-    return isnan(get_own_accuracy(summary)) &&
+    return isnan(json_get_number(summary, "test_accuracy")) &&
            json_is_number(json_object_get(summary, "test_loss"));
 }
 
@@ -53,7 +45,7 @@ read_accuracy(const json_t *summary, struct chaos_summary *to)
         const json_t *one = models ? json_array_get(models, m) : summary;
 
         if (!has_only_loss(one)) {
-            sum += get_own_accuracy(one);
+            sum += json_get_number(one, "test_accuracy");
             n++;
         }
     }

@@ -142,8 +142,6 @@ char *settings_checksum(const json_t *settings, const struct experiment *s,
 
 /* A result without measurements, with the reason: "diverged" or "failed". */
 json_t *result_failed(const struct err *why, json_t *curve);
-/* NAN when it is null or absent. */
-double result_get(const json_t *result, const char *key);
 /* null when v is not finite. */
 json_t *result_number(double v);
 bool result_is(const json_t *result, const char *status);

@@ -272,7 +272,7 @@ put_row(struct buf *b, const json_t *cell)
              json_integer_value(json_object_get(cell, "seed")),
              status ? status : "");
     for (size_t i = 0; i < ARRAY_LEN(columns); i++) {
-        double v = result_get(cell, columns[i]);
+        double v = json_get_number(cell, columns[i]);
 
         buf_adds(b, ",");
         if (isfinite(v))

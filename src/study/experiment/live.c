@@ -200,9 +200,10 @@ take_summary(struct live *l, const struct cell *c, const json_t *summary)
         "bytes_pushed",  "bytes_pulled", "bytes_exchanged",    "mean_staleness",
         "max_staleness", "workers_lost", "eval_seconds",       NULL};
     char *run = mem_printf("runs/%s", c->id);
-    json_t *v = json_pack("{s:s, s:n, s:s, s:o}", "status", "done", "failure",
-                          "run", run ? run : "", "seconds",
-                          result_number(result_get(summary, "wall_seconds")));
+    json_t *v =
+        json_pack("{s:s, s:n, s:s, s:o}", "status", "done", "failure", "run",
+                  run ? run : "", "seconds",
+                  result_number(json_get_number(summary, "wall_seconds")));
     int r = 0;
 
     for (int i = 0; v && same[i]; i++) {

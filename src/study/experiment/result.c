@@ -19,20 +19,10 @@ result_point(double seconds, uint64_t samples, double loss, double accuracy)
                      result_number(loss), "accuracy", result_number(accuracy));
 }
 
-double
-result_get(const json_t *result, const char *key)
-{
-    const json_t *v = json_object_get(result, key);
-
-    return json_is_number(v) ? json_number_value(v) : NAN;
-}
-
 bool
 result_is(const json_t *result, const char *status)
 {
-    const char *s = json_string_value(json_object_get(result, "status"));
-
-    return s && !strcmp(s, status);
+    return !strcmp(json_get_text(result, "status"), status);
 }
 
 int
@@ -45,11 +35,11 @@ result_take_curve(json_t *result, json_t *curve)
 
     json_array_foreach(curve, i, point)
     {
-        double accuracy = result_get(point, "accuracy");
+        double accuracy = json_get_number(point, "accuracy");
 
         best = fmax(best, accuracy); /* ignores a NAN */
         last = accuracy;
-        loss = result_get(point, "loss");
+        loss = json_get_number(point, "loss");
     }
     r |= json_object_set_new(result, "final_accuracy", result_number(last));
     r |= json_object_set_new(result, "final_loss", result_number(loss));
@@ -91,8 +81,8 @@ time_to(const json_t *result, const char *key, double sign, double target)
     target *= sign;
     json_array_foreach(json_object_get(result, "curve"), i, point)
     {
-        double a = sign * result_get(point, key);
-        double t = result_get(point, "seconds");
+        double a = sign * json_get_number(point, key);
+        double t = json_get_number(point, "seconds");
 
         if (a >= target)
             return before < target
@@ -123,6 +113,6 @@ result_get_best_loss(const json_t *result)
     double best = NAN;
 
     for (size_t i = 0; i < json_array_size(curve); i++)
-        best = fmin(best, result_get(json_array_get(curve, i), "loss"));
+        best = fmin(best, json_get_number(json_array_get(curve, i), "loss"));
     return best;
 }

@@ -24,7 +24,7 @@ get_final(const json_t *result, const char *key)
 
     if (n == 0 || result_is(result, "diverged"))
         return NAN;
-    return result_get(json_array_get(curve, n - 1), key);
+    return json_get_number(json_array_get(curve, n - 1), key);
 }
 
 /* A metric as in a cell of bench.json; NAN when unknown, and for a failed
@@ -41,12 +41,13 @@ measure(const struct experiment *s, const struct cell *c, const char *metric)
     if (!strcmp(metric, "best_loss"))
         return result_get_best_loss(c->result);
     if (metric == metrics[7])
-        return result_get(c->result, "bytes_pushed") +
-               result_get(c->result, "bytes_pulled") +
-               fmax(0, result_get(c->result, "bytes_exchanged")); /* or none */
+        return json_get_number(c->result, "bytes_pushed") +
+               json_get_number(c->result, "bytes_pulled") +
+               fmax(0, json_get_number(c->result,
+                                       "bytes_exchanged")); /* or none */
     if (!strcmp(metric, "own_accuracy") || !strcmp(metric, "distance"))
         return get_final(c->result, metric);
-    return result_get(c->result, metric);
+    return json_get_number(c->result, metric);
 }
 
 /* ---- a cell -------------------------------------------------------------- */

@@ -31,8 +31,8 @@ interval(struct page *p, const json_t *v,
          const char *(*show)(char *to, double v))
 {
     char text[HTML_NUMBER];
-    double mean = matrix_number(v, "mean");
-    double half = (matrix_number(v, "high") - matrix_number(v, "low")) / 2;
+    double mean = json_get_number(v, "mean");
+    double half = (json_get_number(v, "high") - json_get_number(v, "low")) / 2;
 
     if (half < 1e-9 * fabs(mean)) /* rounding error of equal values */
         half = 0;
@@ -63,20 +63,17 @@ show_points(char *to, double v)
 
 /* What the policies are judged by. */
 static const struct measure {
-    const char *name, *target, *final, *best; /* keys of bench.json */
+    const struct matrix_figure *of;
     const char *final_head, *difference_head, *best_head;
     const char *axis, *range, *unit, *time_title;
-    double scale;
     const char *(*show)(char *to, double v);
     const char *(*show_difference)(char *to, double v);
 } measures[] = {
-    {"accuracy", "target_accuracy", "final_accuracy", "best_accuracy",
-     "final accuracy", "difference, points", "best accuracy", "accuracy, %",
-     "[*:*<100]", "&#8239;%", "Time to the target accuracy", 100, html_percent,
-     show_points},
-    {"loss", "target_loss", "final_loss", "best_loss", "final loss",
-     "difference", "best loss", "loss", "[*:*]", " (loss)",
-     "Time to the target loss", 1, html_fixed, html_fixed},
+    {&matrix_accuracy, "final accuracy", "difference, points", "best accuracy",
+     "accuracy, %", "[*:*<100]", "&#8239;%", "Time to the target accuracy",
+     html_percent, show_points},
+    {&matrix_loss, "final loss", "difference", "best loss", "loss", "[*:*]",
+     " (loss)", "Time to the target loss", html_fixed, html_fixed},
 };
 
 static const struct measure *
@@ -94,19 +91,19 @@ against(struct page *p, const json_t *group, const char *key,
     const json_t *all = json_object_get(group, "against");
     const json_t *v = json_object_get(all, key);
     char text[HTML_NUMBER];
-    double low = matrix_number(v, "low"), high = matrix_number(v, "high");
+    double low = json_get_number(v, "low"), high = json_get_number(v, "high");
 
     if (!json_is_object(all)) {
         fputs("<td>baseline</td>", p->f);
         return;
     }
-    fprintf(p->f, "<td>%s", show(text, matrix_number(v, "mean")));
+    fprintf(p->f, "<td>%s", show(text, json_get_number(v, "mean")));
     if (isfinite(low) && isfinite(high)) {
         fprintf(p->f, " <span class=\"range\">%s", show(text, low));
         fprintf(p->f, " to %s</span>", show(text, high));
     }
     fputs(" <span class=\"range\">", p->f);
-    html_text(p, matrix_text(v, "verdict"));
+    html_text(p, json_get_text(v, "verdict"));
     fputs("</span></td>", p->f);
 }
 
@@ -115,9 +112,9 @@ put_count(struct page *p, const json_t *g, const char *key)
 {
     char text[HTML_NUMBER];
 
-    if (matrix_number(g, key) > 0)
+    if (json_get_number(g, key) > 0)
         fprintf(p->f, " <span class=\"range\">%s %s</span>",
-                html_count(text, matrix_number(g, key)), key);
+                html_count(text, json_get_number(g, key)), key);
 }
 
 /* Writes the number of runs, and how many of them have reached the target. */
@@ -128,8 +125,9 @@ runs(struct page *p, const json_t *g, bool has_target)
 
     fputs("<td>", p->f);
     if (has_target)
-        fprintf(p->f, "%s of ", html_count(text, matrix_number(g, "reached")));
-    fputs(html_count(text, matrix_number(g, "runs")), p->f);
+        fprintf(p->f, "%s of ",
+                html_count(text, json_get_number(g, "reached")));
+    fputs(html_count(text, json_get_number(g, "runs")), p->f);
     put_count(p, g, "diverged");
     put_count(p, g, "failed");
     put_count(p, g, "missing");
@@ -157,7 +155,8 @@ table(struct page *p, const struct matrix *m, const struct matrix_setting *s)
                                      "staleness, mean",
                                      "bytes",
                                      NULL};
-    bool has_target = isfinite(matrix_number(m->doc.root, by->target)) != 0;
+    bool has_target =
+        isfinite(json_get_number(m->doc.root, by->of->target)) != 0;
 
     fputs("<div class=\"wide results\">", p->f);
     html_table(p, has_target ? heads : no_target);
@@ -175,9 +174,9 @@ table(struct page *p, const struct matrix *m, const struct matrix_setting *s)
             interval(p, json_object_get(g, "target_seconds"), html_seconds);
             against(p, g, "speedup", show_ratio);
         }
-        interval(p, json_object_get(g, by->final), by->show);
-        against(p, g, by->final, by->show_difference);
-        interval(p, json_object_get(g, by->best), by->show);
+        interval(p, json_object_get(g, by->of->final), by->show);
+        against(p, g, by->of->final, by->show_difference);
+        interval(p, json_object_get(g, by->of->best), by->show);
         interval(p, json_object_get(g, "samples_per_second"), html_count);
         against(p, g, "samples_per_second", show_ratio);
         interval(p, json_object_get(g, "waiting_share"), html_percent);
@@ -232,10 +231,10 @@ last_x(const struct matrix *m, const struct matrix_setting *s, const char *axis)
 
     json_array_foreach(json_object_get(m->doc.root, "cells"), i, cell)
     {
-        if (!matrix_has_cell(cell, s, matrix_text(cell, "policy")))
+        if (!matrix_has_cell(cell, s, json_get_text(cell, "policy")))
             continue;
         json_array_foreach(json_object_get(cell, "curve"), k, point) last =
-            fmax(last, matrix_number(point, axis));
+            fmax(last, json_get_number(point, axis));
     }
     return last;
 }
@@ -252,7 +251,7 @@ most_points(const struct matrix *m, const struct matrix_setting *s)
     {
         size_t n = json_array_size(json_object_get(cell, "curve"));
 
-        if (matrix_has_cell(cell, s, matrix_text(cell, "policy")) && n > most)
+        if (matrix_has_cell(cell, s, json_get_text(cell, "policy")) && n > most)
             most = n;
     }
     return most;
@@ -276,12 +275,12 @@ put_policy(struct buf *b, const struct matrix *m,
             continue;
         json_array_foreach(json_object_get(cell, "curve"), k, point)
         {
-            double x = matrix_number(point, axis);
-            double y = matrix_number(point, by->name);
+            double x = json_get_number(point, axis);
+            double y = json_get_number(point, by->of->name);
 
             if (!isfinite(x) || !isfinite(y))
                 continue;
-            buf_addf(b, "%.7g %.7g\n", x / unit, by->scale * y);
+            buf_addf(b, "%.7g %.7g\n", x / unit, by->of->scale * y);
             any = true;
         }
         buf_adds(b, "\n");
@@ -305,16 +304,17 @@ curve_table(struct page *p, const struct matrix *m,
     html_table(p, heads);
     json_array_foreach(json_object_get(m->doc.root, "cells"), i, cell)
     {
-        if (!matrix_has_cell(cell, s, matrix_text(cell, "policy")))
+        if (!matrix_has_cell(cell, s, json_get_text(cell, "policy")))
             continue;
         html_row(p);
-        html_name(p, matrix_text(cell, "policy"));
-        html_cell(p, html_count(text, matrix_number(cell, "seed")));
-        html_cell(p, matrix_text(cell, "status"));
-        html_cell(p, html_seconds(text, matrix_number(cell, "seconds")));
-        html_cell(p, by->show(text, matrix_number(cell, by->final)));
-        html_cell(p, by->show(text, matrix_number(cell, by->best)));
-        html_cell(p, html_seconds(text, matrix_number(cell, "target_seconds")));
+        html_name(p, json_get_text(cell, "policy"));
+        html_cell(p, html_count(text, json_get_number(cell, "seed")));
+        html_cell(p, json_get_text(cell, "status"));
+        html_cell(p, html_seconds(text, json_get_number(cell, "seconds")));
+        html_cell(p, by->show(text, json_get_number(cell, by->of->final)));
+        html_cell(p, by->show(text, json_get_number(cell, by->of->best)));
+        html_cell(p,
+                  html_seconds(text, json_get_number(cell, "target_seconds")));
     }
     html_table_end(p);
 }
@@ -331,7 +331,7 @@ curves(struct page *p, const struct matrix *m, const struct matrix_setting *s,
                        .width = 560,
                        .height = 330};
     double last = last_x(m, s, axis), unit = 1;
-    double target = matrix_number(m->doc.root, by->target);
+    double target = json_get_number(m->doc.root, by->of->target);
     struct buf b = BUF_INIT(PLOT_MAX), plot = BUF_INIT(1 << 16);
     const char *style =
         most_points(m, s) <= FEW_POINTS ? "linespoints pt 7 ps 0.6" : "lines";
@@ -343,7 +343,7 @@ curves(struct page *p, const struct matrix *m, const struct matrix_setting *s,
         snprintf(x, sizeof x, "%s of training", plot_time_unit(last, &unit));
     else
         snprintf(x, sizeof x, "%s", plot_sample_unit(last, &unit));
-    snprintf(title, sizeof title, "Test %s against %s", by->name,
+    snprintf(title, sizeof title, "Test %s against %s", by->of->name,
              is_time ? "time" : "samples");
     plot_begin(&b, &f, x, by->axis);
     buf_addf(&b, "set xrange [0:%.7g]\nset yrange %s\n", last / unit,
@@ -359,7 +359,7 @@ curves(struct page *p, const struct matrix *m, const struct matrix_setting *s,
         buf_addf(&b,
                  "set arrow from graph 0, first %.7g to graph 1, first %.7g "
                  "nohead lw 1 dt 2 lc rgb \"#%06x\"\n",
-                 by->scale * target, by->scale * target, PLOT_MARK);
+                 by->of->scale * target, by->of->scale * target, PLOT_MARK);
     }
     buf_adds(&plot, "\n");
     buf_add(&b, plot.data, plot.len);
@@ -431,8 +431,9 @@ dots(struct page *p, const struct matrix *m, const struct matrix_setting *s,
     for (size_t k = 0; k < n; k++) {
         const json_t *v =
             json_object_get(matrix_group(m, s, matrix_policy(m, k)), key);
-        double mean = matrix_number(v, "mean"), low = matrix_number(v, "low");
-        double high = matrix_number(v, "high");
+        double mean = json_get_number(v, "mean"),
+               low = json_get_number(v, "low");
+        double high = json_get_number(v, "high");
 
         plot_data(&b, "d", k);
         if (isfinite(mean))
@@ -459,10 +460,10 @@ dots(struct page *p, const struct matrix *m, const struct matrix_setting *s,
 
         html_row(p);
         html_name(p, matrix_policy(m, k));
-        html_cell(p, html_count(text, matrix_number(v, "n")));
-        html_cell(p, html_fixed(text, matrix_number(v, "mean")));
-        html_cell(p, html_fixed(text, matrix_number(v, "low")));
-        html_cell(p, html_fixed(text, matrix_number(v, "high")));
+        html_cell(p, html_count(text, json_get_number(v, "n")));
+        html_cell(p, html_fixed(text, json_get_number(v, "mean")));
+        html_cell(p, html_fixed(text, json_get_number(v, "low")));
+        html_cell(p, html_fixed(text, json_get_number(v, "high")));
     }
     html_table_end(p);
     html_figure_end(p);
@@ -476,17 +477,18 @@ describe(struct page *p, const struct matrix *m, const struct matrix_setting *s)
     struct buf b = BUF_INIT((size_t)1 << 20);
 
     fputs("<div class=\"wide\"><p class=\"note\">", p->f);
-    html_text(p, matrix_text(s->about, "description"));
+    html_text(p, json_get_text(s->about, "description"));
     fputs("<br>Learning rate: convention <b>", p->f);
     html_text(p, s->convention);
     fputs("</b>. Target: ", p->f);
-    if (isfinite(matrix_number(m->doc.root, by->target)))
+    if (isfinite(json_get_number(m->doc.root, by->of->target)))
         fprintf(p->f, "%.4g%s",
-                by->scale * matrix_number(m->doc.root, by->target), by->unit);
+                by->of->scale * json_get_number(m->doc.root, by->of->target),
+                by->unit);
     else
         fputs("none", p->f);
     fputs(". Baseline: ", p->f);
-    html_text(p, matrix_text(m->doc.root, "baseline"));
+    html_text(p, json_get_text(m->doc.root, "baseline"));
     fputs(".</p>\n", p->f);
     if (s->about && json_dump(s->about, 2, &b, NULL) == 0) {
         fputs("<details><summary>Scenario</summary><pre>", p->f);

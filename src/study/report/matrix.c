@@ -16,6 +16,11 @@
 #define FILE_NAME "bench.json"
 #define FORMAT    1
 
+const struct matrix_figure matrix_accuracy = {
+    "accuracy", "target_accuracy", "final_accuracy", "best_accuracy", 100};
+const struct matrix_figure matrix_loss = {"loss", "target_loss", "final_loss",
+                                          "best_loss", 1};
+
 bool
 matrix_is(const char *dir)
 {
@@ -85,7 +90,7 @@ matrix_get_setting(const struct matrix *m, size_t i, struct matrix_setting *s)
         return false;
     s->about =
         json_array_get(json_object_get(m->doc.root, "scenarios"), i / per);
-    s->scenario = matrix_text(s->about, "name");
+    s->scenario = json_get_text(s->about, "name");
     convention = json_string_value(
         json_array_get(json_object_get(m->doc.root, "conventions"), i % per));
     s->convention = convention ? convention : "";
@@ -96,9 +101,9 @@ bool
 matrix_has_cell(const json_t *cell, const struct matrix_setting *s,
                 const char *policy)
 {
-    return !strcmp(matrix_text(cell, "scenario"), s->scenario) &&
-           !strcmp(matrix_text(cell, "convention"), s->convention) &&
-           !strcmp(matrix_text(cell, "policy"), policy);
+    return !strcmp(json_get_text(cell, "scenario"), s->scenario) &&
+           !strcmp(json_get_text(cell, "convention"), s->convention) &&
+           !strcmp(json_get_text(cell, "policy"), policy);
 }
 
 const json_t *
@@ -139,31 +144,15 @@ bool
 matrix_is_about_loss(const struct matrix *m, const struct matrix_setting *s)
 {
     /* Older benchmarks name no figure. */
-    return !strcmp(matrix_text(m->doc.root, "figure"), "loss") ||
-           (has_metric(m, s, "final_loss") &&
-            !has_metric(m, s, "final_accuracy"));
-}
-
-double
-matrix_number(const json_t *v, const char *key)
-{
-    const json_t *at = json_object_get(v, key);
-
-    return json_is_number(at) ? json_number_value(at) : NAN;
+    return !strcmp(json_get_text(m->doc.root, "figure"), matrix_loss.name) ||
+           (has_metric(m, s, matrix_loss.final) &&
+            !has_metric(m, s, matrix_accuracy.final));
 }
 
 double
 matrix_number_of(const json_t *v, const char *key, const char *member)
 {
-    return matrix_number(json_object_get(v, key), member);
-}
-
-const char *
-matrix_text(const json_t *v, const char *key)
-{
-    const char *s = json_string_value(json_object_get(v, key));
-
-    return s ? s : "";
+    return json_get_number(json_object_get(v, key), member);
 }
 
 /* ---- page ---------------------------------------------------------------- */
@@ -180,7 +169,7 @@ head(struct page *p, const struct matrix *m)
     struct matrix_setting s;
 
     fputs("<header>\n<p class=\"kicker\">ebsp benchmark</p>\n<h1>", p->f);
-    html_text(p, matrix_text(m->doc.root, "job"));
+    html_text(p, json_get_text(m->doc.root, "job"));
     fputs("</h1>\n<p>", p->f);
     count(p, matrix_count(m, "policies"), "policy", "policies");
     fputs(", ", p->f);
@@ -188,7 +177,7 @@ head(struct page *p, const struct matrix *m)
     fputs(", ", p->f);
     count(p, matrix_count(m, "scenarios"), "scenario", "scenarios");
     fputs("; ", p->f);
-    html_text(p, matrix_text(m->doc.root, "mode"));
+    html_text(p, json_get_text(m->doc.root, "mode"));
     fputs(" time \xc2\xb7 ", p->f);
     html_text(p, m->dir);
     fputs("</p>\n<nav aria-label=\"Contents\"><ul>", p->f);
@@ -211,7 +200,7 @@ matrix_write(const struct matrix *m, FILE *f, struct err *why)
     char title[200];
 
     snprintf(title, sizeof title, "%.150s \xc2\xb7 ebsp benchmark",
-             matrix_text(m->doc.root, "job"));
+             json_get_text(m->doc.root, "job"));
     html_begin(&p, title);
     head(&p, m);
     html_missing_plots(&p);
@@ -315,12 +304,12 @@ put_cell(FILE *f, const json_t *cell)
     json_array_foreach(json_object_get(cell, "curve"), i, point)
     {
         for (size_t k = 0; k < ARRAY_LEN(names); k++) {
-            atomic_file_put_cell(f, matrix_text(cell, names[k]));
+            atomic_file_put_cell(f, json_get_text(cell, names[k]));
             fputc(',', f);
         }
-        fprintf(f, "%.0f", matrix_number(cell, "seed"));
+        fprintf(f, "%.0f", json_get_number(cell, "seed"));
         for (size_t k = 0; k < ARRAY_LEN(numbers); k++) {
-            double v = matrix_number(point, numbers[k]);
+            double v = json_get_number(point, numbers[k]);
 
             if (isfinite(v))
                 fprintf(f, ",%.10g", v);

@@ -17,6 +17,13 @@ struct matrix {
     struct json_doc doc;
 };
 
+/* A "figure" of bench.json, by which its policies are judged. */
+struct matrix_figure {
+    const char *name, *target, *final, *best; /* keys of bench.json */
+    double scale; /* its values are shown times this */
+};
+extern const struct matrix_figure matrix_accuracy, matrix_loss;
+
 /* True for the folder of a benchmark. */
 bool matrix_is(const char *dir);
 int matrix_read(struct matrix *m, const char *dir, struct err *err);

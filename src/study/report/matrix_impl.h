@@ -29,10 +29,8 @@ bool matrix_has_peers(const struct matrix *m, const struct matrix_setting *s);
 /* True if policies are judged by their loss, not by their accuracy. */
 bool matrix_is_about_loss(const struct matrix *m,
                           const struct matrix_setting *s);
-/* Members, and members of members; NAN and "" when unknown. */
-double matrix_number(const json_t *v, const char *key);
+/* A member of a member; NAN when it is unknown. */
 double matrix_number_of(const json_t *v, const char *key, const char *member);
-const char *matrix_text(const json_t *v, const char *key);
 
 /* Writes a section for each setting. */
 void figures_matrix(struct page *p, const struct matrix *m);
