@@ -173,11 +173,8 @@ balance_bar(struct balance *b, uint32_t i, int is_barred)
 static int
 is_much_faster(const struct worker *w, uint64_t samples, int64_t ns)
 {
-    struct cost_line line;
+    struct cost_line line = cost_get(&w->cost);
 
-    if (w->cost.n == 0) /* `auto` has left it out before its first push */
-        return 0;
-    line = cost_get(&w->cost);
     return MUCH_FASTER * (double)ns < cost_time(&line, (double)samples);
 }
 

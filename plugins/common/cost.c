@@ -204,8 +204,11 @@ cost_observe_robustly(struct cost *c, uint64_t samples, int64_t ns)
 struct cost_line
 cost_get(const struct cost *c)
 {
-    struct level l = get_level(c, 0, c->n_alike, c->start);
+    struct level l;
 
+    if (c->n == 0)
+        return (struct cost_line){0};
+    l = get_level(c, 0, c->n_alike, c->start);
     return (struct cost_line){.fixed = l.median * c->start,
                               .each = l.median,
                               .error = get_error(c, &l)};

@@ -53,8 +53,7 @@ struct cost_line {
     double fixed, each;
     double error; /* standard error, as a share of the time */
 };
-/* Returns the cost of the worker. At least one iteration must have been
- * observed. */
+/* Returns the cost of the worker, which is 0 before its first iteration. */
 struct cost_line cost_get(const struct cost *c);
 
 static inline int

@@ -47,6 +47,8 @@ test_cost(void)
     struct machine m = {.each_ms = 1};
     struct cost c = {0};
 
+    ok(predicts(&c, 100, 0, 0) && cost_get(&c).error == 0,
+       "without an iteration the cost is 0");
     work(&c, &m, 100, 2);
     ok(!cost_is_known(&c), "two iterations are too few");
     work(&c, &m, 100, 8);
