@@ -15,6 +15,8 @@ equals_alone() {
 
 @test "the Hugging Face Trainer with LoRA, accumulation and padding" {
     equals_alone hugging_face
+    # Its windows are so short that it times them, to compare them with cut ones.
+    jq_true -s 'any(.event == "push" and .leads and .trial)' run/events.jsonl
 }
 
 # bats test_tags=slow
