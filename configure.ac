@@ -67,9 +67,9 @@ AS_IF([test "x$enable_sanitizers" = xyes || test "x$enable_fuzzing" = xyes],
     [enable_sanitizers=address,undefined])
 SAN_CFLAGS=
 AS_IF([test -n "$enable_sanitizers"], [
-    # Function multiversioning runs resolvers before the sanitizer is ready.
+    # gcc has no macro of its own that covers all sanitizers.
     SAN_CFLAGS="-fsanitize=$enable_sanitizers -fno-sanitize-recover=all \
--fno-omit-frame-pointer -DEBSP_NO_CLONES"
+-fno-omit-frame-pointer -DEBSP_SANITIZED"
 ], [AS_IF([test "x$enable_hardening" != xno], [
     # Refused where the user's CFLAGS switch optimization off.
     EBSP_TRY_FLAG([HARD_CFLAGS], [-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2])

@@ -15,7 +15,7 @@
  * find. */
 #if defined(__x86_64__) && !defined(__clang__) &&                              \
     !defined(__SANITIZE_ADDRESS__) && !defined(__SANITIZE_THREAD__) &&         \
-    !defined(EBSP_NO_CLONES)
+    !defined(EBSP_SANITIZED)
 #    define VEC_CLONES                                                         \
         __attribute__((target_clones("avx512f", "avx2", "default")))
 #    define VEC_NARROW_CLONES __attribute__((target_clones("avx2", "default")))

@@ -31,9 +31,8 @@ typedef int32_t lane_mask __attribute__((vector_size(4 * LANES)));
 #endif
 
 /* A sanitizer adds its checks to every copy that inlining and unrolling make,
- * and these would take minutes to compile.  Builds with one have
- * EBSP_NO_CLONES. */
-#if defined(EBSP_NO_CLONES)
+ * and these would take minutes to compile. */
+#if defined(EBSP_SANITIZED)
 #    define LANES_INLINE LANES_CODE static inline __attribute__((unused))
 #else
 #    define LANES_INLINE                                                       \
@@ -42,7 +41,7 @@ typedef int32_t lane_mask __attribute__((vector_size(4 * LANES)));
 
 /* For loops with constant bounds: the arrays they index stay in registers only
  * when the loops are unrolled, which compilers do by themselves at -O3. */
-#if defined(EBSP_NO_CLONES)
+#if defined(EBSP_SANITIZED)
 #    define LANES_UNROLL
 #elif defined(__clang__)
 /* It warns about each loop that it leaves as it is. */
