@@ -15,7 +15,7 @@ equals_alone() {
 
 @test "the Hugging Face Trainer with LoRA, accumulation and padding" {
     equals_alone hugging_face
-    # Its windows are so short that it times them, to compare them with cut ones.
+    # The windows are short, so the lead times them for a trial of cutting.
     jq_true -s 'any(.event == "push" and .leads and .trial)' run/events.jsonl
 }
 
