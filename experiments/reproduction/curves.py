@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Draws the figures of the page."""
+"""Draws the figures beside the raw tables."""
 import os
 import re
 import shutil
@@ -33,9 +33,9 @@ def figure(o: Options, name: str, bench: Bench, scenario: str,
               'set xlabel "seconds of virtual time"\n'
               'set ylabel "test accuracy"\nset key bottom right\nset grid\n'
               + "".join(data) + "plot " + ", ".join(plots) + "\n")
-    os.makedirs(os.path.join(o.out, "figures"), exist_ok=True)
+    os.makedirs(os.path.join(o.raw, "figures"), exist_ok=True)
     svg = subprocess.run(["gnuplot"], input=script, text=True, check=True,
                          stdout=subprocess.PIPE).stdout
-    with open(os.path.join(o.out, file), "w") as f:
+    with open(os.path.join(o.raw, file), "w") as f:
         f.write(re.sub(r" +$", "", svg, flags=re.M))
     return f"![{scenario}, {CONVENTIONS[convention]} convention]({file})\n"

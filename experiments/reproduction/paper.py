@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The part "paper": all of the page but two sections, which it keeps."""
+"""The part "paper": the raw tables, and all of the page but two sections."""
 import os
 
 from pages import table
@@ -69,8 +69,9 @@ def compose(o: Options, benches: dict[str, Bench], rates: dict[float, Bench],
     text = ["# The paper's experiments again", "",
             "This page repeats the experiments of the ElasticBSP paper (arXiv "
             "2001.01347), and compares its policy with the others of ebsp. "
-            "`experiments/reproduce --data DIR` makes the tables and "
-            "figures.", "",
+            "`experiments/reproduce --data DIR` makes its tables, and [those "
+            f"of each policy and scenario]({page.link(o.out, o.raw)}) with "
+            "their figures.", "",
             "Unless a section says otherwise, 4 workers compute real "
             f"gradients in virtual time, with {o.seeds} seeds. An iteration "
             "of a normal worker takes 100 ms. Figures in parentheses are "
@@ -81,7 +82,14 @@ def compose(o: Options, benches: dict[str, Bench], rates: dict[float, Bench],
             "has the same learning rate, and schedules count samples.", ""]
     text += [page.read_section(o, page.SUMMARY), "",
              page.read_section(o, page.BALANCE), ""]
-    text += findings(o, benches, rates, measured)
+    return "\n".join(text + findings(o, benches, rates, measured))
+
+
+def compose_raw(o: Options, benches: dict[str, Bench]) -> str:
+    text = ["# The paper's experiments: all tables", "",
+            "`experiments/reproduce` makes this page. "
+            f"[The summary]({page.link(o.raw, o.out)}) has the method and the "
+            "conclusions.", ""]
     text += ["## Where the paper's objective degenerates, and what ours gain",
              "", "These runs are simulated without training. A superstep is "
              "the time from one barrier to the next.", "",
@@ -107,6 +115,7 @@ def make_paper(o: Options) -> None:
     rates = train_rates(o) if "mlp" in o.networks else {}
     if o.train_only:
         return
-    page.write(o, compose(o, benches, rates, live(o)))
+    page.write(o.out, compose(o, benches, rates, live(o)))
+    page.write(o.raw, compose_raw(o, benches))
     for name in benches:
         run([o.ebsp, "report", os.path.join(o.work, name)])

@@ -298,7 +298,7 @@ links() { grep -oP '\]\(\K[^):#]+(?=[)#])' "$1" | sort -u; }
 
 @test "the links of the Markdown pages lead to files that exist" {
     local page target
-    for page in "$EBSP_SRCDIR"/{.,bench,docs,examples,experiments,models,python,tests/standin}/*.md; do
+    for page in "$EBSP_SRCDIR"/{.,bench,docs,examples,experiments{,/results},models,python,tests/standin}/*.md; do
         while IFS= read -r target; do
             [ -e "${page%/*}/$target" ] || {
                 echo "$page: no $target" && return 1
