@@ -50,7 +50,8 @@ EXTRA_PROGRAMS = bench/step bench/codec bench/sockets
 bench_step_LDADD = $(LIBEBSP)
 bench_codec_LDADD = $(LIBEBSP)
 bench_sockets_LDADD = $(LIBEBSP)
-EXTRA_DIST += bench/README.md bench/layers.md bench/jobs bench/results \
+EXTRA_DIST += bench/README.md bench/internals.md bench/layers.md \
+	bench/jobs bench/results \
 	bench/run bench/tables bench/pages.py bench/script.bash bench/script.py \
 	bench/advice.py bench/choice.py \
 	bench/ddp.py bench/growth.py bench/language.py bench/layers.py \

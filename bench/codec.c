@@ -4,7 +4,7 @@
  *
  *   codec [--params N] [--seconds S]
  *
- * Not built by `make`; see bench/README.md. */
+ * Not built by `make`; see bench/internals.md. */
 #include "net/codec/codec.h"
 #include "base/err.h"
 #include "base/mem.h"

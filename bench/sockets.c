@@ -3,7 +3,7 @@
  * 40 MB go to each of 4 workers over the loopback, and 40 MB come back.  Each
  * end of a connection has a thread, which only reads and writes.  Prints JSON.
  *
- * Not built by `make`; see bench/README.md. */
+ * Not built by `make`; see bench/internals.md. */
 #include "base/clock.h"
 #include "base/mem.h"
 

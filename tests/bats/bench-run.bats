@@ -127,19 +127,22 @@ END
     run -1 pgrep -f "$PWD/worker.py"
 }
 
-@test "the tables of bench/README.md are those of its raw results" {
-    cat "$bench/README.md" >page.md
-    "$bench/tables" --page page.md
-    diff "$bench/README.md" page.md
+@test "the tables of the pages in bench/ are those of their raw results" {
+    local page
+    for page in "$bench"/{README,internals}.md; do
+        cat "$page" >page.md
+        "$bench/tables" --page page.md
+        diff "$page" page.md
+    done
 }
 
 @test "new results replace their table, and skipped ones do not" {
     mkdir results
     jq '.cold_seconds = 12.5' "$bench/results/start.json" >results/start.json
     echo '{"benchmark": "wire", "skipped": "no root"}' >results/wire.json
-    cat "$bench/README.md" >page.md
+    cat "$bench/internals.md" >page.md
     "$bench/tables" results --page page.md
-    run -1 diff "$bench/README.md" page.md
+    run -1 diff "$bench/internals.md" page.md
     [ "${#lines[@]}" -eq 4 ]
     [ "${lines[3]}" = "> | measured first | 12.50 |" ]
 }
