@@ -82,7 +82,8 @@ CLEANFILES += $(EXTRA_PROGRAMS)
 EXTRA_DIST += src/base/README.md src/client/README.md src/nn/README.md \
 	src/data/README.md src/net/README.md src/core/README.md \
 	src/hosts/README.md src/study/README.md src/apply/README.md \
-	src/live/README.md src/cmd/README.md
+	src/live/README.md src/cmd/README.md plugins/README.md \
+	python/ebsp/README.md
 include src/base/local.mk
 include src/client/local.mk
 include src/nn/local.mk

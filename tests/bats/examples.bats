@@ -298,7 +298,7 @@ links() { grep -oP '\]\(\K[^):#]+(?=[)#])' "$1" | sort -u; }
 
 @test "the links of the Markdown pages lead to files that exist" {
     local page target
-    for page in "$EBSP_SRCDIR"/{.,bench,docs,examples,experiments{,/results},models,python,tests/standin}/*.md; do
+    for page in "$EBSP_SRCDIR"/{.,bench,docs,examples,experiments{,/results},models,plugins,python{,/ebsp},src/*,tests/standin}/*.md; do
         while IFS= read -r target; do
             [ -e "${page%/*}/$target" ] || {
                 echo "$page: no $target" && return 1
@@ -307,7 +307,7 @@ links() { grep -oP '\]\(\K[^):#]+(?=[)#])' "$1" | sort -u; }
     done
 }
 
-@test "files that HACKING.md and README.md name exist" {
+@test "files that HACKING.md and the READMEs name exist" {
     local word n=0
     while IFS= read -r word; do
         n=$((n + 1))
@@ -317,7 +317,7 @@ links() { grep -oP '\]\(\K[^):#]+(?=[)#])' "$1" | sort -u; }
             compgen -G "$EBSP_BUILDDIR/$word" || {
             echo "no $word" && return 1
         }
-    done < <(cat "$EBSP_SRCDIR/HACKING.md" "$readme" |
+    done < <(cat "$EBSP_SRCDIR"/{HACKING.md,{src/*,plugins,python/ebsp}/README.md} "$readme" |
         grep -oE '\b[a-z][a-z-]*/[A-Za-z0-9_./-]+(\[ch\])?' | grep -v '[A-Z]' |
         grep -E "^(src|$(cd "$EBSP_SRCDIR/src" && printf '%s\n' */ {data,net,core,hosts,study,apply,live}/*/ |
             awk -F / '{ printf "%s|", $(NF - 1) }')\

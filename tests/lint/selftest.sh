@@ -105,6 +105,7 @@ red text "src/base/b.c:2:" src/base/b.c "/* Of a program. */"
 red text "src/base/b.h:2:" src/base/b.h "/* The same, and frees. */"
 red text "src/base/b.c:2:" src/base/b.c "/* TO""DO later */"
 red text "src/base/b.c:2:" src/base/b.c "/* see /wo""rk/x */"
+red text "src/base/README.md: no os/gone.c" src/base/README.md "\`os/gone.c\`"
 red text "man/x.1.pod:2:" man/x.1.pod "look into ../sha""red"
 clean_tree
 echo '{"a": 1,}' >"$tree/bad.json"

@@ -45,12 +45,14 @@ verdict "only tests look beside the source" "$(
     printf '%s\n' "${text[@]}" | matches -v '^tests/' |
         xargs -d '\n' grep -nHF '../sha''red' || [ $? -eq 123 ])"
 
-# "ledger/ledger.c" is below src/, or in one of its wings.
-verdict "the sources that HACKING.md names exist" "$(
-    [ ! -e HACKING.md ] || matches -oP '\x60\K\w+(/[\w-]+)+\.[ch](?=\x60)' HACKING.md |
-        matches -v NAME | while read -r file; do
-        [ -e "$file" ] || [ -n "$(files "src/$file" "src/*/$file")" ] ||
-            echo "HACKING.md: no $file"
+# "ledger/ledger.c" is beside the page, below src/, or in one of its wings.
+verdict "the sources that HACKING.md and the wings' READMEs name exist" "$(
+    files HACKING.md {src,plugins,python}'/*README.md' | while read -r page; do
+        matches -oP '\x60\K\w+(/[\w-]+)+\.([ch]|py)(?=\x60)' "$page" |
+            matches -v NAME | while read -r file; do
+            [ -e "$file" ] || [ -e "${page%/*}/$file" ] ||
+                [ -n "$(files "src/$file" "src/*/$file")" ] || echo "$page: no $file"
+        done
     done)"
 
 if have jq; then

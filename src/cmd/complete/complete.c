@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* ebsp complete: lists what may stand at the cursor.  The scripts in
- * completions/ call it; HACKING.md describes the output.  It comes from the
+ * completions/ call it; cmd/README.md describes the output.  It comes from the
  * tables of options and their usage lines.
  * Errors are not printed: they would appear in the line that the user is
  * typing. */
