@@ -34,6 +34,7 @@
                  */
 #define CALM 64 /* times the patience without a change halve it */
 
+/* A new plan stays for at least this time, which doubles with each change. */
 #define FIRST_STAY_NS INT64_C(500000000)
 #define MOST_STAY_NS  (512 * FIRST_STAY_NS)
 #define LONG_STAY     8 /* a plan that lasts so many times its stay resets it */

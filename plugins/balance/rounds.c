@@ -24,6 +24,8 @@
 
 #include <stdlib.h>
 
+/* If a worker that is left out is so many times as fast as expected, its next
+ * try follows at once. */
 #define MUCH_FASTER 1.5
 
 int

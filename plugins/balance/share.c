@@ -3,6 +3,8 @@
  * all workers get the job's mini-batch, so an update means the same. */
 #include "balance/balance.h"
 
+/* A worker that is left out is tried again after so many rounds.  The pause
+ * doubles with each try. */
 #define FIRST_REST 8
 #define MOST_REST  1024
 

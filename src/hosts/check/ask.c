@@ -13,7 +13,7 @@
 #include <string.h>
 
 #define TICK_MS       100
-#define CLOCK_ROUNDS  8
+#define CLOCK_ROUNDS  8 /* the fastest one gives the offset of the clock */
 #define NS(seconds)   ((seconds)*NS_PER_S)
 #define READY_LIMIT_S 10 /* after the probe has joined */
 #define END_LIMIT_NS  NS(1)

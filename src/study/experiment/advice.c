@@ -13,7 +13,14 @@
 #define ITERATIONS 200 /* of each worker */
 #define SEED       1
 
-/* The constants of the formula in advice_predict. */
+/* The constants of the formula in advice_predict.  They come from short runs
+ * in virtual time, with a momentum of 0.9.
+ *
+ * STALE_COST is fitted to LeNet-5 on generated digits and an MLP on MNIST.
+ * These give the exponent 0.6, whereas LeNet-5 on MNIST and AlexNet on CIFAR-10
+ * give about 0.2; CROWD_COST is the middle.  With a scaled rate and three of
+ * four pushes in an update, the last two need only 1 and 8 % fewer samples
+ * (seeds 1 to 5). */
 #define CROWD_COST        0.4
 #define SCALED_CROWD_COST 0.2
 #define STALE_COST        0.33
