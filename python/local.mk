@@ -57,6 +57,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_libraries/pytorch.py \
 	python/ebsp/_libraries/safetensors.py \
 	python/ebsp/_libraries/sentence_transformers.py \
+	python/ebsp/_libraries/signatures.py \
 	python/ebsp/_libraries/trl.py \
 	python/ebsp/_libraries/transformers.py \
 	python/ebsp/_libraries/transformers4.py \

@@ -190,3 +190,18 @@ survives() {
         have_passed 2
     done
 }
+
+# bats test_tags=slow
+@test "a trainer goes on without a convenience that one worker lacks" {
+    local trainer
+    need_newest_python
+    for trainer in hugging_face lightning; do
+        rm -rf shared-*
+        passes 2 "renamed.py $trainer" \
+            -p "$EBSP_BUILDDIR/tests/tools/restless.so"
+        stderr_has "goes on without leaving its evaluations to one worker"
+        [ "$(grep -c "training goes on without" <<<"$stderr")" -eq 1 ]
+        json_true run/summary.json '.verdict | .result == "same" and
+            any(.reasons[]; test("untested .* 99.0.0"))'
+    done
+}

@@ -70,7 +70,7 @@ def test_join_names_what_is_no_trainer(monkeypatch):
     join = importlib.import_module("ebsp.transformers").join
     monkeypatch.setenv("EBSP_WORKER", "1")
     monkeypatch.setenv("EBSP_LOCKSTEP", "1")
-    with pytest.raises(Error, match="Trainer._run_epoch, .*Trainer._tr_loss"):
+    with pytest.raises(Error, match="Trainer._run_epoch, .*Trainer.log,"):
         join(Trainer())
 
 

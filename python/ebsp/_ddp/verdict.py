@@ -14,6 +14,7 @@ from torch import Tensor
 from torch.nn import Module
 
 from .. import _abi, _advice, _nested
+from .._libraries import names
 from .._lockstep.group import Group
 from ..torch._generators import TorchGenerators
 from ..torch._lockstep.exact import find_batch_norm
@@ -91,6 +92,7 @@ class Verdict:
 
     def _note_first_cut(self) -> None:
         self._has_computed_cut = True
+        self._group.judge(_abi.REPORT_SAME, names.describe_untested())
         self._name_noise()
         if not self._has_examined_cut:
             self.give_up("ebsp cannot find the samples of a share in the "

@@ -16,9 +16,11 @@ it uses. The rest of the package uses only their public interfaces.
     safetensors.py   the saving of its files
     python.py        the audit hook, and the search of the heap
     names.py         the tested versions, and the check of names
+    signatures.py    the check of arguments, and the passing on of new ones
 
 The module of a library begins with `list_names`, the table of the names that
-it uses. They are checked when a script joins, because some are first needed
-hours later, when a worker is replaced. ebsp-step(7) tells users what is
-replaced.
+it uses. The table also has the arguments of functions, and marks the names
+that only a convenience needs. They are checked when a script joins, because
+some are first needed hours later, when a worker is replaced. ebsp-step(7)
+tells users what is replaced.
 """

@@ -16,14 +16,16 @@ from .names import Names, optional, present, wrap
 def list_names() -> list[Names]:
     return [
         present(sys.modules["accelerate"],
-                "Accelerator.no_sync Accelerator.save_state "
-                "Accelerator._do_sync Accelerator.backward "
-                "state.GradientState._set_sync_gradients "
-                "utils.send_to_device "
-                "Accelerator.save_model PartialState.is_main_process "
+                "Accelerator.no_sync(self, model) Accelerator._do_sync(self) "
+                "Accelerator.backward(...) Accelerator.save_state(...) "
+                "Accelerator.save_model(...) "
+                "state.GradientState._set_sync_gradients(self, "
+                "sync_gradients) "
+                "utils.send_to_device(tensor, device, non_blocking) "
+                "PartialState.is_main_process "
                 "PartialState.is_local_main_process "
-                "PartialState.on_main_process "
-                "optimizer.AcceleratedOptimizer.__setstate__"),
+                "PartialState.on_main_process(self, function) "
+                "optimizer.AcceleratedOptimizer.__setstate__(self, state)"),
         # Without the first, a prepared loader is joined like any other.
         optional("base_dataloader iteration _non_blocking")]
 
@@ -54,10 +56,11 @@ def adapt(run: Run, optimizers: list[Any], loader: Any) -> None:
                     "and use `ebsp run --ddp`")
     for opt in filter(_is_prepared, optimizers):
         opt.__setstate__({})  # looks up `step` again, which is watched now
-    accelerator.no_sync = lambda self, model: run.no_sync()
+    wrap(accelerator, "no_sync", lambda own, self, model: run.no_sync())
     state.is_main_process = state.is_local_main_process = property(
         lambda self: run.evaluates())
-    state.on_main_process = lambda self, function: _in_lead(run, function)
+    wrap(state, "on_main_process",
+         lambda own, self, function: _in_lead(run, function))
     accelerator.save_state = _in_lead(run, accelerator.save_state)
     accelerator.save_model = _in_lead(run, accelerator.save_model)
 

@@ -18,13 +18,15 @@ _Function = Callable[..., Any]
 
 def list_names() -> list[Names]:
     return [
-        present(dataloader, "_BaseDataLoaderIter.__next__"),
+        present(dataloader, "_BaseDataLoaderIter.__init__(self, loader, ...) "
+                "_BaseDataLoaderIter.__next__(self)"),
         later(dataloader, "_BaseDataLoaderIter._index_sampler "
               "_BaseDataLoaderIter._sampler_iter"),
-        present(distributed, "_DDPJoinHook.main_hook"),
+        present(distributed, "_DDPJoinHook.main_hook(self, ...)"),
         later(DistributedDataParallel, "_join_config "
               "require_backward_grad_sync require_forward_param_sync"),
-        present(torch.autograd, "Variable._execution_engine.queue_callback"),
+        present(torch.autograd,
+                "Variable._execution_engine.queue_callback(callback)"),
         optional("_disable_dynamo _create_c10d_store _gpu_gather")]
 
 

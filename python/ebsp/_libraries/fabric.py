@@ -18,8 +18,9 @@ _PACKAGES = "lightning.fabric", "lightning_fabric"
 
 def list_names(package: Any) -> list[Names]:
     return [
-        present(package, "Fabric.no_backward_sync Fabric.is_global_zero "
-                "Fabric.save Fabric.log_dict Fabric.backward "
+        present(package, "Fabric.no_backward_sync(self, module, enabled) "
+                "Fabric.is_global_zero Fabric.save(...) Fabric.log_dict(...) "
+                "Fabric.backward(...) "
                 "wrappers._FabricModule wrappers._FabricOptimizer"),
         later(package, "wrappers._FabricDataLoader._dataloader")]
 
@@ -54,7 +55,8 @@ def watch_loops(package: Any, replace: Callable[[Any], Any],
 def adapt(run: Run) -> None:
     """To Fabric each worker is the only process, so all of them would write.
     Does nothing unless the script has imported it."""
-    def no_backward_sync(self: Any, module: Any, enabled: bool = True) -> Any:
+    def no_backward_sync(own: Any, self: Any, module: Any,
+                         enabled: bool = True) -> Any:
         return run.no_sync() if enabled else contextlib.nullcontext()
 
     def in_lead(own: Any, *args: Any, **options: Any) -> None:
@@ -63,7 +65,7 @@ def adapt(run: Run) -> None:
 
     for package in map(sys.modules.get, _PACKAGES):
         if kind := getattr(package, "Fabric", None):
-            kind.no_backward_sync = no_backward_sync
+            wrap(kind, "no_backward_sync", no_backward_sync)
             kind.is_global_zero = property(lambda self: run.evaluates())
             for name in "save", "log_dict":
                 wrap(kind, name, in_lead)

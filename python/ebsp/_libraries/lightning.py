@@ -15,7 +15,7 @@ import torch
 
 from .. import _nested, _tree
 from . import names
-from .names import Names, later, optional, present, wrap, wrapped
+from .names import Convenience, Names, later, optional, present, wrap, wrapped
 
 _Function = Callable[..., Any]
 
@@ -30,29 +30,35 @@ ONE_DEVICE = {"strategy": "auto", "devices": 1, "num_nodes": 1}
 def list_names(trainer: Any) -> list[Names]:
     package = find_package(trainer)
     return [
-        present(trainer, "_data_connector.prepare_data "
+        present(trainer, "_data_connector.prepare_data(...) "
                 "_checkpoint_connector._loaded_checkpoint "
-                "_checkpoint_connector.dump_checkpoint "
-                "_checkpoint_connector.restore_callbacks "
-                "_checkpoint_connector.restore_datamodule "
+                "_checkpoint_connector.dump_checkpoint(weights_only=) "
+                "_checkpoint_connector.restore_callbacks() "
+                "_checkpoint_connector.restore_datamodule() "
                 "_logger_connector._callback_metrics "
-                "_logger_connector.reset_results"),
-        present(trainer, "fit_loop.on_advance_start fit_loop.advance "
-                "fit_loop._data_fetcher fit_loop._should_accumulate "
-                "fit_loop.epoch_progress fit_loop.on_iteration_done "
-                "fit_loop.epoch_loop.reset fit_loop.epoch_loop._results"),
+                "_logger_connector.reset_results()"),
+        present(trainer, "fit_loop.on_advance_start() fit_loop.advance() "
+                "fit_loop._data_fetcher fit_loop._should_accumulate() "
+                "fit_loop.epoch_progress fit_loop.on_iteration_done() "
+                "fit_loop.epoch_loop.reset(...) fit_loop.epoch_loop._results "
+                "fit_loop.epoch_loop.val_loop.on_iteration_done()"),
         present(trainer, "fit_loop.epoch_loop.batch_progress "
-                "lightning_module._on_before_batch_transfer "
-                "lightning_module._current_fx_name"),
-        present(trainer._logger_connector,
-                "log_metrics _logged_metrics _progress_bar_metrics"),
-        present(trainer.fit_loop.epoch_loop.val_loop,
-                "run setup_data skip on_run_start on_run_end batch_progress "
-                "_results _has_run _logged_outputs "
-                "_seen_batches_per_dataloader"),
+                "lightning_module._on_before_batch_transfer(batch, "
+                "dataloader_idx=) lightning_module._current_fx_name"),
+        present(trainer, " ".join(f"_logger_connector.{x}" for x in (
+            "log_metrics(metrics, step)", "_logged_metrics",
+            "_progress_bar_metrics"))).only_for(Convenience.EVALUATION),
+        present(trainer, " ".join(
+            f"fit_loop.epoch_loop.val_loop.{x}" for x in (
+                "run(...)", "setup_data()", "skip", "on_run_start()",
+                "on_run_end()", "batch_progress", "_results", "_has_run",
+                "_logged_outputs", "_seen_batches_per_dataloader"))
+                ).only_for(Convenience.EVALUATION),
         optional("_metric_attributes _val_check_time_interval"),
-        present(package, "loggers.utilities._log_hyperparams "
-                "utilities.data.sized_len"),
+        present(package, "loggers.utilities._log_hyperparams(trainer)"
+                ).only_for(Convenience.HYPERPARAMETERS),
+        present(package, "utilities.data.sized_len(dataloader)"),
+        # Early stopping and schedules may act on the totals of an epoch.
         later(package, " ".join(
             f"{_RESULT}._ResultMetric.{name}" for name in (
                 "value", "meta", "is_tensor", "has_reset",
@@ -160,7 +166,7 @@ def transfer(trainer: Any, batch: Any) -> Any:
 
 def skip_next_transfer_hook(module: Any) -> None:
     """The next mini-batch has been through on_before_batch_transfer."""
-    def skip(batch: Any, **_: Any) -> Any:
+    def skip(batch: Any, *_: Any, **__: Any) -> Any:
         del module._on_before_batch_transfer
         return batch
 
@@ -203,7 +209,8 @@ def find_unnumbered_loggers(trainer: Any) -> list[Any]:
 def begin_new_version(trainer: Any, loggers: list[Any]) -> None:
     for logger in loggers:
         logger._version = None
-    if getattr(trainer, "enable_autolog_hparams", True):
+    if names.has(Convenience.HYPERPARAMETERS) and getattr(
+            trainer, "enable_autolog_hparams", True):
         find_package(trainer).loggers.utilities._log_hyperparams(trainer)
 
 
@@ -289,10 +296,14 @@ def add_totals(trainer: Any, totals: dict[str, Any]) -> None:
 
 # ---- validation ----
 
+def validates_by_clock(trainer: Any) -> bool:
+    """Each worker then validates at other steps."""
+    return getattr(trainer, "_val_check_time_interval", None) is not None
+
+
 def wrap_validations(trainer: Any, wrapper: _Function) -> None:
-    """Wraps those of `fit`, unless each worker's own clock calls for them."""
-    if getattr(trainer, "_val_check_time_interval", None) is None:
-        wrap(trainer.fit_loop.epoch_loop.val_loop, "run", wrapper)
+    """Wraps those of `fit`."""
+    wrap(trainer.fit_loop.epoch_loop.val_loop, "run", wrapper)
 
 
 class Validation:

@@ -1,30 +1,60 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Checks that a library has the names that ebsp uses, and replaces them."""
+"""Checks that a library has the names that ebsp uses, with the arguments that
+ebsp knows, and replaces them."""
 from __future__ import annotations
 
 import contextlib
+import enum
 import functools
 import inspect
+import re
 import sys
 from types import CodeType, FunctionType, ModuleType
 from typing import Any, Callable, Iterable, Iterator, NamedTuple
 
 from .._error import Error
+from . import signatures
 
-# The name of each library and its tested versions, by its module.
+# The name of each library and its tested versions, by its module. The newest
+# version comes last.
 TESTED = {"torch": ("PyTorch", "1.13 and 2.16"),
           "transformers": ("transformers", "4.57 and 5.27"),
           "lightning": ("Lightning", "2.6"),
           "accelerate": ("accelerate", "1.16")}
 
 
+class Convenience(enum.Enum):
+    """What a training can do without. Workers may have unequal versions, so
+    one that lacks a convenience must make the same collective calls as one
+    that has it."""
+
+    EVALUATION = "leaving its evaluations to one worker"
+    OPERATIONS = "counting the operations of all workers"
+    TOKENS = "counting the input tokens of all workers"
+    LOSS = "correcting the logged loss after local steps and in new workers"
+    HYPERPARAMETERS = "logging the hyperparameters again in a new lead"
+
+
 class Names(NamedTuple):
     """A row of a table. `paths` has names such as "a.b" that begin at `owner`,
-    with spaces between them."""
+    with spaces between them.
+
+    A function is followed by the arguments that ebsp gives it, or takes in its
+    place. In "f(x, y=, ...)" ebsp knows x by its position and y by its name,
+    and passes on all others. Without the dots all others must be optional."""
 
     owner: object
     paths: str
     find: Callable[[Any, str], bool]
+    convenience: Convenience | None = None  # None if the training needs them
+
+    def only_for(self, convenience: Convenience | None) -> Names:
+        return self._replace(convenience=convenience)
+
+
+# `check` enters what this process has to do without, and why.
+lacking: dict[Convenience, str] = {}
+_versions: dict[str, str] = {}  # of the libraries that it has checked
 
 
 def _has_path(owner: Any, path: str) -> bool:
@@ -71,18 +101,56 @@ def optional(paths: str) -> Names:
     return Names(None, paths, lambda owner, path: True)
 
 
+def _list_faults(row: Names) -> Iterator[str]:
+    for path, call in re.findall(r"([\w.]+)(\(.*?\))?", row.paths):
+        name = f"{_describe(row.owner)}.{path}"
+        if not row.find(row.owner, path):
+            yield name
+        elif call and (misfit := signatures.find_misfit(
+                functools.reduce(getattr, path.split("."), row.owner),
+                re.findall(r"[\w.=]+", call))):
+            yield f"{name}{call} [{misfit}]"
+
+
 def check(library: str, table: Iterable[Names],
           package: ModuleType | None = None) -> None:
-    """Fails with all names of the table that the library lacks. `package` is
-    for a library that has several names."""
-    missing = [f"{_describe(row.owner)}.{path}" for row in table
-               for path in row.paths.split() if not row.find(row.owner, path)]
-    if missing:
+    """Fails with all that the training needs and the library lacks, and notes
+    the conveniences that are lost. `package` is for a library that has several
+    names."""
+    name, tested = TESTED[library]
+    top = package.__name__.partition(".")[0] if package else library
+    version = str(getattr(sys.modules.get(top), "__version__", "(unknown)"))
+    _versions[library] = version
+    faults: dict[Convenience | None, list[str]] = {}
+    for row in table:
+        for fault in _list_faults(row):
+            faults.setdefault(row.convenience, []).append(fault)
+    for convenience, found in faults.items():
+        text = (f"ebsp needs {', '.join(found)}, which {name} {version} "
+                f"does not have: ebsp is tested with {name} {tested}")
+        if not convenience:
+            raise Error(text)
+        lacking[convenience] = text
+
+
+def has(convenience: Convenience) -> bool:
+    return convenience not in lacking
+
+
+def _parse_release(version: str) -> list[int]:
+    return [int(x) for x in re.findall(r"\d+", version)[:2]]
+
+
+def describe_untested() -> str:
+    """Names the checked libraries that are newer than their tested release, in
+    words that can follow "apart from" in the verdict. No signature shows that
+    a function computes something else. The text is empty if there are none."""
+    newer = []
+    for library, version in sorted(_versions.items()):
         name, tested = TESTED[library]
-        top = package.__name__.partition(".")[0] if package else library
-        version = getattr(sys.modules.get(top), "__version__", "(unknown)")
-        raise Error(f"ebsp needs {', '.join(missing)}, which {name} {version} "
-                    f"does not have: ebsp is tested with {name} {tested}")
+        if _parse_release(version) > _parse_release(tested.split()[-1]):
+            newer.append(f"{name} {version}")
+    return f"any changes in the untested {' and '.join(newer)}" * bool(newer)
 
 
 def _describe(owner: object) -> str:
@@ -92,8 +160,9 @@ def _describe(owner: object) -> str:
 
 def wrap(owner: Any, name: str, wrapper: Callable[..., Any]) -> None:
     """Replaces a function of a module or class, or a method of one object. The
-    wrapper gets the old one before its arguments."""
-    own = getattr(owner, name)
+    wrapper gets the old one before its arguments, and need not know them all.
+    """
+    own, wrapper = getattr(owner, name), signatures.pass_on_unknown(wrapper)
 
     @functools.wraps(own)
     def call(*args: Any, **options: Any) -> Any:

@@ -33,15 +33,16 @@ _DRAWS = {torch: ("rand", "randn", "randint", "rand_like", "randn_like",
 
 def list_names() -> list[Names]:
     table = [
-        present(torch, "autograd.backward save serialization.save "
-                "_foreach_mul_ utils.data._utils.pin_memory.pin_memory "
+        present(torch, "autograd.backward(tensors, grad_tensors, ...) "
+                "save(obj, f, ...) serialization.save _foreach_mul_ "
+                "utils.data._utils.pin_memory.pin_memory(data) "
                 "utils.data.dataloader._BaseDataLoaderIter "
-                "nn.modules.batchnorm._BatchNorm "
+                "nn.modules.batchnorm._BatchNorm.forward(self, input) "
                 "nn.modules.batchnorm._NormBase"),
         present(Tensor, "_version _base"),
         present(Module(), "_parameters _buffers _modules _forward_pre_hooks "
                 "_non_persistent_buffers_set"),
-        present(_get_scaler(), "scale step"),
+        present(_get_scaler(), "scale(...) step(self, optimizer, ...)"),
         present(torch, "_foreach_norm"),
         optional("_foreach_copy_ _orig_mod _iterator _saved_reduction "
                  "_C _storage_Use_Count _cdata"),

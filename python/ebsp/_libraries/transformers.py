@@ -14,32 +14,71 @@ from torch.nn import Module
 
 from .. import _keep
 from . import names
-from .names import Names, later, optional, present, wrap
+from .names import Convenience, Names, later, optional, present, wrap
 
 _REPLACED = ("_init_training_state", "_prepare_for_training", "_run_epoch",
              "_load_rng_state", "_finalize_training", "get_batch_samples",
-             "training_step", "floating_point_ops",
-             "_track_num_input_tokens", "log", "_save_checkpoint",
+             "training_step", "log", "_save_checkpoint",
              "_maybe_log_save_evaluate", "is_world_process_zero",
              "is_local_process_zero")
 # These attributes go into the record for newcomers.
 _OF_STATE = ("epoch", "global_step", "num_input_tokens_seen", "total_flos",
              "log_history", "best_metric", "best_global_step")
-_OF_TRAINER = ("_total_loss_scalar", "_globalstep_last_logged", "current_flos")
-_OF_NEWER_TRAINERS = ("_initial_global_step",)
+_OF_TRAINER = ("_total_loss_scalar", "_globalstep_last_logged", "current_flos",
+               "_initial_global_step")
 
 
 def list_names(trainer: Any) -> list[Names]:
     return [
-        present(trainer, " ".join(_REPLACED)),
-        present(trainer, "_get_num_items_in_batch _prepare_inputs "
-                "compute_loss_context_manager args.should_save "
-                "callback_handler.on_epoch_begin"),
-        present(trainer, "_evaluate evaluation_loop "
-                "callback_handler.call_event"),
-        present(trainer, " ".join(f"state.{name}" for name in _OF_STATE)),
-        later(trainer, " ".join(["_tr_loss", *_OF_TRAINER])),
+        present(trainer, "_init_training_state(...) "
+                "_prepare_for_training(...) _load_rng_state(checkpoint, ...) "
+                "_run_epoch(epoch=, steps_in_epoch=, resume_from_checkpoint=, "
+                "epochs_trained=, steps_trained_in_current_epoch=, ...) "
+                "callback_handler.on_epoch_begin(args, state, control) "
+                "_finalize_training(...)"),
+        present(trainer,
+                "get_batch_samples(epoch_iterator, num_batches, device) "
+                "_get_num_items_in_batch(batch_samples, device) "
+                "_prepare_inputs(inputs) compute_loss_context_manager() "
+                "accelerator.backward(loss)"),
+        _name_pass(trainer),
+        present(trainer, "log(logs, ...) _maybe_log_save_evaluate(...) "
+                "_save_checkpoint(...) is_world_process_zero() "
+                "is_local_process_zero() args.should_save"),
+        present(trainer, "state.epoch state.global_step state.log_history "
+                "state.best_metric state.best_global_step"),
+        present(trainer, "_evaluate(...) evaluation_loop(dataloader, ...) "
+                "callback_handler.call_event(...)"
+                ).only_for(Convenience.EVALUATION),
+        present(sys.modules.get("transformers.trainer_utils"),
+                "EvalLoopOutput(predictions=, label_ids=, ...)"
+                ).only_for(Convenience.EVALUATION),
+        present(trainer, "floating_point_ops(inputs) current_flos "
+                "state.total_flos").only_for(Convenience.OPERATIONS),
+        present(trainer, "_track_num_input_tokens(inputs) "
+                "state.num_input_tokens_seen "
+                "args.include_num_input_tokens_seen").only_for(
+                    None if _may_act_on_tokens(trainer)
+                    else Convenience.TOKENS),
+        later(trainer, "_tr_loss _total_loss_scalar _globalstep_last_logged"
+              ).only_for(Convenience.LOSS),
+        optional("_initial_global_step"),
         optional("_initialized")]  # of the callbacks of trackers
+
+
+def _name_pass(trainer: Any) -> Names:
+    """This is the only row that `ebsp run --ddp` needs."""
+    return present(trainer, "training_step(model, inputs, num_items_in_batch)")
+
+
+def _may_act_on_tokens(trainer: Any) -> bool:
+    """A callback of the script may end the training after so many tokens. All
+    workers then need the same count."""
+    counted = getattr(getattr(trainer, "args", None),
+                      "include_num_input_tokens_seen", "no")
+    return counted not in ("no", False) and any(
+        not type(x).__module__.startswith("transformers.")
+        for x in trainer.callback_handler.callbacks)
 
 
 def check(trainer: Any) -> None:
@@ -58,6 +97,14 @@ def replace_methods(trainer: Any, methods: object) -> None:
     an underscore, and gives it its own first."""
     for name in _REPLACED:
         wrap(trainer, name, getattr(methods, name.lstrip("_")))
+
+
+def stop_counting(trainer: Any) -> None:
+    """`add_work` counts in the Trainer's place, and for all workers."""
+    if names.has(Convenience.OPERATIONS):
+        wrap(trainer, "floating_point_ops", lambda own, inputs: 0)
+    if names.has(Convenience.TOKENS):
+        wrap(trainer, "_track_num_input_tokens", lambda own, inputs: None)
 
 
 def keep_loader_on_resume(trainer: Any) -> None:
@@ -80,8 +127,8 @@ def replace_should_save(trainer: Any, saves: Callable[[], bool]) -> None:
 
 def hold_back_epoch_begin(trainer: Any) -> None:
     """The Trainer no longer tells its callbacks that an epoch begins."""
-    trainer.callback_handler.on_epoch_begin = (
-        lambda args, state, control: control)
+    wrap(trainer.callback_handler, "on_epoch_begin",
+         lambda own, args, state, control: control)
 
 
 def wrap_windows(wrapper: Callable[..., Any]) -> None:
@@ -93,6 +140,7 @@ def wrap_windows(wrapper: Callable[..., Any]) -> None:
 
 
 def wrap_passes(trainer: Any, wrapper: Callable[..., Any]) -> None:
+    names.check("transformers", [_name_pass(trainer)])
     wrap(trainer, "training_step", wrapper)
 
 
@@ -162,25 +210,30 @@ def measure_padding(trainer: Any, batch: Any) -> int:
 
 def count_work(trainer: Any, batch: Any) -> Work:
     state, kind = trainer.state, type(trainer)
-    before = state.num_input_tokens_seen
-    kind._track_num_input_tokens(trainer, batch)
-    n_tokens, state.num_input_tokens_seen = (
-        state.num_input_tokens_seen - before, before)
-    return Work(float(kind.floating_point_ops(trainer, batch)), n_tokens,
-                measure_padding(trainer, batch))
+    operations, n_tokens = 0.0, 0
+    if names.has(Convenience.OPERATIONS):
+        operations = float(kind.floating_point_ops(trainer, batch))
+    if names.has(Convenience.TOKENS):
+        before = state.num_input_tokens_seen
+        kind._track_num_input_tokens(trainer, batch)
+        n_tokens, state.num_input_tokens_seen = (
+            state.num_input_tokens_seen - before, before)
+    return Work(operations, n_tokens, measure_padding(trainer, batch))
 
 
 def add_work(trainer: Any, shares: list[Work]) -> None:
     """Counts one mini-batch. The Trainer's counts include the padding, and
     alone it pads all samples to the length of the longest share."""
     longest = max(x.length for x in shares)
-    counts_padding = (trainer.args.include_num_input_tokens_seen
-                      != "non_padding")
     for x in shares:
         factor = longest / x.length if x.length else 1
-        trainer.current_flos += x.operations * factor
-        trainer.state.num_input_tokens_seen += (
-            round(x.n_tokens * factor) if counts_padding else x.n_tokens)
+        if names.has(Convenience.OPERATIONS):
+            trainer.current_flos += x.operations * factor
+        if names.has(Convenience.TOKENS):
+            counts_padding = (trainer.args.include_num_input_tokens_seen
+                              != "non_padding")
+            trainer.state.num_input_tokens_seen += (
+                round(x.n_tokens * factor) if counts_padding else x.n_tokens)
 
 
 def describe_added_state(trainer: Any) -> dict[str, str]:
@@ -191,7 +244,8 @@ def describe_added_state(trainer: Any) -> dict[str, str]:
 
 
 def add_loss(trainer: Any, loss: float) -> None:
-    trainer._tr_loss += loss
+    if names.has(Convenience.LOSS):
+        trainer._tr_loss += loss
 
 
 def open_reporters(trainer: Any) -> None:
@@ -265,11 +319,11 @@ def _describe_callback(callback: Any, model: Module) -> Any:
 
 def describe(trainer: Any) -> dict[str, Any]:
     state = trainer.state
-    return {"state": {x: copy.copy(getattr(state, x)) for x in _OF_STATE},
-            "trainer": {x: getattr(trainer, x)
-                        for x in _OF_TRAINER + _OF_NEWER_TRAINERS
+    return {"state": {x: copy.copy(getattr(state, x)) for x in _OF_STATE
+                      if hasattr(state, x)},
+            "trainer": {x: getattr(trainer, x) for x in _OF_TRAINER
                         if hasattr(trainer, x)},
-            "loss": float(trainer._tr_loss),
+            "loss": float(getattr(trainer, "_tr_loss", 0)),
             "stops early": (trainer.control.should_training_stop
                             and state.global_step < state.max_steps),
             "callbacks": {name: _describe_callback(x, trainer.model)
@@ -279,7 +333,8 @@ def describe(trainer: Any) -> dict[str, Any]:
 def restore(trainer: Any, record: dict[str, Any]) -> None:
     vars(trainer.state).update(record["state"])
     vars(trainer).update(record["trainer"])
-    trainer._tr_loss.fill_(record["loss"])
+    if names.has(Convenience.LOSS):
+        trainer._tr_loss.fill_(record["loss"])
     trainer.control.should_training_stop = record["stops early"] or (
         trainer.state.global_step >= trainer.state.max_steps)
     for name, callback in _find_callbacks(trainer).items():

@@ -21,10 +21,15 @@ from .names import Names, later, optional, present, wrap, wrapped
 
 
 def list_names(trainer: Any) -> list[Names]:
-    return [present(trainer, "_inner_training_loop _get_learning_rate "
-                    "set_initial_training_values _evaluate _load_rng_state "
-                    "_maybe_log_save_evaluate "
-                    "accelerator.gradient_state._set_sync_gradients"),
+    return [present(trainer, "_inner_training_loop(resume_from_checkpoint=, "
+                    "trial=, ignore_keys_for_eval=, ...) "
+                    "set_initial_training_values(...) _get_learning_rate() "
+                    "_evaluate(trial, ignore_keys_for_eval, ...) "
+                    "_load_rng_state(checkpoint) "
+                    "_maybe_log_save_evaluate(tr_loss, grad_norm, model, "
+                    "trial, epoch, ignore_keys_for_eval, start_time, "
+                    "learning_rate=) accelerator.gradient_state."
+                    "_set_sync_gradients(sync_gradients)"),
             later(trainer, "_total_loss_scalar _globalstep_last_logged"),
             optional("_past"),
             optional("_init_training_state _prepare_for_training _run_epoch "

@@ -33,12 +33,27 @@ class Evaluation:
         self._passes, self._membership, self._local = passes, membership, local
         self._is_awaited = False  # the others wait for this worker's outcome
         self._needs_all = False  # the evaluation cannot be left to one
+        self._agreed_at: int | None = None  # see `agree` and Group.n_changes
+
+    def agree(self, is_able: bool) -> None:
+        """All members call this before an evaluation. One whose version of the
+        trainer lacks a name is not able to call `run`. The others then make no
+        collective call there, so that they do not wait for it."""
+        group, self._agreed_at = self._group, None
+        self._passes.stopwatch.go_away()
+        if self._membership.is_live and all(
+                group.gather("the plan of an evaluation", is_able).values()):
+            self._agreed_at = group.n_changes
 
     def run(self, evaluate: Callable[[], Any]) -> Any:
         """All members call this together. `evaluate` returns its outcome, or
         None if that cannot travel. Returns the outcome of another member, or
         None if this worker has called `evaluate` itself."""
         group = self._group
+        if self._agreed_at != group.n_changes:
+            self._passes.stopwatch.go_away()
+            evaluate()
+            return None
         self._local.average()
         self._passes.stopwatch.go_away()
         while self._membership.is_live and group.size > 1:

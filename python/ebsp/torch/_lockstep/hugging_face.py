@@ -8,8 +8,8 @@ from typing import Any, Iterator, NoReturn
 
 from ... import _process
 from ..._error import Error
-from ..._libraries import (pytorch, sentence_transformers, transformers,
-                           transformers4, trl)
+from ..._libraries import (pytorch, sentence_transformers, signatures,
+                           transformers, transformers4, trl)
 from ..._lockstep.loop import Left, Loop
 from ..._lockstep.window import Window
 from ..._proof import finding
@@ -111,8 +111,9 @@ class _Methods:
         self._epoch, self._n_done = record["epoch"], record["done"]
         self._loads_generators = False
 
-    def run_epoch(self, own: Any, *, epoch: int, **options: Any) -> None:
-        trainer, run = self._trainer, self._run
+    def run_epoch(self, own: Any, *args: Any, **options: Any) -> None:
+        options.update(zip(signatures.list_positional(own), args))
+        trainer, run, epoch = self._trainer, self._run, options["epoch"]
         self._has_begun = True
         while self._epoch <= epoch or not run.membership.is_live:
             if self._loop.arrive():
@@ -189,12 +190,6 @@ class _Methods:
                       n_tokens: Any = None) -> Any:
         return self._turns.take_turn(own, model, inputs)
 
-    def floating_point_ops(self, own: Any, inputs: Any) -> float:
-        """The turns count these, and the input tokens, for all workers."""
-        return 0
-
-    track_num_input_tokens = floating_point_ops
-
     # ---- logs and files ----
 
     def maybe_log_save_evaluate(self, own: Any, *args: Any,
@@ -207,6 +202,9 @@ class _Methods:
             self._turns.catch_up()
         if needs_model:
             self._run.local.average()
+        if control.should_evaluate:
+            hugging_face_evaluation.announce(self._trainer,
+                                             self._run.evaluation)
         return own(*args, **options)
 
     def log(self, own: Any, logs: dict[str, float], *args: Any,
@@ -238,5 +236,6 @@ def join(trainer: Any) -> None:
         raise Error(f"the Trainer would use {trainer.args.n_gpu} GPUs: start "
                     "one worker for each, and let it see only that one")
     transformers.replace_methods(trainer, _Methods(trainer))
+    transformers.stop_counting(trainer)
     transformers.keep_loader_on_resume(trainer)  # get_batch_samples skips
     transformers.replace_should_save(trainer, _process.evaluates)

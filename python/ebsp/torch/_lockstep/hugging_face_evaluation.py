@@ -6,7 +6,8 @@ from __future__ import annotations
 import functools
 from typing import Any
 
-from ..._libraries import transformers
+from ..._libraries import names, transformers
+from ..._libraries.names import Convenience
 from ..._lockstep.evaluation import Evaluation
 from . import changes
 
@@ -49,6 +50,15 @@ def _loop(trainer: Any, evaluation: Evaluation, own: Any, loader: Any,
     return transformers.skip_evaluation(trainer, loader, fields)
 
 
+def announce(trainer: Any, evaluation: Evaluation) -> None:
+    """The Trainer is about to evaluate."""
+    if _is_scheduled(trainer):
+        evaluation.agree(names.has(Convenience.EVALUATION))
+
+
 def leave_to_one(trainer: Any, evaluation: Evaluation) -> None:
-    transformers.wrap_evaluations(
-        trainer, functools.partial(_loop, trainer, evaluation))
+    if names.has(Convenience.EVALUATION):
+        transformers.wrap_evaluations(
+            trainer, functools.partial(_loop, trainer, evaluation))
+    if trainer.args.eval_on_start:
+        announce(trainer, evaluation)

@@ -135,10 +135,10 @@ class Turns:
         finally:
             self._is_in_step = False
 
-    def _backward(self, own: Any, loss: Tensor, **options: Any) -> Any:
+    def _backward(self, own: Any, loss: Tensor) -> Any:
         """The Trainer logs this tensor, of which autograd gets a multiple."""
         self._run.divisors.settle(self._run.passes.current.weight, [loss])
-        return own(loss, **options)
+        return own(loss)
 
     def _compute(self, model: Any, rows: Any) -> tuple[Tensor, float | None]:
         n = transformers.count_tokens(self._trainer, rows,

@@ -311,6 +311,9 @@ class Strategy(_Base):  # type: ignore[misc]
         if self._run:
             self._run.local.average()
             self._run.stopwatch.go_away()
+            if self._has_begun:
+                lightning_evaluation.announce(self.lightning_module.trainer,
+                                              self._run.evaluation)
 
 
 def _is_first_member(run: TorchRun) -> bool:

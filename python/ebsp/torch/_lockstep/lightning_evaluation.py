@@ -10,7 +10,8 @@ from __future__ import annotations
 import functools
 from typing import Any
 
-from ..._libraries import lightning
+from ..._libraries import lightning, names
+from ..._libraries.names import Convenience
 from ..._lockstep.evaluation import Evaluation
 from . import changes
 
@@ -37,6 +38,14 @@ def _validate(trainer: Any, evaluation: Evaluation, own: Any) -> Any:
     return validation.end()
 
 
+def announce(trainer: Any, evaluation: Evaluation) -> None:
+    """A validation begins during the training."""
+    if trainer.state.fn == "fit" and not lightning.validates_by_clock(trainer):
+        evaluation.agree(names.has(Convenience.EVALUATION))
+
+
 def leave_to_one(trainer: Any, evaluation: Evaluation) -> None:
-    lightning.wrap_validations(
-        trainer, functools.partial(_validate, trainer, evaluation))
+    if (names.has(Convenience.EVALUATION)
+            and not lightning.validates_by_clock(trainer)):
+        lightning.wrap_validations(
+            trainer, functools.partial(_validate, trainer, evaluation))

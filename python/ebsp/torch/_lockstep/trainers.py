@@ -10,6 +10,7 @@ from typing import Any, Callable, Iterator
 
 from ... import _policy, _process
 from ..._error import Error
+from ..._libraries import names
 from ..._lockstep.cuts import Grain, Plan
 from ..._lockstep.loop import Loop
 from ..._lockstep.way import Way
@@ -135,4 +136,7 @@ def join(model: Any, optimizers: Any, loader: Any, record: Record,
                         grain)
     assert run.loop
     run.loop.expect_trainer()
+    for lost, reason in names.lacking.items():
+        run.group.warn(f"the training goes on without {lost.value}, because "
+                       f"for that {reason}")
     return run, run.loop, joined

@@ -15,6 +15,7 @@ from torch.nn import Module
 
 from ... import _abi, _advice
 from ..._generators import Generators
+from ..._libraries import names
 from ..._lockstep.cuts import Cut
 from ..._lockstep.run import LockstepRun
 from ..._lockstep.stopwatch import UNTIMED_STEPS
@@ -45,6 +46,7 @@ class Verdict:
         self._has_trainer = False  # which tests the cut before its passes
         self._needs_watch = False  # that test has left the next pass open
         self._has_cut = False
+        self._has_named_versions = False
         self._n_examined = 0
         self._n_uses = 0  # of collectives, up to the last backward pass
 
@@ -77,6 +79,10 @@ class Verdict:
 
     def examine(self, losses: Any) -> None:
         """Comes before the pass."""
+        if not self._has_named_versions:
+            self._has_named_versions = True
+            if untested := names.describe_untested():
+                self._group.judge(_abi.REPORT_SAME, untested)
         if self._noise.is_looking and self._group.client.memory.workers > 1:
             self._name_exceptions()
         if not self._has_cut and self._is_divided():
