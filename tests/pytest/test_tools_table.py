@@ -3,6 +3,7 @@
 import importlib
 import json
 import math
+import re
 from pathlib import Path
 
 import pytest
@@ -50,6 +51,12 @@ def test_the_manual_has_the_stored_results(table):
     results = json.loads(table.RESULTS.read_text())
     assert table.enter_table(page, results) == page
     assert table.enter_table(page, {}) != page
+
+
+def test_each_row_is_a_case(table):
+    cases = (table.ROOT / "tests" / "bats" / "tools.bats").read_text()
+    assert re.findall("@test (.*)", cases) == [
+        f'"{row.name}" {{ row_holds; }}' for row in table.ROWS]
 
 
 def test_the_table_fits_a_terminal(table):

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The Python in which the rows run: that of tests/newest-python, with the
-packages below in a second environment. EBSP_TOOLS_PYTHON names another."""
-import functools
+"""The Python in which a row runs: that of tests/newest-python, with the row's
+packages in a second environment. So no row depends on what another one has
+installed. EBSP_TOOLS_PYTHON names a Python that has them all."""
 import os
 import shlex
 import socket
@@ -9,8 +9,6 @@ import subprocess
 import sys
 from pathlib import Path
 
-PACKAGES = ("trl datasets sentence-transformers keras jax optax diffusers "
-            "torch_geometric ultralytics fastai nbclient ipykernel").split()
 ROOT = Path(__file__).resolve().parents[3]
 CACHE = Path(os.getenv("XDG_CACHE_HOME") or Path.home() / ".cache") / "ebsp"
 SITE = "import sysconfig; print(sysconfig.get_path('purelib'))"
@@ -33,23 +31,25 @@ def install(python, folder, *arguments):
         mark.write_text(wanted)
 
 
-@functools.cache
-def find_python():
+def find_python(packages):
     if python := os.getenv("EBSP_TOOLS_PYTHON"):
         return python
-    newest, folder = ask(ROOT / "tests" / "newest-python"), CACHE / "tools"
+    newest = ask(ROOT / "tests" / "newest-python")
+    folder = CACHE / "tools" / Path(newest).parents[1].name / "+".join(
+        packages)
     python = str(folder / "bin" / "python")
     ask(newest, "-m", "venv", "--without-pip", folder)
     Path(ask(python, "-c", SITE), "newest.pth").write_text(
         ask(newest, "-c", SITE) + "\n")
-    install(python, folder, *PACKAGES)
+    install(python, folder, *packages)
     return python
 
 
-def prepare(pins):
+def prepare(row):
     """Returns the Python and the variables for a row."""
-    python, paths = find_python(), [ROOT / "python", os.getenv("PYTHONPATH")]
-    if pins:
+    python = find_python([row.package, *row.needs.split()])
+    paths = [ROOT / "python", os.getenv("PYTHONPATH")]
+    if pins := row.pins.split():
         folder = CACHE / "pins" / "".join(filter(str.isalnum, "".join(pins)))
         install(python, folder, "--no-deps", "--upgrade", f"--target={folder}",
                 *pins)

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The rows of the table in TESTED TOOLS of ebsp-tools(7); table.py runs them.
+Each has a case of the same name in tests/bats/tools.bats.
 
 A row has a small script in this folder, which runs alone and under ebsp:
 
@@ -35,11 +36,12 @@ class Row(NamedTuple):
     reference: str = ""  # another command for the run without ebsp
     # If the result may differ, a message of the run has to match this pattern.
     says: str = ""
+    needs: str = ""  # further packages that tests/newest-python lacks
     # Requirements that replace packages of the environment for this row.
     pins: str = ""
 
 
-_FOR_EARLY_5 = "huggingface_hub<2 tokenizers<0.23 kernels<0.13 datasets<4.1"
+_FOR_EARLY_5 = "huggingface_hub<2 tokenizers<0.23 kernels<0.13"
 # These rows accumulate, and their first windows would go to worker 0 whole.
 _CUT = "--mini-batches cut"
 _SFT = "--config ../sft.yaml --per_device_train_batch_size"
@@ -54,12 +56,12 @@ ROWS = [
     Row("best_model", "Trainer, best model", "transformers",
         "trainers.py best_model"),
     Row("transformers_4", "Trainer", "transformers", "trainer.py",
-        pins="transformers<5 huggingface_hub<1 tokenizers<0.23 "
-             "datasets<4.1"),
+        pins="transformers<5 huggingface_hub<1 tokenizers<0.23",
+        needs="requests"),
     Row("transformers_5_2", "Trainer", "transformers", "trainer.py",
-        pins=f"transformers==5.2.* {_FOR_EARLY_5}"),
+        pins=f"transformers==5.2.* {_FOR_EARLY_5}", needs="httpx"),
     Row("transformers_5_8", "Trainer", "transformers", "trainer.py",
-        pins=f"transformers==5.8.* {_FOR_EARLY_5}"),
+        pins=f"transformers==5.8.* {_FOR_EARLY_5}", needs="httpx"),
 
     # TRL
     Row("sft_packing", "SFT, packing", "trl", "sft_variants.py packing"),
@@ -77,9 +79,9 @@ ROWS = [
 
     # sentence-transformers
     Row("cosine", "cosine loss, evaluator", "sentence-transformers",
-        "cosine.py"),
+        "cosine.py", needs="datasets"),
     Row("in_batch_negatives", "in-batch negatives", "sentence-transformers",
-        "in_batch_negatives.py"),
+        "in_batch_negatives.py", needs="datasets"),
 
     # accelerate
     Row("clm", "language model, own loop", "accelerate", "clm.py"),
@@ -127,6 +129,8 @@ ROWS = [
     Row("keras_optimizer", "fit, optimizer joined", "keras",
         "keras_optimizer.py", lines=1, says="cannot drive"),
     Row("fastai", "Learner", "fastai", "learner.py", lines=4),
-    Row("jax", "optax", "jax", "example.py with_jax.py", lines=8),
-    Row("jupyter", "jupyter execute", "nbclient", "notebook.py", lines=1),
+    Row("jax", "optax", "jax", "example.py with_jax.py", lines=8,
+        needs="optax"),
+    Row("jupyter", "jupyter execute", "nbclient", "notebook.py", lines=1,
+        needs="ipykernel"),
 ]

@@ -86,7 +86,7 @@ def compare(row, alone, status, found, lines):
 
 
 def measure(row, ebsp, folder):
-    python, variables = environment.prepare(row.pins.split())
+    python, variables = environment.prepare(row)
     name, *arguments = shlex.split(row.script)
     script = [str(HERE / name), *arguments]
     command = environment.find_command(row.command or row.launcher, python)
@@ -121,6 +121,14 @@ def measure(row, ebsp, folder):
                                                 variables), **result}
 
 
+def summarize(said):
+    """The manual has only the kinds of messages; results.json has their words.
+    """
+    warns = any(not VERDICT.match(x) for x in said)
+    return ["warns"] * warns + re.findall(
+        r"(?m)^result: (?:not checked|different)", "\n".join(said))
+
+
 def format_row(row, result):
     tool = f"{row.package} {'.'.join(result['version'].split('.')[:2])}"
     title = row.title + ", --ddp" * ("--ddp" in row.options)
@@ -128,12 +136,13 @@ def format_row(row, result):
              else f"{result['model']:g}")
     logs = ("-" if result["status"] or not result["logged"]
             else "differ" if result["unequal"] else "agree")
-    notes = [f"logs that differ: {', '.join(result['unequal'])}"] * (
-        logs == "differ") + [f'"{x}"' for x in result["said"]]
+    notes = summarize(result["said"]) if model != "stops" else []
+    if logs == "differ":
+        notes.append(f"unequal: {', '.join(result['unequal'])}")
     return "\n".join([
         f" {tool:25} {title:24} {row.lines:5}  {model:6} {logs}",
-        *(textwrap.fill(x, 72, initial_indent=" " * 5,
-                        subsequent_indent=" " * 5) for x in notes)]) + "\n"
+        *textwrap.wrap("; ".join(notes), 72, initial_indent=" " * 5,
+                       subsequent_indent=" " * 5)]) + "\n"
 
 
 def enter_table(page, results):
