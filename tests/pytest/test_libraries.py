@@ -4,9 +4,11 @@ import importlib
 import sys
 from pathlib import Path
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 
+import fakes
 from ebsp import Error
 from ebsp._libraries import names, python
 
@@ -122,3 +124,16 @@ def test_instances_are_found_among_few_and_many_classes(n_others):
     made = [base(), type("Grandchild", (kinds[1], kinds[2]), {})()]
     assert sorted(map(id, python.find_instances(base))) == sorted(
         map(id, made))
+
+
+@pytest.mark.parametrize("reduction, expected", [
+    ("mean", 2), ("sum", 6), (max, 5), ("min", 1), (len, 1)])
+def test_lightning_logs_the_whole_mini_batch_without_windows(reduction,
+                                                             expected):
+    """The third worker has a stand-in, and ebsp does not know `len`."""
+    value, log = need("torch").tensor(1.0), Mock()
+    windows = importlib.import_module("ebsp.torch._lockstep.lightning_windows")
+    windows.log_at_once(fakes.Group([5.0, 2], [float("nan"), 0]),
+                        SimpleNamespace(count=6, size=8), log, "x", value,
+                        reduce_fx=reduction)
+    assert log.call_args.args == ("x", expected)

@@ -3,6 +3,7 @@
 it uses."""
 from __future__ import annotations
 
+import contextlib
 import copy
 import dataclasses
 import functools
@@ -161,6 +162,14 @@ def generates_groups(trainer: Any) -> bool:
 def count_tokens(trainer: Any, batch: Any, device: Any) -> Any:
     """None if the loss does not divide by them."""
     return trainer._get_num_items_in_batch([batch], device)
+
+
+def without_counting_tokens(trainer: Any) -> Any:
+    """In this context `get_batch_samples` makes no count, which the window has
+    already. A subclass that reads in its own way may use it, and keeps it."""
+    if keeps_state_between_passes(trainer):
+        return contextlib.nullcontext()
+    return names.wrapped(trainer, "_get_num_items_in_batch", lambda own: None)
 
 
 def keeps_state_between_passes(trainer: Any) -> bool:

@@ -69,12 +69,6 @@ class Totals:
         self._has_averaged = True
         return self._combine("ebsp.mean()", x, self._since_mean, is_mean=True)
 
-    def add_up(self, what: str, weight: float, value: float) -> float:
-        """The sum of weight times value over the workers. A value with the
-        weight 0 is that of a stand-in, and may be NaN."""
-        terms = self._group.gather(what, weight * value if weight else 0.0)
-        return float(sum(terms.values()))
-
     def _combine(self, what: str, x: Any, weight: int, is_mean: bool) -> Any:
         found = self._group.gather(what, [weight, x], _abi.COLLECT_BY_USER)
         terms = [(w, value) for w, value in found.values() if w]

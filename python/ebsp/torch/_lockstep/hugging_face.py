@@ -183,8 +183,12 @@ class _Methods:
         if window is None:
             return [], None
         self._follow_lead()
-        return self._turns.begin(
-            window, lambda x: list(own(iter(x), len(x), device)[0])), None
+
+        def collect(inputs: list[Any]) -> list[Any]:
+            with transformers.without_counting_tokens(self._trainer):
+                return list(own(iter(inputs), len(inputs), device)[0])
+
+        return self._turns.begin(window, collect), None
 
     def training_step(self, own: Any, model: Any, inputs: Any,
                       n_tokens: Any = None) -> Any:

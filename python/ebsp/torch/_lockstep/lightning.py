@@ -14,13 +14,12 @@ import torch
 from ... import _process
 from ..._error import Error
 from ..._libraries import lightning
-from ..._lockstep.cuts import Cut
 from ..._lockstep.group import Group
 from ..._lockstep.loop import Left, Loop
 from ..._proof import finding
 from .. import _proof
 from . import TorchRun, lightning_evaluation, trainers
-from .lightning_windows import Turns, has_windows
+from .lightning_windows import Turns, has_windows, log_at_once
 
 # The base of a strategy is known only when one is made, because each of
 # Lightning's two packages accepts only its own.
@@ -284,8 +283,8 @@ class Strategy(_Base):  # type: ignore[misc]
             return self._turns.training_step(window, *args)
         cut = ahead.pending[-2 if ahead.lag and not ahead.is_exhausted else -1]
         try:
-            with lightning.wrapped_log(
-                    module, functools.partial(_log, self._run, cut)):
+            with lightning.wrapped_log(module, functools.partial(
+                    log_at_once, self._run.group, cut)):
                 return super().training_step(*args, **options)
         finally:
             lightning.add_totals(module.trainer, self._totals)
@@ -335,16 +334,3 @@ def _prepare_in_turn(prepare_data: Any) -> None:
         with contextlib.suppress(OSError):  # a file system may have no locks
             fcntl.flock(lock, fcntl.LOCK_EX)
         prepare_data()
-
-
-def _log(run: TorchRun, cut: Cut, log: Any, name: str, value: Any,
-         *args: Any, **options: Any) -> None:
-    """Logs a mean or a sum over the whole mini-batch instead of the share."""
-    weight = {"mean": cut.fraction, torch.mean: cut.fraction,
-              "sum": int(cut.count > 0), torch.sum: int(cut.count > 0)}.get(
-                  options.get("reduce_fx", "mean"))
-    if weight is not None and isinstance(value, (int, float, torch.Tensor)):
-        own = value.item() if isinstance(value, torch.Tensor) else value
-        value = run.totals.add_up("self.log()", weight, own)
-        options["batch_size"] = cut.size
-    log(name, value, *args, **options)

@@ -18,6 +18,8 @@ from torch.optim import LBFGS
 
 from ... import _nested
 from ..._libraries import lightning
+from ..._lockstep.cuts import Cut
+from ..._lockstep.group import Group
 from ..._lockstep.window import Window
 from . import TorchRun, exact, trainers
 
@@ -31,6 +33,29 @@ _REDUCTIONS: dict[str, Callable[[_Numbers, _Numbers], float]] = {
     "sum": lambda values, _: sum(values),
     "max": lambda values, _: max(values),
     "min": lambda values, _: min(values)}
+
+
+def _find_reduction(value: Any, options: dict[str, Any]) -> str | None:
+    """The name of the `reduce_fx` in a call of self.log. It is None if the
+    workers' values cannot be merged, as for a Metric."""
+    reduction = options.get("reduce_fx", "mean")
+    name: str = getattr(reduction, "__name__", reduction)
+    is_number = isinstance(value, (int, float)) or (
+        isinstance(value, Tensor) and value.numel() == 1)
+    return name if is_number and name in _REDUCTIONS else None
+
+
+def log_at_once(group: Group, cut: Cut, log: _Function, name: str, value: Any,
+                *args: Any, **options: Any) -> None:
+    """Takes the place of self.log in an epoch without windows, where no
+    exchange carries the figures. The value of a stand-in may be NaN."""
+    if reduction := _find_reduction(value, options):
+        own = value.item() if isinstance(value, Tensor) else value
+        shares = group.gather("self.log()", [own, cut.count]).values()
+        counted = [(x, count) for x, count in shares if count]
+        value = float(_REDUCTIONS[reduction](*zip(*counted)) if counted else 0)
+        options["batch_size"] = cut.size
+    log(name, value, *args, **options)
 
 
 def has_windows(module: Any, n_batches: int | None) -> bool:
@@ -157,12 +182,9 @@ class Turns:
               options: dict[str, Any]) -> None:
         """Numbers are logged when those of all members are there. A Metric
         stays this worker's."""
-        reduction = options.get("reduce_fx", "mean")
-        reduction = getattr(reduction, "__name__", reduction)
+        reduction = _find_reduction(value, options)
         cut = self._run.passes.current.cut
-        is_number = isinstance(value, (int, float)) or (
-            isinstance(value, Tensor) and value.numel() == 1)
-        if not (cut and is_number and reduction in _REDUCTIONS):
+        if not (cut and reduction):
             log(call[0], value, *args, **options)
         elif cut.count:
             size = cut.is_whole and options.get("batch_size") or cut.n_rows
