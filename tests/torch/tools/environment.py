@@ -40,7 +40,7 @@ def find_python(packages):
     python = str(folder / "bin" / "python")
     ask(newest, "-m", "venv", "--without-pip", folder)
     Path(ask(python, "-c", SITE), "newest.pth").write_text(
-        ask(newest, "-c", SITE) + "\n")
+        f"import site; site.addsitedir({ask(newest, '-c', SITE)!r})\n")
     install(python, folder, *packages)
     return python
 
