@@ -94,10 +94,13 @@ END
     expect 0 check -n 1 -- ./client
     expect 3 check -n 1 -- ./absent --lr 1
     stdout_has '"./absent": no such program'
-    printf '#!/bin/sh\necho "No module named ebsp"; exit 1\n' >python3
+    printf '#!/bin/sh\necho "No module named %s"; exit 1\n' "'ebsp'" >python3
     chmod +x python3
-    expect 3 check -n 1 --json -- ./python3 train.py
-    stdout_has "cannot join: No module named ebsp; ebsp-python(7)"
+    expect 3 check -n 1 -p bsp --json -- ./python3 train.py
+    stdout_has "cannot join: No module named 'ebsp'; ebsp-python(7)"
+    # A trainer that joins by itself needs no package.
+    expect 0 check -n 1 -- ./python3 -c pass
+    expect 0 check -n 1 -p balance -- ./python3 -c pass
 }
 
 @test "chaos disturbs agents and finds all in order" {

@@ -66,12 +66,23 @@ after_clock(struct check_run *r, struct check_node *n, int64_t now)
         check_run_ask(r, n, "machine", 20);
 }
 
+static const char *
+choose_job_question(const struct job *j)
+{
+    const struct program *p = &j->program;
+
+    if (!job_is_program(j))
+        return "data";
+    return p->joins_trainers && (p->is_lockstep || program_is_policy_open(j))
+               ? "program trainer"
+               : "program";
+}
+
 static void
 after_machine(struct check_run *r, struct check_node *n)
 {
     if (n->slots > 0)
-        check_run_ask(r, n, job_is_program(&r->c->job) ? "program" : "data",
-                      120);
+        check_run_ask(r, n, choose_job_question(&r->c->job), 120);
     else
         n->state = CHECK_IDLE;
 }

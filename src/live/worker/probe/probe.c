@@ -103,7 +103,8 @@ handle_question(struct probe *p, char *line)
     } else if (strcmp(line, "compute") == 0) {
         answer(line, speed_probe_run(p->speed, &err), &err);
     } else if (strcmp(line, "program") == 0 && p->join->program_env) {
-        answer(line, probe_program(p->join, &err), &err);
+        answer(line, probe_program(p->join, strcmp(args, "trainer") == 0, &err),
+               &err);
     } else if (strcmp(line, "gpus") == 0 && p->join->program_env) {
         answer(line, probe_gpus(p->join, &err), &err);
     } else if (strcmp(line, "listen") == 0) {

@@ -11,7 +11,8 @@
  *   machine                      processor, memory, disks, load
  *   data                         opens job and data as a worker would
  *   compute                      steps of the network on its mini-batches
- *   program                      instead of those two: folder, files, library
+ *   program [trainer]            instead of those two: folder, files, library;
+ *                                "trainer" if one could join by itself
  *   gpus                         only how many GPUs a program would see
  *   listen ADDRESS PORT HOW      accepts one other probe; port 0: any
  *   link ADDRESS PORT HOW        delay and bandwidth to a listening probe

@@ -24,7 +24,7 @@ void probe_machine(const struct join *j);
 
 /* ---- program.c ----------------------------------------------------------- */
 
-int probe_program(const struct join *j, struct err *err);
+int probe_program(const struct join *j, bool can_trainer_join, struct err *err);
 int probe_gpus(const struct join *j, struct err *err);
 
 /* ---- speed.c: data and computing ----------------------------------------- */

@@ -77,7 +77,7 @@ static const char find_imports[] =
 
 static int
 check_python(const struct program *p, const char *python, bool is_elsewhere,
-             struct err *err)
+             bool can_trainer_join, struct err *err)
 {
     const char *script = p->argv[1];
     const char *load[] = {python, "-c",
@@ -90,7 +90,7 @@ check_python(const struct program *p, const char *python, bool is_elsewhere,
 
     /* A trainer that joins by itself gets the package of this ebsp. */
     if (!try_command(load, &t, err) &&
-        !(p->joins_trainers && strstr(t.line, "No module named 'ebsp'")))
+        !(can_trainer_join && strstr(t.line, "No module named 'ebsp'")))
         return err_set(err, ERR_CONFIG,
                        "%s cannot join: %s; ebsp-python(7) says how to install "
                        "the library%s",
@@ -121,11 +121,13 @@ check_executable(const char *executable, struct err *err)
 
 /* Checks that the program can load its libraries. */
 static int
-find_libraries(const struct program *p, const struct join *j, struct err *err)
+find_libraries(const struct program *p, const struct join *j,
+               bool can_trainer_join, struct err *err)
 {
     struct buf python = BUF_INIT(PATH_MAX);
     int r = program_env_name_python(p, &python)
-                ? check_python(p, python.data, j->is_elsewhere, err)
+                ? check_python(p, python.data, j->is_elsewhere,
+                               can_trainer_join, err)
                 : check_executable(p->argv[0], err);
 
     buf_release(&python);
@@ -168,7 +170,7 @@ enter(struct job *job, const struct join *j, struct err *err)
 }
 
 int
-probe_program(const struct join *j, struct err *err)
+probe_program(const struct join *j, bool can_trainer_join, struct err *err)
 {
     struct job job = {0};
     int r = enter(&job, j, err);
@@ -176,7 +178,7 @@ probe_program(const struct join *j, struct err *err)
     /* With --ddp a rank sees all GPUs, and needs no package. */
     if (r == 0 && !job.program.is_ddp) {
         print_gpus(j->local_workers);
-        r = find_libraries(&job.program, j, err);
+        r = find_libraries(&job.program, j, can_trainer_join, err);
     }
     job_release(&job);
     return r;
