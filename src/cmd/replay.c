@@ -140,6 +140,8 @@ print_scores(const struct replay_result *r, const struct job *j)
         print_member("test_accuracy", r->eval[m].accuracy);
         fputs(", ", stdout);
         print_member("test_loss", r->eval[m].loss);
+        if (isfinite(r->error[m]))
+            printf(", \"test_error\": %.9g", r->error[m]);
     }
     if (j->models)
         fputs("}]", stdout);
@@ -182,7 +184,7 @@ print_json(const struct replay_result *r, const struct job *j)
 static void
 print_text(const struct replay_result *r, const struct job *j)
 {
-    char why[sizeof r->why_alone];
+    char why[sizeof r->why_alone], error[32];
 
     str_escape(why, sizeof why, r->why_alone, strlen(r->why_alone));
     if (*why)
@@ -210,6 +212,9 @@ print_text(const struct replay_result *r, const struct job *j)
             printf("%s: ", job_get_model(j, m)->name);
         if (!isnan(r->eval[m].accuracy))
             printf("test accuracy %.2f%%, ", 100 * r->eval[m].accuracy);
+        if (!isnan(r->error[m]))
+            printf("test error %s, ",
+                   evaluation_error_text(error, r->error[m]));
         printf("test loss %.4f\n", r->eval[m].loss);
     }
 }

@@ -200,11 +200,12 @@ members() {
     grep -F "<dt>final error</dt><dd>$error<" page.html
     grep -q 'Test error against samples' page.html
     run ! grep 'accuracy</dt>' page.html
-    shows $'\ntest loss [0-9]' replay run
-    ebsp replay run --json | jq_true '.test_accuracy == null and .test_loss > 0'
+    shows $'\n'"test error $error, test loss [0-9]" replay run
+    ebsp replay run --json |
+        jq_true '.test_accuracy == null and .test_loss > 0 and .test_error > 0'
     ebsp eval run --json | jq_true '.test_accuracy == null and .test_loss > 0'
     expect 0 simulate table "$@" --speeds 1
-    stdout_has 'test loss'
+    [[ $output =~ test\ loss\ +test\ error.*\ $error$ ]]
     shows 'final loss.*bsp +1 +[0-9].*test loss [0-9]' \
         bench run/job.json --virtual --seeds 1 -p bsp -o out
     shows 'loss +samples/s' report --text out

@@ -55,21 +55,25 @@ describe(const struct training *t, uint32_t m, json_t *list, struct err *err)
     const struct ledger *l = t->learners->ledger[m];
     struct evaluation e;
     char hash[24];
+    double error;
 
     if (learner_recalibrate(t->learners->of[m], err) != 0 ||
         learner_evaluate(t->learners->of[m], &e, err) != 0)
         return -1;
+    error = evaluation_get_error(learner_get_data(t->learners->of[m]), e.loss);
     (void)str_printf(hash, sizeof hash, "%016" PRIx64, ledger_params_hash(l));
     return json_array_append_new(
-               list, json_pack("{s:s, s:f, s:I, s:I, s:b, s:o, s:o, s:s, s:O}",
-                               "name", l->job->name, "seconds",
-                               (double)t->end_ns[m] / 1e9, "samples",
-                               (json_int_t)ledger_get_samples(l), "updates",
-                               (json_int_t)t->version[m], "reached_target",
-                               assign_is_closed(l->assign), "test_accuracy",
-                               result_number(e.accuracy), "test_loss",
-                               result_number(e.loss), "params_hash", hash,
-                               "evaluations", t->curve[m].points)) == 0
+               list,
+               json_pack(
+                   "{s:s, s:f, s:I, s:I, s:b, s:o, s:o, s:o*, s:s, s:O}",
+                   "name", l->job->name, "seconds", (double)t->end_ns[m] / 1e9,
+                   "samples", (json_int_t)ledger_get_samples(l), "updates",
+                   (json_int_t)t->version[m], "reached_target",
+                   assign_is_closed(l->assign), "test_accuracy",
+                   result_number(e.accuracy), "test_loss",
+                   result_number(e.loss), "test_error",
+                   isfinite(error) ? json_real(error) : NULL, "params_hash",
+                   hash, "evaluations", t->curve[m].points)) == 0
                ? 0
                : err_nomem(err);
 }
@@ -109,7 +113,7 @@ simulate_print_models(const json_t *models)
     for (size_t m = 0; m < json_array_size(models); m++) {
         const json_t *v = json_array_get(models, m);
         double accuracy = json_get_number(v, "test_accuracy");
-        char name[STR_SHOWN];
+        char name[STR_SHOWN], error[32];
 
         printf("  %s: %s after %.2f seconds, ",
                str_show(name, json_string_value(json_object_get(v, "name"))),
@@ -118,7 +122,10 @@ simulate_print_models(const json_t *models)
                    : "all epochs done",
                json_number_value(json_object_get(v, "seconds")));
         if (isnan(accuracy))
-            printf("test loss %.4f\n", json_get_number(v, "test_loss"));
+            printf(
+                "test error %s, test loss %.4f\n",
+                evaluation_error_text(error, json_get_number(v, "test_error")),
+                json_get_number(v, "test_loss"));
         else
             printf("accuracy %.2f%%\n", 100 * accuracy);
     }

@@ -30,6 +30,7 @@ struct outcome {
     char *spec;
     struct sim_result r;
     struct evaluation eval; /* --train */
+    double error;           /* --train: of a regression, else NAN */
     uint64_t hash;          /* --train */
     json_t *curve;          /* --train: evaluations, owned */
     json_t *suspicion;      /* --train with "aggregate": by rank, owned */
@@ -125,6 +126,8 @@ train_one(struct simulation *s, struct outcome *out, struct err *err)
         sim_run(&c, &out->r, err) == 0 &&
         learner_recalibrate(c.learner, err) == 0 &&
         learner_evaluate(c.learner, &out->eval, err) == 0) {
+        out->error =
+            evaluation_get_error(learner_get_data(c.learner), out->eval.loss);
         out->hash = ledger_params_hash(learner_get_ledger(c.learner));
         out->suspicion = describe_suspicion(learner_get_ledger(c.learner));
         r = 0;
@@ -178,9 +181,11 @@ print_score(const struct outcome *o)
     const json_t *last =
         json_array_get(o->curve, json_array_size(o->curve) - 1);
     const json_t *own = json_object_get(last, "own_accuracy");
+    char error[32];
 
     if (isnan(o->eval.accuracy))
-        printf("  %9.4f", o->eval.loss);
+        printf("  %9.4f  %10s", o->eval.loss,
+               evaluation_error_text(error, o->error));
     else
         printf("  %7.2f%%", 100 * o->eval.accuracy);
     if (json_is_number(own))
@@ -191,8 +196,9 @@ static void
 print_table(const struct simulation *s)
 {
     bool train = s->o->train != NULL;
-    const char *score =
-        isnan(s->outcome->eval.accuracy) ? "  test loss" : "  accuracy";
+    const char *score = isnan(s->outcome->eval.accuracy)
+                            ? "  test loss  test error"
+                            : "  accuracy";
 
     printf("%-36s %12s %9s %9s %9s %6s %5s %11s %11s%s\n", "policy",
            "samples/s", "seconds", "waiting", "staleness", "max", "gap",
@@ -263,6 +269,8 @@ outcome_json(const struct simulation *s, const struct outcome *o)
         json_object_set_new(v, "test_accuracy",
                             result_number(o->eval.accuracy));
         json_object_set_new(v, "test_loss", json_real(o->eval.loss));
+        if (isfinite(o->error))
+            json_object_set_new(v, "test_error", json_real(o->error));
         if (!isnan(o->eval.worst))
             json_object_set_new(v, "test_worst", json_real(o->eval.worst));
         json_object_set_new(v, "params_hash", json_string(hash));

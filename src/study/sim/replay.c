@@ -426,6 +426,8 @@ describe_end(const struct learners *all, struct replay_result *result,
         result->updates += store_get_version(all->ledger[m]->store);
         if (learner_evaluate(all->of[m], &result->eval[m], err) != 0)
             return -1;
+        result->error[m] = evaluation_get_error(learner_get_data(all->of[m]),
+                                                result->eval[m].loss);
     }
     return 0;
 }

@@ -49,6 +49,7 @@ struct replay_result {
     int strange_line; /* first push with another loss or norm than recorded; 0:
                          none */
     struct evaluation eval[MODELS_MAX]; /* of each model */
+    double error[MODELS_MAX];           /* of a regression, else NAN */
 };
 
 /* ERR_FAIL with file:line at the first action that differs from the recorded
