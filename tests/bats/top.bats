@@ -40,12 +40,24 @@ load ../tools/stand-in-ssh
     expect 2 top run -d 0
 }
 
-@test "top and report call a host by the name that was given" {
-    local view
+@test "ctl, warnings, top and report call a host by the name that was given" {
+    local view train
     make_ssh
-    blobs_job j.json
-    expect 0 train j.json -r run --hosts somebody@127.0.0.2,somebody@127.0.0.3 \
-        --ssh "$PWD/ssh" --remote-path "$EBSP"
+    line_job j.json
+    bg log ebsp train j.json -r run --hosts somebody@127.0.0.2,somebody@127.0.0.3 \
+        --ssh "$PWD/ssh" --remote-path "$EBSP" --epochs 1000000 --pace 5
+    train=$!
+    within 40 grep -qs '"eval"' run/events.jsonl
+    expect 0 ctl run status
+    [[ $output =~ somebody@127.0.0.2\ .*somebody@127.0.0.3\  ]]
+    [[ $output =~ test\ +error\ [0-9][^,]*,\ best\ [0-9] ]]
+    ebsp ctl run status --json >now.json
+    [ "$(jq -r '.workers[1].host' now.json)" = "$(uname -n)" ]
+    kill -KILL "$(jq '.workers[1].pid' now.json)"
+    within 40 grep -qE 'warning: worker 1(: | \()somebody@127.0.0.3' log
+    expect 0 ctl run stop
+    finish "$train"
+    [ "$status" -eq 0 ]
     for view in top:--once report:--text; do
         expect 0 "${view%:*}" "${view#*:}" run
         [[ $output =~ 0\ +somebody@127.0.0.2\ .*1\ +somebody@127.0.0.3\  ]]

@@ -4,6 +4,7 @@
 #include "base/rate.h"
 #include "base/str.h"
 #include "cmd/ctl/ctl.h"
+#include "core/job/evaluate.h"
 #include "live/run/progress.h"
 
 #include <math.h>
@@ -73,12 +74,16 @@ static void
 print_evaluation(FILE *to, const json_t *v)
 {
     char a[CELL], b[CELL], c[CELL], d[CELL], e[CELL];
+    bool has_error = json_object_get(v, "test_error");
 
-    fprintf(to, "%-11s accuracy %s after epoch %s, best %s, loss %s\n",
+    fprintf(to, "%-11s %s %s after epoch %s, best %s, loss %s\n",
             json_object_get(v, "measured") ? text(e, v, "measured") : "test",
-            decimal(a, v, "test_accuracy", 2, 100, "%"),
+            has_error ? "error" : "accuracy",
+            has_error ? evaluation_error_text(a, number(v, "test_error"))
+                      : decimal(a, v, "test_accuracy", 2, 100, "%"),
             decimal(b, v, "test_epoch", 2, 1, ""),
-            decimal(c, v, "best_accuracy", 2, 100, "%"),
+            has_error ? evaluation_error_text(c, number(v, "best_error"))
+                      : decimal(c, v, "best_accuracy", 2, 100, "%"),
             decimal(d, v, "test_loss", 4, 1, ""));
 }
 
@@ -144,6 +149,12 @@ pair(char to[CELL], const json_t *v, const char *now, const char *limit,
     return to;
 }
 
+static const char *
+name_host(char to[CELL], const json_t *v)
+{
+    return text(to, v, json_object_get(v, "alias") ? "alias" : "host");
+}
+
 static void
 print_worker(FILE *to, const json_t *v, int host_width)
 {
@@ -151,7 +162,7 @@ print_worker(FILE *to, const json_t *v, int host_width)
 
     fprintf(to, "%4llu  %-8s  %-*s %8llu %10llu %8llu  %-11s %-13s %8llu %5llu",
             count(v, "rank"), text(state, v, "state"), host_width,
-            text(host, v, "host"), count(v, "pid"), count(v, "iterations"),
+            name_host(host, v), count(v, "pid"), count(v, "iterations"),
             count(v, "clock"), pair(heard, v, "last_heard", "silence_limit", 1),
             pair(iteration, v, "iteration_median", "iteration_limit", 2),
             count(v, "restarts"), count(v, "bad_pushes"));
@@ -208,7 +219,7 @@ ctl_print_status(FILE *to, const json_t *answer)
     print_run(to, answer);
     for (size_t i = 0; i < n; i++) {
         char host[CELL];
-        int w = (int)strlen(text(host, json_array_get(workers, i), "host"));
+        int w = (int)strlen(name_host(host, json_array_get(workers, i)));
 
         width = w > width ? w : width;
     }

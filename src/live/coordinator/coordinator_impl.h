@@ -89,7 +89,9 @@ struct worker_slot {
     enum slot_state state;
     uint32_t life;
     struct conn *conn; /* NULL: not connected */
-    char host[WIRE_HOST_CAP];
+    /* Both names are empty until it connects, or until a joiner takes it. */
+    char host[256];               /* as the user gave it; for all messages */
+    char hostname[WIRE_HOST_CAP]; /* the machine's own; for the keys "host" */
     uint64_t pid;
     bool used;         /* the rank has had a process */
     bool has_process;  /* a process runs: its end was not reported */
@@ -294,9 +296,6 @@ struct msg_address coordinator_get_address(const struct coordinator *co,
 extern const struct conn_handlers slot_handlers;
 void slot_attach(struct worker_slot *w, struct conn *c,
                  const struct msg_hello *hello);
-/* The name that the user has given to its host, which ssh and add-worker take.
- * w->host is what the machine calls itself. */
-const char *slot_name_host(const struct worker_slot *w);
 /* Adds to an event which process the worker is, and where. */
 void slot_describe_process(const struct worker_slot *w);
 /* Closes the connection; none of its handlers run again. */

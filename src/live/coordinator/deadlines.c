@@ -65,8 +65,7 @@ log_joined(struct coordinator *co, int64_t now)
         if (!is_late(w, SLOT_JOINED, now))
             continue;
         if (++n <= MAX_NAMED)
-            buf_addf(&names, "%s%u (%s)", n > 1 ? ", " : "", i,
-                     slot_name_host(w));
+            buf_addf(&names, "%s%u (%s)", n > 1 ? ", " : "", i, w->host);
         since_ns = w->since_ns < since_ns ? w->since_ns : since_ns;
     }
     if (n > MAX_NAMED)

@@ -30,7 +30,9 @@ trained_model_recall_peak(struct trained_model *m)
         (void)jcur_num_or(&root, "test_accuracy", 0, 1, &last.accuracy, NULL);
         (void)jcur_num_or(&root, "test_loss", -INFINITY, INFINITY, &last.loss,
                           NULL);
-        if (last.samples <= m->samples_before)
+        /* The test of a kept model is not one of the evaluations. */
+        if (last.samples <= m->samples_before &&
+            !json_is_object(jcur_key(&root, "best_model").v))
             setback_update_peak(&m->eval.peak, m->c.data, &last);
     }
     json_doc_release(&doc);

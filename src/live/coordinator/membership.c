@@ -6,6 +6,8 @@
 #include "base/str.h"
 #include "live/coordinator/coordinator_impl.h"
 
+#include <string.h>
+
 /* Delay before a failed process is started again; it doubles each time. */
 #define BACKOFF_NS     (NS_PER_S / 10)
 #define MAX_BACKOFF_NS (10 * NS_PER_S)
@@ -206,8 +208,13 @@ void
 slot_describe(const struct worker_slot *w, const char *why, char *to,
               size_t cap)
 {
-    str_printf(to, cap, "worker %u%s%s%s: %s", w->rank, *w->host ? " (" : "",
-               w->host, *w->host ? ")" : "", why);
+    size_t n = strlen(w->host);
+
+    /* A reason that comes from the launcher may begin with the host. */
+    if (n == 0 || (strncmp(why, w->host, n) == 0 && why[n] == ':'))
+        str_printf(to, cap, "worker %u: %s", w->rank, why);
+    else
+        str_printf(to, cap, "worker %u (%s): %s", w->rank, w->host, why);
 }
 
 static void
@@ -217,7 +224,7 @@ lost_event(struct coordinator *co, const struct worker_slot *w, const char *why,
     events_begin(co->c.events, clock_now_ns(), "lost");
     events_uint(co->c.events, "rank", w->rank);
     events_uint(co->c.events, "life", w->life);
-    events_str(co->c.events, "host", w->host);
+    events_str(co->c.events, "host", w->hostname);
     events_str(co->c.events, "why", why);
     events_str(co->c.events, "then", then);
     events_end(co->c.events);
@@ -494,6 +501,7 @@ coordinator_expect(struct worker_slot *w)
     w->sent_error = w->is_hopeless = w->is_too_far = w->is_vacant = false;
     w->beats = w->steps = (struct adaptive_timeout){0};
     w->outage = (struct slot_outage){0};
+    *w->hostname = '\0';
     *w->host = '\0';
     w->state = SLOT_EXPECTED;
 }

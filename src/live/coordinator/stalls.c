@@ -154,8 +154,8 @@ name_if_stalled(struct worker_slot *w)
     w->stall.named_ns = w->stall.delay_ns;
     add_remedy(w, &remedy);
     log_warn(w->coordinator->c.log, "run",
-             "worker %u (%s) has made no step for %s: %s\n%s", w->rank,
-             slot_name_host(w), show_time(time, w->stall.delay_ns),
+             "worker %u (%s) has made no step for %s: %s\n%s", w->rank, w->host,
+             show_time(time, w->stall.delay_ns),
              describe_doing(w, doing, sizeof doing),
              remedy.bad ? "" : remedy.data);
     buf_release(&remedy);
@@ -182,7 +182,7 @@ stalls_check_finishing(struct worker_slot *w, int64_t now)
     add_ctl(co, "to end the run without it: ", &remedy);
     log_warn(co->c.log, "run",
              "worker %u (%s) still runs %s after the training: %s\n%s stop",
-             w->rank, slot_name_host(w), show_time(time, delay_ns),
+             w->rank, w->host, show_time(time, delay_ns),
              has_reported(w) ? w->stall.doing : "its program has not ended",
              remedy.bad ? "" : remedy.data);
     buf_release(&remedy);
@@ -214,7 +214,7 @@ name_for_stop(struct worker_slot *w)
         co->c.log, "checkpoint",
         "the last checkpoint waits for worker %u (%s): %s\n%s are not "
         "saved yet",
-        w->rank, slot_name_host(w), describe_doing(w, doing, sizeof doing),
+        w->rank, w->host, describe_doing(w, doing, sizeof doing),
         trained_model_describe_unsaved(co->model, unsaved, sizeof unsaved));
 }
 

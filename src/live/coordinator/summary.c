@@ -207,7 +207,7 @@ worker_json(const struct worker_slot *w)
             "pull_hidden", seconds(t->pull_hidden_ns));
     return json_pack(
         "{s:I, s:s, s:I, s:o, s:f, s:f, s:I, s:I, s:i, s:i, s:i, s:o*}", "rank",
-        (json_int_t)w->rank, "host", w->host, "iterations",
+        (json_int_t)w->rank, "host", w->hostname, "iterations",
         (json_int_t)w->sums.iterations, "seconds", sec ? sec : json_null(),
         "setup_seconds", seconds(w->sums.setup_ns), "present_seconds",
         seconds(present_ns(w->coordinator, w)), "bytes_pushed",

@@ -15,28 +15,29 @@ slot_set_limits(const struct worker_slot *w)
     conn_set_limits(w->conn, co->engine->max_body, transfer_max_bulk(w->model));
 }
 
-const char *
-slot_name_host(const struct worker_slot *w)
+static void
+name_host(struct worker_slot *w, const char *own)
 {
     const struct coordinator_config *c = &w->coordinator->c;
+    const char *given = c->starter->is_here(c->starter_ctx, w->rank)
+                            ? w->hostname
+                            : c->starter->get_host(c->starter_ctx, w->rank);
 
-    return w->seat || c->starter->is_here(c->starter_ctx, w->rank)
-               ? w->host
-               : c->starter->get_host(c->starter_ctx, w->rank);
+    str_escape(w->hostname, sizeof w->hostname, own, strlen(own));
+    str_escape(w->host, sizeof w->host, given, strlen(given));
 }
 
 void
 slot_describe_process(const struct worker_slot *w)
 {
     struct events *e = w->coordinator->c.events;
-    const char *alias = slot_name_host(w);
 
     events_uint(e, "rank", w->rank);
     events_uint(e, "life", w->life);
-    events_str(e, "host", w->host);
+    events_str(e, "host", w->hostname);
     events_uint(e, "pid", w->pid);
-    if (strcmp(alias, w->host) != 0)
-        events_str(e, "alias", alias);
+    if (strcmp(w->host, w->hostname) != 0)
+        events_str(e, "alias", w->host);
 }
 
 void
@@ -44,7 +45,7 @@ slot_attach(struct worker_slot *w, struct conn *c,
             const struct msg_hello *hello)
 {
     if (!w->seat) /* else it has the name of its joiner */
-        str_escape(w->host, sizeof w->host, hello->host, strlen(hello->host));
+        name_host(w, hello->host);
     w->pid = hello->pid;
     w->conn = c;
     w->state = SLOT_JOINED;

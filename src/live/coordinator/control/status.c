@@ -40,7 +40,7 @@ integer(uint64_t v)
 }
 
 static int
-put_worker(json_t *to, const struct coordinator_worker *w)
+put_worker(json_t *to, const struct coordinator_worker *w, const char *hostname)
 {
     json_t *v = json_object();
     int r = 0;
@@ -49,7 +49,9 @@ put_worker(json_t *to, const struct coordinator_worker *w)
     PUT("rank", integer(w->rank));
     PUT("life", integer(w->life));
     PUT("state", text(w->state));
-    PUT("host", text(w->host));
+    PUT("host", text(hostname));
+    if (strcmp(w->host, hostname) != 0)
+        PUT("alias", text(w->host));
     PUT("pid", integer(w->pid));
     PUT("iterations", integer(w->iterations));
     PUT("clock", integer(w->clock));
@@ -87,6 +89,20 @@ put_learning(json_t *v, const struct coordinator_status *st)
     return r;
 }
 
+/* Only a regression has these keys.  The model may be NULL. */
+static int
+put_errors(json_t *v, const struct trained_model *m)
+{
+    const struct dataset *d = m ? m->c.data : NULL;
+    int r = 0;
+
+    if (!d || d->n_classes > 0)
+        return 0;
+    PUT("test_error", number(evaluation_get_error(d, m->eval.loss)));
+    PUT("best_error", number(evaluation_get_error(d, m->eval.peak.loss)));
+    return r;
+}
+
 static int
 put_model(json_t *to, const struct trained_model *model)
 {
@@ -97,6 +113,7 @@ put_model(json_t *to, const struct trained_model *model)
     trained_model_get_status(model, &st);
     PUT("name", text(model->c.job->name));
     r |= put_learning(v, &st);
+    r |= put_errors(v, model);
     return r | json_array_append_new(to, v);
 }
 
@@ -121,6 +138,7 @@ put_run(json_t *v, const struct coordinator *co)
 
     coordinator_get_status(co, &st);
     r |= put_learning(v, &st);
+    r |= put_errors(v, coordinator_get_only_model(co));
     PUT("failure", text(*failure ? failure : NULL));
     PUT("policy", text(st.policy));
     PUT("note", text(*st.note ? st.note : NULL));
@@ -161,7 +179,7 @@ control_status(const struct coordinator *co, const char *run, double uptime_s,
         struct coordinator_worker w;
 
         coordinator_get_worker(co, i, &w);
-        r |= put_worker(workers, &w);
+        r |= put_worker(workers, &w, co->slot[i].hostname);
     }
     PUT("workers", workers);
     if (control_get_joiners(co))

@@ -153,7 +153,8 @@ seats_fill(struct joiner *j, int64_t now)
                            .life = w->life,
                            .process = ++j->all->last_process};
         w->seat = s;
-        memcpy(w->host, j->name, sizeof w->host);
+        memcpy(w->host, j->name, sizeof j->name);
+        memcpy(w->hostname, j->name, sizeof j->name);
         coordinator_worker_start(co, w);
     }
 }
