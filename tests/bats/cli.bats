@@ -292,6 +292,8 @@ way_out() {
     way_out 2 '"--learning-rate", did you mean "--set optimizer.lr=VALUE"?' \
         train j.json --learning-rate 0.1
     way_out 2 'did you mean "--set batch=VALUE"?' train j.json --batch-size=8
+    expect 2 simulate j.json --hosts local:2
+    [[ $stderr == *'unknown option "--hosts"'* && $stderr != *'--set hosts'* ]]
     way_out 2 'did you mean "--set optimizer.type=VALUE"?' \
         bench j.json --optimizer adam
     way_out 3 '--lr is short for --lr-scaling=none|linear|sqrt, did you mean '\

@@ -190,7 +190,8 @@ find_key(const char *word)
         const char *dot = strrchr(*p, '.'), *name = dot ? dot + 1 : *p;
         char parent[MAX_OPTION];
 
-        if (job_key_is_object(*p))
+        /* Every command that uses hosts has --hosts. */
+        if (job_key_is_object(*p) || !strcmp(*p, "hosts"))
             continue;
         if (dot && !strcmp(name, "type") &&
             str_printf(parent, sizeof parent, "%.*s", (int)(dot - *p), *p))
