@@ -207,6 +207,8 @@ score() { grep -aoE '\\"accuracy\\": [0-9.e-]+' "$1" | head -n 1 | cut -d ' ' -f
     expect 0 train "$@" -r bad
     stderr_has 'warning: the model ends far worse than it was: its test error is '
     json_true bad/summary.json '.setback | test("and was [0-9.]+ at epoch 1$")'
+    expect 0 report --text bad
+    stdout_has "warning: $(jq -r .setback bad/summary.json)"
     expect 0 train "$@" -r resumed --epochs 1
     expect 0 train --resume resumed --epochs 2
     stderr_has ' at epoch 1; with --set data.validation'

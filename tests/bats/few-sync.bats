@@ -64,7 +64,7 @@ load ../tools/rogue
     done
     json_true run/summary.json '.link_share > 0 and .link_share < 1'
     expect 0 report run --text
-    stdout_has "the link cost"
+    stdout_has "pushing and pulling took"
     jq -en "$(virtual seconds $policy "${link[@]}") <
         0.85 * $(virtual seconds local:steps=4 "${link[@]}")"
     job '.workers = 1' # its mean is its own model, so nothing comes late

@@ -95,11 +95,13 @@ same_bits() {
 @test "a server that cannot start has lost no parameters" {
     make_ssh
     blobs_job job.json
-    run_ebsp train job.json -n 1 --hosts local,127.0.0.2 --servers 2 \
+    run_ebsp train job.json -r run -n 1 --hosts local,127.0.0.2 --servers 2 \
         --ssh "$PWD/ssh" --remote-path "$PWD/absent"
     [ "$status" -ne 0 ]
     stderr_has "parameter server 1"
     [[ $stderr != *'is gone'* ]]
+    expect 0 report --text run
+    [[ $output == *$'\n  | '* ]]
 }
 
 @test "a killed server ends the run, which reports the cause" {

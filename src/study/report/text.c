@@ -88,13 +88,16 @@ overview(const struct run_data *a, size_t n, FILE *f)
     }
     for (size_t i = 0; i < n; i++) {
         const char *why = a[i].facts.why;
-        char text[512];
+        const char *setback =
+            json_string_value(json_object_get(a[i].summary.root, "setback"));
+        char text[STR_SHOWN];
 
-        if (!why)
-            continue;
         str_escape(label, sizeof label, a[i].label, strlen(a[i].label));
-        str_escape(text, sizeof text, why, strlen(why));
-        fprintf(f, "%s: %s\n", label, text);
+        if (why)
+            fprintf(f, "%s: %s\n", label,
+                    str_escape_lines(text, sizeof text, why));
+        if (setback)
+            fprintf(f, "%s: warning: %s\n", label, str_show(text, setback));
     }
 }
 
@@ -111,7 +114,7 @@ traffic(const struct run_data_facts *s, FILE *f)
                 s->bytes_exchanged > 0 ? str_bytes(across, s->bytes_exchanged)
                                        : "");
     if (isfinite(s->link_share))
-        fprintf(f, "the link cost %.1f %% of their time\n",
+        fprintf(f, "pushing and pulling took %.1f %% of their time\n",
                 100 * s->link_share);
 }
 
