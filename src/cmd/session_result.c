@@ -42,18 +42,15 @@ print_bsp_cost(const struct train *t, const char *run,
            bsp->seconds / mine->seconds, 100 * bsp->waiting_share);
 }
 
-static void
-print_gain(const struct json_doc *summary)
+static struct gain_text
+describe_gain(const struct json_doc *summary)
 {
     struct jcur root = jcur_root(summary), at = jcur_key(&root, "gain");
-    struct gain_text text;
     struct gain g;
 
     if (!at.v || gain_read(&g, &at, NULL) != 0)
-        return;
-    text = gain_describe(&g);
-    for (unsigned i = 0; i < text.n; i++)
-        printf("%s\n", text.line[i]);
+        return (struct gain_text){.n = 0};
+    return gain_describe(&g);
 }
 
 static void
@@ -196,6 +193,7 @@ print(const struct train *t, const char *run, const struct json_doc *doc,
     const char *why = json_get_text(summary, "stopped");
     double samples = json_get_number(summary, "samples");
     double lost = json_get_number(summary, "workers_lost");
+    struct gain_text gain = describe_gain(doc);
     struct buf command = BUF_INIT(1 << 16);
     char wall[32], rate[32], shown[STR_SHOWN];
 
@@ -204,19 +202,23 @@ print(const struct train *t, const char *run, const struct json_doc *doc,
     if (*why)
         printf("stopped: %s\n", str_show(shown, why));
     printf(
-        "%.0f samples in %s (%s samples/s), %.0f updates, policy %s, "
-        "waiting %.1f%%%s, max staleness %.0f\n",
-        samples, str_duration(wall, json_get_number(summary, "wall_seconds")),
+        "%.0f samples in %s (%s samples/s), %.0f updates, policy %s, ", samples,
+        str_duration(wall, json_get_number(summary, "wall_seconds")),
         rate_text(rate, json_get_number(summary, "samples_per_second")),
-        json_get_number(summary, "updates"), json_get_text(summary, "policy"),
-        100 * json_get_number(summary, "waiting_share"),
-        json_is_true(json_object_get(summary, "resumed")) ? " since the resume"
-                                                          : "",
-        json_get_number(summary, "max_staleness"));
+        json_get_number(summary, "updates"), json_get_text(summary, "policy"));
+    /* The gain has its own figure, which leaves out workers that rest. */
+    if (gain.n == 0)
+        printf("waiting %.1f%%%s, ",
+               100 * json_get_number(summary, "waiting_share"),
+               json_is_true(json_object_get(summary, "resumed"))
+                   ? " since the resume"
+                   : "");
+    printf("max staleness %.0f\n", json_get_number(summary, "max_staleness"));
     if (lost > 0)
         printf("%.0f worker%s lost on the way, see %s/log\n", lost,
                lost == 1 ? " was" : "s were", str_show(shown, run));
-    print_gain(doc);
+    for (unsigned i = 0; i < gain.n; i++)
+        printf("%s\n", gain.line[i]);
     print_bsp_cost(t, run, s);
     print_verdict(summary);
     if (t->data)

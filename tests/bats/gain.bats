@@ -15,6 +15,7 @@ train() {
 @test "the last lines, top, the reports and the summary tell the same gain" {
     local said
     train 1 6 -n 2 --pace 20 --fixed 100% --slow 1:3
+    [ "$(grep -c 'waiting [0-9]' <<<"$output")" -eq 1 ]
     said=$(grep -A 1 'times as fast as worker [01] alone (estimated)' <<<"$output")
     [[ $said == *"passes that did not count"* ]]
     # A mini-batch of 1 cannot be cut, and each step takes the slow one's pass.

@@ -76,15 +76,16 @@ print_evaluation(FILE *to, const json_t *v)
     char a[CELL], b[CELL], c[CELL], d[CELL], e[CELL];
     bool has_error = json_object_get(v, "test_error");
 
-    fprintf(to, "%-11s %s %s after epoch %s, best %s, loss %s\n",
-            json_object_get(v, "measured") ? text(e, v, "measured") : "test",
-            has_error ? "error" : "accuracy",
-            has_error ? evaluation_error_text(a, number(v, "test_error"))
-                      : decimal(a, v, "test_accuracy", 2, 100, "%"),
-            decimal(b, v, "test_epoch", 2, 1, ""),
-            has_error ? evaluation_error_text(c, number(v, "best_error"))
-                      : decimal(c, v, "best_accuracy", 2, 100, "%"),
-            decimal(d, v, "test_loss", 4, 1, ""));
+    fprintf(
+        to, "%-11s %s %s after epoch %s, best %s, loss %s\n",
+        json_object_get(v, "measured") ? text(e, v, "measured") : "test",
+        has_error ? "error" : "accuracy",
+        has_error ? evaluation_error_text(a, json_get_number(v, "test_error"))
+                  : decimal(a, v, "test_accuracy", 2, 100, "%"),
+        decimal(b, v, "test_epoch", 2, 1, ""),
+        has_error ? evaluation_error_text(c, json_get_number(v, "best_error"))
+                  : decimal(c, v, "best_accuracy", 2, 100, "%"),
+        decimal(d, v, "test_loss", 4, 1, ""));
 }
 
 static void
