@@ -6,9 +6,20 @@ import contextlib
 import os
 import socket
 import struct
+from pathlib import Path
 
 _PACKET_TRAINER = 18  # as in src/client/packet.h
 _HEAD = struct.Struct("II")
+
+
+def find_example(name: str) -> Path:
+    """The path of an example in the source or the installation that this
+    package is part of. Where there is none, it is relative to the prefix."""
+    package = Path(__file__).resolve().parent
+    installed = Path("share/doc/ebsp/examples", name)
+    places = [package.parent.parent / "examples" / name,
+              *(prefix / installed for prefix in package.parents)]
+    return next(filter(os.path.isfile, places), installed)
 
 
 def ask_for_lockstep(advice: str = "") -> None:
@@ -23,7 +34,7 @@ def ask_for_lockstep(advice: str = "") -> None:
             contextlib.suppress(ConnectionError):
         agent.settimeout(None)  # the script may have set a default
         agent.connect("\0" + os.environ["EBSP_WORKER"])
-        agent.send(_HEAD.pack(_PACKET_TRAINER, _HEAD.size) + advice.encode())
+        agent.send(_HEAD.pack(_PACKET_TRAINER, _HEAD.size) + os.fsencode(advice))
         if agent.recv(1):
             return
     # The worker has been stopped. An exception would let a `finally` of the

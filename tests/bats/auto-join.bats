@@ -183,11 +183,14 @@ for _ in range(2):
 }
 
 @test "a chosen policy that deals stops a trainer before its first step" {
-    local policy
+    local policy example
+    example=$(readlink -f "$EBSP_SRCDIR/examples/with_hf_trainer.py")
     write_script
+    sed -i '1i print("loading")' train.py
     for policy in bsp ssp elasticbsp; do
         expect 3 run -r "$policy" -n 2 -p "$policy" -- "$python" train.py
-        stderr_has "\"$policy\": use -p balance, or add the lines of examples/with_hf_trainer.py"
+        stderr_has "\"$policy\": use -p balance, or add the lines of $example;"
+        [[ $stderr != *'| loading'* ]]
     done
     [ ! -e trained-alone ]
 }

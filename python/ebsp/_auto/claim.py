@@ -33,8 +33,8 @@ def take(example: str = "") -> bool:
     if not is_open():
         return False
     if not _process.is_lockstep():
-        other = (f", or add the lines of examples/{example}; see TRAINERS in "
-                 "ebsp-dealt(7)")
+        other = (f", or add the lines of {_policy.find_example(example)}; "
+                 "see TRAINERS in ebsp-dealt(7)")
         _policy.ask_for_lockstep("use -p balance" + (other if example else ""))
         return False
     _claimant = os.getpid()

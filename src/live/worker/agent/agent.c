@@ -364,12 +364,17 @@ agent_free(struct agent *a)
 static void
 release(struct worker *w, struct err *failure)
 {
+    struct agent *a = w->model->engine_state;
+    /* A declined trainer that has left advice was stopped by the agent. */
+    const char *mark = a && *a->trainer.advice && !a->trainer.is_waiting
+                           ? JOIN_STOPPED
+                           : JOIN_FAILED;
     char shown[STR_SHOWN];
 
-    agent_free(w->model->engine_state);
+    agent_free(a);
     if (!failure)
         return;
-    dprintf(STDOUT_FILENO, JOIN_FAILED "%s\n", str_show(shown, failure->text));
+    dprintf(STDOUT_FILENO, "%s%s\n", mark, str_show(shown, failure->text));
     *failure->text = '\0';
 }
 
