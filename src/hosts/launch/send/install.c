@@ -18,7 +18,7 @@
 #define WANTED   "ebsp-wanted"
 #define MAX_FILE ((size_t)2 << 30)
 
-/* packaging/manylinux builds for this release of glibc 2. */
+/* packaging/manylinux reads this release of glibc 2, and builds for it. */
 #define WHEEL_GLIBC "28"
 #define USE_WHEEL                                                              \
     "the portable wheel needs only 2." WHEEL_GLIBC                             \
