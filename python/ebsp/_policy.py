@@ -34,7 +34,8 @@ def ask_for_lockstep(advice: str = "") -> None:
             contextlib.suppress(ConnectionError):
         agent.settimeout(None)  # the script may have set a default
         agent.connect("\0" + os.environ["EBSP_WORKER"])
-        agent.send(_HEAD.pack(_PACKET_TRAINER, _HEAD.size) + os.fsencode(advice))
+        agent.send(_HEAD.pack(_PACKET_TRAINER, _HEAD.size)
+                   + os.fsencode(advice))
         if agent.recv(1):
             return
     # The worker has been stopped. An exception would let a `finally` of the
