@@ -28,7 +28,7 @@ extern "C" {
 #endif
 
 #define EBSP_CLIENT_ABI_MAJOR 1
-#define EBSP_CLIENT_ABI_MINOR 7
+#define EBSP_CLIENT_ABI_MINOR 8
 
 /* Results.  After a negative one ebsp_client_error has the reason. */
 enum {
@@ -309,7 +309,7 @@ enum {
 /* Since 1.5.  With EBSP_COLLECT_MAY_HAND_OVER: the lead has saved a file that
  * it may read again, so a host with a copy of the folder does not take over. */
 #define EBSP_COLLECT_HAS_SAVED 4096u
-/* Since 1.7.  STEP: the program compares the times of its steps, so the run
+/* Since 1.8.  STEP: the program compares the times of its steps, so the run
  * puts off its own trials of speeds.  One member may say it for all. */
 #define EBSP_COLLECT_TRIAL 8192u
 

@@ -40,3 +40,6 @@
 
 #define CLIENT_ADDED_1_6 client_added_1_6_now
 #include "client_added_1_6.inc"
+
+#define CLIENT_ADDED_1_7 client_added_1_7_now
+#include "client_added_1_7.inc"

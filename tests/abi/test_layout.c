@@ -32,5 +32,6 @@ main(void)
     compare("1.4", client_added_1_4, client_added_1_4_now);
     compare("1.5", client_added_1_5, client_added_1_5_now);
     compare("1.6", client_added_1_6, client_added_1_6_now);
+    compare("1.7", client_added_1_7, client_added_1_7_now);
     return done();
 }
