@@ -12,88 +12,124 @@ import functools
 import os
 import re
 import sys
+from collections import deque
 from pathlib import Path
 from typing import Iterator
 
 from .. import _script
 
-_MAX_BYTES = 1 << 20  # a program lists its libraries near its beginning
-_JOINS = re.compile(r"""(^|[;:]|-c ["']?)\s*(from|import( .*,)?) +ebsp\b"""
-                    r"|\0libebsp\.so", re.MULTILINE)
-_COMMENT = re.compile(r"(^|\s)#.*")
+_MAX_BYTES = 1 << 20  # a program lists its symbols near its beginning
+_SYMBOL = "\0ebsp_open\0"
+_INSTALLED = re.compile(r"/(site|dist)-packages/")
+_PYTHON = re.compile(r"#!.*python")
+_COMMENT = re.compile(r"#(?<!\S#).*")
+# A string in triple quotes is a docstring if it begins its line.
+_LONG_STRING = re.compile(r"""(?ms)(^ *r?)?("{3}|'{3}).*?\2""")
 _WORD = re.compile(r"[\w./+-]+")
-_IMPORT = re.compile(r"^[ \t]*(?:from +([\w.]+) +)?import +(.*)", re.MULTILINE)
+_IMPORT = re.compile(r"""(?:^|[;:]|-c ["']?)[ \t]*(?:from +([\w.]+) +)?"""
+                     r"import +(\([^)]*|[\w., *]+)", re.M)
+_RUN_MODULE = re.compile(r"""[\s"']-(?:[a-zA-Z]?m|-module)[\s\\"',]+"""
+                         r"([\w.]+)")
 _QUOTED_SCRIPT = re.compile(r"""(?:["']|python3? )([\w./+-]+\.(?:py|sh))\b""")
 
 
-def _list_commands() -> Iterator[tuple[str, Path]]:
-    """The command line and folder of each process from here to the worker."""
+def _list_commands() -> Iterator[tuple[str, str]]:
+    """The command line and folder of each process from here up to the guard.
+    /proc has the environment of a process at its start, so the guard and the
+    worker lack the mark."""
     mark = os.fsencode("EBSP_WORKER=" + os.environ["EBSP_WORKER"])
     process = Path("/proc/self")
     with contextlib.suppress(OSError):
         while mark in (process / "environ").read_bytes().split(b"\0"):
             line = (process / "cmdline").read_bytes().replace(b"\0", b" ")
-            yield os.fsdecode(line), (process / "cwd").resolve()
+            yield os.fsdecode(line), os.readlink(process / "cwd")
             facts = (process / "stat").read_bytes().rpartition(b")")[2]
             process = Path("/proc", facts.split()[1].decode())
 
 
-def _list_names(file: str, text: str) -> Iterator[str]:
-    """The modules and programs that a file may run."""
-    if not file.endswith(".py"):
-        yield from _WORD.findall(text)
-        return
-    # A docstring may show how other scripts are called.
-    text = re.sub(r'(?s)""".*?"""', "", text)
-    yield from _QUOTED_SCRIPT.findall(text)
+def _list_imports(text: str) -> Iterator[str]:
+    """A name that is imported from a package may be a module, too."""
     for package, names in _IMPORT.findall(text):
-        yield package
-        yield from (f"{package}.{name}" for name in _WORD.findall(names))
+        if package:
+            yield package
+        for words in filter(None, map(_WORD.findall, names.split(","))):
+            yield f"{package}.{words[0]}" if package else words[0]
 
 
-def _find_files(name: str, folders: set[Path]) -> Iterator[str]:
-    module = name.strip(".").replace(".", os.sep)
-    # Of "$here/train.py" only the end is known.
-    forms = [name, os.path.basename(name), module + ".py",
-             module + "/__init__.py", module + "/__main__.py"]
-    if name == "make":
-        forms.append("Makefile")
-    for path in (folder / form for folder in folders for form in forms):
-        if os.path.isfile(path):
-            yield os.path.realpath(path)
+def _find(name: str, folders: set[str]) -> list[str]:
+    """Leaves out what is installed with Python."""
+    paths = (os.path.join(folder, name) for folder in folders)
+    return [os.path.realpath(path) for path in paths
+            if os.path.isfile(path) and not _INSTALLED.search(path)]
+
+
+def _find_module(name: str, folders: set[str]) -> list[str]:
+    stem = name.strip(".").replace(".", os.sep) or "."
+    return [file for end in (".py", "/__init__.py", "/__main__.py")
+            for file in _find(stem + end, folders)]
+
+
+def _find_program(name: str, folders: set[str]) -> list[str]:
+    """Of "$here/train.py" only the end is known."""
+    return (_find("Makefile" if name == "make" else name, folders)
+            or _find(os.path.basename(name), folders))
 
 
 def _read_code(file: str) -> str:
-    """Returns nothing for data, and for what is installed with Python."""
+    """Returns nothing for data."""
     with contextlib.suppress(OSError), open(file, "rb") as source:
-        if "-packages" not in file and (
-                file.endswith((".py", ".sh", "/Makefile"))
+        if (file.endswith((".py", ".sh", "/Makefile"))
                 or source.peek(4).startswith((b"#!", b"\x7fELF"))):
             return os.fsdecode(source.read(_MAX_BYTES))
     return ""
 
 
+def _drop_comments(code: str) -> str:
+    """These and docstrings may show how other scripts are called."""
+    return _COMMENT.sub("", _LONG_STRING.sub(
+        lambda found: found[0] if found[1] is None else "", code))
+
+
+class _Search:
+    def __init__(self, folders: set[str]) -> None:
+        self._folders = folders
+        self.files = deque(_script.list_files())  # that are still to be read
+        self._asked: set[tuple[str, str]] = set()  # modules, and where
+
+    def scan(self, text: str, folder: str, programs: re.Pattern[str]) -> bool:
+        """Notes the files that the text may run. True if it imports ebsp."""
+        imports = set(_list_imports(text))
+        if any(name.partition(".")[0] == "ebsp" for name in imports):
+            return True
+        folders = {folder, *self._folders}
+        for name in imports.union(_RUN_MODULE.findall(text)):
+            new = {x for x in folders if (name, x) not in self._asked}
+            self._asked.update((name, x) for x in new)
+            self.files += _find_module(name, new)
+        for name in set(programs.findall(text)):
+            self.files += _find_program(name, folders)
+        return False
+
+    def scan_file(self, file: str) -> bool:
+        code = _read_code(file)
+        if "\0" in code:
+            return _SYMBOL in code
+        is_python = file.endswith(".py") or _PYTHON.match(code)
+        return self.scan(_drop_comments(code), os.path.dirname(file),
+                         _QUOTED_SCRIPT if is_python else _WORD)
+
+
 @functools.lru_cache(maxsize=None)
 def has_lines() -> bool:
     """Whether it imports the package, or has a program with the library."""
-    files, folders = list(_script.list_files()), {Path(sys.path[0])}
-    for line, folder in _list_commands():
-        if _JOINS.search(line):
-            return True
-        folders.add(folder)
-        files += (x for name in _WORD.findall(line)
-                  for x in _find_files(name, folders))
+    commands = list(_list_commands())
+    search = _Search({sys.path[0], *(folder for _, folder in commands)})
+    if any(search.scan(line, folder, _WORD) for line, folder in commands):
+        return True
     seen = set()
-    while files:
-        if (file := files.pop()) in seen:
-            continue
-        seen.add(file)
-        code = _read_code(file)
-        is_binary = "\0" in code
-        text = code if is_binary else _COMMENT.sub("", code)
-        if _JOINS.search(text):
+    while search.files:
+        file = search.files.popleft()
+        if file not in seen and search.scan_file(file):
             return True
-        if not is_binary:
-            for name in set(_list_names(file, text)):
-                files += _find_files(name, {Path(file).parent, *folders})
+        seen.add(file)
     return False
