@@ -19,8 +19,8 @@ compile() {
 }
 
 mapfile -t headers < <(files {src,include,plugins,tests/unit}/'*.h')
-verdict "every header compiles alone" \
-    "$(findings "$("${cc[@]}" --version && c_settings)" 1 compile "${headers[@]}")"
+settings=$(echo "${cc[*]}" && "${cc[@]}" --version && c_settings)
+verdict "every header compiles alone" "$(findings "$settings" 1 compile "${headers[@]}")"
 
 verdict "every header has a guard named after its path" "$(
     for file in $(files 'src/*.h'); do

@@ -99,7 +99,7 @@ c_settings() {
 # files of which it has said nothing, by a hash of all that could change this: the
 # SETTINGS, the scripts of the lint, the file, and what that includes.
 findings() (
-    passed=${XDG_CACHE_HOME:-$HOME/.cache}/ebsp/lint todo=() marks=()
+    passed=${XDG_CACHE_HOME:-$HOME/.cache}/ebsp/lint todo=()
     said=$(mktemp -d)
     trap 'rm -rf "$said"' EXIT
     mkdir -p "$passed"
@@ -107,13 +107,19 @@ findings() (
     settings=$(cat - "$lint_dir"/{lint.bash,"${0##*/}"} <<<"$1 $3" | sha256sum)
     perl "$lint_dir/hashes" "$settings" "${@:4}" >"$said/hashes" || echo "hashes has failed"
     while read -r hash file; do
-        [ -e "$passed/$hash" ] || todo+=("$file") marks+=("$passed/$hash")
+        [ -e "$passed/$hash" ] || todo+=("$file")
     done <"$said/hashes"
+    # Of a file that has changed meanwhile, neither version is remembered.
+    remember() {
+        perl "$lint_dir/hashes" "$settings" "$@" | matches -Fxf - "$said/hashes" |
+            while read -r hash _; do : >"$passed/$hash"; done
+    }
     for ((i = 0, at_once = $(nproc) * $2; i < ${#todo[@]}; i += $2)); do
         ((i < at_once)) || wait -n || true
+        # shellcheck disable=SC2094 # only the size is read
         {
             "$3" "${todo[@]:i:$2}" || echo "exit status $?"
-            [ -s "$said/$i.txt" ] || touch "${marks[@]:i:$2}"
+            [ -s "$said/$i.txt" ] || remember "${todo[@]:i:$2}"
         } &>>"$said/$i.txt" &
     done
     wait

@@ -11,7 +11,7 @@ has_modules() {
 sys.exit(not all(map(importlib.util.find_spec, sys.argv[1:])))' "$@" 2>/dev/null
 }
 
-check_style() { "$python" -m flake8 "$@"; }
+check_style() { "$python" -m flake8 --isolated "$@"; }
 # shellcheck disable=SC2317,SC2329 # findings calls it
 check_types() {
     "$python" -m mypy --cache-dir=/dev/null --no-error-summary --config-file "$1"
@@ -32,8 +32,9 @@ rule="mypy --strict finds nothing"
 if has_modules mypy numpy torch; then
     need_version "$rule" 1.0 "$python" -m mypy
     # Types cross files, so all are checked again if one has changed.
-    settings=$(echo "$python" && { files '*.py' '*.pyi' && scripts python; } |
-        xargs -d '\n' sha256sum)
+    settings=$("$python" -c 'import importlib.metadata, sys
+print(sys.version, *map(importlib.metadata.version, sys.argv[1:]))' mypy numpy torch &&
+        { files '*.py' '*.pyi' && scripts python; } | xargs -d '\n' sha256sum)
     verdict "$rule" "$(findings "$settings" 1 check_types pyproject.toml)"
 else
     skip "$rule" "mypy, NumPy or PyTorch is not installed"

@@ -20,7 +20,8 @@ read -ra cflags <<<"$(lint_cflags | tr '\n' ' ')"
 cflags+=(-std=gnu11 '-DPOLICY_H="ebsp/policy.h"')
 budget=(-Xclang -analyzer-config -Xclang "max-nodes=${EBSP_TIDY_NODES:-10000}")
 settings=$(clang-tidy --version && c_settings && echo "${budget[*]}" &&
-    files '*.clang-tidy' src/base/{err,json}.h | xargs cat "$lint_dir/analyzer.h")
+    files src/base/{err,json}.h | xargs perl "$lint_dir/hashes" '' &&
+    files '*.clang-tidy' | xargs cat "$lint_dir/analyzer.h")
 
 # shellcheck disable=SC2317,SC2329 # findings calls it
 tidy() {
