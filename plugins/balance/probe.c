@@ -64,7 +64,11 @@ get_price(const struct lockstep *l, const struct part *largest)
 
 /* Noise can spoil a probe, so it is repeated until the worker has been alone.
  * A large change of its share that has shown little fixed time serves as the
- * first one. */
+ * first one.
+ *
+ * SLACK of the time is at stake if steps are shorter than HIDDEN_NS / SLACK =
+ * 50 ms, or if waiting and the exchange make up the difference.  A probe costs
+ * 2.5 rounds or more, so CURIOSITY allows the first after about 250. */
 static int
 is_due(const struct balance *b, const struct part *largest)
 {

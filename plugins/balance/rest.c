@@ -8,7 +8,10 @@
  * known to lie between two bounds.  If that leaves the choice open, the worker
  * is tried alone, as soon as the time that may have been lost equals the most
  * that a short trial can cost.  When a worker has lost time alone, the others
- * are called back. */
+ * are called back.
+ *
+ * A script leaves only after the others have computed a step without it, so it
+ * still has the model if they run out of memory. */
 #include "balance/balance.h"
 
 #include <math.h>
@@ -28,7 +31,8 @@
 #define RETURN_ROUNDS 2 /* are lost while a worker gets the state */
 #define MOST_MISTAKES 10
 
-/* A pause is so many times as long as the next try will hold the run up. */
+/* A pause is so many times as long as the next try will hold the run up.
+ * The coordinator makes it at least twice the last one, up to a limit. */
 #define PAUSE_PER_TRY 50
 #define MOST_PAUSE_NS 3.6e12
 
@@ -286,7 +290,9 @@ get_flat_time(const struct worker *w, double together_ns)
 }
 
 /* Counts the last round, and returns whether the loss is steady.  If `is_open`,
- * the most that the choice may save counts, and has to pay for a trial. */
+ * the most that the choice may save counts, and has to pay for a trial.  Where
+ * only a long exchange hints at a saving, CURIOSITY of each round counts, so a
+ * trial comes after NOISY_NS / CURIOSITY = 200 s at the earliest. */
 static int
 count_round(struct balance *b, struct loss *l, const struct choice *c,
             double together_ns, int is_open)

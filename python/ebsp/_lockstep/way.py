@@ -15,7 +15,11 @@ from typing import Any, Callable
 
 from .group import Group
 
-_LEAST_GAIN = 0.1  # that cutting can bring at best; below it is not tried
+# Cutting is tried only if it may save more than this part of a window, that
+# is, with fewer than ten mini-batches for each worker but the first.
+_LEAST_GAIN = 0.1
+# One mini-batch may pass the test by chance, as when its rows have equally
+# many tokens.
 _TESTED_BATCHES = 3
 _WHOLE_WINDOWS, _CUT_WINDOWS = 8, 16  # in which the shares settle
 # A trial may never end, for example when no further window is full. After so

@@ -5,8 +5,8 @@
  * link is fast, and only several long ones in a row show that it is slow. */
 #include "live/coordinator/lockstep/hiding.h"
 
-/* Small parts cost about half of this share of the time that a step computes.
- */
+/* An exchange is long from this share of the time that a step computes.  Small
+ * parts cost about half as much, so hiding a shorter one would gain little. */
 #define LONG_SHARE 0.08
 #define PATIENCE   8 /* exchanges */
 
