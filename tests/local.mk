@@ -225,6 +225,7 @@ BATS_TESTS += tests/bats/join.bats tests/bats/join-netns.bats \
 EXTRA_DIST += tests/bats/join.bash
 UNIT_TESTS += tests/unit/test_servers tests/unit/test_param_server
 UNIT_TESTS += tests/unit/test_ranges tests/unit/test_sum tests/unit/test_hiding
+UNIT_TESTS += tests/unit/test_slot_state
 BATS_TESTS += tests/bats/servers.bats tests/bats/servers-program.bats \
 	tests/bats/servers-lockstep.bats tests/bats/servers-traffic.bats
 UNIT_TESTS += tests/unit/test_emulation tests/unit/test_worker \

@@ -157,6 +157,13 @@ verdict "the coordinator's common files know no engine and no placement" "$(
         -e '\b(job_is_program|store_is_remote|has_replica)\b' \
         /dev/null "${common[@]}")"
 
+mapfile -t others < <(files 'src/live/coordinator/*.[ch]' | matches -v '/slot_state[.]c$')
+state='(\b[vw]->|slot->|slot\[[^]]*\][.])state'
+verdict "only slot_set_state changes a rank's state, and states have no order" "$(
+    matches -nHE -e "$state *([-+|&^]?=([^=]|\$)|[<>]|[+][+]|--)" \
+        -e '(->|[.])state *= *SLOT_' -e '[<>]=? *SLOT_|\bSLOT_\w+ *[<>]' \
+        /dev/null "${others[@]}")"
+
 verdict "the ABI header needs only the C library" "$(awk '
     $1 ~ /^include\// && $3 !~ /^<std[a-z]*[.]h>$/ {
         print $1 ":" $2 ": " $3

@@ -75,6 +75,9 @@ red layers "not written from src/" src/base/b.c '#include "a.h"'
 red layers "not written from src/" src/base/b.c '#include "../base/a.h"'
 red layers "src/live/coordinator/b.c:2:int b = w->program" src/live/coordinator/b.c \
     'int b = w->program.steps;'
+for line in 'lead->state = SLOT_CUT;' 'co->slot[i].state = next;' 'b = s <= SLOT_CUT;'; do
+    red layers "b.c:2:$line" src/live/coordinator/lockstep/b.c "$line"
+done
 red layers "is in no module" src/cmd/b.c '#include "nowhere/a.h"'
 red layers "plugins/p/p.c:2" plugins/p/p.c '#include "base/a.h"'
 red layers "src/nn/b.c:2: <jansson.h>" src/nn/b.c '#include <jansson.h>'

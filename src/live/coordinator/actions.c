@@ -168,7 +168,7 @@ driver_release(void *ctx, uint32_t worker,
         return -1;
     if (*finished) {
         if (!(w->deferred.what & DEFERRED_LEAVE))
-            w->state = SLOT_IDLE;
+            slot_set_state(w, SLOT_IDLE);
         w->sums.held_ns += co->clock.now_ns - w->held_since_ns;
         events_begin(co->c.events, co->clock.now_ns, "idle");
         events_uint(co->c.events, "rank", worker);

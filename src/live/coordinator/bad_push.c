@@ -36,7 +36,7 @@ count_others(const struct coordinator *co, const struct worker_slot *w)
         const struct worker_slot *v = &co->slot[i];
         bool has_pushed = v->trust.model == w->model;
 
-        if (v == w || v->state < SLOT_EXPECTED || v->state > SLOT_CUT ||
+        if (v == w || !slot_is(v, SLOT_REMAINING) ||
             (!has_pushed && !works_for(v, w->model)))
             continue;
         o.n++;
@@ -46,7 +46,7 @@ count_others(const struct coordinator *co, const struct worker_slot *w)
             continue;
         }
         o.witness |= has_pushed && v->trust.good_base > w->push_msg.version;
-        o.awaited |= (v->state != SLOT_READY && v->state != SLOT_IDLE) ||
+        o.awaited |= !slot_is(v, SLOT_TAKING_PART) ||
                      policy_host_get_state(co->host, i) == POLICY_HOST_RUNNING;
     }
     return o;

@@ -54,8 +54,7 @@ coordinator_get_address(const struct coordinator *co, const struct conn *c)
 static bool
 is_awaited(const struct worker_slot *w, uint32_t life)
 {
-    return life == w->life && w->start_at_ns == 0 && w->state != SLOT_ABSENT &&
-           w->state != SLOT_STOPPING;
+    return life == w->life && w->start_at_ns == 0 && slot_is(w, SLOT_IN_RUN);
 }
 
 static int

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the files of the coordinator share.  These files serve every run:
  *   coordinator.c    its life, and the listeners
+ *   slot_state.h     the states of a rank, and how they change
  *   membership.c     workers that join, are lost or are replaced
  *   silence.h        workers that may be alive behind a broken network
  *   outage.h         hosts that cannot be reached for a while
@@ -56,20 +57,10 @@
 #include "live/coordinator/servers/servers.h"
 #include "live/coordinator/shared/shared.h"
 #include "live/coordinator/silence.h"
+#include "live/coordinator/slot_state.h"
 #include "live/coordinator/stalls.h"
 #include "live/coordinator/trained_model.h"
 #include "net/wire/pieces.h"
-
-enum slot_state {
-    SLOT_ABSENT,   /* no worker is expected */
-    SLOT_EXPECTED, /* its process is starting or about to start */
-    SLOT_JOINED,   /* authenticated; reads job and data */
-    SLOT_READY,    /* takes part: the policy holds it or it runs */
-    SLOT_IDLE,     /* no mini-batch is left for it */
-    SLOT_CUT,      /* its connection is lost; it may come back */
-    SLOT_AWAY,     /* likewise, but the run does not count on it: silence.h */
-    SLOT_STOPPING  /* it got STOP */
-};
 
 /* What the policy is told of a worker when a MIX no longer waits. */
 enum deferred_events {
@@ -86,7 +77,7 @@ struct worker_slot {
      * its push.  Before the first order it is the first model. */
     struct trained_model *model;
     uint32_t rank;
-    enum slot_state state;
+    enum slot_state state; /* only slot_set_state changes it */
     uint32_t life;
     struct conn *conn; /* NULL: not connected */
     /* Both names are empty until it connects, or until a joiner takes it. */
@@ -468,9 +459,6 @@ void coordinator_worker_start(struct coordinator *co, struct worker_slot *w);
 /* Writes "worker 2 (host): why". */
 void slot_describe(const struct worker_slot *w, const char *why, char *to,
                    size_t cap);
-uint32_t coordinator_count(const struct coordinator *co, enum slot_state first,
-                           enum slot_state last);
-uint32_t coordinator_count_remaining(const struct coordinator *co);
 
 /* ending.c */
 /* Moves a run or a model into the phase ENDING. */

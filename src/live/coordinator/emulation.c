@@ -137,8 +137,7 @@ coordinator_find_absent(const struct coordinator *co, const char *text,
         uint32_t i = r.first;
 
         while (i < co->n_slots && i <= r.last &&
-               (co->slot[i].state == SLOT_ABSENT ||
-                co->slot[i].state == SLOT_STOPPING))
+               !slot_is(&co->slot[i], SLOT_IN_RUN))
             i++;
         if (r.last == UINT32_MAX || (i < co->n_slots && i <= r.last))
             continue;

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Workers that take part.  A rank's states: expected - joined - ready (or
- * idle), and from any of them to cut (the connection broke, the process may
- * come back) or lost (it will not).  The job decides what follows a loss. */
+/* Workers that join, are cut off or are lost.  The job decides what follows a
+ * loss, and slot_state.h has the states of a rank. */
 #include "base/clock.h"
 #include "base/str.h"
 #include "live/coordinator/coordinator_impl.h"
@@ -18,24 +17,6 @@
  * and this long: until ssh has noticed its lost connection. */
 #define WAKE_NS       (60 * NS_PER_S)
 #define FETCH_WAIT_NS clock_limit(2 * NS_PER_S) /* see count_left_behind */
-
-uint32_t
-coordinator_count(const struct coordinator *co, enum slot_state first,
-                  enum slot_state last)
-{
-    uint32_t n = 0;
-
-    for (uint32_t i = 0; i < co->n_slots; i++)
-        n += co->slot[i].state >= first && co->slot[i].state <= last;
-    return n;
-}
-
-/* Workers that take part, are starting or may come back. */
-uint32_t
-coordinator_count_remaining(const struct coordinator *co)
-{
-    return coordinator_count(co, SLOT_EXPECTED, SLOT_CUT);
-}
 
 /* ---- joining ------------------------------------------------------------- */
 
@@ -62,10 +43,9 @@ void
 coordinator_begin_if_complete(struct coordinator *co)
 {
     if (co->state.phase != COORDINATOR_STARTING ||
-        coordinator_count(co, SLOT_READY, SLOT_READY) == 0 ||
-        coordinator_count(co, SLOT_EXPECTED, SLOT_JOINED) >
-            count_left_behind(co) ||
-        coordinator_count(co, SLOT_CUT, SLOT_CUT) > 0)
+        coordinator_count_in(co, SLOT_READY) == 0 ||
+        coordinator_count(co, SLOT_ARRIVING) > count_left_behind(co) ||
+        coordinator_count_in(co, SLOT_CUT) > 0)
         return;
     if (!ASK_OPTIONAL(co->engine->delays_start, co) &&
         !ASK_OPTIONAL(co->placement->delays_start, co))
@@ -147,7 +127,7 @@ void
 coordinator_worker_pause(struct coordinator *co, struct worker_slot *w,
                          const char *why)
 {
-    w->state = SLOT_IDLE;
+    slot_set_state(w, SLOT_IDLE);
     coordinator_leave_policy(co, w, why);
 }
 
@@ -163,7 +143,7 @@ take_out(struct coordinator *co, struct worker_slot *w, const char *why)
     coordinator_leave_policy(co, w, why);
     if (co->state.phase < COORDINATOR_ENDING)
         return true;
-    w->state = SLOT_ABSENT;
+    slot_set_state(w, SLOT_ABSENT);
     coordinator_check_over(co);
     return false;
 }
@@ -184,7 +164,7 @@ coordinator_worker_cut(struct coordinator *co, struct worker_slot *w,
     w->silence.was_closed = !w->conn;
     if (!take_out(co, w, why))
         return;
-    w->state = SLOT_CUT;
+    slot_set_state(w, SLOT_CUT);
     w->since_ns = clock_now_ns();
     str_printf(w->why, sizeof w->why, "%s", why);
     log_info(co->c.log, "run", "cut rank=%u host=%s: %s", w->rank, w->host,
@@ -239,7 +219,7 @@ check_enough(struct coordinator *co)
     if (co->state.phase >= COORDINATOR_ENDING)
         return;
     outage_expect_needed(co);
-    left = coordinator_count_remaining(co);
+    left = coordinator_count(co, SLOT_REMAINING);
     if (left >= min)
         return;
     err_set(&err, ERR_WORKERS,
@@ -274,7 +254,7 @@ replace(struct worker_slot *w)
     w->life++;
     w->has_process = false; /* its end will carry the old life */
     w->trust.bad_pushes = 0;
-    w->state = SLOT_EXPECTED;
+    slot_set_state(w, SLOT_EXPECTED);
     w->since_ns = clock_now_ns();
     w->start_at_ns =
         w->since_ns + (wait > w->outage.pause_ns ? wait : w->outage.pause_ns);
@@ -288,7 +268,7 @@ drop(struct coordinator *co, struct worker_slot *w, const char *text)
 {
     uint32_t left;
 
-    w->state = SLOT_ABSENT;
+    slot_set_state(w, SLOT_ABSENT);
     w->outage = (struct slot_outage){0};
     check_enough(co);
     if (co->state.phase >= COORDINATOR_ENDING ||
@@ -296,7 +276,7 @@ drop(struct coordinator *co, struct worker_slot *w, const char *text)
         log_info(co->c.log, "run", "%s", text);
         return;
     }
-    left = coordinator_count_remaining(co);
+    left = coordinator_count(co, SLOT_REMAINING);
     log_warn(co->c.log, "run", "%s\ngoing on with %u worker%s", text, left,
              left == 1 ? "" : "s");
     coordinator_begin_if_complete(co);
@@ -309,7 +289,7 @@ part_with_joined(struct coordinator *co, struct worker_slot *w, const char *why,
                  const char *text)
 {
     if (co->state.phase == COORDINATOR_TRAINING &&
-        coordinator_count_remaining(co) > 1) {
+        coordinator_count(co, SLOT_REMAINING) > 1) {
         lost_event(co, w, why, "drop");
         drop(co, w, text);
         return;
@@ -331,7 +311,7 @@ await_host(struct coordinator *co, struct worker_slot *w, const char *why,
     replace(w);
     CALL_OPTIONAL(co->engine->on_replace, w);
     if (outage_can_spare(w))
-        w->state = SLOT_ABSENT;
+        slot_set_state(w, SLOT_ABSENT);
     coordinator_begin_if_complete(co);
 }
 
@@ -360,7 +340,7 @@ coordinator_worker_lost(struct coordinator *co, struct worker_slot *w,
     slot_kill(w);
     if (recurrence_judge(w, code, why, &err)) {
         lost_event(co, w, why, "abort");
-        w->state = SLOT_ABSENT;
+        slot_set_state(w, SLOT_ABSENT);
         coordinator_give_up(co, &err);
         return;
     }
@@ -383,7 +363,7 @@ coordinator_worker_lost(struct coordinator *co, struct worker_slot *w,
     if (f->on_loss == ON_LOSS_ABORT || w->is_hopeless ||
         (f->on_loss == ON_LOSS_REPLACE && is_hopeless(co, w, code))) {
         lost_event(co, w, why, "abort");
-        w->state = SLOT_ABSENT;
+        slot_set_state(w, SLOT_ABSENT);
         err_set(&err, code, "%s", text);
         coordinator_give_up(co, &err);
         return;
@@ -460,7 +440,7 @@ coordinator_worker_left(struct coordinator *co, struct worker_slot *w)
     slot_detach(w);
     if (co->placement->servers)
         co->placement->servers->forget(w);
-    w->state = SLOT_ABSENT;
+    slot_set_state(w, SLOT_ABSENT);
     w->since_ns = clock_now_ns();
     coordinator_check_over(co);
 }
@@ -503,7 +483,7 @@ coordinator_expect(struct worker_slot *w)
     w->outage = (struct slot_outage){0};
     *w->hostname = '\0';
     *w->host = '\0';
-    w->state = SLOT_EXPECTED;
+    slot_set_state(w, SLOT_EXPECTED);
 }
 
 void
@@ -564,7 +544,7 @@ coordinator_start_workers(struct coordinator *co)
         return;
     }
     for (uint32_t i = 0; i < co->c.job->workers; i++) {
-        co->slot[i].state = SLOT_EXPECTED;
+        slot_set_state(&co->slot[i], SLOT_EXPECTED);
         co->slot[i].start_at_ns = co->clock.made_ns;
         co->slot[i].is_vacant = co->c.joiners && i >= co->c.joiners->n_own;
     }

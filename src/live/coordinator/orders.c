@@ -179,11 +179,11 @@ slot_stop(struct worker_slot *w)
         if (w->state == SLOT_CUT &&
             w->coordinator->state.phase == COORDINATOR_ENDING)
             coordinator_worker_missed(w->coordinator, w);
-        w->state = SLOT_ABSENT;
+        slot_set_state(w, SLOT_ABSENT);
         return;
     }
     w->may_finish = false;
-    w->state = SLOT_STOPPING;
+    slot_set_state(w, SLOT_STOPPING);
     w->since_ns = clock_now_ns();
     if (reads || conn_send_type(w->conn, MSG_STOP) != 0)
         conn_close(w->conn, false);

@@ -42,7 +42,7 @@ outage_can_spare(const struct worker_slot *w)
 {
     const struct coordinator *co = w->coordinator;
 
-    return coordinator_count_remaining(co) >
+    return coordinator_count(co, SLOT_REMAINING) >
            coordinator_faults(co)->min_workers;
 }
 
@@ -64,7 +64,7 @@ outage_explains(const struct worker_slot *w, enum err_code code)
 const char *
 outage_describe_rest(const struct worker_slot *w, char to[64])
 {
-    uint32_t left = coordinator_count_remaining(w->coordinator) - 1;
+    uint32_t left = coordinator_count(w->coordinator, SLOT_REMAINING) - 1;
 
     *to = '\0';
     if (outage_can_spare(w))
@@ -138,13 +138,14 @@ outage_expect_needed(struct coordinator *co)
     uint32_t min = coordinator_faults(co)->min_workers;
 
     for (struct worker_slot *w = co->slot;
-         w < co->slot + co->n_slots && coordinator_count_remaining(co) < min;
+         w < co->slot + co->n_slots &&
+         coordinator_count(co, SLOT_REMAINING) < min;
          w++)
         if (w->state == SLOT_AWAY)
-            w->state = SLOT_CUT;
+            slot_set_state(w, SLOT_CUT);
         else if (w->state == SLOT_ABSENT && outage_is_away(&w->outage) &&
                  has_connected(w))
-            w->state = SLOT_EXPECTED;
+            slot_set_state(w, SLOT_EXPECTED);
 }
 
 /* Nobody watches a restart, and a joiner may have gone for good. */
@@ -160,7 +161,7 @@ begin_without_joiners(struct coordinator *co, int64_t now)
         log_warn(co->c.log, "run",
                  "no joiner has come for worker %u: the run begins without it",
                  w->rank);
-        w->state = SLOT_ABSENT;
+        slot_set_state(w, SLOT_ABSENT);
         coordinator_begin_if_complete(co);
     }
 }
@@ -191,7 +192,7 @@ find_awaited(const struct coordinator *co)
         if (!awaited || awaited->is_vacant)
             awaited = w;
     }
-    return coordinator_count_remaining(co) - n <
+    return coordinator_count(co, SLOT_REMAINING) - n <
                    coordinator_faults(co)->min_workers
                ? awaited
                : NULL;
@@ -253,7 +254,7 @@ outage_check(struct coordinator *co, int64_t now)
     for (struct worker_slot *w = co->slot; w < co->slot + co->n_slots; w++)
         if (w->state == SLOT_ABSENT && outage_is_away(&w->outage) &&
             now >= w->start_at_ns)
-            w->state = SLOT_EXPECTED;
+            slot_set_state(w, SLOT_EXPECTED);
     begin_without_joiners(co, now);
     awaited = find_awaited(co);
     if (!awaited)

@@ -97,7 +97,7 @@ silence_check(struct worker_slot *w, int64_t now)
     struct coordinator *co = w->coordinator;
 
     if (w->state == SLOT_CUT && outage_can_spare(w))
-        w->state = SLOT_AWAY;
+        slot_set_state(w, SLOT_AWAY);
     if (now > w->silence.until_ns ||
         ASK_OPTIONAL(co->engine->gives_up_silent, w))
         coordinator_worker_lost(co, w, ERR_WORKERS, w->why);
@@ -109,7 +109,7 @@ void
 silence_end(struct worker_slot *w)
 {
     if (w->state == SLOT_AWAY)
-        w->state = SLOT_CUT;
+        slot_set_state(w, SLOT_CUT);
     w->silence = (struct slot_silence){0};
 }
 

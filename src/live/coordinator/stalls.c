@@ -63,7 +63,7 @@ describe_doing(const struct worker_slot *w, char *to, size_t cap)
 static bool
 takes_part(const struct worker_slot *w)
 {
-    return w->conn && (w->state == SLOT_READY || w->state == SLOT_IDLE);
+    return w->conn && slot_is(w, SLOT_TAKING_PART);
 }
 
 /* A worker whose vectors are on their way is not late, however slow its link
@@ -121,7 +121,8 @@ add_remedy(const struct worker_slot *w, struct buf *to)
 {
     const struct coordinator *co = w->coordinator;
 
-    if (coordinator_count_remaining(co) > coordinator_faults(co)->min_workers) {
+    if (coordinator_count(co, SLOT_REMAINING) >
+        coordinator_faults(co)->min_workers) {
         add_ctl(co, "to go on without it: ", to);
         buf_addf(to, " remove-worker %u", w->rank);
     } else if (co->placement->save) {

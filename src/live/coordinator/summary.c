@@ -86,9 +86,9 @@ begin_status(const struct coordinator *co, const struct training_state *s,
     st->phase = s->phase;
     st->stopped = *s->stopped ? s->stopped : NULL;
     st->policy = co->c.policy->spec;
-    st->workers_ready = coordinator_count(co, SLOT_READY, SLOT_IDLE);
+    st->workers_ready = coordinator_count(co, SLOT_TAKING_PART);
     st->workers = co->state.phase < COORDINATOR_ENDING
-                      ? coordinator_count_remaining(co)
+                      ? coordinator_count(co, SLOT_REMAINING)
                       : co->c.job->workers;
     st->workers_lost = co->n_lost;
     st->seconds = training_state_get_seconds(s);

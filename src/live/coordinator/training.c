@@ -65,7 +65,7 @@ invite_idle(struct coordinator *co)
         }
         if (w->state != SLOT_IDLE || !co->engine->has_work(w))
             continue;
-        w->state = SLOT_READY;
+        slot_set_state(w, SLOT_READY);
         invite--;
         if (coordinator_join_policy(co, w) != 0)
             return;
@@ -81,8 +81,8 @@ check_committed(struct coordinator *co, struct err *err)
 
     policy_host_get_stats(co->host, &hs);
     if (hs.running > 0 || hs.held > 0 || co->timer_at_ns != INT64_MAX ||
-        coordinator_count(co, SLOT_EXPECTED, SLOT_READY) > 0 ||
-        coordinator_count(co, SLOT_CUT, SLOT_CUT) > 0)
+        coordinator_count(co, SLOT_REMAINING) >
+            coordinator_count_in(co, SLOT_IDLE))
         return 0;
     return policy_host_check_committed(co->host, err);
 }
@@ -165,7 +165,7 @@ coordinator_begin_start_event(const struct coordinator *co, struct events *e,
 void
 coordinator_begin_training(struct coordinator *co)
 {
-    uint32_t ready = coordinator_count(co, SLOT_READY, SLOT_READY);
+    uint32_t ready = coordinator_count_in(co, SLOT_READY);
     struct coordinator_status st;
     struct err err = ERR_INIT;
 

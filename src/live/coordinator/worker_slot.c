@@ -48,7 +48,7 @@ slot_attach(struct worker_slot *w, struct conn *c,
         name_host(w, hello->host);
     w->pid = hello->pid;
     w->conn = c;
-    w->state = SLOT_JOINED;
+    slot_set_state(w, SLOT_JOINED);
     w->since_ns = w->heard_ns = w->queue.moved_ns = clock_now_ns();
     w->queue.bytes = 0;
     w->queue.sent = 0;
@@ -137,7 +137,7 @@ slot_become_ready(struct worker_slot *w)
     if (link_meter_delays_ready(w))
         return;
     w->held_since_ns = clock_now_ns();
-    w->state = SLOT_READY;
+    slot_set_state(w, SLOT_READY);
     coordinator_worker_ready(w->coordinator, w);
 }
 

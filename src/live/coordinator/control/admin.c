@@ -43,9 +43,9 @@ coordinator_remove_worker(struct coordinator *co, uint32_t rank,
         w->outage = (struct slot_outage){0}; /* its host is tried no more */
         return 0;
     }
-    if (!w || w->state == SLOT_ABSENT || w->state == SLOT_STOPPING)
+    if (!w || !slot_is(w, SLOT_IN_RUN))
         return err_set(err, ERR_USAGE, "there is no worker %u", rank);
-    if (w->state != SLOT_AWAY && coordinator_count_remaining(co) <= min)
+    if (w->state != SLOT_AWAY && coordinator_count(co, SLOT_REMAINING) <= min)
         return err_set(err, ERR_USAGE,
                        "worker %u is needed: the run wants at least %u", rank,
                        min);
@@ -78,7 +78,7 @@ coordinator_sever_link(struct coordinator *co, uint32_t rank, struct err *err)
     if (!co->placement->sever)
         return err_set(err, ERR_USAGE,
                        "this policy has no links between workers");
-    if (!w || (w->state != SLOT_READY && w->state != SLOT_IDLE))
+    if (!w || !slot_is(w, SLOT_TAKING_PART))
         return err_set(err, ERR_USAGE, "worker %u takes no part", rank);
     co->placement->sever(w);
     return 0;
@@ -148,12 +148,6 @@ void
 coordinator_get_worker(const struct coordinator *co, uint32_t rank,
                        struct coordinator_worker *to)
 {
-    static const char *const names[] = {
-        [SLOT_ABSENT] = "absent",  [SLOT_EXPECTED] = "starting",
-        [SLOT_JOINED] = "reading", [SLOT_READY] = "held",
-        [SLOT_IDLE] = "idle",      [SLOT_CUT] = "cut",
-        [SLOT_AWAY] = "cut",       [SLOT_STOPPING] = "leaving",
-    };
     const struct worker_slot *w = &co->slot[rank];
     const struct faults *f = coordinator_faults(co);
     double ns = (double)NS_PER_S;
@@ -162,8 +156,7 @@ coordinator_get_worker(const struct coordinator *co, uint32_t rank,
     *to = (struct coordinator_worker){
         .rank = rank,
         .life = w->life,
-        .state = w->state == SLOT_EXPECTED && w->is_vacant ? "vacant"
-                                                           : names[w->state],
+        .state = slot_show_state(w),
         .host = w->host,
         .pid = w->pid,
         .iterations = w->sums.iterations,

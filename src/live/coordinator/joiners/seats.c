@@ -116,7 +116,8 @@ tell_of_full_run(struct joiner *j)
 {
     const struct coordinator *co = j->all->co;
 
-    if (j->all->is_full_told || coordinator_count_remaining(co) < co->n_slots)
+    if (j->all->is_full_told ||
+        coordinator_count(co, SLOT_REMAINING) < co->n_slots)
         return;
     j->all->is_full_told = true;
     log_warn(co->c.log, "joiners",

@@ -224,7 +224,7 @@ complete_run(struct coordinator *co, struct result *r, struct result *state)
     EACH_SLOT (w, co)
         if (!co->state.hasty && state->has_sum && w->lockstep.has_called &&
             !w->lockstep.is_member) {
-            w->state = SLOT_STOPPING;
+            slot_set_state(w, SLOT_STOPPING);
             lockstep_send(w, state);
             lockstep_end_call(w);
         }

@@ -49,7 +49,7 @@ void
 lockstep_dismiss(struct worker_slot *w, const char *why)
 {
     remove_member(w);
-    w->state = SLOT_JOINED;
+    slot_set_state(w, SLOT_JOINED);
     coordinator_leave_policy(w->coordinator, w, why);
 }
 
@@ -60,7 +60,7 @@ get_first_rest(const struct worker_slot *w)
 {
     const struct coordinator *co = w->coordinator;
     double bytes = (double)co->model->t->n_floats * sizeof(float) *
-                   STATE_VECTORS * (coordinator_count_remaining(co) - 1);
+                   STATE_VECTORS * (coordinator_count(co, SLOT_REMAINING) - 1);
     double s = REST_PER_STATE * bytes /
                (w->meter.rate > 0 ? w->meter.rate : USUAL_RATE);
 

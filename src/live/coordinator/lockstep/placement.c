@@ -110,7 +110,7 @@ lockstep_end_if_done(struct coordinator *co)
 {
     struct err err = ERR_INIT;
 
-    if (!is_stop_overdue(co) && coordinator_count_remaining(co) > 0)
+    if (!is_stop_overdue(co) && coordinator_count(co, SLOT_REMAINING) > 0)
         return false;
     if (co->lockstep.lacks_saver && co->lockstep.stop.asked_ns == 0) {
         err_set(&err, ERR_WORKERS,
@@ -131,7 +131,7 @@ lockstep_let_finish(struct coordinator *co)
     for (struct worker_slot *w = co->slot; w < co->slot + co->n_slots; w++) {
         if (!w->conn || (!w->lockstep.is_member && w->state != SLOT_STOPPING))
             continue;
-        w->state = SLOT_STOPPING;
+        slot_set_state(w, SLOT_STOPPING);
         w->may_finish = true;
         if (w->lockstep.has_called)
             lockstep_answer(w, EBSP_RESULT_OVER);

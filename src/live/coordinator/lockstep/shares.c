@@ -394,7 +394,7 @@ lockstep_check_room(const struct coordinator *co, uint64_t total,
          w++) {
         uint64_t most = w->lockstep.rank.most ? w->lockstep.rank.most : total;
 
-        if (w->state < SLOT_EXPECTED || w->state > SLOT_AWAY)
+        if (!slot_is(w, SLOT_IN_RUN))
             continue;
         room += most;
         largest = most > largest ? most : largest;

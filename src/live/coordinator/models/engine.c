@@ -68,7 +68,7 @@ release(struct coordinator *co)
 static void
 on_start(struct coordinator *co)
 {
-    uint32_t workers = coordinator_count(co, SLOT_READY, SLOT_READY);
+    uint32_t workers = coordinator_count_in(co, SLOT_READY);
 
     for (struct trained_model *m = co->model; m < co->model + co->n_models;
          m++) {

@@ -16,7 +16,7 @@ static bool
 has_owner(const struct coordinator *co, uint32_t shard)
 {
     for (uint32_t i = shard; i < co->n_slots; i += co->model->ledger.shards.n)
-        if (co->slot[i].state >= SLOT_EXPECTED && co->slot[i].state <= SLOT_CUT)
+        if (slot_is(&co->slot[i], SLOT_REMAINING))
             return true;
     return false;
 }

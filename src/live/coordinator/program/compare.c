@@ -206,8 +206,7 @@ must_wait(const struct worker_slot *w)
         return false;
     for (const struct worker_slot *v = co->slot; v < co->slot + co->n_slots;
          v++)
-        if (v->state >= SLOT_EXPECTED && v->state <= SLOT_CUT && !v->seat &&
-            !v->is_vacant)
+        if (slot_is(v, SLOT_REMAINING) && !v->seat && !v->is_vacant)
             return true;
     return false;
 }

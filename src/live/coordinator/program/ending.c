@@ -142,7 +142,7 @@ program_end_if_done(struct coordinator *co)
     for (uint32_t i = 0; i < co->n_slots; i++) {
         const struct worker_slot *w = &co->slot[i];
 
-        if (w->state >= SLOT_EXPECTED && w->state <= SLOT_AWAY &&
+        if (slot_is(w, SLOT_IN_RUN) &&
             (!w->program.is_finished || w->state == SLOT_READY))
             return false;
     }

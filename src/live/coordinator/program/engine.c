@@ -133,9 +133,8 @@ lack_its_batches(const struct worker_slot *w)
 {
     const struct coordinator *co = w->coordinator;
 
-    return w->state == SLOT_AWAY &&
-           coordinator_count(co, SLOT_READY, SLOT_READY) == 0 &&
-           coordinator_count(co, SLOT_CUT, SLOT_CUT) == 0;
+    return w->state == SLOT_AWAY && coordinator_count_in(co, SLOT_READY) == 0 &&
+           coordinator_count_in(co, SLOT_CUT) == 0;
 }
 
 const struct engine_ops program_engine = {

@@ -148,8 +148,8 @@ have_all_trainers(const struct coordinator *co)
     for (uint32_t i = 0; i < co->n_slots; i++) {
         const struct worker_slot *w = &co->slot[i];
 
-        if (w->state >= SLOT_EXPECTED && w->state <= SLOT_CUT &&
-            !w->is_vacant && !w->program.has_trainer)
+        if (slot_is(w, SLOT_REMAINING) && !w->is_vacant &&
+            !w->program.has_trainer)
             return false;
     }
     return true;

@@ -93,7 +93,7 @@ finish(struct worker_slot *w, struct err *err)
 {
     struct coordinator *co = w->coordinator;
 
-    w->state = SLOT_IDLE;
+    slot_set_state(w, SLOT_IDLE);
     events_begin(co->c.events, co->clock.now_ns, "idle");
     events_uint(co->c.events, "rank", w->rank);
     events_end(co->c.events);

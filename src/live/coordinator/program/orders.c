@@ -29,7 +29,7 @@ choose_lead(struct coordinator *co)
         return;
     for (uint32_t i = 0; i < co->n_slots; i++) {
         const struct worker_slot *w = &co->slot[i];
-        bool is_there = w->state == SLOT_READY || w->state == SLOT_IDLE;
+        bool is_there = slot_is(w, SLOT_TAKING_PART);
 
         if (w->program.has_ended)
             continue;
@@ -84,8 +84,7 @@ send_deal(struct worker_slot *w, uint32_t flags)
                          .steps = p->steps,
                          .steps_done = count_steps_done(co),
                          .steps_each = count_steps_each(co),
-                         .workers =
-                             coordinator_count(co, SLOT_READY, SLOT_IDLE),
+                         .workers = coordinator_count(co, SLOT_TAKING_PART),
                          .serial = q->serial + known,
                          .n = q->n - known};
 
@@ -329,9 +328,9 @@ program_let_finish(struct coordinator *co)
     for (uint32_t i = 0; i < co->n_slots; i++) {
         struct worker_slot *w = &co->slot[i];
 
-        if (!w->conn || (w->state != SLOT_READY && w->state != SLOT_IDLE))
+        if (!w->conn || !slot_is(w, SLOT_TAKING_PART))
             continue;
-        w->state = SLOT_STOPPING;
+        slot_set_state(w, SLOT_STOPPING);
         w->may_finish = true;
         if (w->rank == co->lead && !w->program.has_ended)
             co->program.lacks_saver = false;

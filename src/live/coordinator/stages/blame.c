@@ -32,12 +32,10 @@ is_confirmed(const struct worker_slot *w)
     bool have_all_failed = true;
 
     for (uint32_t i = 0; i < co->n_slots; i++) {
-        enum slot_state state = co->slot[i].state;
-
         if (i != w->rank && all[i].round == f->round &&
             all[i].task == f->task && all[i].batch == f->batch)
             return true;
-        if (state >= SLOT_EXPECTED && state <= SLOT_CUT)
+        if (slot_is(&co->slot[i], SLOT_REMAINING))
             have_all_failed &= all[i].round == f->round;
     }
     return have_all_failed;
