@@ -267,6 +267,10 @@ void
 lockstep_clear_slot(struct worker_slot *w)
 {
     struct slot_lockstep *s = &w->lockstep;
+    /* A worker that is removed keeps its connection, which may be in the middle
+     * of a note. */
+    struct notes *arriving =
+        w->conn && !s->has_called ? notes_ref(s->note) : NULL;
 
     ranges_close(s->ranges);
     notes_unref(s->note);
@@ -280,6 +284,7 @@ lockstep_clear_slot(struct worker_slot *w)
                                 .signal = s->signal,
                                 .held = s->held,
                                 .present = s->present,
+                                .note = arriving,
                                 .early = s->early,
                                 .coming = s->coming,
                                 .rank = s->rank};
