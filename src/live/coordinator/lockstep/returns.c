@@ -154,6 +154,25 @@ readmit(struct worker_slot *w)
     slot_become_ready(w);
 }
 
+/* Before its first push the policy holds all who join behind the first.  So
+ * only the oldest member goes on then, and the others enter anew. */
+static void
+readmit_at(struct coordinator *co, struct run_place place)
+{
+    struct worker_slot *oldest = NULL;
+
+    EACH_SLOT (w, co) {
+        if (!has_returned(w) || w->lockstep.held.known.n_calls != place.n_calls)
+            continue;
+        if (program_is_proven(co))
+            readmit(w);
+        else if (!oldest || w->lockstep.entry < oldest->lockstep.entry)
+            oldest = w;
+    }
+    if (oldest)
+        readmit(oldest);
+}
+
 static void
 go_on_from(struct coordinator *co, struct run_place place)
 {
@@ -163,9 +182,7 @@ go_on_from(struct coordinator *co, struct run_place place)
     /* The result that has made a member the lead may not have reached it. */
     if (co->slot[co->lead].lockstep.held.sent.n_calls > place.n_calls)
         co->lockstep.is_lead_told = false;
-    EACH_SLOT (w, co)
-        if (has_returned(w) && w->lockstep.held.known.n_calls == place.n_calls)
-            readmit(w);
+    readmit_at(co, place);
     lockstep_choose_lead(co);
     /* A worker that is still away may have taken steps that are undone now. */
     EACH_SLOT (w, co)
