@@ -448,6 +448,9 @@ void coordinator_worker_dismiss(struct coordinator *co, struct worker_slot *w,
                                 const char *why);
 /* The worker has sent BYE, or the coordinator stops waiting for it. */
 void coordinator_worker_left(struct coordinator *co, struct worker_slot *w);
+/* If too few workers remain, the run waits for those that are away, or fails.
+ */
+void coordinator_check_enough(struct coordinator *co);
 /* Returns the rank for one more worker, a vacant one first; NULL: all are
  * taken. */
 struct worker_slot *coordinator_find_free_rank(struct coordinator *co);

@@ -210,8 +210,8 @@ lost_event(struct coordinator *co, const struct worker_slot *w, const char *why,
     events_end(co->c.events);
 }
 
-static void
-check_enough(struct coordinator *co)
+void
+coordinator_check_enough(struct coordinator *co)
 {
     uint32_t left, min = coordinator_faults(co)->min_workers;
     struct err err = ERR_INIT;
@@ -270,7 +270,7 @@ drop(struct coordinator *co, struct worker_slot *w, const char *text)
 
     slot_set_state(w, SLOT_ABSENT);
     w->outage = (struct slot_outage){0};
-    check_enough(co);
+    coordinator_check_enough(co);
     if (co->state.phase >= COORDINATOR_ENDING ||
         co->state.failure.code) { /* the failure names the loss */
         log_info(co->c.log, "run", "%s", text);
@@ -298,7 +298,7 @@ part_with_joined(struct coordinator *co, struct worker_slot *w, const char *why,
     log_warn(co->c.log, "run", "%s\nwaiting for a joiner", text);
     replace(w);
     w->is_vacant = true;
-    check_enough(co);
+    coordinator_check_enough(co);
 }
 
 /* The worker is started again when its host answers (outage.h). */
@@ -428,7 +428,7 @@ coordinator_worker_dismiss(struct coordinator *co, struct worker_slot *w,
         slot_kill(w);
     slot_stop(w);
     if (co->clock.stop_waits_ns == 0) /* an end needs only one worker */
-        check_enough(co);
+        coordinator_check_enough(co);
     coordinator_begin_if_complete(co);
 }
 

@@ -139,6 +139,14 @@ lockstep_on_report(struct worker_slot *w, const struct frame_head *h,
     return program_on_report(w, h, body, err);
 }
 
+/* True if no worker is left, although the training has not come to an end. */
+static bool
+is_deserted(const struct coordinator *co)
+{
+    return coordinator_count(co, SLOT_REMAINING) == 0 &&
+           !co->lockstep.lacks_saver && co->lockstep.stop.asked_ns == 0;
+}
+
 /* A member's program may end without END.  If it is the lead's, the run ends,
  * unless a signal was the cause and other members go on. */
 static int
@@ -149,6 +157,7 @@ on_bye(struct worker_slot *w, const struct frame_head *h, const void *body,
     bool is_training = co->state.phase == COORDINATOR_TRAINING;
     bool is_signalled = is_training && lockstep_is_signalled(w);
     bool has_led = is_training && w->lockstep.is_member && w->rank == co->lead;
+    bool had_state = w->lockstep.is_member || w->lockstep.held.may_return;
 
     if (slot_read_bye(w, h, body, err) != 0)
         return -1;
@@ -167,6 +176,8 @@ on_bye(struct worker_slot *w, const struct frame_head *h, const void *body,
                  "os._exit(), and has not given its state",
                  w->rank);
         lockstep_end_run(co);
+    } else if (!had_state && is_deserted(co)) {
+        coordinator_check_enough(co);
     }
     coordinator_settle(co);
     return 0;
