@@ -226,6 +226,16 @@ EXTRA_DIST += tests/bats/join.bash
 UNIT_TESTS += tests/unit/test_servers tests/unit/test_param_server
 UNIT_TESTS += tests/unit/test_ranges tests/unit/test_sum tests/unit/test_hiding
 UNIT_TESTS += tests/unit/test_slot_state
+UNIT_TESTS += tests/unit/test_members
+tests_unit_test_members_SOURCES = tests/unit/test_members.c \
+	tests/unit/members/agent.c tests/unit/members/disk.c \
+	tests/unit/members/faults.c tests/unit/members/net.c \
+	tests/unit/members/referee.c tests/unit/members/rig.h \
+	tests/unit/members/run.c tests/unit/members/script.c
+tests_unit_test_members_LDFLAGS = $(AM_LDFLAGS) \
+	-Wl,--wrap=clock_now_ns,--wrap=clock_boot_ns,--wrap=uv_queue_work \
+	-Wl,--wrap=snapshot_lend_program_state,--wrap=checkpoint_write \
+	-Wl,--wrap=checkpoint_load,--wrap=checkpoint_read_program_state
 BATS_TESTS += tests/bats/servers.bats tests/bats/servers-program.bats \
 	tests/bats/servers-lockstep.bats tests/bats/servers-traffic.bats
 UNIT_TESTS += tests/unit/test_emulation tests/unit/test_worker \

@@ -1,0 +1,207 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What must hold in every run, whatever the faults and the order of events. */
+#include "rig.h"
+
+#include <math.h>
+#include <string.h>
+
+/* What the first member that got a result was told, by occasion. */
+static struct told {
+    uint64_t hash; /* 0: no member has got it */
+    uint64_t step;
+    unsigned ranks; /* bits of those that have got it */
+} told[512];
+
+static uint64_t n_steps; /* the most that a script has taken */
+
+void
+referee_begin(void)
+{
+    memset(told, 0, sizeof told);
+    n_steps = 0;
+}
+
+uint64_t
+referee_get_occasion(void)
+{
+    return rig.co->lockstep.n_calls + rig.co->lockstep.n_entries;
+}
+
+static bool
+is_state_of(const struct state *s, const float *values)
+{
+    return s->place.values_hash == wire_hash(values, N_FLOATS * sizeof *values);
+}
+
+/* ---- results ------------------------------------------------------------- */
+
+static unsigned
+count_flagged(const struct answer *a, uint32_t flag)
+{
+    unsigned n = 0;
+
+    for (uint32_t i = 0; i < a->m.n_members; i++)
+        n += (a->member[i].flags & flag) != 0;
+    return n;
+}
+
+/* A newcomer is at the step of the state that it gets. */
+static void
+check_same_for_all(const struct process *p, const struct answer *a)
+{
+    const struct state *s = p->agent.call.kind == EBSP_COLLECT_ENTER
+                                ? &a->notes.state
+                                : &p->script.state;
+    uint64_t hash = a->m.from;
+    struct told *t;
+
+    if (!must(a->occasion < ARRAY_LEN(told), "the calls do not end"))
+        return;
+    for (const struct msg_member *m = a->member; m < a->member + a->m.n_members;
+         m++)
+        hash = rng_hash(hash, m->rank << 8 | m->flags, m->share);
+    t = &told[a->occasion];
+    if (!t->hash)
+        *t = (struct told){hash, s->place.step, 0};
+    must(t->hash == hash, "worker %u is told of other members or shares",
+         p->rank);
+    must(t->step == s->place.step, "worker %u is at another step", p->rank);
+    must(!(t->ranks >> p->rank & 1), "worker %u gets a result twice", p->rank);
+    t->ranks |= 1u << p->rank;
+}
+
+static void
+check_step(const struct process *p, const struct answer *a)
+{
+    const struct step_note *own = &p->script.note;
+    double sum[N_FLOATS] = {0}, weight = 0;
+    bool is_listed = false;
+
+    must(a->m.n_notes == a->m.n_members * sizeof *own, "a note is missing");
+    for (uint32_t k = 0; k < a->m.n_members; k++) {
+        const struct step_note *x = &a->notes.step[k];
+        double samples = x->cut[a->member[k].rank];
+
+        must(x->rank == a->member[k].rank, "a note is that of another member");
+        must(!memcmp(&x->place, &own->place, sizeof x->place),
+             "workers %u and %u have different models", p->rank, x->rank);
+        must(!memcmp(x->cut, own->cut, sizeof x->cut),
+             "workers %u and %u have cut differently", p->rank, x->rank);
+        is_listed |= x->rank == p->rank;
+        weight += samples;
+        for (size_t i = 0; i < N_FLOATS; i++)
+            sum[i] += samples * script_get_gradient(x, i);
+    }
+    must(is_listed, "worker %u has no part in its own step", p->rank);
+    for (size_t i = 0; i < N_FLOATS; i++)
+        must(fabs(a->sum[i] - sum[i] / fmax(weight, 1)) < 1e-3,
+             "worker %u gets a sum that is not that of the members", p->rank);
+    if (own->place.step >= n_steps)
+        n_steps = own->place.step + 1;
+    rig.outcome.saw[SAW_SECOND_SUM] |= (a->m.flags & MSG_RESULT_SECOND) != 0;
+    rig.outcome.saw[SAW_RETURN] |= p->agent.is_repeated;
+}
+
+static void
+check_entry(const struct process *p, const struct answer *a)
+{
+    bool has_giver = count_flagged(a, EBSP_MEMBER_CALLED) > 0;
+    uint64_t step = a->notes.state.place.step;
+
+    if (a->m.flags & EBSP_RESULT_STATE) {
+        must(is_state_of(&a->notes.state, a->sum),
+             "worker %u gets values that are not those of the state", p->rank);
+        rig.outcome.saw[has_giver ? SAW_NEWCOMER : SAW_CHECKPOINT] = true;
+    } else {
+        must(!has_giver, "worker %u enters without a state", p->rank);
+    }
+    if (has_giver)
+        return;
+    must(step == rig.saved.state.place.step,
+         "the run does not go on from its last checkpoint");
+    must(step == n_steps || (rig.costs & COSTS_STATE),
+         "the run goes back although no state was lost");
+}
+
+void
+referee_check_answer(const struct process *p, const struct answer *a)
+{
+    const struct msg_collect *call = &p->agent.call;
+
+    log_debug(rig.co->c.log, "result",
+              "rank=%u kind=%u step=%u flags=%#x members=%u", p->rank,
+              call->kind, (unsigned)call->steps, a->m.flags, a->m.n_members);
+    must(p->agent.has_call, "worker %u gets a result without a call", p->rank);
+    must(!(a->m.flags & (MSG_RESULT_REFUSED | EBSP_RESULT_ASTRAY)),
+         "worker %u has made another call than the lead", p->rank);
+    /* The next sum does not wait until a removed worker has read this one. */
+    if (a->m.n_members == 0 || p->is_removed)
+        return;
+    must(count_flagged(a, EBSP_MEMBER_LEADS) == 1, "there is not one lead");
+    check_same_for_all(p, a);
+    if (call->kind == EBSP_COLLECT_ENTER)
+        check_entry(p, a);
+    else
+        must(a->m.from >= call->uncut,
+             "worker %u gets shares for a mini-batch that it has cut", p->rank);
+    if (call->kind == EBSP_COLLECT_STEP)
+        check_step(p, a);
+    if (a->m.flags & EBSP_RESULT_TAKES_LEAD) {
+        must(is_state_of(&a->notes.state, p->script.values),
+             "worker %u takes over without the lead's state", p->rank);
+        rig.outcome.saw[SAW_HANDOVER] = true;
+    }
+}
+
+/* ---- the coordinator ----------------------------------------------------- */
+
+void
+referee_check_saved(void)
+{
+    const struct saved *s = &rig.saved;
+
+    must(is_state_of(&s->state, s->values),
+         "a checkpoint has values that are not those of its state");
+    must(s->samples == s->state.place.samples,
+         "a checkpoint counts %u samples, but its model has had %u",
+         (unsigned)s->samples, (unsigned)s->state.place.samples);
+}
+
+void
+referee_check_members(void)
+{
+    const struct coordinator *co = rig.co;
+
+    if (co->state.phase != COORDINATOR_TRAINING)
+        return;
+    EACH_MEMBER (w, co) {
+        must(w->conn && w->state == SLOT_READY &&
+                 policy_host_knows(co->host, w->rank),
+             "member %u does not take part", w->rank);
+        must(co->slot[co->lead].lockstep.is_member, "the lead is no member");
+        must(w->lockstep.is_newcomer ||
+                 !co->slot[co->lead].lockstep.is_newcomer,
+             "a newcomer leads although worker %u was there from the start",
+             w->rank);
+    }
+}
+
+void
+referee_check_end(void)
+{
+    const struct err *failure = coordinator_get_failure(rig.co);
+    bool is_complete = rig.saved.state.place.step == rig.plan->setup->steps;
+
+    if (!failure->code)
+        must(is_complete || ((rig.costs & COSTS_REST) &&
+                             (rig.saved.state.place.step == n_steps ||
+                              (rig.costs & COSTS_STATE))),
+             "the run ends without a checkpoint of its last step");
+    else if (strstr(failure->text, "0 workers left"))
+        must(rig.costs & COSTS_RANK, "the run fails: %s", failure->text);
+    else /* The script that was to save the model may not have done so. */
+        must(failure->code != ERR_BUG &&
+                 ((is_complete && rig.is_end_hit) ||
+                  ((rig.costs & COSTS_REST) && rig.co->program.lacks_saver)),
+             "the run fails: %s", failure->text);
+}

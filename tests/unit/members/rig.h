@@ -1,0 +1,222 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Whole runs in lockstep, in one thread and in virtual time.  The coordinator,
+ * the policy host and the plugin are the real ones.  The linker replaces what
+ * lies below them, and a seed draws every delay, and so the order of events.
+ *   run.c      the clock, the events, and the starter of processes
+ *   net.c      connections, in place of io/conn.h
+ *   disk.c     checkpoints, which stay in memory
+ *   agent.c    a model of worker/agent/lockstep.c
+ *   script.c   a model of a script with python/ebsp/_lockstep/
+ *   faults.c   the table of what can happen to a run
+ *   referee.c  what must hold in every run */
+#ifndef EBSP_TEST_MEMBERS_RIG_H
+#define EBSP_TEST_MEMBERS_RIG_H
+
+#include "base/clock.h"
+#include "base/mem.h"
+#include "base/rng.h"
+#include "live/coordinator/coordinator_impl.h"
+
+#define MS (NS_PER_S / 1000)
+
+enum {
+    MAX_RANKS = 5,
+    MAX_BATCHES = 40,
+    MAX_INCIDENTS = 6,
+    BATCH = 24, /* samples */
+    EPOCH = 3,  /* mini-batches */
+    N_TENSORS = 2,
+    TENSOR = 16, /* floats */
+    BUCKET = 12, /* floats */
+    N_FLOATS = N_TENSORS * TENSOR
+};
+
+/* Declares the two names that `ld --wrap` gives to a function. */
+#define WRAPPED(name) __typeof__(name) __wrap_##name, __real_##name
+
+/* ---- what a test asks for, and what it gets ------------------------------ */
+
+struct setup {
+    const char *name;
+    uint32_t workers, steps;
+    unsigned local, slow; /* bits of ranks; the local ones share memory */
+    bool has_buckets;
+};
+
+struct process;
+
+/* What a fault may cost the run. */
+enum { COSTS_STATE = 1, COSTS_RANK = 2, COSTS_REST = 4 };
+
+struct fault {
+    const char *name;
+    void (*hit_process)(struct process *p); /* one of these two is NULL */
+    void (*hit_run)(void);
+    unsigned costs;
+};
+extern const struct fault rig_faults[];
+extern const size_t rig_n_faults;
+
+enum victim { THE_LEAD, ANOTHER, ALL_OTHERS, EVERYONE, N_VICTIMS };
+
+struct plan {
+    const struct setup *setup;
+    uint64_t seed;
+    struct incident {
+        const struct fault *fault; /* NULL: none */
+        enum victim victim;
+        unsigned point; /* it comes after so many events */
+    } incident[MAX_INCIDENTS];
+    FILE *log; /* gets the frames and the coordinator's log; may be NULL */
+};
+
+/* The rare paths that a run has taken. */
+enum sight {
+    SAW_EARLY_SUM,
+    SAW_SECOND_SUM,
+    SAW_NEWCOMER,
+    SAW_CHECKPOINT,
+    SAW_RETURN,
+    SAW_REST,
+    SAW_HANDOVER,
+    N_SIGHTS
+};
+
+struct outcome {
+    struct err broken; /* the first rule that did not hold */
+    uint64_t trace;    /* a hash of all frames and their times */
+    unsigned n_points;
+    bool saw[N_SIGHTS];
+};
+
+struct outcome rig_run(const struct plan *plan);
+
+/* ---- what the files of the rig share ------------------------------------- */
+
+/* How far a model has come. */
+struct place {
+    uint64_t step, samples, values_hash;
+};
+
+/* The note of the lead's STATE or END. */
+struct state {
+    struct place place;
+    uint8_t shares[MAX_BATCHES][MAX_RANKS];
+};
+
+/* The note of a STEP. */
+struct step_note {
+    struct place place;
+    uint32_t rank;
+    uint32_t cut[MAX_RANKS]; /* the samples of each rank */
+};
+
+/* A result as a script gets it. */
+struct answer {
+    struct msg_result m;
+    struct msg_member member[MAX_RANKS];
+    union {
+        struct state state;
+        struct step_note step[MAX_RANKS];
+    } notes;
+    float sum[N_FLOATS];
+    uint64_t occasion; /* see referee_get_occasion */
+};
+
+struct process {
+    uint32_t rank, life;
+    bool is_dead, is_hung, is_removed;
+    struct agent {
+        struct conn *conn; /* NULL: it has none */
+        bool is_accepted, is_shared, is_in_run, has_ended;
+        bool has_call, is_odd, is_repeated;
+        struct msg_collect call;
+        const void *note;
+        size_t n_sent; /* floats of the push */
+        float pulled[2][N_FLOATS];
+        float early[N_FLOATS]; /* sums that the script has read, or NaN */
+    } agent;
+    struct script {
+        struct state state;
+        struct step_note note;
+        float values[N_FLOATS], push[N_FLOATS];
+        uint64_t uncut, epoch;
+        size_t n_final; /* floats of the push */
+        int64_t compute_ns;
+        bool leads;
+    } script;
+};
+
+struct saved {
+    struct state state;
+    float values[N_FLOATS];
+    uint64_t samples;
+};
+
+extern struct rig {
+    const struct plan *plan;
+    struct coordinator *co;
+    struct log log;
+    struct rng rng;
+    int64_t now_ns;
+    struct process *process[MAX_RANKS]; /* the last one of each rank, or NULL */
+    bool cannot_start[MAX_RANKS];
+    unsigned costs;  /* of the faults so far */
+    bool is_end_hit; /* a fault has hit a process in the last step or later */
+    struct saved saved; /* the last checkpoint */
+    struct outcome outcome;
+} rig;
+
+/* run.c */
+/* Returns the condition.  If it is false, the run fails with this text. */
+bool must(bool holds, const char *fmt, ...)
+    __attribute__((format(printf, 2, 3)));
+/* Returns zeros that last until the end of the run. */
+void *rig_alloc(size_t n_bytes);
+/* Returns a random duration that is now and then much longer than usual. */
+int64_t rig_draw(int64_t usual_ns);
+/* Events that are due at the same time keep their order. */
+void rig_after(int64_t ns, void (*fn)(void *), void *ctx);
+void rig_end_process(struct process *p, enum err_code code);
+
+/* net.c: the worker's end of a connection */
+/* Returns NULL if the coordinator refuses the process. */
+struct conn *net_connect(struct process *p);
+void net_send(struct conn *c, uint16_t type, const struct buf *body,
+              const void *bulk, size_t n_bulk);
+/* The coordinator sees the end after the frames that are on their way. */
+void net_hang_up(struct conn *c);
+/* The frames that are on their way are lost, and neither end is told. */
+void net_break(struct conn *c);
+
+/* agent.c */
+void agent_connect(void *process);
+void agent_reconnect(struct process *p, int64_t after_ns);
+void agent_receive(struct process *p, const struct frame_head *h,
+                   const void *body, const void *bulk, uint64_t occasion);
+/* More floats of the script's push have become final. */
+void agent_send_bucket(struct process *p, double weight);
+void agent_call(struct process *p, const struct msg_collect *m,
+                const void *note);
+void agent_say_bye(struct process *p);
+void agent_exit_too_far(struct process *p);
+
+/* script.c */
+void script_begin(struct process *p);
+void script_take(struct process *p, const struct answer *a);
+float script_get_gradient(const struct step_note *note, size_t i);
+
+/* faults.c */
+void faults_inflict(const struct incident *x);
+
+/* referee.c */
+void referee_begin(void);
+/* Returns a number that is the same while the results of one call are sent. */
+uint64_t referee_get_occasion(void);
+void referee_check_answer(const struct process *p, const struct answer *a);
+void referee_check_saved(void);
+/* Is called after each event. */
+void referee_check_members(void);
+void referee_check_end(void);
+
+#endif

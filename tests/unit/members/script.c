@@ -1,0 +1,219 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The loop of ebsp/client.h, with a loader that cuts mini-batches ahead. Unlike
+ * the Python package, it does not make up for the samples of a lost member. */
+#include "rig.h"
+
+#include <string.h>
+
+#define SAMPLE_NS (10 * MS)
+#define SLOW_NS   NS_PER_S /* that a slow rank adds to a step */
+
+float
+script_get_gradient(const struct step_note *note, size_t i)
+{
+    return (float)(rng_hash(note->place.values_hash, note->rank, i) % 1000);
+}
+
+static void
+call(struct process *p, struct msg_collect m, const void *note)
+{
+    m.flags |= EBSP_COLLECT_MAY_HAND_OVER;
+    m.batches = 1;
+    m.steps = p->script.state.place.step;
+    m.epoch = p->script.epoch;
+    m.uncut = p->script.uncut;
+    agent_call(p, &m, note);
+}
+
+static void
+enter(struct process *p, uint32_t flags)
+{
+    call(p, (struct msg_collect){.kind = EBSP_COLLECT_ENTER, .flags = flags},
+         NULL);
+}
+
+static void
+give_state(struct process *p, uint32_t kind, uint32_t flags)
+{
+    struct script *s = &p->script;
+
+    memcpy(s->push, s->values, sizeof s->push);
+    call(p,
+         (struct msg_collect){.kind = kind,
+                              .flags = flags,
+                              .factor = 1,
+                              .weight = 1,
+                              .n_note = s->leads ? sizeof s->state : 0},
+         &s->state);
+}
+
+void
+script_begin(struct process *p)
+{
+    struct script *s = &p->script;
+
+    s->state.place.values_hash = wire_hash(s->values, sizeof s->values);
+    enter(p, EBSP_COLLECT_IF_FIRST);
+}
+
+/* ---- a step -------------------------------------------------------------- */
+
+static void
+cut(const uint8_t *share, uint32_t *count)
+{
+    uint32_t shares = 0, left = BATCH;
+
+    for (int i = 0; i < MAX_RANKS; i++)
+        shares += share[i];
+    for (int i = 0; i < MAX_RANKS; i++) {
+        count[i] = shares > 0 ? left * share[i] / shares : 0;
+        left -= count[i];
+        shares -= share[i];
+    }
+}
+
+static void
+compute(void *process)
+{
+    struct process *p = process;
+    struct script *s = &p->script;
+    bool has_buckets = rig.plan->setup->has_buckets;
+    uint32_t n = s->note.cut[p->rank];
+
+    if (p->is_dead || p->is_hung || p->agent.has_ended)
+        return;
+    s->n_final += BUCKET;
+    if (has_buckets && s->n_final < N_FLOATS) {
+        agent_send_bucket(p, n);
+        rig_after(rig_draw(20 * MS), compute, p);
+        return;
+    }
+    call(p,
+         (struct msg_collect){.kind = EBSP_COLLECT_STEP,
+                              .flags = has_buckets ? EBSP_COLLECT_EARLY : 0,
+                              .samples = n,
+                              .total = BATCH,
+                              .factor = n,
+                              .weight = n,
+                              .times.compute_ns = s->compute_ns,
+                              .n_note = sizeof s->note},
+         &s->note);
+}
+
+static void
+begin_step(struct process *p)
+{
+    struct script *s = &p->script;
+    uint64_t step = s->state.place.step;
+
+    s->uncut = step + 1 + (p->rank + rig.plan->seed) % 3;
+    s->note = (struct step_note){.place = s->state.place, .rank = p->rank};
+    cut(s->state.shares[step], s->note.cut);
+    for (size_t i = 0; i < N_FLOATS; i++)
+        s->push[i] = script_get_gradient(&s->note, i);
+    s->n_final = 0;
+    s->compute_ns = s->note.cut[p->rank] * SAMPLE_NS + rig_draw(5 * MS) +
+                    (rig.plan->setup->slow >> p->rank & 1) * SLOW_NS;
+    rig_after(s->compute_ns, compute, p);
+}
+
+static void
+end_step(struct script *s, const struct answer *a)
+{
+    for (size_t i = 0; i < N_FLOATS; i++)
+        s->values[i] += a->sum[i];
+    for (uint32_t i = 0; i < a->m.n_members; i++)
+        s->state.place.samples += s->note.cut[a->member[i].rank];
+    s->state.place.values_hash = wire_hash(s->values, sizeof s->values);
+    s->state.place.step++;
+}
+
+/* ---- between two calls --------------------------------------------------- */
+
+static bool
+is_idle(const struct process *p)
+{
+    const struct script *s = &p->script;
+
+    for (uint64_t k = s->state.place.step; k < MAX_BATCHES; k++)
+        if (s->state.shares[k][p->rank] > 0)
+            return false;
+    return !s->leads && s->note.cut[p->rank] == 0;
+}
+
+static void
+go_on(struct process *p, uint32_t flags)
+{
+    const struct msg_collect *last = &p->agent.call;
+    uint64_t step = p->script.state.place.step;
+
+    p->script.epoch = step / EPOCH;
+    if (step == rig.plan->setup->steps) {
+        give_state(p, EBSP_COLLECT_END, 0);
+    } else if ((flags & EBSP_RESULT_WANTS_STATE) &&
+               last->kind == EBSP_COLLECT_STATE) {
+        give_state(p, EBSP_COLLECT_STATE,
+                   last->flags & EBSP_COLLECT_ONLY_SAVES);
+    } else if (flags & EBSP_RESULT_WANTS_STATE) {
+        give_state(p, EBSP_COLLECT_STATE,
+                   flags & EBSP_RESULT_ONLY_SAVES ? EBSP_COLLECT_ONLY_SAVES
+                                                  : 0);
+    } else if (is_idle(p)) {
+        rig.outcome.saw[SAW_REST] = true;
+        enter(p, EBSP_COLLECT_IF_FIRST);
+    } else {
+        begin_step(p);
+    }
+}
+
+static void
+take_members(struct process *p, const struct answer *a)
+{
+    uint8_t share[MAX_RANKS] = {0};
+
+    for (const struct msg_member *m = a->member; m < a->member + a->m.n_members;
+         m++) {
+        share[m->rank] = (uint8_t)m->share;
+        if (m->rank == p->rank)
+            p->script.leads = m->flags & EBSP_MEMBER_LEADS;
+    }
+    for (uint64_t k = a->m.from; k < MAX_BATCHES; k++)
+        memcpy(p->script.state.shares[k], share, sizeof share);
+}
+
+/* Returns false if the run has gone back further than the script can. */
+static bool
+take_state(struct script *s, const struct answer *a)
+{
+    if (!(a->m.flags & EBSP_RESULT_STATE))
+        return s->state.place.step == 0 && s->epoch == 0;
+    s->state = a->notes.state;
+    s->uncut = s->state.place.step;
+    memcpy(s->values, a->sum, sizeof s->values);
+    return s->epoch <= s->state.place.step / EPOCH;
+}
+
+void
+script_take(struct process *p, const struct answer *a)
+{
+    struct script *s = &p->script;
+    uint32_t kind = p->agent.call.kind, flags = a->m.flags;
+
+    if ((flags & EBSP_RESULT_OVER) ||
+        ((flags & EBSP_RESULT_OUT) && kind == EBSP_COLLECT_END)) {
+        agent_say_bye(p);
+    } else if (flags & EBSP_RESULT_OUT) {
+        if (a->m.n_notes > 0)
+            s->epoch = a->notes.step[0].place.step / EPOCH;
+        enter(p, EBSP_COLLECT_IN_EPOCH);
+    } else if (a->m.n_members == 0) { /* it wanted to rest, but has to lead */
+        begin_step(p);
+    } else if (kind == EBSP_COLLECT_ENTER && !take_state(s, a)) {
+        agent_exit_too_far(p);
+    } else {
+        if (kind == EBSP_COLLECT_STEP)
+            end_step(s, a);
+        take_members(p, a);
+        go_on(p, flags);
+    }
+}

@@ -1,0 +1,207 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The coordinator of a run in lockstep, with a fault at every point, and with
+ * several together.  members/rig.h says how that works without processes, and
+ * members/referee.c what must hold.  A run that fails is repeated with its log
+ * on standard error. */
+#include "members/rig.h"
+#include "tap.h"
+
+#include <malloc.h>
+
+#define N_MIXED 200 /* runs of each setup with several faults */
+
+static const struct setup setups[] = {
+    {"buckets, over links and in shared memory", 3, 3, .local = 0x12,
+     .has_buckets = true},
+    {"two workers over links", 2, 8, .local = 0},
+    {"one worker", 1, 6, .local = 0x1f},
+    {"four workers with buckets", 4, 9, .local = 0x05, .has_buckets = true},
+    {"a slow lead", 3, 20, .local = 0x06, .slow = 0x01},
+};
+
+static struct rng rng;
+static unsigned n_runs, n_seen[N_SIGHTS];
+
+static bool
+holds(struct plan plan)
+{
+    struct outcome o = rig_run(&plan);
+
+    n_runs++;
+    for (int i = 0; i < N_SIGHTS; i++)
+        n_seen[i] += o.saw[i];
+    if (!o.broken.code)
+        return true;
+    plan.log = stderr;
+    (void)rig_run(&plan);
+    printf("# run %u: %s\n", n_runs, o.broken.text);
+    return false;
+}
+
+static struct plan
+draw_order(const struct setup *setup)
+{
+    return (struct plan){.setup = setup, .seed = rng_u64(&rng)};
+}
+
+/* Most faults come while the run still deals with the one before. */
+static struct plan
+draw_faults(const struct setup *setup, unsigned n_points)
+{
+    struct plan plan = draw_order(setup);
+    uint64_t n = 2 + rng_below(&rng, MAX_INCIDENTS - 1);
+    uint64_t point = rng_below(&rng, n_points);
+
+    for (struct incident *x = plan.incident; x < plan.incident + n; x++) {
+        x->fault = &rig_faults[rng_below(&rng, rig_n_faults)];
+        x->victim = (enum victim)rng_below(&rng, N_VICTIMS);
+        x->point = (unsigned)point;
+        point += rng_below(&rng, rng_below(&rng, 2) ? 12 : 80);
+    }
+    return plan;
+}
+
+/* Adds the fault to the plan at each point from `first` on. */
+static bool
+holds_from(struct plan plan, unsigned first, const struct fault *fault,
+           enum victim victim)
+{
+    unsigned n_points = rig_run(&plan).n_points;
+
+    for (unsigned i = first; i < n_points; i++) {
+        plan.incident[MAX_INCIDENTS - 1] = (struct incident){fault, victim, i};
+        if (!holds(plan))
+            return false;
+    }
+    return first < n_points;
+}
+
+static const struct fault *
+find_fault(const char *words)
+{
+    const struct fault *f = rig_faults;
+
+    while (!strstr(f->name, words))
+        f++;
+    return f;
+}
+
+/* Returns a plan whose only incident makes a newcomer get the lead's state. */
+static struct plan
+draw_transfer(void)
+{
+    static const struct setup setup = {"a transfer", 2, 3, .local = 0};
+    struct plan plan = draw_order(&setup);
+
+    plan.incident[0] = (struct incident){find_fault("newcomer"), .point = 12};
+    for (int i = 0; i < 100 && !rig_run(&plan).saw[SAW_NEWCOMER]; i++)
+        plan.seed = rng_u64(&rng);
+    return plan;
+}
+
+static void
+test_every_point(const struct fault *fault)
+{
+    struct plan transfer = draw_transfer();
+    unsigned first = transfer.incident[0].point;
+    bool is_good = true;
+
+    for (enum victim v = 0; is_good && v < (fault->hit_run ? 1 : N_VICTIMS);
+         v++)
+        is_good = holds_from(draw_order(setups), 0, fault, v);
+    ok(is_good, "at every point of a run: %s", fault->name);
+    ok(rig_run(&transfer).saw[SAW_NEWCOMER] &&
+           holds_from(transfer, first, fault, THE_LEAD) &&
+           (fault->hit_run || holds_from(transfer, first, fault, ALL_OTHERS)),
+       "at every point of a newcomer's entry: %s", fault->name);
+}
+
+static void
+test_together(const struct setup *setup)
+{
+    struct plan calm = draw_order(setup);
+    unsigned n_points = rig_run(&calm).n_points;
+    bool is_good = holds(calm);
+
+    for (int i = 0; is_good && i < N_MIXED; i++)
+        is_good = holds(draw_faults(setup, n_points));
+    ok(is_good, "several faults together: %s", setup->name);
+}
+
+/* A worker may return with its last call, and be sent out.  If the lead goes
+ * before that worker has ended, nobody is left to give the final state. */
+static void
+test_last_calls(void)
+{
+    static const struct setup setup = {"one step", 2, 1, .local = 0x03};
+    bool is_good = true;
+
+    for (unsigned i = 0; is_good && i < 96; i++) {
+        struct plan plan = draw_order(&setup);
+        /* Nine events of each worker complete the step. */
+        unsigned point = 18 + i % 3;
+
+        plan.incident[0] =
+            (struct incident){find_fault("hangs"), THE_LEAD, point};
+        plan.incident[1] =
+            (struct incident){find_fault("reset"), ANOTHER, point + 1};
+        plan.incident[2] = (struct incident){find_fault("removed"), THE_LEAD,
+                                             point + 5 + i % 8};
+        is_good = holds(plan);
+    }
+    ok(is_good, "a run that loses its last member at the end does not pass for "
+                "complete");
+}
+
+static void
+test_seeds(void)
+{
+    bool repeats = true, varies = true;
+
+    for (size_t i = 0; i < 10 * ARRAY_LEN(setups); i++) {
+        struct plan plan = draw_faults(&setups[i % ARRAY_LEN(setups)], 100);
+        struct plan other = plan;
+        uint64_t trace = rig_run(&plan).trace;
+
+        other.seed++;
+        varies &= rig_run(&other).trace != trace || trace == 0;
+        repeats &= rig_run(&plan).trace == trace;
+    }
+    ok(repeats, "a seed repeats every frame and its time");
+    ok(varies, "another seed does not");
+}
+
+static void
+test_reach(void)
+{
+    static const char *const sights[N_SIGHTS] = {
+        [SAW_EARLY_SUM] = "a sum has returned before the call",
+        [SAW_SECOND_SUM] = "early sums were made again",
+        [SAW_NEWCOMER] = "a newcomer has got the lead's state",
+        [SAW_CHECKPOINT] = "the members have begun again from a checkpoint",
+        [SAW_RETURN] = "a member has returned with the only state",
+        [SAW_REST] = "a member has rested",
+        [SAW_HANDOVER] = "the lead has handed over",
+    };
+
+    for (int i = 0; i < N_SIGHTS; i++)
+        ok(n_seen[i] > 0, "in %u of %u runs %s", n_seen[i], n_runs, sights[i]);
+}
+
+int
+main(void)
+{
+    /* Otherwise calloc clears megabytes of buffers for each connection. */
+    mallopt(M_MMAP_THRESHOLD, 1 << 20);
+    setenv("EBSP_TEST_STRICT", "1", 1);
+    unsetenv("EBSP_TEST_SECOND");
+    rng_init(&rng, tap_seed(1));
+    test_seeds();
+    test_last_calls();
+    for (size_t i = 0; i < rig_n_faults; i++)
+        test_every_point(&rig_faults[i]);
+    for (size_t i = 0; i < ARRAY_LEN(setups); i++)
+        test_together(&setups[i]);
+    test_reach();
+    return done();
+}
