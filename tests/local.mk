@@ -260,7 +260,8 @@ BATS_TESTS += tests/bats/train.bats tests/bats/resume.bats \
 	tests/bats/cli.bats tests/bats/failures.bats \
 	tests/bats/emulate.bats tests/bats/simulate.bats \
 	tests/bats/reality.bats tests/bats/replay.bats
-EXTRA_DIST += tests/bats/jobs.bash
+BATS_TESTS += tests/bats/hold.bats
+EXTRA_DIST += tests/bats/jobs.bash tests/bats/hold.bash
 
 # programs as workers
 check_PROGRAMS += tests/tools/client

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # shellcheck shell=bash
 # Small jobs for end-to-end tests: seconds, not minutes.
+load "$EBSP_SRCDIR/tests/bats/hold.bash"
 
 # blobs_job FILE [JQ-FILTER]: three gaussian clusters and a small MLP.
 blobs_job() {

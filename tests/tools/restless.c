@@ -1,15 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A policy for programs in lockstep that draws new shares in every round, so
- * that tests see all kinds of cuts whatever the speeds of their workers. */
+ * that tests see all kinds of cuts whatever the speeds of their workers.  A
+ * test may also state the shares; see tests/bats/hold.bash. */
 #include <ebsp/policy.h>
 
 #include <stdlib.h>
+#include <string.h>
 
 enum state { ABSENT, HELD, RUNNING, PUSHED };
 
 struct restless {
     const struct ebsp_host *host;
     int is_started;
+    uint64_t n_rounds;
     enum state state[];
 };
 
@@ -46,6 +49,7 @@ count(const struct restless *r, enum state state)
 static int32_t
 commit(struct restless *r)
 {
+    r->n_rounds++;
     for (uint32_t i = 0; i < r->host->max_workers; i++)
         if (r->state[i] == PUSHED) {
             r->state[i] = HELD;
@@ -70,6 +74,24 @@ draw(const struct restless *r, uint32_t n)
     return (uint32_t)(r->host->random(r->host->ctx) % n);
 }
 
+/* The last stated round holds for all later ones, and so does the last rank. */
+static uint32_t
+choose_share(const struct restless *r, uint32_t worker)
+{
+    const char *round = getenv("EBSP_TEST_SHARES");
+    unsigned long share;
+    char *end;
+
+    if (!round)
+        return 1 + draw(r, 9);
+    for (uint64_t i = 0; i < r->n_rounds && (end = strchr(round, ' ')); i++)
+        round = end + 1;
+    share = strtoul(round, &end, 10);
+    for (uint32_t i = 0; i < worker && *end == ':'; i++)
+        share = strtoul(end + 1, &end, 10);
+    return (uint32_t)share;
+}
+
 static int32_t
 release(struct restless *r, uint32_t worker, uint64_t version)
 {
@@ -81,7 +103,7 @@ release(struct restless *r, uint32_t worker, uint64_t version)
                             .worker = worker,
                             .flags = rests ? EBSP_RELEASE_REST : 0,
                             .steps = (uint32_t)get_option(r, "steps"),
-                            .batch = 1 + draw(r, 9)};
+                            .batch = choose_share(r, worker)};
 
     if (get_option(r, "wild") > 0) {
         a.steps = version % 5 < 3 ? a.steps : 1;

@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "core/policy/abi.h"
+#include "core/policy/scripted.h"
 
 /* Consecutive WAKEs, without any other event. */
 #define MAX_WAKES 100000
@@ -223,6 +224,12 @@ is_empty(const struct policy_host_push *push)
     return push->samples == 0 && push->share.total == 0;
 }
 
+void
+policy_host_script_times(struct policy_host *h)
+{
+    h->has_scripted_times = true;
+}
+
 /* Prepares a PUSH or a PASSED. */
 static struct ebsp_event *
 prepare_answer(struct policy_host *h, uint32_t kind, uint32_t worker,
@@ -233,7 +240,9 @@ prepare_answer(struct policy_host *h, uint32_t kind, uint32_t worker,
 
     e->base_version = w->base_version;
     e->interval_ns = h->now_ns - w->released_ns;
-    if (push->away_ns < e->interval_ns)
+    if (h->has_scripted_times)
+        e->interval_ns = push->compute_ns;
+    else if (push->away_ns < e->interval_ns)
         e->interval_ns -= push->away_ns;
     e->compute_ns = push->compute_ns;
     e->samples = push->samples;

@@ -90,6 +90,7 @@ struct policy_host {
     bool is_probe;   /* ... of a kind that this ABI lacks */
     bool is_started; /* START was delivered or is being delivered */
     int64_t now_ns;
+    bool has_scripted_times;
     struct policy_host_worker *workers;
     struct clocks clocks;
     struct policy_host_updates *updates; /* [n_models] */

@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "base/str.h"
 #include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/scripted.h"
 
 #define STOP_LIMIT_NS (10 * NS_PER_S) /* for BYE, then for the exit */
 #define EXIT_GRACE_NS (3 * NS_PER_S)  /* until a loss is explained */
@@ -292,6 +293,7 @@ check_and_settle(struct coordinator *co, struct worker_slot *w, int64_t now)
 {
     bool was_ready = w->state == SLOT_READY;
 
+    scripted_check_hold(w, now);
     check_worker(co, w, now);
     if (was_ready && w->state != SLOT_READY)
         coordinator_settle(co);

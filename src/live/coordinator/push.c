@@ -6,6 +6,7 @@
 #include "core/ledger/measures.h"
 #include "core/rundir/event.h"
 #include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/scripted.h"
 
 #include <ebsp/policy.h>
 
@@ -147,6 +148,7 @@ describe_answer(const struct worker_slot *w,
     if (m->factor &&
         str_printf(factor, sizeof factor, "%.10g", m->factor / 1000.0))
         events_json(e, "factor", factor); /* emulated slowness */
+    scripted_mark_event(w, push);
 }
 
 static void
@@ -213,6 +215,7 @@ push_accept(struct worker_slot *w)
     push.away_ns = w->away_ns;
     link_meter_amend_push(w, &push);
     CALL_OPTIONAL(co->engine->amend_push, w, &push);
+    scripted_amend_push(w, &push);
     if (ASK_OPTIONAL(co->engine->measure_push, w, &push, &err) != 0) {
         coordinator_fail(co, &err);
         return;

@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/str.h"
 #include "core/ledger/measures.h"
+#include "core/policy/scripted.h"
 #include "study/sim/replay_impl.h"
 
 #include <inttypes.h>
@@ -148,6 +149,8 @@ replay_on_push(struct replay *p, struct err *err)
 
     if (take_rank(p, POLICY_HOST_RUNNING, &rank, err) != 0)
         return -1;
+    if (p->host && json_object_get(p->e.at.v, "scripted"))
+        policy_host_script_times(p->host);
     if (!p->l)
         return push_of_program(p, rank, err);
     if (finish_order(p, rank, err) != 0)

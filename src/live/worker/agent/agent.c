@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/str.h"
+#include "base/test_hooks.h"
 #include "core/job/command/command.h"
 #include "core/job/program_env.h"
 #include "live/worker/worker_impl.h"
@@ -131,11 +132,13 @@ on_initial(struct worker *w, const struct frame_head *h, const void *body,
 
 /* The loop's timers count milliseconds, so the last one is slept. */
 bool
-agent_has_emulated(struct agent *a, double *factor)
+agent_has_emulated(struct agent *a, uint64_t step, double *factor)
 {
     int64_t left =
         emulator_get_end(&a->emulator, &a->timing, factor) - clock_now_ns();
 
+    if (test_hold_ask(a->emulator.rank, step))
+        left = TEST_HOLD_MS * NS_PER_MS;
     if (left > NS_PER_MS) {
         loop_start_timer(&a->timer, a->way->emulate, left / NS_PER_MS);
         return false;

@@ -132,8 +132,9 @@ void agent_send_ask(const struct agent *a, const struct msg_ask *m);
 void agent_send_report(const struct agent *a, const struct msg_report *m);
 void agent_send_told(struct agent *a);
 /* Returns false and starts a->timer while a slower machine would still compute
- * a->timing.  Else *factor is the emulated slowness. */
-bool agent_has_emulated(struct agent *a, double *factor);
+ * a->timing, or a test holds this step.  Else *factor is the emulated slowness.
+ */
+bool agent_has_emulated(struct agent *a, uint64_t step, double *factor);
 /* Sets ERR_PROTO for a packet that must not come now, and returns -1. */
 int agent_fail_unexpected(uint32_t type, struct err *err);
 

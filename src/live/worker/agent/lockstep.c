@@ -485,7 +485,7 @@ emulate(uv_timer_t *t)
     struct lockstep *l = a->lockstep;
     double factor;
 
-    if (!agent_has_emulated(a, &factor))
+    if (!agent_has_emulated(a, l->call.steps + 1, &factor))
         return;
     a->stage = AGENT_WAITING;
     l->call.slowness = emulator_round(factor);

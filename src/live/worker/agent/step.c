@@ -66,7 +66,7 @@ emulate(uv_timer_t *t)
     struct agent *a = t->data;
     double factor;
 
-    if (!agent_has_emulated(a, &factor))
+    if (!agent_has_emulated(a, a->timing.iteration, &factor))
         return;
     a->order.result.times.compute_ns += clock_now_ns() - a->timing.computed_ns;
     a->order.result.factor = emulator_round(factor);

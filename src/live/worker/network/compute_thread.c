@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/test_hooks.h"
 #include "core/job/models/models.h"
 #include "live/worker/emulator.h"
 #include "net/wire/join.h"
@@ -160,6 +161,19 @@ publish(void *ctx, const float *v, size_t n)
 }
 
 static void
+wait_while_held(struct compute_thread *t)
+{
+    bool stops = false;
+
+    while (!stops && test_hold_ask(t->join->rank, t->order.iteration)) {
+        clock_sleep_until(clock_now_ns() + TEST_HOLD_MS * (NS_PER_S / 1000));
+        uv_mutex_lock(&t->lock);
+        stops = t->stage == STAGE_STOP;
+        uv_mutex_unlock(&t->lock);
+    }
+}
+
+static void
 execute(struct compute_thread *t)
 {
     const struct network_flow flow = {
@@ -177,6 +191,8 @@ execute(struct compute_thread *t)
                                            .n_steps = end - first,
                                            .start_ns = start,
                                            .compute_ns = times->compute_ns});
+    if (r == 0)
+        wait_while_held(t);
 }
 
 static void

@@ -1,0 +1,82 @@
+# SPDX-License-Identifier: Apache-2.0
+# shellcheck shell=bash
+# Takes the clock out of a test of a live run, for built-in networks and programs
+# alike.  jobs.bash and python.bash load this file.
+#
+# A hold keeps a run from outrunning the test:
+#
+#   hold 4                      before the start: no worker pushes its step 4
+#   bg log ebsp train ...
+#   held 0 1                    waits until these workers have come there
+#   kill -KILL "$(pid_of 1)"
+#   hold 9                      lets them go on to step 9
+#   release                     lets them go on to the end
+#
+# `hold STEP RANK...` gives these ranks a hold of their own in place of the common
+# one, and `release RANK...` takes it back.  A step is the "iteration" of the
+# events, which counts a rank's orders in this session from 1.  In lockstep it is
+# the step of the optimizer.  So under bsp and in lockstep, `hold N` holds the run
+# before its update N.
+#
+# A held worker has computed its step.  It sends heartbeats, obeys a stop, and is
+# not taken for stalled.  After a cut it comes back only when it is released.  A stop
+# that needs the workers for its checkpoint ends all holds.  Workers behind a real
+# sshd lack the variable EBSP_TEST_HOLD, and are never held.
+#
+# Scripted times make shares and rests the same on every machine:
+#
+#   script_times 0+1 20+3       a step of worker 0 takes 1 ms for each sample, and
+#                               one of any later rank 20 ms and 3 ms for each
+#   script_lockstep_times ...   the same only for programs in lockstep
+#   real_times                  ends both; python.bash begins with the second
+#
+# No process waits for these times.  The policy, the choice of buckets and the events
+# get them, multiplied by the factor of --slow, and the run replays.  Transfers,
+# timers, the estimate of the gain, and what a script measures itself keep the clock.
+#
+# The policy tests/tools/restless.so draws its shares, or takes scripted ones:
+#
+#   script_shares 1:3 5:3       the first round is cut 1 to 3, and all others 5 to 3
+
+hold() {
+    local rank ranks=("${@:2}")
+    export EBSP_TEST_HOLD=$BATS_TEST_TMPDIR.hold
+    mkdir -p "$EBSP_TEST_HOLD"
+    for rank in "${ranks[@]:-all}"; do
+        ln -s "$1" "$EBSP_TEST_HOLD/new"
+        mv -T "$EBSP_TEST_HOLD/new" "$EBSP_TEST_HOLD/from.$rank"
+    done
+    : >"$EBSP_TEST_HOLD/on"
+}
+
+held() {
+    local rank
+    for rank; do
+        # A process that has ended may have left this mark.  A held one renews it.
+        rm -f "$EBSP_TEST_HOLD/held.$rank"
+        within 60 is_held "$rank" && continue
+        echo "worker $rank has not come to its hold"
+        cat log
+        return 1
+    done
+}
+
+is_held() {
+    local step from
+    [ -L "$EBSP_TEST_HOLD/held.$1" ] || return
+    step=$(readlink "$EBSP_TEST_HOLD/held.$1") || return
+    from=$(readlink "$EBSP_TEST_HOLD/from.$1" || readlink "$EBSP_TEST_HOLD/from.all")
+    [ "$step" -ge "$from" ]
+}
+
+# shellcheck disable=SC2120 # other files pass ranks
+release() {
+    local rank
+    for rank; do rm "$EBSP_TEST_HOLD/from.$rank"; done
+    (($#)) || rm -f "$BATS_TEST_TMPDIR.hold"/{on,from.*}
+}
+
+script_times() { export EBSP_TEST_TIMES=$*; }
+script_lockstep_times() { export EBSP_TEST_LOCKSTEP_TIMES=$*; }
+real_times() { unset EBSP_TEST_TIMES EBSP_TEST_LOCKSTEP_TIMES; }
+script_shares() { export EBSP_TEST_SHARES=$*; }
