@@ -5,7 +5,6 @@
 
 #include "base/mem.h"
 #include "core/policy/abi.h"
-#include "core/policy/scripted.h"
 
 /* Consecutive WAKEs, without any other event. */
 #define MAX_WAKES 100000

@@ -8,7 +8,7 @@ libebsp_a_SOURCES += \
 	src/core/policy/commands.c \
 	src/core/policy/conform/conform.c src/core/policy/conform/conform.h \
 	src/core/policy/description.c src/core/policy/description.h \
-	src/core/policy/events.c src/core/policy/scripted.h \
+	src/core/policy/events.c \
 	src/core/policy/exchange.c src/core/policy/exchange.h \
 	src/core/policy/find.c src/core/policy/find.h \
 	src/core/policy/host.c src/core/policy/host.h \

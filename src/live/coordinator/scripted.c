@@ -2,7 +2,6 @@
 #include "live/coordinator/scripted.h"
 
 #include "base/test_hooks.h"
-#include "core/policy/scripted.h"
 #include "live/coordinator/coordinator_impl.h"
 
 #include <math.h>

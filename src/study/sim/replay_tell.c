@@ -3,7 +3,6 @@
 #include "base/err.h"
 #include "base/str.h"
 #include "core/ledger/measures.h"
-#include "core/policy/scripted.h"
 #include "study/sim/replay_impl.h"
 
 #include <inttypes.h>
