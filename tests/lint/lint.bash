@@ -89,7 +89,7 @@ lint_cflags() {
 # What a C file depends on, apart from its own includes.  tests/abi/plugin.c names
 # the header of policies by a macro.
 c_settings() {
-    getconf GNU_LIBC_VERSION
+    dpkg-query -W 'lib*-dev' 2>/dev/null || getconf GNU_LIBC_VERSION
     pkg-config --modversion "${libraries[@]}"
     cat "${EBSP_BUILDDIR:-}/config.h" include/ebsp/policy.h 2>/dev/null || true
 }
@@ -99,7 +99,7 @@ c_settings() {
 # files of which it has said nothing, by a hash of all that could change this: the
 # SETTINGS, the scripts of the lint, the file, and what that includes.
 findings() (
-    passed=${XDG_CACHE_HOME:-$HOME/.cache}/ebsp/lint todo=()
+    passed=${XDG_CACHE_HOME:-$HOME/.cache}/ebsp/lint todo=() clean=()
     said=$(mktemp -d)
     trap 'rm -rf "$said"' EXIT
     mkdir -p "$passed"
@@ -109,21 +109,18 @@ findings() (
     while read -r hash file; do
         [ -e "$passed/$hash" ] || todo+=("$file")
     done <"$said/hashes"
-    # Of a file that has changed meanwhile, neither version is remembered.
-    remember() {
-        perl "$lint_dir/hashes" "$settings" "$@" | matches -Fxf - "$said/hashes" |
-            while read -r hash _; do : >"$passed/$hash"; done
-    }
     for ((i = 0, at_once = $(nproc) * $2; i < ${#todo[@]}; i += $2)); do
         ((i < at_once)) || wait -n || true
-        # shellcheck disable=SC2094 # only the size is read
-        {
-            "$3" "${todo[@]:i:$2}" || echo "exit status $?"
-            [ -s "$said/$i.txt" ] || remember "${todo[@]:i:$2}"
-        } &>>"$said/$i.txt" &
+        { "$3" "${todo[@]:i:$2}" || echo "exit status $?"; } &>"$said/$i.txt" &
     done
     wait
-    ((i == 0)) || cat "$said"/*.txt
+    for i in "${!todo[@]}"; do
+        [ -s "$said/$((i - i % $2)).txt" ] || clean+=("${todo[i]}")
+    done
+    # A file that has changed meanwhile is remembered in neither version.
+    perl "$lint_dir/hashes" "$settings" "${clean[@]}" | matches -Fxf "$said/hashes" |
+        while read -r hash _; do : >"$passed/$hash"; done
+    ((${#todo[@]} == 0)) || cat "$said"/*.txt
 )
 
 # done_linting: the plan; the exit status.
