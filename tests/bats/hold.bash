@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # shellcheck shell=bash
 # Takes the clock out of a test of a live run, for built-in networks and programs
-# alike.  jobs.bash and python.bash load this file.
+# alike.  jobs.bash, join.bash and python.bash load this file.
 #
 # A hold keeps a run from outrunning the test:
 #
@@ -16,12 +16,12 @@
 # one, and `release RANK...` takes it back.  A step is the "iteration" of the
 # events, which counts a rank's orders in this session from 1.  In lockstep it is
 # the step of the optimizer.  So under bsp and in lockstep, `hold N` holds the run
-# before its update N.
+# before its update N.  A hold also applies to the later runs of the case.
 #
 # A held worker has computed its step.  It sends heartbeats, obeys a stop, and is
 # not taken for stalled.  After a cut it comes back only when it is released.  A stop
-# that needs the workers for its checkpoint ends all holds.  Workers behind a real
-# sshd lack the variable EBSP_TEST_HOLD, and are never held.
+# that needs their steps, as that of programs does, ends all holds.  Workers behind a
+# real sshd lack the variable EBSP_TEST_HOLD, and are never held.
 #
 # Scripted times make shares and rests the same on every machine:
 #
@@ -62,17 +62,19 @@ held() {
 }
 
 is_held() {
-    local step from
+    local step
     [ -L "$EBSP_TEST_HOLD/held.$1" ] || return
     step=$(readlink "$EBSP_TEST_HOLD/held.$1") || return
-    from=$(readlink "$EBSP_TEST_HOLD/from.$1" || readlink "$EBSP_TEST_HOLD/from.all")
-    [ "$step" -ge "$from" ]
+    [ "$step" -ge "$(hold_of "$1")" ]
 }
+
+# hold_of RANK: prints the step from which it is held.
+hold_of() { readlink "$EBSP_TEST_HOLD/from.$1" || readlink "$EBSP_TEST_HOLD/from.all"; }
 
 # shellcheck disable=SC2120 # other files pass ranks
 release() {
     local rank
-    for rank; do rm "$EBSP_TEST_HOLD/from.$rank"; done
+    for rank; do rm -f "$EBSP_TEST_HOLD/from.$rank"; done
     (($#)) || rm -f "$BATS_TEST_TMPDIR.hold"/{on,from.*}
 }
 

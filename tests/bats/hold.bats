@@ -37,6 +37,7 @@ shares_are() { events_of push "map(select(.rank == $1).samples) | $2"; }
         expect 0 ctl run stop
         ends_with 0
         json_true run/summary.json '.status == "stopped" and .workers_lost == 0'
+        run ! grep warning log
     done
 }
 

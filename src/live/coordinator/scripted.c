@@ -13,7 +13,7 @@ scripted_check_hold(struct worker_slot *w, int64_t now_ns)
         return;
     if (w->waited_until_ns < now_ns)
         w->waited_until_ns = now_ns;
-    if (w->coordinator->clock.stop_waits_ns)
+    if (w->coordinator->clock.stop_waits_ns || w->may_finish)
         test_hold_end_all();
 }
 

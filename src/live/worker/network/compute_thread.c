@@ -191,7 +191,7 @@ execute(struct compute_thread *t)
                                            .n_steps = end - first,
                                            .start_ns = start,
                                            .compute_ns = times->compute_ns});
-    if (r == 0)
+    if (r == 0 && t->order.n_steps > 0)
         wait_while_held(t);
 }
 
