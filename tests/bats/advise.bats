@@ -200,7 +200,7 @@ recording() {
     echo '{"name": "s", "workers": 8, "pace": 10, "bandwidth": 0.001}' >s.json
     expect 0 advise j.json --scenario s.json
     stdout_has $'--policy gossip\n    if the server\'s link'
-    [[ $output != *"always slow"* ]]
+    [[ $output != *adpsgd* ]]
     jq '.slow = "0:2"' s.json >other.json
     expect 0 advise j.json --scenario other.json --json
     json_true <(echo "$output") '.alternatives[-2:] |

@@ -294,7 +294,7 @@ has_asked() {
     kill -STOP "$pid"
     expect 5 ctl run status -t 0.5
     stderr_has "no answer in time"
-    [[ $stderr != *"what was asked"* ]]
+    [[ $stderr != *"It will do so"* ]]
     expect 5 ctl run stop -t 0.5
     stderr_has "It will do so when it continues."
     kill -CONT "$pid"

@@ -10,7 +10,7 @@ parent() { awk '$1 == "PPid:" { print $2 }' "/proc/$1/status"; }
 
 # paused N: waits for the Nth process of rank 1; sets $script and $loader.
 paused() {
-    within 90 has_lines "$1" paused || ! cat log
+    within 90 has_lines "$1" paused || { cat log && return 1; }
     read -r script loader < <(tail -n 1 paused)
 }
 

@@ -162,5 +162,11 @@ printf '#!/usr/bin/env bats\n@test "x" {\n  rm $HOME\n}\n' >"$tree/b.bats"
 expect_red shell "b.bats:3:"
 printf '#!/usr/bin/env bats\n@test "x" {\n  [ -e a ] && [ -e b ]\n  :\n}\n' >"$tree/b.bats"
 expect_red shell "b.bats:3:  [ -e a ] &&"
+# shellcheck disable=SC2016
+for line in '! grep a log' 'grep a log || ! cat log' '[[ $output != *"old words"* ]]' \
+    "run ! grep 'old words' log"; do
+    printf '#!/usr/bin/env bats\nf() {\n  %s\n  :\n}\n' "$line" >"$tree/b.bats"
+    expect_red shell "b.bats:3:  $line"
+done
 
 done_linting

@@ -22,9 +22,12 @@ else
     skip "shellcheck finds nothing" "shellcheck is not installed"
 fi
 
-# The shell goes on after a command that fails in these places.
+# The shell goes on after a command that fails in these places, and a text that no
+# source has is always absent.
 mapfile -t cases < <(files '*.bats' 'tests/*.bash')
 verdict "no assertion of a test is without effect" "$(
     matches -nHE -e '^ *\[ [^]]* \] && \[ [^]]* \]$' -e '\bjq -e ' /dev/null "${cases[@]}" |
-        matches -vE '^[^ ]*: *#|^tests/lint/')"
+        matches -vE '^[^ ]*: *#|^tests/lint/'
+    files '*.[ch]' '*.py' '*.bats' '*.bash' quickstart 'packaging/*' 'experiments/*' |
+        perl "$lint_dir/assertions" "${cases[@]}" 2>&1)"
 done_linting
