@@ -415,7 +415,7 @@ LINT_TESTS = \
 	tests/lint/format.sh tests/lint/dist.sh
 
 EXTRA_DIST += $(BATS_TESTS) $(LINT_TESTS) \
-	tests/unit/csv_files.h \
+	tests/unit/csv_files.h tests/unit/alone.h tests/lint/assertions \
 	tests/unit/tap.h tests/fuzz/corpus tests/timed tests/variant tests/suppressions \
 	tests/lint/lint.bash tests/lint/hashes tests/lint/analyzer.h tests/bats/ebsp.bash \
 	tests/bats/run-bats tests/bats/tagged tests/.clang-tidy
@@ -460,16 +460,12 @@ AM_TESTS_ENVIRONMENT = \
 # Parts of `make check`, from the shortest on.  Variants, which set EBSP_VARIANT,
 # leave out what the plain build has shown.
 UNIT_PART = `test -n '$(EBSP_VARIANT)' || echo $(NN_TESTS_AGAIN) tests/pytest/run.sh` \
-	$(filter-out $(TIMED_UNIT_TESTS),$(UNIT_TESTS)) $(FUZZERS)
-# These assert that something happens before a time limit, so each runs alone.
+	$(UNIT_TESTS) $(FUZZERS)
+# In check-alone these also assert that something happens before a time limit.
 TIMED_UNIT_TESTS = tests/unit/test_child tests/unit/test_conn \
-	tests/unit/test_handshake tests/unit/test_http tests/unit/test_tuning_time
+	tests/unit/test_handshake tests/unit/test_http
 check-unit:
-	status=0; \
-	$(MAKE) check TEST_SUITE_LOG=check-unit.log TESTS="$(UNIT_PART)" || status=$$?; \
-	$(MAKE) -j1 check TEST_SUITE_LOG=check-timed.log \
-		TESTS='$(TIMED_UNIT_TESTS)' || status=$$?; \
-	exit $$status
+	$(MAKE) check TEST_SUITE_LOG=check-unit.log TESTS="$(UNIT_PART)"
 
 # The main commands on one machine, and the tests that a new option, key or event
 # must be added to.  Together with the unit tests they must stay below two minutes
@@ -505,8 +501,9 @@ CHECK_TAGGED = tags=$$tags$${EBSP_BATS_TAGS:+,$$EBSP_BATS_TAGS} && \
 		TESTS="$$files $${also:-}" check_PROGRAMS='$(TEST_TOOLS)'
 check-together:
 	+tags='!alone,!slow' && $(CHECK_TAGGED)
-check-alone:
-	+tags=alone && $(CHECK_TAGGED) -j1
+check-alone: $(TIMED_UNIT_TESTS)
+	+export EBSP_TEST_ALONE=1 && tags=alone && also='$(TIMED_UNIT_TESTS)' && \
+	$(CHECK_TAGGED) -j1
 check-slow:
 	+export EBSP_TEST_LIMIT=$${EBSP_TEST_LIMIT:-900} && tags=slow && $(CHECK_TAGGED)
 check-debian-torch:
@@ -590,7 +587,7 @@ print-prefix:
 	check-asan-live check-asan-system check-asan-heavy \
 	check-tsan check-valgrind check-fuzz lint lint-deep print-dist print-prefix
 
-CLEANFILES += check-unit.log check-timed.log check-quick.log check-together.log \
+CLEANFILES += check-unit.log check-quick.log check-together.log \
 	check-alone.log check-slow.log check-debian-torch.log check-valgrind.log \
 	check-valgrind-generated.log \
 	lint.log $(LINT_TESTS:.sh=.log) $(LINT_TESTS:.sh=.trs)

@@ -60,9 +60,10 @@ no_second_ssh() { ! second_ssh >/dev/null; }
     jump_train
     [ "$status" -eq 6 ]
     stderr_has 'must work without a password'
-    run ! grep 'Failed password' "$sshd_dir/0.log"
+    run ! grep 'Failed password' "$sshd_dir/0.log" # another program's text
 }
 
+# bats test_tags=alone
 @test "a jump host that does not answer is given up, and named" {
     local began=$SECONDS
     start_cluster 9 1

@@ -176,6 +176,7 @@ nat_machines() {
     servers_are 2
 }
 
+# bats test_tags=alone
 @test "a firewall that drops packets costs seconds, not minutes" {
     local began
     requires command -v nft

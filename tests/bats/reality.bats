@@ -1,6 +1,5 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: Apache-2.0
-# bats file_tags=alone,heavy,live
 # The simulator is held against reality: the same job with paced workers on
 # this machine and in virtual time.  Each run is simulated twice.
 #
@@ -16,32 +15,21 @@
 # once they do not: a live run lies between the two.  Where plans hang on near
 # ties the draw decides about a few per cent, so the mean over some seeds
 # counts.  A run that other load has disturbed a lot says nothing about its
-# paces.
+# paces, and fails.
+#
+# Only the last case makes live runs.  The others make the first comparison with the
+# runs in tests/stored/reality.tar.xz.  When a policy comes to act differently, the
+# last case records them again with EBSP_TEST_RECORD=/path/of/that/archive.
 load ebsp
 load jobs
 
 SEEDS=10
 
-# The live runs mostly sleep: all of them at once, before the first test.
-setup_file() {
-    command -v jq >/dev/null || return 0
-    cd "$BATS_FILE_TMPDIR" || return
-    live bsp 5
-    live asp 5
-    live ssp:staleness=2 5
-    live dssp:low=1,high=3 5
-    live backup:backups=1 5
-    live kasync:k=2 5
-    live elasticbsp 8
-    live elasticbsp:between=local,lookahead=3 8
-    wait
-}
-
 # live POLICY EPOCHS: 4 workers, one 2.5 times slower, 24 mini-batches an epoch.
 live() {
     blobs_job "$1.json" ".epochs = $2 | .eval_every = 0"
-    { HOME=$PWD timeout 200 "$EBSP" train "$1.json" -r "$1" -q -n 4 -p "$1" \
-        --pace 60 --slow 0:2.5 && touch "$1.ok"; } >"$1.log" 2>&1 3>&- 4>&- &
+    bg "$1.log" ebsp train "$1.json" -r "$1" -q -n 4 -p "$1" --pace 60 --slow 0:2.5
+    runs+=("$1")
 }
 
 setup() {
@@ -49,21 +37,32 @@ setup() {
     requires command -v jq
 }
 
-compare() {
-    policy=$1
-    run=$BATS_FILE_TMPDIR/$1
-    [ -e "$run.ok" ] || { cat "$run.log" && return 1; }
+# compare_as_seen POLICY: the run is in the folder of that name.
+compare_as_seen() {
+    policy=$1 run=./$1
+    echo "$policy"
     each=$(jq '.samples / 80' "$run/summary.json")
     orders >orders.json
     as_seen >seen.jsonl
     simulated --trace seen.jsonl | mean >sim.json
     agrees 0.01 0.002
-    if calm; then
-        { drawn | mean && shared | mean; } >sim.json
-        agrees 0.1 0.03
-    else
-        echo "# other load: not compared with the paces" >&3
-    fi
+}
+
+compare() {
+    tar -xJf "$EBSP_SRCDIR/tests/stored/reality.tar.xz"
+    compare_as_seen "$1"
+}
+
+# record ARCHIVE: what the comparisons need of all runs.
+record() {
+    for run in */; do
+        mkdir -p ".record/$run"
+        grep -E '"event":"(release|push)"' "$run/events.jsonl" |
+            jq -c '{t, event, rank, steps, data, compute}' >".record/$run/events.jsonl"
+        jq '{samples, samples_per_second, waiting_share}' "$run/summary.json" \
+            >".record/$run/summary.json"
+    done
+    tar -C .record -cJf "$1" --owner=0 --group=0 .
 }
 
 # simulated OPTION...: the run's job in virtual time.
@@ -161,4 +160,26 @@ agrees() {
 @test "elasticbsp with local steps: throughput and waiting as simulated" {
     # short orders: the last one would be a good part of the run
     compare elasticbsp:between=local,lookahead=3
+}
+
+# bats test_tags=alone,heavy,live
+@test "live runs: throughput and waiting as simulated, also from the paces" {
+    local runs=()
+    # The runs mostly sleep, so all go at once.
+    for policy in bsp asp ssp:staleness=2 dssp:low=1,high=3 backup:backups=1 kasync:k=2; do
+        live "$policy" 5
+    done
+    live elasticbsp 8
+    live elasticbsp:between=local,lookahead=3 8
+    for pid in "${pids[@]}"; do
+        finish "$pid" 200
+        [ "$status" -eq 0 ] || { cat ./*.log && return 1; }
+    done
+    [ -z "${EBSP_TEST_RECORD:-}" ] || record "$EBSP_TEST_RECORD"
+    for policy in "${runs[@]}"; do
+        compare_as_seen "$policy"
+        calm || { echo "other load has disturbed the paces" && return 1; }
+        { drawn | mean && shared | mean; } >sim.json
+        agrees 0.1 0.03
+    done
 }

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Child processes: their input, output, end and group. */
+#include "alone.h"
 #include "tap.h"
 
 #include "base/clock.h"
@@ -285,7 +286,8 @@ test_left_behind(void)
            wait_for(&s.exits),
        "a child leaves a process that holds its output open");
     is_int(s.status, 4, "its end is reported");
-    ok(clock_now_ns() - t < 10 * NS_PER_S, "without waiting for the other");
+    if (is_alone())
+        ok(clock_now_ns() - t < 10 * NS_PER_S, "without waiting for the other");
     orphan = (pid_t)strtol(s.text, NULL, 10);
     ok(orphan > 1 && kill(orphan, SIGKILL) == 0, "the other is still there");
 }

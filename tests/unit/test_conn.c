@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Connections between peers that know the run key. */
+#include "alone.h"
 #include "bare.h"
 
 #define BIG_FLOATS ((size_t)1 << 20) /* 4 MiB: more than the kernel holds */
@@ -496,7 +497,8 @@ test_linger(void)
     WAIT(&w, w.server.n_closed);
     is_int(w.server.n_closed, 1, "closed without its consent");
     is_int(w.server.n_body, 0, "its data are ignored");
-    ok(clock_now_ns() - t < 5 * NS_PER_S, "soon");
+    if (is_alone())
+        ok(clock_now_ns() - t < 5 * NS_PER_S, "soon");
     bare_close(&peer);
     ok(world_end(&w), "nothing is left on the loop");
 }
@@ -546,7 +548,8 @@ test_all(void)
     test_closing();
     test_close_twice();
     test_linger();
-    test_busy_flush();
+    if (is_alone())
+        test_busy_flush();
 }
 
 int

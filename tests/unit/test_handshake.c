@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Which clients pass the listener, which do not, and what foreign clients can
  * cost. */
+#include "alone.h"
 #include "bare.h"
 
 #include "net/io/admission.h"
@@ -258,7 +259,8 @@ test_idle_crowd(void)
         crowd[i] = bare_connect(&w);
     t = clock_now_ns();
     ok(world_meet(&w), "a worker gets in after %d idle connections", CROWD);
-    ok(clock_now_ns() - t < 4 * NS_PER_S, "long before their time is over");
+    if (is_alone())
+        ok(clock_now_ns() - t < 4 * NS_PER_S, "long before their time is over");
     ok(w.n_refused >= CROWD - 63, "those that were there longest made way");
     ok(strstr(w.refused.text, "others wait"), "%s", w.refused.text);
     for (int i = 0; i < CROWD; i++)
@@ -689,7 +691,8 @@ test_all(void)
     test_refused_peer();
     test_listener_closes();
     test_impostors();
-    test_busy_worker();
+    if (is_alone())
+        test_busy_worker();
     test_late_deadline();
     test_ipv6();
     test_no_memory();
