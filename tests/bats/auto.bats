@@ -29,7 +29,7 @@ setup() {
     close balance:steps=4,overlap=2 local:steps=4,overlap=2
     printf '%s\n' 'worker:0 computing 3 kill' >schedule
     # The first order is not slowed down: on a busy machine it would take minutes.
-    disturb 'slow all:1' j.json --epochs 50 --pace 2 -p balance:steps=4,overlap=2 \
+    disturb_paced 'slow all:1' j.json --epochs 50 --pace 2 -p balance:steps=4,overlap=2 \
         --slow "1:steps(1,1,1,1$(printf ',200%.0s' {1..200}))" --slow 2:2
     json_true run/summary.json '.samples == 50 * 480'
     replays

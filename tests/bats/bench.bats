@@ -245,9 +245,10 @@ bench() {
 
 # bats test_tags=heavy
 @test "a live cell stopped by ebsp ctl counts as failed" {
-    blobs_job j.json '.epochs = 100'
-    bg log ebsp bench j.json -p asp --seeds 1 --pace 20 -o out
-    wait_for "out/runs/plain,job,asp,1/events.jsonl" '"event":"commit"'
+    blobs_job j.json
+    hold 2
+    bg log ebsp bench j.json -p asp --seeds 1 -o out
+    held 0
     expect 0 ctl "out/runs/plain,job,asp,1" stop
     finish $!
     [ "$status" -eq 1 ]
@@ -257,16 +258,18 @@ bench() {
 
 # bats test_tags=heavy,live
 @test "live cells are runs, and one that is killed in the middle is made again" {
-    blobs_job j.json '.epochs = 12' # some seconds, to be killed in
+    blobs_job j.json '.epochs = 2'
+    hold 2
     args=(j.json -p "bsp,asp" --seeds 1 --pace 20 -o out)
     bg log ebsp bench "${args[@]}"
-    wait_for "out/runs/plain,job,bsp,1/events.jsonl" '"event":"commit"'
+    held 0
     kill -KILL $!
     ended $!
+    release
     expect 0 bench "${args[@]}"
     json_true out/bench.json '[.cells[].status] == ["done", "done"]'
-    json_true out/bench.json '.cells[0] | .samples == 5760 and .seconds > 1 and
-        (.curve | length == 12) and .run == "runs/plain,job,bsp,1"'
+    json_true out/bench.json '.cells[0] | .samples == 960 and .seconds > 0.4 and
+        (.curve | length == 2) and .run == "runs/plain,job,bsp,1"'
     json_true "out/runs/plain,job,asp,1/summary.json" '.policy == "asp"'
 }
 

@@ -101,10 +101,10 @@ everywhere() {
     expect 0 train j.json -q -r mixed -p blend:steps=2,worker=0.5
     replays_exactly mixed
     printf '%s\n' 'worker:0 computing 3 kill' 'worker:1 computing 6 cut' >schedule
-    disturb 'pace 0' j.json --epochs 20 --pace 100 -p asp
+    disturb j.json -p asp
     stdout_has "exactly once"
     replays_exactly run
-    expect 0 train --resume run -q --epochs 21 --pace 0
+    expect 0 train --resume run -q --epochs 5
     replays_exactly run
 }
 

@@ -8,7 +8,7 @@ load python
 
 train() {
     needs torch
-    expect 0 run -n 2 -p balance:leave_out=0 --max-batch "1:${most:-2}" \
+    expect 0 run -n 2 -p balance --max-batch "1:${most:-2}" \
         --max-restarts 0 -- "$python" "$programs/divisors.py" "$@"
 }
 

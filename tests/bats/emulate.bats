@@ -42,13 +42,12 @@ EOF
         "0:lognormal(1.5,0.4);1:steps(1,2.5,1.25,3)"}'
     [ "$(factors first | grep -c '^1 [26] 2.5$')" -eq 2 ]
     [ "$(factors first | grep '^0 ' | cut -d ' ' -f 3 | sort -u | wc -l)" -gt 15 ]
-    # Slow until it is stopped: the test kills from outside, and a worker takes
-    # time to start.
-    bg log ebsp train first/job.json -r run -q --epochs 1000000 --pace 200
+    hold 8
+    bg log ebsp train first/job.json -r run -q --epochs 1000000
     pid=$!
     killed 0 5
     wait_for run/events.jsonl '"event":"ready","rank":0,"life":1'
-    expect 0 ctl run pace 10
+    release
     wait_for run/events.jsonl '"event":"push","rank":0,"iteration":[2-9][0-9],'
     expect 0 ctl run stop --wait
     finish "$pid"

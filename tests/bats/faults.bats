@@ -17,21 +17,21 @@ setup() {
     soon=(--set faults.max_silence=2.5 --set faults.rejoin=1)
 }
 
-# start ARG...: a run in the background; $train is its id.
+# start ARG...: a run in the background; $train is its id.  Its workers are held
+# in their step 4.
 start() {
     rm -rf run log
+    hold 4
     bg log ebsp train job.json -r run "$@"
     train=$!
 }
 
-# pushes RANK N: it has pushed so often.
-pushes() {
-    has_events "$2" "\"event\":\"push\",\"rank\":$1,"
-}
+# comes RANK LIFE: waits for this process of the rank.
+comes() { wait_for run/events.jsonl "\"event\":\"ready\",\"rank\":$1,\"life\":$2,"; }
 
-# good SAMPLES: the run has ended well.
+# good SAMPLES: the run is released, and ends well.
 good() {
-    hurry
+    release
     finish "$train"
     [ "$status" -eq 0 ] || {
         echo "exit status $status:"
@@ -44,10 +44,11 @@ good() {
 }
 
 @test "kill -9 while starting" {
-    start -n 3 --pace 200 --set epochs=10
+    start -n 3
     within 10 pgrep -P "$train" >first
     kill -KILL "$(head -n 1 first)"
-    good 4800
+    wait_for run/events.jsonl '"event":"ready".*"life":1'
+    good 1920
     grep -q 'worker [012].*: killed by signal 9 (Killed)' log
     json_true run/summary.json '.workers_lost == 1'
 }
@@ -56,17 +57,22 @@ good() {
 @test "kill -9 while it computes, while it waits, while it is replaced" {
     local policy
     for policy in bsp elasticbsp; do
-        # worker 0 is slow, so worker 1 waits for it; no other worker does its
-        # part
-        start -n 2 -p "$policy" --pace 25 --slow 0:4 --set epochs=12 "${own[@]}"
-        within 10 pushes 1 3
-        kill -KILL "$(pid_of 0)"
-        within 10 pushes 1 9
+        # Worker 1 waits for worker 0, whose part no other worker does.
+        hold 1 0
+        hold 1000 1
+        start -n 2 -p "$policy" "${own[@]}"
+        held 0
+        within 10 has_had 1 push 1
         kill -KILL "$(pid_of 1)"
+        comes 1 1
+        release 0
+        held 0
+        kill -KILL "$(pid_of 0)"
         within 10 has_events 2 '"event":"spawn".*"life":1'
         # the coordinator's newest child
         kill -KILL "$(pgrep -nP "$train")"
-        good 5760
+        comes 0 2
+        good 1920
         json_true run/summary.json '.workers_lost == 3'
         [ "$(grep -c 'killed by signal 9' log)" -eq 3 ]
     done
@@ -75,22 +81,23 @@ good() {
 @test "kill -9 of all at once" {
     local policy
     for policy in bsp asp; do
-        start -n 3 -p "$policy" --pace 200 --set epochs=5
-        within 10 pushes 2 5
+        start -n 3 -p "$policy"
+        held 0 1 2
         kill -KILL "$(pid_of 0)" "$(pid_of 1)" "$(pid_of 2)"
         within 20 has_events 3 '"event":"ready".*"life":1'
-        good 2400
+        good 1920
         json_true run/summary.json '.workers_lost == 3 and
             ([.per_worker[].restarts] == [1, 1, 1])'
     done
 }
 
 @test "kill -9 after a request to stop" {
+    hold 1 0
     # worker 1 has nothing left, and is stopped, when the other one ends
-    start -n 2 -p asp --pace 100 --slow 0:1000 --set epochs=1 --set batch=240
+    start -n 2 -p asp --set epochs=1 --set batch=240
     within 10 has_events 1 '"event":"idle","rank":1'
     kill -STOP "$(pid_of 1)"
-    expect 0 ctl run slow 0:1
+    release
     wait_for run/events.jsonl '"event":"end"'
     kill -KILL "$(pid_of 1)"
     finish "$train" 8
@@ -100,42 +107,42 @@ good() {
 
 @test "killed again and again: replaced --max-restarts times, then dropped" {
     local life
-    # worker 1 would need 36 s for its part, which no other worker does
-    start -n 2 --pace 50 --slow 1:5 --max-restarts 2 --set epochs=12 "${own[@]}"
+    start -n 2 --max-restarts 2 "${own[@]}"
     for life in 0 1 2; do
-        within 10 has_events 1 "\"event\":\"ready\",\"rank\":1,\"life\":$life,"
+        comes 1 "$life"
         kill -KILL "$(pid_of 1)"
     done
-    good 5760
+    wait_for log 'going on with 1 worker$'
+    good 1920
     has_event '"event":"lost","rank":1,"life":2,.*"then":"drop"'
     json_true run/summary.json '.workers_lost == 3'
     grep -q 'starting it again (2 of 2)' log
-    grep -q 'going on with 1 worker$' log
 }
 
 @test "stopped: cut off, killed and replaced" {
     local stopped
-    start -n 2 --pace 100 "${soon[@]}" --set epochs=15
-    within 10 pushes 1 3
+    start -n 2 "${soon[@]}"
+    held 0 1
     stopped=$(pid_of 1)
     kill -STOP "$stopped"
-    within 20 has_events 1 '"event":"ready","rank":1,"life":1,'
+    comes 1 1
     is_gone "$stopped"
-    good 7200
+    good 1920
     grep -q 'worker 1 (.*no sign of life for' log
 }
 
 @test "stopped and continued in time: the same process takes part again" {
     local stopped
-    start -n 2 --pace 100 --set faults.max_silence=2.5 --set epochs=15
-    within 10 pushes 1 3
+    start -n 2 --set faults.max_silence=2.5
+    held 0 1
     stopped=$(pid_of 1)
     kill -STOP "$stopped"
     within 20 has_events 1 '"event":"leave","rank":1,.*no sign of life'
+    hold 5 1
     kill -CONT "$stopped"
     within 20 has_events 2 '"event":"ready","rank":1,"life":0,'
     [ "$(pid_of 1)" = "$stopped" ]
-    good 7200
+    good 1920
     json_true run/summary.json '.workers_lost == 0 and
         .per_worker[1].rejoins == 1 and .per_worker[1].restarts == 0'
 }
@@ -143,16 +150,16 @@ good() {
 @test "a suspended coordinator loses no worker" {
     local before
     requires command -v ss
-    start -n 3 --pace 100 --set faults.max_silence=2.5 --set epochs=15 \
-        --set faults.max_iteration=2.5
-    within 10 pushes 1 3
+    start -n 3 --set faults.max_silence=2.5 --set faults.max_iteration=2.5
+    held 0 1 2
     before=$(connections)
     [ "$(wc -l <<<"$before")" -eq 3 ]
     kill -STOP "$train"
+    hold 8
     within 20 others_than "$before" # the workers try to come back
     kill -CONT "$train"
     within 20 has_events 6 '"event":"ready"' # all have come back
-    good 7200
+    good 1920
     json_true run/summary.json '.workers_lost == 0 and
         ([.per_worker[].restarts] == [0, 0, 0])'
 }
@@ -199,17 +206,17 @@ lasted() { [ "$(ps -o etimes= -p "$train")" -ge "$1" ]; }
     local before mode
     requires command -v ss
     for mode in replace abort; do
-        start -n 2 --pace 100 --on-worker-loss "$mode" --max-restarts 0 \
-            --set faults.max_silence=1.5 --set faults.min_silence=0.5 \
-            --set epochs=15
-        within 10 pushes 1 3
+        start -n 2 --on-worker-loss "$mode" --max-restarts 0 \
+            --set faults.max_silence=1.5 --set faults.min_silence=0.5
+        held 0 1
         before=$(connections)
         kill -STOP "$train"
+        hold 8
         within 20 others_than "$before"
         # they end, as after a long absence
         kill -KILL "$(pid_of 0)" "$(pid_of 1)"
         kill -CONT "$train"
-        good 7200
+        good 1920
         grep -q 'counts as no restart' log
         run ! grep refused log # their tries to come back are no strangers
         grep -q 'was stopped for' run/log
@@ -217,9 +224,10 @@ lasted() { [ "$(ps -o etimes= -p "$train")" -ge "$1" ]; }
 }
 
 @test "a dropped worker's own shard is done by the others" {
-    start -n 3 --pace 200 --on-worker-loss drop --set epochs=5 "${own[@]}"
-    within 10 pushes 1 3
+    start -n 3 --on-worker-loss drop --set epochs=5 "${own[@]}"
+    held 0 1
     kill -KILL "$(pid_of 1)"
+    wait_for run/events.jsonl '"event":"lost"'
     good 2400
     json_true run/summary.json '.workers_lost == 1'
     # ... all of it
@@ -245,8 +253,8 @@ lasted() { [ "$(ps -o etimes= -p "$train")" -ge "$1" ]; }
 }
 
 @test "the second signal ends the run without waiting" {
-    start -n 2 --pace 10 --set epochs=1000
-    within 10 pushes 1 3
+    start -n 2
+    held 0 1
     kill -STOP "$(pid_of 0)" "$(pid_of 1)"
     kill -TERM "$train"
     wait_for log 'once more to force'

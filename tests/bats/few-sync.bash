@@ -14,10 +14,10 @@ live() {
     replays
 }
 
-# survives SPEC: two workers are killed, and each sample is used once.
+# survives SPEC [ARG...]: two workers are killed, and each sample is used once.
 survives() {
     printf '%s\n' 'worker:0 computing 3 kill' 'worker:1 computing 6 kill' >schedule
-    disturb 'pace 0' j.json --epochs 50 --pace 50 -p "$1"
+    disturb j.json --epochs 20 -p "$@"
     stdout_has "ok      samples"
     json_true run/summary.json '.status == "done"'
     replays

@@ -208,12 +208,13 @@ load ../tools/rogue
 @test "the steps before a rejected report of a distance are done again" {
     blobs_job job.json '.optimizer.lr = 0.002 | .assignment.type = "iid"'
     # Worker 0 is held back, because the round ends with its last mini-batch.
+    hold 1 0
     # shellcheck disable=SC2154 # rogue.bash sets it
-    bg log ebsp train job.json -q -r run -p local:threshold=1e6 --pace 1 --slow 0:100000 \
+    bg log ebsp train job.json -q -r run -p local:threshold=1e6 \
         --hosts local,127.0.0.2 --ssh "$rogue_program nan-norm,n=2"
     pid=$!
     wait_for run/events.jsonl '"reject","rank":1'
-    ebsp ctl run slow 0:1
+    release
     finish "$pid" 60
     json_true run/summary.json '.samples == 1920 and .workers_lost == 0'
     events_of retry 'length == 1'
@@ -232,13 +233,14 @@ load ../tools/rogue
 # Begins a run whose first mix waits for worker 0, which is stopped.
 stall_mix() {
     job '.workers = 3'
-    bg log ebsp train j.json -q -r run -p local:steps=2,threshold=1e-12 --pace 1 \
-        --slow 2:100000 --set faults.min_silence=60 --set faults.max_silence=60
+    hold 1 2
+    bg log ebsp train j.json -q -r run -p local:steps=2,threshold=1e-12 \
+        --set faults.min_silence=60 --set faults.max_silence=60
     pid=$!
     wait_for run/events.jsonl '"add","rank":0'
     wait_for run/events.jsonl '"add","rank":1'
     kill -STOP "$(pid_of 0)"
-    ebsp ctl run slow 2:1
+    release
     wait_for run/events.jsonl '"add","rank":2'
 }
 
@@ -330,5 +332,5 @@ stall_mix() {
     survives subnet:steps=4
     survives salf
     job '.assignment = {type: "iid", repeat: true}'
-    survives local:limit=175
+    survives local:limit=7 --pace 2
 }

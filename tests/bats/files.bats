@@ -183,11 +183,12 @@ send_softmax() {
 }
 
 @test "the run says when a joiner becomes the lead, and where its files are" {
-    # The lead is slow, so that it is usually lost in its first step.
-    invite run -n 2 --hosts local -p balance:leave_out=0 --pace 20 --slow 0:10 \
-        --on-worker-loss drop -- "$shares" 100000
+    # The lead is lost in its first step.
+    hold 1 0
+    invite run -n 2 --hosts local -p balance --on-worker-loss drop --pace 20 \
+        -- "$shares" 100000
     joiner a invitation -- "$shares" 100000
-    works joiner1
+    wait_for run/events.jsonl '"event":"push","rank":1'
     kill -KILL "$(agent_of 0)"
     wait_for log 'the lead has moved from this machine to joiner1@'
     expect 0 ctl run stop
@@ -198,7 +199,7 @@ send_softmax() {
 
 @test "a replacement takes the lead back from a joiner" {
     local script=("$python" "$programs/resting.py" --steps 1000000)
-    invite run -n 2 --hosts local -p balance:leave_out=0 --pace 20 -- "${script[@]}"
+    invite run -n 2 --hosts local -p balance --pace 20 -- "${script[@]}"
     joiner a invitation -- "${script[@]}"
     works joiner1
     kill -KILL "$(agent_of 0)"
@@ -249,7 +250,7 @@ for epoch, loss in enumerate([3, 1, 4, 2]):
             with open("model", "wb") as file:
                 pickle.dump(f"loss {loss}", file, 2)
 END
-    local run=(run -n 2 -p balance:leave_out=0 --on-worker-loss drop -- "$python" best.py)
+    local run=(run -n 2 -p balance --on-worker-loss drop -- "$python" best.py)
     expect 0 "${run[@]}" keep
     grep -q 'loss 1' model
     run -1 compgen -G 'model.earlier*'

@@ -4,6 +4,7 @@
 # shellcheck disable=SC2154 # setup sets $python and $programs
 load ebsp
 load python
+real_times
 
 # train BATCH STEPS OPTION...
 train() {

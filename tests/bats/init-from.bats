@@ -157,14 +157,14 @@ EOF
 
 @test "a supervised run that begins again takes the same parameters" {
     base_of_blobs
-    expect 0 train j.json -q -r whole --init-from base --epochs 60
-    bg log ebsp train j.json -q -r run --init-from base --epochs 60 --supervise --pace 50
+    expect 0 train j.json -q -r whole --init-from base
+    hold 2
+    bg log ebsp train j.json -q -r run --init-from base --supervise
     pid=$!
-    wait_for run/events.jsonl '"event":"push"'
+    held 0
     rm -r base
     kill -KILL "$(json run/coordinator.json .pid)"
-    within 20 has_events 2 '"event":"start"'
-    hurry
+    release
     finish "$pid"
     [ "$status" -eq 0 ]
     grep -q "no checkpoint yet: begins from the start" log

@@ -43,8 +43,9 @@ replays_exactly() {
 
 # replays: the run in run/ gives its bits again, with its policy and without.
 replays() {
-    ebsp replay run --json | jq_true '.identical and .actions > 9'
-    ebsp replay run --json --follow | jq_true .identical
+    replays_exactly run
+    [[ $output =~ [0-9]{2}\ actions\ of\ the\ policy ]]
+    replays_exactly run --follow
 }
 
 # events_true EXPRESSION: holds for the array of all events of run/.
@@ -61,38 +62,87 @@ has_events() {
 }
 
 # count_of RANK KIND: how many such events this worker has had so far.
-count_of() { grep -c "\"event\":\"$2\".*\"rank\":$1[,}]" run/events.jsonl || true; }
+count_of() { grep -c "$(event_pattern "$@")" run/events.jsonl || true; }
+event_pattern() { echo "\"event\":\"$2\".*\"rank\":$1[,}]"; }
 
 # has_had RANK KIND N: they are at least N.
-has_had() { [ "$(count_of "$1" "$2")" -ge "$3" ]; }
+has_had() { has_events "$3" "$(event_pattern "$@")"; }
 
 # pid_of RANK: prints the id of its newest process that has connected.
 pid_of() {
     grep "\"event\":\"hello\",\"rank\":$1," run/events.jsonl | tail -n 1 | jq .pid
 }
 
-# hurry: the run in run/ has had a slow pace, so that it could not end before the
-# test had disturbed it.  Now it may; it may also have ended already.
-hurry() {
-    wait_for run/events.jsonl '"event":"start"' 60
-    ebsp ctl run pace 1 || true
+# disturb ARG...: a run in run/ goes through the faults of the file "schedule", and
+# passes the checks of ebsp chaos, whose words are in $output.  The lines have the
+# form "worker:RANK computing STEP ACTION", with different ranks and rising steps.
+# Each worker is held in that step for its fault, and all are held a little later
+# until the victims are back.
+disturb() {
+    local pid role step
+    while read -r role _ step _; do
+        hold "$step" "${role#*:}"
+        hold $((step + 2))
+    done <schedule
+    start_chaos "$@"
+    within 60 are_victims_back || { cat log && return 1; }
+    release
+    finish_chaos
 }
 
-# disturb REQUEST ARG...: a run in run/ goes through the faults of the file
-# "schedule", and passes the checks of ebsp chaos, whose words are in $output.
-# Give it a pace and a length that outlast the faults by far.  After the recovery,
-# this request of ebsp ctl brings it to its end, such as "pace 0" or "stop".
-# shellcheck disable=SC2034,SC2154 # stdout_has reads output, finish sets status
-disturb() {
+are_victims_back() {
+    local role rank step action result=0
+    [ -e run/events.jsonl ] || return
+    while read -r role _ step action _; do
+        rank=${role#*:}
+        if grep -q "worker $rank, computing: $action" log; then
+            release "$rank"
+            [ "$action" = stop ] || has_had "$rank" ready 2 || result=1
+        else
+            bring_to_step "$rank" "$step"
+            result=1
+        fi
+    done <schedule
+    return "$result"
+}
+
+# bring_to_step RANK STEP: moves a hold that keeps this worker from its fault.  Its
+# own may come early, because ebsp chaos does not count the orders that fetch a
+# model.  The common one may hold a worker for which the policy lets it wait.
+bring_to_step() {
+    local mark
+    if is_held "$1"; then
+        has_had "$1" release "$2" || hold $(($(hold_of "$1") + 1)) "$1"
+    elif has_had "$1" push "$(count_of "$1" release)"; then
+        for mark in "$EBSP_TEST_HOLD"/held.*; do
+            ! is_held "${mark##*.}" || { hold $(($(hold_of all) + 1)) && break; }
+        done
+    fi
+}
+
+# disturb_paced REQUEST ARG...: the same for faults in other states, which ebsp chaos
+# has to catch in passing.  Give the run a pace and a length that outlast them by
+# far.  After the recovery, this request of ebsp ctl brings it to its end, such as
+# "pace 0" or "stop".
+disturb_paced() {
     local pid
-    # what a sanitizer keeps of freed memory is no growth
-    export ASAN_OPTIONS=${ASAN_OPTIONS:+$ASAN_OPTIONS:}quarantine_size_mb=1
-    rm -rf run log
-    bg log ebsp chaos --schedule schedule -r run "${@:2}"
-    pid=$!
+    start_chaos "${@:2}"
     within 60 are_faults_over "$pid" || { cat log && return 1; }
     # shellcheck disable=SC2086 # the words of the request
     ebsp ctl run $1 || true # the run may be over
+    finish_chaos
+}
+
+start_chaos() {
+    # what a sanitizer keeps of freed memory is no growth
+    export ASAN_OPTIONS=${ASAN_OPTIONS:+$ASAN_OPTIONS:}quarantine_size_mb=1
+    rm -rf run log
+    bg log ebsp chaos --schedule schedule -r run "$@"
+    pid=$!
+}
+
+# shellcheck disable=SC2034,SC2154 # stdout_has reads output, finish sets status
+finish_chaos() {
     finish "$pid"
     cat log
     output=$(<log)

@@ -2,6 +2,7 @@
 # shellcheck shell=bash
 # For tests of runs with joiners.  The run is in run/, and prints into log.
 # shellcheck disable=SC2154,SC2034 # finish sets status, ends_with reads run
+load hold
 
 # invite train|run ARG...: a run in the background, with the process id $run,
 # until it has written the file "invitation".
@@ -48,6 +49,7 @@ status_has() {
 # was used once.
 completes() {
     local name
+    release
     ebsp ctl run pace 0 >/dev/null 2>&1 || true
     ends_with 0
     for name; do joiner_ends "$name" 0; done

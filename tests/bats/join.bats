@@ -216,15 +216,18 @@ joins_table() {
 # bats test_tags=sanitized
 @test "programs in lockstep go on when all joiners were gone" {
     local shares=$EBSP_BUILDDIR/tests/tools/shares
-    invite run -n 2 -p balance --pace 400 -- "$shares"
+    script_times 0+0.01
+    hold 20
+    invite run -n 2 -p balance --set checkpoint_every=0.1 -- "$shares"
     joiner a invitation -n 2 -- "$shares"
-    works joiner1
-    expect 0 ctl run checkpoint
+    wait_for run/events.jsonl '"event":"checkpoint"'
+    held 0 1
     kill "${joiner_pid[a]}"
     wait_for log 'waiting for a joiner'
+    hold 30
     joiner b invitation -n 2 -- "$shares"
-    works joiner2
-    ebsp ctl run pace 0
+    within 40 has_events 4 '"event":"ready"'
+    release
     ends_with 0
     joiner_ends b 0
     expect 0 chaos --check run

@@ -55,7 +55,7 @@ counts() {
 }
 
 @test "a loss that is a sum counts no sample more for a lost worker" {
-    expect 0 run -r run -n 3 -p balance:leave_out=0 --on-worker-loss drop -- \
+    expect 0 run -r run -n 3 -p balance --on-worker-loss drop -- \
         "$python" "$programs/lost_sum.py"
     have_passed 1
     json_true run/summary.json '.workers_lost == 2'

@@ -39,6 +39,7 @@ most_bytes() {
 }
 
 @test "the calls between two epochs take no time from the steps after them" {
+    real_times
     passes 2 local_times.py -p balance:steps=8 --net all:delay=50
     jq -en '[inputs | select(.event == "push") | .compute]
         | length == 4 and min > 0' run/events.jsonl
@@ -130,31 +131,31 @@ most_bytes() {
 
 @test "one worker with a slow link makes all hide the exchange in buckets" {
     needs torch
-    passes 2 "lockstep_buckets.py hidden" -p balance:leave_out=0 \
-        --net 1:delay=20 --pace 50
+    passes 2 "lockstep_buckets.py hidden" -p balance --net 1:delay=20
 }
 
 @test "an exchange that is compressed, or short beside a step, gets no buckets" {
     needs torch
-    passes 2 "lockstep_buckets.py plain" -p balance:leave_out=0,bits=8 \
+    passes 2 "lockstep_buckets.py plain" -p balance:bits=8 \
         --net 1:delay=20
-    passes 2 "lockstep_buckets.py plain" -p balance:leave_out=0 --pace 100 \
-        --transport tcp
+    script_times 0+1000 0+1500
+    passes 2 "lockstep_buckets.py plain" -p balance --transport tcp
 }
 
 @test "an exchange in shared memory gets no small buckets, even for short steps" {
     needs torch
-    passes 2 "lockstep_buckets.py at-once" -p balance:leave_out=0
+    passes 2 "lockstep_buckets.py at-once" -p balance
 }
 
 @test "workers on processors send buckets only beside a device or a link" {
     needs torch
-    passes 2 "lockstep_buckets.py never" -p balance:leave_out=0
-    passes 2 "lockstep_buckets.py always device" -p balance:leave_out=0
-    passes 2 "lockstep_buckets.py always" -p balance:leave_out=0 --net 1:rate=10gbit
+    passes 2 "lockstep_buckets.py never" -p balance
+    passes 2 "lockstep_buckets.py always device" -p balance
+    passes 2 "lockstep_buckets.py always" -p balance --net 1:rate=10gbit
 }
 
 @test "auto gives a script fewer bits on a slow link, and replays" {
+    script_times 0+1
     needs torch
     passes 2 "local_steps.py with_loader 0" -p auto:leave_out=0,most_steps=2 \
         --net 1:rate=200kbit
@@ -221,12 +222,14 @@ most_bytes() {
 
 @test "ctl net gives a link to a worker that has shared memory, and takes it away" {
     local shares=$EBSP_BUILDDIR/tests/tools/shares
-    bg log ebsp run -r run -n 2 -p balance:leave_out=0 --pace 400 -- "$shares"
-    wait_for run/events.jsonl '"event":"commit"'
+    hold 3
+    bg log ebsp run -r run -n 2 -p balance -- "$shares"
+    held 0 1
     expect 0 ctl run net 1:delay=1
+    hold 20
     wait_for run/events.jsonl '"event":"push","rank":1,.*"bytes":[1-9]'
     expect 0 ctl run net 1:none
-    ebsp ctl run pace 0
+    release
     finish $!
     [ "$status" -eq 0 ]
     { "$shares" && grep '^line ' log; } |

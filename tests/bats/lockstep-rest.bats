@@ -42,7 +42,8 @@ last_pusher() { jq -s 'map(select(.event == "push"))[-1].rank' run/events.jsonl;
 }
 
 @test "balance goes on without a slow lead, and the only worker has checkpoints" {
-    passes 2 "resting.py --slow 0 --steps 40" -p balance
+    script_times 250+0.01 0+0.01
+    passes 2 "resting.py --steps 40" -p balance
     stderr_has "takes over the lead from worker 0"
     stderr_has "worker 0 ($(hostname)) does not seem to make the run faster"
     all_equal_alone --steps 40
@@ -61,7 +62,8 @@ last_pusher() { jq -s 'map(select(.event == "push"))[-1].rank' run/events.jsonl;
 }
 
 @test "balance says what a slow lead costs that cannot hand over" {
-    passes 2 "resting.py --slow 0 --steps 16 --lead sets-up" -p balance
+    script_times 250+0.01 0+0.01
+    passes 2 "resting.py --steps 16 --lead sets-up" -p balance
     stderr_has "worker 0 makes each step take"
 }
 

@@ -15,8 +15,7 @@ starts() {
     local options
     read -ra options <<<"$1"
     rm -rf run go held-*
-    # Under nohup the run would ignore SIGHUP.
-    bg log env --default-signal=HUP "$EBSP" run -r run -n 2 -p "$(restless)" \
+    bg log ebsp run -r run -n 2 -p "$(restless)" \
         "${@:2}" -- "$python" "$programs/lost_work.py" "${options[@]}"
     pid=${pids[-1]}
 }
@@ -178,7 +177,7 @@ have_pushed() {
 
 # bats test_tags=slow
 @test "two members that are cut off together leave no sample counted twice" {
-    starts 'hang=15 hanger=1' -n 3 -p balance:leave_out=0 --on-worker-loss drop \
+    starts 'hang=15 hanger=1' -n 3 -p balance --on-worker-loss drop \
         --set faults.min_silence=3 --set faults.max_silence=3 --set faults.rejoin=0
     are_held 1
     within 30 have_pushed
@@ -437,14 +436,15 @@ n.savetxt("expected", w)'
 
 @test "a scheduler's warning and SIGQUIT stop a run with a checkpoint" {
     ulimit -c 0
+    blobs_job j.json
     for how in USR1 'USR2 --supervise' QUIT; do
         read -r signal option <<<"$how"
         rm -rf run
+        hold 2
         # A shell makes its background commands ignore SIGQUIT.
-        bg log env --default-signal "$EBSP" train lenet5-digits -r run -n 1 --pace 100 \
-            ${option:+"$option"}
+        bg log env --default-signal "$EBSP" train j.json -r run -n 1 ${option:+"$option"}
         pid=${pids[-1]}
-        within 30 grep -qs '"event":"commit"' run/events.jsonl
+        held 0
         signal_all "$signal"
         ends_with $((128 + $(kill -l "$signal")))
         json_true run/summary.json '.checkpoint != null and .workers_lost == 0'

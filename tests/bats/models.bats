@@ -120,7 +120,8 @@ audited() {
 
 # bats test_tags=live
 @test "a resumed run uses each sample of each model once" {
-    bg log ebsp train both.json -r run --pace 200
+    hold 6
+    bg log ebsp train both.json -r run
     run=$!
     wait_for run/events.jsonl '"event":"commit".*"task":1' 60
     expect 0 ctl run checkpoint
@@ -131,7 +132,8 @@ audited() {
     ebsp ctl run stop
     finish "$run"
     json_true run/summary.json 'all(.models[]; .status == "stopped")'
-    expect 0 train --resume run -n 3 --pace 0
+    release
+    expect 0 train --resume run -n 3
     audited
     expect 2 train --resume run
     stderr_has "all models have done their epochs"

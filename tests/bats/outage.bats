@@ -65,22 +65,23 @@ put_back() {
 }
 
 @test "programs wait for their only host, in lockstep and with dealt mini-batches" {
-    for way in "balance -- $EBSP_BUILDDIR/tests/tools/shares 1500" \
-        "asp -- ./client samples=2000"; do
+    for way in "balance -- $EBSP_BUILDDIR/tests/tools/shares" "asp -- ./client"; do
         rm -rf run
+        hold 3
         # shellcheck disable=SC2086 # policy and command
         start run --hosts 127.0.0.1 -p $way
         pull_cable 2
         grep -q 'the run waits up to 1h' log
         put_back
-        ebsp ctl run pace 0 || true # the run may be over
+        release
         ends_with 0
     done
     once run
 }
 
 @test "the run ends without a host that is away, or that was never reached" {
-    start run --hosts 127.0.0.1,local -p asp -- ./client samples=4000
+    hold 3
+    start run --hosts 127.0.0.1,local -p asp -- ./client
     pull_cable 1
     completes
     expect 8 train j.json -r never --ssh ./ssh --hosts 127.0.0.1,127.0.0.2 \
@@ -155,7 +156,8 @@ comes_back() {
 }
 
 @test "the mini-batches that a silent program has read ahead go to the others" {
-    start run --hosts 127.0.0.1,local "${quickly[@]}" -p asp -- ./client samples=4000
+    hold 3
+    start run --hosts 127.0.0.1,local "${quickly[@]}" -p asp -- ./client
     touch down
     kill -STOP "$(agent_of 0)"
     completes
@@ -190,8 +192,9 @@ crash() {
     mkdir sent
     for hosts in 127.0.0.1 127.0.0.1,local; do
         rm -rf run
+        hold 3
         start run --supervise --hosts "$hosts" --send sent --chdir sent \
-            -p asp -- "$PWD/client" samples=4000
+            -p asp -- "$PWD/client"
         if [ "$hosts" = 127.0.0.1 ]; then
             touch down
             crash
@@ -279,17 +282,18 @@ lose_names() {
 }
 
 @test "a joiner is not turned away while a resumed run sends its folder" {
+    hold 3
     mkdir sent
     local options=(--ssh ./ssh --send sent)
-    invite run "${options[@]}" --chdir sent --hosts 127.0.0.1 -p asp --pace 20 \
-        -- "$PWD/client" samples=2000
+    invite run "${options[@]}" --chdir sent --hosts 127.0.0.1 -p asp -- "$PWD/client"
     wait_for run/events.jsonl '"event":"push"'
     kill "${pids[-1]}"
     finish "${pids[-1]}"
     sed -i "3i until [ -e '$PWD/go' ]; do sleep 0.05; done" ssh
+    hold 3
     bg log ebsp run --resume run "${options[@]}"
     run=$!
-    joiner a invitation -- "$PWD/client" samples=2000
+    joiner a invitation -- "$PWD/client"
     wait_for a.log 'the run is being resumed'
     touch go
     wait_for a.log 'has admitted'

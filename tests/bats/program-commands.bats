@@ -106,7 +106,7 @@ END
 @test "chaos disturbs agents and finds all in order" {
     printf '%s\n' 'worker:1 computing 5 kill' 'worker:0 computing 20 cut' \
         'worker:2 computing 30 stop 100ms' >schedule
-    disturb 'pace 0' -n 3 --pace 20 -- ./client epochs=100 ahead=2 orphan=1
+    disturb -n 3 -- ./client epochs=12 ahead=2 orphan=1
     stdout_has "exactly once"
     stdout_has "none is left"
 }

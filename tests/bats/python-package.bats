@@ -4,6 +4,7 @@
 # The Python package installs without an index, and agrees with the header.
 load ebsp
 load python
+real_times
 load program
 load join
 load ../tools/sshd

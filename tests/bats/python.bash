@@ -3,6 +3,10 @@
 # shellcheck disable=SC2154 # use_python sets $python
 # For tests of the Python package; their programs are in tests/python.
 # Importing PyTorch takes seconds, so one program checks many things.
+load hold
+
+# The workers get unequal shares, and the steps are too short to be worth a rest.
+script_lockstep_times 0+0.01 0+0.015
 
 setup() {
     ebsp_setup

@@ -115,21 +115,18 @@ alone() {
 }
 
 @test "a run that lost workers is repeated, bits and all" {
-    local spec train pid
-    blobs_job dynamic.json '.epochs = 40'
-    blobs_job iid.json '.epochs = 40 | .assignment = {"type": "iid"}'
+    local spec train
+    blobs_job dynamic.json
+    blobs_job iid.json '.assignment = {"type": "iid"}'
     while read -r job spec; do
         rm -rf run
-        # half a minute for the whole run; the test does not wait for its end
-        bg train.log ebsp train "$job.json" -r run -q -n 3 --pace 100 \
-            -p "$spec"
+        hold 2
+        bg train.log ebsp train "$job.json" -r run -q -n 3 -p "$spec"
         train=$!
         wait_for run/events.jsonl '"event":"push","rank":2'
-        pid=$(jq -r 'select(.event == "ready" and .rank == 2) | .pid' \
-            run/events.jsonl)
-        kill -KILL "$pid"
+        kill -KILL "$(pid_of 2)"
         wait_for run/events.jsonl '"event":"ready","rank":2,"life":1'
-        expect 0 ctl run pace 1
+        release
         finish "$train"
         [ "$status" -eq 0 ]
         grep -q '"event":"leave","rank":2' run/events.jsonl

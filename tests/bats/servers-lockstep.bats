@@ -42,19 +42,21 @@ near() {
 
 @test "the share of a member that is killed or cut off counts whole or not at all" {
     printf '%s\n' 'worker:1 pushing 4 kill' 'worker:2 computing 9 cut' >schedule
-    disturb 'pace 0' -n 3 -p "$restless" --servers 2 --pace 200 -- "$shares" 60 300000
+    disturb_paced 'pace 0' -n 3 -p "$restless" --servers 2 --pace 200 -- "$shares" 60 300000
     near 1e-5 60
 }
 
 @test "a killed server ends the run, which goes on from its checkpoint" {
-    bg log ebsp run -r run -n 2 -p balance --servers 2 --pace 100 \
+    hold 20
+    bg log ebsp run -r run -n 2 -p balance --servers 2 \
         --set checkpoint_every=0.01 "$shares" 200 100
     wait_for run/events.jsonl '"event":"checkpoint"'
     kill -KILL "$(sed -n 's/.* server=1 host=.* pid=\([0-9]*\) .*/\1/p' run/log)"
     finish "${pids[0]}"
     [ "$status" -eq 5 ]
     grep -q "parameter server 1 .*killed by signal 9" log
-    expect 0 run --resume run --pace 0
+    release
+    expect 0 run --resume run
     near 1e-5 200
 }
 

@@ -126,23 +126,24 @@ same_bits() {
 }
 
 @test "a worker that is killed between pieces is replaced" {
+    hold 2
     wide_job job.json
-    bg log ebsp train job.json -r run --servers 2 --pace 300 --epochs 8
+    bg log ebsp train job.json -r run --servers 2 --epochs 2
     train=$!
-    wait_for run/events.jsonl '"event":"push","rank":1'
+    held 1
     kill -KILL "$(worker_pid 1)"
     wait_for run/events.jsonl '"event":"ready","rank":1,"life":1'
-    hurry
+    release
     finish "$train"
     [ "$status" -eq 0 ]
-    applied_once 960
+    applied_once 240
     json_true run/summary.json '.workers_lost == 1 and .status == "done"'
 }
 
 @test "compressed parameters replay after a worker is killed or cut off" {
     blobs_job job.json '.workers = 3 | .compress_back = "int4"'
     printf '%s\n' 'worker:0 computing 3 kill' 'worker:1 computing 6 cut' >schedule
-    disturb 'pace 0' job.json --epochs 20 --pace 100 -p asp --servers 2
+    disturb job.json -p asp --servers 2
     replays_exactly run
 }
 

@@ -70,9 +70,9 @@ in_order() {
 }
 
 @test "blend: a live run corrects old models, also while workers are killed" {
-    job '.epochs = 25'
+    job '.epochs = 8'
     printf '%s\n' 'worker:0 computing 3 kill' 'worker:1 computing 6 kill' >schedule
-    disturb 'pace 0' j.json --pace 100 -p blend:steps=2,correct=20
+    disturb j.json -p blend:steps=2,correct=20
     stdout_has "exactly once"
     json_true run/summary.json '.status == "done"'
     jq -es 'any(.event == "mix" and .steps == 20)' run/events.jsonl

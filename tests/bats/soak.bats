@@ -6,6 +6,7 @@
 # shellcheck disable=SC2154 # the variables of the files that are loaded
 load ebsp
 load python
+real_times
 load ../tools/netns
 load ../tools/sshd
 

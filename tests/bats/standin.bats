@@ -69,14 +69,14 @@ have_equal_models() { cmp <(tail -n 1 model-0) <(tail -n 1 model-1); }
 @test "sums during the backward pass equal the script alone, in little memory" {
     need_standin
     STANDIN_PIN=all,writable passes 3 'standin_buckets.py --cpu 2' \
-        -p balance:leave_out=0
+        -p balance
     grep -q 'stand-in 1 cannot pin read-only shared memory' run/log
 }
 
 # bats test_tags=slow,live
 @test "sums during the backward pass, with a connection beside shared memory" {
     need_standin
-    passes 3 'standin_buckets.py --cpu 2' -p balance:leave_out=0 --net 1:delay=1
+    passes 3 'standin_buckets.py --cpu 2' -p balance --net 1:delay=1
 }
 
 # bats test_tags=slow,live
@@ -104,6 +104,7 @@ have_equal_models() { cmp <(tail -n 1 model-0) <(tail -n 1 model-1); }
 # The check of the gain depends on speeds, and is left out.
 # bats test_tags=heavy,live,slow
 @test "the self-test passes on the stand-in, and names no path" {
+    real_times
     need_standin
     PYTHONPATH=$PYTHONPATH:$programs/standin_site TMPDIR=$PWD \
         PATH=$EBSP_BUILDDIR:$PATH \

@@ -178,9 +178,10 @@ recorded() {
     requires command -v ss
     blobs_job j.json '.epochs = 6'
     expect 0 train j.json -r quiet
-    bg log ebsp train j.json -r run --pace 1000
+    hold 2
+    bg log ebsp train j.json -r run
     pid=$!
-    wait_for run/events.jsonl '"event":"push"'
+    held 0 1
     port=$(listening_port "$pid")
     "$strangers" scan "$port" 50
     "$strangers" noise "$port" 20 11
@@ -188,7 +189,7 @@ recorded() {
     idle=$!
     finish "$idle" # each is closed
     [ "$status" -eq 0 ]
-    expect 0 ctl run pace 0
+    release
     finish "$pid"
     cat log
     [ "$status" -eq 0 ]

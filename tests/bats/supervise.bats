@@ -25,15 +25,16 @@ long_job() {
 }
 
 @test "a killed coordinator resumes by itself, to the same bits" {
-    blobs_job j.json '.epochs = 40 | .checkpoint_every = 0.5 | .eval_every = 0'
+    blobs_job j.json '.checkpoint_every = 0.5 | .eval_every = 0'
     expect 0 train j.json -q -r whole
-    bg log ebsp train j.json -q -r run --supervise --pace 50
+    hold 10
+    bg log ebsp train j.json -q -r run --supervise
     pid=$!
     within 20 has_coordinator "$pid" none
     wait_for run/events.jsonl '"event":"checkpoint"'
     kill -KILL "$coordinator"
     within 20 sessions run 2
-    hurry
+    release
     finish "$pid"
     [ "$status" -eq 0 ]
     grep -q "killed by signal 9 (Killed): it continues in 1 s .*restart 1 of 3" log
@@ -42,15 +43,16 @@ long_job() {
 }
 
 @test "one that is killed before its first checkpoint begins again" {
-    blobs_job j.json '.epochs = 100 | .eval_every = 0 | .checkpoint_minutes = 0'
+    blobs_job j.json '.eval_every = 0 | .checkpoint_minutes = 0'
     expect 0 train j.json -q -r whole
-    bg log ebsp train j.json -q --supervise --pace 50 # in runs/
+    hold 2
+    bg log ebsp train j.json -q --supervise # in runs/
     pid=$!
     within 20 has_coordinator "$pid" none
-    within 20 eval 'grep -qs "\"event\":\"push\"" runs/*/events.jsonl'
+    held 0
     kill -ABRT "$coordinator"
     within 20 sessions runs/* 2
-    expect 0 ctl runs/* pace 0
+    release
     finish "$pid"
     [ "$status" -eq 0 ]
     grep -q "warning: checkpoint_every is 0" log

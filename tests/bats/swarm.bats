@@ -118,7 +118,7 @@ gpt() {
 @test "workers and the coordinator are killed, and the model stays that of bsp" {
     printf '%s\n' 'worker:0 computing 3 kill' 'worker:1 computing 9 cut' \
         'worker:2 computing 14 kill' 'coordinator committing 8 kill' >schedule
-    disturb 'pace 0' --replay j.json -n 3 --epochs 4 --pace 100 \
+    disturb_paced 'pace 0' --replay j.json -n 3 --epochs 4 --pace 100 \
         --set checkpoint_every=0.5
     [ "$(grep -cE '^ok +(faults|samples|replay) ' <<<"$output")" -eq 3 ]
     near "$(loss_of run)" "$(loss_of_bsp --epochs 4)"

@@ -4,7 +4,6 @@ mini-batches at random. Each worker saves its model as model-RANK."""
 import argparse
 import os
 import signal
-import time
 from pathlib import Path
 
 import numpy as np
@@ -17,7 +16,6 @@ RANK = int(os.environ.get("EBSP_RANK", 0))
 p = argparse.ArgumentParser()
 p.add_argument("--batch", type=int, default=8)
 p.add_argument("--steps", type=int, default=20)
-p.add_argument("--slow", type=int, help="this rank needs 0.25 s for a step")
 p.add_argument("--lead", choices=["sets-up", "saves", "prints", "is-rank-0",
                                   "counts-on"],
                help="what ties the script to its lead, or what that does")
@@ -37,8 +35,6 @@ for step in range(1, o.steps + 1):
         break
     if (RANK, step) == (0, o.die):
         os.kill(os.getpid(), signal.SIGKILL)
-    if RANK == o.slow:
-        time.sleep(0.25)
     w -= 0.1 * x[i].T @ (x[i] @ w - np.sin(x[i, 0])) / len(i)
     ebsp.step()
     if o.lead == "saves" and ebsp.evaluates():
