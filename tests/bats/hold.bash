@@ -21,7 +21,8 @@
 # A held worker has computed its step.  It sends heartbeats, obeys a stop, and is
 # not taken for stalled.  After a cut it comes back only when it is released.  A stop
 # that needs their steps, as that of programs does, ends all holds.  Workers behind a
-# real sshd lack the variable EBSP_TEST_HOLD, and are never held.
+# real sshd lack the variable EBSP_TEST_HOLD, and are never held.  In lockstep a
+# newcomer gets its state, and its event "ready", only while the members make steps.
 #
 # Scripted times make shares and rests the same on every machine:
 #

@@ -226,7 +226,7 @@ joins_table() {
     wait_for log 'waiting for a joiner'
     hold 30
     joiner b invitation -n 2 -- "$shares"
-    within 40 has_events 4 '"event":"ready"'
+    within 40 has_events 4 '"event":"hello"'
     release
     ends_with 0
     joiner_ends b 0
