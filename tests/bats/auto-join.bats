@@ -20,7 +20,7 @@ alone() {
 # equals_alone COMMAND...: both workers compute every step, however slow one is.
 equals_alone() {
     rm -rf run passed-*
-    expect 0 run -r run -n 2 -p balance:leave_out=0 --max-batch 1:2 \
+    expect 0 run -r run -n 2 -p balance --max-batch 1:2 \
         --mini-batches cut --on-worker-loss abort -- "$@"
     have_passed 2
 }
@@ -293,7 +293,7 @@ runpy.run_path("loop.py")'
 # bats test_tags=slow
 @test "accelerate gets whole mini-batches without a line, and its log a warning" {
     alone accumulating
-    expect 0 run -r run -n 2 -p balance:leave_out=0 --mini-batches whole \
+    expect 0 run -r run -n 2 -p balance --mini-batches whole \
         --on-worker-loss abort -- "$python" -m unchanged accumulating
     have_passed 2
     stderr_has "the script logs figures of whole mini-batches"
@@ -354,7 +354,7 @@ leaves_to_one() {
     export COUPLED=1
     alone hugging_face
     touch crash-0-1
-    local command=(-p balance:leave_out=0 --on-worker-loss drop -- \
+    local command=(-p balance --on-worker-loss drop -- \
         "$python" -m unchanged hugging_face)
     expect 0 run -r run -n 2 "${command[@]}"
     have_passed 1

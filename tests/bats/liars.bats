@@ -197,8 +197,8 @@ refused() {
 @test "a push that is larger than it says is measured and rejected" {
     cp j.json job.json
     goes_on bsp 'hidden:1e6,n=18' "${median[@]}"
-    stderr_has 'worker 1 (rogue): push 18 has the norm '
-    stderr_has 'worker 1 (rogue): push 18 rejected: its norm '
+    stderr_has 'worker 1 (127.0.0.2): push 18 has the norm '
+    stderr_has 'worker 1 (127.0.0.2): push 18 rejected: its norm '
     # Without a defence at least the first push is measured, and after a wrong
     # report every one.
     goes_on bsp 'hidden:nan,n=1,every=5' --max-bad-pushes 99

@@ -69,7 +69,7 @@ setup() {
             --set epochs=100
         echo "$deed: $status $stderr"
         [ "$status" -eq "${deed##*:}" ]
-        [ "$(grep -c 'worker 1 (' <<<"$stderr")" -eq 1 ]
+        [ "$(grep -cE 'worker 1( \(|: )' <<<"$stderr")" -eq 1 ]
         json_true run/summary.json '.status == "failed" and
             .failure.exit_status == '"${deed##*:}"
     done
@@ -79,5 +79,5 @@ setup() {
     rogue_train 'short,n=3 exit:6@ordered,n=9' --on-worker-loss drop \
         --min-workers 2
     [ "$status" -eq 8 ]
-    stderr_has '1 worker left, at least 2 wanted; the first one was lost because: worker 1 (rogue): push of'
+    stderr_has '1 worker left, at least 2 wanted; the first one was lost because: worker 1 (127.0.0.2): push of'
 }

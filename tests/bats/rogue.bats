@@ -153,8 +153,8 @@ frames_at() {
             has_event "\"event\":\"retry\",\"rank\":$i,"
         done
         has_no_event '"event":"lost"'
-        [[ $stderr == *"worker 4 (rogue): push 17 rejected: its norm "* ]]
-        [[ $stderr == *"worker 1 (rogue): push 1 rejected: loss nan"* ]]
+        [[ $stderr == *"worker 4 (127.0.0.5): push 17 rejected: its norm "* ]]
+        [[ $stderr == *"worker 1 (127.0.0.2): push 1 rejected: loss nan"* ]]
         replays_exactly run
     done
 }
@@ -166,8 +166,8 @@ frames_at() {
             -p "$policy" --max-bad-pushes 2 --set optimizer.lr=0.02 "${own[@]}"
         [ "$status" -eq 0 ]
         applied_once 1920
-        [[ $stderr == *"worker 1 (rogue) is removed: too many bad pushes"* ]]
-        [[ $stderr == *"worker 2 (rogue) is removed: too many bad pushes"* ]]
+        [[ $stderr == *"worker 1 (127.0.0.2) is removed: too many bad pushes"* ]]
+        [[ $stderr == *"worker 2 (127.0.0.3) is removed: too many bad pushes"* ]]
         [ "$(grep -c '"event":"reject","rank":1,' run/events.jsonl)" -eq 3 ]
         [ "$(grep -c '"event":"reject","rank":2,' run/events.jsonl)" -eq 3 ]
         has_no_event '"event":"spawn".*"life":1'
@@ -178,7 +178,7 @@ frames_at() {
     rogue_train 'nan-loss,n=1,every=1' --max-bad-pushes 0 --min-workers 2
     [ "$status" -eq 8 ]
     stderr_has '1 worker left, at least 2 wanted'
-    stderr_has 'worker 1 (rogue): too many bad pushes'
+    stderr_has 'worker 1 (127.0.0.2): too many bad pushes'
 }
 
 @test "a bad push while the others have nothing left is one worker's fault" {
@@ -186,7 +186,7 @@ frames_at() {
         --slow 1:10 --pace 30
     [ "$status" -eq 0 ]
     applied_once 480
-    stderr_has 'worker 1 (rogue) is removed: too many bad pushes'
+    stderr_has 'worker 1 (127.0.0.2) is removed: too many bad pushes'
 }
 
 @test "not finite at all workers is a divergence: exit status 9" {

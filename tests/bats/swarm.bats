@@ -129,7 +129,7 @@ gpt() {
     cp j.json job.json
     rogue_train 'nan-norm,n=3,every=5 short,n=1 pieces:well,n=1' --on-worker-loss drop
     [ "$status" -eq 0 ]
-    stderr_has "worker 1 (rogue): push 3 rejected"
+    stderr_has "worker 1 (127.0.0.2): push 3 rejected"
     lost 2 'an answer of .* bytes, expected'
     lost 3 'a piece, expected none'
     near "$(loss_of run)" "$(loss_of_bsp)"
