@@ -148,7 +148,7 @@ describe_answer(const struct worker_slot *w,
     if (m->factor &&
         str_printf(factor, sizeof factor, "%.10g", m->factor / 1000.0))
         events_json(e, "factor", factor); /* emulated slowness */
-    scripted_mark_event(w, push);
+    scripted_describe_stated(w, push);
 }
 
 static void

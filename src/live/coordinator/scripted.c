@@ -40,8 +40,8 @@ scripted_amend_push(struct worker_slot *w, struct policy_host_push *push)
 }
 
 void
-scripted_mark_event(const struct worker_slot *w,
-                    const struct policy_host_push *push)
+scripted_describe_stated(const struct worker_slot *w,
+                         const struct policy_host_push *push)
 {
     if (get_time(w, push) > 0)
         events_int(w->model->c.events, "scripted", 1);

@@ -13,7 +13,7 @@ void scripted_check_hold(struct worker_slot *w, int64_t now_ns);
 /* Puts the stated time, if there is one, in place of the measured ones. */
 void scripted_amend_push(struct worker_slot *w, struct policy_host_push *push);
 /* Marks the event of such a push, so that a replay treats it alike. */
-void scripted_mark_event(const struct worker_slot *w,
-                         const struct policy_host_push *push);
+void scripted_describe_stated(const struct worker_slot *w,
+                              const struct policy_host_push *push);
 
 #endif
