@@ -182,6 +182,7 @@ for _ in range(2):
     stderr_has $'loader = ebsp.join(model, opt, loader)\nstepped\nstepped'
 }
 
+# bats test_tags=extra
 @test "a chosen policy that deals stops a trainer before its first step" {
     local policy example
     example=$(readlink -f "$EBSP_SRCDIR/examples/with_hf_trainer.py")
@@ -195,6 +196,7 @@ for _ in range(2):
     [ ! -e trained-alone ]
 }
 
+# bats test_tags=extra
 @test "a script that imports ebsp behind its trainer keeps bsp" {
     write_script 'import ebsp' 'runpy.run_path("loop.py")'
     expect 0 run -r run -n 2 -- "$python" train.py

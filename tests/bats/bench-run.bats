@@ -20,6 +20,7 @@ instead_of_ebsp() {
     chmod +x ebsp
 }
 
+# bats test_tags=extra
 @test "a benchmark that fails is listed, and counts" {
     instead_of_ebsp 'exit 5'
     # These benchmarks need network namespaces: without them they are skipped.
@@ -38,6 +39,7 @@ memory policies growth zipline codecs codecs_cached own_data" ]
     done
 }
 
+# bats test_tags=extra
 @test "--only runs the parts that it names" {
     instead_of_ebsp 'exit 5'
     run -1 "$bench/run" --quick --only zipline,sync
@@ -45,6 +47,7 @@ memory policies growth zipline codecs codecs_cached own_data" ]
     run -2 "$bench/run" --only zip
 }
 
+# bats test_tags=extra
 @test "every benchmark lists its options and refuses others" {
     local script options=0
     for script in "$bench"/run "$bench"/*.sh "$bench"/*.py; do
@@ -99,6 +102,7 @@ memory policies growth zipline codecs codecs_cached own_data" ]
     [[ $output == *"| TCP | 90.0 | 75.0 | 1.20 | - | - |"* ]]
 }
 
+# bats test_tags=extra
 @test "the race counts the samples of all ranks, through a kill" {
     # Each rank notes 10 samples for each twentieth of a second, and is replaced.
     # shellcheck disable=SC2016 # for the script

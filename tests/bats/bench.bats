@@ -273,7 +273,7 @@ bench() {
     json_true "out/runs/plain,job,asp,1/summary.json" '.policy == "asp"'
 }
 
-# bats test_tags=heavy,live
+# bats test_tags=heavy,live,extra
 @test "in a live run the worker of a scenario is killed and not replaced" {
     # long after the kill: the test kills from outside and needs time
     blobs_job j.json '.epochs = 40'

@@ -92,6 +92,7 @@ END
     done
 }
 
+# bats test_tags=extra
 @test "bsp: the coordinator may be killed in each of its states" {
     # an evaluation takes a while
     blobs '.epochs = 30 | .workers = 3 | .data.test = 100000'
@@ -116,6 +117,7 @@ END
     [ "$(hash_of run)" = "$(hash_of whole)" ]
 }
 
+# bats test_tags=extra
 @test "asp and elasticbsp: faults at random" {
     blobs '.epochs = 15 | .workers = 4'
     for policy in asp elasticbsp; do
@@ -134,6 +136,7 @@ END
     done
 }
 
+# bats test_tags=extra
 @test "growth of a run and leftovers of it are reported" {
     # beside the long run below: a process that does not end with its run
     mkdir beside

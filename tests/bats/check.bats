@@ -203,6 +203,7 @@ END
     within 20 no_processes
 }
 
+# bats test_tags=extra
 @test "a host that sends garbage, falls silent, or ends" {
     start_hosts
     hosts=127.0.0.1

@@ -68,6 +68,7 @@ everywhere() {
     lost 1 'PUSH: compressed numbers from .* on are damaged'
 }
 
+# bats test_tags=extra
 @test "compressed parameters have the same bits however they travel" {
     local codec
     blobs_job j.json '.epochs = 2 | .layers[1:1] = [{"type": "batchnorm"}]'

@@ -61,6 +61,7 @@ unharmed() { # the same bits as on one machine
     [ "$(hash_of run)" = "$(hash_of quiet)" ]
 }
 
+# bats test_tags=extra
 @test "delays, jitter and lost packets change no bit" {
     survives "all delay 3 5" "all loss 0.02 100"
     unharmed

@@ -228,6 +228,7 @@ has_size() { [ "$(stat -c %s "$2")" -eq "$1" ]; }
     is_whole
 }
 
+# bats test_tags=extra
 @test "two processes that fetch the same set share one download" {
     bg first ebsp data fetch --sha256 "$sum" --timeout 3 "$url/stall/data.bin"
     within 20 test -s "$sets/.data.bin.part/data.bin.part"

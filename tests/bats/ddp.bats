@@ -132,6 +132,7 @@ is_as_expected() {
     json_true run/summary.json '.samples == 3 * (64 + 96)'
 }
 
+# bats test_tags=extra
 @test "ranks get torchrun's variables, all GPUs, and their own sitecustomize" {
     prepare
     mkdir own

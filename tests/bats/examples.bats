@@ -75,7 +75,9 @@ page_runs() {
 @test "the examples of ebsp(1) run" { page_runs ebsp.1.pod; }
 @test "the examples of ebsp-check(1) run" { page_runs ebsp-check.1.pod; }
 @test "the examples of ebsp-advise(1) run" { page_runs ebsp-advise.1.pod; }
+# bats test_tags=extra
 @test "the example of ebsp-bench(1) runs" { page_runs ebsp-bench.1.pod; }
+# bats test_tags=extra
 @test "the examples of ebsp-report(1) run" { page_runs ebsp-report.1.pod; }
 @test "the examples of ebsp-liars(7) run" { page_runs ebsp-liars.7.pod; }
 @test "the example of ebsp-trace(1) runs" { page_runs ebsp-trace.1.pod; }
@@ -94,6 +96,7 @@ run_to_ask() {
     bg log "$EBSP" train j.json -r run -q --pace 20
     wait_for run/events.jsonl '"event":"push"'
 }
+# bats test_tags=extra
 @test "the examples of ebsp-ctl(1) run" { run_to_ask; page_runs ebsp-ctl.1.pod; }
 run_to_join() {
     blobs_job j.json
@@ -104,6 +107,7 @@ run_to_join() {
 run_to_watch() { blobs_job j.json && "$EBSP" train j.json -q -r run; }
 @test "the examples of ebsp-top(1) run" { run_to_watch; page_runs ebsp-top.1.pod; }
 job_to_disturb() { blobs_job j.json '.checkpoint_every = 1'; }
+# bats test_tags=extra
 @test "the examples of ebsp-chaos(1) run" { job_to_disturb; page_runs ebsp-chaos.1.pod; }
 @test "the examples of ebsp-eval(1) run" { page_runs ebsp-eval.1.pod; }
 photos_to_sort() {
@@ -172,6 +176,7 @@ tutorial_runs() {
     [ "$n" -ge "$2" ]
 }
 
+# bats test_tags=extra
 @test "the commands of ebsp-tutorial(7) run, and train what the script trains alone" {
     # Debian's PyTorch starts four times as fast as the newest.
     EBSP_TORCH_PYTHON=/usr/bin/python3 script_to_run
@@ -194,6 +199,7 @@ tutorial_runs() {
     [ -z "$output" ]
 }
 
+# bats test_tags=extra
 @test "the commands of ebsp-tutorial-policies(7) run, one after the other" {
     tutorial_runs "$on_policies" 20
 }

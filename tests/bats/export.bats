@@ -142,6 +142,7 @@ continues_alike() {
     continues_alike onnx net.onnx
 }
 
+# bats test_tags=extra
 @test "PyTorch continues a text as ebsp generate does" {
     requires python3 -c 'import importlib.util as u; assert u.find_spec("torch")'
     export_gpt bytes --pytorch net
@@ -178,6 +179,7 @@ answers_alike() {
         awk '$2 != $4 || ($3 - $5) ^ 2 > 1e-4 {print; bad = 1} END {exit bad}'
 }
 
+# bats test_tags=extra
 @test "model.py reads photos and arrays as ebsp predict does" {
     requires python3 -c 'import PIL, numpy, importlib.util as u; assert u.find_spec("torch")'
     python3 "$EBSP_SRCDIR/tests/tools/odd_photos.py" .
@@ -192,6 +194,7 @@ numpy.savez("x.npz", numpy.arange(3), numpy.arange(576, dtype="uint8").reshape(2
     answers_alike odd x.npz
 }
 
+# bats test_tags=extra
 @test "model.py reads tables as ebsp predict does, or names the cell" {
     local i
     requires python3 -c 'import importlib.util as u; assert u.find_spec("torch")'

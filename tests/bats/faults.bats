@@ -147,6 +147,7 @@ good() {
         .per_worker[1].rejoins == 1 and .per_worker[1].restarts == 0'
 }
 
+# bats test_tags=extra
 @test "a suspended coordinator loses no worker" {
     local before
     requires command -v ss
@@ -170,6 +171,7 @@ connections() {
 }
 others_than() { ! grep -qxF "$1" <<<"$(connections)"; }
 
+# bats test_tags=extra
 @test "a coordinator that is stopped while its processes start" {
     # in the place of ssh: what follows the host runs here, and gets its task
     # when `go` is there
@@ -202,6 +204,7 @@ told() { [ "$(find . -name 'told.*' | wc -l)" -eq "$1" ]; }
 # lasted SECONDS: the coordinator is that old.
 lasted() { [ "$(ps -o etimes= -p "$train")" -ge "$1" ]; }
 
+# bats test_tags=extra
 @test "workers that gave up a stopped coordinator cost no restarts" {
     local before mode
     requires command -v ss

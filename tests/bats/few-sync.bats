@@ -53,6 +53,7 @@ load ../tools/rogue
     live local:steps=7,cycle=0.25,quorum=0.5
 }
 
+# bats test_tags=extra
 @test "local: an overlap has the same bits everywhere, and hides the link" {
     local policy=local:steps=4,overlap=2 hash how link=(--latency 10)
     job '.compress = "int4" | .compress_back = "int4" | .layers[1:1] = [{"type": "batchnorm"}]'
@@ -73,6 +74,7 @@ load ../tools/rogue
     survives $policy,quorum=0.7
 }
 
+# bats test_tags=extra
 @test "local: a last round of one member moves the model by that member's share" {
     local policy=local:steps=24,quorum=0.75 # one round takes all samples
     job
@@ -323,7 +325,7 @@ stall_mix() {
     grep -q 'Test accuracy against bytes' run/report.html
 }
 
-# bats test_tags=heavy
+# bats test_tags=heavy,extra
 @test "the work that a killed worker carries is done again" {
     job
     survives local:steps=16,cycle=0.5

@@ -162,6 +162,7 @@ send_softmax() {
     stderr_has 'sending ebsp ('
 }
 
+# bats test_tags=extra
 @test "a slow lead hands over to a host only if its files reach the user" {
     project true
     cp "$programs"/{resting,common}.py project

@@ -52,6 +52,7 @@ draw_model() {
     change+=" | .layers[3] = {type: $picked}"
 }
 
+# bats test_tags=extra
 @test "ebsp reads what it exports, and exports it again unchanged" {
     local seed=${EBSP_TEST_SEED:-1} change picked want model
     RANDOM=$seed

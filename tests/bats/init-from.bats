@@ -41,6 +41,7 @@ base_of_blobs() {
     blobs_job j.json '.data.classes = 5 | .layers[2].units = 5 | .epochs = 1'
 }
 
+# bats test_tags=extra
 @test "a few photos of other classes are learned in one epoch" {
     local kind
     "$EBSP_BUILDDIR/tests/tools/photos" photos 600
@@ -70,6 +71,7 @@ base_of_blobs() {
     expect 0 predict tuned few
 }
 
+# bats test_tags=extra
 @test "frozen layers keep their bits with every policy" {
     local spec
     base_of_blobs

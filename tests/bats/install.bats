@@ -38,6 +38,7 @@ prefix() { cd "$root$(build print-prefix)" && pwd; }
     [ -f "$prefix/share/fish/vendor_completions.d/ebsp.fish" ]
 }
 
+# bats test_tags=extra
 @test "a moved installation works" {
     build install >log 2>&1
     mv "$(prefix)" moved
@@ -56,6 +57,7 @@ prefix() { cd "$root$(build print-prefix)" && pwd; }
         --set data.train=640 --set data.test=128 --scenario equal
 }
 
+# bats test_tags=extra
 @test "a plugin builds with pkg-config" {
     build install >log 2>&1
     local prefix flags
@@ -69,6 +71,7 @@ prefix() { cd "$root$(build print-prefix)" && pwd; }
     expect 0 policy show ./mine.so
 }
 
+# bats test_tags=extra
 @test "a plugin builds by the commands of ebsp policy new, in a private prefix without pkg-config" {
     build install >log 2>&1
     mkdir -p .local/share
@@ -84,6 +87,7 @@ prefix() { cd "$root$(build print-prefix)" && pwd; }
     EBSP=$HOME/.local/bin/ebsp expect 0 policy show mine
 }
 
+# bats test_tags=extra
 @test "uninstall takes everything away" {
     build install >log 2>&1
     build uninstall >log 2>&1

@@ -76,7 +76,7 @@ reached() {
         grep -E '"(params_hash|test_loss)"'
 }
 
-# bats test_tags=heavy
+# bats test_tags=heavy,extra
 @test "to write a default is to leave it out" {
     local file what words left n=0
     mkdir cases

@@ -51,6 +51,7 @@ joiner_at_home() { # NAME ARG...
     joiner_pid[$1]=$!
 }
 
+# bats test_tags=extra
 @test "the address of a joiner behind NAT changes in the middle" {
     new_run -n 2 --hosts local
     joiner_at_home a invitation

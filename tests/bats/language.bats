@@ -125,7 +125,7 @@ tokens_of() {
     done
 }
 
-# bats test_tags=heavy
+# bats test_tags=heavy,extra
 @test "a run on a text survives faults, and parameter servers" {
     expect 0 chaos lm.json -n 3 --mtbf 0.5 --pace 10
     expect 0 train lm.json -r run -q --servers 2

@@ -87,6 +87,7 @@ peers_found() {
         sed 's/workers on //; s/cannot connect to those on //; s/:.*//'
 }
 
+# bats test_tags=extra
 @test "check tries both directions between workers, and names the hosts" {
     requires command -v nft
     blobs_job j.json 'del(.workers)'

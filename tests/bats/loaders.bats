@@ -32,6 +32,7 @@ runs() {
     runs threaded
 }
 
+# bats test_tags=extra
 @test "loaders that are made from the joined one, and an unread iteration" {
     runs derived
     run ! grep "makes a backward pass" run/log

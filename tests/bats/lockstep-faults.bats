@@ -61,6 +61,7 @@ counts() {
     json_true run/summary.json '.workers_lost == 2'
 }
 
+# bats test_tags=extra
 @test "with local steps, a lost worker's samples since the last mean return" {
     order die 1 6
     order await 0 11
@@ -90,6 +91,7 @@ counts() {
     counts 360 0
 }
 
+# bats test_tags=extra
 @test "a successor goes on with the order of a lost lead" {
     order die 0 7
     trains 0 -n 2 --on-worker-loss drop
@@ -162,12 +164,14 @@ counts() {
     counts $((360 - n)) "$n"
 }
 
+# bats test_tags=extra
 @test "a replacement saves the model if the lead is lost after the last step" {
     order die-saving 0 0
     trains 0 -n 2
     equals_alone
 }
 
+# bats test_tags=extra
 @test "a worker that rests has no empty epoch, and gets the final state" {
     EXPECTS_BATCHES=1 trains 0 -n 2 -p "$EBSP_BUILDDIR/tests/tools/restless.so:rest=4"
     stderr_has "does not seem to make the run faster"
@@ -175,6 +179,7 @@ counts() {
     equals_alone
 }
 
+# bats test_tags=extra
 @test "a lead that hands over leaves the order of the samples as it is alone" {
     trains 0 -n 2 -p "$EBSP_BUILDDIR/tests/tools/restless.so:rest=7,who=0"
     stderr_has "takes over the lead"
@@ -190,6 +195,7 @@ counts() {
     equals_alone
 }
 
+# bats test_tags=extra
 @test "a worker without memory comes back with a limit" {
     order fill 1 8
     trains 0 -n 2
@@ -218,6 +224,7 @@ counts() {
     stderr_has '"0.bias" differs from that of worker 0'
 }
 
+# bats test_tags=extra
 @test "a call that only one worker makes fails at once" {
     order mean 0 3
     trains 1 -n 2

@@ -13,6 +13,7 @@ most_bytes() {
         | max" run/events.jsonl
 }
 
+# bats test_tags=extra
 @test "local steps follow their formula, and the run says that they are local" {
     needs torch
     passes 3 "local_steps.py with_loader 3" -p "$restless:steps=3"
@@ -20,6 +21,7 @@ most_bytes() {
     expect 0 replay run --policy "$restless:steps=3"
 }
 
+# bats test_tags=extra
 @test "local steps of a loop that reads ahead, with 4 bits both ways" {
     needs torch
     passes 2 "local_steps.py ahead 4 0.02" -p balance:steps=4 --transport tcp \
@@ -129,11 +131,13 @@ most_bytes() {
     done
 }
 
+# bats test_tags=extra
 @test "one worker with a slow link makes all hide the exchange in buckets" {
     needs torch
     passes 2 "lockstep_buckets.py hidden" -p balance --net 1:delay=20
 }
 
+# bats test_tags=extra
 @test "an exchange that is compressed, or short beside a step, gets no buckets" {
     needs torch
     passes 2 "lockstep_buckets.py plain" -p balance:bits=8 \
@@ -142,11 +146,13 @@ most_bytes() {
     passes 2 "lockstep_buckets.py plain" -p balance --transport tcp
 }
 
+# bats test_tags=extra
 @test "an exchange in shared memory gets no small buckets, even for short steps" {
     needs torch
     passes 2 "lockstep_buckets.py at-once" -p balance
 }
 
+# bats test_tags=extra
 @test "workers on processors send buckets only beside a device or a link" {
     needs torch
     passes 2 "lockstep_buckets.py never" -p balance
@@ -154,6 +160,7 @@ most_bytes() {
     passes 2 "lockstep_buckets.py always" -p balance --net 1:rate=10gbit
 }
 
+# bats test_tags=extra
 @test "auto gives a script fewer bits on a slow link, and replays" {
     script_times 0+1
     needs torch
@@ -169,6 +176,7 @@ most_bytes() {
     json_true <(echo "$output") '.auto | .steps == 4 and .overlap == 2'
 }
 
+# bats test_tags=extra
 @test "the workers of an unseeded script build the same model, so none travels" {
     needs torch
     passes 2 unseeded.py -p auto

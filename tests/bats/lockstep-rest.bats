@@ -33,6 +33,7 @@ last_pusher() { jq -s 'map(select(.event == "push"))[-1].rank' run/events.jsonl;
     expect 0 replay run --policy "$lead_rests"
 }
 
+# bats test_tags=extra
 @test "a lead stays if no other worker could do its part" {
     for what in sets-up saves is-rank-0 counts-on; do
         passes 2 "resting.py --lead $what" -p "$lead_rests"
@@ -52,6 +53,7 @@ last_pusher() { jq -s 'map(select(.event == "push"))[-1].rank' run/events.jsonl;
     [ -n "$(find run -name program.safetensors)" ]
 }
 
+# bats test_tags=extra
 @test "a resting worker outlives the only working one, and has not failed" {
     expect 0 run -r run -n 2 -p "${lead_rests/who=0/who=1}" --on-worker-loss drop \
         -- "$python" "$programs/resting.py" --die 12

@@ -31,11 +31,12 @@ equals_alone() {
     equals_alone 2 tokens
 }
 
-# bats test_tags=core
+# bats test_tags=core,extra
 @test "gradients keep the graph that create_graph has given them" {
     equals_alone 2 curved
 }
 
+# bats test_tags=extra
 @test "a parameter that the script has shrunk is not broadcast into the sum" {
     needs torch
     cat >train.py <<'EOF'
@@ -50,10 +51,12 @@ EOF
     stderr_has 'a tensor of the shape [3] has become [1]'
 }
 
+# bats test_tags=extra
 @test "a summed loss in a loop that reads ahead" {
     equals_alone 2 ahead
 }
 
+# bats test_tags=extra
 @test "a loop without a loader" {
     equals_alone 2 unloaded
 }
@@ -68,6 +71,7 @@ EOF
     equals_alone 2 endless
 }
 
+# bats test_tags=extra
 @test "running statistics, and parameters in bfloat16" {
     equals_alone 2 statistics
 }
@@ -121,6 +125,7 @@ all_equal_alone() {
     passes 2 "lockstep.py gan" -p balance --pace 5 --slow 1:3
 }
 
+# bats test_tags=extra
 @test "habits that would train another model get a warning" {
     needs torch
     passes 2 lockstep_habits.py -p balance
@@ -135,6 +140,7 @@ all_equal_alone() {
         "py:39: several workers write the same file" ]
 }
 
+# bats test_tags=extra
 @test "a file that an installed tool writes in all workers gets a warning" {
     needs torch
     mkdir site-packages

@@ -97,6 +97,7 @@ resumes() {
     done
 }
 
+# bats test_tags=extra
 @test "the only worker hides its round trips, and its checkpoints are whole" {
     undisturbed -n 1 -p balance
     # It is held in its first epoch, whose end would bring a checkpoint anyway.
@@ -286,6 +287,7 @@ have_pushed() {
     says "without a new checkpoint: 300 samples .* since the start .* are lost"
 }
 
+# bats test_tags=extra
 @test "a stall has a name, and the command that it gives removes the worker" {
     for policy in "$(restless)" bsp; do
         EBSP_TEST_SECOND=110 starts hang=5 -p "$policy"
@@ -434,6 +436,7 @@ n.savetxt("expected", w)'
     says "the lead was lost while the other workers rested, .* goes back by 300 samples"
 }
 
+# bats test_tags=extra
 @test "a scheduler's warning and SIGQUIT stop a run with a checkpoint" {
     ulimit -c 0
     blobs_job j.json

@@ -165,6 +165,7 @@ EOF
     [[ $stderr != *"no locks"* ]]
 }
 
+# bats test_tags=extra
 @test "a long measurement of convolutions says so, and counts up on a terminal" {
     requires command -v script
     local plan=(train "$EBSP_SRCDIR/bench/jobs/resnet20.json" --dry-run -v
@@ -189,6 +190,7 @@ EOF
     done
 }
 
+# bats test_tags=extra
 @test "inspect --time says so, too, when it measures for long" {
     XDG_CACHE_HOME=$PWD/cache expect 0 inspect --time \
         "$EBSP_SRCDIR/bench/jobs/resnet20.json" --set batch=64

@@ -17,6 +17,7 @@ names() { (cd "$EBSP_SRCDIR/$1" && printf '%s\n' *.json | grep -v schema); }
     done < <(names models)
 }
 
+# bats test_tags=extra
 @test "every command that takes a job takes its name" {
     local less=(--set data.train=640 --set data.test=128 --epochs 1)
     expect 0 train lenet5-digits "${less[@]}" -n 1 -q -r run
@@ -80,6 +81,7 @@ names() { (cd "$EBSP_SRCDIR/$1" && printf '%s\n' *.json | grep -v schema); }
 }
 
 # What stands alone in a paragraph is a command.
+# bats test_tags=extra
 @test "without a job the command that is shown works from an empty folder" {
     local command
     for command in train check advise bench chaos; do

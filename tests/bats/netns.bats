@@ -112,6 +112,7 @@ have_passed() { [ "$SECONDS" -ge "$1" ]; }
     json_true run/summary.json '.workers_lost == 1'
 }
 
+# bats test_tags=extra
 @test "a cable is pulled out for 10 seconds: the worker is dropped, the others continue, it reconnects" {
     machines 2
     blobs_job j.json '.epochs = 1000000 | .eval_every = 0 |

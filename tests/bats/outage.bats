@@ -145,6 +145,7 @@ comes_back() {
     ends_with 0
 }
 
+# bats test_tags=extra
 @test "the only state of a run in lockstep outlasts the silence of its host" {
     start run --hosts 127.0.0.1 "${quickly[@]}" -p balance -- \
         "$EBSP_BUILDDIR/tests/tools/shares" 100000
@@ -188,6 +189,7 @@ crash() {
     wait_for run/events.jsonl '"event":"run".*"resumed":1' 40
 }
 
+# bats test_tags=extra
 @test "a supervised run goes on although a host is away, or has lost its ebsp" {
     mkdir sent
     for hosts in 127.0.0.1 127.0.0.1,local; do

@@ -106,6 +106,7 @@ is_printed() {
     done < <(grep -oP '\]\(\K[^):]*#[^)]+' "$page" | sort -u)
 }
 
+# bats test_tags=extra
 @test "the commands that need no earlier one pass a dry run" {
     systems | grep -oP '^[^`]*\| `\Kebsp train [^`&]+(?=` \|)' |
         sed 's/$/ --dry-run/' >list

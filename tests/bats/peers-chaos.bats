@@ -69,6 +69,7 @@ survives() {
     done
 }
 
+# bats test_tags=extra
 @test "connections between workers break, and no worker is lost" {
     blobs_job j.json '.epochs = 1000000 | .workers = 4'
     printf 'worker:%s sever\n' '0 mixing 3' '1 mixing 8' '2 mixing 13' '3 mixing 18' >schedule

@@ -113,6 +113,7 @@ has_rate() {
     trains -p local:via=worker,share=0.5,steps=2
 }
 
+# bats test_tags=extra
 @test "models pass neither the coordinator nor, on one machine, a connection" {
     local model=$((4 * 12003)) # bytes; there are 48 steps
     blobs_job j.json '.layers[0].units = 1000 | .optimizer = {lr: 0.2} | .workers = 4 |
@@ -202,6 +203,7 @@ start_and_break() {
 
 has_two_cuts() { (($(grep -c '"cut":\[\[[01],[01]\]\]' run/events.jsonl) >= 2)); }
 
+# bats test_tags=extra
 @test "a link that breaks costs its edge, and no worker" {
     start_and_break -p gossip:topology=complete
     within 60 has_two_cuts
@@ -230,6 +232,7 @@ has_two_cuts() { (($(grep -c '"cut":\[\[[01],[01]\]\]' run/events.jsonl) >= 2));
     grep -q 'worker 0 joins anew: .*: worker 0 .* cannot reach worker 1' log
 }
 
+# bats test_tags=extra
 @test "a member that cannot get the mean is lost, and the run goes on" {
     start_and_break -p local:via=worker,steps=2 -n 2 --on-worker-loss drop
     wait_for log 'going on with 1 worker' 60
@@ -310,6 +313,7 @@ has_two_cuts() { (($(grep -c '"cut":\[\[[01],[01]\]\]' run/events.jsonl) >= 2));
     [ -z "$stderr" ]
 }
 
+# bats test_tags=extra
 @test "own models give way when evaluations that may end the run fall behind" {
     blobs_job j.json '.epochs = 1 | .eval_every = 0.1 | .eval_workers = 2 | .target_accuracy = 1 |
         .data.test = 500000 | .optimizer.lr = 1e-9'

@@ -53,6 +53,7 @@ opens() {
 # kept: the entry of the only data set in the cache.
 kept() { cat cache/ebsp/data/*.json; }
 
+# bats test_tags=extra
 @test "shapes are learned from 600 photos" {
     draw photos 600
     photos_job j.json

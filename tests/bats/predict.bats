@@ -36,6 +36,7 @@ train_shapes() {
     expect 0 train j.json -q --tune off -r run
 }
 
+# bats test_tags=extra
 @test "photos that were not in the data get the right class, in order" {
     learn_shapes
     expect 0 predict run new --json

@@ -106,6 +106,7 @@ open("saved", "w")' >loop.py
     stdout_has 'use -p bsp'
 }
 
+# bats test_tags=extra
 @test "PyTorch: a loop may read ahead without a loader, and noise is only a warning" {
     needs torch
     finds 0 null proof.py ahead

@@ -150,6 +150,7 @@ fits_line() {
     json_true last '. < 0.5' # guessing: 1.39
 }
 
+# bats test_tags=extra
 @test "the image classifier" {
     needs torch
     learns classifier.py test_accuracy '> 0.9' # guessing: 0.17

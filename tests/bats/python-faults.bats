@@ -14,6 +14,7 @@ paused() {
     read -r script loader < <(tail -n 1 paused)
 }
 
+# bats test_tags=extra
 @test "kill -9 of script, loader and agent loses no sample, leaves no process" {
     needs torch
     local script loader pid
@@ -88,6 +89,7 @@ fails_with() {
     stderr_has 'range(ebsp.steps(), steps)'
 }
 
+# bats test_tags=extra
 @test "an exception in a loader's process ends the run's message" {
     needs torch
     fails_with 'ValueError: this sample is broken' "$programs/shuffled.py" broken

@@ -40,7 +40,7 @@ installs() {
     python=$PWD/env/bin/python passes 1 arrays.py
 }
 
-# bats test_tags=plain
+# bats test_tags=plain,extra
 @test "pip installs from a folder, names what is missing, and leaves build/ alone" {
     copy_source quickstart packaging
     echo '#error absent' >dnnl.h
@@ -48,7 +48,7 @@ installs() {
     [ ! -e source/build ]
 }
 
-# bats test_tags=plain
+# bats test_tags=plain,extra
 @test "pip installs from a git repository, also if the command fails to build" {
     requires git --version
     copy_source quickstart packaging

@@ -11,6 +11,7 @@ needs_gpu() {
     requires "$python" -c 'import torch; assert torch.cuda.is_available()'
 }
 
+# bats test_tags=extra
 @test "SGD: three prefetching workers, one of them slow, equal one process" {
     needs torch
     passes 3 'equal.py SGD --loader prefetching --schedule before' -p bsp \
@@ -37,6 +38,7 @@ needs_gpu() {
     passes 1 'equal.py AdamW --schedule per-step' -p bsp
 }
 
+# bats test_tags=extra
 @test "one worker with an optimizer of its own equals the program alone" {
     needs torch
     passes 1 'equal.py SGD --own --schedule per-step' -p bsp
@@ -54,7 +56,7 @@ needs_gpu() {
     "$python" "$programs/odd.py"
 }
 
-# bats test_tags=core
+# bats test_tags=core,extra
 @test "weights and the evaluating worker's rate count; a resume finds its place" {
     needs torch
     passes 2 'resumed.py 2' -p bsp
@@ -90,7 +92,7 @@ assert list(read("run", {"weight": [1, 1]})) == ["weight"]'
     each_batch_once 7 7
 }
 
-# bats test_tags=core
+# bats test_tags=core,extra
 @test "iterable data end apart, BatchNorm is averaged, dropout differs" {
     needs torch
     passes 2 stream.py -p bsp

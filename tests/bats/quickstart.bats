@@ -302,6 +302,7 @@ skip_in() {
     ended "$(<download)"
 }
 
+# bats test_tags=extra
 @test "an environment of Python belongs to one lock, and counts when it is complete" {
     local script=$EBSP_SRCDIR/tests/newest-python folder
     unset EBSP_NEWEST_PYTHON EBSP_TORCH_PYTHON XDG_CACHE_HOME
@@ -430,6 +431,7 @@ END
     [ "${lines[-1]}" = "0 passed, 1 failed" ]
 }
 
+# bats test_tags=extra
 @test "check-all fails when the other system does, however that ends" {
     fake_project
     instead_of distro 'echo "7 passed, 2 failed"; exit 1'

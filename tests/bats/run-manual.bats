@@ -53,6 +53,7 @@ told() {
     } | sort -u | diff written -
 }
 
+# bats test_tags=extra
 @test "a run writes only events and keys that are on the page" {
     blobs_job j.json '.checkpoint_every = 1 | .workers = 3'
     blobs_job iid.json '.assignment = {"type": "iid"}'
@@ -178,6 +179,7 @@ keys_told() {
             print "$1\n" if $on && /^=item B<(\d+)>$/' "$man/ebsp.1.pod")
 }
 
+# bats test_tags=extra
 @test "every subcommand knows the options of ebsp(1)" {
     local sub
     for sub in $("$EBSP" help | sed -n 's/^  \([a-z]*\) .*/\1/p'); do

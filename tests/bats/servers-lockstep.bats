@@ -60,7 +60,7 @@ near() {
     near 1e-5 200
 }
 
-# bats test_tags=heavy
+# bats test_tags=heavy,extra
 @test "a script with gradients that leave early, statistics and absent tensors" {
     needs torch
     passes 2 "lockstep.py optimizers" -p "$restless" --servers 3

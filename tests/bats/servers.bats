@@ -45,6 +45,7 @@ same_bits() {
     [ "$(hash_of "$1-3")" = "$(hash_of "$1-0")" ]
 }
 
+# bats test_tags=extra
 @test "clipping, an outer optimizer and codecs with blocks keep these bits" {
     blobs_job job.json '.layers[0].units = 300 | .epochs = 1 |
         .layers |= .[:1] + [{"type": "batchnorm", "name": "bn"}] + .[1:]'

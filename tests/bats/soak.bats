@@ -43,6 +43,7 @@ soak() {
         --laptop "$(netns_pid 1)" "$@" 3>&- 4>&-
 }
 
+# bats test_tags=extra
 @test "a run on three machines outlives a kill, an outage and a crash" {
     soak --kinds kill outage crash
 }

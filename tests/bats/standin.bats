@@ -23,7 +23,7 @@ trained_on() { diff <(printf '%s\n' "$@") <(head -qn 1 model-*); }
 
 have_equal_models() { cmp <(tail -n 1 model-0) <(tail -n 1 model-1); }
 
-# bats test_tags=plain
+# bats test_tags=plain,extra
 @test "the stand-in has the memory, waits, copies and errors of CUDA" {
     need_standin
     CUDA_VISIBLE_DEVICES=1,-1,0 STANDIN_MEMORY=0,1048576 STANDIN_FLOPS=1e6 \
@@ -39,14 +39,14 @@ have_equal_models() { cmp <(tail -n 1 model-0) <(tail -n 1 model-1); }
     have_equal_models
 }
 
-# bats test_tags=heavy,live
+# bats test_tags=heavy,live,extra
 @test "float16 with a GradScaler equals the script alone, whatever the shares" {
     need_standin
     passes 2 'standin_train.py --half' -p "$restless"
     have_equal_models
 }
 
-# bats test_tags=heavy,live
+# bats test_tags=heavy,live,extra
 @test "bsp: devices that can and cannot pin memory equal one process" {
     need_standin
     STANDIN_PIN=all,none passes 2 'standin_train.py --dealt' -p bsp
@@ -54,7 +54,7 @@ have_equal_models() { cmp <(tail -n 1 model-0) <(tail -n 1 model-1); }
     each_batch_once 3 5
 }
 
-# bats test_tags=heavy,live
+# bats test_tags=heavy,live,extra
 @test "a killed worker is replaced on its device, and ends with the same model" {
     need_standin
     STANDIN_PIN=writable passes 2 'standin_train.py --kill' -p "$restless" \

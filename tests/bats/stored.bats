@@ -133,6 +133,7 @@ recorded() {
     done
 }
 
+# bats test_tags=extra
 @test "runs are reported, traced and looked at" {
     requires command -v gnuplot
     expect 0 report runs/* -o page.html

@@ -44,7 +44,7 @@ trained_resnet() {
     model=$(json run/summary.json .checkpoint)/model.safetensors
 }
 
-# bats test_tags=heavy
+# bats test_tags=heavy,extra
 @test "PyTorch loads a trained model and evaluates it alike" {
     trained_resnet
     "$python" "$torch/compare.py" model "$model" data run/summary.json
@@ -52,13 +52,14 @@ trained_resnet() {
     json_true run/summary.json '.test_accuracy > 0.2'
 }
 
-# bats test_tags=heavy
+# bats test_tags=heavy,extra
 @test "a trained model fits modules with other names" {
     local nets=$EBSP_SRCDIR/bench/pytorch/nets.py
     trained_resnet
     "$python" "$torch/compare.py" nets "$nets" "$model"
 }
 
+# bats test_tags=extra
 @test "gradients and test loss of gpt-small agree with PyTorch" {
     local job=(gpt-small --data text.txt -q -n 1 --epochs 1)
     seq 600 >text.txt

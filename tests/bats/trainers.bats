@@ -13,6 +13,7 @@ equals_alone() {
         -p "$EBSP_BUILDDIR/tests/tools/restless.so"
 }
 
+# bats test_tags=extra
 @test "the Hugging Face Trainer with LoRA, accumulation and padding" {
     equals_alone hugging_face
     # The windows are short, so the lead times them for a trial of cutting.
@@ -46,6 +47,7 @@ takes() {
         length > 0 and all((.whole == 1) == ($way == "whole"))' run/events.jsonl
 }
 
+# bats test_tags=extra
 @test "accelerate gets whole mini-batches by an option" {
     takes accelerate whole
 }
@@ -137,14 +139,17 @@ survives() {
     have_passed 1
 }
 
+# bats test_tags=extra
 @test "the Hugging Face Trainer takes a replacement, and is resumed" {
     survives hugging_face
 }
 
+# bats test_tags=extra
 @test "Lightning takes a replacement, and is resumed" {
     survives lightning
 }
 
+# bats test_tags=extra
 @test "accelerate takes a replacement, and is resumed" {
     # Its loader reads ahead, so the replacement enters, and the run stops, only
     # between two epochs.

@@ -54,6 +54,7 @@ EOF
     ${CC:-cc} -I"$EBSP_SRCDIR/include" -shared -fPIC -o own.so -DLATER="$1" own.c
 }
 
+# bats test_tags=extra
 @test "the page has what the program answers today" {
     "$EBSP_SRCDIR/man/ways-to-run" "$EBSP" >page.pod
     diff "$EBSP_SRCDIR/man/ebsp-ways-to-run.7.pod" page.pod

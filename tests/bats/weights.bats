@@ -63,6 +63,7 @@ momentum=(--set optimizer.momentum=0.5)
     equals_numpy mean swarm --set pipeline.stages=2 --set pipeline.round=3 "${momentum[@]}"
 }
 
+# bats test_tags=extra
 @test "so do those that choose the sizes of mini-batches" {
     local unequal=(--pace 4 --slow 0:3 "${momentum[@]}")
     equals_numpy mean balance "${unequal[@]}"
@@ -70,6 +71,7 @@ momentum=(--set optimizer.momentum=0.5)
     equals_numpy sum elasticbsp:balance=1,between=accumulate "${unequal[@]}"
 }
 
+# bats test_tags=extra
 @test "so do those that weigh local steps" {
     local policy
     for policy in fedbuff:steps=2,{k=2,period=1} local:steps=2 backup:steps=2 \

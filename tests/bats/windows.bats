@@ -55,6 +55,7 @@ all_applied() {
     all_applied 200
 }
 
+# bats test_tags=extra
 @test "windows go with local steps, an overlap, auto and dealing policies" {
     local policy
     for policy in "$restless:steps=3" "$restless:steps=3,overlap=2" \

@@ -183,7 +183,7 @@ same_plan() {
     [ "$status" -eq 5 ]
 }
 
-# bats test_tags=heavy
+# bats test_tags=heavy,extra
 @test "--benchmark prints a row per size, lookahead and algorithm" {
     ebsp zipline --benchmark --algorithm gridscan --json >bench.json
     json_true bench.json 'length == 20 and
