@@ -3,7 +3,7 @@ libebsp_a_SOURCES += \
 	src/base/adaptive_timeout.c src/base/adaptive_timeout.h \
 	src/base/buf.c src/base/buf.h \
 	src/base/clock.c src/base/clock.h \
-	src/base/test_hooks.c src/base/test_hooks.h \
+	src/base/os/test_hooks.c src/base/os/test_hooks.h \
 	src/base/compose.c src/base/compose.h \
 	src/base/err.c src/base/err.h \
 	src/base/exact.c src/base/exact.h \

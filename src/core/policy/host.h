@@ -206,7 +206,7 @@ int policy_host_start(struct policy_host *h, int64_t now_ns, struct err *err);
 int policy_host_push(struct policy_host *h, int64_t now_ns, uint32_t worker,
                      const struct policy_host_push *push, struct err *err);
 /* From now on the policy gets the computing time of a push as its interval,
- * because a test has stated that time; see base/test_hooks.h. */
+ * because a test has stated that time; see base/os/test_hooks.h. */
 void policy_host_script_times(struct policy_host *h);
 /* A worker in any state is lost (absent: no effect).  A push that was not added
  * is dropped through the driver. */

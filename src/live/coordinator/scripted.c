@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "live/coordinator/scripted.h"
 
-#include "base/test_hooks.h"
+#include "base/os/test_hooks.h"
 #include "live/coordinator/coordinator_impl.h"
 
 #include <math.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The coordinator's part of base/test_hooks.h. */
+/* The coordinator's part of base/os/test_hooks.h. */
 #ifndef EBSP_LIVE_COORDINATOR_SCRIPTED_H
 #define EBSP_LIVE_COORDINATOR_SCRIPTED_H
 

@@ -3,8 +3,8 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "base/os/test_hooks.h"
 #include "base/str.h"
-#include "base/test_hooks.h"
 #include "core/job/command/command.h"
 #include "core/job/program_env.h"
 #include "live/worker/worker_impl.h"

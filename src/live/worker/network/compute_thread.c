@@ -4,7 +4,7 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/mem.h"
-#include "base/test_hooks.h"
+#include "base/os/test_hooks.h"
 #include "core/job/models/models.h"
 #include "live/worker/emulator.h"
 #include "net/wire/join.h"

@@ -2,8 +2,8 @@
 /* Lets a test hold workers in a step, and state how long steps take.  Nothing
  * happens without the variables EBSP_TEST_* that tests/bats/hold.bash sets and
  * describes. */
-#ifndef EBSP_BASE_TEST_HOOKS_H
-#define EBSP_BASE_TEST_HOOKS_H
+#ifndef EBSP_BASE_OS_TEST_HOOKS_H
+#define EBSP_BASE_OS_TEST_HOOKS_H
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "base/test_hooks.h"
+#include "base/os/test_hooks.h"
 
 #include "base/str.h"
 
