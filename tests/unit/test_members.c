@@ -79,11 +79,11 @@ holds_from(struct plan plan, unsigned first, const struct fault *fault,
 static const struct fault *
 find_fault(const char *words)
 {
-    const struct fault *f = rig_faults;
-
-    while (!strstr(f->name, words))
-        f++;
-    return f;
+    for (size_t i = 0; i < rig_n_faults; i++)
+        if (strstr(rig_faults[i].name, words))
+            return &rig_faults[i];
+    printf("Bail out! no fault has the words \"%s\"\n", words);
+    exit(EXIT_FAILURE);
 }
 
 /* Returns a plan whose only incident makes a newcomer get the lead's state. */

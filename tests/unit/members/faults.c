@@ -95,8 +95,8 @@ faults_inflict(const struct incident *x)
     uint32_t lead = coordinator_get_lead(rig.co);
     uint64_t first = rng_below(&rig.rng, MAX_RANKS);
 
-    rig.costs |= x->fault->costs;
     if (x->fault->hit_run) {
+        rig.costs |= x->fault->costs;
         log_info(&rig.log, "fault", "%s", x->fault->name);
         x->fault->hit_run();
         return;
@@ -109,6 +109,8 @@ faults_inflict(const struct incident *x)
              (p->rank == lead) != (x->victim == THE_LEAD)))
             continue;
         log_info(&rig.log, "fault", "rank=%u %s", p->rank, x->fault->name);
+        rig.costs |= x->fault->costs;
+        rig.hit_ranks |= 1u << p->rank;
         rig.is_end_hit |=
             p->script.state.place.step + 1 >= rig.plan->setup->steps;
         x->fault->hit_process(p);

@@ -33,6 +33,17 @@ is_state_of(const struct state *s, const float *values)
     return s->place.values_hash == wire_hash(values, N_FLOATS * sizeof *values);
 }
 
+/* Faults cost nothing while one of the first workers is untouched, unless that
+ * may have rested. */
+static bool
+may_cost(unsigned what)
+{
+    unsigned untouched =
+        ((1u << rig.plan->setup->workers) - 1) & ~rig.hit_ranks;
+
+    return (rig.costs & what) && (!untouched || rig.outcome.saw[SAW_REST]);
+}
+
 /* ---- results ------------------------------------------------------------- */
 
 static unsigned
@@ -119,7 +130,7 @@ check_entry(const struct process *p, const struct answer *a)
         return;
     must(step == rig.saved.state.place.step,
          "the run does not go on from its last checkpoint");
-    must(step == n_steps || (rig.costs & COSTS_STATE),
+    must(step == n_steps || may_cost(COSTS_STATE),
          "the run goes back although no state was lost");
 }
 
@@ -191,17 +202,20 @@ referee_check_end(void)
 {
     const struct err *failure = coordinator_get_failure(rig.co);
     bool is_complete = rig.saved.state.place.step == rig.plan->setup->steps;
+    /* The script that was to save the model may not have done so. */
+    bool lacks_saver = is_complete && rig.is_end_hit;
 
     if (!failure->code)
         must(is_complete || ((rig.costs & COSTS_REST) &&
                              (rig.saved.state.place.step == n_steps ||
-                              (rig.costs & COSTS_STATE))),
+                              may_cost(COSTS_STATE))),
              "the run ends without a checkpoint of its last step");
     else if (strstr(failure->text, "0 workers left"))
-        must(rig.costs & COSTS_RANK, "the run fails: %s", failure->text);
-    else /* The script that was to save the model may not have done so. */
+        must(may_cost(COSTS_RANK) || (lacks_saver && (rig.costs & COSTS_RANK)),
+             "the run fails: %s", failure->text);
+    else
         must(failure->code != ERR_BUG &&
-                 ((is_complete && rig.is_end_hit) ||
+                 (lacks_saver ||
                   ((rig.costs & COSTS_REST) && rig.co->program.lacks_saver)),
              "the run fails: %s", failure->text);
 }

@@ -2,6 +2,7 @@
 /* Whole runs in lockstep, in one thread and in virtual time.  The coordinator,
  * the policy host and the plugin are the real ones.  The linker replaces what
  * lies below them, and a seed draws every delay, and so the order of events.
+ * The runs have no joiners, servers, compression, local steps or --ddp.
  *   run.c      the clock, the events, and the starter of processes
  *   net.c      connections, in place of io/conn.h
  *   disk.c     checkpoints, which stay in memory
@@ -161,7 +162,8 @@ extern struct rig {
     int64_t now_ns;
     struct process *process[MAX_RANKS]; /* the last one of each rank, or NULL */
     bool cannot_start[MAX_RANKS];
-    unsigned costs;  /* of the faults so far */
+    unsigned costs;     /* of the faults so far */
+    unsigned hit_ranks; /* bits of those whose process a fault has hit */
     bool is_end_hit; /* a fault has hit a process in the last step or later */
     struct saved saved; /* the last checkpoint */
     struct outcome outcome;
