@@ -179,3 +179,17 @@ def test_an_evaluation_waits_only_for_members_that_have_agreed(
     group.n_changes += n_newcomers
     evaluation.run(evaluate)
     assert (group.call.called, evaluate.call_count) == (waits, 1)
+
+
+def test_a_subclass_that_passes_all_on_hides_no_change():
+    class Base:
+        def step(self, model, inputs):
+            pass
+
+    class Derived(Base):
+        def step(self, *args, **options):
+            pass
+
+    names.check("torch", [names.present(Derived(), "step(model, inputs)")])
+    with pytest.raises(Error, match="has moved"):
+        names.check("torch", [names.present(Derived(), "step(inputs, model)")])

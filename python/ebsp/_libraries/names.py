@@ -106,10 +106,13 @@ def _list_faults(row: Names) -> Iterator[str]:
         name = f"{_describe(row.owner)}.{path}"
         if not row.find(row.owner, path):
             yield name
-        elif call and (misfit := signatures.find_misfit(
-                functools.reduce(getattr, path.split("."), row.owner),
-                re.findall(r"[\w.=]+", call))):
-            yield f"{name}{call} [{misfit}]"
+        elif call:
+            *above, last = path.split(".")
+            function = signatures.find_receiver(
+                functools.reduce(getattr, above, row.owner), last)
+            if misfit := signatures.find_misfit(
+                    function, re.findall(r"[\w.=]+", call)):
+                yield f"{name}{call} [{misfit}]"
 
 
 def check(library: str, table: Iterable[Names],

@@ -23,6 +23,23 @@ def list_positional(function: _Function) -> list[str]:
     return [x.name for x in parameters if x.kind < Parameter.VAR_POSITIONAL]
 
 
+def _passes_all_on(function: _Function) -> bool:
+    parameters = (_read(function) or Signature()).parameters.values()
+    return [x.kind for x in parameters] == [Parameter.VAR_POSITIONAL,
+                                            Parameter.VAR_KEYWORD]
+
+
+def find_receiver(owner: Any, name: str) -> Any:
+    """The function of this name. Where a subclass takes only *args and
+    **kwargs, as those of TRL do, it is the method that gets them."""
+    function = getattr(owner, name)
+    for kind in type(owner).__mro__:
+        if (inspect.ismethod(function) and _passes_all_on(function)
+                and name in vars(kind)):
+            function = vars(kind)[name].__get__(owner)
+    return function
+
+
 def find_misfit(function: Any, arguments: list[str]) -> str | None:
     """Says why the function cannot take these arguments, which are written as
     in names.Names. A positional one may have another name, as it often has in
