@@ -12,7 +12,6 @@ train() {
         --max-restarts 0 -- "$python" "$programs/divisors.py" "$@"
 }
 
-# bats test_tags=extra
 @test "each cross entropy gets the divisor of the whole mini-batch" {
     train
     [[ $output != *'result: different'* ]]

@@ -18,6 +18,8 @@ fi
 EBSP=${EBSP:-$EBSP_BUILDDIR/ebsp}
 EBSP_SHARED=${EBSP_SHARED:-$EBSP_SRCDIR/../shared}
 export EBSP_SRCDIR EBSP_BUILDDIR EBSP EBSP_SHARED
+# A run fails after a change of a rank's state that slot_state.c does not allow.
+export EBSP_TEST_STRICT=1
 
 ebsp_setup() {
     cd "$BATS_TEST_TMPDIR" || return

@@ -29,7 +29,7 @@
 #   script_times 0+1 20+3       a step of worker 0 takes 1 ms for each sample, and
 #                               one of any later rank 20 ms and 3 ms for each
 #   script_lockstep_times ...   the same only for programs in lockstep
-#   real_times                  ends both; python.bash begins with the second
+#   real_times                  ends both, and the scripted times that python.bash sets
 #
 # No process waits for these times.  The policy, the choice of buckets and the events
 # get them, multiplied by the factor of --slow, and the run replays.  Transfers,
@@ -52,6 +52,7 @@ hold() {
 
 held() {
     local rank
+    : "${1:?held needs the ranks to wait for}"
     for rank; do
         # A process that has ended may have left this mark.  A held one renews it.
         rm -f "$EBSP_TEST_HOLD/held.$rank"
@@ -79,7 +80,8 @@ release() {
     (($#)) || rm -f "$BATS_TEST_TMPDIR.hold"/{on,from.*}
 }
 
-script_times() { export EBSP_TEST_TIMES=$*; }
-script_lockstep_times() { export EBSP_TEST_LOCKSTEP_TIMES=$*; }
+are_times() { [[ "$* " =~ ^([0-9.]+\+[0-9.]+\ )+$ ]]; }
+script_times() { are_times "$@" && export EBSP_TEST_TIMES=$*; }
+script_lockstep_times() { are_times "$@" && export EBSP_TEST_LOCKSTEP_TIMES=$*; }
 real_times() { unset EBSP_TEST_TIMES EBSP_TEST_LOCKSTEP_TIMES; }
 script_shares() { export EBSP_TEST_SHARES=$*; }

@@ -61,7 +61,6 @@ counts() {
     json_true run/summary.json '.workers_lost == 2'
 }
 
-# bats test_tags=extra
 @test "with local steps, a lost worker's samples since the last mean return" {
     order die 1 6
     order await 0 11
@@ -195,7 +194,6 @@ counts() {
     equals_alone
 }
 
-# bats test_tags=extra
 @test "a worker without memory comes back with a limit" {
     order fill 1 8
     trains 0 -n 2
@@ -224,7 +222,6 @@ counts() {
     stderr_has '"0.bias" differs from that of worker 0'
 }
 
-# bats test_tags=extra
 @test "a call that only one worker makes fails at once" {
     order mean 0 3
     trains 1 -n 2

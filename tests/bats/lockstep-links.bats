@@ -131,7 +131,6 @@ most_bytes() {
     done
 }
 
-# bats test_tags=extra
 @test "one worker with a slow link makes all hide the exchange in buckets" {
     needs torch
     passes 2 "lockstep_buckets.py hidden" -p balance --net 1:delay=20

@@ -53,7 +53,6 @@ told() {
     } | sort -u | diff written -
 }
 
-# bats test_tags=extra
 @test "a run writes only events and keys that are on the page" {
     blobs_job j.json '.checkpoint_every = 1 | .workers = 3'
     blobs_job iid.json '.assignment = {"type": "iid"}'

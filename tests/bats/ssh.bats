@@ -348,7 +348,6 @@ cached() {
     stderr_has 'has other data: hash'
 }
 
-# bats test_tags=extra
 @test "--push-data: each host gets the data set once, and keeps it" {
     start_hosts
     raw_job

@@ -139,17 +139,14 @@ survives() {
     have_passed 1
 }
 
-# bats test_tags=extra
 @test "the Hugging Face Trainer takes a replacement, and is resumed" {
     survives hugging_face
 }
 
-# bats test_tags=extra
 @test "Lightning takes a replacement, and is resumed" {
     survives lightning
 }
 
-# bats test_tags=extra
 @test "accelerate takes a replacement, and is resumed" {
     # Its loader reads ahead, so the replacement enters, and the run stops, only
     # between two epochs.
