@@ -107,7 +107,7 @@ audited() {
     json_true run/summary.json '.samples == 2820 and .status == "done" and
         [.models[].name] == ["a", "b"] and (has("test_accuracy") | not)'
     expect 0 eval run/models/b --json
-    [ "$(jq .test_accuracy <<<"$output")" = "$(json run/models/b/summary.json .test_accuracy)" ]
+    [ "$(json - .test_accuracy <<<"$output")" = "$(json run/models/b/summary.json .test_accuracy)" ]
     expect 0 export run/models/a --onnx a.onnx
     expect 3 eval run
     stderr_has "run/models/NAME"

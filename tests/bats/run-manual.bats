@@ -92,6 +92,9 @@ told() {
     done <runs
     ebsp run -q -r run-program -- "$EBSP_BUILDDIR/tests/tools/client" accumulate=4
     ebsp run -q -r run-lockstep -n 2 -p balance -- "$EBSP_BUILDDIR/tests/tools/shares"
+    script_times 0+1
+    ebsp train -q -r run-scripted j.json -p swarm --set pipeline.stages=2
+    ebsp train -q -r run-scripted-bsp j.json
     # a note carries what its policy wants
     jq -r 'select(.event != "note") | .event as $e | keys[] |
         select(. != "t" and . != "event") | "\($e) \(.)"' run-*/events.jsonl |
