@@ -44,7 +44,7 @@ visit_hosts(const struct train *t, struct err *err)
     struct err why = ERR_INIT;
 
     if (reach_visit(&t->cluster, &t->job, &why) == 0 || o->is_restarted ||
-        (o->resume && why.code == ERR_SYS))
+        (train_get_old_dir(t) && why.code == ERR_SYS))
         return 0;
     return err_set(err, why.code, "%s", why.text);
 }
