@@ -69,7 +69,7 @@ setup() {
             --set epochs=100
         echo "$deed: $status $stderr"
         [ "$status" -eq "${deed##*:}" ]
-        [ "$(grep -cE 'worker 1( \(|: )' <<<"$stderr")" -eq 1 ]
+        [ "$(grep -c 'worker 1 (' <<<"$stderr")" -eq 1 ]
         json_true run/summary.json '.status == "failed" and
             .failure.exit_status == '"${deed##*:}"
     done

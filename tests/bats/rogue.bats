@@ -117,7 +117,7 @@ frames_at() {
     goes_on elasticbsp "$deeds exit:255@pushed exit:11@ready exit:12@joined" \
         "${own[@]}"
     for i in 0 1 2 3 4 5 6 7 8 9 10; do
-        lost $((i + 1)) "127.0.0.$((i + 2)): ended with exit status $i"
+        lost $((i + 1)) "127.0.0.$((i + 2))): ended with exit status $i"
     done
     lost 12 'ended with exit status 70'
     lost 13 'the worker was killed there, or the connection is lost'

@@ -385,7 +385,7 @@ END
     EBSP_TEST_SECOND=300 run_ebsp train job.json -r run --ssh ./silent --hosts 127.0.0.1
     [ "$status" -eq 3 ]
     stderr_has 'for worker 0 (127.0.0.1): ssh runs, no greeting yet'
-    stderr_has 'worker 0: 127.0.0.1: no word of "ebsp worker" within 20 s'
+    stderr_has 'worker 0 (127.0.0.1): no word of "ebsp worker" within 20 s'
     [[ $stderr != *'starting it again'* ]]
     [ "$(grep -c '"event":"spawn"' run/events.jsonl)" -eq 1 ]
 }

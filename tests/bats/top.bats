@@ -54,7 +54,7 @@ load ../tools/stand-in-ssh
     ebsp ctl run status --json >now.json
     [ "$(jq -r '.workers[1].host' now.json)" = "$(uname -n)" ]
     kill -KILL "$(jq '.workers[1].pid' now.json)"
-    within 40 grep -qE 'warning: worker 1(: | \()somebody@127.0.0.3' log
+    within 40 grep -qF 'warning: worker 1 (somebody@127.0.0.3): ' log
     expect 0 ctl run stop
     finish "$train"
     [ "$status" -eq 0 ]

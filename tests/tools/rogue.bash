@@ -40,8 +40,8 @@ has_no_event() { ! grep -e "$1" run/events.jsonl; }
 lost() {
     local told
     # shellcheck disable=SC2154 # set by run --separate-stderr
-    told=$(grep -c "worker $1\( (\|: \)" <<<"$stderr") || true
-    [ "$told" -eq 1 ] && grep -q "worker $1\( (\|: \).*$2" <<<"$stderr" &&
+    told=$(grep -c "worker $1 (" <<<"$stderr") || true
+    [ "$told" -eq 1 ] && grep -q "worker $1 (.*$2" <<<"$stderr" &&
         grep -q "\"event\":\"lost\",\"rank\":$1," run/events.jsonl && return
     echo "worker $1, expected: $2; was told $told times in:"
     echo "$stderr"
@@ -49,7 +49,7 @@ lost() {
 }
 
 kept() {
-    ! grep -q "worker $1\( (\|: \)" <<<"$stderr" &&
+    ! grep -q "worker $1 (" <<<"$stderr" &&
         ! grep -q "\"event\":\"lost\",\"rank\":$1," run/events.jsonl && return
     echo "worker $1 was not kept:"
     echo "$stderr"

@@ -191,7 +191,9 @@ slot_describe(const struct worker_slot *w, const char *why, char *to,
     size_t n = strlen(w->host);
 
     /* A reason that comes from the launcher may begin with the host. */
-    if (n == 0 || (strncmp(why, w->host, n) == 0 && why[n] == ':'))
+    if (strncmp(why, w->host, n) == 0 && strncmp(why + n, ": ", 2) == 0)
+        why += n + 2;
+    if (n == 0)
         str_printf(to, cap, "worker %u: %s", w->rank, why);
     else
         str_printf(to, cap, "worker %u (%s): %s", w->rank, w->host, why);
