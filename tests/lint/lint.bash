@@ -101,7 +101,7 @@ c_settings() {
 findings() (
     passed=${XDG_CACHE_HOME:-$HOME/.cache}/ebsp/lint todo=() clean=()
     said=$(mktemp -d)
-    trap 'rm -rf "$said"' EXIT
+    trap '(($? == 0)) || echo "the lint has ended early"; rm -rf "$said"' EXIT
     mkdir -p "$passed"
     find "$passed" -type f -mtime +30 -delete 2>/dev/null || true
     settings=$(cat - "$lint_dir"/{lint.bash,"${0##*/}"} <<<"$1 $3" | sha256sum)
