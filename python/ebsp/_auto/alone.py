@@ -31,5 +31,5 @@ def install(package: Any) -> None:
     """PyTorch 1.13 has no hook for the steps of all optimizers."""
     register = getattr(sys.modules.get("torch.optim.optimizer"),
                        "register_optimizer_step_pre_hook", None)
-    if register and claim.is_open():
+    if register:
         claim.when_taken.append(register(_before_step).remove)
