@@ -28,7 +28,7 @@ extern "C" {
 #endif
 
 #define EBSP_CLIENT_ABI_MAJOR 1
-#define EBSP_CLIENT_ABI_MINOR 8
+#define EBSP_CLIENT_ABI_MINOR 9
 
 /* Results.  After a negative one ebsp_client_error has the reason. */
 enum {
@@ -475,7 +475,12 @@ enum {
     EBSP_REPORT_UNCHECKED = 9,
     EBSP_REPORT_SAME = 10, /* a text names an exception, such as "dropout" */
     /* Since 1.6.  So many `samples` of the whole run were never trained on. */
-    EBSP_REPORT_UNTRAINED = 11
+    EBSP_REPORT_UNTRAINED = 11,
+    /* Since 1.9.  These are like SAME, and say what it rests on in the step
+     * under way: the gradients of shares agree with that of their mini-batch,
+     * or the program has only looked for known causes of a difference. */
+    EBSP_REPORT_COMPARED = 12,
+    EBSP_REPORT_WATCHED = 13
 };
 
 /* Since 1.2 a program that is dealt mini-batches may call it, too. */

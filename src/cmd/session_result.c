@@ -2,6 +2,7 @@
 #include "cmd/session_result.h"
 #include "base/buf.h"
 #include "base/fs.h"
+#include "base/os/shell.h"
 #include "base/rate.h"
 #include "base/str.h"
 #include "core/job/evaluate.h"
@@ -14,6 +15,7 @@
 #include <math.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 
 /* Shows what the policy gained over bsp.  Only a hint: prints nothing when
  * the simulation fails, or when computing times do not explain the run,
@@ -53,13 +55,53 @@ describe_gain(const struct json_doc *summary)
     return gain_describe(&g);
 }
 
+static bool
+is_current_folder(const char *path)
+{
+    struct stat a, b;
+
+    return stat(path, &a) == 0 && stat(".", &b) == 0 && a.st_dev == b.st_dev &&
+           a.st_ino == b.st_ino;
+}
+
+/* The command has those options of the run that the script can notice.  A limit
+ * may force a cut on a trainer that would else get whole mini-batches. */
 static void
-print_verdict(const json_t *summary)
+print_check(const struct program *p)
+{
+    struct buf options = BUF_INIT(4 * JSON_MAX_BYTES);
+
+    buf_adds(&options, "-n 2 -p balance");
+    if (p->is_ddp)
+        buf_adds(&options, " --ddp");
+    else if (p->mini_batches == PROGRAM_CUT || p->max_batch.text ||
+             p->host_max_batch.text)
+        buf_adds(&options, " --mini-batches cut");
+    if (!p->joins_trainers && !p->is_ddp)
+        buf_adds(&options, " --no-auto-join");
+    if (!is_current_folder(p->dir)) {
+        buf_adds(&options, " --chdir ");
+        shell_add_word(&options, p->dir);
+    }
+    for (size_t i = 0; p->env[i]; i++) {
+        buf_adds(&options, " --env ");
+        shell_add_word(&options, p->env[i]);
+    }
+    if (!options.bad)
+        printf("to compare the gradients: ebsp check %s -- %s\n", options.data,
+               p->text);
+    buf_release(&options);
+}
+
+static void
+print_verdict(const struct train *t, const json_t *summary)
 {
     struct verdict_text text = verdict_describe(summary);
 
     for (unsigned i = 0; i < text.n; i++)
         printf("%s\n", text.line[i]);
+    if (text.needs_check && t->job.program.argv)
+        print_check(&t->job.program);
 }
 
 static void
@@ -220,7 +262,7 @@ print(const struct train *t, const char *run, const struct json_doc *doc,
     for (unsigned i = 0; i < gain.n; i++)
         printf("%s\n", gain.line[i]);
     print_bsp_cost(t, run, s);
-    print_verdict(summary);
+    print_verdict(t, summary);
     if (t->data)
         print_scores(t, summary, s);
     else if (t->models)

@@ -81,7 +81,7 @@ is_as_expected() {
     local command=(-- "$python" "$programs/ranks.py")
     expect 0 run --ddp -n 2 -p "$restless" "${command[@]}" labels
     stdout_has 'shares: unequal'
-    stdout_has 'result: as the script alone'
+    stdout_has 'result: no difference found'
     expect 0 run --ddp -n 2 -p "$restless" "${command[@]}" coupled
     stdout_has 'shares: equal'
     stdout_has 'result: as the script alone'

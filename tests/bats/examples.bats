@@ -185,7 +185,7 @@ tutorial_runs() {
     tutorial_runs "$tutorial" 5
     [ "$(wc -l <said-1)" -eq 3 ]
     diff said-1 <(grep '^epoch' said-2)
-    grep -x 'result: as the script alone' said-2
+    grep -x 'result: no difference found' said-2
     grep 'as fast as worker . alone' said-3
     grep -F 'ebsp run --resume long' said-4
     grep -xF "$(tail -n 1 said-1)" said-5

@@ -68,22 +68,22 @@ EOF
     stdout_has 'result: as the script alone'
 }
 
-# examines ADVICE ARG...: a plain mean passes, and a contrastive loss does not.
+# examines WORDS ADVICE ARG...: a plain mean passes, a contrastive loss does not.
 examines() {
     local script=(-p balance --mini-batches cut -- "$python" "$programs/verdict.py")
-    judges same 'alone, apart from the random numbers of dropout' \
-        "${script[@]}" plain "${@:2}"
+    judges same "$1, apart from the random numbers of dropout" \
+        "${script[@]}" plain "${@:3}"
     [[ $stderr != *differs* ]]
     judges different 'result: different from the script alone, because the loss' \
-        "${script[@]}" contrastive "${@:2}"
-    stderr_has "$1"
+        "${script[@]}" contrastive "${@:3}"
+    stderr_has "$2"
 }
 
 # bats test_tags=slow
 @test "the first passes of a loop of one's own are watched" {
     needs torch
-    examines 'ebsp.windows(loader, N)'
-    judges same 'as the script alone' -p balance -- \
+    examines 'no difference found' 'ebsp.windows(loader, N)'
+    judges same 'no difference found' -p balance -- \
         "$python" "$programs/verdict.py" weights
     # A mini-batch of 1 is never cut.
     judges same 'as the script alone' -p balance -- \
@@ -96,7 +96,7 @@ examines() {
     local script=(-p balance -- "$python" "$programs/verdict.py")
     judges same 'apart from the steps that its GradScaler leaves out' \
         "${script[@]}" overflow
-    judges same 'as the script alone' "${script[@]}" scaler
+    judges same 'no difference found' "${script[@]}" scaler
     [[ $output != *GradScaler* ]]
 }
 
@@ -115,5 +115,5 @@ examines() {
 # bats test_tags=slow
 @test "the Trainer proves its cut without accumulation" {
     need_newest_python
-    examines gradient_accumulation_steps trainer
+    examines 'as the script alone' gradient_accumulation_steps trainer
 }

@@ -53,5 +53,10 @@ class Group:
     def warn(self, text):
         self.warnings.append(text)
 
+    def differ(self, cause, advice=""):
+        self.warn(f"{cause}: {advice}")
+
+    doubt = differ
+
     def judge(self, kind, reason=""):
         """No summary is kept."""

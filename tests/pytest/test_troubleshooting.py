@@ -20,7 +20,8 @@ VALUE = "\N{HORIZONTAL ELLIPSIS}"
 LEAST_WORDS = 4  # of an item, so that it cannot fit a message by chance
 
 # The functions that take a message, and its place among their arguments.
-SPEAKERS = {"warn": 0, "_warn": 0, "differ": 0, "give_up": 0, "judge": 1}
+SPEAKERS = {"warn": 0, "_warn": 0, "differ": 0, "doubt": 0, "give_up": 0,
+            "judge": 1}
 
 parse = functools.cache(ast.parse)
 
@@ -49,7 +50,7 @@ class Package:
         for name, module in self._parse("|".join(SPEAKERS)).items():
             for call, argument in self._list_calls(module):
                 for text in self._trace(argument, module) or [VALUE]:
-                    yield f"{name}:{call.lineno}", text
+                    yield f"{name}:{call.lineno} {get_callee(call)}", text
 
     def _list_calls(self, module):
         """Leaves out the calls that only pass a message on, the verdict "as
@@ -57,8 +58,9 @@ class Package:
         relays = {node
                   for function in find(module, ast.FunctionDef, ast.Lambda)
                   if getattr(function, "name", "warn") in SPEAKERS
-                  for node in find(function, ast.Name)
-                  if node.id in [x.arg for x in function.args.args]}
+                  for node in find(function, ast.Name, ast.JoinedStr)
+                  if re.match(r"(?:f'{)?(\w*)", ast.unparse(node))[1] in [
+                      x.arg for x in function.args.args]}
         for call in find(module, ast.Call):
             place = SPEAKERS.get(get_callee(call))
             if (place is not None and call.args[place:]
@@ -135,6 +137,16 @@ def test_every_item_of_the_page_quotes_a_message(messages, items):
     assert [item for item in items
             if len(item.split()) < LEAST_WORDS
             or not any(item in text for _, text in messages)] == []
+
+
+def test_a_warning_of_a_difference_changes_the_verdict(messages):
+    """A plain `warn` does not, and only Group.differ may call it for that."""
+    section = PAGE.read_text().split("=head1 THE RESULT DIFFERS")[1]
+    items = list_items(section.split("=head1")[0])
+    assert [place.split(":")[0] for place, text in messages
+            if place.endswith("warn")
+            and any(text.lstrip(f"{VALUE} ").startswith(item)
+                    for item in items)] == ["_lockstep/group.py"]
 
 
 def test_a_message_is_traced_through_variables_and_functions():

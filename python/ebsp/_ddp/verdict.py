@@ -70,9 +70,11 @@ class Verdict:
         n = len(batch.rows)
         if n < 2 or not self._schedule.takes(n, batch.is_cut):
             return
-        self._has_examined_cut |= batch.is_cut
-        if batch.is_cut and self._has_gathered:
-            self.give_up("the loss gathers from all workers")
+        if batch.is_cut:
+            self._has_examined_cut = True
+            self._group.count_watched()
+            if self._has_gathered:
+                self.give_up("the loss gathers from all workers")
         Watch(_nested.find(losses, lambda x: isinstance(x, Tensor)), n,
               batch.size * self._group.size,
               lambda sign: self._take(sign, batch.is_cut))

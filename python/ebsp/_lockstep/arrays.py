@@ -116,8 +116,8 @@ class _Replica:
     def wants_gradients(self) -> bool:
         return True
 
-    def explain_other_rates(self) -> None:
-        """There are none."""
+    def has_stepped_plateau(self) -> bool:
+        return False
 
     def expect_empty_epoch(self) -> None:
         """Arrays do not mind."""
@@ -147,12 +147,11 @@ class ArrayRun(LockstepRun):
         one to a newcomer, so the movement is taken back before it."""
         if not self._has_combined:
             if self.passes.is_in_window and self.group.size > 1:
-                self.group.judge(_abi.REPORT_UNCHECKED, "a window without "
-                                 "ebsp.combine is exact only for plain SGD")
-                self.group.warn(
-                    "after a window, ebsp.step() adds up how far the workers "
-                    "have moved, so a weight decay counts once for each: "
-                    "call ebsp.combine(gradients) before the update")
+                self.group.doubt(
+                    "a window without ebsp.combine is exact only for plain "
+                    "SGD", "ebsp.step() adds up how far the workers have "
+                    "moved, so a weight decay counts once for each; call "
+                    "ebsp.combine(gradients) before the update")
             moved = {}
             for name, old in self._arrays.base.items():
                 moved[name] = self._model[name] - old
@@ -196,8 +195,7 @@ class ArrayRun(LockstepRun):
             self.group.judge(_abi.REPORT_SAME)
         else:
             self.group.judge(
-                _abi.REPORT_UNCHECKED, "a run cannot examine a loss of NumPy "
-                "(`ebsp check -p balance` can)")
+                _abi.REPORT_UNCHECKED, "a run cannot examine a loss of NumPy")
 
     def no_sync(self) -> Any:
         raise Error("add up the gradients, and call ebsp.combine once")

@@ -94,9 +94,8 @@ class Ending:
         if n := group.cutter.n_dropped + group.cutter.n_orphans:
             group.client.tell({"dropped_samples": n})
             group.client.report(_abi.REPORT_UNTRAINED, samples=n)
-            group.judge(_abi.REPORT_DIFFERENT, "samples were left out")
-            group.warn(f"{n} samples that lost workers had left behind were "
-                       "not trained on")
+            group.differ("samples were left out", f"{n} samples that lost "
+                         "workers had left behind were not trained on")
 
 
 def _exit(status: int, text: str) -> NoReturn:

@@ -256,7 +256,8 @@ class Group:
         return None
 
     def warn(self, text: str) -> None:
-        """The run shows it once, whichever workers say it."""
+        """The run shows it once, whichever workers say it. What concerns the
+        trained model goes through `differ` or `doubt` instead."""
         if text not in self._warned:
             self._warned.add(text)
             self.client.report(_abi.REPORT_WARNING, text)
@@ -268,6 +269,20 @@ class Group:
         self.judge(_abi.REPORT_DIFFERENT, cause)
         self.warn("the result differs from the script alone, because "
                   f"{cause}{': ' if advice else ''}{advice}")
+
+    def doubt(self, reason: str, advice: str) -> None:
+        """As `differ`, where the run cannot tell whether the model suffers."""
+        self.judge(_abi.REPORT_UNCHECKED, reason)
+        self.warn(f"{reason}: {advice}")
+
+    def count_compared(self) -> None:
+        """In this step, parts have given the gradient of their whole."""
+        self.client.report(_abi.REPORT_COMPARED)
+
+    def count_watched(self) -> None:
+        """This step has something that no comparison covers, so the verdict is
+        at best "no difference found"."""
+        self.client.report(_abi.REPORT_WATCHED)
 
     def judge(self, kind: int, reason: str = "") -> None:
         """Adds a finding to the verdict in the summary, without a warning.

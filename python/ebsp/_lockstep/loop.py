@@ -159,11 +159,11 @@ class Loop:
         if self._is_entered_late and not (ahead.is_exhausted
                                           or self._has_asked_position):
             outcome = ("ebsp has ended it where the script left the one before"
-                       if self._has_enough() else "has left it early, but if "
-                       "it counts its mini-batches, it has taken too many")
-            self._group.warn(
-                f"the script has entered an epoch in its middle, and {outcome}"
-                "; write `enumerate(loader, ebsp.position())`")
+                       if self._has_enough() else "it has left it early, but "
+                       "if it counts its mini-batches, it has taken too many")
+            self._group.doubt(
+                "the script has entered an epoch in its middle",
+                f"{outcome}; write `enumerate(loader, ebsp.position())`")
         self._check_own_count()
         self._epochs.note_end(0 if ahead.is_exhausted else ahead.n_computed)
 
@@ -174,12 +174,11 @@ class Loop:
                 and not self._membership.is_founder
                 and any(self._replica.steps)):
             line = _advice.for_loop("begin that count at `ebsp.steps()`")
-            self._group.judge(_abi.REPORT_UNCHECKED,
-                              "the lead's script has missed steps of the run")
-            self._group.warn(
-                "the lead's script has missed steps of the run: if it counts "
-                "steps to end the training or to name its checkpoints, it "
-                f"trains too long and replaces older ones; {line}")
+            self._group.doubt(
+                "the lead's script has missed steps of the run",
+                "if it counts steps to end the training or to name its "
+                "checkpoints, it trains too long and replaces older ones; "
+                f"{line}")
 
     # ---- mini-batches ----
 
@@ -266,9 +265,9 @@ class Loop:
         passes = self._passes
         self._ahead.exhaust()
         if not (self._has_passed() or len(self._ahead.pending) < 3):
-            self._group.warn(
-                "a loop over the joined loader had no backward pass, and each "
-                "worker saw only its share of the samples: to evaluate on "
+            self._group.doubt(
+                "a loop over the joined loader had no backward pass", "each "
+                "worker saw only its share of the samples; to evaluate on "
                 "them or to take statistics, read it under torch.no_grad(); "
                 "to train, do not store the mini-batches or test their size")
         elif (passes.has_optimizer and passes.n_unstepped

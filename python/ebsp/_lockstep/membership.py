@@ -199,8 +199,9 @@ class Membership:
     def _compare_settings(self, state: dict[str, Any]) -> None:
         """A resumed run may have a new command."""
         if self.is_resumed and (
-                warning := self._replica.compare_settings(state["replica"])):
-            self._group.warn(warning)
+                details := self._replica.compare_settings(state["replica"])):
+            self._group.differ("the script's new settings are not used, and "
+                               "those of the checkpoint hold", details)
 
     # ---- between two steps ----
 

@@ -6,15 +6,17 @@ that scales its loss tells by how much."""
 from __future__ import annotations
 
 import json
-from typing import Any
+import math
+from typing import Any, Callable
 
-from .. import _tree
+from .. import _abi, _process, _tree
 from .epochs import Epochs, Progress
 from .group import Group, Result
 from .kept import KeptNumbers
 from .replica import Replica
 
 _encode = json.JSONEncoder(default=float).encode
+_ROUNDING = 1e-5  # of a rate, which may be a tensor of 32 bits
 
 
 def _parse(note: memoryview) -> Any:
@@ -29,11 +31,22 @@ def read_figures(result: Result) -> dict[int, Any]:
     return {rank: _parse(note)[2] for rank, note in result.notes.items()}
 
 
+def _are_close(a: float | None, b: float | None) -> bool:
+    return a is None or b is None or math.isclose(a, b, rel_tol=_ROUNDING)
+
+
 class Notes:
     def __init__(self, group: Group, replica: Replica, epochs: Epochs,
-                 kept: KeptNumbers) -> None:
+                 kept: KeptNumbers, is_newcomer: Callable[[], bool]) -> None:
         self._group, self._replica, self._epochs = group, replica, epochs
-        self._kept = kept
+        self._kept, self._is_newcomer = kept, is_newcomer
+        self._has_lead_part = False
+        self._rates: list[Any] = []  # after the last exchange
+
+    def expect_lead_part(self) -> None:
+        """The script has a part that only the lead runs, and may set the rates
+        there."""
+        self._has_lead_part = True
 
     def write(self, figures: Any) -> list[_tree.Part]:
         """Any member may be the lead by the time that its note is read."""
@@ -65,14 +78,29 @@ class Notes:
                  in zip(self._replica.get_rates(), rates, then)])
 
     def _take_rates(self, rates: list[Any]) -> None:
-        replica = self._replica
-        own = replica.get_rates()
-        if own == rates:
-            return
-        replica.set_rates(rates)
-        if (own != replica.get_rates() and self._epochs.n_skipped == 0
-                and (warning := replica.explain_other_rates())):
-            self._group.warn(warning)
+        own = self._replica.get_rates()
+        if own != rates:
+            self._replica.set_rates(rates)
+            rates = self._replica.get_rates()  # as this worker rounds them
+            if not (all(map(_are_close, own, rates)) or self._is_newcomer()):
+                self._judge_rates(has_set_own=own != (self._rates or own))
+        self._rates = rates
+
+    def _judge_rates(self, has_set_own: bool) -> None:
+        """Workers that run the same lines get other rates only from figures of
+        their own samples, and then the lead's rate is wrong, too."""
+        if self._replica.has_stepped_plateau():
+            self._group.differ(
+                "ReduceLROnPlateau decides otherwise than in the lead", "give "
+                "it `ebsp.mean(loss)`, and not the loss of a worker's shares")
+        elif not (self._has_lead_part or _process.has_told_rank()):
+            self._group.differ(
+                "the workers have set unequal learning rates", "all take the "
+                "lead's; if the rate follows a count of samples or a loss, "
+                "use `ebsp.sum(len(x))` or `ebsp.mean(loss)`")
+        elif has_set_own:
+            self._group.judge(_abi.REPORT_UNCHECKED, "the learning rate may "
+                              "depend on the lead's own samples")
 
     def _read_lead_note(self, note: Any) -> Any:
         """Takes the kept numbers of a parsed note, and returns its rates."""

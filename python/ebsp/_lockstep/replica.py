@@ -49,7 +49,7 @@ class Replica(Protocol):
         `is_early` it may still lack objects, and gets the state again."""
 
     def compare_settings(self, state: Any) -> str | None:
-        """A warning if `load` will override what this script has chosen."""
+        """The settings of this script that `load` will override, if any."""
 
     def get_rates(self) -> list[Any]: ...
     def set_rates(self, rates: list[Any]) -> None: ...
@@ -66,8 +66,8 @@ class Replica(Protocol):
     def wants_gradients(self) -> bool:
         """Whether what the script computes now can have a backward pass."""
 
-    def explain_other_rates(self) -> str | None:
-        """A warning for a worker whose rates were not those of the lead."""
+    def has_stepped_plateau(self) -> bool:
+        """Whether this script has stepped a scheduler that follows a loss."""
 
     def expect_empty_epoch(self) -> None:
         """The script is about to run an epoch without any step."""

@@ -64,8 +64,9 @@ class LockstepRun:
                                                   passes, feed)
         self._kept = kept = KeptNumbers(replica.keep)
         group.call_on_taking_lead(kept.take_over)
-        self._exchange = Exchange(group, replica, epochs, passes,
-                                  Notes(group, replica, epochs, kept),
+        self._notes = Notes(group, replica, epochs, kept, lambda: not (
+            membership.is_founder or membership.is_resumed))
+        self._exchange = Exchange(group, replica, epochs, passes, self._notes,
                                   bool(feed))
         self.local = local = LocalSteps(group, replica, passes, membership,
                                         self._exchange, bool(feed))
@@ -129,6 +130,8 @@ class LockstepRun:
     def evaluates(self) -> bool:
         if not self.group.leads:
             self.evaluation.call_in_all("has a part that only the lead runs")
+            if not (self.loop and self.loop.has_trainer):
+                self._notes.expect_lead_part()
         if not (self.group.leads and self.membership.has_arrived()):
             return False
         self.stopwatch.go_away()

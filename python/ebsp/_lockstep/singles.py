@@ -73,10 +73,10 @@ class Singles:
         elif self._passes.n_unstepped == 0 and self._ahead.n_computed > 1:
             self._n_stored += 1
         if self._n_stored == _STORED_STEPS and self._group.size > 1:
-            self._group.warn(
+            self._group.doubt(
                 "the script goes on stepping after the joined loader has "
-                "ended, so shares no longer change and are right only in "
-                "their first order: loop over the loader again, in place of "
+                "ended", "shares no longer change and are right only in "
+                "their first order; loop over the loader again, in place of "
                 "itertools.cycle or a list of its mini-batches")
 
     def _watch_accumulation(self, cut: Cut, n_new: int) -> None:

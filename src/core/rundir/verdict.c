@@ -48,6 +48,9 @@ verdict_merge(struct verdict *v, const struct verdict *other)
     verdict_add(v, other->kind, "");
     for (unsigned i = 0; i < other->n_reasons; i++)
         verdict_add(v, other->kind, other->reason[i]);
+    v->steps.cut += other->steps.cut;
+    v->steps.compared += other->steps.compared;
+    v->steps.watched += other->steps.watched;
 }
 
 json_t *
@@ -60,8 +63,19 @@ verdict_to_json(const struct verdict *v)
             json_decref(reasons);
             return NULL;
         }
-    return json_pack("{s:s, s:o, s:I}", "result", kinds[v->kind].key, "reasons",
-                     reasons, "untrained_samples", (json_int_t)v->untrained);
+    return json_pack(
+        "{s:s, s:o, s:I, s:{s:I, s:I, s:I}}", "result", kinds[v->kind].key,
+        "reasons", reasons, "untrained_samples", (json_int_t)v->untrained,
+        "steps", "cut", (json_int_t)v->steps.cut, "compared",
+        (json_int_t)v->steps.compared, "watched", (json_int_t)v->steps.watched);
+}
+
+static uint64_t
+get_count(const json_t *object, const char *key)
+{
+    json_int_t n = json_integer_value(json_object_get(object, key));
+
+    return n > 0 ? (uint64_t)n : 0;
 }
 
 struct verdict
@@ -69,9 +83,11 @@ verdict_from_json(const json_t *object)
 {
     const char *result = json_string_value(json_object_get(object, "result"));
     const json_t *reasons = json_object_get(object, "reasons");
-    json_int_t untrained =
-        json_integer_value(json_object_get(object, "untrained_samples"));
-    struct verdict v = {.untrained = untrained > 0 ? (uint64_t)untrained : 0};
+    const json_t *steps = json_object_get(object, "steps");
+    struct verdict v = {.untrained = get_count(object, "untrained_samples"),
+                        .steps = {.cut = get_count(steps, "cut"),
+                                  .compared = get_count(steps, "compared"),
+                                  .watched = get_count(steps, "watched")}};
 
     for (int k = VERDICT_SAME; result && k <= VERDICT_DIFFERENT; k++)
         if (strcmp(result, kinds[k].key) == 0)
@@ -83,17 +99,27 @@ verdict_from_json(const json_t *object)
     return v;
 }
 
+static bool
+is_uncompared(const struct verdict_steps *steps)
+{
+    return steps->watched > 0 || (steps->cut > 0 && steps->compared == 0);
+}
+
 struct verdict_text
 verdict_describe(const json_t *summary)
 {
     struct verdict v = verdict_from_json(json_object_get(summary, "verdict"));
+    bool is_only_watched = v.kind == VERDICT_SAME && is_uncompared(&v.steps);
     struct verdict_text t = {0};
     char *line = t.line[0];
 
     if (v.kind == VERDICT_NONE)
         return t;
+    t.needs_check =
+        is_only_watched || (v.kind == VERDICT_UNCHECKED && v.steps.cut > 0);
     (void)str_printf(t.line[t.n++], VERDICT_CAP_LINE, "result: %s",
-                     kinds[v.kind].words);
+                     is_only_watched ? "no difference found"
+                                     : kinds[v.kind].words);
     for (unsigned i = 0; i < v.n_reasons; i++) {
         size_t n = strlen(line);
 

@@ -21,6 +21,13 @@ enum verdict_kind {
 #define VERDICT_REASONS    4 /* further ones are left out */
 #define VERDICT_CAP_REASON 200
 
+/* Counts of steps, which say how much VERDICT_SAME may claim. */
+struct verdict_steps {
+    uint64_t cut;      /* a mini-batch was divided among workers */
+    uint64_t compared; /* its parts have given the gradient of the whole */
+    uint64_t watched;  /* a program has only looked for known causes */
+};
+
 struct verdict {
     enum verdict_kind kind;
     /* Clauses that can follow "because".  With VERDICT_SAME they name what is
@@ -28,12 +35,13 @@ struct verdict {
     char reason[VERDICT_REASONS][VERDICT_CAP_REASON];
     unsigned n_reasons;
     uint64_t untrained; /* samples that the script has drawn in vain */
+    struct verdict_steps steps;
 };
 
 /* Takes a finding, unless a worse one is known.  The reason may be empty, and
  * may come from a peer. */
 void verdict_add(struct verdict *v, enum verdict_kind kind, const char *reason);
-/* Takes the findings of another, but not its count of samples. */
+/* Takes the findings and steps of another, but not its count of samples. */
 void verdict_merge(struct verdict *v, const struct verdict *other);
 
 /* Returns a new object.  The kind must not be VERDICT_NONE. */
@@ -45,6 +53,7 @@ struct verdict verdict_from_json(const json_t *object);
 struct verdict_text {
     char line[2][VERDICT_CAP_LINE];
     unsigned n;
+    bool needs_check; /* the run has left open what "ebsp check" can find */
 };
 /* "result: as the script alone", and the samples that were never trained.  A
  * summary that is NULL or has no verdict gives no line. */

@@ -408,8 +408,8 @@ put_traffic(json_t *v, const struct summary *s)
     PUT("link_share", number(get_link_share(co)));
     if (co->gain.times > 0)
         PUT("gain", gain_to_json(&co->gain));
-    if (co->verdict.kind != VERDICT_NONE)
-        PUT("verdict", verdict_to_json(&co->verdict));
+    if (sums->verdict.kind != VERDICT_NONE)
+        PUT("verdict", verdict_to_json(&sums->verdict));
     PUT("bytes_pushed", INT(sums->bytes_pushed));
     PUT("bytes_pulled", INT(sums->bytes_pulled));
     PUT("bytes_exchanged", INT(sums->bytes_exchanged));

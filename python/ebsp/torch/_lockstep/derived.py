@@ -59,9 +59,9 @@ class OtherLoaders:
     def check_pass(self) -> None:
         """A backward pass of a live member begins."""
         if self._is_reading_unjoined() and self._run.group.size > 1:
-            self._run.group.warn(
-                "every worker computes a whole mini-batch of its own: "
-                f"{self.explain_pass()}")
+            self._run.group.differ(
+                "every worker computes a whole mini-batch of its own",
+                self.explain_pass() or "")
 
     def explain_pass(self) -> str | None:
         """Says so if the last backward pass was outside of the joined loop."""

@@ -15,7 +15,6 @@ from typing import Any, Callable
 import torch
 from torch import Tensor
 
-from ..._abi import REPORT_UNCHECKED
 from ..._error import Error
 from ..._libraries.pytorch import get_version, measure_all, wrap_backward
 from ..._lockstep.group import Group, Result
@@ -304,11 +303,9 @@ class Gradients:
                 continue
             if not torch.allclose(own.float().cpu(), views[i], equal_nan=True):
                 own.data.copy_(views[i])
-                self._group.judge(REPORT_UNCHECKED, "a buffer depends on the "
-                                  "samples of a share")
-                self._group.warn(
+                self._group.doubt(
                     f'the buffer "{level.name}" depends on a worker\'s own '
-                    "samples, and all take its mean: that is right for a "
+                    "samples", "all take its mean, which is right for a "
                     "running average, but not for a queue or a maximum")
             level.remember()
         return targets

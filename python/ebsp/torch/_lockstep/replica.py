@@ -106,6 +106,7 @@ class Replica:
         self.scalers = Scalers(tensors.trained)
         self._was_training = False  # the model's mode in the last pass
         self._helpers: list[Any] = []
+        self._loaded_epochs: dict[Any, int] = {}  # of each ReduceLROnPlateau
         self._searched = -float("inf")
 
     def adopt(self, opt: Optimizer) -> int:
@@ -216,6 +217,8 @@ class Replica:
                 helpers.remove(x)
                 if stored:
                     x.load_state_dict(_tree.fill_in(stored, x.state_dict()))
+                if isinstance(x, ReduceLROnPlateau):
+                    self._loaded_epochs[x] = vars(x)["last_epoch"]
         self._rescale_gradients(state)
         if may_keep_rates and not has_schedulers:
             self.set_rates(rates)
@@ -308,14 +311,10 @@ class Replica:
     def take_scales(self, scales: list[float | None]) -> None:
         self.scalers.take_scales(scales)
 
-    def explain_other_rates(self) -> str | None:
-        """They are a fault if this worker steps a ReduceLROnPlateau itself."""
-        if not any(isinstance(x, ReduceLROnPlateau) and vars(x)["last_epoch"]
-                   for x in self._find_helpers(_SEARCH_SECONDS)):
-            return None
-        return ("ReduceLROnPlateau decides otherwise than in the lead, whose "
-                "rate all take: give it `ebsp.mean(loss)`, and not the loss "
-                "of this worker's shares")
+    def has_stepped_plateau(self) -> bool:
+        return any(isinstance(x, ReduceLROnPlateau)
+                   and vars(x)["last_epoch"] > self._loaded_epochs.get(x, 0)
+                   for x in self._find_helpers(_SEARCH_SECONDS))
 
     def get_rates(self) -> list[Any]:
         return [None if group.get("lr") is None else float(group["lr"])

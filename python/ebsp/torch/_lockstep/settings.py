@@ -66,6 +66,5 @@ def compare(pairs: list[tuple[Settings, Settings]]) -> str | None:
     key = found[0].partition("=")[0]
     place = (f"scheduler.{key}" if key in _OF_A_SCHEDULER
              else f'opt.param_groups[0]["{key}"]')
-    return ("the script's new settings are not used, and those of the "
-            f"checkpoint hold: {', '.join(found[:_MOST_NAMED])}; to change "
-            f"one, set it inside the training loop, as in `{place} = x`")
+    return (f"{', '.join(found[:_MOST_NAMED])}; to change one, set it inside "
+            f"the training loop, as in `{place} = x`")

@@ -136,7 +136,7 @@ class Verdict:
         self._gathers.expect_common_loss(self._note_gathers)
         if self._gathers.has_constant_rows():
             self._note_gathers()
-        self._group.judge(_abi.REPORT_SAME)
+        self._group.count_watched()
 
     def _note_gathers(self) -> None:
         self.give_up("the loss gathers from all workers")
@@ -172,7 +172,7 @@ class Verdict:
             return
         self._n_examined += 1
         if outcome in (Outcome.EXACT, Outcome.CORRECTED):
-            self._group.judge(_abi.REPORT_SAME)
+            self._group.count_compared()
         elif outcome is Outcome.CHANGED:
             self._group.differ(_NOT_A_MEAN, _advice.ACCUMULATE)
         elif outcome is Outcome.SLIGHT:

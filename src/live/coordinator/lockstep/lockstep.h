@@ -183,6 +183,9 @@ struct run_lockstep {
         uint64_t epoch, steps;
         struct notes *note;
     } last_step; /* of the lead */
+    struct {
+        bool is_compared, is_watched;
+    } next_step; /* how the verdict has counted it already */
 
     bool wants_checkpoint;
     struct notes *state; /* the lead's, while a checkpoint is being taken */
@@ -346,7 +349,7 @@ void lockstep_amend_push(const struct worker_slot *w,
 /* verdict.c */
 /* Takes a report if it is about the verdict. */
 void lockstep_judge_report(struct coordinator *co, const struct msg_report *m);
-/* Notes local steps and compression in a STEP that all members have made. */
+/* Notes a cut, local steps and compression in a STEP that all have made. */
 void lockstep_judge_step(struct coordinator *co);
 /* Completes the verdict and the gain at the end of the training. */
 void lockstep_conclude(struct coordinator *co);

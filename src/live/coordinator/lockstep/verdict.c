@@ -3,12 +3,25 @@
  * examine their losses, and the coordinator knows how the gradients travel. */
 #include "live/coordinator/coordinator_impl.h"
 
+/* A step counts once, however many members and passes report it. */
+static void
+count_step(uint64_t *count, bool *is_counted)
+{
+    *count += !*is_counted;
+    *is_counted = true;
+}
+
 void
 lockstep_judge_report(struct coordinator *co, const struct msg_report *m)
 {
     struct verdict *v = &co->verdict;
 
-    if (m->kind == EBSP_REPORT_SAME)
+    if (m->kind == EBSP_REPORT_COMPARED)
+        count_step(&v->steps.compared, &co->lockstep.next_step.is_compared);
+    if (m->kind == EBSP_REPORT_WATCHED)
+        count_step(&v->steps.watched, &co->lockstep.next_step.is_watched);
+    if (m->kind == EBSP_REPORT_SAME || m->kind == EBSP_REPORT_COMPARED ||
+        m->kind == EBSP_REPORT_WATCHED)
         verdict_add(v, VERDICT_SAME, m->text);
     else if (m->kind == EBSP_REPORT_UNCHECKED)
         verdict_add(v, VERDICT_UNCHECKED, m->text);
@@ -27,11 +40,34 @@ is_compressed(const struct coordinator *co)
            codecs_get_spec(co->c.job, CODEC_PULL, bits).kind != CODEC_NONE;
 }
 
+/* Under --ddp equal shares are the mini-batches that torchrun gives. */
+static bool
+is_cut(const struct coordinator *co)
+{
+    uint64_t first = 0;
+
+    for (const struct worker_slot *w = co->slot; w < co->slot + co->n_slots;
+         w++) {
+        const struct msg_collect *m = &w->lockstep.call;
+
+        if (!w->lockstep.is_member || m->samples == 0 ||
+            (m->flags & EBSP_COLLECT_WHOLE))
+            continue;
+        if (first > 0 && (!co->c.job->program.is_ddp || m->samples != first))
+            return true;
+        first = m->samples;
+    }
+    return false;
+}
+
 void
 lockstep_judge_step(struct coordinator *co)
 {
     const struct msg_collect *lead = &co->slot[co->lead].lockstep.call;
 
+    co->verdict.steps.cut += is_cut(co);
+    co->lockstep.next_step.is_compared = false;
+    co->lockstep.next_step.is_watched = false;
     if (lockstep_count_members(co) < 2 || co->c.job->program.is_ddp)
         return;
     if (lead->flags & EBSP_COLLECT_MOVES)
@@ -46,8 +82,7 @@ lockstep_judge_step(struct coordinator *co)
 void
 lockstep_conclude(struct coordinator *co)
 {
-    co->verdict = coordinator_get_verdict(co);
-    if (co->verdict.kind == VERDICT_NONE)
+    if (coordinator_get_verdict(co).kind == VERDICT_NONE)
         verdict_add(&co->verdict, VERDICT_UNCHECKED,
                     "no program has examined its loss");
     lockstep_log_gain(co);

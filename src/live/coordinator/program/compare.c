@@ -188,10 +188,10 @@ program_judge_differences(const struct worker_slot *w)
     if (w->program.has_other_samples)
         verdict_add(v, VERDICT_DIFFERENT, "a worker has had other samples");
     if (w->program.has_other_script)
-        verdict_add(v, VERDICT_UNCHECKED,
+        verdict_add(v, VERDICT_DIFFERENT,
                     "a worker has run another script or module");
     if (w->program.has_other_command)
-        verdict_add(v, VERDICT_UNCHECKED,
+        verdict_add(v, VERDICT_DIFFERENT,
                     "a worker has had other arguments or files");
 }
 
