@@ -312,6 +312,9 @@ enum {
 /* Since 1.8.  STEP: the program compares the times of its steps, so the run
  * puts off its own trials of speeds.  One member may say it for all. */
 #define EBSP_COLLECT_TRIAL 8192u
+/* Since 1.9.  PLAIN: the program cannot know that all members make this call.
+ * If they do not, its result is empty, and the worker stays a member. */
+#define EBSP_COLLECT_OPTIONAL 16384u
 
 struct ebsp_bytes {
     const void *at;

@@ -103,7 +103,7 @@ class Group:
         self.wants_state = False
         self.wants_checkpoint = False  # and nothing else needs the state
         self.wants_state_later = False  # at the start of an iteration
-        self._was_astray = False
+        self._was_astray = self._has_failed = False
         self._allows_handover = self._keeps_lead = self._has_saved = False
         self.steps = 1  # between two exchanges, as the policy wants
         self.overlap = 0  # of these, the steps during an exchange
@@ -239,6 +239,16 @@ class Group:
                         for rank, note in result.notes.items()}
         return {self.rank: value}
 
+    def try_gather(self, what: str, value: Any) -> dict[int, Any]:
+        """As `gather`, at a place to which the others may not come. The result
+        is empty if they make another call, or if no call can be made."""
+        if not self.is_active or self._has_failed or self.client.is_waiting:
+            return {}
+        streak = self.streak  # which has to stay equal in all members
+        found = self.gather(what, value, _abi.COLLECT_OPTIONAL)
+        self.streak = streak
+        return found if self.is_active else {}
+
     def from_lead(self, what: str, make: Callable[[], Any],
                   flags: int = 0) -> Any:
         """What `make` returns in the lead, or in its successor if it is lost
@@ -293,6 +303,7 @@ class Group:
 
     def fail(self, text: str) -> NoReturn:
         """Raises an error that ends the run, because it would recur."""
+        self._has_failed = True
         self.client.report(_abi.REPORT_HOPELESS)
         raise Error(text) from None
 

@@ -129,10 +129,44 @@ send_out_leavers(struct coordinator *co)
         }
 }
 
+static void
+turn_down_if_optional(struct worker_slot *w)
+{
+    if (w->lockstep.call.kind == EBSP_COLLECT_PLAIN &&
+        (w->lockstep.call.flags & EBSP_COLLECT_OPTIONAL))
+        lockstep_answer(w, 0);
+}
+
+/* An optional call of the lead stands while the others may still come to it. */
+static void
+turn_down_optional_calls(struct coordinator *co)
+{
+    const struct msg_collect *lead = &get_lead(co)->lockstep.call;
+    bool has_other = false;
+
+    if (!is_complete(co))
+        return;
+    EACH_SLOT (w, co) {
+        const struct msg_collect *m = &w->lockstep.call;
+
+        if (w->lockstep.is_member &&
+            !(is_same_kind(m, lead) && agrees(m, lead))) {
+            has_other = true;
+            turn_down_if_optional(w);
+        }
+    }
+    if (!has_other || !is_complete(co))
+        return;
+    EACH_SLOT (w, co)
+        if (w->lockstep.is_member)
+            turn_down_if_optional(w);
+}
+
 /* Returns whether the call is still complete afterwards. */
 static bool
 settle_differences(struct coordinator *co)
 {
+    turn_down_optional_calls(co);
     send_out_leavers(co);
     EACH_SLOT (w, co)
         if (is_complete(co) && w->lockstep.is_member &&
@@ -389,6 +423,7 @@ lockstep_advance(struct coordinator *co)
 static void
 take_step(struct worker_slot *w)
 {
+    turn_down_optional_calls(w->coordinator);
     send_out_leavers(w->coordinator);
     if (w->lockstep.is_member)
         lockstep_push(w);
