@@ -36,15 +36,13 @@ print(sitecustomize.mark, os.environ["EBSP_HOOK"],
     stderr_has "Hugging Face Trainer, Lightning, Fabric or accelerate"
 }
 
-@test "--no-auto-join leaves Python as it is" {
-    local options
-    for options in "-p balance --no-auto-join" "-p asp --no-auto-join"; do
-        rm -rf run
-        # shellcheck disable=SC2086,SC2016 # several words; for the inner shell
-        PYTHONPATH=/own expect 3 run -r run -n 1 $options -- \
-            sh -c 'echo "<$PYTHONPATH$EBSP_HOOK>"'
-        stdout_has "</own>"
-    done
+# shellcheck disable=SC2016 # for the inner shell
+@test "--no-auto-join leaves Python as it is, apart from the seeds of lockstep" {
+    local show=(--no-auto-join -- sh -c 'echo "<$PYTHONPATH $EBSP_HOOK>"')
+    PYTHONPATH=/own expect 3 run -r dealt -n 1 -p asp "${show[@]}"
+    stdout_has "</own >"
+    PYTHONPATH=/own expect 3 run -r lockstep -n 1 -p balance "${show[@]}"
+    stdout_has "/_site:/own seeds>"
 }
 
 # write_library: a Trainer that trains nothing, and that ebsp cannot join.

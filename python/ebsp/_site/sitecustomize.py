@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Patches a library as soon as the script has imported it.
+"""Seeds or patches a library as soon as the script has imported it.
 
 `ebsp run` puts this folder first in PYTHONPATH, and EBSP_HOOK says for what.
 The package around it is loaded under another name, because the user may have
@@ -16,7 +16,7 @@ from importlib.machinery import ModuleSpec, PathFinder
 TYPE_CHECKING = False  # importing typing would take milliseconds
 if TYPE_CHECKING:
     from types import ModuleType
-    from typing import Any
+    from typing import Any, Callable
 
 _HERE = os.path.dirname(os.path.abspath(__file__))
 _PACKAGE = "_ebsp_of_run"
@@ -32,11 +32,15 @@ _HOOKS = {
              "accelerate": "_auto.accelerate",
              "torch": "_auto.alone"}}
 _HOOKS["check"] = {**_HOOKS["auto"], "torch": "_auto.check"}
+# The modules that have a global generator, and the function that seeds it.
+_GENERATORS = {"random": "seed", "numpy.random": "seed",
+               "torch": "manual_seed"}
 
 
 class _Finder:
-    def __init__(self, awaited: dict[str, str]) -> None:
-        self._awaited = awaited
+    def __init__(self, awaited: dict[str, str],
+                 patch: Callable[[ModuleType, str], None]) -> None:
+        self._awaited, self._patch = awaited, patch
 
     def find_spec(self, name: str, path: Any = None,
                   target: Any = None) -> ModuleSpec | None:
@@ -62,9 +66,45 @@ class _Finder:
             execute(module)
             part = self._awaited.pop(module.__name__, None)
             if part:
-                importlib.import_module(f"{_PACKAGE}.{part}").install(module)
+                self._patch(module, part)
 
         loader.exec_module = execute_and_patch
+
+
+def _install(module: ModuleType, part: str) -> None:
+    importlib.import_module(f"{_PACKAGE}.{part}").install(module)
+
+
+def _count_earlier(line: bytes, path: str) -> int:
+    """Appends the line to a file of the agent, and returns how often that has
+    had it before. In a container the path may lead elsewhere, or nowhere."""
+    try:
+        if not os.readlink(path).startswith("/memfd:ebsp-seeded"):
+            return 0
+        with open(path, "a+b", buffering=0) as file:
+            file.write(line + b"\n")
+            lines = os.pread(file.fileno(), file.tell(), 0).split(b"\n")
+        return lines.count(line) - 1
+    except OSError:
+        return 0
+
+
+def _share_seeds(run_seed: str, seeded: str) -> None:
+    """A process gets the seeds of its counterparts in the other workers. They
+    follow from the name of its script, and from how often this worker has
+    started that. So a launcher changes nothing, and children differ."""
+    script, pid = os.path.basename(sys.argv[0]), os.getpid()
+
+    def seed(module: ModuleType, function: str) -> None:
+        if os.getpid() == pid:  # a fork that imports it draws its own seed
+            from binascii import crc32
+            line = ascii((run_seed, script, module.__name__)).encode()
+            getattr(module, function)(crc32(line,
+                                            _count_earlier(line, seeded)))
+
+    for name in _GENERATORS.keys() & sys.modules.keys():
+        seed(sys.modules[name], _GENERATORS.pop(name))
+    sys.meta_path.insert(0, _Finder(_GENERATORS, seed))
 
 
 def _run_hidden_module() -> None:
@@ -78,5 +118,9 @@ def _run_hidden_module() -> None:
         spec.loader.exec_module(module)
 
 
-sys.meta_path.insert(0, _Finder(_HOOKS.get(os.getenv("EBSP_HOOK", ""), {})))
+if {"EBSP_HOOK", "EBSP_SCRIPT_SEED", "EBSP_HOOK_SEEDED"} <= set(os.environ):
+    _share_seeds(os.environ["EBSP_SCRIPT_SEED"],
+                 os.environ["EBSP_HOOK_SEEDED"])
+sys.meta_path.insert(0, _Finder(_HOOKS.get(os.getenv("EBSP_HOOK", ""), {}),
+                                _install))
 _run_hidden_module()

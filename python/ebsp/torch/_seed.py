@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Gives the workers of an unseeded script the same random seed.
-
-They then build the same model, so none has to wait for the lead's.
-"""
+"""Gives PyTorch the same seed in all workers where the start-up hook has not
+run, as under `python -I`. They then still build the same model."""
 from __future__ import annotations
 
 import os
@@ -11,7 +9,7 @@ import torch
 
 from .. import _process
 
-# PyTorch begins with 64 random bits. A smaller seed is the script's choice.
+# PyTorch begins with 64 random bits. A smaller seed has been chosen.
 _LEAST_RANDOM = 2**48
 
 

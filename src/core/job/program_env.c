@@ -383,7 +383,8 @@ program_env_add_hook(enum program_hook hook, struct err *err)
 {
     static const char *const names[] = {[PROGRAM_HOOK_DDP] = "ddp",
                                         [PROGRAM_HOOK_AUTO] = "auto",
-                                        [PROGRAM_HOOK_CHECK] = "check"};
+                                        [PROGRAM_HOOK_CHECK] = "check",
+                                        [PROGRAM_HOOK_SEEDS] = "seeds"};
     bool is_ddp = hook == PROGRAM_HOOK_DDP;
     const char *variable = is_ddp ? "EBSP_LIBRARY" : "EBSP_HOOK_LIBRARY";
     const char *old = getenv("PYTHONPATH");

@@ -54,8 +54,14 @@ bool program_env_name_python(const struct program *p, struct buf *to);
 bool program_env_is_python_command(const struct program *p);
 
 /* What the start-up hook of the Python package does: it runs a script for
- * torchrun, joins trainers that have no line, or does so for `ebsp check`. */
-enum program_hook { PROGRAM_HOOK_DDP, PROGRAM_HOOK_AUTO, PROGRAM_HOOK_CHECK };
+ * torchrun, joins trainers that have no line, does so for `ebsp check`, or
+ * only seeds the random generators. */
+enum program_hook {
+    PROGRAM_HOOK_DDP,
+    PROGRAM_HOOK_AUTO,
+    PROGRAM_HOOK_CHECK,
+    PROGRAM_HOOK_SEEDS
+};
 /* Whether the package is installed with this program. */
 bool program_env_has_hook(void);
 /* After that: has Python run the hook before the script.  Only

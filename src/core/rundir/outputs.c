@@ -78,7 +78,7 @@ struct layout {
 /* A run has no model.safetensors and no config.json, but with them other
  * programs would take it for a model that never changes. */
 static const char *const of_run[] = {
-    IN_RUN("@(job|job-+([0-9])|summary|coordinator|joiners|config).json"),
+    IN_RUN("@(job|job-+([0-9])|summary|coordinator|joiners|seeds|config).json"),
     IN_RUN("@(init|best|model|teacher-*).safetensors"),
     IN_RUN("checkpoint-+([0-9])"),
     IN_RUN("checkpoint-+([0-9])/" CHECKPOINT_FILES),

@@ -55,7 +55,7 @@ copy_harmless(struct join *to, struct join *said, const struct task_terms *t,
         .net = take(&said->net),
         .seed = said->seed,
         .age_ms = said->age_ms,
-        .script_seed = said->script_seed,
+        .script_seeds = said->script_seeds,
         .local_rank = t->local_rank,
         .local_workers = t->local_workers};
     memcpy(to->key, said->key, sizeof to->key);

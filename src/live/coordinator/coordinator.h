@@ -102,8 +102,8 @@ struct coordinator_config {
     bool is_second_start; /* a script has done so, and the run begins again */
     const char *host;     /* loopback address for workers on this machine */
     const uint8_t *key;   /* IO_KEY_BYTES */
-    uint32_t script_seed; /* see struct join */
-    bool tls_always;      /* on the loopback address, too */
+    struct script_seeds script_seeds;
+    bool tls_always;         /* on the loopback address, too */
     const char *remote_host; /* address for workers on other machines; NULL:
                                 there are none */
     uint16_t remote_port;    /* 0: any */

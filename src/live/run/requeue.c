@@ -34,7 +34,7 @@ static int
 clean(const char *run, struct err *err)
 {
     static const char *const files[] = {"events.jsonl", "log",
-                                        "coordinator.json"};
+                                        "coordinator.json", "seeds.json"};
 
     for (size_t i = 0; i < ARRAY_LEN(files); i++) {
         char *path = fs_join(run, files[i]);

@@ -23,6 +23,7 @@
 #include "live/run/output.h"
 #include "live/run/prepare.h"
 #include "live/run/progress.h"
+#include "live/run/script_seeds.h"
 #include "live/run/second_signal.h"
 #include "live/run/stored_job.h"
 #include "live/run/workers.h"
@@ -72,7 +73,7 @@ struct running {
     struct output *output;   /* of programs, else NULL */
     struct run_files *files; /* likewise */
     uint8_t key[IO_KEY_BYTES];
-    uint32_t script_seed;    /* see struct join */
+    struct script_seeds script_seeds;
     int64_t stdin_closed_ns; /* when processes were asked to end; 0: not yet */
     char note[MAX_NOTES][WIRE_TEXT_CAP]; /* notes already shown */
     unsigned n_notes;
@@ -458,7 +459,7 @@ make_workers(struct running *r, struct err *err)
         .job = &r->t->job,
         .cluster = &r->t->cluster,
         .key = r->key,
-        .script_seed = r->script_seed,
+        .script_seeds = r->script_seeds,
         .local = loopback,
         .local_port = coordinator_get_port(r->coordinator),
         .remote_port = coordinator_get_remote_port(r->coordinator),
@@ -675,7 +676,7 @@ run_all(struct running *r, struct err *err)
         .is_second_start = r->t->options->unstarted != NULL,
         .host = loopback,
         .key = r->key,
-        .script_seed = r->script_seed,
+        .script_seeds = r->script_seeds,
         .tls_always = cluster->options->tls_always,
         .remote_host = *cluster->remote ? cluster->remote : NULL,
         .remote_port = cluster->remote_port,
@@ -753,8 +754,7 @@ train_run(struct train *t, struct err *err)
         mem_free(r);
         return err_set(err, ERR_NOMEM, "out of memory");
     }
-    if (rng_secret(r->key, sizeof r->key) != 0 ||
-        rng_secret(&r->script_seed, sizeof r->script_seed) != 0) {
+    if (rng_secret(r->key, sizeof r->key) != 0) {
         err_errno(err, "random numbers for the run key");
     } else if (uv_loop_init(&r->loop) != 0) {
         err_set(err, ERR_SYS, "no event loop");
@@ -770,6 +770,7 @@ train_run(struct train *t, struct err *err)
         }
         if (open_run(r, train_get_old_dir(t) != NULL, err) == 0 &&
             find_checkpoint(r, err) == 0 &&
+            script_seeds_choose(&r->script_seeds, &t->job, r->run, err) == 0 &&
             teacher_source_keep(&t->job, r->run, err) == 0)
             x = run_all(r, err);
         close_all(r);

@@ -272,7 +272,7 @@ start_worker(void *ctx, uint32_t rank, uint32_t life,
                      .served = w->c.served,
                      .echo = w->c.echo,
                      .program_env = w->c.program_env,
-                     .script_seed = w->c.script_seed,
+                     .script_seeds = w->c.script_seeds,
                      .is_elsewhere = !is_here,
                      .pace_ms = w->c.emulation->pace_ms,
                      .seed = w->c.job->seed};

@@ -79,6 +79,14 @@ enum join_task {
 #define JOIN_FD_DATA   5
 #define JOIN_FDS       3
 
+#define JOIN_HASH_SEED "PYTHONHASHSEED"
+
+/* For a script that does not seed itself: the same in all workers of a run. */
+struct script_seeds {
+    uint32_t generators; /* of random numbers */
+    uint32_t hashes;     /* for JOIN_HASH_SEED */
+};
+
 struct join {
     enum join_task task;
     char *host; /* of the coordinator; JOIN_PROBE only knocks there */
@@ -125,9 +133,7 @@ struct join {
      * reports the GPUs of that many workers. */
     uint32_t local_rank, local_workers;
     bool hides_gpus; /* its program is to compute on the processors */
-    /* For a script that does not seed itself: random, and the same in all
-     * workers of a run. */
-    uint32_t script_seed;
+    struct script_seeds script_seeds;
 };
 
 #define JOIN_VERSION_CAP  32

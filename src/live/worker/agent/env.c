@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
 #define THREADS "OMP_NUM_THREADS"
@@ -61,6 +62,25 @@ prepare_rank(struct err *err)
     return program_env_add_hook(PROGRAM_HOOK_DDP, err);
 }
 
+/* Lets all workers in lockstep begin with the same random numbers.  The Python
+ * processes of the command count themselves in a file, so that each takes
+ * another seed.  That file stays open for as long as this process lives. */
+static int
+share_seeds(const struct program *p, const struct join *j, struct err *err)
+{
+    int fd = memfd_create("ebsp-seeded", MFD_CLOEXEC);
+    char path[64];
+
+    if (fd < 0)
+        return err_errno(err, "memfd_create");
+    str_printf(path, sizeof path, "/proc/%d/fd/%d", (int)getpid(), fd);
+    if (setenv("EBSP_HOOK_SEEDED", path, true) != 0 ||
+        set_count(JOIN_HASH_SEED, j->script_seeds.hashes, true) != 0)
+        return err_nomem(err);
+    return p->joins_trainers ? 0
+                             : program_env_add_hook(PROGRAM_HOOK_SEEDS, err);
+}
+
 static int
 enter(struct program *p, const struct join *j, struct err *err)
 {
@@ -100,12 +120,14 @@ agent_set_environment(struct job *job, const struct join *j, struct err *err)
         set_count("EBSP_RANK", j->rank, true) != 0 ||
         set_count("EBSP_WORKERS", job->workers, true) != 0 ||
         set_count("EBSP_RESTARTS", j->life, true) != 0 ||
-        set_count("EBSP_SCRIPT_SEED", j->script_seed, true) != 0 ||
+        set_count("EBSP_SCRIPT_SEED", j->script_seeds.generators, true) != 0 ||
         set_count("PYTHONUNBUFFERED", 1, true) != 0 ||
         share_processors(job, j) != 0)
         return err_nomem(err);
     if (job->program.is_ddp) /* the script chooses its GPU by LOCAL_RANK */
         return prepare_rank(err);
+    if (job->program.is_lockstep && share_seeds(&job->program, j, err) != 0)
+        return -1;
     if (job->program.joins_trainers &&
         program_env_add_hook(PROGRAM_HOOK_AUTO, err) != 0)
         return -1;
