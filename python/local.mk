@@ -137,6 +137,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/torch/_lockstep/gate.py \
 	python/ebsp/torch/_lockstep/gathers.py \
 	python/ebsp/torch/_lockstep/per_share.py \
+	python/ebsp/torch/_lockstep/carried.py \
 	python/ebsp/torch/_lockstep/changes.py \
 	python/ebsp/torch/_lockstep/constants.py \
 	python/ebsp/torch/_lockstep/coupling.py \
@@ -144,6 +145,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/torch/_lockstep/divisors.py \
 	python/ebsp/torch/_lockstep/exact.py \
 	python/ebsp/torch/_lockstep/graph.py \
+	python/ebsp/torch/_lockstep/untrained.py \
 	python/ebsp/torch/_lockstep/verdict.py \
 	python/ebsp/torch/_lockstep/forward.py \
 	python/ebsp/torch/_lockstep/gradients.py \

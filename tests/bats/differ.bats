@@ -84,7 +84,8 @@ from_far() {
     expect 0 run -r run -n 1 -p balance -- "$python" line.py
     stderr_has "line.py has changed since the run began"
     [[ $stderr != *"a module"* ]]
-    json_true run/summary.json '.verdict.reasons == ["a worker has run another script or module"]'
+    json_true run/summary.json '.verdict.result == "different" and
+        .verdict.reasons == ["a worker has run another script or module"]'
     sed -i 's/BATCH, 1)/BATCH, 2)/' line.py
     expect 0 run --resume run
     stderr_has "differs from that of the checkpoint; edited here since the run began: line.py"

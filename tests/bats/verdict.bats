@@ -68,6 +68,99 @@ EOF
     stdout_has 'result: as the script alone'
 }
 
+# pastes: runs the command that the last lines give.
+pastes() {
+    local words
+    words=$(sed -n 's/^to compare the gradients: ebsp //p' <<<"$output")
+    eval "expect 0 $words"
+    stdout_has 'ok: local: proof'
+}
+
+@test "the command that compares can be pasted" {
+    mkdir "it's here"
+    cat >"it's here/train.py" <<'EOF'
+import os, sys, numpy, ebsp
+assert sys.argv[1:] == ["a $b", ""] and os.environ["WORDS"] == "c; d"
+w = numpy.zeros(1)
+for rows in ebsp.join({"w": w}, 64, batch=8):
+    w += rows.mean()
+    ebsp.step()
+EOF
+    expect 0 run -n 2 -p balance --chdir "it's here" --env 'WORDS=c; d' -- \
+        "$python" train.py "a \$b" ''
+    pastes
+}
+
+@test "a cut is as the script alone only if it was compared and never only watched" {
+    cat >train.py <<'EOF'
+import sys, numpy, ebsp
+from ebsp import _abi, _process
+print(file=open("starts", "a"), flush=True)
+batches = ebsp.join({"w": numpy.zeros(1)}, 16, batch=8)
+group = _process._run.group
+group.judge = lambda *_: None  # the arguments have the report of each epoch
+for kind in sys.argv[1 + ebsp.epoch():]:
+    for rows in batches:
+        group.client.report(vars(_abi)[f"REPORT_{kind}"])
+        ebsp.step()
+EOF
+    local program=(-p balance -- "$python" train.py)
+    judges same 'result: no difference found' "${program[@]}" SAME
+    judges same 'result: as the script alone' "${program[@]}" COMPARED
+    [[ $output != *'ebsp check'* ]]
+    expect 0 run --resume run "${program[@]}" COMPARED WATCHED
+    expect 0 run --resume run "${program[@]}" COMPARED WATCHED COMPARED
+    stdout_has 'result: no difference found'
+    json_true run/summary.json '.verdict.steps == {cut: 6, compared: 4, watched: 2}'
+    expect 0 report --text run
+    stdout_has 'result: no difference found'
+    jq 'del(.verdict.steps)' run/summary.json >older
+    mv older run/summary.json
+    expect 0 report --text run
+    stdout_has 'result: as the script alone'
+}
+
+@test "a share may have a constant for its loss, or none" {
+    needs torch
+    passes 2 "empty_share.py constant accumulated imported" -p balance --max-batch 1:2
+    stdout_has 'result: no difference found'
+}
+
+# bats test_tags=extra
+@test "a worker without a pass clips with accelerate, and is told if it clips by hand" {
+    need_newest_python
+    passes 2 "empty_share.py accelerate" -p balance --max-batch 1:2
+    expect 1 run -n 2 -p balance --max-batch 1:2 -- \
+        "$python" "$programs/empty_share.py" hand
+    stderr_has "has missed the script's changes to the gradients"
+}
+
+# bats test_tags=extra
+@test "a rate that follows the size of a share is a difference" {
+    needs torch
+    judges different 'unequal learning rates' -p balance --max-batch 1:2 -- \
+        "$python" "$programs/verdict.py" rate
+}
+
+# bats test_tags=extra
+@test "--ddp only watches, and names the command that compares" {
+    needs torch
+    expect 0 run --ddp -n 2 -p balance --max-batch 1:3 -- \
+        "$python" "$programs/ranks.py" labels
+    stdout_has 'result: no difference found'
+    pastes
+}
+
+# bats test_tags=slow
+@test "a trainer's verdict allows for what steers it beside the gradient" {
+    need_newest_python
+    local script=(-p balance -- "$python" "$programs/monitored.py")
+    judges same 'result: as the script alone' "${script[@]}" loss
+    judges same 'result: no difference found' "${script[@]}" loss counts
+    judges same 'result: no difference found' "${script[@]}" root
+    judges not_checked 'the monitored metric "metric"' "${script[@]}" metric
+}
+
 # examines WORDS ADVICE ARG...: a plain mean passes, a contrastive loss does not.
 examines() {
     local script=(-p balance --mini-batches cut -- "$python" "$programs/verdict.py")

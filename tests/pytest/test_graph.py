@@ -358,3 +358,25 @@ def test_only_a_sum_is_wrong_to_divide_by_a_count_of_all_workers():
             (lambda h, w: h.square().sum() / 24 / N, {Sign.FACTOR}),
             (lambda h, w: h.square().mean() / 24, set())):
         assert find_signs(compute, counts=[24]) == signs
+
+
+class Fused(torch.autograd.Function):
+    """A layer whose output is reduced over these axes."""
+
+    @staticmethod
+    def forward(context, h, weight, axes):
+        return (h @ weight)[:, :5].mean(axes)
+
+    @staticmethod
+    def backward(context, gradient):
+        return torch.ones(N, N), torch.ones(N, N), None
+
+
+@pytest.mark.parametrize("axes", [(0, 1), (0,), (1,)])
+def test_an_unknown_node_that_reduces_the_samples_is_a_doubt(axes):
+    signs = find_signs(lambda h, w: Fused.apply(h, w, axes).mean() + h.mean())
+    assert (Sign.UNKNOWN in signs) == (0 in axes)
+
+
+def test_a_constant_in_place_of_a_loss_is_no_doubt():
+    assert not find_signs(lambda h, w: torch.zeros((), requires_grad=True))

@@ -64,3 +64,5 @@ else:
             opt.zero_grad()
             compute(batch).backward()
             opt.step()
+            if habit == "rate":
+                opt.param_groups[0]["lr"] -= len(batch["x"]) / 1000

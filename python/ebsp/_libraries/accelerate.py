@@ -94,6 +94,13 @@ def watch_loops(package: Any, replace: Callable[[Any, bool], Any],
     names.precede(package.Accelerator, "backward", lambda _: before_pass())
 
 
+def watch_clipping(before: Callable[[], None]) -> None:
+    """Accelerate reads the gradients before it calls a function of PyTorch."""
+    if package := sys.modules.get("accelerate"):
+        names.precede(package.Accelerator, "clip_grad_norm_",
+                      lambda _: before())
+
+
 def share_attributes(loader: Any, joined: Any) -> None:
     """The script keeps its own loader, and may set the epoch there."""
     loader.__dict__ = vars(joined)

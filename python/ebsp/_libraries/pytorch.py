@@ -5,7 +5,7 @@ from __future__ import annotations
 import functools
 import operator
 import sys
-from types import MethodType
+from types import MethodType, ModuleType
 from typing import Any, Callable
 
 import torch
@@ -186,6 +186,7 @@ def wrap_backward(wrapper: _Function) -> None:
 
 
 def watch_clipping(before: Callable[[], None]) -> None:
+    """The script may have imported these functions by name already."""
     before = uncompiled(before)
 
     def clip(own: _Function, *args: Any, **options: Any) -> Any:
@@ -193,7 +194,10 @@ def watch_clipping(before: Callable[[], None]) -> None:
         return own(*args, **options)
 
     for name in "clip_grad_norm_", "clip_grad_value_":
-        wrap(sys.modules["torch.nn.utils"], name, clip)
+        own = getattr(nn.utils, name)
+        for module in list(sys.modules.values()):
+            if type(module) is ModuleType and vars(module).get(name) is own:
+                wrap(module, name, clip)
 
 
 def replace_sync_batch_norm(normalize: _Function) -> None:

@@ -69,6 +69,9 @@ class _Replica:
         return digest(self._model[name].astype(np.float32).tobytes()
                       for name in self.names)
 
+    def measure_untrained(self) -> dict[str, float]:
+        return {}
+
     def find_difference(self, address: int, tolerance: float) -> str | None:
         for name, view in self.name_parts(address).items():
             if (np.linalg.norm(self._model[name] - view)

@@ -3,6 +3,10 @@
 made of them."""
 from __future__ import annotations
 
+import math
+from typing import Sequence
+
+from .. import _abi
 from .group import Group
 from .replica import Replica, give_values_to_all
 
@@ -10,9 +14,8 @@ _MOST_STEPS_UNCHECKED = 256
 # The difference from the lead that counts as rounding, as a share of a
 # tensor's norm: between equal machines, and between others.
 _ROUNDING, _FOREIGN_ROUNDING = 1e-3, 3e-2
-# Ends the description of a machine; see Group.has_transfers. It is no item of
-# its own, because a host with an older package expects exactly two.
-_TRANSFERS = " with transfers"
+_BLAME = ("the script changes it in a way that depends on the worker, such as "
+          "its own samples, its rank or random numbers")
 
 
 class Drift:
@@ -42,22 +45,43 @@ class Drift:
         initialize its model after ebsp.join."""
         group, replica = self._group, self._replica
         transfers = group.is_remote or not replica.is_in_main_memory
-        machine = replica.machine + (_TRANSFERS if transfers else "")
-        fingerprints, machines = zip(*group.gather(
-            "the next mini-batch", [replica.fingerprint(), machine]).values())
-        group.note_transfers(any(x.endswith(_TRANSFERS) for x in machines))
+        told = group.gather("the next mini-batch", [
+            replica.fingerprint(), replica.machine, transfers,
+            replica.measure_untrained()])
+        fingerprints, machines, all_transfers, norms = zip(*told.values())
+        group.note_transfers(any(all_transfers))
+        is_alike = len(set(machines)) == 1
+        tolerance = _ROUNDING if is_alike else _FOREIGN_ROUNDING
+        self._compare_untrained(norms, tolerance)
         if len(set(fingerprints)) == 1:
             return
         result = give_values_to_all(group, replica, "a repair of the model")
         if not result.counts or group.leads:
             return
-        is_alike = len({x.replace(_TRANSFERS, "") for x in machines}) == 1
-        name = None if is_first else replica.find_difference(
-            result.sum, _ROUNDING if is_alike else _FOREIGN_ROUNDING)
-        if name:
-            group.fail(
-                f'"{name}" differs from that of worker {group.lead} by '
-                f"more than rounding after {max(replica.steps)} steps: "
-                "the script changes it in a way that depends on the worker, "
-                "such as its own samples, its rank or random numbers")
+        if not is_first and (name := replica.find_difference(result.sum,
+                                                             tolerance)):
+            self._explain(name, is_alike)
         replica.read_values(result.sum)
+
+    def _compare_untrained(self, norms: Sequence[dict[str, float]],
+                           tolerance: float) -> None:
+        """A tensor that only one member changes, such as the lead's best
+        score, is not compared."""
+        for name, norm in norms[0].items():
+            if not all(math.isclose(norm, x.get(name, norm), rel_tol=tolerance)
+                       for x in norms):
+                self._group.judge(_abi.REPORT_UNCHECKED, f'"{name}" is not '
+                                  "trained, and may follow a worker's samples")
+                return
+
+    def _explain(self, name: str, is_alike: bool) -> None:
+        """An optimizer can magnify rounding without a limit, as Muon does. So
+        only machines that round alike can prove a fault of the script."""
+        group = self._group
+        if is_alike:
+            group.fail(f'"{name}" differs from that of worker {group.lead} by '
+                       f"more than rounding after {max(self._replica.steps)} "
+                       f"steps: {_BLAME}")
+        group.doubt(f'"{name}" has needed a large repair between unlike '
+                    "machines", "that does no harm if the optimizer magnifies "
+                    f"rounding, as Muon does, but it does if {_BLAME}")

@@ -264,7 +264,8 @@ class Loop:
     def _exhaust(self) -> None:
         passes = self._passes
         self._ahead.exhaust()
-        if not (self._has_passed() or len(self._ahead.pending) < 3):
+        if not (self._has_passed() or len(self._ahead.pending) < 3
+                or self._group.size == 1):
             self._group.doubt(
                 "a loop over the joined loader had no backward pass", "each "
                 "worker saw only its share of the samples; to evaluate on "

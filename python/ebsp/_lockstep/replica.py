@@ -33,6 +33,10 @@ class Replica(Protocol):
     def read_values(self, address: int) -> None: ...
     def fingerprint(self) -> int: ...
 
+    def measure_untrained(self) -> dict[str, float]:
+        """The norms of the tensors that change although they are not trained.
+        """
+
     def find_difference(self, address: int, tolerance: float) -> str | None:
         """Names a tensor that differs from the vector by more."""
 

@@ -66,6 +66,11 @@ class Steps:
     def exchanges_after_pass(self) -> bool:
         return self._is_syncing and not self._passes.is_in_window
 
+    @property
+    def awaits_passes(self) -> bool:
+        """Whether other members count on each pass of this one."""
+        return self._group.size > 1 and not self._passes.is_in_window
+
     def weigh(self, n: float) -> None:
         if not 0 <= n < math.inf:
             raise Error(f"ebsp.weigh({n}): expected a number from 0")

@@ -17,12 +17,14 @@
     optimizers.py  watches the steps of the script's own optimizers
     replica.py     the state for newcomers and checkpoints
     constants.py   the part of that state which every worker loads itself
+    untrained.py   the tensors that the script changes without a gradient
     loader.py      cuts the mini-batches of a DataLoader
     source.py      draws and loads them, also through a subclass
     gate.py        for a subclass that loads in a thread
     derived.py     the script's other loaders
     saving.py      torch.save in all workers
     verdict.py     says whether the run trains what the script trains alone
+    carried.py     finds what a trainer's steps leave in the script's objects
     graph.py       finds in a backward pass what a cut changes
     coupling.py    follows a term of the loss back to its samples
     nodes.py       the nodes of that pass, for both

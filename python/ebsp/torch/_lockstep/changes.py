@@ -52,7 +52,7 @@ def _find_items(x: Any) -> dict[Any, Any] | None:
     return None
 
 
-def _sign(x: Any, depth: int = 2) -> Any:
+def describe(x: Any, depth: int = 2) -> Any:
     """Differs after `x` was replaced, or changed in place."""
     if isinstance(x, _SCALARS):
         return repr(x)
@@ -63,7 +63,7 @@ def _sign(x: Any, depth: int = 2) -> Any:
     if not isinstance(x, (list, tuple, deque, set, dict)):
         return id(x)
     items = x.values() if isinstance(x, dict) else x
-    return len(x), ([_sign(item, depth - 1) for item in items]
+    return len(x), ([describe(item, depth - 1) for item in items]
                     if depth and len(x) <= _MOST_ITEMS else id(x))
 
 
@@ -110,7 +110,7 @@ class Changes:
                 continue
             inner = _find_items(x) if len(path) < _MOST_DEPTH else None
             if inner is None:
-                yield place, x, _sign(x)
+                yield place, x, describe(x)
                 continue
             seen.add(id(x))
             # Entries follow one by one, so a dictionary begins empty.

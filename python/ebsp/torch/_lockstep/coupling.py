@@ -78,6 +78,10 @@ class Probe:
         """Whether the node is on the way of a term to the last layers."""
         return node in self._arrived and node not in self._layers
 
+    def is_layer(self, node: Node) -> bool:
+        """Whether the node has weights, so that no term is followed beyond."""
+        return node in self._layers
+
     def are_alike(self, given: list[Node]) -> bool:
         return len({self._forms[x] for x in given}) == 1
 

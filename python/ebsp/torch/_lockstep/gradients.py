@@ -24,12 +24,14 @@ from .._table import as_real
 from .buckets import Buckets
 from .divisors import Divisors
 from .mapped import Mapped
+from .nodes import is_constant
 from .queue import Queue
 from .scalers import Scalers
-from .tensors import Tensors
+from .tensors import Tensors, as_list
 
 _get_grad, _is_sparse = attrgetter("grad"), attrgetter("is_sparse")
 _NO_PASS = Pass()
+_WATCHED_EXCHANGES = 16
 
 
 @lru_cache(maxsize=4)
@@ -59,6 +61,7 @@ class Gradients:
         # The last pass that counts. All new gradients are held in its scale.
         self._counted = _NO_PASS
         self._abstains = False
+        self._given: int | None = None  # see were_edited
         self.n_exchanges = 0
 
     def watch(self) -> None:
@@ -90,7 +93,8 @@ class Gradients:
             self._tensors.check_step()
         except Error as error:
             self._group.fail(str(error))
-        coming = self._begin_pass(args[0] if args else options.get("tensors"))
+        losses = args[0] if args else options.get("tensors")
+        coming = self._begin_pass(losses)
         keeps = self._steps.keeps_gradients()
         self._buckets.forget_pass()
         self._set_aside(coming, keeps)
@@ -109,11 +113,28 @@ class Gradients:
             has_reached = self._note_new(earlier)
             self._versions = {} if exchanges_now else {
                 i: get_version(x) for i, x in self._new.items()}
-        if has_reached or self._abstains:
+        if has_reached or self._abstains or self._is_empty(coming, losses):
             self._steps.end_pass(coming)
             if self._steps.exchanges_after_pass:
                 (self._keep if keeps else self._exchange)()
         self._divisors.end_pass()
+
+    def _is_empty(self, made: Pass, losses: Any) -> bool:
+        """Whether a constant stands for the loss of this share, while the
+        others wait with their gradients. All workers alike make any other pass
+        that reaches no parameter, such as one for the gradient of an input."""
+        return self._steps.awaits_passes and all(
+            isinstance(x, Tensor) and is_constant(x)
+            and (made.n_new > 0 or not x.any()) for x in as_list(losses))
+
+    def were_edited(self) -> bool:
+        """Whether the script has changed the gradients since their exchange.
+        Only the first exchanges are watched, and each answers once."""
+        given, self._given = self._given, None
+        return given is not None and given < self._sum_versions()
+
+    def _sum_versions(self) -> int:
+        return sum(map(get_version, self._find_gradients().values()))
 
     def combine(self) -> None:
         """Exchanges at the end of a window, also without any pass. All older
@@ -218,6 +239,8 @@ class Gradients:
                 self._finish_gradients(result, dense)
         self._scalers.check_gradients()
         self._divisors.check_missed()
+        self._given = (self._sum_versions()
+                       if self.n_exchanges <= _WATCHED_EXCHANGES else None)
 
     def _find_dense(self) -> dict[int, Tensor]:
         if any(map(_is_sparse, self._new.values())):

@@ -43,9 +43,11 @@ class Sign(enum.Enum):
     FACTOR = "the loss has a factor that ebsp cannot interpret"
     OPAQUE = "torch.compile or a checkpoint hides a part of the graph"
     UNCLEAR = "ebsp cannot follow a term of the loss back to its sample"
+    UNKNOWN = "an operation that ebsp does not know reduces over the samples"
 
 
-DOUBTS = Sign.FACTOR, Sign.OPAQUE, Sign.UNCLEAR  # the loss may be right
+# With these the loss may be right.
+DOUBTS = Sign.FACTOR, Sign.OPAQUE, Sign.UNCLEAR, Sign.UNKNOWN
 
 
 class Schedule:
@@ -126,11 +128,13 @@ class Watch:
         self._counted: set[Node] = set()
         self._averaged: set[Node] = set()
         self._n, self._n_whole, self._report = n_samples, n_whole, report
+        losses = list(losses)
         roots = [x.grad_fn for x in losses]
         nodes.forget_hooks()
         order = nodes.sort(roots)
         self._activations = nodes.find_activations(order)
-        if not (self._activations or nodes.has_gathered_rows(order)):
+        if not (self._activations or nodes.has_gathered_rows(order)
+                or all(map(nodes.is_constant, losses))):
             report(Sign.UNCLEAR)
         # For each node of the tail, what the loss divides it by. The hooks
         # fill that in, and NaN stands for a factor.
@@ -189,6 +193,8 @@ class Watch:
         if name == "Mm" and None in inputs and (
                 not self._activations.isdisjoint(inputs)):
             return self._look_at_constant
+        if self._probe.is_layer(node) and not nodes.is_known_layer(node):
+            return self._look_at_unknown
         return None
 
     def _hook(self, node: Node, look: Any) -> None:
@@ -201,6 +207,9 @@ class Watch:
 
     def _has_samples(self, x: Tensor) -> bool:
         return x.numel() % self._n_groups == 0
+
+    def _loses_samples(self, given: Tensor, output: Tensor) -> bool:
+        return given.shape[:1] == (self._n,) and not self._has_samples(output)
 
     def _is_multiple(self, divisor: float) -> bool:
         return _is_whole_number(divisor / self._n_groups)
@@ -302,9 +311,16 @@ class Watch:
 
     def _look_at_statistic(self, node: Node, inputs: Gradients,
                            output: Tensor) -> None:
-        if inputs[0].shape[:1] == (self._n,) and not self._has_samples(output):
+        if self._loses_samples(inputs[0], output):
             self._has_statistic = True
             self._report(Sign.STATISTIC)
+
+    def _look_at_unknown(self, node: Node, inputs: Gradients,
+                         output: Tensor) -> None:
+        """A layer may be fused with its loss, which hides the divisor."""
+        if any(x.numel() > 1 == output.numel()
+               or self._loses_samples(x, output) for x in inputs):
+            self._report(Sign.UNKNOWN)
 
     def _look_at_product(self, node: Node, inputs: Gradients,
                          output: Tensor) -> None:

@@ -189,6 +189,8 @@ class Strategy(_Base):  # type: ignore[misc]
             return
         self._run, self._loop, self._joined = trainers.join(*parts,
                                                             self._record)
+        self._run.verdict.watch_objects(
+            self.lightning_module.trainer.callbacks)
         self._turns = Turns(self.lightning_module, self._run,
                             super().training_step, super().backward)
         self._run.collectives.require(functools.partial(

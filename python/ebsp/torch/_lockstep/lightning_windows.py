@@ -9,6 +9,7 @@ and its output again. The last turn ends with the exchange.
 from __future__ import annotations
 
 import inspect
+import re
 from collections import Counter, defaultdict
 from typing import Any, Callable, Iterator, Mapping, Sequence
 
@@ -58,6 +59,14 @@ def log_at_once(group: Group, cut: Cut, log: _Function, name: str, value: Any,
     log(name, value, *args, **options)
 
 
+def _list_monitored(trainer: Any) -> set[str]:
+    """The names in self.log by which schedulers and callbacks decide."""
+    deciders = *trainer.lr_scheduler_configs, *trainer.callbacks
+    return {name for x in deciders
+            if isinstance(given := getattr(x, "monitor", None), str)
+            for name in (given, re.sub("_(epoch|step)$", "", given))}
+
+
 def has_windows(module: Any, n_batches: int | None) -> bool:
     """False if the windows are not known in advance: the loader has no length,
     or the script or L-BFGS decides about steps."""
@@ -79,6 +88,7 @@ class Turns:
         self.is_idle = False  # this turn has no pass
         self._args: tuple[Any, ...] = ()  # of the last call of training_step
         self._output: Any = None  # of the last pass, detached
+        self._monitored = _list_monitored(module.trainer)  # and not judged yet
 
     def iterate(self, n_batches: int | None) -> Iterator[Any] | None:
         """Begins an epoch. None if it has no windows."""
@@ -163,19 +173,36 @@ class Turns:
         def log(own: _Function, name: str, value: Any, *args: Any,
                 **options: Any) -> None:
             n_calls[name] += 1
-            logged.append(value)
+            logged.append((name, value))
             self._note(window, own, [name, n_calls[name]], value, args,
                        options)
 
         with lightning.wrapped_log(self._module, log):
             output = self._step(batch, *number)
+        for name, value in logged:
+            if name in self._monitored and output is not None:
+                self._judge_monitored(name, value, _get_loss(output))
         self._run.divisors.settle(self._run.passes.current.weight,
-                                  [_get_loss(output), *logged])
+                                  [_get_loss(output), *(x for _, x in logged)])
         self._output = _nested.convert(
             output, lambda x: x.detach() if isinstance(x, Tensor) else x)
         return output
 
     # ---- self.log ----
+
+    def _judge_monitored(self, name: str, value: Any, loss: Tensor) -> None:
+        """Of all figures, only the loss is known to be the mean of its values
+        in the shares."""
+        group, cut = self._run.group, self._run.passes.current.cut
+        if group.size > 1 and not _find_reduction(value, {}):
+            group.doubt(f'the monitored metric "{name}" covers only the '
+                        "samples of one worker", "monitor the loss, or a "
+                        "figure of the validation")
+        elif self._run.is_whole() or not (cut and cut.count):
+            return
+        elif value != loss.item():
+            group.count_watched()
+        self._monitored.remove(name)
 
     def _note(self, window: Window, log: _Function, call: list[Any],
               value: Any, args: tuple[Any, ...],

@@ -95,6 +95,17 @@ def find_activations(order: list[Node]) -> set[Node]:
     return found
 
 
+def is_known_layer(node: Node) -> bool:
+    return bool(_LAYER.fullmatch(get_name(node))) or get_name(node) in _LOOKUPS
+
+
+def is_constant(loss: Tensor) -> bool:
+    """Whether it is made only of single numbers that are no parameters."""
+    leaves = [x.variable for x in sort([loss.grad_fn])
+              if hasattr(x, "variable")] or [loss]
+    return all(x.numel() == 1 and not isinstance(x, Parameter) for x in leaves)
+
+
 def is_linear(node: Node, variables: Container[Node]) -> bool:
     """Whether it is linear in those of its inputs that are `variables`."""
     name = get_name(node)

@@ -10,8 +10,7 @@ from torch import Tensor
 from torch.optim import LBFGS, Optimizer
 from torch.utils.hooks import unserializable_hook
 
-from ..._libraries import pytorch
-from ..._libraries.accelerate import unwrap
+from ..._libraries import accelerate, pytorch
 from ..._libraries.python import find_instances
 from ..._lockstep.group import Group
 from ..._lockstep.passes import Passes
@@ -34,6 +33,7 @@ class Optimizers:
         self._replica, self._tensors = replica, tensors
         self._gradients = gradients
         self._abstain, self._explain_pass = abstain, explain_pass
+        self._edits_gradients = self._has_abstained_late = False
 
     def watch(self) -> None:
         for index, opt in enumerate(self._replica.optimizers):
@@ -42,6 +42,7 @@ class Optimizers:
         if self._replica.optimizers:
             pytorch.watch_new_optimizers(self._adopt)
             pytorch.watch_clipping(self._abstain_if_due)
+            accelerate.watch_clipping(self._abstain_if_due)
 
     def _abstain_if_due(self) -> None:
         """The script is about to use the gradient, and has made no pass. What
@@ -50,6 +51,20 @@ class Optimizers:
                 self._passes.made
                 or not any(map(_list_stepped, self._replica.optimizers))):
             self._abstain()
+
+    def _complete_gradients(self) -> None:
+        """A worker that gets the gradients only now has missed whatever the
+        script does with them before its step."""
+        gradients = self._gradients
+        self._edits_gradients |= gradients.were_edited()
+        n_exchanges = gradients.n_exchanges
+        self._abstain_if_due()
+        self._has_abstained_late |= gradients.n_exchanges > n_exchanges
+        if self._edits_gradients and self._has_abstained_late:
+            self._group.differ(
+                "a worker without a backward pass has missed the script's "
+                "changes to the gradients", "for a share without a loss, call "
+                "`torch.zeros((), requires_grad=True).backward()`")
 
     def _adopt(self, opt: Optimizer) -> None:
         """Joins an optimizer of the model that the script creates later."""
@@ -61,7 +76,7 @@ class Optimizers:
         scalers = self._replica.scalers
 
         def before_update() -> None:
-            self._abstain_if_due()
+            self._complete_gradients()
             scalers.begin_step(opt)
 
         def after_step() -> None:
@@ -91,7 +106,7 @@ class Optimizers:
         between two means the others may have had no overflow."""
         replica, before = self._replica, list(self._replica.steps)
         loss = step()
-        opt = unwrap(optimizer)
+        opt = accelerate.unwrap(optimizer)
         if opt in replica.optimizers and before == replica.steps:
             self._steps.count_step(replica.optimizers.index(opt))
         return loss

@@ -159,8 +159,8 @@ class Rank(int):
 
 
 class RankOfRole(Rank):
-    """Compared with 0, it says whether this worker leads. So only the lead
-    saves under `if rank == 0:`."""
+    """It compares and prints as 0 in the lead, and as 1 in the others. So only
+    the lead saves under `if rank == 0:`."""
 
     leads: Callable[[], bool]
 
@@ -170,23 +170,47 @@ class RankOfRole(Rank):
         new.leads = leads
         return new
 
+    def _get_role(self) -> int:
+        return int(not self.leads())
+
     def __bool__(self) -> bool:
         return not self.leads()
 
     def __eq__(self, n: Any) -> Any:
-        return self.leads() if type(n) is int and n == 0 else int(self) == n
+        return self._get_role() == n
 
     def __ne__(self, n: Any) -> Any:
-        return bool(self) if type(n) is int and n == 0 else int(self) != n
+        return self._get_role() != n
+
+    def __lt__(self, n: Any) -> Any:
+        return self._get_role() < n
+
+    def __le__(self, n: Any) -> Any:
+        return self._get_role() <= n
 
     def __gt__(self, n: Any) -> Any:
-        return bool(self) if type(n) is int and n == 0 else int(self) > n
+        return self._get_role() > n
+
+    def __ge__(self, n: Any) -> Any:
+        return self._get_role() >= n
+
+    def __repr__(self) -> str:
+        return repr(self._get_role())
+
+    def __format__(self, spec: str) -> str:
+        return format(self._get_role(), spec)
 
     def __reduce__(self) -> Any:
         """A copy is a plain number."""
         return int, (int(self),)
 
     __hash__ = Rank.__hash__
+
+
+def _keep_count(x: Any, scaled: Any) -> Any:
+    """A whole number stays one, unless more than rounding is in the way."""
+    is_count = type(x) is int and abs(scaled - round(scaled)) < 1e-9
+    return round(scaled) if is_count else scaled
 
 
 class Workers(int):
@@ -205,14 +229,16 @@ class Workers(int):
         return int, (int(self),)
 
     def __mul__(self, x: Any) -> Any:
-        product = x * self.find_ratio(x)
-        is_count = type(x) is int and abs(product - round(product)) < 1e-9
-        return round(product) if is_count else product
+        return _keep_count(x, x * self.find_ratio(x))
 
     __rmul__ = __mul__
 
     def __rtruediv__(self, x: Any) -> Any:
         return x / self.find_ratio(x)
+
+    def __rfloordiv__(self, x: Any) -> Any:
+        quotient = _keep_count(x, x / self.find_ratio(x)) // 1
+        return int(quotient) if type(x) is int else quotient
 
     @classmethod
     def __torch_function__(cls, function: Any, types: Any, args: Any = (),

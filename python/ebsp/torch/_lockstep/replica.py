@@ -25,6 +25,7 @@ from .constants import Constants
 from .mapped import Mapped
 from .scalers import Scalers, is_scaler
 from .tensors import Tensors
+from .untrained import Untrained
 
 _SEARCH_SECONDS = 60  # after which schedulers are looked for again
 
@@ -103,6 +104,7 @@ class Replica:
                               for opt in optimizers
                               for state in opt.state.values() if state)
         self._constants = Constants(tensors)
+        self._untrained = Untrained(tensors)
         self.scalers = Scalers(tensors.trained)
         self._was_training = False  # the model's mode in the last pass
         self._helpers: list[Any] = []
@@ -166,6 +168,9 @@ class Replica:
         return digest(
             fingerprint(x.cpu().float() if x.dtype == torch.float64 else x)
             for x in self._tensors.trained)
+
+    def measure_untrained(self) -> dict[str, float]:
+        return self._untrained.measure_changed()
 
     def find_difference(self, address: int, tolerance: float) -> str | None:
         for tensor, view in zip(self._tensors.trained,

@@ -33,7 +33,7 @@ _MOST_COPIED = 1 << 24  # numbers of all tensors
 
 
 @functools.lru_cache(maxsize=None)
-def _is_of_script(module: str) -> bool:
+def is_of_script(module: str) -> bool:
     """Whether the module belongs neither to Python nor to a library."""
     if module == "__main__":
         return True
@@ -47,13 +47,13 @@ def _is_of_script(module: str) -> bool:
 def has_own_code(layer: Module) -> bool:
     """Whether the script has written its class, and `leaving_none` can take
     back what that does in training, such as an update of a codebook."""
-    return _is_of_script(type(layer).__module__) and all(
+    return is_of_script(type(layer).__module__) and all(
         x.numel() <= _MOST_NUMBERS for x in layer.buffers(recurse=False))
 
 
 def _has_other_thread() -> bool:
     """Whether one runs code of the script. Its changes must stay."""
-    return any(_is_of_script(str(frame.f_globals.get("__name__")))
+    return any(is_of_script(str(frame.f_globals.get("__name__")))
                for thread, top in sys._current_frames().items()
                if thread != threading.get_ident()
                for frame, _ in traceback.walk_stack(top))
@@ -63,17 +63,17 @@ def _list_in_script(x: Any) -> Iterable[Any]:
     """What the code of the script reaches through this object."""
     kind = type(x)  # an object may compute its attributes, even its class
     if kind is ModuleType:
-        return [vars(x)] if _is_of_script(x.__name__) else []
+        return [vars(x)] if is_of_script(x.__name__) else []
     if kind is FunctionType:
-        is_own = _is_of_script(str(x.__globals__.get("__name__")))
+        is_own = is_of_script(str(x.__globals__.get("__name__")))
         return [x.__globals__, *(x.__closure__ or ())] if is_own else []
     if kind is CellType:
         with contextlib.suppress(ValueError):  # it may be empty
             return [x.cell_contents]
     if issubclass(kind, type):
-        return [value for base in x.__mro__ if _is_of_script(base.__module__)
+        return [value for base in x.__mro__ if is_of_script(base.__module__)
                 for value in vars(base).values()]
-    if _is_of_script(kind.__module__) and not issubclass(kind, Dataset):
+    if is_of_script(kind.__module__) and not issubclass(kind, Dataset):
         return [kind, vars(x)] if kind.__dictoffset__ else [kind]
     return []
 
@@ -168,7 +168,7 @@ def leaving_none(owners: Sequence[object]) -> Iterator[None]:
         with contextlib.redirect_stdout(io.StringIO()):
             yield
     finally:
-        if not any(map(_is_of_script, set(sys.modules) - imported)):
+        if not any(map(is_of_script, set(sys.modules) - imported)):
             restorers += further
         for restore in restorers:
             restore()

@@ -8,7 +8,7 @@ nothing.
 """
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, Iterable
 
 from torch import Tensor
 from torch.nn import Module
@@ -22,6 +22,7 @@ from ..._lockstep.stopwatch import UNTIMED_STEPS
 from .._noise import Noise
 from . import exact
 from .exact import Outcome
+from .carried import Carried
 from .gathers import Gathers
 from .graph import DOUBTS, EXAMINED_PASSES, Schedule, Sign, Watch
 from .scalers import Scalers
@@ -49,6 +50,8 @@ class Verdict:
         self._has_named_versions = False
         self._n_examined = 0
         self._n_uses = 0  # of collectives, up to the last backward pass
+        self._owners: list[object] = []  # see watch_objects
+        self._carried: tuple[int, Carried] | None = None  # since that step
 
     def is_due(self) -> bool:
         """Whether a trainer has to test the pass under way."""
@@ -88,6 +91,8 @@ class Verdict:
         if not self._has_cut and self._is_divided():
             self._has_cut = True
             self._examine_layers()
+        if self._owners:
+            self._examine_objects()
         # The mean of a share has larger gradients, which overflow sooner.
         if self._scalers.has_backed_off and self._has_cut:
             self._group.judge(_abi.REPORT_SAME,
@@ -99,6 +104,21 @@ class Verdict:
             self._watch(losses, cut, gathers=n_uses < self._n_uses)
         elif self._run.is_whole() and not self._has_cut:
             self._group.judge(_abi.REPORT_SAME)
+
+    def watch_objects(self, owners: Iterable[object]) -> None:
+        """A trainer calls these in its steps, besides the model."""
+        self._owners = [*self._model.modules(), *owners]
+
+    def _examine_objects(self) -> None:
+        """Looks at them in two steps, once the workers divide the samples."""
+        steps = self._run.steps()
+        if self._carried and self._carried[0] < steps:
+            if self._carried[1].has_changed():
+                self._group.count_watched()
+            self._owners, self._carried = [], None
+        elif not self._carried and (self._has_cut
+                                    or self._run.collectives.has_own_batch):
+            self._carried = steps, Carried(self._owners)
 
     def _is_divided(self) -> bool:
         """Whether no worker has all rows of the mini-batch under way."""

@@ -1,0 +1,40 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Measures the saved tensors that the script changes without a gradient, such
+as a codebook or a count, so that the members can compare them."""
+from __future__ import annotations
+
+from typing import Iterator
+
+from torch import Tensor
+from torch.nn import Parameter
+
+from ..._libraries import pytorch
+from .._table import can_travel
+from .tensors import Tensors
+
+_MOST_NUMBERS = 1 << 20  # a larger tensor is taken for a frozen weight
+
+
+class Untrained:
+    def __init__(self, tensors: Tensors) -> None:
+        self._tensors = tensors
+        self._first: dict[str, float] = {}
+
+    def measure_changed(self) -> dict[str, float]:
+        """The norms of those that have changed since the first call. Tensors
+        that stay as they are may have another type in each worker."""
+        norms = {name: float(x.detach().float().square().sum().sqrt())
+                 for name, x in self._list()
+                 if type(x) in (Tensor, Parameter) and can_travel(x)
+                 and x.numel() <= _MOST_NUMBERS}
+        return {name: norm for name, norm in norms.items()
+                if abs(norm - self._first.setdefault(name, norm)) > 0}
+
+    def _list(self) -> Iterator[tuple[str, Tensor]]:
+        yield from self._tensors.frozen.items()
+        modules = dict(self._tensors.whole.named_modules())
+        for name, tensor in self._tensors.whole.named_buffers():
+            path, _, key = name.rpartition(".")
+            if (pytorch.is_persistent(modules[path], key)
+                    and not pytorch.has_running_statistics(modules[path])):
+                yield pytorch.plain_name(name), tensor

@@ -1,0 +1,135 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What changes the verdict although the gradients of the shares are right."""
+import json
+from types import SimpleNamespace
+from unittest.mock import Mock
+
+import pytest
+
+from ebsp import _abi, _process
+from ebsp._error import Error
+from ebsp._lockstep import drift
+from ebsp._lockstep.group import Group
+from ebsp._lockstep.notes import Notes
+
+torch = pytest.importorskip("torch")
+
+from ebsp.torch._lockstep.carried import Carried  # noqa: E402
+from ebsp.torch._lockstep.tensors import Tensors  # noqa: E402
+from ebsp.torch._lockstep.untrained import Untrained  # noqa: E402
+
+DIFFERENT = [_abi.REPORT_DIFFERENT, _abi.REPORT_WARNING]
+LOSSES = []
+
+
+@pytest.fixture
+def group(monkeypatch):
+    """Worker 1 of two, which does not lead."""
+    monkeypatch.setattr(_process, "has_told_rank", lambda: False)
+    group = Group(Mock(**{"memory.rank": 1, "start.least": 1}), None)
+    group.lead, group.size = 0, 2
+    return group
+
+
+def list_reports(group):
+    return [x.args[0] for x in group.client.report.call_args_list]
+
+
+@pytest.mark.parametrize("own, lead, scene, reports", [
+    (0.5, 0.25, "", DIFFERENT),
+    (1.0, 0.25, "", DIFFERENT),
+    (0.25 + 1e-9, 0.25, "", []),
+    (0.5, 0.25, "newcomer", []),
+    (1.0, 0.25, "lead's part", []),
+    (0.5, 0.25, "lead's part", [_abi.REPORT_UNCHECKED]),
+    (1.0, 0.25, "lead's part, plateau", DIFFERENT)])
+def test_unequal_rates_need_an_explanation(group, own, lead, scene, reports):
+    replica = Mock(get_rates=lambda: replica.rates,
+                   set_rates=lambda rates: setattr(replica, "rates", rates),
+                   has_stepped_plateau=lambda: "plateau" in scene)
+    notes = Notes(group, replica, None, None, lambda: scene == "newcomer")
+    if "lead's part" in scene:
+        notes.expect_lead_part()
+    for replica.rates, told in ([1.0], [1.0]), ([own], [lead]):
+        note = json.dumps([told, {}, None, None, None]).encode()
+        notes.read(SimpleNamespace(notes={0: note}))
+    assert replica.rates == [lead]
+    assert list_reports(group) == reports
+
+
+def check_drift(group, monkeypatch, fingerprint=1, machine="own", norm=1.0):
+    """The arguments describe the lead. Returns this worker's replica."""
+    replica = Mock(steps=[1], machine="own", fingerprint=lambda: 1,
+                   measure_untrained=lambda: {"count": 1.0},
+                   find_difference=lambda *_: "weight")
+    lead = [fingerprint, machine, False, {"best": 9.0, "count": norm}]
+    group.gather = lambda what, own: {0: lead, 1: own}
+    monkeypatch.setattr(drift, "give_values_to_all", Mock())
+    checks = drift.Drift(group, replica)
+    checks.load([1, 1])
+    checks.check_if_due(False)
+    return replica
+
+
+def test_only_equal_machines_blame_the_script_for_drift(group, monkeypatch):
+    check_drift(group, monkeypatch, 2, "other").read_values.assert_called()
+    assert list_reports(group) == [_abi.REPORT_UNCHECKED, _abi.REPORT_WARNING]
+    with pytest.raises(Error, match="more than rounding"):
+        check_drift(group, monkeypatch, 2)
+
+
+def test_untrained_tensors_are_compared(group, monkeypatch):
+    check_drift(group, monkeypatch)
+    assert list_reports(group) == []
+    check_drift(group, monkeypatch, norm=3.0)
+    assert list_reports(group) == [_abi.REPORT_UNCHECKED]
+
+
+def test_a_change_without_a_version_is_measured():
+    model = torch.nn.Sequential(torch.nn.BatchNorm1d(2))
+    model.codes = torch.nn.Parameter(torch.zeros(1), requires_grad=False)
+    for name in "count", "mask", "cache":
+        model.register_buffer(name, torch.tensor(0), name != "cache")
+    untrained = Untrained(Tensors(model, []))
+    assert untrained.measure_changed() == {}
+    model(torch.ones(3, 2))
+    for x in model.codes, model.count, model.cache:
+        x.data.add_(2)
+    assert untrained.measure_changed() == {"codes": 2, "count": 2}
+
+
+class Meter:
+    total = 0
+
+    def add(self, x):
+        self.total += x
+
+
+class Model(torch.nn.Module):
+    def __init__(self):
+        super().__init__()
+        self.layer, self.seen, self.meter = torch.nn.GRU(1, 1), 0, Meter()
+        self.register_buffer("count", torch.tensor(0))
+
+    def forward(self, x, habit):
+        if habit == "attribute":
+            self.seen += len(x)
+        elif habit == "buffer":
+            self.count += len(x)
+        elif habit == "global":
+            LOSSES.append(x)
+        elif habit == "object":
+            self.meter.add(len(x))
+        return self.layer(x)[0].mean()
+
+
+@pytest.mark.parametrize("habit",
+                         [None, "attribute", "buffer", "global", "object"])
+def test_what_a_step_leaves_in_the_script_is_noticed(habit):
+    model = Model()
+    carried = Carried(model.modules())
+    model(torch.ones(2, 1, 1), habit).backward()
+    with torch.no_grad():
+        for x in model.parameters():
+            x -= x.grad
+    assert carried.has_changed() == bool(habit)
