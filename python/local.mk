@@ -65,6 +65,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_lockstep/arrays.py \
 	python/ebsp/_lockstep/broadcasts.py \
 	python/ebsp/_lockstep/claims.py \
+	python/ebsp/_lockstep/collation.py \
 	python/ebsp/_lockstep/collectives.py \
 	python/ebsp/_lockstep/cuts.py \
 	python/ebsp/_lockstep/drift.py \
@@ -78,6 +79,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_lockstep/group.py \
 	python/ebsp/_lockstep/kept.py \
 	python/ebsp/_lockstep/link.py \
+	python/ebsp/_lockstep/loading.py \
 	python/ebsp/_lockstep/local.py \
 	python/ebsp/_lockstep/loop.py \
 	python/ebsp/_lockstep/means.py \
@@ -130,6 +132,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/torch/_dealt/table.py \
 	python/ebsp/torch/_dealt/watch.py \
 	python/ebsp/torch/_generators.py \
+	python/ebsp/torch/_layout.py \
 	python/ebsp/torch/_loaders.py \
 	python/ebsp/torch/_lockstep/__init__.py \
 	python/ebsp/torch/_lockstep/batch_norm.py \
@@ -175,6 +178,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/torch/_proof.py \
 	python/ebsp/torch/_seed.py \
 	python/ebsp/torch/_sketch.py \
+	python/ebsp/torch/_survey.py \
 	python/ebsp/torch/_table.py \
 	python/ebsp/transformers.py \
 	python/ebsp/py.typed

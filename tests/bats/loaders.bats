@@ -53,3 +53,20 @@ runs() {
         "$python" "$programs/loaders.py" unjoined
     [[ $output == *"the loop at loaders.py:"*"$said"* ]]
 }
+
+# collates CASE: with other shares in every round.
+collates() {
+    needs torch
+    passes 2 "collators.py $1" -p "$EBSP_BUILDDIR/tests/tools/restless.so"
+}
+
+@test "padding and mixup in a collator give the model of the script alone" {
+    collates mixed
+}
+
+# bats test_tags=extra
+@test "so they do in a loader's processes, and in streams" {
+    collates processes
+    collates stream
+    collates stream_process
+}

@@ -165,5 +165,6 @@ def test_a_stream_with_its_own_collate_function_is_pinned(pins):
             mock.patch.object(loader, "StreamFeed") as feed, \
             mock.patch.object(pytorch, "pin_batch", lambda x: ["pinned", x]):
         loader.make_feed(own, None, None, None)
-        collate = feed.call_args[0][3]
-        assert collate([1, 2]) == (["pinned", 3] if pins else 3)
+        collator = feed.call_args[0][3]
+        assert collator.collate(collator([1, 2]), range(2)) == (
+            ["pinned", 3] if pins else 3)

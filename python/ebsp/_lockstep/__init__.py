@@ -33,6 +33,8 @@ part itself writes its attributes.
     files.py       files that several workers write
     claims.py      which files the living workers of this machine write
     feeds.py       the same mini-batches in all workers
+    collation.py   whether a share is sliced from the whole, or loaded apart
+    loading.py     the random numbers with which all load the whole
     epochs.py      where the run is, and which epochs a newcomer skips
     passes.py      a backward pass, and those that an exchange stands for
     stopwatch.py   the times that a step reports

@@ -86,6 +86,10 @@ class Cut:
     source: Any = None  # what ebsp.share was given, or a stream has yielded
     is_whole: bool = False  # the other ranks make no pass for it
     is_redone: bool = False  # its window computes what a lost member leaves
+    # The collated mini-batch, while further rows may be sliced from it.
+    whole: Any = field(default=None, compare=False)
+    is_padded: bool = False  # the own rows, to the length of other ones
+    avoided: int = 0  # see Cutter.avoid
 
     @property
     def n_rows(self) -> int:

@@ -6,18 +6,22 @@ import ctypes
 import functools
 import itertools
 from collections import deque
+from dataclasses import replace
 from typing import Any, Callable, Iterable, Iterator, Protocol
 
 from .. import _nested, _tree
 from .._digest import digest
 from .._error import Error
 from .._generators import Generators
+from .collation import Collation, Slicer
 from .cuts import Cut, Plan, make_key
 from .group import Group
+from .loading import CommonNumbers, States
 
 # Lists that stay after their mini-batch was taken, for a newcomer to a loop
 # that reads ahead.
 _KEPT_LISTS = 256
+_KEPT_STATES = 8  # of the loader's generators, for the same purpose
 _NOTHING = object()
 _SINGLES = Plan(1, is_whole=False)
 
@@ -26,6 +30,7 @@ class Feed(Protocol):
     """The mini-batches of one iteration after the other."""
 
     first_key: int  # of the mini-batch at which it was opened
+    slicer: Slicer
 
     def read_epoch(self) -> int:
         """The epoch that the script has told its sampler; else 0."""
@@ -66,27 +71,42 @@ class Feed(Protocol):
     def load(self, state: Any) -> None: ...
 
 
+class Surveyed(Protocol):
+    """A loader whose rows may depend on the samples that come with them."""
+
+    def begin_iteration(self) -> None: ...
+    def survey(self) -> Collation: ...
+
+
 class NumberedFeed:
     """Mini-batches that are lists of numbers. Only the lead runs the sampler,
     so that it draws as it does alone, and it sends the lists to the others.
-    Each worker loads only its own samples."""
+    """
 
     def __init__(self, group: Group, generators: Generators,
                  sample: Callable[[int], Iterable[Any]], at_once: int,
                  load: Callable[[Iterable[Any]], Iterator[Any]],
                  load_one: Callable[[list[Any]], Any],
-                 read_epoch: Callable[[], int] = lambda: 0) -> None:
+                 read_epoch: Callable[[], int] = lambda: 0,
+                 surveyed: tuple[Surveyed, Generators] | None = None) -> None:
         """`sample` gives the lists of an iteration, of which those of
         `at_once` steps may be drawn before they are needed. `load` turns lists
         into mini-batches in the same order, and may read ahead. `load_one`
-        loads a single list meanwhile."""
+        loads a single list meanwhile. `surveyed` comes with the generators
+        that loading may draw from."""
         self._group, self._generators = group, generators
         self._sample, self._at_once, self._load = sample, at_once, load
         self._load_one, self._read_epoch = load_one, read_epoch
+        self._surveyed, of_loading = surveyed or (None, generators)
+        self._survey = surveyed[0].survey if surveyed else lambda: _ROWS
+        self.slicer = Slicer(group, self._survey, self._load_rows)
+        self._numbers = CommonNumbers(group, of_loading)
         self._iteration = self.first_key = 0
         self._plan = _SINGLES
         self._cuts: deque[list[Cut]] = deque()  # of windows that are not taken
         self._unloaded: deque[Cut] = deque()  # not yet given to `load`
+        # Those that `load` has got, and whether with all of their samples.
+        self._loading: deque[tuple[Cut, bool]] = deque()
         self._n_cut = 0
         self._batches: Iterator[Any] = iter(())
         self._last: list[Cut] = []  # that was taken and has own rows
@@ -102,8 +122,13 @@ class NumberedFeed:
         self._position = 0  # of the mini-batch that is taken next
         self._front = 0  # the same in the members that were there before
         # The lead's generators before the sampler was opened, and before its
-        # first list. With them a successor can draw the same lists.
+        # first list. With them a successor can draw the same lists. If all
+        # load with the same random numbers, two more follow: before the loader
+        # has started, and before it loads.
         self._seeds: list[Any] = []
+        self._at_start: States = {}  # the third of these
+        self._states: dict[int, States] = {}  # before a load, by its position
+        self._numbers.forget()
         self._sampler: Iterator[Any] | None = None
         self._n_drawn = 0
 
@@ -112,13 +137,60 @@ class NumberedFeed:
         self._iteration, self._plan = iteration, plan or _SINGLES
         self._position = self._n_cut = position
         self.first_key = make_key(iteration, position)
-        self._cuts, self._unloaded = deque(), deque()
-        if self._n_known == 0:
-            self._batches = self._load(self)
-            return
-        # A loader draws a seed when it starts, which the run has done already.
-        with self._generators.swapped(self._generators.save()):
-            self._batches = self._load(self)
+        self._cuts, self._unloaded, self._loading = deque(), deque(), deque()
+        if self._surveyed:
+            self._surveyed.begin_iteration()
+        self._batches = self._take_own(self._start_loader())
+
+    def _start_loader(self) -> Iterator[Any]:
+        """A loader draws a seed for its processes when it starts."""
+        if self._n_known > 0:  # the run has drawn that already
+            with self._generators.swapped(self._generators.save()):
+                return self._load(self)
+        if self._needs_common_numbers():
+            self._at_start = self._generators.save()
+            if not self._group.leads:
+                self._fill()
+        if len(self._seeds) <= 2:
+            return self._load(self)
+        with self._generators.swapped(dict(self._seeds[2])):
+            return self._load(self)
+
+    def _needs_common_numbers(self) -> bool:
+        """Workers that load different mini-batches must not draw alike."""
+        group = self._group
+        if max(group.size, group.client.memory.workers) == 1:
+            return False
+        collation = self._survey()
+        is_common = collation.slices and not self._plan.is_whole
+        if collation.draws and not (is_common or collation.is_equal):
+            self._numbers.note_other_numbers()
+        return collation.draws and is_common
+
+    def _take_own(self, batches: Iterator[Any]) -> Iterator[Any]:
+        numbers, origin = self._numbers, make_key(self._iteration, 0)
+        if len(self._seeds) > 2:
+            numbers.begin(self._seeds[3],
+                          self._states.get(self.first_key - origin))
+        while True:
+            with numbers.drawing():
+                loaded = list(itertools.islice(batches, 1))
+            if not loaded:
+                return
+            cut, is_whole = self._loading.popleft()
+            if numbers.states:
+                self._note_drawn(cut.key - origin + 1)
+            yield self.slicer.take_own(cut, loaded.pop(), is_whole)
+
+    def _note_drawn(self, position: int) -> None:
+        """The mini-batches before this one are loaded. A trainer evaluates
+        before it closes its loader, and that draws, too."""
+        self._states[position] = dict(self._numbers.states)
+        self._states.pop(position - _KEPT_STATES - 2 * self._plan.size, None)
+        self._numbers.part()
+        if position == self._plan.end or (self._is_complete
+                                          and position == self._n_known):
+            self._numbers.merge()
 
     def __iter__(self) -> Iterator[list[Any]]:
         """This is the sampler of the loader."""
@@ -133,8 +205,11 @@ class NumberedFeed:
     def take(self) -> tuple[Any, Cut] | None:
         if not self.has_next():
             return None
+        self.slicer.judge()
         for batch in self._batches:
-            return batch, self._advance()[0]
+            cut, = self._advance()
+            cut.whole = None  # only a window takes further rows
+            return batch, cut
         return None
 
     def take_window(self) -> tuple[list[Cut], Iterator[Any]] | None:
@@ -143,34 +218,39 @@ class NumberedFeed:
         return self._advance(), self._batches
 
     def defer(self, cut: Cut) -> Callable[[], Any]:
-        def load() -> Any:
-            """A loader draws a seed, which the script alone does not."""
-            with self._generators.swapped(self._generators.save()):
-                return self._load_one(cut.take(cut.rows))
+        return functools.partial(self.slicer.load_own, cut)
 
-        return load
+    def _load_rows(self, cut: Cut, rows: range) -> Any:
+        assert cut.rows is not None
+        with self._generators.swapped(self._generators.save()):
+            return self._load_one(cut.rows[rows.start:rows.stop])
 
     def repeat(self) -> list[Any]:
         return [self.defer(cut)() for cut in self._last]
 
     def close(self) -> None:
+        self._numbers.merge()
         self._batches = iter(())
 
     def redraw(self) -> None:
         if self._n_known > 0:
             self._generators.load(self._repeat_sampler()[1])
+            self._numbers.adopt()
 
     def save(self, position: int) -> Any:
         return {"lists": {k: v for k, v in self._lists.items()
                           if k >= position},
                 "known": self._n_known, "complete": self._is_complete,
-                "front": self._position, "seeds": self._seeds}
+                "front": self._position, "seeds": self._seeds,
+                "states": {k: v for k, v in self._states.items()
+                           if k == position}}
 
     def load(self, state: Any) -> None:
         self.reset()
         self._lists, self._seeds = dict(state["lists"]), state["seeds"]
         self._n_known, self._is_complete = state["known"], state["complete"]
         self._front = state["front"]
+        self._states = dict(state.get("states", {}))
 
     def _advance(self) -> list[Cut]:
         cuts = self._cuts.popleft()
@@ -184,7 +264,9 @@ class NumberedFeed:
     def _cut_lists(self) -> Iterator[list[Any]]:
         while self._unloaded or self._cut_window():
             cut = self._unloaded.popleft()
-            yield cut.take(cut.rows)
+            is_whole = self.slicer.needs_whole(cut)
+            self._loading.append((cut, is_whole))
+            yield list(cut.rows or ()) if is_whole else cut.take(cut.rows)
 
     def _cut_window(self) -> bool:
         """Returns whether the iteration has another one."""
@@ -248,26 +330,45 @@ class NumberedFeed:
         lists = [rows.tolist() if hasattr(rows, "tolist") else list(rows)
                  for rows in itertools.islice(sampler, wanted)]
         self._n_drawn = self._n_known + len(lists)
+        if is_first and self._at_start:
+            self._seeds += self._at_start, self._generators.save()
         return lists, len(lists) < wanted, self._seeds if is_first else []
+
+
+class Samples(list):  # type: ignore[type-arg]
+    """The samples of a mini-batch before they are collated."""
+
+    whole: Any = None  # what the loader has made of all of them, if anything
+
+
+class Collator(Protocol):
+    """Makes mini-batches of a stream that yields Samples."""
+
+    def begin_iteration(self, first: Samples) -> None: ...
+    def survey(self) -> Collation: ...
+    def collate(self, samples: Samples, rows: range) -> Any: ...
 
 
 class StreamFeed:
     """Mini-batches whose samples have no numbers. Every worker reads the whole
-    stream and keeps its part. The stream draws from the lead's generators in
-    all of them, and the loop from others meanwhile."""
+    stream, with the same random numbers, and keeps its part."""
 
     def __init__(self, group: Group, generators: Generators,
                  stream: Iterable[Any],
-                 collate: Callable[[Any], Any] = lambda part: part) -> None:
+                 collator: Collator | None = None) -> None:
         self._group, self._generators = group, generators
-        self._stream, self._collate = stream, collate
+        self._stream, self._collator = stream, collator
+        self.slicer = Slicer(
+            group, collator.survey if collator else lambda: _ROWS,
+            self._load_rows)
+        self._numbers = CommonNumbers(group, generators)
         self._iteration = self._position = self.first_key = 0
         self._plan = _SINGLES
         self._batches: Iterator[Any] = iter(())
         self._next: Any = _NOTHING
-        self._last: list[tuple[Any, Cut]] = []  # with own rows
-        self._seeds: dict[str, Any] | None = None  # at the start of the stream
-        self._drawing: dict[str, Any] | None = None  # and now
+        self._last: list[Cut] = []  # with own rows
+        self._seeds: States | None = None  # at the start of the stream
+        self._digest: int | None = None  # of the members' first mini-batch
 
     def read_epoch(self) -> int:
         return 0
@@ -278,37 +379,53 @@ class StreamFeed:
     def open(self, iteration: int, position: int,
              plan: Plan | None = None) -> None:
         self._iteration, self._position = iteration, position
-        self._plan = plan or _SINGLES
+        self._plan, self._next = plan or _SINGLES, _NOTHING
         self.first_key = make_key(iteration, position)
-        is_new = self._seeds is None
+        numbers, is_new = self._numbers, self._seeds is None
         if is_new:
             self._seeds = self._group.from_lead("the start of an epoch",
                                                 self._generators.save)
-        self._drawing = dict(self._seeds or self._generators.save())
-        self._generators.diverge(self._group.rank, iteration)
-        with self._generators.swapped(self._drawing):
-            self._batches = iter(self._stream)
-            deque(itertools.islice(self._batches, position), 0)
-        self._next = _NOTHING
-        if is_new and self.has_next():
-            self._compare()
+        numbers.begin(self._seeds or self._generators.save())
+        with numbers.drawing():
+            batches = iter(self._stream)
+            first = list(itertools.islice(batches, 1))
+        if is_new:  # alone, all of that is drawn before the first step
+            numbers.merge()
+            numbers.begin(numbers.states)
+        if first:
+            self._compare(first[0], is_new)
+        if first and self._collator:
+            self._collator.begin_iteration(first[0])
+        self._batches = batches
+        if first and position == 0:
+            self._next = first[0]
+        with numbers.drawing():
+            deque(itertools.islice(batches, max(position - 1, 0)), 0)
 
     def has_next(self) -> bool:
-        if (self._next is _NOTHING and self._drawing
-                and self._position < self._plan.end):
-            with self._generators.swapped(self._drawing):
+        if self._position >= self._plan.end:
+            self._next = _NOTHING
+        elif self._next is _NOTHING:
+            with self._numbers.drawing():
                 self._next = next(self._batches, _NOTHING)
+            self._numbers.part()
+        if self._next is _NOTHING:
+            self._numbers.merge()
         return self._next is not _NOTHING
 
     def take(self) -> tuple[Any, Cut] | None:
         if not self.has_next():
             return None
+        self.slicer.judge()
         batch, self._next = self._next, _NOTHING
-        size = count_rows(batch)
         cut = self._group.cutter.cut(make_key(self._iteration, self._position),
-                                     size)
-        self._position, self._last = self._position + 1, [(batch, cut)]
-        return self._collate(take_rows(batch, cut)), cut
+                                     count_rows(batch))
+        # A pending cut goes to newcomers with its source, so a copy has that.
+        last = replace(cut, source=batch)
+        self._position, self._last = self._position + 1, [last]
+        own = self._take_own(last)
+        cut.is_padded = last.is_padded
+        return own, cut
 
     def take_window(self) -> tuple[list[Cut], Iterator[Any]] | None:
         key = make_key(self._iteration, self._position)
@@ -322,49 +439,61 @@ class StreamFeed:
         cuts = self._group.cutter.cut_window(key, sizes, self._plan)
         for cut, batch in zip(cuts, batches):
             cut.source = batch
-        self._last = [(cut.source, cut) for cut in cuts if cut.own][-1:]
-        return cuts, (self._take_own(x.source, x) for x in cuts if x.own)
+        self._last = [cut for cut in cuts if cut.own][-1:]
+        return cuts, (self._take_own(cut) for cut in cuts if cut.own)
 
     def defer(self, cut: Cut) -> Callable[[], Any]:
-        return functools.partial(self._take_own, cut.source, cut)
+        return functools.partial(self._take_own, cut)
 
     def repeat(self) -> list[Any]:
-        return [self._take_own(*last) for last in self._last]
+        return list(map(self._take_own, self._last))
 
-    def _take_own(self, batch: Any, cut: Cut) -> Any:
+    def _take_own(self, cut: Cut) -> Any:
+        is_whole = self.slicer.needs_whole(cut)
+        batch = self._collate(cut, range(cut.size) if is_whole else cut.own)
+        return self.slicer.take_own(cut, batch, is_whole)
+
+    def _collate(self, cut: Cut, rows: range) -> Any:
         """A whole mini-batch need not have one length."""
-        if len(cut.own) == cut.size:
-            return self._collate(batch)
-        count_rows(batch)  # which fails if it has not
-        return self._collate(take_rows(batch, cut))
+        if self._collator:
+            return self._collator.collate(cut.source, rows)
+        if len(rows) == cut.size:
+            return cut.source
+        count_rows(cut.source)  # which fails if it has not
+        return _slice_rows(cut.source, cut.size, rows)
+
+    def _load_rows(self, cut: Cut, rows: range) -> Any:
+        with self._generators.swapped(self._generators.save()):
+            return self._collate(cut, rows)
 
     def close(self) -> None:
-        if self._drawing and self._group.leads:
-            self._generators.load(self._drawing)
-        self._batches, self._drawing = iter(()), None
+        self._numbers.merge()
+        self._batches = iter(())
 
     def redraw(self) -> None:
-        """`close` has done that."""
+        if self._numbers.states:
+            self._generators.load(self._numbers.states)
 
     def save(self, position: int) -> Any:
-        return self._seeds
+        return self._seeds and {**self._seeds, "digest": self._digest}
 
     def load(self, state: Any) -> None:
-        self._seeds = state
+        self._seeds = dict(state) if state else None
+        self._digest = self._seeds.pop("digest", None) if self._seeds else None
 
-    def _compare(self) -> None:
+    def _compare(self, first: Any, is_new: bool) -> None:
         own = digest(ctypes.string_at(part.address, part.size)
-                     for part in _tree.pack(self._next))
-        if len(set(self._group.gather("the first mini-batch",
-                                      own).values())) > 1:
+                     for part in _tree.pack(first))
+        found = {own, self._digest or own}
+        if is_new:
+            self._digest = own
+            found = set(self._group.gather("the first mini-batch",
+                                           own).values())
+        if len(found) > 1 and self._group.size > 1:
             self._group.differ(
                 "the workers read different streams, and each trains on a "
                 "part of its own, so samples are lost or repeated", "seed the "
                 "stream alike in all of them, and do not divide it by rank")
-
-
-class Samples(list):  # type: ignore[type-arg]
-    """The samples of a mini-batch before they are collated."""
 
 
 def is_rows(x: Any) -> bool:
@@ -389,6 +518,14 @@ def count_rows(batch: Any) -> int:
     return lengths.pop()
 
 
+def _slice_rows(batch: Any, size: int, rows: range) -> Any:
+    return _nested.convert(
+        batch, lambda x: x[rows.start:rows.stop] if is_rows(x) else x, is_rows,
+        keeps_mappings=True)
+
+
 def take_rows(batch: Any, cut: Cut) -> Any:
-    return _nested.convert(batch, lambda x: cut.take(x) if is_rows(x) else x,
-                           is_rows, keeps_mappings=True)
+    return _slice_rows(batch, cut.size, cut.own)
+
+
+_ROWS = Collation(_slice_rows, is_equal=True, draws=False)

@@ -177,12 +177,27 @@ class Window:
         have."""
         self._passes.state(replace(self._passes.current, weight=weight))
 
+    def _get_cut(self) -> Cut:
+        """That of the mini-batch of the pass under way."""
+        return self._cuts[self.index]
+
+    # These five are for a comparison on that mini-batch; see Slicer.
+
+    def load_together(self, rows: range) -> Any:
+        return self._context.feed.slicer.load_together(self._get_cut(), rows)
+
+    def load_apart(self, rows: range) -> Any:
+        return self._context.feed.slicer.load_apart(self._get_cut(), rows)
+
     def load_part(self, rows: range) -> Any:
-        """Loads some of the rows of the pass under way once more."""
-        cut = self._passes.current.cut
-        assert cut
-        return self._context.feed.defer(
-            replace(cut, own=cut.own[rows.start:rows.stop]))()
+        return self._context.feed.slicer.load_part(self._get_cut(), rows)
+
+    @property
+    def may_load_apart(self) -> bool:
+        return self._context.feed.slicer.may_load_apart
+
+    def allow_apart(self, is_harmless: bool) -> None:
+        self._context.feed.slicer.allow_apart(is_harmless)
 
     def may_become_whole(self) -> bool:
         """Whether the first pass on the only mini-batch is under way, which is

@@ -19,6 +19,14 @@ def list_layers(sampler: Any) -> Iterator[Any]:
         sampler = getattr(sampler, "sampler", None)
 
 
+def find_generators(loader: Any) -> list[torch.Generator]:
+    layers = list_layers(getattr(loader, "batch_sampler", None)
+                         if isinstance(loader, DataLoader) else None)
+    found = (getattr(x, "generator", None) for x in (loader, *layers))
+    return list({id(x): x for x in found
+                 if isinstance(x, torch.Generator)}.values())
+
+
 def clone(loader: Any, kind: type | None = None, **changes: object) -> Any:
     """Keeps all options, also those of a subclass or of a later PyTorch, but
     not the persistent processes. A wrapper that poses as a DataLoader, as that

@@ -52,12 +52,25 @@ def _load(loader: Any, probes: list[int]) -> list[list[Field]]:
         context = loader.multiprocessing_context
     else:  # the script does not expect a fork
         prepare, context = partial(_hang_up, _list_connections()), "fork"
+    return _read(loader.dataset, probes, split, prepare, context,
+                 loader.timeout)
+
+
+def call_in_fork(function: Callable[[], Any]) -> Any:
+    """Returns its result. Whatever else it changes in memory is dropped."""
+    return _read([0], [0], lambda _: function(),
+                 partial(_hang_up, _list_connections()), "fork")[0]
+
+
+def _read(dataset: Any, keys: list[int], convert: Callable[[Any], Any],
+          prepare: Callable[[int], None] | None, context: Any,
+          timeout: float = 0) -> list[Any]:
     with TorchGenerators().seeded(0), _keeping_offsets():
         with warnings.catch_warnings():
             warnings.simplefilter("ignore")  # about a fork beside threads
             return list(DataLoader(
-                loader.dataset, None, sampler=probes, num_workers=1,
-                collate_fn=split, timeout=loader.timeout or _TIMEOUT_S,
+                dataset, None, sampler=keys, num_workers=1, collate_fn=convert,
+                timeout=timeout or _TIMEOUT_S,
                 worker_init_fn=partial(_begin, prepare),
                 multiprocessing_context=context))
 

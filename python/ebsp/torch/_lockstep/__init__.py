@@ -56,6 +56,7 @@ from ..._lockstep.passes import Pass
 from ..._lockstep.run import LockstepRun
 from ..._lockstep.window import Window
 from .._generators import TorchGenerators
+from .._loaders import find_generators
 from . import batch_norm
 from . import loader as _loader
 from .derived import OtherLoaders
@@ -80,7 +81,7 @@ class TorchRun(LockstepRun):
         memory = map_memory(client, tensors.device,
                             lambda text: self.group.warn(text))
         self.generators = generators = TorchGenerators(
-            _loader.find_generators(loader), tensors.device)
+            find_generators(loader), tensors.device)
         replica = Replica(tensors, memory, optimizers, generators, keep)
         self.sources = _loader.make_sources(loader)
         make_feed = functools.partial(_loader.make_feed, loader, self.sources,

@@ -2,6 +2,7 @@
 """Has the script's DataLoader load this worker's part of each mini-batch."""
 from __future__ import annotations
 
+from functools import partial
 from types import FrameType
 from typing import Any, Callable, Iterator
 
@@ -13,12 +14,15 @@ from ..._digest import digest
 from ..._error import Error
 from ..._generators import Generators
 from ..._libraries import pytorch
+from ..._lockstep.collation import Collation
 from ..._lockstep.feeds import Feed, NumberedFeed, Samples, StreamFeed
 from ..._lockstep.group import Group
 from ..._lockstep.loop import Loop
 from ..._script import DIVISION, DIVISION_BY_SAMPLES, find_use
+from .._generators import TorchGenerators
 from .._loaders import list_layers, stand_in
 from .._sketch import sketch_samples
+from .._survey import Surveyor, copy_samples, survey_samples
 from .source import Sources, clone_shielded, count_ahead
 
 # Lists that the lead draws together from a sampler of these libraries. Other
@@ -66,13 +70,6 @@ def describe(loader: Any) -> dict[str, Any]:
     return start
 
 
-def find_generators(loader: Any) -> list[torch.Generator]:
-    found = (getattr(x, "generator", None)
-             for x in (loader, *_samplers(loader)))
-    return list({id(x): x for x in found
-                 if isinstance(x, torch.Generator)}.values())
-
-
 def _read_epoch(loader: Any) -> int:
     """What the script has passed to its sampler's set_epoch; else 0."""
     for layer in _samplers(loader):
@@ -82,11 +79,40 @@ def _read_epoch(loader: Any) -> int:
     return 0
 
 
-def _pinning(collate: Callable[[Any], Any]) -> Callable[[Any], Any]:
-    """Pins the result, as a loader does only if there is a GPU."""
-    if not torch.cuda.is_available():
-        return collate
-    return lambda samples: pytorch.pin_batch(collate(samples))
+class _StreamCollator:
+    """Takes the place of a stream's collate function, so that the samples come
+    out of the loader. See feeds.Collator."""
+
+    def __init__(self, loader: Any) -> None:
+        self._own = loader.collate_fn
+        # A loader pins only if there is a GPU.
+        self._pins = loader.pin_memory and torch.cuda.is_available()
+        self._surveyor = Surveyor(self._own,
+                                  partial(survey_samples, self._own))
+        self._collation = Collation()
+
+    def __call__(self, samples: list[Any]) -> Samples:
+        """A function that draws random numbers is called here, where it gets
+        those of the script alone."""
+        batch = Samples(samples)
+        if self._collation.draws:
+            batch.whole = self._own(copy_samples(samples))
+        return batch
+
+    def begin_iteration(self, first: Samples) -> None:
+        self._surveyor.begin_iteration()
+        self._collation = self._surveyor(first)
+
+    def survey(self) -> Collation:
+        return self._collation
+
+    def collate(self, samples: Samples, rows: range) -> Any:
+        batch = samples.whole
+        if batch is None or len(rows) < len(samples):
+            batch = self._own(copy_samples(samples[rows.start:rows.stop]))
+        else:
+            batch = copy_samples([batch])[0]
+        return pytorch.pin_batch(batch) if self._pins else batch
 
 
 def make_sources(loader: Any) -> Sources | None:
@@ -100,17 +126,15 @@ def make_feed(loader: Any, sources: Sources | None, generators: Generators,
                      for x in _samplers(loader))
         return NumberedFeed(group, generators, sources.sample,
                             _LISTS_AT_ONCE if is_own else 1, sources.load,
-                            sources.load_one, lambda: _read_epoch(loader))
+                            sources.load_one, lambda: _read_epoch(loader),
+                            (sources, TorchGenerators()))
     if not isinstance(loader, DataLoader):
         return StreamFeed(group, generators, loader)
     if (isinstance(loader.batch_sampler, BatchSampler)
             and loader.collate_fn is not default_collate):
-        # Only the script's own function knows where the samples end up.
-        return StreamFeed(group, generators,
-                          clone_shielded(loader, collate_fn=Samples,
-                                         pin_memory=False),
-                          _pinning(loader.collate_fn) if loader.pin_memory
-                          else loader.collate_fn)
+        collator = _StreamCollator(loader)
+        return StreamFeed(group, generators, clone_shielded(
+            loader, collate_fn=collator, pin_memory=False), collator)
     return StreamFeed(group, generators, clone_shielded(loader))
 
 

@@ -8,13 +8,19 @@ from functools import partial
 from typing import Any, Callable, Iterable, Iterator, Sized
 
 import torch
-from torch.utils.data import DataLoader
+from torch.utils.data import (BatchSampler, DataLoader, RandomSampler,
+                              SequentialSampler, Subset, default_collate)
 
 from ... import _abi
 from ..._digest import digest
 from ..._error import Error
+from ..._generators import are_equal
 from ..._libraries import pytorch
-from .._loaders import clone
+from ..._lockstep.collation import Collation
+from ..._sketch import spread
+from .._generators import TorchGenerators
+from .._loaders import clone, find_generators
+from .._survey import PROBES, STACKED, Experiment, Surveyor, survey
 from .._table import fingerprint
 from .gate import Gate
 
@@ -99,6 +105,8 @@ class Source:
         self._endless: Iterator[Any] | None = None
         self._is_unread = False  # the iteration that has begun last
         self._n_restarts = 0
+        probe = _Probe(loader)
+        self.survey = Surveyor(probe.collator, probe.survey)
 
     def begin(self) -> None:
         """The script calls iter(). Alone that draws seeds at once, and here
@@ -174,6 +182,89 @@ class Source:
             yield batch
 
 
+class _Blank:
+    """Has the attributes of a data set, and loads nothing."""
+
+    __getitems__ = None
+
+    def __init__(self, dataset: Any) -> None:
+        self._dataset = dataset
+
+    def __getitem__(self, key: Any) -> None:
+        return None
+
+    def __len__(self) -> int:
+        return len(self._dataset)
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._dataset, name)
+
+
+class _Probe:
+    """Surveys all that sees several samples at once: the collate function, a
+    subclass of the loader, and a data set's __getitems__."""
+
+    def __init__(self, loader: Any) -> None:
+        self._loader, usual = loader, vars(DataLoader(Subset(loader, [])))
+        self.collator = [loader.collate_fn, *(
+            x for name, x in vars(loader).items() if name not in usual)]
+        dataset = loader.dataset
+        while type(dataset) is Subset:
+            dataset = dataset.dataset
+        self._fetches_lists = bool(getattr(dataset, "__getitems__", None))
+
+    def survey(self) -> Collation:
+        if (_is_plain(self._loader) and not self._fetches_lists
+                and self._loader.collate_fn is default_collate):
+            return STACKED
+        return survey(self._prepare_in_fork,
+                      partial(self._prepare, self._loader.num_workers))
+
+    def _prepare_in_fork(self) -> Experiment:
+        if self._loader.num_workers and self._loader.worker_init_fn:
+            self._loader.worker_init_fn(0)
+        return self._prepare(0)
+
+    def _prepare(self, n_processes: int) -> Experiment:
+        keys = self._choose_keys()
+        fetch = partial(self._load, DataLoader, n_processes, collate_fn=_keep)
+        if self._fetches_lists:
+            return Experiment(self.collator, self._collate, keys, fetch)
+        before = TorchGenerators().save()
+        samples = fetch(keys)
+        is_still = are_equal(before, TorchGenerators().save())
+        return Experiment(self.collator, self._collate, samples,
+                          has_drawn=n_processes > 0 or not is_still)
+
+    def _choose_keys(self) -> list[Any]:
+        """Only a sampler of the script's own knows which samples fit together.
+        The others are not run, because a permutation may be large."""
+        sampler = self._loader.batch_sampler
+        if type(sampler) is BatchSampler and isinstance(
+                sampler.sampler, (RandomSampler, SequentialSampler)):
+            return spread(len(self._loader.dataset), PROBES)
+        with TorchGenerators(find_generators(self._loader)).seeded(0):
+            return list(next(iter(sampler)))[:PROBES]
+
+    def _collate(self, samples: Any) -> Any:
+        loader = self._loader
+        if _is_plain(loader):
+            return loader.collate_fn(samples)
+        return self._load(None, 0, [0], dataset=_Blank(loader.dataset),
+                          collate_fn=lambda _: loader.collate_fn(samples))
+
+    def _load(self, kind: type | None, n_processes: int, keys: list[Any],
+              **changes: object) -> Any:
+        """Draws no seed from the script's generators."""
+        return Source(clone(
+            self._loader, kind, num_workers=n_processes, pin_memory=False,
+            timeout=0, generator=torch.Generator(), **changes)).load_one(keys)
+
+
+def _keep(samples: Any) -> Any:
+    return samples
+
+
 class Sources:
     """The source of the joined loader, or for one iteration that of a loader
     which the script has derived from it."""
@@ -191,6 +282,12 @@ class Sources:
 
     def load(self, lists: Iterable[Any]) -> Iterator[Any]:
         return self._current.load(lists)
+
+    def begin_iteration(self) -> None:
+        self._current.survey.begin_iteration()
+
+    def survey(self) -> Collation:
+        return self._current.survey()
 
     def load_one(self, rows: list[Any]) -> Any:
         return self._current.load_one(rows)

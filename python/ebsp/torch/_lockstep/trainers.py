@@ -81,7 +81,8 @@ class Planner:
             cut = run.passes.current.cut
             assert cut
             run.stopwatch.spoil()
-            return exact.CutTest(own, len(cut.own), window.load_part,
+            return exact.CutTest(own, len(cut.own), lambda rows:
+                                 window.load_part(cut.own[rows.start:rows.stop]),
                                  run.generators, run.collectives,
                                  run.divisors).run()
 
