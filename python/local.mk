@@ -17,6 +17,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_auto/hugging_face.py \
 	python/ebsp/_auto/lightning.py \
 	python/ebsp/_auto/loops.py \
+	python/ebsp/_auto/trackers.py \
 	python/ebsp/_checkpoint.py \
 	python/ebsp/_client.py \
 	python/ebsp/_ddp/__init__.py \
@@ -42,6 +43,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_digest.py \
 	python/ebsp/_earlier.py \
 	python/ebsp/_error.py \
+	python/ebsp/_exit.py \
 	python/ebsp/_generators.py \
 	python/ebsp/_grouped.py \
 	python/ebsp/_keep.py \
@@ -58,6 +60,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_libraries/safetensors.py \
 	python/ebsp/_libraries/sentence_transformers.py \
 	python/ebsp/_libraries/signatures.py \
+	python/ebsp/_libraries/trackers.py \
 	python/ebsp/_libraries/trl.py \
 	python/ebsp/_libraries/transformers.py \
 	python/ebsp/_libraries/transformers4.py \
@@ -73,9 +76,11 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_lockstep/epochs.py \
 	python/ebsp/_lockstep/evaluation.py \
 	python/ebsp/_lockstep/exchange.py \
+	python/ebsp/_lockstep/failure.py \
 	python/ebsp/_lockstep/feeds.py \
 	python/ebsp/_lockstep/figures.py \
 	python/ebsp/_lockstep/files.py \
+	python/ebsp/_lockstep/following.py \
 	python/ebsp/_lockstep/group.py \
 	python/ebsp/_lockstep/kept.py \
 	python/ebsp/_lockstep/link.py \
@@ -90,6 +95,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_lockstep/rows.py \
 	python/ebsp/_lockstep/run.py \
 	python/ebsp/_lockstep/singles.py \
+	python/ebsp/_lockstep/sinks.py \
 	python/ebsp/_lockstep/steps.py \
 	python/ebsp/_lockstep/stopwatch.py \
 	python/ebsp/_lockstep/stored.py \

@@ -388,6 +388,9 @@ struct ebsp_member {
 /* Since 1.7.  Small parts for ebsp_sum_early would cost the next step more than
  * they hide, because the exchange is short or the push is compressed. */
 #define EBSP_RESULT_FEW_PARTS 1024u
+/* Since 1.9.  In the empty result of an optional call: the lead's program has
+ * come to its end. */
+#define EBSP_RESULT_LEAD_ENDS 4096u
 
 /* Its pointers are valid until the next ebsp_collect. */
 struct ebsp_result {

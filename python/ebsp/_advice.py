@@ -1,9 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a user can do about a loss that a cut changes. A run and `ebsp check`
-give the same advice, which depends on the tool that the script trains with."""
+"""What a user can do about a loss that a cut changes, and about a file that
+the workers share. The advice depends on the tool that the script trains with.
+A run and `ebsp check` give the same."""
 from __future__ import annotations
 
-from ._error import PACKAGE
+import re
+import sys
+import traceback
+from typing import NamedTuple
+
+from ._error import PACKAGE, Error
+from ._script import get_module
+from ._whereabouts import name_error
 
 ACCUMULATE = ("give the workers whole mini-batches, several for each step: "
               "set gradient_accumulation_steps of the Trainer or "
@@ -21,10 +29,87 @@ SUM = 'write `ebsp.join(..., reduction="sum")`'
 EQUAL_SHARES = "use -p bsp, under which the ranks keep equal shares"
 
 
+class _Tool(NamedTuple):
+    guard: str  # a condition that holds only in the lead
+    lines: str  # with which a script joins
+    parts: str = ""  # where a trainer gets what it passes to ebsp.join
+
+
+_LOOP = ("`import ebsp.torch as ebsp` and "
+         "`loader = ebsp.join(model, opt, loader)`")
+_OWN_LOOP = _Tool("ebsp.evaluates()", _LOOP)
+_NOT_JOINED = _Tool('os.getenv("EBSP_RANK", "0") == "0"', _LOOP)
+# By the modules from which a script joins.
+_TOOLS = {
+    "torch._lockstep.hugging_face": _Tool(
+        "trainer.is_world_process_zero()",
+        "`import ebsp.transformers as ebsp` and `ebsp.join(trainer)`",
+        "its model and its one optimizer"),
+    "torch._lockstep.lightning": _Tool(
+        "trainer.is_global_zero", "`import ebsp.lightning` and "
+        "`Trainer(strategy=ebsp.lightning.Strategy())`",
+        "its module and all that configure_optimizers returns"),
+    "_auto.fabric": _Tool("fabric.is_global_zero",
+                          f"{_LOOP} before fabric.setup"),
+    "_auto.accelerate": _Tool("accelerator.is_main_process",
+                              f"{_LOOP} after accelerator.prepare")}
+_CALL = re.compile(r"\bebsp\.(?!load)[a-z]")
+# How Python and libraries say that a file is in the way, or is missing.
+_EXISTS = re.compile(r"(?i)FileExists|already (exist|present)|not empty")
+_IS_MISSING = re.compile(r"(?i)FileNotFound|no such file|no file named|"
+                         r"can't find '|not a local folder")
+
+_tool = _NOT_JOINED
+
+
+def note_join() -> None:
+    """The calls that have led to the join show the script's tool."""
+    global _tool
+    callers = " ".join(get_module(frame)
+                       for frame, _ in traceback.walk_stack(sys._getframe()))
+    _tool = next((tool for module, tool in _TOOLS.items()
+                  if module in callers), _OWN_LOOP)
+
+
 def for_loop(line: str) -> str:
-    """A script that has joined by itself no longer does so once it imports
-    ebsp for such a line."""
-    if PACKAGE == "ebsp":
-        return line
-    return (f"{line}; a line for ebsp also needs `import ebsp.torch as ebsp` "
-            "and `loader = ebsp.join(model, opt, loader)`")
+    """For `ebsp check`, whose advice is one text."""
+    return (line if PACKAGE == "ebsp"
+            else f"{line}; a line for ebsp also needs {_LOOP}")
+
+
+def complete_advice(text: str) -> str | None:
+    """What else this script needs, if a message names a function of ebsp."""
+    if "import ebsp" in text or _tool is _NOT_JOINED:
+        return None
+    if _tool.parts and re.search(r"(to|before) ebsp\.join|join was not", text):
+        return f"a trainer calls ebsp.join itself, with {_tool.parts}"
+    if PACKAGE != "ebsp" and _CALL.search(text):
+        return ("a script that imports ebsp no longer joins by itself, so for "
+                f"a function of ebsp it needs {_tool.lines}")
+    return None
+
+
+def leave_to_lead() -> str:
+    return f"put this line under `if {_tool.guard}:`"
+
+
+def explain_clash(error: BaseException) -> str | None:
+    """None unless another worker's use of a file may explain the error."""
+    text = " ".join(f"{type(x).__name__} {x}"
+                    for x in (error, error.__cause__ or error.__context__))
+    if _EXISTS.search(text):
+        remedy = ("let it accept what exists, as os.makedirs does with "
+                  "exist_ok=True")
+    elif _IS_MISSING.search(text):
+        remedy = ("let every worker make the file that it reads, or put the "
+                  f"code that handles the file under `if {_tool.guard}:`")
+    else:
+        return None
+    return (f"{name_error(error)}: all workers run this line, so they may "
+            f"clash over a file; if the script works alone, {remedy}")
+
+
+def for_failure(error: BaseException, may_clash: bool) -> str | None:
+    if isinstance(error, Error):
+        return complete_advice(str(error))
+    return explain_clash(error) if may_clash else None

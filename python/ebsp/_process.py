@@ -10,9 +10,9 @@ import sys
 from typing import (Any, ContextManager, Iterable, Protocol, Sequence,
                     SupportsFloat, TypeVar)
 
-from . import _abi
+from . import _abi, _advice, _exit
 from ._client import Client, Entry
-from ._error import Error
+from ._error import PACKAGE, Error
 from ._grouped import Grouped
 from ._script import digest_code
 
@@ -60,6 +60,14 @@ def has_told_rank() -> bool:
     return _has_told_rank
 
 
+def leads() -> bool:
+    """Whether this worker is the lead of a run in lockstep. Before the join
+    that is worker 0, unless it is a replacement."""
+    if group := getattr(_run, "group", None):
+        return bool(group.leads)
+    return get_rank() == 0 and os.getenv("EBSP_RESTARTS", "0") == "0"
+
+
 def is_lockstep() -> bool:
     """Whether the policy divides mini-batches, instead of dealing them."""
     return bool(os.environ.get("EBSP_LOCKSTEP"))
@@ -96,6 +104,7 @@ def enter(run: Run) -> None:
     """From now on the functions of this module refer to `run`."""
     global _run
     _run = run
+    _advice.note_join()
     os.environ.pop("EBSP_HOOK", None)  # so that no child joins by itself
     atexit.register(_leave, run, os.getpid())
 
@@ -106,7 +115,18 @@ def current() -> Run | None:
 
 def _leave(run: Run, pid: int) -> None:
     if os.getpid() == pid:  # and not a process of a loader
-        run.leave(getattr(sys, "last_value", None))
+        run.leave(_exit.find_failure())
+
+
+def _advise_at_exit(pid: int) -> None:
+    """A script may fail before it has joined. The run then shows only its last
+    lines. If the package is loaded under two names, the script's one speaks.
+    """
+    error = _exit.find_failure()
+    if error and os.getpid() == pid and (PACKAGE == "ebsp"
+                                         or "ebsp" not in sys.modules):
+        if advice := _advice.for_failure(error, not _run and workers() > 1):
+            print(f"ebsp: {advice}", file=sys.stderr)
 
 
 def rank() -> int:
@@ -428,3 +448,8 @@ def _joined(call: str) -> Run | None:
     if _run is None and not is_alone():
         raise Error(f"ebsp.{call} comes after ebsp.join")
     return _run
+
+
+if not is_alone():
+    _exit.watch()
+    atexit.register(_advise_at_exit, os.getpid())

@@ -3,6 +3,8 @@
 an epoch's length."""
 from __future__ import annotations
 
+import contextlib
+import functools
 import linecache
 import os
 import re
@@ -20,6 +22,8 @@ LIBRARIES = ("ebsp", PACKAGE, "rich", "torch", "tqdm")
 LENGTH = re.compile(r"\blen\([\w.]+\)")
 DIVISION = re.compile(r"/=? *len\([\w.]+\)")
 DIVISION_BY_SAMPLES = re.compile(r"/=? *len\([\w.]+\.(dataset|sampler)\)")
+# The test for worker 0 that ebsp advises before the join does not count.
+_RANK = re.compile(rb'ebsp[\w.]*\.rank\(|EBSP_RANK(?!", "0"\) == "0")')
 
 
 def get_module(frame: FrameType) -> str:
@@ -89,3 +93,14 @@ def digest_code() -> int:
     except OSError:
         return 0
     return digest(texts) if texts else 0
+
+
+@functools.lru_cache(maxsize=None)
+def tells_workers_apart() -> bool:
+    """Whether the script's source asks for the rank. Such a script may let its
+    workers wait for each other's files."""
+    for file in list_files():
+        with contextlib.suppress(OSError):
+            if _RANK.search(Path(file).read_bytes()):
+                return True
+    return False

@@ -13,7 +13,7 @@ import traceback
 from types import FrameType
 from typing import Callable, Iterable, Tuple
 
-from . import _abi
+from . import _abi, _exit
 from ._client import Client
 from ._error import Error
 from ._script import get_module, is_installed, is_users
@@ -39,6 +39,12 @@ def name_place(stack: Iterable[Place]) -> str:
     frame, line = next((x for fits in (is_users, is_installed) for x in places
                         if fits(x[0])), places[0])
     return f"{os.path.basename(frame.f_code.co_filename)}:{line}"
+
+
+def name_error(error: BaseException) -> str:
+    """Its class, and the line at which it was raised."""
+    stack = list(traceback.walk_tb(error.__traceback__))[::-1]
+    return type(error).__name__ + (f" at {name_place(stack)}" if stack else "")
 
 
 def describe(frame: FrameType, is_away: bool) -> str | None:
@@ -73,9 +79,8 @@ def _report_place(client: Client, thread: int, is_away: bool) -> None:
 
 def _report_error(client: Client, pid: int) -> None:
     """The message is left out, because it may differ among workers."""
-    error = getattr(sys, "last_value", None)
+    error = _exit.find_failure()
     if error is None or not error.__traceback__ or os.getpid() != pid:
         return
-    place = name_place(reversed(list(traceback.walk_tb(error.__traceback__))))
     with contextlib.suppress(Error):
-        client.report(_abi.REPORT_ERROR, f"{type(error).__name__} at {place}")
+        client.report(_abi.REPORT_ERROR, name_error(error))

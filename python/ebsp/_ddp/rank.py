@@ -5,14 +5,13 @@ from __future__ import annotations
 import atexit
 import json
 import os
-import sys
 from collections import Counter
 from time import monotonic_ns
 from typing import Any, Iterable
 
 import torch
 
-from .. import _abi, _tree
+from .. import _abi, _exit, _tree
 from .._client import Client, Entry
 from .._error import Error, is_out_of_memory
 from .._libraries import ddp
@@ -63,7 +62,7 @@ class Rank:
     def _leave(self, pid: int) -> None:
         """After a lack of memory all ranks start again, this one with a limit.
         """
-        error = getattr(sys, "last_value", None)
+        error = _exit.find_failure()
         if os.getpid() != pid or not error:
             return
         if is_out_of_memory(error):

@@ -14,7 +14,8 @@ it uses. The rest of the package uses only their public interfaces.
     trl.py           the groups and figures of TRL's trainers
     sentence_transformers.py  the losses that compare samples with each other
     safetensors.py   the saving of its files
-    python.py        the audit hook, and the search of the heap
+    trackers.py      the trackers, which only the lead opens
+    python.py        the audit hook, the exit, and the search of the heap
     names.py         the tested versions, and the check of names
     signatures.py    the check of arguments, and the passing on of new ones
 

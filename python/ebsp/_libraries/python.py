@@ -2,9 +2,13 @@
 """What ebsp does to the interpreter as a whole."""
 from __future__ import annotations
 
+import builtins
+import ctypes
+import functools
 import gc
+import io
 import sys
-from typing import Any, Callable, Container
+from typing import Any, Callable, Container, NoReturn
 
 # With more classes, a search for their referrers is slower than a plain one.
 _FEW_CLASSES = 32
@@ -40,3 +44,34 @@ def watch_events(names: Container[str],
             listener(event, args)
 
     sys.addaudithook(hook)
+
+
+def wrap_open(wrapper: Callable[..., Any]) -> None:
+    """The wrapper gets `open` before its arguments."""
+    for module in builtins, io:
+        setattr(module, "open", functools.update_wrapper(
+            functools.partial(wrapper, module.open), module.open))
+
+
+def watch_exit(listener: Callable[[SystemExit], None]) -> None:
+    """The listener gets the SystemExit that ends the process, and none that is
+    caught. Python has no hook for that. But it reads the exception's code, and
+    is the only reader that has no frame."""
+    def get_code(request: SystemExit) -> Any:
+        frame: Any = sys._getframe()
+        while frame and frame.f_code.co_name == "get_code":
+            frame = frame.f_back  # the package may be loaded under two names
+        if not frame:
+            listener(request)
+        return code.__get__(request)
+
+    def exit(status: object = None, /) -> NoReturn:
+        """Up to Python 3.11 sys.exit may create no exception object."""
+        raise SystemExit() if status is None else SystemExit(status)
+
+    attributes = gc.get_referents(vars(SystemExit))[0]
+    code = attributes["code"]
+    attributes["code"] = property(get_code, code.__set__, code.__delete__)
+    ctypes.PYFUNCTYPE(None, ctypes.py_object)(
+        ("PyType_Modified", ctypes.pythonapi))(SystemExit)
+    sys.exit = exit

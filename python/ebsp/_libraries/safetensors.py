@@ -15,12 +15,14 @@ from .names import wrap
 _MODULES = "safetensors", "safetensors.torch", "safetensors.numpy"
 
 
-def watch_saves(before: Callable[[str], None]) -> None:
+def watch_saves(before: Callable[[str], object]) -> None:
     """`before` gets the real path of each file that the script is about to
-    save, even if it imports the library only later."""
+    save, even if it imports the library only later. If it returns True, the
+    file is not saved."""
     def save(own: Any, tensor_dict: Any, filename: Any, *args: Any,
              **options: Any) -> Any:
-        before(os.path.realpath(filename))
+        if before(os.path.realpath(filename)):
+            return None
         return own(tensor_dict, filename, *args, **options)
 
     with contextlib.suppress(ImportError):

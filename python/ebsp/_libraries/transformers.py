@@ -258,11 +258,15 @@ def add_loss(trainer: Any, loss: float) -> None:
 
 
 def open_reporters(trainer: Any) -> None:
-    """Begins the progress bar and the trackers in a worker that takes over."""
-    for callback in filter(_is_reporter, trainer.callback_handler.callbacks):
+    """Begins the progress bar and the trackers in a worker that takes over,
+    also those that the script has derived."""
+    handler = copy.copy(trainer.callback_handler)
+    handler.callbacks = [x for x in handler.callbacks
+                         if any(map(_is_reporter, type(x).__mro__))]
+    for callback in handler.callbacks:
         callback._initialized = False
-        callback.on_train_begin(trainer.args, trainer.state, trainer.control,
-                                model=trainer.model)
+    type(handler).call_event(handler, "on_train_begin", trainer.args,
+                             trainer.state, trainer.control)
 
 
 # ---- evaluations ----
@@ -302,16 +306,17 @@ def skip_evaluation(trainer: Any, loader: Any, fields: dict[str, Any]) -> Any:
 
 # ---- the record: counts, logs and callbacks, for newcomers ----
 
-def _is_reporter(callback: Any) -> bool:
+def _is_reporter(kind: type) -> bool:
     """The progress bars and trackers of transformers, whose attributes belong
     to their process."""
-    return (type(callback).__module__.startswith("transformers.")
-            and not hasattr(callback, "state"))
+    return (kind.__module__.startswith("transformers.")
+            and kind.__name__ != "TrainerCallback"
+            and not hasattr(kind, "state"))
 
 
 def _find_callbacks(trainer: Any) -> dict[str, Any]:
     found = [x for x in trainer.callback_handler.callbacks
-             if not _is_reporter(x)]
+             if not _is_reporter(type(x))]
     return {f"{i} {type(x).__name__}": x for i, x in enumerate(found)}
 
 

@@ -8,6 +8,9 @@ part itself writes its attributes.
     arrays.py      a model of NumPy arrays
     run.py         builds the parts, and has the functions that a script calls
     ending.py      the end of the process
+    failure.py     refusals, and failures over the lead's files
+    following.py   how the other workers keep out of the lead's files
+    sinks.py       open files whose output is dropped
     evaluation.py  a trainer's evaluation, which the fastest member makes
     steps.py       backward passes and steps, as a framework reports them
     broadcasts.py  values that the lead gives to all workers

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import fcntl
 import os
 import shutil
 import sys
@@ -12,9 +13,10 @@ import traceback
 from threading import get_ident
 from typing import Any, Callable, Iterator
 
+from .. import _advice
 from .._earlier import EarlierModels, find_replaced_path, find_watched_path
 from .._libraries import python, safetensors
-from .._script import is_users
+from .._script import is_users, tells_workers_apart
 from .._whereabouts import name_place
 from .claims import Claims
 from .group import Group
@@ -22,6 +24,7 @@ from .group import Group
 # The events of sys.audit that two workers cannot have for one file, with the
 # place of its name among their arguments.
 _CHANGES = {"open": 0, "os.link": 1, "os.rename": 0}
+_FILE_CLOCK = 5  # CLOCK_REALTIME_COARSE, which gives files their times
 
 
 def _find_change_ns(path: str) -> int | None:
@@ -42,23 +45,49 @@ def _creates_alone(event: str, args: tuple[Any, ...]) -> bool:
     return event == "open" and bool(args[2] & os.O_EXCL)
 
 
+@contextlib.contextmanager
+def _in_turn(folder: str) -> Iterator[None]:
+    with contextlib.ExitStack() as stack:
+        with contextlib.suppress(OSError):  # a file system may have no locks
+            lock = os.open(folder, os.O_RDONLY)
+            stack.callback(os.close, lock)
+            fcntl.flock(lock, fcntl.LOCK_EX)
+        yield
+
+
 class Files:
     def __init__(self, group: Group) -> None:
         self._group = group
         self._caller = os.getpid(), get_ident()
+        self._joined_ns = time.clock_gettime_ns(_FILE_CLOCK)
         self._since_ns = 0
         self._has_led = False
         self._has_evaluated = False
         self._earlier: EarlierModels | None = None
         self._touched: set[str] = set()  # by this worker
         self._written_ns: dict[str, int | None] = {}  # by `write_whole`
-        self._claims = Claims()
+        self.claims = Claims()
         self._is_writing = False
 
     def watch(self) -> None:
         """From now on a file that several workers write gets a warning."""
         self._since_ns, self._has_led = time.time_ns(), self._group.leads
         python.watch_events(_CHANGES, self._on_event)
+
+    def is_watching(self) -> bool:
+        """Whether the script's own thread runs, and ebsp writes nothing."""
+        return (not self._is_writing
+                and self._caller == (os.getpid(), get_ident()))
+
+    def has_written(self, path: str) -> bool:
+        """The files of a worker that has handed over are its successor's."""
+        return path in self._touched and not (
+            self._has_led or self.claims.is_claimed(path, "lead"))
+
+    def is_of_another(self, path: str) -> bool:
+        """For a file that this worker has not written: whether another has."""
+        return ((_find_change_ns(path) or 0) >= self._joined_ns
+                or self.claims.is_claimed(path, "lead"))
 
     def note_evaluation(self) -> None:
         """What the script writes from now on may depend on what only the lead
@@ -88,28 +117,33 @@ class Files:
         that has handed over, which therefore replaces older runs' files."""
         if changed_ns in (None, self._written_ns.get(path)):
             return False
-        if is_current and self._claims.is_abandoned(path):
+        if (self._group.is_over and self.is_of_another(path)
+                and not tells_workers_apart()):
+            return True
+        if is_current and self.claims.is_abandoned(path):
             return False
         has_handed_over = self._has_led and not self._group.leads
         return not has_handed_over or (changed_ns or 0) > self._since_ns
 
     def write_whole(self, name: str | os.PathLike[str], may_replace: bool,
-                    is_current: bool, write: Callable[[str], object]) -> None:
+                    is_current: bool, write: Callable[[str], object],
+                    steps: int = 0) -> None:
         """Has `write` make a file that appears at once, so that all workers
         can write and read it. Without `may_replace` a file stays as it is,
         unless this worker has written it, or has the current model and no
-        other one writes that file."""
+        other one writes that file. What the lead has saved after the same
+        `steps` stays in any case."""
         path = os.path.realpath(name)
         folder, base = os.path.split(path)
         changed_ns = _find_change_ns(path)
         if not may_replace and self._is_protected(path, changed_ns,
                                                   is_current):
             return
-        self._claims.claim(path)
+        self.claims.claim(path)
         self._note_write()
         self._copy_if_earlier(path)
         self._touched.add(path)
-        with self._unwatched():
+        with self.unwatched():
             if (os.path.exists(path) and not (changed_ns and os.access(
                     path, os.W_OK)) or not os.access(folder, os.W_OK)):
                 write(os.fspath(name))  # a device, or it fails as alone
@@ -119,11 +153,19 @@ class Files:
                 write(new)
                 with contextlib.suppress(FileNotFoundError):
                     shutil.copymode(path, new)
-                self._written_ns[path] = _find_change_ns(new)
-                shutil.move(new, path)
+                with _in_turn(folder):
+                    self._replace(new, path, str(steps))
+
+    def _replace(self, new: str, path: str, tag: str) -> None:
+        if self._group.leads:
+            self.claims.claim(path, tag)
+        elif self.claims.is_claimed(path, tag) and os.path.exists(path):
+            return
+        self._written_ns[path] = _find_change_ns(new)
+        shutil.move(new, path)
 
     @contextlib.contextmanager
-    def _unwatched(self) -> Iterator[None]:
+    def unwatched(self) -> Iterator[None]:
         was_writing, self._is_writing = self._is_writing, True
         try:
             yield
@@ -134,7 +176,7 @@ class Files:
         """Comes before the script replaces that file."""
         if not self._earlier or path in self._touched:
             return
-        with self._unwatched():
+        with self.unwatched():
             copy = self._earlier.copy(path)
         if copy:
             self._group.warn(
@@ -148,10 +190,8 @@ class Files:
             self._touched.add(path)
 
     def _on_event(self, event: str, args: tuple[Any, ...]) -> None:
-        if self._is_writing or self._group.is_over:
-            return
-        if (not (_writes(event, args) or _creates_alone(event, args))
-                or self._caller != (os.getpid(), get_ident())):
+        if self._group.is_over or not self.is_watching() or not (
+                _writes(event, args) or _creates_alone(event, args)):
             return
         if self._group.leads and not self._has_led:  # it takes over the files
             self._has_led, self._since_ns = True, time.time_ns()
@@ -172,12 +212,13 @@ class Files:
         self._note_write()
         if not self._is_shared(path, is_moved):
             return
+        if self._group.leads:  # so that the others leave it alone from now on
+            self.claims.claim(path, "lead")
         stack = list(traceback.walk_stack(sys._getframe()))
         if any(is_users(frame) for frame, _ in stack):
             self._group.warn(
                 f"{name_place(stack)}: several workers write the same file, "
-                "which may damage it or fail: put this line under "
-                "`if ebsp.evaluates():`")
+                f"which may damage it or fail: {_advice.leave_to_lead()}")
         else:
             self._group.warn(
                 "an installed tool writes the same file in several workers: "

@@ -8,7 +8,7 @@ from functools import lru_cache
 from time import monotonic_ns
 from typing import Any, Callable, Mapping, NamedTuple, NoReturn, Sequence
 
-from .. import _abi, _process, _tree
+from .. import _abi, _advice, _process, _tree
 from .._client import TIMEOUT_MS, Client
 from .._error import Error
 from .cuts import Cutter, Shares
@@ -121,6 +121,9 @@ class Group:
     @property
     def is_active(self) -> bool:
         return self.is_member and not self.is_over
+
+    def count_steps(self) -> int:
+        return self._locate().steps
 
     def read_clock(self) -> int:
         """In nanoseconds. It stands still while this worker waits for a
@@ -249,6 +252,19 @@ class Group:
         self.streak = streak
         return found if self.is_active else {}
 
+    def await_lead(self) -> bool:
+        """Waits until the lead has made its next call, or this worker has
+        become the lead. Returns whether the lead's script is at its end."""
+        while self.is_active and not self.leads:
+            streak = self.streak
+            result = self.call(_abi.COLLECT_PLAIN, "a wait for the lead",
+                               flags=_abi.COLLECT_OPTIONAL)
+            self.streak = streak
+            if not result.shares:  # else another member has become the lead
+                return bool(result.flags & (_abi.RESULT_LEAD_ENDS
+                                            | _abi.RESULT_OVER))
+        return self.is_over and not self.leads
+
     def from_lead(self, what: str, make: Callable[[], Any],
                   flags: int = 0) -> Any:
         """What `make` returns in the lead, or in its successor if it is lost
@@ -271,6 +287,8 @@ class Group:
         if text not in self._warned:
             self._warned.add(text)
             self.client.report(_abi.REPORT_WARNING, text)
+            if rest := _advice.complete_advice(text):
+                self.warn(rest)
 
     def differ(self, cause: str, advice: str = "") -> None:
         """The run does not train what the script trains alone. It warns now,

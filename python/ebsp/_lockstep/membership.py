@@ -188,6 +188,10 @@ class Membership:
         if self._feed:
             self._feed.load(state["feed"])
         self.is_resumed = not has_members
+        if state.get("refused"):
+            group.differ("the checkpoint was taken when ebsp refused the "
+                         "script, and the rest of that epoch is left out",
+                         "for the exact model, start a new run")
         self._compare_settings(state)
         replica.read_values(result.sum)
         replica.load(_tree.unpack(result.state)["replica"], False,
@@ -246,14 +250,26 @@ class Membership:
         """Gives the final state, with these further entries. False if the
         others go on."""
         epoch = self._epochs.next if self._passes.ahead.is_exhausted else 0
+        self._close_epoch()
+        give(self._group, self._replica, _abi.COLLECT_END, "its end",
+             lambda: {**self._save(), **entries, "final": True}, epoch=epoch)
+        return self._group.is_over
+
+    def give_after_refusal(self) -> None:
+        """The lead keeps what it has trained, though a step may be half made.
+        The other members make no such call."""
+        self._close_epoch()
+        self._passes.set_unstepped(0)
+        give(self._group, self._replica, _abi.COLLECT_STATE, "a refusal",
+             lambda: {**self._save(), "final": True, "refused": True},
+             _abi.COLLECT_ONLY_SAVES | _abi.COLLECT_RESEND)
+
+    def _close_epoch(self) -> None:
         if self._feed:
             self._epochs.end_run()
             self._feed.reset()
             self._passes.begin_iteration()
             self._group.cutter.abandon()
-        give(self._group, self._replica, _abi.COLLECT_END, "its end",
-             lambda: {**self._save(), **entries, "final": True}, epoch=epoch)
-        return self._group.is_over
 
     def _save(self) -> dict[str, Any]:
         passes, replica = self._passes, self._replica

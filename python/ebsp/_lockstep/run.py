@@ -16,9 +16,11 @@ from .ending import Ending
 from .epochs import Epochs
 from .evaluation import Evaluation
 from .exchange import Exchange
+from .failure import Failure
 from .feeds import Feed
 from .figures import Figures
 from .files import Files
+from .following import Following
 from .group import Group, Place
 from .kept import KeptNumbers
 from .local import LocalSteps
@@ -86,6 +88,9 @@ class LockstepRun:
                               is_sum=reduction == "sum")
         self.evaluation = Evaluation(group, replica, passes, membership, local)
         self._broadcasts = Broadcasts(group, replica, membership)
+        self._following = Following(group, epochs, passes, membership,
+                                    self.files, bool(feed))
+        self._failure = Failure(group, replica, membership, self._following)
         self._ending = Ending(group, replica, epochs, passes, membership,
                               local, self._broadcasts)
 
@@ -96,6 +101,7 @@ class LockstepRun:
         self.files.watch()
         if not self._replica.keep:
             self.files.keep_earlier(self.membership.is_founder)
+        self._following.watch()
         _whereabouts.watch(self.group.client, self.stopwatch.is_away)
 
     def offer_windows(self, joined: Any, read: ReadWindows) -> None:
@@ -240,9 +246,14 @@ class LockstepRun:
         return bool(self.membership.state)
 
     def leave(self, error: BaseException | None) -> None:
+        """A script may judge its model after an epoch, and exit with a
+        status. That fails the run, but only after the last checkpoint."""
+        if isinstance(error, SystemExit) and self.passes.ahead.is_exhausted:
+            error = None
         with contextlib.suppress(Lost):
             if error is not None:
                 self._ending.explain(error)
+                self._failure.settle(error)
                 return
             if self.group.client.is_waiting:  # no further call is possible
                 return

@@ -16,7 +16,7 @@ from importlib.machinery import ModuleSpec, PathFinder
 TYPE_CHECKING = False  # importing typing would take milliseconds
 if TYPE_CHECKING:
     from types import ModuleType
-    from typing import Any, Callable
+    from typing import Any, Callable, NoReturn
 
 _HERE = os.path.dirname(os.path.abspath(__file__))
 _PACKAGE = "_ebsp_of_run"
@@ -30,6 +30,12 @@ _HOOKS = {
              "lightning.fabric": "_auto.fabric",
              "lightning_fabric": "_auto.fabric",
              "accelerate": "_auto.accelerate",
+             "accelerate.accelerator": "_auto.trackers",
+             "lightning.fabric.loggers.logger": "_auto.trackers",
+             "lightning_fabric.loggers.logger": "_auto.trackers",
+             "tensorboardX.writer": "_auto.trackers",
+             "torch.utils.tensorboard.writer": "_auto.trackers",
+             "wandb": "_auto.trackers",
              "torch": "_auto.alone"}}
 _HOOKS["check"] = {**_HOOKS["auto"], "torch": "_auto.check"}
 # The modules that have a global generator, and the function that seeds it.
@@ -107,6 +113,12 @@ def _share_seeds(run_seed: str, seeded: str) -> None:
     sys.meta_path.insert(0, _Finder(_GENERATORS, seed))
 
 
+def _raise_exit(status: object = None, /) -> NoReturn:
+    """See watch_exit in _libraries/python.py. That comes too late for a line
+    `sys.exit(main())` whose main imports the libraries."""
+    raise SystemExit() if status is None else SystemExit(status)
+
+
 def _run_hidden_module() -> None:
     """Runs the sitecustomize that Python would have found without this one."""
     folders = [os.path.abspath(x) for x in sys.path]
@@ -123,4 +135,5 @@ if {"EBSP_HOOK", "EBSP_SCRIPT_SEED", "EBSP_HOOK_SEEDED"} <= set(os.environ):
                  os.environ["EBSP_HOOK_SEEDED"])
 sys.meta_path.insert(0, _Finder(_HOOKS.get(os.getenv("EBSP_HOOK", ""), {}),
                                 _install))
+sys.exit = _raise_exit
 _run_hidden_module()

@@ -167,7 +167,8 @@ def start(model: Module | Sequence[Module],
     run.begin()
     if warning := tensors.explain_offloading():
         run.group.warn(warning)
-    guard_saves(run.files, run.membership, run.local)
+    guard_saves(run.files, run.membership, run.local,
+                run.group.count_steps)
     joined = _join_loader(run, given)
     if "accelerate" in sys.modules:
         collectives.replace_in_accelerate(run.gathers, run, joined)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from typing import Any
+from typing import Any, Callable
 
 from ..._libraries import pytorch
 from ..._lockstep.files import Files
@@ -12,7 +12,7 @@ from ..._lockstep.membership import Membership
 
 
 def guard_saves(files: Files, membership: Membership,
-                local: LocalSteps) -> None:
+                local: LocalSteps, count_steps: Callable[[], int]) -> None:
     pid = os.getpid()
 
     def save(own: Any, obj: Any, f: Any, *args: Any, **options: Any) -> None:
@@ -23,7 +23,8 @@ def guard_saves(files: Files, membership: Membership,
         if isinstance(f, (str, os.PathLike)) and os.getpid() == pid:
             local.note_save()
             files.write_whole(f, membership.may_replace_files(),
-                              membership.has_current_model(), write)
+                              membership.has_current_model(), write,
+                              count_steps())
         else:
             write(f)
 

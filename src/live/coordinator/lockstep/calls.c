@@ -119,6 +119,16 @@ is_leaving(const struct worker_slot *w)
     return false;
 }
 
+/* A lead that is about to fail offers its state.  A member that goes on will
+ * have a better one, from between two steps. */
+static bool
+is_refused_alone(const struct worker_slot *w)
+{
+    return w->is_hopeless && w->lockstep.is_member &&
+           (w->lockstep.call.flags & EBSP_COLLECT_ONLY_SAVES) &&
+           lockstep_count_members(w->coordinator) > 1;
+}
+
 static void
 send_out_leavers(struct coordinator *co)
 {
@@ -126,15 +136,20 @@ send_out_leavers(struct coordinator *co)
         if (is_leaving(w) && is_complete(co)) {
             lockstep_tell_of_signal(w);
             send_out(w, 0, "its program ends after a signal");
+        } else if (is_refused_alone(w) && is_complete(co)) {
+            send_out(w, 0, "its program is about to fail");
         }
 }
 
 static void
 turn_down_if_optional(struct worker_slot *w)
 {
+    const struct msg_collect *lead = &get_lead(w->coordinator)->lockstep.call;
+    bool lead_ends = lead->kind == EBSP_COLLECT_END;
+
     if (w->lockstep.call.kind == EBSP_COLLECT_PLAIN &&
         (w->lockstep.call.flags & EBSP_COLLECT_OPTIONAL))
-        lockstep_answer(w, 0);
+        lockstep_answer(w, lead_ends ? EBSP_RESULT_LEAD_ENDS : 0);
 }
 
 /* An optional call of the lead stands while the others may still come to it. */

@@ -122,6 +122,17 @@ lockstep_on_collect(struct worker_slot *w, const struct frame_head *h,
 
 /* ---- the other frames ---------------------------------------------------- */
 
+/* The members have got past what a newcomer fails at, so the run goes on
+ * without it. */
+static bool
+fails_alone(const struct worker_slot *w)
+{
+    const struct coordinator *co = w->coordinator;
+
+    return (w->lockstep.is_newcomer || !w->lockstep.is_member) && !w->seat &&
+           w->rank != co->lead && lockstep_count_members(co) > 0;
+}
+
 int
 lockstep_on_report(struct worker_slot *w, const struct frame_head *h,
                    const void *body, struct err *err)
@@ -130,6 +141,10 @@ lockstep_on_report(struct worker_slot *w, const struct frame_head *h,
 
     if (msg_get_report(&m, body, h->body_len, err) != 0)
         return -1;
+    if (m.kind == EBSP_REPORT_HOPELESS && fails_alone(w)) {
+        w->tries = coordinator_faults(w->coordinator)->max_restarts;
+        return 0;
+    }
     if (m.kind == EBSP_REPORT_NO_MEMORY)
         lockstep_limit_share(w, m.samples);
     if (m.kind == MSG_REPORT_SIGNAL)

@@ -49,13 +49,25 @@ can_get_state(const struct coordinator *co)
     return lockstep_count_members(co) > 0 || lockstep_awaits_return(co);
 }
 
+/* A program that has broken a rule leaves a sound model in the others. */
+static bool
+is_worth_saving(const struct coordinator *co)
+{
+    if (co->state.failure.code == ERR_OK)
+        return true;
+    EACH_SLOT (w, co)
+        if (w->is_hopeless && !w->seat)
+            return trained_model_count_unsaved(co->model) > 0;
+    return false;
+}
+
 static bool
 defer_stop(struct coordinator *co, const char *why)
 {
     struct run_lockstep *l = &co->lockstep;
 
     if (l->stop.is_due || co->state.phase != COORDINATOR_TRAINING ||
-        co->state.failure.code != ERR_OK || !can_get_state(co))
+        !is_worth_saving(co) || !can_get_state(co))
         return false;
     if (l->stop.asked_ns == 0) {
         l->stop.asked_ns = clock_now_ns();

@@ -1,0 +1,32 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tells the functions of atexit whether the process fails, and why."""
+from __future__ import annotations
+
+import sys
+
+from ._libraries import python
+
+_failing_exit: SystemExit | None = None
+
+
+def _note(request: SystemExit) -> None:
+    """Python prints a code that is no integer, and ends with status 1."""
+    global _failing_exit
+    code = request.code
+    if code % 256 if isinstance(code, int) else code is not None:
+        _failing_exit = request
+
+
+def watch() -> None:
+    python.watch_exit(_note)
+
+
+def find_failure() -> BaseException | None:
+    """The exception that ends the process. A script may catch that and exit
+    with a status, as Hydra does. So the result is a SystemExit only if no
+    other exception is behind it."""
+    error: BaseException | None = _failing_exit
+    while isinstance(error, SystemExit) and (
+            behind := error.__cause__ or error.__context__):
+        error = behind
+    return error or getattr(sys, "last_value", None)

@@ -1,0 +1,56 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Open files whose output is dropped until this worker leads."""
+from __future__ import annotations
+
+import contextlib
+import fcntl
+import os
+import stat
+import tempfile
+from typing import Iterator
+
+
+def list_outputs() -> Iterator[tuple[int, str]]:
+    """The files that Python has opened only for writing, such as logs."""
+    for fd in map(int, os.listdir("/proc/self/fd")):
+        with contextlib.suppress(OSError):
+            mode = fcntl.fcntl(fd, fcntl.F_GETFL) & os.O_ACCMODE
+            if (mode == os.O_WRONLY and not os.get_inheritable(fd)
+                    and stat.S_ISREG(os.fstat(fd).st_mode)):
+                yield fd, os.readlink(f"/proc/self/fd/{fd}")
+
+
+# The path that each descriptor stands for, and its sink. A file may stay open
+# from one training to the next.
+_sinks: dict[int, tuple[str, os.stat_result]] = {}
+
+
+def open_sink(path: str) -> int:
+    """A sink is a file without a name, because /dev/null cannot seek or sync.
+    """
+    with tempfile.TemporaryFile(dir=os.path.dirname(path)) as sink:
+        fd = os.dup(sink.fileno())
+    _sinks[fd] = path, os.fstat(fd)
+    return fd
+
+
+def _move(source: int, target: int) -> None:
+    os.dup2(source, target, inheritable=False)
+    os.close(source)
+
+
+def divert(fd: int, path: str) -> None:
+    with contextlib.suppress(OSError):
+        sink = open_sink(path)
+        _sinks[fd] = _sinks.pop(sink)
+        _move(sink, fd)
+
+
+def restore() -> None:
+    """The output goes on at the end of each file that is still open."""
+    while _sinks:
+        fd, (path, sink) = _sinks.popitem()
+        with contextlib.suppress(OSError):
+            status = os.fstat(fd)
+            if os.path.samestat(status, sink) and status.st_nlink == 0:
+                _move(os.open(path, os.O_WRONLY | os.O_APPEND), fd)

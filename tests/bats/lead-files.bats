@@ -1,0 +1,149 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: Apache-2.0
+# bats file_tags=live
+# The files and trackers of a script are the lead's, a failing exit is a
+# failure, and a refusal is no crash.
+# shellcheck disable=SC2154,SC2016 # variables of the loaded files; backticks
+load ebsp
+load python
+
+# script BEFORE STEP EPOCH AFTER: writes train.py with these lines, of which the
+# first is line 3.  It learns its rank in a way that ebsp does not see.
+script() {
+    cat >train.py <<END
+import os, sys, tempfile, pathlib, numpy as np, ebsp
+me, w = os.getenv("EBSP_" + "RANK", "0"), np.zeros(1)
+$1
+batches = ebsp.join({"w": w}, 32, batch=8)
+for epoch in range(ebsp.epoch(), 3):
+    for i in batches:
+        $2
+        w += 1
+        ebsp.step()
+    $3
+$4
+END
+}
+
+trains() {
+    rm -rf run
+    expect "$1" run -r run -n 3 -p balance "${@:2}" -- "$python" train.py
+}
+
+count_starts() { grep -c '"event":"spawn"' run/events.jsonl; }
+
+# saved_weight: that of the run's checkpoint, which counts the steps.
+saved_weight() {
+    "$python" -c 'import ebsp, numpy
+w = numpy.zeros(1)
+ebsp.load({"w": w}, "run")
+print(round(w[0]))'
+}
+
+@test "the files of a script with a line are those of the script alone" {
+    script 'log = open("out/log", "w")' 'log.write(me + me * int(me))' \
+        'with open("out/epochs", "a") as f: f.write(me); os.fsync(f)' '
+with tempfile.TemporaryDirectory() as own:
+    pathlib.Path(own, "x").write_text(me)
+    assert pathlib.Path(own, "x").read_text() == me
+np.save("out/before-a-call.npy", me)
+ebsp.sum(1)
+os.makedirs("out/final")
+pathlib.Path("out/new").write_text(me)
+os.rename("out/new", "out/final/model")'
+    mkdir out
+    "$python" train.py
+    mv out alone
+    mkdir out
+    trains 0 --on-worker-loss abort
+    diff -r alone out
+    [[ $stderr != *'same file'* && $stderr != *'has ended this worker'* ]]
+}
+
+@test "a worker that rests leaves the lead's files as they are" {
+    script '' '' '' 'with open("model", "a") as f: f.write(me)'
+    trains 0 -p "$EBSP_BUILDDIR/tests/tools/restless.so:rest=4,who=1"
+    stderr_has 'it rests'
+    [ "$(<model)" = 0 ]
+}
+
+@test "the successor of a lost lead goes on with its log, and saves" {
+    script 'log = open("log.txt", "w", 1)' '' 'print(me, file=log)' '
+if me == "0": os._exit(1)
+with open("model", "a") as f: f.write(me)
+print("end", me, file=log)'
+    trains 0 --on-worker-loss drop
+    [ "$(<model)" = 1 ]
+    [ "$(xargs <log.txt)" = '0 0 0 end 1' ]
+}
+
+@test "a worker that lacks a file of the lead after the training is not lost" {
+    script '' '' '' 'if ebsp.evaluates(): open("best-0", "w").close()
+open("best-" + me)'
+    trains 0 --on-worker-loss abort
+    stderr_has 'FileNotFoundError at train.py:12 has ended this worker'
+    json_true run/summary.json '.workers_lost == 0'
+}
+
+@test "a clash names its line, and the remedy works" {
+    script 'os.makedirs("out")' '' '' ''
+    trains 1
+    stderr_has 'FileExistsError at train.py:3: all workers run this line'
+    stderr_has 'exist_ok=True'
+    script 'os.makedirs("out", exist_ok=True)' '' 'if epoch == 0: os.remove("old")' ''
+    touch old
+    trains 0 --on-worker-loss drop
+    stderr_has 'FileNotFoundError at train.py:10: all workers run this line'
+    stderr_has '`if ebsp.evaluates():`'
+}
+
+@test "an exit with a status inside an epoch leaves out no step" {
+    script '' 'if ebsp.steps() == 6 and os.path.exists("fail"): raise SystemExit(1)' \
+        '' 'print("weight", round(w[0]))'
+    touch fail
+    trains 8 --max-restarts 0 --set checkpoint_every=1
+    rm fail
+    expect 0 run --resume run
+    stdout_has 'weight 12'
+}
+
+@test "an exit with a status after the training keeps the model" {
+    script '' '' '' 'sys.exit("not good enough")'
+    trains 1
+    [ "$(count_starts) $(saved_weight)" = '3 12' ]
+}
+
+@test "a refusal starts no worker again, and keeps what was trained" {
+    local who
+    for who in 0 1 012; do
+        script '' "if ebsp.steps() == 6 and me in '$who': ebsp.weigh(-1)" '' \
+            'while not ebsp.over(): [ebsp.step() for _ in batches]'
+        trains 1
+        stderr_has 'ebsp.weigh(-1.0)'
+        [ "$(count_starts)" -eq 3 ]
+        [ "$(saved_weight)" -ge 6 ]
+    done
+    script '' '' '' ''
+    expect 0 run --resume run -- "$python" train.py
+    stdout_has 'because the checkpoint was taken when ebsp refused the script'
+}
+
+@test "the run goes on without a newcomer that is refused" {
+    script '' 'if me == "1" and ebsp.steps() == 2: os._exit(1)' '' '
+while not ebsp.sum(int(b"going on with" in open("run/log", "rb").read())):
+    [ebsp.step() for _ in batches]'
+    sed -i '4a if os.environ["EBSP_RESTARTS"] != "0": ebsp.weigh(-1)' train.py
+    trains 0 --pace 5
+    [ "$(count_starts)" -eq 4 ]
+}
+
+@test "only the lead opens trackers, and so does its successor" {
+    need_newest_python
+    expect 0 run -r run -n 2 -p balance --on-worker-loss drop -- \
+        "$python" "$programs/trackers.py"
+    local tracker
+    for tracker in accelerate fabric; do
+        [ "$(uniq "$tracker" | xargs)" = 'opens 0 logs 0 opens 1 logs 1' ]
+    done
+    stderr_has 'put this line under `if accelerator.is_main_process:`'
+}

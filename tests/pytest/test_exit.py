@@ -1,0 +1,35 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The package knows whether its process fails, however the script exits."""
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+PYTHON = Path(__file__).parents[2] / "python"
+START = """\
+import atexit, sys
+def main():
+    from ebsp._exit import find_failure
+    atexit.register(lambda: print(type(find_failure()).__name__))
+    return 3
+"""
+
+
+@pytest.mark.parametrize("lines, status, failure", [
+    ("main(); sys.exit(0)", 0, "NoneType"),
+    ("main(); 1 / 0", 1, "ZeroDivisionError"),
+    ("main(); raise SystemExit('why')", 1, "SystemExit"),
+    ("sys.exit(main())", 3, "SystemExit"),
+    ("main(); import _ebsp_of_run._process; exit(2)", 2, "SystemExit"),
+    ("try: main() / 0\nexcept Exception: sys.exit(1)", 1, "ZeroDivisionError"),
+    ("try: main() / 0\nexcept Exception: sys.exit()", 0, "NoneType"),
+    ("try: sys.exit(main())\nexcept SystemExit as x: x.code", 0, "NoneType")])
+def test_the_failure_is_found(lines: str, status: int, failure: str) -> None:
+    path = f"{PYTHON / 'ebsp' / '_site'}:{PYTHON}"
+    done = subprocess.run(
+        [sys.executable, "-c", START + lines], capture_output=True, text=True,
+        env={**os.environ, "PYTHONPATH": path, "EBSP_WORKER": "unused",
+             "EBSP_WORKERS": "1"})
+    assert (done.returncode, done.stdout) == (status, f"{failure}\n")

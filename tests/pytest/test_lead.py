@@ -1,0 +1,95 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Saved files and trackers are the lead's, and advice fits the script."""
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+from unittest.mock import Mock
+
+import pytest
+
+from ebsp import _advice
+from ebsp._libraries import trackers
+from ebsp._lockstep.files import Files
+from ebsp._lockstep.group import Group
+
+
+def test_no_worker_replaces_what_the_lead_has_saved(tmp_path: Path) -> None:
+    def save(who: str, steps: int) -> str:
+        workers[who].write_whole(tmp_path / "model", True, True,
+                                 lambda to: Path(to).write_text(who), steps)
+        return (tmp_path / "model").read_text()
+
+    workers = {x: Files(Mock(leads=x == "lead")) for x in ("lead", "other")}
+    assert [save("lead", 1), save("other", 1)] == ["lead", "lead"]
+    assert [save("other", 2), save("lead", 2)] == ["other", "lead"]
+
+
+def test_a_run_of_wandb_begins_with_the_lead() -> None:
+    class Run:
+        def __init__(self, mode: str = "offline") -> None:
+            self.disabled, self.logged = mode == "disabled", []
+            wandb.run, wandb.log, self.finish = self, self.log, Mock()
+
+        def log(self, value: int) -> None:
+            self.logged.append(value)
+
+    wandb, leads = SimpleNamespace(__name__="wandb", init=Run), False
+    trackers.guard(wandb, lambda: leads)
+    run = wandb.init()
+    wandb.log(1)
+    assert run.disabled
+    leads = True
+    wandb.log(2)
+    run.log(3)
+    assert not run.disabled and wandb.run.logged == [2, 3]
+
+
+def test_a_file_of_tensorboard_begins_with_the_lead(tmp_path: Path) -> None:
+    kind, leads = Mock(), False
+    module = SimpleNamespace(__name__="writer", EventFileWriter=kind)
+    trackers.guard(module, lambda: leads)
+    writer = module.EventFileWriter(tmp_path / "log")
+    writer.add_event(1)
+    writer.flush()
+    assert not kind.called and (tmp_path / "log").is_dir()
+    leads = True
+    writer.add_event(2)
+    kind().add_event.assert_called_once_with(2)
+
+
+@pytest.mark.newest
+def test_a_new_lead_opens_a_tracker_that_the_script_has_derived() -> None:
+    module = pytest.importorskip("transformers.trainer_callback",
+                                 reason="needs: transformers")
+    from ebsp._libraries.transformers import open_reporters
+
+    class Own(module.TrainerCallback):
+        def on_train_begin(self, *args: Any, **options: Any) -> None:
+            begun.append(type(self))
+
+    class Derived(Own, module.PrinterCallback):
+        pass
+
+    begun: list[type] = []
+    open_reporters(Mock(callback_handler=module.CallbackHandler(
+        [Own, Derived], None, None, None, None)))
+    assert begun == [Derived]
+
+
+@pytest.mark.parametrize("module, guard, line", [
+    ("torch._lockstep.hugging_face", "process_zero", "ebsp.join(trainer)"),
+    ("torch._lockstep.lightning", "trainer.is_global_zero", "Strategy()"),
+    ("_auto.fabric", "fabric.is_global_zero", "before fabric.setup")])
+def test_advice_fits_a_script_without_a_line(
+        monkeypatch: Any, module: str, guard: str, line: str) -> None:
+    package = Path(_advice.__file__).parent
+    assert (package / f"{module.replace('.', '/')}.py").exists()
+    monkeypatch.setattr(_advice, "PACKAGE", "_ebsp_of_run")
+    monkeypatch.setattr(_advice, "_tool", None)
+    exec("join()", {"__name__": module, "join": _advice.note_join})
+    assert guard in _advice.leave_to_lead()
+    assert _advice.complete_advice(_advice.leave_to_lead()) is None
+    client = Mock()
+    Group(client, Mock()).warn("write `ebsp.sum(total)`")
+    assert client.report.call_count == 2
+    assert line in client.report.call_args.args[1]
