@@ -45,6 +45,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_error.py \
 	python/ebsp/_exit.py \
 	python/ebsp/_generators.py \
+	python/ebsp/_glance.py \
 	python/ebsp/_grouped.py \
 	python/ebsp/_keep.py \
 	python/ebsp/_libraries/__init__.py \
@@ -71,6 +72,8 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_lockstep/collation.py \
 	python/ebsp/_lockstep/collectives.py \
 	python/ebsp/_lockstep/cuts.py \
+	python/ebsp/_lockstep/datasets.py \
+	python/ebsp/_lockstep/draws.py \
 	python/ebsp/_lockstep/drift.py \
 	python/ebsp/_lockstep/ending.py \
 	python/ebsp/_lockstep/epochs.py \

@@ -16,6 +16,7 @@ from ._dealt.sources import Plan
 from ._digest import derive_seed, digest
 from ._error import Error
 from ._lockstep import arrays as _lockstep
+from ._lockstep.datasets import Datasets
 from ._proof import arrays as _proof
 from ._proof import finding
 from ._script import is_library
@@ -53,19 +54,38 @@ class _Shuffled:
         return map(plan.indices, range(len(self)))
 
 
-def _sketch_samples(model: Arrays, samples: int) -> tuple[float, ...]:
+class _Variables:
     """The script passes only the number of its samples. They are taken to be
     those of its arrays at the call of join that have a row for each."""
-    frame = sys._getframe()
-    while frame.f_back and is_library(frame):
-        frame = frame.f_back
-    arrays = {name: x
-              for name, x in {**frame.f_globals, **frame.f_locals}.items()
-              if issubclass(type(x), np.ndarray) and x.shape[:1] == (samples,)
-              and not any(np.may_share_memory(x, w) for w in model.values())}
-    return _sketch.flatten(_sketch.sum_up(
-        _sketch.split({name: x[i] for name, x in arrays.items()})
-        for i in _sketch.spread(samples, _PROBES)))
+
+    def __init__(self, model: Arrays, samples: int) -> None:
+        frame = sys._getframe()
+        while frame.f_back and is_library(frame):
+            frame = frame.f_back
+        self._frame, self._samples = frame, samples
+        self._probes = _sketch.spread(samples, _PROBES)
+        self._names = [*frame.f_globals, *frame.f_locals]
+        self._names = [name for name, x in self.find().items() if not any(
+            np.may_share_memory(x, w) for w in model.values())]
+
+    def find(self) -> Arrays:
+        known = {**self._frame.f_globals, **self._frame.f_locals}
+        return {name: known[name] for name in self._names
+                if issubclass(type(known.get(name)), np.ndarray)
+                and known[name].shape[:1] == (self._samples,)}
+
+    def sketch(self) -> tuple[float, ...]:
+        arrays = self.find()
+        return _sketch.flatten(_sketch.sum_up(
+            _sketch.split({name: x[i] for name, x in arrays.items()})
+            for i in self._probes))
+
+    def watch(self, datasets: Datasets) -> None:
+        """An array whose rows are all equal has no data, but will record
+        something about this worker's shares."""
+        self._names = [name for name, x in self.find().items() if len(
+            {x[i:i + 1].tobytes() for i in self._probes}) > 1]
+        datasets.watch(self.find, self.sketch, self.sketch())
 
 
 def join(model: Arrays, samples: Any, batch: int | None, epochs: int | None,
@@ -81,19 +101,23 @@ def join(model: Arrays, samples: Any, batch: int | None, epochs: int | None,
         if unit > 1:
             finding.give_up("the script keeps groups of samples whole")
         return _proof.join(model, shuffled or samples, reduction)
+    if _process.is_lockstep() and shuffled and batch:
+        variables = _Variables(model, samples)
+        return _lockstep.join(model, shuffled, shuffled.sample,
+                              variables.watch, epochs, keep, reduction, unit,
+                              samples=samples, batch=min(batch, samples),
+                              sketch=variables.sketch())
     if _process.is_lockstep():
-        start = {"samples": samples, "batch": min(batch, samples),
-                 "sketch": _sketch_samples(model, samples)} if batch else {}
-        return _lockstep.join(model, shuffled or samples,
-                              shuffled.sample if shuffled else None, epochs,
-                              keep, reduction, unit, **start)
+        return _lockstep.join(
+            model, samples, None, lambda x: x.watch(lambda: samples, None, ()),
+            epochs, keep, reduction, unit)
     if samples is None or keep or reduction != "mean":
         needs_balance("a join without samples, or with keep= or reduction=,")
     if not shuffled:
         return _dealt.join(model, samples, None, epochs)
     return _dealt.join(model, shuffled, shuffled.plan, epochs,
                        batches=len(shuffled), samples=samples,
-                       sketch=_sketch_samples(model, samples))
+                       sketch=_Variables(model, samples).sketch())
 
 
 def combine(gradients: Arrays) -> None:

@@ -7,16 +7,19 @@ import random
 import sys
 from typing import Any, Iterator
 
-from ._digest import derive_seed
+from ._digest import derive_seed, digest
 
 
 def are_equal(a: Any, b: Any) -> bool:
     """Compares two results of Generators.save."""
     if isinstance(a, dict):
         return all(are_equal(a[key], b[key]) for key in a if key in b)
+    if isinstance(a, tuple) and a and type(a[0]) is int:  # Python's state
+        return bool(a == b)
     if isinstance(a, (list, tuple)):
         return all(map(are_equal, a, b))
-    return bool((a == b).all() if hasattr(a, "shape") else a == b)
+    return bool(a.shape == b.shape and (a == b).all() if hasattr(a, "shape")
+                else a == b)
 
 
 class Generators:
@@ -37,6 +40,10 @@ class Generators:
         random.seed(seed)
         if numpy := sys.modules.get("numpy"):
             numpy.random.seed(seed)
+
+    def describe_seeds(self) -> int:
+        """A hash that differs between processes with different seeds."""
+        return digest(Generators.save(self).values())
 
     def diverge(self, *numbers: int) -> None:
         """Takes a seed that follows from the present one and the numbers."""

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Sums up samples in a few numbers, which the coordinator compares.
+"""Sums up samples in a few numbers, by which a run compares its workers.
 
 A hash would not do: floats differ in their last bits from processor to
 processor, and pixels from decoder to decoder."""
@@ -17,6 +17,7 @@ Pair = Tuple[float, float]
 
 UNKNOWN: Pair = 0, 0
 _FIELDS = SKETCH_SIZE // 2
+_TOLERANCE = 0.01  # as in ebsp/client.h
 _MOST_VALUES = 256  # of one array
 # The weight of value i is cos(i * i * x), which no order of data follows.
 _FREQUENCIES = math.sqrt(2), math.sqrt(3)
@@ -91,6 +92,11 @@ def sum_up(samples: Iterable[Sequence[Field]]) -> list[Pair]:
             totals[i % _FIELDS].exact += field.exact
             totals[i % _FIELDS].floats += field.floats
     return [total.sum_up() for total in totals]
+
+
+def are_alike(a: Sequence[float], b: Sequence[float]) -> bool:
+    """Compares two sketches where both know a field."""
+    return all(abs(x - y) <= _TOLERANCE for x, y in zip(a, b) if x and y)
 
 
 def flatten(pairs: Iterable[Pair]) -> tuple[float, ...]:

@@ -29,6 +29,8 @@ part itself writes its attributes.
     notes.py       what the lead tells with a push: rates and progress
     kept.py        the numbers of keep= that only the lead changes
     drift.py       finds and repairs models that differ
+    datasets.py    finds members whose data differ
+    draws.py       which random numbers a worker draws
     replica.py     what the run needs of a model, and how the lead gives it
     figures.py     what a trainer logs, on its way to all members
     totals.py      sums and means over the workers

@@ -16,6 +16,7 @@ from .._error import Error
 from .._generators import Generators
 from .._stand_in import StandIn
 from .cuts import Grain
+from .datasets import Datasets
 from .feeds import Feed, NumberedFeed, StreamFeed
 from .group import Group
 from .run import LockstepRun
@@ -206,6 +207,7 @@ class ArrayRun(LockstepRun):
 
 def join(model: Arrays, whole: Any,
          sample: Callable[[int, int], Iterable[Any]] | None,
+         watch_data: Callable[[Datasets], None],
          epochs: int | None, keep: Iterable[object], reduction: str,
          unit: int, **start: Any) -> Any:
     """`whole` has the mini-batches of the script alone, or is None. If they
@@ -225,6 +227,7 @@ def join(model: Arrays, whole: Any,
     run = ArrayRun(client, model, arrays, None if whole is None else make_feed,
                    reduction)
     run.group.cutter.keep_together(Grain(unit))
+    watch_data(run.membership.datasets)
     _process.enter(run)
     run.begin()
     if not (run.loop and run.windowing):

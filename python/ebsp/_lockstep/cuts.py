@@ -140,6 +140,8 @@ class Cutter:
         self.uncut = 0
         self._reserved: tuple[int, Callable[[], None]] = 0, lambda: None
         self._is_steady = False
+        self._announced: tuple[int, Shares] = 0, ()  # last, and as given
+        self._barred: tuple[set[int], int] = set(), 0  # see `bar`
         self._grain = Grain()
         self._roomy: set[int] = set()  # ranks that compute in main memory
         self._has_computed = False  # a part of the last settled mini-batch
@@ -156,12 +158,31 @@ class Cutter:
 
     def announce(self, first: int, shares: Shares) -> None:
         """These shares hold from the mini-batch `first` on."""
+        self._announced, shares = (first, shares), self._mask(shares)
         if self._changes and shares == self._changes[-1][1]:
             return
         if self._is_steady and self._has_same_ranks(shares):
             first = make_key((first >> _POSITION_BITS) + 1, 0)
         elif self._has_same_ranks(shares):
             first += -(first % (1 << _POSITION_BITS)) % self._grain.period
+        self._change(first, shares)
+
+    def bar(self, ranks: set[int], size: int) -> None:
+        """From the last result on these members get no share, as long as the
+        others have room for `size` samples."""
+        self._barred, (first, shares) = (ranks, size), self._announced
+        self._change(max(first, self.uncut), self._mask(shares))
+
+    def _mask(self, shares: Shares) -> Shares:
+        ranks, size = self._barred
+        if not ranks or max(size, 1) > sum(
+                most or sys.maxsize for rank, share, most in shares
+                if share and rank not in ranks):
+            return shares
+        return tuple((rank, 0 if rank in ranks else share, most)
+                     for rank, share, most in shares)
+
+    def _change(self, first: int, shares: Shares) -> None:
         self._changes = [x for x in self._changes if x[0] < first]
         self._changes.append((first, shares))
 
@@ -209,7 +230,8 @@ class Cutter:
         return (not self._has_computed
                 and not any(cut.count for cut in self._open)
                 and not any(rank == self._rank and share
-                            for first, shares in self._relevant()
+                            for _, shares in (*self._relevant(),
+                                              self._announced)
                             for rank, share, _ in shares))
 
     def cut(self, key: int, rows: Sequence[Any] | int) -> Cut:
@@ -362,7 +384,7 @@ class Cutter:
         return {"changes": self._changes, "orphans": list(self._unadopted()),
                 "steady": self._is_steady, "dropped": self.n_dropped,
                 "ways": self._ways, "roomy": sorted(self._roomy),
-                "cuts until": self._cuts_until}
+                "cuts until": self._cuts_until, "barred": self._barred}
 
     def load(self, state: dict[str, Any], uncut: int,
              has_members: bool) -> None:
@@ -370,6 +392,7 @@ class Cutter:
         self._changes = list(state["changes"]) if has_members else []
         others = set(state.get("roomy", ())) - {self._rank}
         self._roomy = others | self._roomy & {self._rank}
+        self._barred = has_members and state.get("barred") or (set(), 0)
         ways = state.get("ways", [])
         self._ways = (list(ways) if has_members
                       else [(0, is_whole) for _, is_whole in ways[-1:]])

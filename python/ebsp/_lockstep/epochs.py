@@ -20,6 +20,7 @@ class Progress:
     left_at: int = 0  # mini-batches of the last epoch, if it was left early
     drawn: int | None = None  # samples; None: an old checkpoint lacks them
     began_trained: bool = False  # the first script had loaded an optimizer
+    data_vary: bool = False  # the script changes them between iterations
 
     def is_peek(self, iteration: int) -> bool:
         return bool(self.peeks >> iteration & 1)
@@ -70,6 +71,9 @@ class Epochs:
 
     def note_peek(self) -> None:
         self.run.peeks |= 1 << self.current
+
+    def note_new_data(self) -> None:
+        self.run.data_vary = True
 
     def note_end(self, left_at: int) -> None:
         self.run.left_at = left_at

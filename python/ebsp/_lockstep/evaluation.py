@@ -77,8 +77,7 @@ class Evaluation:
                 self._needs_all = True
                 break
             outcome, seeds = found[chosen]
-            if group.leads:
-                self._generators.load(seeds)
+            self._membership.draws.take(seeds)
             return outcome
         evaluate()
         return None
@@ -91,8 +90,7 @@ class Evaluation:
         self._is_awaited = True
         with self._generators.swapped(seeds):
             outcome = evaluate()
-        if group.leads:
-            self._generators.load(seeds)
+        self._membership.draws.take(seeds)
         if outcome is None or _MOST_BYTES < sum(
                 part.size for part in _tree.pack(outcome)):
             self.call_in_all("leaves behind what cannot be sent to the others")

@@ -4,6 +4,8 @@ steps."""
 from __future__ import annotations
 
 import contextlib
+import os
+import sys
 import threading
 import time
 from typing import Any, Iterable, Iterator, Protocol
@@ -66,11 +68,14 @@ class Loop:
         self._totals = totals
         self._singles = Singles(group, passes, feed, totals)
         self._reader: Reader = self._singles
-        self._thread = threading.get_ident()
+        self._draws, self._datasets = membership.draws, membership.datasets
+        self._thread, self._pid = threading.get_ident(), os.getpid()
         self._turn: object = None  # the iteration that reads the feed
         # Mini-batches before which the members have made their calls already.
         self._n_taken_before = 0
         self._n_earlier_passes = 0  # before this iteration
+        self._n_passes_at_union = 0  # see `_unite`
+        self._has_stepped_last = False  # in this iteration
         self._is_entered_late = False  # this iteration, after its start
         self._has_asked_position = False
         self._has_trainer = False
@@ -100,9 +105,10 @@ class Loop:
         leaves out `skip` mini-batches."""
         epochs, passes = self._epochs, self._passes
         self._local.begin_iteration()
-        self.end_iteration()
+        self.end_iteration(is_late=True)
         has_work = self._prepare()
         epochs.begin()
+        self._draws.begin()
         if not has_work:
             if epochs.run.is_peek(epochs.current):
                 return iter(whole)
@@ -119,11 +125,14 @@ class Loop:
         self._is_entered_late = self._ahead.n_computed > 0
         self._ahead.skip(skip)
         self._n_earlier_passes = passes.n_begun
-        self._n_taken_before = 1
+        self._n_taken_before, self._has_stepped_last = 1, False
         self._reader = reader or self._singles
         self._totals.begin_epoch(
             is_partial=self._is_entered_late and self._membership.is_resumed)
         self._go_live()
+        if not is_entry:
+            self._datasets.begin_iteration()
+        self._draws.part()
         self._check_own_count()
         # A newcomer may wait for this place, so it serves even if gradients of
         # the last epoch still wait for their step.
@@ -133,12 +142,13 @@ class Loop:
         self._turn = turn = object()
         return self._deliver(turn)
 
-    def end_iteration(self) -> None:
+    def end_iteration(self, is_late: bool = False) -> None:
+        """With `is_late` the script has kept its iterator, and may have run
+        the code that follows its loop."""
         if not self._epochs.is_inside:
             return
         self._reader.close()
         self._feed.close()
-        self._membership.succeed_lost_lead()
         self._turn = None
         self._epochs.go_outside()
         # A loop that reads ahead may exhaust the loader before its first pass.
@@ -148,6 +158,24 @@ class Loop:
         elif self._membership.is_live:
             self._epochs.note_peek()
         self._stopwatch.go_away()
+        ahead = self._ahead
+        if not self._membership.is_live:
+            self._draws.skip()
+        elif is_late or not (ahead.is_exhausted and ahead.pending
+                             and ahead.lag):
+            self._unite(compares=not (is_late or self._has_stepped_last))
+
+    def _unite(self, compares: bool) -> None:
+        """The passes of an iteration are over. Python may close an iterator in
+        another thread, in a fork or at its exit, where no call can be made."""
+        if (threading.get_ident() != self._thread or os.getpid() != self._pid
+                or sys.is_finalizing()):
+            return
+        self._n_passes_at_union = self._passes.n_begun
+        told = self._draws.unite(self._datasets.describe() if compares
+                                 else None)
+        if told and None not in told.values():
+            self._datasets.end_iteration(told)
 
     def _has_passed(self) -> bool:
         """Whether the run has made a backward pass in this iteration."""
@@ -287,6 +315,23 @@ class Loop:
     def find_pass(self) -> Pass:
         return self._reader.find_pass()
 
+    def end_step(self) -> None:
+        """A trainer runs its code for the end of an epoch before it leaves the
+        loader, and a loop that reads ahead or stores mini-batches trains after
+        that. So the last step counts as the end, too."""
+        if (not self._membership.is_live
+                or self._passes.n_begun == self._n_passes_at_union):
+            return
+        self._datasets.check_step()
+        if (self._ahead.is_exhausted and not self._ahead.pending
+                and not self._has_stepped_last
+                and len(set(self._replica.steps)) == 1):
+            self._has_stepped_last = True
+            self._feed.close()
+            self._unite(compares=True)
+        else:
+            self._draws.part()
+
     # ---- a worker that is not live ----
 
     def expect_trainer(self) -> None:
@@ -300,13 +345,14 @@ class Loop:
         whether it has got a state, which the trainer then has to go on from.
         """
         membership = self._membership
+        if self._has_passed() or not self._group.is_member:
+            self.end_iteration(is_late=True)
         if not self._group.is_member:
-            self.end_iteration()
             membership.note_astray()
             self._epochs.rewind()
             membership.enter()
         if membership.state:
-            self._epochs.jump()
+            membership.jump()
             self._has_asked_position = True
         return bool(membership.state)
 
@@ -329,23 +375,30 @@ class Loop:
             self._go_live()
 
     def _enter(self) -> None:
-        """Does nothing while the script has epochs to skip."""
-        if self._group.is_member or self._epochs.is_behind():
-            return
-        if self._has_trainer and not self._group.is_over:
-            raise Left
-        self._membership.enter(_abi.COLLECT_IN_EPOCH)
+        """The others do not wait while the script skips epochs, unless it
+        changes its data there: for that it needs the state's random numbers.
+        """
+        group, epochs = self._group, self._epochs
+        if not (group.is_member or epochs.is_behind()):
+            if self._has_trainer and not group.is_over:
+                raise Left
+            self._membership.enter(_abi.COLLECT_IN_EPOCH)
+        if epochs.run.data_vary and not (group.is_member or self._has_trainer):
+            self._membership.enter()
 
     def _go_live(self) -> None:
         if state := self._membership.state:
             self._n_taken_before = len(state["pending"]) + 1
         self._local.go_live()
+        if state:
+            self._datasets.admit()
 
     def _skip(self) -> None:
         """The iteration that has begun trains nothing."""
         epochs = self._epochs
         self._replica.expect_empty_epoch()
         epochs.skip()
+        self._draws.skip()
         if self._group.is_over:
             self._n_late += 1
             if self._n_late > _MOST_LATE_EPOCHS:
@@ -368,3 +421,4 @@ class Loop:
                 yield batches if is_window else batches[0]
             finally:
                 self._membership.restore()
+                self._draws.skip()

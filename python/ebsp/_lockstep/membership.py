@@ -10,6 +10,8 @@ from .. import _abi, _tree
 from .._digest import digest
 from .._error import Error, exit_now
 from .cuts import make_key
+from .datasets import Datasets
+from .draws import Draws
 from .drift import Drift
 from .epochs import Epochs, Progress
 from .feeds import Feed
@@ -31,11 +33,12 @@ class Membership:
         self._group, self._replica = group, replica
         self._epochs, self._passes, self._feed = epochs, passes, feed
         self._drift = Drift(group, replica)
+        self.draws = Draws(group, replica.generators, epochs, feed)
+        self.datasets = Datasets(group, epochs)
         self.state: dict[str, Any] | None = None  # to be taken when it is live
         self._values = ctypes.create_string_buffer(0)  # and these with it
         self.has_gone_live = False  # since it last got a state
         self.is_founder = False  # it has been a member since the run began
-        self._has_diverged = False  # its generators, from those of the lead
         self._n_astray = 0
         self.is_resumed = False  # its last state came from a checkpoint
 
@@ -108,7 +111,11 @@ class Membership:
             self._replica.read_values(ctypes.addressof(self._values))
             self._replica.load(state["replica"], self._epochs.n_skipped == 0)
         self._values = ctypes.create_string_buffer(0)
-        self.take_generators(state)
+        # A script that extends a run has drawn its data since the final state.
+        if state and not (state["final"] and self._epochs.run.data_vary):
+            self.draws.take(state["generators"])
+        else:
+            self.draws.take()
 
     def restore(self) -> None:
         """Takes back the steps of a worker that has the final state, and is
@@ -120,21 +127,12 @@ class Membership:
         if self.has_arrived():
             self._replica.load(self.state["replica"], False, is_early=True)
 
-    def take_generators(self, state: dict[str, Any] | None) -> None:
-        """The lead goes on as it would alone; others draw their own noise."""
-        if state:
-            self._replica.generators.load(state["generators"])
-        self._has_diverged = not self._group.leads
-        if self._has_diverged:
-            self._replica.generators.diverge(self._group.rank)
-
-    def succeed_lost_lead(self) -> None:
-        """Comes at the end of an iteration. A worker that has become the lead
-        in it goes on with the generators of the lost one, so that it shuffles
-        later epochs as the script does alone."""
-        if self._has_diverged and self._group.leads and self._feed:
-            self._has_diverged = False
-            self._feed.redraw()
+    def jump(self) -> None:
+        """The script begins its loop where the run is."""
+        was_behind = self._epochs.is_behind()
+        self._epochs.jump()
+        if was_behind:
+            self.draws.jump()
 
     def _start_again(self) -> NoReturn:
         """A script cannot go back, so another process takes its place."""
@@ -187,6 +185,9 @@ class Membership:
         group.cutter.announce(result.first, result.shares)
         if self._feed:
             self._feed.load(state["feed"])
+        self.draws.load(state.get("draws"))
+        self.datasets.load(None if state["final"] else state.get("datasets"),
+                           has_members)
         self.is_resumed = not has_members
         if state.get("refused"):
             group.differ("the checkpoint was taken when ebsp refused the "
@@ -231,14 +232,17 @@ class Membership:
         """The lead may hand over with it. Its successor then draws the random
         numbers of the script alone, and has what the lead has kept."""
         group, has_led = self._group, self._group.leads
+        n_changes = group.n_changes
         result = give(group, self._replica, _abi.COLLECT_STATE,
                       "the next mini-batch", self._save)
         if result.flags & _abi.RESULT_TAKES_LEAD:
             state = _tree.unpack(result.state)
             self._replica.load(state["replica"], False)
-            self.take_generators(state)
+            self.draws.take(state["generators"])
         elif has_led and not group.leads:
-            self.take_generators(None)
+            self.draws.take()
+        if result.counts and group.n_changes > n_changes:
+            self.datasets.admit()
 
     def rest_if_idle(self, flags: int = 0) -> None:
         """A worker without a share leaves, and waits until it is wanted."""
@@ -282,5 +286,6 @@ class Membership:
                 "cutter": self._group.cutter.save(),
                 "feed": self._feed.save(position) if self._feed else None,
                 "generators": replica.generators.save(),
+                "draws": self.draws.save(), "datasets": self.datasets.save(),
                 "unstepped": passes.n_unstepped, "final": False,
                 "replica": replica.save(passes.n_unstepped > 0)}

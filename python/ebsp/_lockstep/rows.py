@@ -64,7 +64,7 @@ class Rows:
                 return own
             state = membership.state
             self._redelivered = list(state["pending"]) if state else []
-            self._generators = state
+            self._generators = state["generators"] if state else None
             self._local.go_live()
             if not self._redelivered:
                 return self.share(own)
@@ -72,7 +72,7 @@ class Rows:
             self._cut_rows(self._redelivered.pop(0))
         part = self._cut_rows(like(own, self._redelivered.pop(0)))
         if not self._redelivered:
-            membership.take_generators(self._generators)
+            membership.draws.take(self._generators)
             self._generators = None
         return part
 
@@ -124,6 +124,9 @@ class Rows:
         if found.n_new:
             self._shares_once = found.n_new == 1
         return found
+
+    def end_step(self) -> None:
+        """Without a loader no step ends an epoch."""
 
 
 def share_like_batch(group: Group, passes: Passes, rows: Any) -> Any:

@@ -163,7 +163,7 @@ class LockstepRun:
 
     def epoch(self) -> int:
         if self._locate_run():
-            self.epochs.jump()
+            self.membership.jump()
         return self.epochs.epoch()
 
     def steps(self) -> int:

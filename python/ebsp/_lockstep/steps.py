@@ -36,6 +36,9 @@ class Batches(Protocol):
     def find_pass(self) -> Pass:
         """The pass that begins, as a window has stated it or as guessed."""
 
+    def end_step(self) -> None:
+        """An optimizer has taken a step."""
+
 
 class Steps:
     def __init__(self, group: Group, replica: Replica, passes: Passes,
@@ -200,3 +203,4 @@ class Steps:
             self._replica.count_step(optimizer)
         self._passes.set_unstepped(0)
         self._local.count_step()
+        self._batches.end_step()

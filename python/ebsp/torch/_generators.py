@@ -52,6 +52,9 @@ class TorchGenerators(Generators):
         finally:
             self.load(own)
 
+    def describe_seeds(self) -> int:
+        return digest([super().describe_seeds(), torch.initial_seed()])
+
     def diverge(self, *numbers: int) -> None:
         """A script may have seeded only PyTorch, and then is repeatable."""
         state = torch.default_generator.get_state()

@@ -89,6 +89,8 @@ class TorchRun(LockstepRun):
         super().__init__(client, replica,
                          None if loader is None else make_feed, reduction,
                          has_optimizer=bool(optimizers))
+        _loader.watch_data(self.membership.datasets, loader,
+                           client.start.sketch)
         self._forward = ForwardWatch(tensors.models, self.passes)
         self._others = others = OtherLoaders(self, loader, self.sources)
         others.watch()

@@ -155,7 +155,7 @@ class _Methods:
     def load_rng_state(self, own: Any, checkpoint: str) -> None:
         if checkpoint and self._loads_generators:
             own(checkpoint)
-            self._run.membership.take_generators(None)
+            self._run.membership.draws.take()
         self._loads_generators = False
 
     def finalize_training(self, own: Any, *args: Any, **options: Any) -> Any:

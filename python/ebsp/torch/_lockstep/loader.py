@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from functools import partial
 from types import FrameType
-from typing import Any, Callable, Iterator
+from typing import Any, Callable, Iterator, Sequence
 
 import torch
 from torch.utils.data import (BatchSampler, DataLoader, DistributedSampler,
@@ -15,6 +15,7 @@ from ..._error import Error
 from ..._generators import Generators
 from ..._libraries import pytorch
 from ..._lockstep.collation import Collation
+from ..._lockstep.datasets import Datasets
 from ..._lockstep.feeds import Feed, NumberedFeed, Samples, StreamFeed
 from ..._lockstep.group import Group
 from ..._lockstep.loop import Loop
@@ -68,6 +69,17 @@ def describe(loader: Any) -> dict[str, Any]:
     except (AttributeError, OverflowError, TypeError):
         pass  # the run does without them
     return start
+
+
+def watch_data(datasets: Datasets, loader: Any,
+               sketch: Sequence[float]) -> None:
+    """`sketch` is that of `describe`."""
+    def make() -> Sequence[float]:
+        with torch.no_grad():  # so that no part takes its loop for a training
+            return sketch_samples(loader)
+
+    datasets.watch(lambda: getattr(loader, "dataset", loader),
+                   make if _has_numbers(loader) else None, sketch)
 
 
 def _read_epoch(loader: Any) -> int:

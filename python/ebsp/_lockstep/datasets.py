@@ -1,0 +1,143 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Compares the members' data, and gives no share to one whose data differ.
+
+The lead names samples by their numbers, so each number has to mean the same
+sample in all members. A sketch shows that, but may take a fork and some
+loading. So it is made anew only if the data set seems to have changed, or if
+the epochs are long enough to hide its cost.
+"""
+from __future__ import annotations
+
+from time import monotonic
+from typing import Any, Callable, Sequence
+
+from .. import _process
+from .._glance import glance
+from .._sketch import are_alike
+from .epochs import Epochs
+from .group import Group
+
+Sketch = Sequence[float]
+
+_TIME_PER_SKETCH = 200  # as a multiple of the time that one takes
+_ADVICE = ("let every worker change its data alike, between two epochs and "
+           "with a generator that has a seed")
+
+
+class Datasets:
+    def __init__(self, group: Group, epochs: Epochs) -> None:
+        self._group, self._epochs = group, epochs
+        self._odd: set[int] = set()  # the ranks whose data differ
+        self._stored: Sketch = ()  # in the checkpoint that this worker resumes
+        self.watch(lambda: None, None, ())
+
+    def watch(self, find: Callable[[], object],
+              make: Callable[[], Sketch] | None, sketch: Sketch) -> None:
+        """`find` returns the data set, and `make` a new sketch of it. A stream
+        has none: its feed compares it."""
+        self._find, self._make, self._sketch = find, make, list(sketch)
+        self._seen = self._sketched = glance(find())
+        self._due = 0.0  # the time for a new sketch
+        self._hides_changes = False  # from a glance
+
+    # ---- the own data ----
+
+    def describe(self) -> Sketch:
+        self._seen = glance(self._find())
+        if self._seen != self._sketched and (self._group.size > 1
+                                             or self._epochs.run.data_vary):
+            self._renew()
+        return self._sketch
+
+    def _renew(self) -> None:
+        if not (self._make and any(self._sketch)):  # it would fail again
+            return
+        began, old = monotonic(), self._sketch
+        self._sketch = list(self._make())
+        self._due = began + _TIME_PER_SKETCH * (monotonic() - began)
+        if self._seen == self._sketched and not are_alike(old, self._sketch):
+            self._hides_changes = True
+            self._epochs.note_new_data()
+        self._sketched = self._seen
+
+    # ---- comparisons ----
+
+    def begin_iteration(self) -> None:
+        seen, self._seen = self._seen, glance(self._find())
+        if seen != self._seen:
+            self._epochs.note_new_data()
+        is_due = (self._group.size > 1 and self._epochs.current > 0
+                  and monotonic() > self._due)
+        if is_due or self._hides_changes or seen != self._seen:
+            self._renew()
+        self._compare()
+
+    def admit(self) -> None:
+        """All members call this when some have entered, and so do those."""
+        stored, self._stored = self._stored, ()
+        self.describe()
+        if stored and self._group.leads:
+            self._renew()
+            if not are_alike(stored, self._sketch):
+                self._group.differ(
+                    "the resumed script has other data in this epoch than it "
+                    "had before", "make each epoch's data from the original "
+                    "ones, with the epoch as the seed")
+        self._compare()
+
+    def end_iteration(self, told: dict[int, Sketch]) -> None:
+        """Gets what `describe` has returned in each member."""
+        if self._find_odd(told) - self._odd:
+            self._group.differ(
+                "the workers' data have changed differently during an epoch",
+                _ADVICE)
+
+    def check_step(self) -> None:
+        """A member with other data may be needed after all."""
+        group = self._group
+        if self._odd and (group.lead in self._odd or any(
+                share and rank in self._odd
+                for rank, share, _ in group.cutter.latest)):
+            group.differ("a worker has trained on other data than the lead's",
+                         _ADVICE)
+
+    def _compare(self) -> None:
+        group = self._group
+        told = group.try_gather("a comparison of the data", [
+            self._sketch, _process.has_told_rank()]) if self._make else {}
+        if not told:
+            return
+        odd = self._find_odd({rank: x[0] for rank, x in told.items()})
+        if odd == self._odd or not group.is_active:
+            return
+        self.check_step()
+        # A script that asks for its rank may choose its data by that.
+        barred = set() if any(x[1] for x in told.values()) else odd
+        self._odd = odd
+        group.cutter.bar(barred, group.client.start.batch)
+        for rank in barred:
+            group.keep_lead()
+            group.warn(f"worker {rank} gets no samples while its data differ "
+                       f"from the lead's: {_ADVICE}")
+
+    def _find_odd(self, told: dict[int, Sketch]) -> set[int]:
+        """Some sketches may be old, so any news is confirmed with new ones."""
+        group = self._group
+
+        def compare(sketches: dict[int, Sketch]) -> set[int]:
+            return {rank for rank, x in sketches.items()
+                    if not are_alike(x, sketches.get(group.lead, ()))}
+
+        if (odd := compare(told)) == self._odd & set(told):
+            return odd
+        self._renew()
+        return compare(group.gather("a comparison of the data", self._sketch))
+
+    # ---- the state ----
+
+    def save(self) -> Any:
+        return [self._odd, self._sketch if self._epochs.run.data_vary else ()]
+
+    def load(self, state: Any, has_members: bool) -> None:
+        odd, sketch = state or (set(), ())
+        self._odd, self._stored = (odd, ()) if has_members else (set(), sketch)
