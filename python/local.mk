@@ -39,6 +39,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_dealt/sources.py \
 	python/ebsp/_dealt/watch.py \
 	python/ebsp/_dealt/worker.py \
+	python/ebsp/_comparison.py \
 	python/ebsp/_cross_entropy.py \
 	python/ebsp/_digest.py \
 	python/ebsp/_earlier.py \
@@ -111,7 +112,6 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_process.py \
 	python/ebsp/_proof/__init__.py \
 	python/ebsp/_proof/arrays.py \
-	python/ebsp/_proof/causes.py \
 	python/ebsp/_proof/finding.py \
 	python/ebsp/_proof/trials.py \
 	python/ebsp/_read_ahead.py \
@@ -130,6 +130,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/selftest/scene.py \
 	python/ebsp/selftest/script.py \
 	python/ebsp/torch/__init__.py \
+	python/ebsp/torch/_comparison.py \
 	python/ebsp/torch/_dealt/__init__.py \
 	python/ebsp/torch/_dealt/loader.py \
 	python/ebsp/torch/_dealt/optimizer.py \
@@ -151,6 +152,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/torch/_lockstep/per_share.py \
 	python/ebsp/torch/_lockstep/carried.py \
 	python/ebsp/torch/_lockstep/changes.py \
+	python/ebsp/torch/_lockstep/comparisons.py \
 	python/ebsp/torch/_lockstep/constants.py \
 	python/ebsp/torch/_lockstep/coupling.py \
 	python/ebsp/torch/_lockstep/derived.py \

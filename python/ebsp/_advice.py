@@ -16,7 +16,8 @@ from ._whereabouts import name_error
 ACCUMULATE = ("give the workers whole mini-batches, several for each step: "
               "set gradient_accumulation_steps of the Trainer or "
               "accumulate_grad_batches of Lightning to at least the number of "
-              "workers, without `--mini-batches cut`")
+              "workers, without `--mini-batches cut`; that changes the "
+              "training, because a step then has more samples")
 WINDOWS = ("give the workers whole mini-batches, several for each step, with "
            "`for window in ebsp.windows(loader, N):`; a loop under "
            "accelerator.accumulate needs only `--mini-batches whole`")

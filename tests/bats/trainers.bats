@@ -67,6 +67,39 @@ takes() {
     [ "$(sort -u sizes)" != 8 ]
 }
 
+@test "a loss that fails on a part of a mini-batch gets whole ones" {
+    need_newest_python
+    passes 2 'comparisons.py fixed_size' -p balance
+    stderr_has 'because the loss cannot be computed on a part'
+    stderr_has 'that changes the training'
+    stdout_has 'result: as the script alone'
+}
+
+# bats test_tags=extra
+@test "a later comparison finds what the first ones cannot, with a small worker" {
+    need_newest_python
+    passes 2 'comparisons.py late' -p balance:leave_out=0 --max-batch 1:1
+    stderr_has 'one worker computes each mini-batch'
+    stdout_has 'the first mini-batches were cut'
+    [[ $output != *'too little memory'* ]]
+}
+
+# bats test_tags=extra
+@test "a worker loads only its share once its padding has proved harmless" {
+    need_newest_python
+    passes 2 'comparisons.py padding' -p balance:leave_out=0
+    stdout_has 'result: as the script alone'
+    [ "$(cat size-1)" -lt 8 ]
+}
+
+# bats test_tags=extra
+@test "a loss that needs a row of the full length gets shares with their own padding" {
+    need_newest_python
+    passes 2 'comparisons.py padding packed' -p balance:leave_out=0
+    stdout_has 'result: as the script alone'
+    json_true run/summary.json '.verdict.steps.cut == 10'
+}
+
 # loses_in_a_window TRAINER WAY
 loses_in_a_window() {
     need_newest_python

@@ -5,7 +5,7 @@ import sys
 import torch
 from torch import nn
 from torch.nn import functional as F
-from torch.utils.data import DataLoader, TensorDataset
+from torch.utils.data import DataLoader, TensorDataset, default_collate
 
 import ebsp.torch as ebsp
 
@@ -24,10 +24,16 @@ def compute(x, y):
     if habit != "labels":
         ebsp.weigh((y >= 0).sum())
     if habit == "noise":
-        scores = scores + torch.randn(3, len(x), 5).transpose(0, 1)
+        scores = scores + torch.poisson(torch.ones_like(scores))
     if habit == "held":  # noise with a row for each sample
         scores = scores * torch.rand(len(x), 1, 1) + torch.randn_like(scores)
+        scores = scores + torch.randn(3, len(x), 5).transpose(0, 1)
     return F.cross_entropy(scores, y)
+
+
+def mix(samples):
+    x, y = default_collate(samples)
+    return x.lerp(x[torch.randperm(len(x))], 0.3), y
 
 
 def draw():
@@ -46,7 +52,8 @@ if habit == "ahead":
         opt.step()
         opt.zero_grad()
 else:
-    loader = DataLoader(TensorDataset(inputs, labels), 16)
+    loader = DataLoader(TensorDataset(inputs, labels), 16,
+                        collate_fn=mix if habit == "held" else None)
     loader = ebsp.join(model, opt, loader)
     next(iter(loader))
     schedule = torch.optim.lr_scheduler.StepLR(opt, 2)

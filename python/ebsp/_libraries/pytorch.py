@@ -2,11 +2,16 @@
 """What ebsp replaces in PyTorch, and the private names that it uses."""
 from __future__ import annotations
 
+import contextlib
 import functools
+import inspect
+import numbers
 import operator
+import re
 import sys
+import traceback
 from types import MethodType, ModuleType
-from typing import Any, Callable
+from typing import Any, Callable, Hashable, Iterator
 
 import torch
 import torch.nn.functional as functional
@@ -27,8 +32,8 @@ _KEEPS_STEP_HOOKS = _VERSION >= (2, 5)
 _HAS_WIDE_NORMS = _VERSION >= (2, 4)
 _NARROW = torch.float16, torch.bfloat16, torch.float32
 _DRAWS = {torch: ("rand", "randn", "randint", "rand_like", "randn_like",
-                  "randint_like", "normal"),
-          Tensor: ("normal_", "uniform_")}
+                  "randint_like", "normal", "bernoulli"),
+          Tensor: ("normal_", "uniform_", "bernoulli_", "exponential_")}
 
 
 def list_names() -> list[Names]:
@@ -45,7 +50,7 @@ def list_names() -> list[Names]:
         present(_get_scaler(), "scale(...) step(self, optimizer, ...)"),
         present(torch, "_foreach_norm"),
         optional("_foreach_copy_ _orig_mod _iterator _saved_reduction "
-                 "_C _storage_Use_Count _cdata"),
+                 "_C _storage_Use_Count _cdata _post_accumulate_grad_hooks"),
         # These tell schedulers and gradient scalers about an optimizer.
         optional("_with_counter _wrapped_by_lr_sched _step_count _opt_called "
                  "_step_supports_amp_scaling")]
@@ -399,7 +404,7 @@ def stop_schedule(schedule: Any) -> None:
                                "__reduce_ex__": reduce})
 
 
-# ---- for the proof, with which the process ends ----
+# ---- for the test of the cut ----
 
 def stop_steps(opt: Optimizer) -> None:
     def step(own: _Function, closure: Any = None, **options: Any) -> Any:
@@ -413,8 +418,9 @@ def _find_dropout_rates(module: Module) -> dict[str, float]:
     kind = type(module).__name__
     is_layer = "Drop" in kind or "Stochastic" in kind
     return {name: value for name, value in vars(module).items()
-            if ("drop" in name or is_layer and name == "p")
-            and type(value) is float}
+            if type(value) is float and (
+                re.search("dropout|drop$|drop_p|drop.*_rate", name)
+                or is_layer and name == "p")}
 
 
 def has_dropout(whole: Module) -> bool:
@@ -422,34 +428,116 @@ def has_dropout(whole: Module) -> bool:
                for x in whole.modules())
 
 
-def stop_dropout(whole: Module) -> None:
+@contextlib.contextmanager
+def _setting(owner: Any, name: str, value: Any) -> Iterator[None]:
+    before, is_inherited = getattr(owner, name), name not in vars(owner)
+    setattr(owner, name, value)
+    try:
+        yield
+    finally:
+        if is_inherited and name in vars(owner):
+            delattr(owner, name)
+        else:
+            setattr(owner, name, before)
+
+
+@contextlib.contextmanager
+def _replacing(owner: Any, name: str, wrapper: _Function) -> Iterator[None]:
+    """A module that imports the function meanwhile keeps the replacement, so
+    afterwards that only passes its calls on."""
+    own, is_on = getattr(owner, name), True
+
+    def call(*args: Any, **options: Any) -> Any:
+        return (wrapper(own, *args, **options) if is_on
+                else own(*args, **options))
+
+    try:
+        with _setting(owner, name, call):
+            yield
+    finally:
+        is_on = False
+
+
+def replacing_backward(wrapper: _Function) -> Any:
+    """In this context the wrapper gets PyTorch's own function, and the other
+    wrappers do not run."""
+    return _replacing(torch.autograd, "backward", lambda own, *args, **options:
+                      wrapper(inspect.unwrap(own), *args, **options))
+
+
+@contextlib.contextmanager
+def without_gradient(leaf: Tensor) -> Iterator[None]:
+    """Sets aside its gradient, and the hooks that may step with a new one."""
+    hooks = getattr(leaf, "_post_accumulate_grad_hooks", None) or {}
+    gradient, leaf.grad, saved = leaf.grad, None, dict(hooks)
+    hooks.clear()
+    try:
+        yield
+    finally:
+        leaf.grad = gradient
+        hooks.update(saved)
+
+
+def without_compiler() -> Any:
+    """From PyTorch 2.6 on, compiled functions run as they are written in this
+    context. Otherwise each new size would be compiled."""
+    stance = getattr(getattr(torch, "compiler", None), "set_stance", None)
+    return (stance("force_eager") if stance and "torch._dynamo" in sys.modules
+            else contextlib.nullcontext())
+
+
+def would_be_compiled() -> bool:
+    """Whether the caller is inside a function that torch.compile has made."""
+    return any(frame.f_globals.get("__name__") == "torch._dynamo.eval_frame"
+               and "callback" in frame.f_code.co_freevars
+               for frame, _ in traceback.walk_stack(sys._getframe()))
+
+
+@contextlib.contextmanager
+def holding_noise(whole: Module, on_noise: Callable[[Hashable, Tensor], None]
+                  ) -> Iterator[None]:
+    """Switches dropout off, and lets spectral normalization keep its vectors.
+    `on_noise` gets each random tensor before the script does, after a key that
+    is equal for draws at one line and from one range."""
+    def draw(own: _Function, *args: Any, **options: Any) -> Tensor:
+        noise: Tensor = own(*args, **options)
+        caller = sys._getframe(2)
+        bounds = [x for x in (*args, *options.values())
+                  if isinstance(x, numbers.Real)
+                  and own.__name__ not in ("rand", "randn")]
+        on_noise((caller.f_code, caller.f_lineno, own.__name__, *bounds),
+                 noise)
+        return noise
+
+    def keep(own: _Function, input: Tensor, *_: Any, **__: Any) -> Tensor:
+        return input
+
+    def attend(own: _Function, *args: Any, **options: Any) -> Any:
+        options.pop("dropout_p", None)
+        return own(*args, **options)
+
+    changes = [_replacing(owner, name, draw)
+               for owner, draws in _DRAWS.items() for name in draws]
     for name in dir(functional):
         if "dropout" in name:
-            setattr(functional, name, lambda input, *args, **options: input)
+            changes.append(_replacing(functional, name, keep))
+        elif name == "scaled_dot_product_attention":
+            changes.append(_replacing(functional, name, attend))
     for module in whole.modules():
-        for name in _find_dropout_rates(module):
-            setattr(module, name, 0.0)
+        changes += [_setting(module, name, 0.0)
+                    for name in _find_dropout_rates(module)]
+        changes += [_setting(x, "n_power_iterations", 0)
+                    for x in (module, *module._forward_pre_hooks.values())
+                    if hasattr(x, "n_power_iterations")]
+    with contextlib.ExitStack() as stack:
+        for change in changes:
+            stack.enter_context(change)
+        yield
 
 
-def watch_draws(on_noise: Callable[[Tensor], None]) -> None:
-    """`on_noise` gets each random tensor before the script does."""
-    def watch(draw: _Function) -> Any:
-        def watched(*args: Any, **options: Any) -> Tensor:
-            noise: Tensor = draw(*args, **options)
-            on_noise(noise)
-            return noise
-
-        return uncompiled(watched)
-
-    for owner, draws in _DRAWS.items():
-        for name in draws:
-            setattr(owner, name, watch(getattr(owner, name)))
-
-
-def stop_statistics(whole: Module, on_batch_norm: Callable[[], None]) -> None:
-    """Batch normalization takes its running statistics, and spectral
-    normalization keeps its vectors. `on_batch_norm` is called where the
-    statistics of the mini-batch were asked for."""
+def stop_statistics(on_batch_norm: Callable[[], None]) -> None:
+    """Batch normalization takes its running statistics from now on. The
+    function is called where those of the mini-batch were asked for."""
     own = functional.batch_norm
 
     def batch_norm(input: Tensor, running_mean: Any, running_var: Any,
@@ -464,7 +552,3 @@ def stop_statistics(whole: Module, on_batch_norm: Callable[[], None]) -> None:
         return own(input, running_mean, running_var, weight, bias, eps=eps)
 
     functional.batch_norm = batch_norm
-    for module in whole.modules():
-        for x in module, *module._forward_pre_hooks.values():
-            if hasattr(x, "n_power_iterations"):
-                setattr(x, "n_power_iterations", 0)

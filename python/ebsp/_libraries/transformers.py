@@ -40,8 +40,7 @@ def list_names(trainer: Any) -> list[Names]:
         present(trainer,
                 "get_batch_samples(epoch_iterator, num_batches, device) "
                 "_get_num_items_in_batch(batch_samples, device) "
-                "_prepare_inputs(inputs) compute_loss_context_manager() "
-                "accelerator.backward(loss)"),
+                "_prepare_inputs(inputs) accelerator.backward(loss)"),
         _name_pass(trainer),
         present(trainer, "log(logs, ...) _maybe_log_save_evaluate(...) "
                 "_save_checkpoint(...) is_world_process_zero() "
@@ -192,11 +191,15 @@ def balances_experts(trainer: Any) -> bool:
                 and getattr(config, "router_aux_loss_coef", 0))
 
 
-def compute_loss(trainer: Any, model: Module, batch: Any,
-                 n_tokens: Any) -> Any:
-    with trainer.compute_loss_context_manager():
-        return trainer.compute_loss(model, trainer._prepare_inputs(batch),
-                                    num_items_in_batch=n_tokens)
+def begin_training_mode(trainer: Any, model: Module) -> None:
+    """As `training_step` does first."""
+    model.train()
+    if callable(getattr(trainer.optimizer, "train", None)):
+        trainer.optimizer.train()
+
+
+def without_logs(trainer: Any) -> Any:
+    return names.wrapped(trainer, "log", lambda *args, **options: None)
 
 
 class Work(NamedTuple):

@@ -40,7 +40,7 @@ class Way:
                  clock: Callable[[], int] = monotonic_ns) -> None:
         """`size` counts the mini-batches of a window."""
         self._group, self._size, self._clock = group, size, clock
-        self._is_settled = self._needs_cut = False
+        self._is_settled = self._needs_cut = self._is_forbidden = False
         self._is_worth_trying = self._is_on_trial = self._has_lost = False
         self._n_tested = self._n_on_trial = 0
         self._times: dict[str, list[int]] = {_CUT: [], _WHOLE: []}
@@ -86,9 +86,15 @@ class Way:
     def insist_on_cutting(self) -> None:
         self._needs_cut = True
 
+    def forbid_cutting(self) -> None:
+        """A test has failed on a mini-batch that was cut."""
+        self._is_settled = self._is_forbidden = True
+
     def tell(self) -> str | None:
         if self._needs_cut:
             return _NEEDS_CUT
+        if self._is_forbidden:
+            return _WHOLE
         whole, cut = self._times[_WHOLE], self._times[_CUT]
         if (self._is_settled or self._n_tested < _TESTED_BATCHES
                 or len(whole) < _WHOLE_WINDOWS):
@@ -103,6 +109,7 @@ class Way:
     def hear(self, told: list[Any], first: int) -> None:
         if _NEEDS_CUT in told:
             self._needs_cut = True
+        self._is_settled |= _WHOLE in told
         if any(told):
             self._group.cutter.announce_way(
                 first, is_whole=_WHOLE in told and not self._needs_cut)

@@ -4,6 +4,7 @@ gradient when its mini-batches are cut? One process shows it, without a run.
 
     finding.py  hands the result to `ebsp check`, and ends the script
     trials.py   gives the script each mini-batch whole and then in shares
-    causes.py   compares the gradients, and explains a difference
     arrays.py   a model of NumPy arrays; for PyTorch see ebsp.torch._proof
+
+ebsp._comparison compares the gradients.
 """

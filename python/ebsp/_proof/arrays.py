@@ -7,13 +7,15 @@ from typing import Any, Mapping
 from numpy.typing import NDArray
 
 from .. import _process
+from .._comparison import Precision
 from .._generators import Generators
 from .._stand_in import StandIn
 from .trials import Trials
 
 Arrays = Mapping[str, NDArray[Any]]
 
-_TOLERANCE = 1e-3
+# NumPy has no layers whose rounding could be changed.
+_PRECISION = Precision(1e-3, 1e-3, is_measurable=False)
 
 
 class ArrayTrials(Trials):
@@ -27,7 +29,7 @@ class ArrayTrials(Trials):
     def combine(self, gradients: Arrays) -> None:
         self._has_combined = True
         copies = {name: x.astype(float) for name, x in gradients.items()}
-        self.note_pass(copies, _TOLERANCE)
+        self.note_pass(copies, _PRECISION)
 
     def step(self) -> None:
         """Without `combine` the movement stands for the gradient."""

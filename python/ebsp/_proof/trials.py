@@ -1,24 +1,24 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Gives the script each of its first mini-batches four times: whole, whole
-again, and as two unequal shares. Each of these trials begins with the same
-parameters and random generators. The script's first epoch never ends."""
+"""Gives the script each of its first mini-batches once for each kind of pass
+in ebsp._comparison. Each of these trials begins with the same parameters and
+random generators. The script's first epoch never ends."""
 from __future__ import annotations
 
 import contextlib
 import copy
 import itertools
+import math
 from collections import defaultdict
 from typing import Any, Callable, ContextManager, Iterable, Iterator, NoReturn
 
+from .._comparison import (Gradient, Kind, Pass, Precision, Result, Trial,
+                           compare, compare_repeat)
 from .._generators import Generators, are_equal
 from .._lockstep.cuts import Cut
 from .._lockstep.feeds import count_rows, take_rows
 from .._read_ahead import ReadAhead
-from . import causes
-from .causes import Gradient, Pass
-from .finding import WHOLE, Finding, conclude, give_up
+from .finding import UNSHARED, WHOLE, Finding, conclude, explain, give_up
 
-_WHOLE, _AGAIN, _FIRST, _SECOND = _KINDS = range(4)
 _BATCHES = 2  # that are compared
 _MOST_BATCHES = 16  # a gradient scaler needs some to find its scale
 _MOST_AHEAD = 8  # a loop that takes more before a backward pass does not train
@@ -27,11 +27,11 @@ _VERDICTS = "ok", "warning", "error"
 
 def _cut(kind: int, size: int) -> Cut:
     """The shares are three quarters and one quarter."""
-    if kind >= _FIRST and size < 2:
+    if kind >= Kind.FIRST and size < 2:
         give_up("a mini-batch has only one sample")
     border = size * 3 // 4
-    own = {_FIRST: range(border),
-           _SECOND: range(border, size)}.get(kind, range(size))
+    own = {Kind.FIRST: range(border),
+           Kind.SECOND: range(border, size)}.get(kind, range(size))
     return Cut(0, (), size, {}, own, len(own))
 
 
@@ -50,14 +50,13 @@ class Trials:
         self._ahead: ReadAhead[int] = ReadAhead()  # has the given trials
         self._computed: int | None = None  # by a forward pass under way
         self._is_used = True  # the last trial has been computed on
+        self._is_loading = False
         self._seeds: dict[str, Any] = {}
         self._batch: Any = None  # whole
         self._sizes: dict[int, int] = {}  # samples, by trial
         self._weight: float | None = None  # of the next pass
         # What the script has passed to share, sum and mean, by trial.
         self._arguments: dict[int, list[Any]] = defaultdict(list)
-        # The random arrays with a row for each sample, by trial.
-        self._noise: dict[int, list[Any]] = defaultdict(list)
         self._passes: dict[int, list[Pass]] = defaultdict(list)
         self._n_judged = self._n_compared = 0  # mini-batches
         self._findings: list[Finding] = []
@@ -76,8 +75,8 @@ class Trials:
         self._is_used = False
         if self._computed is None:
             self._judge_before(self._locate())
-        kind = self._given % len(_KINDS)
-        if kind == _WHOLE:
+        kind = self._given % len(Kind)
+        if kind == Kind.WHOLE:
             self._seeds = self._generators.save()
         self._generators.load(self._seeds)
         return kind
@@ -89,15 +88,28 @@ class Trials:
             self._ahead.restart()
         source = iter(batches)
         while self._ahead.lag is not None or self._given < _MOST_AHEAD:
-            if (self._given + 1) % len(_KINDS) == _WHOLE:
+            self._is_loading = True
+            if (self._given + 1) % len(Kind) == Kind.WHOLE:
                 self._take_batch(source)
             if self._batch is None:
                 return
             cut = _cut(self._begin_trial(), count_rows(self._batch))
             self._sizes[self._given] = cut.count
-            yield collate(copy.deepcopy(take_rows(self._batch, cut)))
+            rows = self._load(self._batch, cut, collate)
+            self._is_loading = False
+            self._generators.load(self._seeds)
+            yield rows
         self._ahead.restart()
         yield from map(collate, source)
+
+    def _load(self, batch: Any, cut: Cut,
+              collate: Callable[[Any], Any]) -> Any:
+        return collate(copy.deepcopy(take_rows(batch, cut)))
+
+    def _load_otherwise(self) -> bool:
+        """A comparison has failed. Returns whether the next shares are loaded
+        in a way that may mend that."""
+        return False
 
     def _take_batch(self, source: Iterator[Any]) -> None:
         """The last one is used again in place of a short one, or of none."""
@@ -113,7 +125,7 @@ class Trials:
         """The argument that this call had for the whole mini-batch."""
         trial = self._locate()
         own = self._arguments[trial]
-        whole = self._arguments[trial - trial % len(_KINDS)]
+        whole = self._arguments[trial - trial % len(Kind)]
         own.append(_copy(x))
         if own is whole or len(own) > len(whole):
             return x
@@ -129,26 +141,25 @@ class Trials:
             self._begin_trial()
         rows, trial = self._recall(rows), self._locate()
         is_count = isinstance(rows, int)
-        cut = _cut(trial % len(_KINDS), rows if is_count else len(rows))
+        cut = _cut(trial % len(Kind), rows if is_count else len(rows))
         if is_count:
             return cut.count
         self._sizes.setdefault(trial, cut.count)
         return cut.take(rows)
 
-    def recall_noise(self, noise: Any) -> Any:
-        """The rows that the samples of a share had in this draw for the whole
-        mini-batch. None if the draw is to stay as it is."""
+    def find_trial(self, is_in_backward: bool) -> Trial:
+        """The trial that the script computes. Elsewhere it is the repetition
+        of a pass that was never made."""
         trial = self._locate()
-        if noise.shape[:1] != (self._sizes.get(trial),):
-            return None
-        kind = trial % len(_KINDS)
-        own, whole = self._noise[trial], self._noise[trial - kind]
-        own.append(_copy(noise))
-        if kind < _FIRST or len(own) > len(whole):
-            return None
-        earlier = whole[len(own) - 1]
-        rows = _cut(kind, len(earlier)).take(earlier)
-        return rows if rows.shape == noise.shape else None
+        if self._ahead.lag is None:
+            trial = min(trial, 0)
+        elif is_in_backward and self._computed is not None:
+            trial = self._computed
+        kind = trial % len(Kind)
+        size = self._sizes.get(trial - kind)
+        if self._is_loading or not size:
+            return Trial(Kind.AGAIN - len(Kind), range(0), 0)
+        return Trial(trial, _cut(kind, size).own, size)
 
     # ---- taking gradients ----
 
@@ -166,15 +177,15 @@ class Trials:
         """The samples of the pass that begins, whether they are a whole
         mini-batch, and how many passes they have had."""
         trial = self._locate() if self._computed is None else self._computed
-        return (self._sizes.get(trial, 0), trial % len(_KINDS) < _FIRST,
+        return (self._sizes.get(trial, 0), trial % len(Kind) < Kind.FIRST,
                 len(self._passes[trial]))
 
-    def note_pass(self, gradient: Gradient, tolerance: float) -> None:
+    def note_pass(self, gradient: Gradient, precision: Precision) -> None:
         if self._computed is None:
             self.note_forward()
         trial, self._computed = self._computed, None
         if trial is None:
-            conclude(causes.UNSHARED)
+            conclude(UNSHARED)
         if trial >= 0 and trial not in self._sizes:
             give_up("the script draws the samples of a share itself",
                     "pass their numbers to ebsp.share, and not their count")
@@ -182,7 +193,7 @@ class Trials:
         is_noisy = not are_equal(self._seeds, self._generators.save())
         self._passes[trial].append(Pass(
             gradient, self._sizes.get(trial, 0) if weight is None else weight,
-            tolerance, is_noisy))
+            precision, is_noisy))
         if len(self._passes[trial]) > _MOST_BATCHES:
             give_up("the script goes on with the same samples")
         self._judge_before(trial)
@@ -190,53 +201,57 @@ class Trials:
     def _judge_before(self, end: int) -> None:
         """The trials before `end` are complete."""
         while self._ahead.lag is not None and (
-                (self._n_judged + 1) * len(_KINDS) <= end):
+                (self._n_judged + 1) * len(Kind) <= end):
             self._judge_batch()
             if self._n_compared == _BATCHES:
                 self._conclude()
             if self._n_judged == _MOST_BATCHES:
-                give_up("the gradients are not finite")
+                give_up("the gradients are 0 or not finite")
 
     def _conclude(self) -> None:
         worst = max(self._findings, key=lambda x: (_VERDICTS.index(x.verdict),
                                                    x.difference))
         if worst.verdict == "ok" and self.caveat:
             worst = worst._replace(text=f"{worst.text}; {self.caveat}")
-        self._hand_in(worst)
+        conclude(worst)
 
-    def _hand_in(self, finding: Finding) -> NoReturn:
-        conclude(causes.adapt(finding, self._is_trainer, self._has_gathered))
+    def _explain(self, result: Result) -> Finding:
+        return explain(result, self._is_trainer, self._has_gathered)
 
     def _judge_batch(self) -> None:
-        first = self._n_judged * len(_KINDS)
-        trials = [self._passes[first + kind] for kind in _KINDS]
+        first = self._n_judged * len(Kind)
+        trials = [self._passes[first + kind] for kind in Kind]
         if not all(trials):
             give_up("the loop does not take one mini-batch for each backward "
                     "pass")
-        if all(x.is_finite for passes in trials for x in passes):
+        norms = [x.norm for passes in trials for x in passes]
+        if 0 < sum(norms) < math.inf:
             self._judge_repeat()
-            self._findings += [
-                causes.compare_shares(whole, one, other, self._is_sum)
-                for whole, _, one, other in zip(*trials)]
-            self._n_compared += 1
+            results = [compare(passes.__getitem__, self._is_sum)
+                       for passes in zip(*trials)]
+            if not (any(x.cause for x in results) and self._load_otherwise()):
+                self._findings += map(self._explain, results)
+                self._n_compared += 1
         for passes in trials:
             passes.clear()
         self._n_judged += 1
 
     def _judge_repeat(self) -> None:
-        first = self._n_judged * len(_KINDS)
-        for whole, again in zip(self._passes[first + _WHOLE],
-                                self._passes[first + _AGAIN]):
+        first = self._n_judged * len(Kind)
+        for whole, again in zip(self._passes[first + Kind.WHOLE],
+                                self._passes[first + Kind.AGAIN]):
             if whole.gradient.keys() != again.gradient.keys():
                 give_up("one step trains other parameters than the next")
-            if whole.is_finite and again.is_finite and (
-                    finding := causes.compare_repeat(whole, again)):
-                self._hand_in(finding)
+            if math.isfinite(whole.norm + again.norm) and (
+                    result := compare_repeat(whole, again)):
+                conclude(self._explain(result))
 
     def leave(self, error: BaseException | None) -> None:
         """Carried state often has a shape that does not fit a share."""
         self._judge_repeat()
         if error is None:
+            if self._n_compared:
+                self._conclude()
             give_up("the script has ended within its first steps")
 
     # ---- the other functions of _process.Run ----

@@ -3,7 +3,9 @@
 proof, so nothing that is replaced here is put back."""
 from __future__ import annotations
 
-from typing import Any, Iterator
+import contextlib
+import copy
+from typing import Any, Callable, Iterator
 
 import torch
 from torch import Tensor
@@ -13,19 +15,18 @@ from torch.utils.data import DataLoader
 from .. import _process
 from .._libraries import accelerate, collectives, fabric, losses, pytorch
 from .._libraries.pytorch import uncompiled
+from .._lockstep.collation import Collation, Misfit
+from .._lockstep.cuts import Cut
 from .._lockstep.feeds import Samples
 from .._proof import finding
 from .._proof.trials import Trials
+from ._comparison import Conditions, multiply, project
 from ._generators import TorchGenerators
 from ._loaders import clone, stand_in
 from ._lockstep import loader as _loader
 from ._lockstep.divisors import Rehearsal
 from ._lockstep.tensors import Tensors, as_list
-from ._table import as_real
-
-# Of the relative difference. GPUs may multiply with ten bits (TF32).
-_TOLERANCE, _GPU_TOLERANCE, _HALF_TOLERANCE = 1e-3, 5e-3, 3e-2
-_HALVES = torch.float16, torch.bfloat16
+from ._survey import survey_samples
 
 
 class TorchTrials(Trials):
@@ -35,16 +36,17 @@ class TorchTrials(Trials):
                          has_loader, is_trainer)
         self._tensors = tensors
         self._start: list[Tensor] = []  # parameters at the first pass
-        self._tolerance = (_TOLERANCE if tensors.device.type == "cpu"
-                           else _GPU_TOLERANCE)
         self._is_in_pass = False
+        self._collation: Collation | None = None
+        self._padding_matters = False
         self._means = Rehearsal(lambda: reduction == "mean"
                                 and self._weight is None)
         losses.watch_means(self._means.observe, self._means.follow)
         pytorch.wrap_backward(self._backward)
-        for module in tensors.whole.modules():
-            if not next(module.children(), None):
-                module.register_forward_hook(uncompiled(self._after_layer))
+        self._conditions = Conditions(
+            tensors.whole, lambda: self.find_trial(self._is_in_pass))
+        self._never_left = contextlib.ExitStack()
+        self._never_left.enter_context(self._conditions.applied())
         for model in tensors.models:
             model.register_forward_pre_hook(uncompiled(self._before_forward))
 
@@ -59,7 +61,6 @@ class TorchTrials(Trials):
         return super()._begin_trial()
 
     def iterate(self, loader: Any) -> Iterator[Any]:
-        """A share is collated by itself, as in a run."""
         if (type(loader).__iter__ is DataLoader.__iter__
                 and loader.batch_sampler is not None):
             return self.repeat(
@@ -67,14 +68,30 @@ class TorchTrials(Trials):
                 loader.collate_fn)
         return self.repeat(loader)
 
+    def _load(self, batch: Any, cut: Cut,
+              collate: Callable[[Any], Any]) -> Any:
+        """As in a run, a share is a slice if the collator lets a row depend on
+        the other samples. But a script may fail on a slice without the longest
+        row, so a share first gets its own padding."""
+        if isinstance(batch, Samples) and cut.count < cut.size:
+            self._collation = self._collation or survey_samples(collate, batch)
+            if self._collation.draws or (self._collation.slices
+                                         and not self._has_own_padding()):
+                with contextlib.suppress(Misfit):
+                    return self._collation.slice(
+                        collate(copy.deepcopy(batch)), cut.size, cut.own)
+        return super()._load(batch, cut, collate)
+
+    def _has_own_padding(self) -> bool:
+        return bool(self._collation and self._collation.only_pads
+                    and not self._padding_matters)
+
+    def _load_otherwise(self) -> bool:
+        had_own, self._padding_matters = self._has_own_padding(), True
+        return had_own
+
     def share(self, rows: Any) -> Any:
         return super().share(rows) if torch.is_grad_enabled() else rows
-
-    def hold_noise(self, noise: Tensor) -> None:
-        """A sample gets the same noise in a share as in the whole mini-batch.
-        """
-        if (rows := self.recall_noise(noise)) is not None:
-            noise.data.copy_(rows)
 
     def note_batch_norm(self) -> None:
         self.caveat = ("but this leaves out batch normalization, which in a "
@@ -85,13 +102,10 @@ class TorchTrials(Trials):
             self.step()
             self.note_forward()
 
-    def _after_layer(self, module: Module, inputs: Any, output: Any) -> None:
-        if getattr(output, "dtype", None) in _HALVES:
-            self._tolerance = _HALF_TOLERANCE
-
-    def _backward(self, own: Any, *args: Any, **options: Any) -> None:
+    def _backward(self, own: Any, tensors: Any, *args: Any,
+                  **options: Any) -> None:
         if self._is_in_pass:
-            own(*args, **options)
+            own(tensors, *args, **options)
             return
         self._start = self._start or [x.detach().to("cpu", copy=True)
                                       for x in self._tensors.trained]
@@ -99,19 +113,15 @@ class TorchTrials(Trials):
             x.grad = None
         self._means.settle(*self.describe_pass())
         self._is_in_pass = True
+        factor = self._conditions.factor
         try:
-            own(*args, **options)
+            own(multiply(as_list(tensors), factor), *args, **options)
         finally:
             self._is_in_pass = False
-        gradient = {self._tensors.name(x): _copy(x.grad)
+        gradient = {self._tensors.name(x): project(x.grad) / factor
                     for x in self._tensors.trained if x.grad is not None}
         if gradient:
-            self.note_pass(gradient, self._tolerance)
-
-
-def _copy(gradient: Tensor) -> Tensor:
-    dense = gradient.to_dense() if gradient.is_sparse else gradient
-    return as_real(dense).to("cpu", torch.float32, copy=True)
+            self.note_pass(gradient, self._conditions.precision)
 
 
 def join(model: Any, opt: Any, loader: Any, reduction: str,
@@ -131,9 +141,7 @@ def join(model: Any, opt: Any, loader: Any, reduction: str,
     accelerate.adapt(trials, as_list(opt), given)
     fabric.adapt(trials)
     collectives.watch_calls(trials.note_gather)
-    pytorch.stop_dropout(tensors.whole)
-    pytorch.watch_draws(trials.hold_noise)
-    pytorch.stop_statistics(tensors.whole, trials.note_batch_norm)
+    pytorch.stop_statistics(trials.note_batch_norm)
     pytorch.wrap_save(lambda *args, **options: None)
     if loader is None:
         return None

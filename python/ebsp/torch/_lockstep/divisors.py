@@ -20,7 +20,7 @@ from torch import Tensor
 from ... import _cross_entropy
 from ..._cross_entropy import Divisor, Labels, Need
 from ..._libraries import losses
-from ..._libraries.pytorch import get_version
+from ..._libraries.pytorch import get_version, would_be_compiled
 from ..._lockstep.collectives import Collectives
 from ..._lockstep.group import Group
 from ..._lockstep.steps import Steps
@@ -54,7 +54,8 @@ class Rehearsal:
         return quotients.follow(self.note, terms, labels)
 
     def note(self, value: Tensor, labels: Divisor) -> Tensor:
-        if not value.requires_grad:
+        """A run cannot correct a loss in compiled code."""
+        if not value.requires_grad or would_be_compiled():
             return value
         self._losses.append((labels, losses.zero_if_empty(value, labels)))
         return self._losses[-1][1].clone()

@@ -1,14 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tests whether the cut of a mini-batch leaves a trainer's gradient as it is.
+"""Has a trainer make the passes of ebsp._comparison, before its own pass.
 
-The loss is computed on the whole mini-batch and on two unequal parts, without
-dropout. Only the last parameters get a gradient, so the test costs about two
-forward passes.
+Each is a forward and a backward pass in training mode, so it needs the memory
+that the script needs for as many samples. Of a gradient only a projection is
+kept, and the run sees none of these passes.
 """
 from __future__ import annotations
 
 import contextlib
-import enum
+import copy
+import functools
 import math
 from typing import Any, Callable, Iterator, NamedTuple, Sequence
 
@@ -16,55 +17,63 @@ import torch
 from torch import Tensor
 from torch.nn import Module, SyncBatchNorm
 
-from ... import _nested
+from ... import _comparison, _nested
+from ..._comparison import LOSS, Cause, Gradient, Kind, Trial
+from ..._error import is_out_of_memory
 from ..._generators import Generators, are_equal
 from ..._libraries import pytorch
 from ..._lockstep.collectives import Collectives
-from ..._lockstep.cuts import Cut
-from ..._lockstep.feeds import find_rows, take_rows
+from .._comparison import Conditions, list_layers, multiply, project
 from . import traces
 from .divisors import Divisors, Rehearsal
+from .tensors import as_list
 
-# A weight and its bias; more if the loss does not use these, as in a pooler.
-_N_PARAMETERS = 2, 8, 32
-# With 32 bits; on a GPU, which may multiply with ten (TF32); and with 16 bits.
-_ROUNDING, _GPU_ROUNDING, _HALF_ROUNDING = 1e-4, 5e-3, 3e-2
-_CLEAR = 10  # times rounding; a smaller difference is no reason to act
+Load = Callable[[range], Any]
 
-
-class Outcome(enum.Enum):
-    EXACT = enum.auto()
-    CORRECTED = enum.auto()  # exact at the price of a round trip: divisors.py
-    CHANGED = enum.auto()
-    SLIGHT = enum.auto()  # the change is little more than rounding
-    GATHERS = enum.auto()  # the loss uses collectives, which a part lacks
-    UNTESTABLE = enum.auto()
+# The loss is multiplied by the first of these that gives finite gradients,
+# because a gradient scaler begins with a scale that may be too large.
+_SCALES = 1, 2 ** -6, 2 ** -16
 
 
 class Pass(NamedTuple):
     """A pass that a trainer is about to make."""
 
     model: Module
-    # The loss of some rows, and what it is a mean over if not over these.
-    compute: Callable[[Any], tuple[Tensor, float | None]]
+    # Makes it on other rows. Before the backward pass it tells the second
+    # argument what the loss is a mean over, or None for the samples.
+    make: Callable[[Any, Callable[[float | None], None]], None]
     batch: Any
-    is_half: bool  # it computes with numbers of 16 bits
-    owners: Sequence[object] = ()  # whose attributes `compute` may change
+    owners: Sequence[object] = ()  # whose attributes `make` may change
     # Does with rows from the loader what the trainer has done with `batch`.
     prepare: Callable[[Any], Any] = lambda rows: rows
-    # Its loss is known to depend on the whole mini-batch, if only by too
-    # little for the test.
+    # Its loss is known to depend on the whole mini-batch, if only by less than
+    # 16 bits can show.
     is_coupled: bool = False
+    begin: Callable[[], None] = lambda: None  # enters the mode of the pass
 
 
-class _Unused(Exception):
-    """The loss depends on none of the parameters that get a gradient."""
+class Samples(NamedTuple):
+    """Some rows of a mini-batch, in two parts."""
+
+    first: range
+    second: range
+    load_whole: Load
+    load_part: Load
 
 
-class _Result(NamedTuple):
-    loss: Tensor
-    gradient: Tensor
-    weight: float
+class Outcome(NamedTuple):
+    cause: Cause | None = None
+    is_blank: bool = False  # all gradients were 0
+    is_corrected: bool = False  # which costs a round trip; see divisors.py
+    has_left_trace: bool = False
+
+    @property
+    def has_passed(self) -> bool:
+        return not (self.cause or self.is_blank)
+
+
+class _NotFinite(Exception):
+    pass
 
 
 def find_batch_norm(model: Module) -> str | None:
@@ -78,147 +87,224 @@ def find_batch_norm(model: Module) -> str | None:
 class CutTest:
     """It leaves the generators and the script's objects as they were."""
 
-    def __init__(self, own: Pass, size: int, load: Callable[[range], Any],
-                 generators: Generators, collectives: Collectives,
-                 divisors: Divisors) -> None:
-        """The pass has `size` samples. `load` gets some of them anew."""
-        self._pass, self._size, self._load = own, size, load
-        self._generators, self._collectives = generators, collectives
-        self._divisors, self._seeds = divisors, generators.save()
-        # A collator may make two rows of a sample, or one row of all.
-        self._has_rows = set(map(len, find_rows(own.batch))) == {size}
-        self._trained: list[Tensor] = [x for x in own.model.parameters()
-                                       if x.requires_grad]
-        self._last: list[Tensor] = []  # which get a gradient
-        if own.is_half or any(x.element_size() < 4 for x in self._trained):
-            self._limit = _HALF_ROUNDING
-        else:
-            is_cpu = self._trained[-1].device.type == "cpu"
-            self._limit = _ROUNDING if is_cpu else _GPU_ROUNDING
+    # These belong to one series of passes; see _rehearsing.
+    _conditions: Conditions
+    _means: Rehearsal
+    _whole: _comparison.Pass
+
+    def __init__(self, own: Pass, samples: Samples, generators: Generators,
+                 collectives: Collectives, divisors: Divisors) -> None:
+        self._pass, self._samples = own, samples
+        self._generators, self._seeds = generators, generators.save()
+        self._collectives, self._divisors = collectives, divisors
+        self._rows = range(samples.first.start, samples.second.stop)
+        self._trial = Trial(0, range(0), 0)
+        self._scale: float = 1
+        self._has_gathered = False
+        # These layers compute as in an evaluation. The verdict names
+        # BatchNorm, and SyncBatchNorm is exact in a run.
+        self._still = set(filter(pytorch.is_batch_norm,
+                                 list_layers(own.model)))
 
     def run(self) -> Outcome:
         if self._pass.is_coupled:
-            return Outcome.CHANGED
-        return self._try(keeps_modes=True) or self._try(keeps_modes=False) or (
-            Outcome.UNTESTABLE)
+            return Outcome(Cause.COUPLED_SAMPLES)
+        for self._scale in _SCALES:
+            try:
+                return self._examine()
+            except _NotFinite:
+                continue
+            except Exception as error:  # it may rely on the size of its input
+                if is_out_of_memory(error):
+                    return Outcome(Cause.MEMORY)
+                break
+        return Outcome(Cause.GATHERS if self._has_gathered else Cause.FAILED)
 
-    def _try(self, keeps_modes: bool) -> Outcome | None:
-        """With `keeps_modes` the script's own modules go on training, because
-        they may add a term only then. None if that makes them fail, or draw
-        random numbers."""
-        model = self._pass.model
-        own = [x for x in model.modules()
-               if keeps_modes and x.training and traces.has_own_code(x)]
-        if keeps_modes and not own:
-            return None
-        with self._generators.swapped(dict(self._seeds)), traces.leaving_none(
-                [*model.modules(), *self._pass.owners]):
-            model.eval()
-            for x in own:
-                x.training = True
-            for n in _N_PARAMETERS:
-                self._last = self._trained[-n:]
-                try:
-                    with _freezing(self._trained[:-n]):
-                        outcome = self._compare()
-                except _Unused:
-                    continue
-                except Exception:  # it may rely on the size of its input
-                    return None
-                has_drawn = not are_equal(self._seeds, self._generators.save())
-                is_clear = outcome in (Outcome.EXACT, Outcome.CORRECTED)
-                return None if own and has_drawn and not is_clear else outcome
-        return None
+    def _examine(self) -> Outcome:
+        """The cut is to blame only if nothing else explains a difference."""
+        outcome = self._compare()
+        if outcome.cause is Cause.CARRIED_STATE:
+            return outcome._replace(has_left_trace=not self._repeats())
+        if not outcome.cause:
+            return outcome
+        if self._has_gathered and not self._repeats(answer=_distort):
+            return Outcome(Cause.GATHERS)
+        if not self._repeats(diverges=True):
+            return Outcome(Cause.LOADING)
+        if self._whole.is_noisy and (noisy := self._find_noisy_layers()):
+            self._still |= noisy
+            with contextlib.suppress(Exception):
+                if (quiet := self._compare()).has_passed:
+                    return quiet
+        return outcome
 
     def _compare(self) -> Outcome:
-        border = self._size * 3 // 4
-        with self._collectives.alone(), self._divisors.rehearsing() as means:
-            whole = self._differentiate(range(self._size), means)
-            one = self._differentiate(range(border), means)
-            other = self._differentiate(range(border, self._size), means)
-        m, n = one.weight, other.weight
-        loss, gradient = ((m * a + n * b) / (m + n)
-                          for a, b in zip(one[:2], other[:2]))
-        found = (self._measure(whole.gradient, gradient)
-                 + self._measure(whole.loss, loss))
-        if not math.isfinite(found):
-            return Outcome.UNTESTABLE
-        if found > 1:
-            return self._explain(whole, found)
-        return Outcome.CORRECTED if means.has_corrected else Outcome.EXACT
+        with self._rehearsing():
+            self._whole = whole = self._make(Kind.WHOLE)
+            found = _comparison.compare(
+                lambda kind: whole if kind is Kind.WHOLE else self._make(kind))
+        return Outcome(found.cause, not whole.norm, self._means.has_corrected)
 
-    def _measure(self, a: Tensor, b: Tensor) -> float:
-        """The relative difference, as a multiple of what rounding can cause.
-        """
-        norm = float(a.square().sum().sqrt()) or 1
-        return float(torch.dist(a, b)) / norm / self._limit
-
-    def _explain(self, whole: _Result, found: float) -> Outcome:
-        """The cut is to blame only if the loader gives a sample the same way
-        again, and if the results of collectives serve only for logs."""
-        if not self._has_rows:
-            with self._generators.swapped(self._generators.save()):
-                self._generators.diverge()
-                again = self._load_rows(range(self._size))
-            if not self._gives(whole.loss, again):
-                return Outcome.UNTESTABLE
-        if not self._gives(whole.loss, self._take(range(self._size)),
-                           lambda x: _nested.convert(x, _distort,
-                                                     keeps_mappings=True)):
-            return Outcome.GATHERS
-        return Outcome.SLIGHT if found < _CLEAR else Outcome.CHANGED
-
-    def _gives(self, loss: Tensor, batch: Any,
-               answer: Callable[[Any], Any] = lambda x: x) -> bool:
-        """Whether the pass has this loss again with these rows and answers."""
-        with contextlib.suppress(Exception), self._collectives.alone(answer), (
-                self._generators.swapped(dict(self._seeds))):
-            again = self._pass.compute(batch)[0]
-            return self._measure(loss, again.detach().float()) <= 1
+    def _repeats(self, answer: Callable[[Any], Any] = lambda x: x,
+                 diverges: bool = False) -> bool:
+        """Whether the samples give their first gradient again, with this
+        answer of collectives, or with other random numbers in the loader."""
+        with contextlib.suppress(Exception), self._rehearsing(answer):
+            return not _comparison.compare_repeat(
+                self._whole, self._make(Kind.WHOLE, diverges))
         return False
 
-    def _take(self, rows: range) -> Any:
-        """A trainer may take entries out of the containers that it gets."""
-        if self._has_rows:
-            return take_rows(self._pass.batch,
-                             Cut(0, (), self._size, {}, rows, len(rows)))
-        if len(rows) < self._size:
-            return self._load_rows(rows)
-        return _nested.convert(self._pass.batch, lambda x: x,
-                               keeps_mappings=True)
+    def _find_noisy_layers(self) -> set[Module]:
+        """The layers of libraries whose own code draws random numbers, as for
+        SpecAugment. The script's layers may mix the samples with theirs."""
+        found: set[Module] = set()
+        inside: list[Module] = []
+        seeds = self._seeds
 
-    def _load_rows(self, rows: range) -> Any:
-        return self._pass.prepare(self._load(rows))
+        def note(layer: Module, inputs: Any, *output: Any) -> None:
+            nonlocal seeds
+            before, seeds = seeds, self._generators.save()
+            if not are_equal(before, seeds):
+                found.update(inside[-1:])
+            inside[:] = inside[:-1] if output else [*inside, layer]
 
-    def _differentiate(self, rows: range, means: Rehearsal) -> _Result:
-        loss, given = self._pass.compute(self._take(rows))
-        if not loss.requires_grad:
-            raise _Unused
-        weight = len(rows) if given is None else given
-        means.settle(weight, is_whole=len(rows) == self._size, results=[loss])
-        parts = torch.autograd.grad(loss, self._last, allow_unused=True)
-        gradient = torch.cat([x.flatten() for x in parts if x is not None]
-                             or [loss.detach().new_zeros(1)]).float()
-        loss = loss.detach().float()
-        if weight == 0:  # its loss may be NaN, and a run leaves it out
-            loss, gradient = torch.zeros_like(loss), torch.zeros_like(gradient)
-        return _Result(loss, gradient, weight)
+        with self._rehearsing() as stack:
+            for x in list_layers(self._pass.model):
+                stack.enter_context(x.register_forward_pre_hook(note))
+                stack.enter_context(x.register_forward_hook(note))
+            self._make(Kind.WHOLE)
+        return {x for x in found if not traces.has_own_code(x)
+                and not getattr(x, "gradient_checkpointing", False)}
+
+    @contextlib.contextmanager
+    def _rehearsing(self, answer: Callable[[Any], Any] = lambda x: x
+                    ) -> Iterator[contextlib.ExitStack]:
+        """Each pass in this context sees what the earlier ones have left, so
+        that state which depends on the samples shows."""
+        def note_gather(x: Any) -> Any:
+            self._has_gathered = True
+            return answer(x)
+
+        def hold_still(layer: Module, inputs: Any) -> None:
+            layer.training = False  # eval() may do more, such as merge weights
+
+        model = self._pass.model
+        self._conditions = Conditions(model, lambda: self._trial)
+        with contextlib.ExitStack() as stack:
+            enter = stack.enter_context
+            enter(self._generators.swapped(dict(self._seeds)))
+            enter(traces.leaving_none([*model.modules(), *self._pass.owners]))
+            enter(self._collectives.alone(note_gather))
+            self._means = enter(self._divisors.rehearsing())
+            for layer in self._still:
+                enter(layer.register_forward_pre_hook(hold_still))
+            yield stack
+
+    def _make(self, kind: Kind, diverges: bool = False) -> _comparison.Pass:
+        samples, start = self._samples, self._rows.start
+        part = {Kind.FIRST: samples.first,
+                Kind.SECOND: samples.second}.get(kind)
+        rows = part or self._rows
+        self._trial = Trial(kind, range(rows.start - start, rows.stop - start),
+                            len(self._rows))
+        self._generators.load(self._seeds)
+        if diverges:
+            self._generators.diverge()
+        batch = (samples.load_part if part else samples.load_whole)(rows)
+        self._generators.load(self._seeds)
+        recorder = _Recorder(self._pass.model, self._means, self._trial,
+                             self._scale * self._conditions.factor)
+        with self._conditions.applied(), recorder.recording():
+            self._pass.make(self._pass.prepare(copy.deepcopy(batch)),
+                            recorder.weigh)
+        # A run leaves out a pass without weight, whose loss may be NaN.
+        made = _comparison.Pass(
+            recorder.gradient if recorder.weight else {}, recorder.weight,
+            self._conditions.precision,
+            not are_equal(self._seeds, self._generators.save()))
+        if not math.isfinite(made.norm):
+            raise _NotFinite
+        return made
+
+
+class _Recorder:
+    """Takes the loss and the gradient of one pass, and leaves `grad` as it
+    was. A reentrant checkpoint rules out torch.autograd.grad."""
+
+    def __init__(self, model: Module, means: Rehearsal, trial: Trial,
+                 factor: float) -> None:
+        self._model, self._means = model, means
+        self._trial, self._factor = trial, factor
+        self.gradient: Gradient = {}
+        self.weight: float = len(trial.rows)
+        self._stack = contextlib.ExitStack()
+        self._leaves: set[Tensor] = set()
+        self._n_passes = self._depth = 0
+        # Beside accumulated gradients there is no room for new ones.
+        self._is_crowded = any(x.grad is not None for x in model.parameters())
+        self._last: Tensor | None = None  # that has got a gradient
+
+    def weigh(self, weight: float | None) -> None:
+        self.weight = self.weight if weight is None else weight
+
+    @contextlib.contextmanager
+    def recording(self) -> Iterator[None]:
+        with self._stack, pytorch.replacing_backward(self._backward):
+            for name, x in self._model.named_parameters():
+                if x.requires_grad:
+                    self._set_aside(x)
+                    self._stack.enter_context(x.register_hook(
+                        functools.partial(self._take, name, x)))
+            yield
+
+    def _set_aside(self, leaf: Tensor) -> None:
+        if leaf not in self._leaves:
+            self._leaves.add(leaf)
+            self._stack.enter_context(pytorch.without_gradient(leaf))
+
+    def _backward(self, own: Any, tensors: Any, *args: Any,
+                  **options: Any) -> None:
+        if not self._depth:
+            losses = as_list(tensors)
+            self._means.settle(self.weight, self._trial.kind < Kind.FIRST,
+                               self._n_passes, losses)
+            self._n_passes += 1
+            for x in losses:
+                self._add(LOSS, project(x.sum()))
+            for leaf in _find_leaves(losses):
+                self._set_aside(leaf)
+            tensors = multiply(losses, self._factor)
+        self._depth += 1
+        own(tensors, *args, **options)
+        self._depth -= 1
+
+    def _take(self, name: str, parameter: Tensor,
+              gradient: Tensor | None) -> None:
+        if self._is_crowded and self._last is not None:
+            self._last.grad = None
+        self._last = parameter
+        if gradient is not None:
+            self._add(name, project(gradient) / self._factor)
+
+    def _add(self, name: str, x: Tensor) -> None:
+        self.gradient[name] = self.gradient.get(name, 0) + x
+
+
+def _find_leaves(losses: list[Tensor]) -> Iterator[Tensor]:
+    """The tensors that get a gradient, also those outside of the model."""
+    nodes: list[Any] = [x.grad_fn for x in losses]
+    seen = {None}
+    while nodes:
+        if (node := nodes.pop()) not in seen:
+            seen.add(node)
+            nodes += [x for x, _ in node.next_functions]
+            if type(node).__name__ == "AccumulateGrad":
+                yield node.variable
 
 
 def _distort(x: Any) -> Any:
+    if _nested.is_container(x):
+        return _nested.convert(x, _distort, keeps_mappings=True)
     if isinstance(x, Tensor) and x.dtype is torch.bool:
         return ~x
     return x * x + 1 if isinstance(x, (Tensor, int, float)) else x
-
-
-@contextlib.contextmanager
-def _freezing(parameters: list[Tensor]) -> Iterator[None]:
-    """Their layers then keep no activations. A model that evaluates makes no
-    checkpoints, and would need more memory than in training."""
-    try:
-        for x in parameters:
-            x.requires_grad_(False)
-        yield
-    finally:
-        for x in parameters:
-            x.requires_grad_(True)

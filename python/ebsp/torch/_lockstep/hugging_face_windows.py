@@ -7,6 +7,7 @@ worker's passes take the first ones, and the last turn ends with the exchange.
 from __future__ import annotations
 
 import contextlib
+import functools
 import math
 from collections import defaultdict
 from typing import Any, Callable, Iterator
@@ -84,9 +85,11 @@ class Turns:
         if window.tokens:
             self._run.divisors.leave_quotients()
         inputs = self._planner.test_cut(window, exact.Pass(
-            model, lambda rows: self._compute(model, rows), inputs,
-            trainer.args.fp16 or trainer.args.bf16, [trainer],
-            is_coupled=self._is_coupled))
+            model, functools.partial(self._rehearse, step, model), inputs,
+            [trainer, trainer.state, trainer.control],
+            is_coupled=self._is_coupled,
+            begin=functools.partial(transformers.begin_training_mode, trainer,
+                                    model)))
         n_tokens = None
         if self._run.passes.current.weight and window.tokens.get(window.index):
             window.reweigh((self._count_tokens(inputs) or 0)
@@ -140,11 +143,19 @@ class Turns:
         self._run.divisors.settle(self._run.passes.current.weight, [loss])
         return own(loss)
 
-    def _compute(self, model: Any, rows: Any) -> tuple[Tensor, float | None]:
-        n = transformers.count_tokens(self._trainer, rows,
-                                      self._trainer.args.device)
-        return (transformers.compute_loss(self._trainer, model, rows, n),
-                None if n is None else float(n))
+    def _rehearse(self, step: Any, model: Any, rows: Any,
+                  weigh: Callable[[float | None], None]) -> None:
+        """See exact.Pass. A subclass may have its loss in `training_step`."""
+        def backward(own: Any, loss: Tensor) -> Any:
+            weigh(self._run.stepping.take_weight())
+            return own(loss)
+
+        trainer = self._trainer
+        n = transformers.count_tokens(trainer, rows, trainer.args.device)
+        weigh(None if n is None else float(n))
+        with transformers.without_logs(trainer), transformers.wrapped_backward(
+                trainer, backward):
+            step(model, rows, n)
 
     def _add_figures(self) -> float:
         """Counts the work of the passes that have become known, and returns

@@ -158,14 +158,19 @@ class Turns:
         number = [n - self._turn + min(window.index, len(window) - 1)
                   for n in self._args[1:]]
 
-        def compute_loss(rows: Any) -> tuple[Tensor, float | None]:
+        def rehearse(rows: Any, weigh: Callable[[float | None], None]) -> None:
+            """The strategy's `backward` would call the callbacks."""
             with lightning.wrapped_log(self._module, lambda *_, **__: None):
-                return (_get_loss(self._step(rows, *number)),
-                        self._run.stepping.take_weight())
+                loss = _get_loss(self._step(rows, *number))
+                weigh(self._run.stepping.take_weight())
+                scaler = getattr(trainer.precision_plugin, "scaler", None)
+                if loss is not None:
+                    self._module.backward(scaler.scale(loss) if scaler
+                                          else loss)
 
         trainer = self._module.trainer
         batch = self._planner.test_cut(window, exact.Pass(
-            self._module, compute_loss, batch, "16" in str(trainer.precision),
+            self._module, rehearse, batch,
             prepare=lambda rows: lightning.transfer(trainer, rows)))
         n_calls: Counter[str] = Counter()
         logged = []

@@ -5,31 +5,45 @@ A pass may append its loss to a list, count its samples, or update a meter.
 Such values are in the attributes of the model and the trainer, or the script's
 own code reaches them: in its modules, classes, closures and objects. What is
 in a file, or in an object of another library, cannot be taken back.
+
+Small tensors are copied beforehand. Parameters and large tensors are copied
+only when the pass writes to them. All copies lie in main memory.
 """
 from __future__ import annotations
 
 import contextlib
 import functools
 import io
+import random
+import re
 import sys
 import sysconfig
 import threading
 import traceback
+from argparse import Namespace
 from collections import deque
-from types import CellType, FunctionType, ModuleType
+from types import CellType, FunctionType, ModuleType, SimpleNamespace
 from typing import Any, Callable, Iterable, Iterator, Sequence
 
 import torch
 from torch import Tensor
-from torch.nn import Module
+from torch.nn import Module, Parameter
+from torch.overrides import TorchFunctionMode
 from torch.utils.data import Dataset
 
+from ... import _nested
+from ..._libraries import pytorch
 from ..._script import LIBRARIES
 
 # Larger ones hold data or weights, and are no counter or log.
 _MOST_ITEMS, _MOST_NUMBERS = 1 << 14, 1 << 20
 _MOST_OBJECTS = 1 << 18  # that are looked at
 _MOST_COPIED = 1 << 24  # numbers of all tensors
+_MOST_ENTERED = 64  # items of a list whose items are looked at
+# The globals in which torch.compile keeps its code.
+_OF_COMPILER = re.compile(r"__.*|.*_\d+_c\d+")
+# The functions of PyTorch that write to their first argument.
+_WRITES = re.compile(r".*[^_]_|__setitem__|__i(?!n|ter).*")
 
 
 @functools.lru_cache(maxsize=None)
@@ -45,10 +59,8 @@ def is_of_script(module: str) -> bool:
 
 
 def has_own_code(layer: Module) -> bool:
-    """Whether the script has written its class, and `leaving_none` can take
-    back what that does in training, such as an update of a codebook."""
-    return is_of_script(type(layer).__module__) and all(
-        x.numel() <= _MOST_NUMBERS for x in layer.buffers(recurse=False))
+    """Whether the script has written its class."""
+    return is_of_script(type(layer).__module__)
 
 
 def _has_other_thread() -> bool:
@@ -75,17 +87,24 @@ def _list_in_script(x: Any) -> Iterable[Any]:
                 for value in vars(base).values()]
     if is_of_script(kind.__module__) and not issubclass(kind, Dataset):
         return [kind, vars(x)] if kind.__dictoffset__ else [kind]
-    return []
+    is_open = issubclass(kind, (Module, Namespace, SimpleNamespace))
+    return [vars(x)] if is_open else []
 
 
 def _remember(x: Any) -> Callable[[], None] | None:
     """Returns what restores the object in place, if a pass may change it."""
     kind = type(x)
-    if kind is Tensor:
-        is_plain = x.layout is torch.strided and not (
-            x.is_meta or x.is_inference() or x.is_quantized)
-        if is_plain:
-            return functools.partial(_restore_tensor, x, x.detach().clone())
+    numpy = sys.modules.get("numpy")
+    if kind is random.Random:
+        return functools.partial(x.setstate, x.getstate())
+    if kind is torch.Generator or numpy and kind is numpy.random.RandomState:
+        return functools.partial(x.set_state, x.get_state())
+    if numpy and kind is numpy.random.Generator:
+        return functools.partial(_restore_state, x.bit_generator,
+                                 x.bit_generator.state)
+    if numpy and kind is numpy.ndarray:
+        if x.size <= _MOST_ITEMS and x.flags.writeable:
+            return functools.partial(numpy.copyto, x, x.copy())
     elif kind is CellType:
         with contextlib.suppress(ValueError):
             return functools.partial(_restore_cell, x, x.cell_contents)
@@ -96,11 +115,63 @@ def _remember(x: Any) -> Callable[[], None] | None:
     return None
 
 
-def _restore_tensor(x: Tensor, saved: Tensor) -> None:
-    if x.shape != saved.shape or x.dtype != saved.dtype:
-        x.data = saved
-    elif x.is_contiguous() and not torch.equal(x, saved):
-        x.data.copy_(saved)
+def _find_memory(x: Any) -> int:
+    """The address of a plain tensor's storage, and 0 for anything else."""
+    if (type(x) not in (Tensor, Parameter) or x.layout is not torch.strided
+            or x.is_meta or x.is_inference() or x.is_quantized):
+        return 0
+    with contextlib.suppress(RuntimeError):  # under vmap it has none
+        return int(x.data_ptr() - x.storage_offset() * x.element_size())
+    return 0
+
+
+class _Tensors(TorchFunctionMode):
+    """Remembers the tensors among some objects. As a context it sees the
+    writes to them, also through `data` and through views."""
+
+    def __init__(self, objects: Iterable[Any]) -> None:
+        super().__init__()
+        self._data = {x: x.data for x in objects if _find_memory(x)}
+        self._leaves = {x for x in self._data if x.is_leaf}
+        self._copies: dict[Tensor, Tensor] = {}
+        self._watched: dict[int, list[Tensor]] = {}  # by their memory
+        n_left = _MOST_COPIED
+        for x in self._data:
+            if type(x) is Tensor and x.numel() <= min(n_left, _MOST_NUMBERS):
+                n_left -= x.numel()
+                self._copy(x)
+            else:
+                self._watched.setdefault(_find_memory(x), []).append(x)
+
+    def _copy(self, x: Tensor) -> None:
+        self._copies[x] = self._data[x].to("cpu", copy=True)
+
+    def __torch_function__(self, func: Any, types: Any, args: Any = (),
+                           kwargs: Any = None) -> Any:
+        kwargs = kwargs or {}
+        written = kwargs.get("out")
+        if _WRITES.fullmatch(getattr(func, "__name__", "")):
+            written = args[:1] or kwargs
+        elif kwargs.get("inplace") or kwargs.get("max_norm"):
+            written = args
+        for target in () if written is None else _nested.walk(written):
+            for x in self._watched.pop(_find_memory(target), ()):
+                self._copy(x)
+        return func(*args, **kwargs)
+
+    def restore(self, x: Tensor) -> None:
+        data, saved = self._data[x], self._copies.get(x)
+        if x.data_ptr() != data.data_ptr() or x.shape != data.shape:
+            x.data = data
+        if saved is not None and not torch.equal(data.cpu(), saved):
+            with contextlib.suppress(RuntimeError):  # it may be expanded
+                data.copy_(saved)
+        if x.grad_fn and x in self._leaves and not pytorch.is_view(x):
+            x.detach_()  # as after `total += loss`
+
+
+def _restore_state(generator: Any, saved: Any) -> None:
+    generator.state = saved
 
 
 def _restore_cell(cell: Any, saved: Any) -> None:
@@ -111,7 +182,8 @@ def _restore_dict(x: dict[Any, Any], saved: dict[Any, Any]) -> None:
     now = dict(dict.items(x))
     with contextlib.suppress(Exception):  # a subclass may refuse
         for key in now.keys() - saved.keys():
-            del x[key]
+            if not ("__name__" in saved and _OF_COMPILER.fullmatch(key)):
+                del x[key]
         for key, value in saved.items():
             if key not in now or now[key] is not value:
                 x[key] = value
@@ -135,19 +207,11 @@ def _walk(roots: list[Any], enters_script: bool) -> dict[int, Any]:
         if issubclass(type(x), dict) and len(x) <= _MOST_ITEMS:
             queue.extend(value for key, value in dict.items(x)
                          if not (type(key) is str and key.startswith("__")))
+        elif type(x) in (list, tuple) and len(x) <= _MOST_ENTERED:
+            queue.extend(x)
         elif enters_script:
             queue.extend(_list_in_script(x))
     return found
-
-
-def _remember_all(objects: Iterable[Any]) -> list[Callable[[], None]]:
-    restorers, n_left = [], _MOST_COPIED
-    for x in objects:
-        n = x.numel() if type(x) is Tensor else 0
-        if n <= min(n_left, _MOST_NUMBERS) and (restore := _remember(x)):
-            restorers.append(restore)
-            n_left -= n
-    return restorers
 
 
 @contextlib.contextmanager
@@ -155,20 +219,19 @@ def leaving_none(owners: Sequence[object]) -> Iterator[None]:
     """In this context the script also prints nothing to standard output. What
     a module of the script does when it is imported happens only once, and so
     must stay."""
-    parameters = [x.data for layer in owners  # which its code may set
-                  if isinstance(layer, Module) and has_own_code(layer)
-                  for x in layer.parameters(recurse=False)]
-    near = _walk([*map(vars, owners), *parameters], enters_script=False)
+    near = _walk(list(map(vars, owners)), enters_script=False)
     far = {} if _has_other_thread() else _walk(
         [*owners, sys.modules["__main__"]], enters_script=True)
-    restorers = _remember_all(near.values())
-    further = _remember_all(x for key, x in far.items() if key not in near)
+    found = {**near, **far}
+    tensors = _Tensors(found.values())
+    restorers = {key: functools.partial(tensors.restore, x) if _find_memory(x)
+                 else _remember(x) for key, x in found.items()}
     imported = set(sys.modules)
     try:
-        with contextlib.redirect_stdout(io.StringIO()):
+        with contextlib.redirect_stdout(io.StringIO()), tensors:
             yield
     finally:
-        if not any(map(is_of_script, set(sys.modules) - imported)):
-            restorers += further
-        for restore in restorers:
-            restore()
+        has_imported = any(map(is_of_script, set(sys.modules) - imported))
+        for key in near if has_imported else found:
+            if restore := restorers[key]:
+                restore()

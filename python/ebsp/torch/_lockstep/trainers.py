@@ -9,6 +9,7 @@ from __future__ import annotations
 from typing import Any, Callable, Iterator
 
 from ... import _policy, _process
+from ..._comparison import Cause
 from ..._error import Error
 from ..._libraries import names
 from ..._lockstep.cuts import Grain, Plan
@@ -16,8 +17,7 @@ from ..._lockstep.loop import Loop
 from ..._lockstep.way import Way
 from ..._lockstep.window import Window
 from . import TorchRun, exact, start
-from .exact import Outcome
-from .graph import EXAMINED_PASSES
+from .comparisons import STOPPING, Comparisons
 
 
 class Record:
@@ -55,8 +55,8 @@ class Planner:
         self._ways: dict[int, Way] = {}  # by the size of a window
         self._plan = Plan(1)
         self._needs_cut = False
-        # Of the passes since the members have changed; see Group.n_changes.
-        self._n_agreed, self._n_changes = 0, -1
+        self._way: Way | None = None  # of that plan
+        self._comparisons = Comparisons(run)
 
     def iterate(self, size: int, end: int, skip: int = 0,
                 needs_cut: bool = False,
@@ -65,8 +65,8 @@ class Planner:
         """Begins an epoch; see Plan and Windows.iterate."""
         run, option = self._run, _process.get_mini_batches()
         is_whole, self._needs_cut = begins_whole(size, needs_cut), needs_cut
-        way = (self._ways.setdefault(size, Way(run.group, size))
-               if is_whole and option == "auto" else None)
+        self._way = way = (self._ways.setdefault(size, Way(run.group, size))
+                           if is_whole and option == "auto" else None)
         self._plan = Plan(
             size, end, is_whole, way=way, count_tokens=count_tokens,
             may_stop_cutting=size == 1 and not needs_cut and option != "cut")
@@ -75,52 +75,43 @@ class Planner:
 
     def test_cut(self, window: Window, own: exact.Pass) -> Any:
         """Comes before each pass, and returns its rows."""
-        run, verdict = self._run, self._run.verdict
-
-        def test() -> Outcome:
-            cut = run.passes.current.cut
-            assert cut
-            run.stopwatch.spoil()
-            return exact.CutTest(own, len(cut.own), lambda rows:
-                                 window.load_part(cut.own[rows.start:rows.stop]),
-                                 run.generators, run.collectives,
-                                 run.divisors).run()
-
-        if self._plan.way:
-            self._plan.way.test(lambda: not exact.find_batch_norm(own.model)
-                                and test() is Outcome.EXACT)
-        verdict.leave_to_trainer()
+        run, comparisons = self._run, self._comparisons
+        cutter = run.group.cutter
+        if self._way:
+            self._way.test(lambda: comparisons.allows_cutting(window, own))
+        run.verdict.leave_to_trainer()
         if self._needs_cut:
-            verdict.leave_untested(own.is_coupled)
+            comparisons.leave_untested(own.is_coupled)
             return own.batch
-        outcome = test() if verdict.is_due() else None
-        if self._stops_cutting(window, outcome):
-            verdict.explain_stop()
-            rows = window.make_whole()
-            return own.prepare(*rows) if rows else own.batch
-        if run.group.cutter.has_stopped_cutting and not run.is_whole():
-            outcome = Outcome.CHANGED  # and no member has room for all rows
-        if outcome:
-            verdict.take_outcome(outcome)
-        return own.batch
+        may_stop = self._plan.may_stop_cutting and window.may_become_whole()
+        cause = None
+        if not cutter.has_stopped_cutting and comparisons.take_turn(may_stop):
+            cause = comparisons.find_cause(window, own)
+            if may_stop:
+                self._agree(cause)
+        if (may_stop and cutter.has_stopped_cutting
+                and cutter.can_hold(window.largest)):
+            return self._make_whole(window, own)
+        if cause and self._way:
+            self._way.forbid_cutting()
+        comparisons.note_pass()
+        return comparisons.choose_rows(window, own)
 
-    def _stops_cutting(self, window: Window, outcome: Outcome | None) -> bool:
-        """In their first passes the members hear whether any test has failed.
-        """
+    def _agree(self, own: Cause | None) -> None:
+        """The members hear whether any comparison has failed."""
         group = self._run.group
-        if not (self._plan.may_stop_cutting and window.may_become_whole()):
-            return False
-        if self._n_changes != group.n_changes:
-            self._n_agreed, self._n_changes = 0, group.n_changes
-        if (self._n_agreed < EXAMINED_PASSES
-                and not group.cutter.has_stopped_cutting):
-            self._n_agreed += 1
-            failures, uncut = zip(*group.gather("the test of the cut", [
-                outcome is Outcome.CHANGED, group.cutter.uncut]).values())
-            if any(failures):
-                group.cutter.stop_cutting(max(uncut))
-        return (group.cutter.has_stopped_cutting
-                and group.cutter.can_hold(window.largest))
+        told, uncut = zip(*group.gather("the test of the cut", [
+            own and own.name, group.cutter.uncut]).values())
+        if causes := [x for x in STOPPING if x.name in told]:
+            group.cutter.stop_cutting(max(uncut))
+            self._comparisons.explain_stop(causes[0])
+
+    def _make_whole(self, window: Window, own: exact.Pass) -> Any:
+        """A stand-in takes as many rows as in later steps, because the loss
+        may fail on fewer."""
+        rows, = window.make_whole() or [window.load_together(
+            range(self._comparisons.count_fitting(window.largest)))]
+        return own.prepare(rows)
 
 
 def check_policy(what: str) -> None:

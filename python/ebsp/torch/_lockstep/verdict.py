@@ -21,18 +21,15 @@ from ..._lockstep.run import LockstepRun
 from ..._lockstep.stopwatch import UNTIMED_STEPS
 from .._noise import Noise
 from . import exact
-from .exact import Outcome
 from .carried import Carried
 from .gathers import Gathers
-from .graph import DOUBTS, EXAMINED_PASSES, Schedule, Sign, Watch
+from .graph import DOUBTS, Schedule, Sign, Watch
 from .scalers import Scalers
 from .tensors import as_list
 
 _LINES = {Sign.DIVISOR: _advice.WEIGH, Sign.SUM: _advice.SUM}
 _MULTIPLY = ("multiply it by `accelerator.num_processes` or `world_size`, "
              "read inside the loop")
-_NOT_A_MEAN = ("the loss of a mini-batch is not the mean of the losses of its "
-               "shares")
 
 
 class Verdict:
@@ -48,14 +45,9 @@ class Verdict:
         self._needs_watch = False  # that test has left the next pass open
         self._has_cut = False
         self._has_named_versions = False
-        self._n_examined = 0
         self._n_uses = 0  # of collectives, up to the last backward pass
         self._owners: list[object] = []  # see watch_objects
         self._carried: tuple[int, Carried] | None = None  # since that step
-
-    def is_due(self) -> bool:
-        """Whether a trainer has to test the pass under way."""
-        return self._n_examined < EXAMINED_PASSES and self._can_examine()
 
     def _can_examine(self) -> bool:
         cut = self._run.passes.current.cut
@@ -64,7 +56,7 @@ class Verdict:
 
     def _is_watched(self, cut: Cut) -> bool:
         if self._has_trainer:
-            return self._needs_watch
+            return self._needs_watch and self._can_examine()
         return self._can_examine() and self._schedule.takes(
             cut.count, cut.count * len(cut.parts) != cut.n_rows)
 
@@ -136,9 +128,10 @@ class Verdict:
             self._group.judge(_abi.REPORT_SAME, source)
 
     def _examine_layers(self) -> None:
-        """No worker can examine a share of one sample, or of one group."""
+        """No worker can watch a share of one sample, or of one group."""
         cut, unit = self._run.passes.current.cut, self._group.cutter.unit
-        if cut and max(map(len, cut.parts.values())) <= unit:
+        if cut and max(map(len, cut.parts.values())) <= unit and (
+                self._needs_watch or not self._has_trainer):
             self.give_up("each share has only one sample or group")
         if cut and exact.find_batch_norm(self._model):
             self._group.differ("BatchNorm normalizes each share by itself",
@@ -147,7 +140,6 @@ class Verdict:
     def _watch(self, losses: Any, cut: Cut, gathers: bool) -> None:
         """A loss on gathered rows is that of the script alone if all members
         have the same, and if each row depends only on its own sample."""
-        self._n_examined += 1
         self._needs_watch = False
         Watch([x for x in as_list(losses) if isinstance(x, Tensor)], cut.count,
               cut.n_rows,
@@ -184,37 +176,7 @@ class Verdict:
         """It weighs its passes itself, which their graphs do not show."""
         self._has_trainer = True
 
-    def take_outcome(self, outcome: Outcome) -> None:
-        """Of a test on the rows of the pass that follows. It cuts these once
-        more, so it needs no more memory than the pass itself."""
-        if outcome is Outcome.GATHERS:
-            self._needs_watch = True
-            return
-        self._n_examined += 1
-        if outcome in (Outcome.EXACT, Outcome.CORRECTED):
-            self._group.count_compared()
-        elif outcome is Outcome.CHANGED:
-            self._group.differ(_NOT_A_MEAN, _advice.ACCUMULATE)
-        elif outcome is Outcome.SLIGHT:
-            self.give_up("a cut changes the gradient by little more than "
-                         "rounding")
-        else:
-            self.give_up("the loss cannot be computed on a part of a share")
-
-    def leave_untested(self, is_coupled: bool) -> None:
-        """The trainer keeps state between its passes, so it cannot take whole
-        mini-batches either. See exact.Pass for `is_coupled`."""
-        if is_coupled and not self._run.is_whole():
-            self._group.differ(_NOT_A_MEAN, _advice.UNCOUPLE)
-        else:
-            self.give_up("the trainer keeps state between its passes, which a "
-                         "test of the cut would disturb")
-
-    def explain_stop(self) -> None:
-        """A test has failed, and the mini-batch in hand stays whole."""
-        self._group.warn(
-            f"one worker computes each mini-batch, because {_NOT_A_MEAN}, so "
-            f"the run is no faster than that worker: {_advice.ACCUMULATE}")
-        if self._has_cut:
-            self.give_up("the first mini-batches were cut before a test of "
-                         "the cut has failed")
+    def watch_next_pass(self) -> None:
+        """Its loss uses collectives, which a comparison cannot."""
+        self._needs_watch = True
+        self._group.count_watched()

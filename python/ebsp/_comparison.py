@@ -1,0 +1,216 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The test of the cut: is the gradient of some samples the weighted gradient
+of their two parts?
+
+`ebsp check` (_proof/) and the trainers (torch/_lockstep/exact.py) make the
+passes. This module judges them, and names the cause of a difference.
+"""
+from __future__ import annotations
+
+import enum
+import math
+from typing import Any, Callable, Dict, NamedTuple, Sequence
+
+from . import _advice
+
+# Arrays or tensors by their parameter's name, or linear projections of these.
+Gradient = Dict[str, Any]
+LOSS = "the loss"  # a Gradient may have its value under this name
+
+# So many times the measured rounding is tolerated in the whole gradient, and
+# in one tensor, whose few numbers may round alike by chance.
+_MARGIN, _TENSOR_MARGIN = 2.5, 30
+_CLEAR = 3  # times the tolerance; a smaller difference is no reason to act
+_MOST_ROUNDING = 0.25  # a larger relative difference never passes
+# Noise leaves a difference, but the right weights remove most of it.
+_NOISE_LEFT = 0.25
+
+
+class Kind(enum.IntEnum):
+    """The passes of a comparison."""
+
+    WHOLE = 0
+    AGAIN = 1  # the same once more
+    # The same with other rounding errors, which lean to opposite sides.
+    UP = 2
+    DOWN = 3
+    FIRST = 4  # the two parts
+    SECOND = 5
+
+
+class Trial(NamedTuple):
+    """The pass under way."""
+
+    number: int  # the pass of the kind WHOLE has `number - kind`
+    rows: range  # of the samples that are compared
+    size: int  # counts all of these
+
+    @property
+    def kind(self) -> Kind:
+        return Kind(self.number % len(Kind))
+
+
+class Cause(enum.Enum):
+    """Why a comparison has not passed, in words that can follow "because".
+    `ebsp check` reports the name in lower case."""
+
+    SUMMED_LOSS = "the loss is a sum over the samples"
+    MEAN_LOSS = "the loss is a mean over the samples, and not a sum"
+    TOKEN_MEAN = ("the loss is a mean over something else than samples, such "
+                  "as tokens")
+    COUPLED_SAMPLES = ("the loss of a mini-batch is not the mean of the "
+                       "losses of its shares")
+    CARRIED_STATE = "the script carries state from one mini-batch to the next"
+    NOISE = "the step draws random numbers, which hide any other cause"
+    SLIGHT = "a cut changes the gradient by little more than rounding"
+    # Only a trainer finds the following ones.
+    FAILED = "the loss cannot be computed on a part of a mini-batch"
+    GATHERS = "the loss gathers from all workers"
+    LOADING = "the loader gives a sample another way each time"
+    MEMORY = "a worker has too little memory for the test of the cut"
+
+
+class Remedy(NamedTuple):
+    for_loop: str
+    for_trainer: str = _advice.ACCUMULATE
+
+
+_RESET = ("if it belongs to the samples, as a hidden state does, reset it for "
+          "each mini-batch")
+_USE_FLOAT32 = "to tell a small cause from rounding, check once in float32"
+REMEDIES = {
+    Cause.SUMMED_LOSS: Remedy(_advice.SUM),
+    Cause.MEAN_LOSS: Remedy('remove reduction="sum" from ebsp.join'),
+    Cause.TOKEN_MEAN: Remedy(f"{_advice.WEIGH}; if a library computes the "
+                             f"loss, {_advice.WINDOWS}"),
+    Cause.COUPLED_SAMPLES: Remedy(
+        f"{_advice.WINDOWS}; a loop with ebsp.join can also use -p bsp"),
+    Cause.CARRIED_STATE: Remedy(
+        f"{_RESET}, or use a policy that deals whole mini-batches, such as -p "
+        "bsp; these look the same and do no harm: a factor that follows the "
+        "count of steps, noise from a generator of the script's own, and a "
+        "position in a text that is not passed to ebsp.share",
+        f"{_RESET}; if it counts steps, use the trainer's global_step"),
+    Cause.NOISE: Remedy(
+        "noise does no harm in a run; to rule out other causes, check once "
+        "without it",
+        "if they do not mix the samples, run with `--mini-batches cut`"),
+    Cause.SLIGHT: Remedy(_USE_FLOAT32, _USE_FLOAT32),
+    Cause.FAILED: Remedy(_advice.WINDOWS),
+}
+
+
+class Precision(NamedTuple):
+    """The relative differences that pass without a measurement."""
+
+    of_cut: float
+    of_repeat: float
+    is_measurable: bool = True  # the passes UP and DOWN round differently
+
+
+class Pass(NamedTuple):
+    """A backward pass."""
+
+    gradient: Gradient
+    weight: float  # its samples, or what else its loss is a mean over
+    precision: Precision
+    is_noisy: bool = False  # random numbers were drawn for it
+
+    @property
+    def norm(self) -> float:
+        return _norm(self.gradient)
+
+
+class Result(NamedTuple):
+    cause: Cause | None  # None if rounding explains the difference
+    difference: float  # relative to the norm of the gradient
+    name: str  # of the parameter that differs most
+
+
+def _dot(a: Gradient, b: Gradient) -> float:
+    return sum(float((a[name] * b[name]).sum())
+               for name in a if name in b and name != LOSS)
+
+
+def _norm(gradient: Gradient) -> float:
+    return math.sqrt(_dot(gradient, gradient))
+
+
+def _norm_of(gradient: Gradient, name: str) -> float:
+    return math.sqrt((gradient[name] ** 2).sum()) if name in gradient else 0
+
+
+def _subtract(whole: Pass, parts: Sequence[Pass],
+              weights: Sequence[float] = (1,)) -> Gradient:
+    rest = dict(whole.gradient)
+    for part, weight in zip(parts, weights):
+        for name, x in part.gradient.items():
+            rest[name] = rest.get(name, 0) - weight * x
+    return rest
+
+
+def _describe(cause: Cause | None, whole: Pass, rest: Gradient) -> Result:
+    return Result(cause, _norm(rest) / (whole.norm or 1),
+                  max(rest, key=lambda x: _norm_of(rest, x), default=""))
+
+
+def _find_excess(whole: Pass, rest: Gradient,
+                 roundings: Sequence[Gradient]) -> float:
+    """The difference `rest`, as a multiple of the tolerance. Each tensor also
+    counts by itself, because Adam takes full steps on a small gradient."""
+    norm, least = whole.norm or 1, whole.precision.of_cut
+    tolerance = max([least, *(_MARGIN * _norm(x) / norm for x in roundings)])
+    excess = _norm(rest) / norm / tolerance
+    for name in rest if whole.precision.is_measurable else ():
+        rounding = max([0, *(_norm_of(x, name) for x in roundings)])
+        relative = _CLEAR * (least if name == LOSS else tolerance)
+        excess = max(excess, _norm_of(rest, name) / (
+            _TENSOR_MARGIN * rounding + least / 100 * norm
+            + relative * _norm_of(whole.gradient, name)))
+    return excess
+
+
+def _fit_mean(whole: Pass, first: Pass, second: Pass) -> tuple[float, float]:
+    """The weights that add up to 1 and come nearest to the whole."""
+    span = _subtract(first, [second])
+    weight = _dot(_subtract(whole, [second]), span) / (_dot(span, span) or 1)
+    return weight, 1 - weight
+
+
+def compare_repeat(whole: Pass, again: Pass) -> Result | None:
+    """None if the same samples have given the same gradient again."""
+    found = _describe(Cause.CARRIED_STATE, whole, _subtract(whole, [again]))
+    return found if found.difference > whole.precision.of_repeat else None
+
+
+def compare(get: Callable[[Kind], Pass], is_sum: bool = False) -> Result:
+    """It asks only for the passes that it needs, and for each at most once.
+    Their gradients must be finite."""
+    whole, *parts = map(get, (Kind.WHOLE, Kind.FIRST, Kind.SECOND))
+    mean = [x.weight / (sum(x.weight for x in parts) or 1) for x in parts]
+    rest = _subtract(whole, parts, (1, 1) if is_sum else mean)
+    found = _describe(None, whole, rest)
+    if _find_excess(whole, rest, []) <= 1:
+        return found
+    # What changes from pass to pass must not be measured as rounding.
+    if carried := compare_repeat(whole, get(Kind.AGAIN)):
+        return carried
+    roundings = []
+    for kind in Kind.UP, Kind.DOWN:
+        roundings.append(_subtract(whole, [get(kind)]))
+        excess = _find_excess(whole, rest, roundings)
+        if excess <= 1 and found.difference <= _MOST_ROUNDING:
+            return found
+    if (excess < _CLEAR and found.difference <= _MOST_ROUNDING
+            and whole.precision.is_measurable):
+        return found._replace(cause=Cause.SLIGHT)
+    noise = whole.is_noisy * _NOISE_LEFT * _norm(rest)
+    for cause, weights, limit in (
+            (Cause.MEAN_LOSS, mean, noise) if is_sum
+            else (Cause.SUMMED_LOSS, (1, 1), noise),
+            (Cause.TOKEN_MEAN, _fit_mean(whole, *parts), 0)):
+        left = _subtract(whole, parts, weights)
+        if _find_excess(whole, left, roundings) <= 1 or _norm(left) < limit:
+            return found._replace(cause=cause)
+    return found._replace(
+        cause=Cause.NOISE if whole.is_noisy else Cause.COUPLED_SAMPLES)

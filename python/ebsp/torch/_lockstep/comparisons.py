@@ -1,0 +1,207 @@
+# SPDX-License-Identifier: Apache-2.0
+"""When a trainer tests the cut, on which samples, and what the run then says.
+"""
+from __future__ import annotations
+
+from collections import Counter
+from typing import Any
+
+from ... import _abi, _advice, _nested
+from ..._comparison import REMEDIES, Cause
+from ..._lockstep.window import Window
+from . import TorchRun, exact
+from .exact import Outcome
+from .graph import EXAMINED_PASSES
+
+# The first steps may show nothing, as behind a matrix that begins at zero. So
+# these steps are compared, too.
+_LATE_TURNS = frozenset(4 ** n for n in range(2, 20))
+_LEAST_SAMPLES = 4  # two for each part
+_CERTAIN = Cause.SUMMED_LOSS, Cause.TOKEN_MEAN, Cause.COUPLED_SAMPLES
+# Whole mini-batches are right for these. With others the run goes on cutting.
+STOPPING = *_CERTAIN, Cause.CARRIED_STATE, Cause.NOISE, Cause.FAILED
+
+
+def choose_parts(own: range, n: int, n_rows: int,
+                 is_shifted: bool) -> tuple[range, range]:
+    """Divides `n` of the rows of a mini-batch, near the share `own`. Shifted
+    ones reach into the next share. A script may fail on a single sample, so a
+    part has only one if the share has, or if there are too few."""
+    start = min(own.start + is_shifted * n // 2, n_rows - n)
+    n_second = max(n // 4, 1 + (len(own) > 1 and n >= _LEAST_SAMPLES))
+    rows = range(start, start + n)
+    return rows[:-n_second], rows[-n_second:]
+
+
+def _list_shapes(batch: Any) -> list[Any]:
+    return [x.shape for x in _nested.walk(batch) if hasattr(x, "shape")]
+
+
+class Comparisons:
+    def __init__(self, run: TorchRun) -> None:
+        self._run, self._group = run, run.group
+        self._turns: Counter[tuple[int, bool]] = Counter()  # see take_turn
+        self._is_late = False
+        self._n_made = 0
+        self._has_cut = False
+        self._cause: Cause | None = None  # why a cut changes the gradient
+        self._doubt: Cause | None = None  # about the pass under way
+        # Of a share that is collated by itself, with its own padding.
+        self._padding_matters = self._has_padding_differed = False
+        self._loads_apart = False
+        # As pad_packed_sequence does, which needs a row of the full length.
+        self._fails_on_slices = False
+
+    def _is_divided(self) -> bool:
+        cut = self._run.passes.current.cut
+        return bool(cut and not cut.is_whole
+                    and cut.n_rows not in map(len, cut.parts.values()))
+
+    def take_turn(self, is_common: bool) -> bool:
+        """Whether a member may compare before the pass under way. The count
+        begins anew with each newcomer, so all members answer alike for passes
+        that are common to them."""
+        if not self._is_divided():
+            return False
+        key = self._group.n_changes, is_common
+        self._turns[key] += 1
+        self._is_late = self._turns[key] in _LATE_TURNS
+        return self._is_late or self._turns[key] <= EXAMINED_PASSES
+
+    def find_cause(self, window: Window, own: exact.Pass) -> Cause | None:
+        """Returns a cause only if whole mini-batches are the answer to it."""
+        cut = self._run.passes.current.cut
+        if not self._cause and cut and cut.count and (
+                self._is_late or self._n_made < EXAMINED_PASSES):
+            own.begin()
+            cause = self._compare(window, own).cause
+            if cause in STOPPING:
+                self._cause = cause
+            else:
+                self._doubt = cause
+        return self._cause
+
+    def allows_cutting(self, window: Window, own: exact.Pass) -> bool:
+        """For way.py: whether a cut is exact, and costs no round trip."""
+        own.begin()
+        if exact.find_batch_norm(own.model):
+            return False
+        outcome = self._compare(window, own)
+        if (cause := outcome.cause) is Cause.CARRIED_STATE:
+            # Each worker has that state only from its own mini-batches.
+            self._group.doubt(cause.value, REMEDIES[cause].for_trainer)
+        return outcome.has_passed and not outcome.is_corrected
+
+    def count_fitting(self, n: int) -> int:
+        """How many of so many samples this worker may compute at once."""
+        return min([n, *(most for rank, _, most in self._group.cutter.latest
+                         if most and rank == self._group.rank)])
+
+    def _compare(self, window: Window, own: exact.Pass) -> Outcome:
+        """It takes about as many samples as the share has. Leaving out a
+        quarter of the mini-batch makes room for the rows in hand."""
+        cut = self._run.passes.current.cut
+        assert cut
+        self._run.stopwatch.spoil()
+        self._n_made += 1
+        n = max(min(len(cut.own), cut.n_rows * 3 // 4), _LEAST_SAMPLES)
+        n = self.count_fitting(min(n, cut.n_rows))
+        if n < 2 and self._group.cutter.can_hold(2):
+            return Outcome(is_blank=True)  # another member compares
+        outcome = Outcome(Cause.MEMORY)
+        while outcome.cause is Cause.MEMORY and n > 1:
+            outcome = self._compare_parts(window, own, choose_parts(
+                cut.own, n, cut.n_rows, self._n_made % 2 == 0))
+            n = (n + 1) // 2
+        if outcome.has_passed:
+            self._group.count_compared()
+        return outcome
+
+    def _compare_parts(self, window: Window, own: exact.Pass,
+                       parts: tuple[range, range]) -> Outcome:
+        """Where the run slices only because of padding, this also finds out
+        whether that is needed."""
+        run = self._run
+
+        def test(load: exact.Load) -> Outcome:
+            whole = load if self._fails_on_slices else window.load_together
+            outcome = exact.CutTest(
+                own, exact.Samples(*parts, whole, load),
+                run.generators, run.collectives, run.divisors).run()
+            if outcome.has_left_trace:
+                self._group.doubt(
+                    "the test of the cut has changed state that it cannot "
+                    "restore", "if the step reads from an iterator, let the "
+                    "training loader deliver these samples")
+            return outcome
+
+        if self._padding_matters or not window.may_load_apart:
+            return test(window.load_part)
+        outcome = test(window.load_apart)
+        if outcome.cause is Cause.FAILED:
+            self._fails_on_slices = True
+            outcome = test(window.load_apart)
+        if outcome.has_passed:
+            self._has_padding_differed = self._has_padding_differed or any(
+                _list_shapes(window.load_apart(x))
+                != _list_shapes(window.load_together(x)) for x in parts)
+            if self._has_padding_differed and self._n_made >= EXAMINED_PASSES:
+                self._loads_apart = True
+                window.allow_apart(True)
+        elif outcome.cause not in (None, Cause.MEMORY):
+            self._padding_matters, self._fails_on_slices = True, False
+            window.allow_apart(False)
+            if self._loads_apart:
+                self._doubt_earlier_steps()
+            return test(window.load_part)
+        return outcome
+
+    def choose_rows(self, window: Window, own: exact.Pass) -> Any:
+        """Those in hand, unless they are a slice that the loss fails on."""
+        cut = self._run.passes.current.cut
+        if self._fails_on_slices and cut and cut.whole is not None:
+            return own.prepare(window.load_apart(cut.own))
+        return own.batch
+
+    # ---- the verdict ----
+
+    def note_pass(self) -> None:
+        """The pass under way stays as it is, whatever has been found."""
+        doubt, self._doubt = self._doubt, None
+        if not self._is_divided():
+            return
+        self._has_cut = True
+        cause = self._cause or doubt
+        if not cause and self._group.cutter.has_stopped_cutting:
+            cause = Cause.COUPLED_SAMPLES  # a newcomer has not heard which
+        if cause is Cause.GATHERS:
+            self._run.verdict.watch_next_pass()
+        elif cause in _CERTAIN:
+            self._group.differ(cause.value, REMEDIES[cause].for_trainer)
+        elif cause:
+            self._group.judge(_abi.REPORT_UNCHECKED, cause.value)
+
+    def leave_untested(self, is_coupled: bool) -> None:
+        """The trainer keeps state between its passes, so it cannot take whole
+        mini-batches either. See exact.Pass for `is_coupled`."""
+        if is_coupled and not self._run.is_whole():
+            cause = Cause.COUPLED_SAMPLES
+            self._group.differ(cause.value, _advice.UNCOUPLE)
+        else:
+            self._run.verdict.give_up(
+                "the trainer keeps state between its passes, which a test of "
+                "the cut would disturb")
+
+    def explain_stop(self, cause: Cause) -> None:
+        """Mini-batches are whole from the one in hand on."""
+        self._cause = cause
+        self._group.warn(
+            f"one worker computes each mini-batch, because {cause.value}, so "
+            "the run is no faster than that worker: "
+            f"{REMEDIES[cause].for_trainer}")
+        if self._has_cut:
+            self._doubt_earlier_steps()
+
+    def _doubt_earlier_steps(self) -> None:
+        self._group.judge(_abi.REPORT_UNCHECKED, "the first mini-batches were "
+                          "cut before a test of the cut has failed")
