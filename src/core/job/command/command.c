@@ -115,9 +115,13 @@ command_parse(struct command *c, const char *text, size_t n_bytes,
     for (; c->n < n; c->n++) {
         struct command_word *w = &c->word[c->n];
         struct jcur at = jcur_at(&list, c->n);
+        struct jcur word = jcur_key(&at, "word");
 
-        if (jcur_str(&at, "word", &w->text, err) != 0 ||
-            jcur_int(&at, "hash", 0, INT64_MAX, &w->hash, err) != 0 ||
+        /* jcur_str would refuse an empty argument. */
+        w->text = json_string_value(word.v);
+        if (!w->text)
+            return jcur_fail(&word, err, "expected a string");
+        if (jcur_int(&at, "hash", 0, INT64_MAX, &w->hash, err) != 0 ||
             jcur_bool_or(&at, "script", &w->is_script, err) != 0)
             return -1;
     }
