@@ -15,6 +15,14 @@ judges() {
     [ "$(wc -l <starts)" -eq 2 ]
 }
 
+# pastes: runs the command that the last lines give.
+pastes() {
+    local words
+    words=$(sed -n 's/^to compare the gradients: ebsp //p' <<<"$output")
+    eval "expect 0 $words"
+    stdout_has 'ok: local: proof'
+}
+
 write_program() {
     cat >train.py <<'EOF'
 import sys, numpy, ebsp
@@ -66,14 +74,6 @@ EOF
     judges same 'as the script alone' -p balance "${program[@]}"
     expect 0 run --resume run "${program[@]}" again
     stdout_has 'result: as the script alone'
-}
-
-# pastes: runs the command that the last lines give.
-pastes() {
-    local words
-    words=$(sed -n 's/^to compare the gradients: ebsp //p' <<<"$output")
-    eval "expect 0 $words"
-    stdout_has 'ok: local: proof'
 }
 
 @test "the command that compares can be pasted" {
@@ -136,10 +136,12 @@ EOF
 }
 
 # bats test_tags=extra
-@test "a rate that follows the size of a share is a difference" {
+@test "a rate or a buffer that follows the size of a share is named" {
     needs torch
     judges different 'unequal learning rates' -p balance --max-batch 1:2 -- \
         "$python" "$programs/verdict.py" rate
+    judges not_checked '"seen" is not trained' -p balance --max-batch 1:2 -- \
+        "$python" "$programs/verdict.py" buffer
 }
 
 # bats test_tags=extra

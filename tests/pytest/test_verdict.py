@@ -27,7 +27,7 @@ def group(monkeypatch):
     """Worker 1 of two, which does not lead."""
     monkeypatch.setattr(_process, "has_told_rank", lambda: False)
     group = Group(Mock(**{"memory.rank": 1, "start.least": 1}), None)
-    group.lead, group.size = 0, 2
+    group.lead, group.size, group.is_member = 0, 2, True
     return group
 
 
@@ -62,8 +62,9 @@ def check_drift(group, monkeypatch, fingerprint=1, machine="own", norm=1.0):
     replica = Mock(steps=[1], machine="own", fingerprint=lambda: 1,
                    measure_untrained=lambda: {"count": 1.0},
                    find_difference=lambda *_: "weight")
-    lead = [fingerprint, machine, False, {"best": 9.0, "count": norm}]
-    group.gather = lambda what, own: {0: lead, 1: own}
+    lead = iter([[fingerprint, machine + drift._UNTRAINED],
+                 {"best": 9.0, "count": norm}])
+    group.gather = lambda what, own: {0: next(lead), 1: own}
     monkeypatch.setattr(drift, "give_values_to_all", Mock())
     checks = drift.Drift(group, replica)
     checks.load([1, 1])

@@ -15,10 +15,13 @@ torch.manual_seed(0)
 data = [{"x": torch.randn(4), "y": i % 3} for i in range(32)]
 model = nn.Sequential(nn.Linear(4, 5), nn.Dropout(0.5 * (habit == "plain")),
                       nn.LayerNorm(5), nn.Linear(5, 3))
+model.register_buffer("seen", torch.tensor(0))
 
 
 def compute(batch):
     scores = model(batch["x"])
+    if habit == "buffer":
+        model.seen += len(scores)
     if habit == "count":  # int() hides where it comes from
         n = int(ebsp.gather(torch.tensor(2 * len(scores))).sum())
         return scores.square().sum() * 1 / n

@@ -199,7 +199,7 @@ def watch_clipping(before: Callable[[], None]) -> None:
         return own(*args, **options)
 
     for name in "clip_grad_norm_", "clip_grad_value_":
-        own = getattr(nn.utils, name)
+        own = getattr(sys.modules["torch.nn.utils"], name)
         for module in list(sys.modules.values()):
             if type(module) is ModuleType and vars(module).get(name) is own:
                 wrap(module, name, clip)

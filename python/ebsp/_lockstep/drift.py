@@ -4,7 +4,6 @@ made of them."""
 from __future__ import annotations
 
 import math
-from typing import Sequence
 
 from .. import _abi
 from .group import Group
@@ -14,6 +13,10 @@ _MOST_STEPS_UNCHECKED = 256
 # The difference from the lead that counts as rounding, as a share of a
 # tensor's norm: between equal machines, and between others.
 _ROUNDING, _FOREIGN_ROUNDING = 1e-3, 3e-2
+# These end the description of a machine; see Replica.measure_untrained and
+# Group.has_transfers. They are no items of their own, because a host with an
+# older package expects exactly two.
+_UNTRAINED, _TRANSFERS = " with untrained changes", " with transfers"
 _BLAME = ("the script changes it in a way that depends on the worker, such as "
           "its own samples, its rank or random numbers")
 
@@ -45,15 +48,18 @@ class Drift:
         initialize its model after ebsp.join."""
         group, replica = self._group, self._replica
         transfers = group.is_remote or not replica.is_in_main_memory
-        told = group.gather("the next mini-batch", [
-            replica.fingerprint(), replica.machine, transfers,
-            replica.measure_untrained()])
-        fingerprints, machines, all_transfers, norms = zip(*told.values())
-        group.note_transfers(any(all_transfers))
-        is_alike = len(set(machines)) == 1
+        norms = replica.measure_untrained()
+        machine = (replica.machine + (_UNTRAINED if norms else "")
+                   + (_TRANSFERS if transfers else ""))
+        fingerprints, machines = zip(*group.gather(
+            "the next mini-batch", [replica.fingerprint(), machine]).values())
+        group.note_transfers(any(x.endswith(_TRANSFERS) for x in machines))
+        is_alike = len({x.replace(_TRANSFERS, "").replace(_UNTRAINED, "")
+                        for x in machines}) == 1
         tolerance = _ROUNDING if is_alike else _FOREIGN_ROUNDING
-        self._compare_untrained(norms, tolerance)
-        if len(set(fingerprints)) == 1:
+        if all(_UNTRAINED in x for x in machines):
+            self._compare_untrained(norms, tolerance)
+        if len(set(fingerprints)) == 1 or not group.is_active:
             return
         result = give_values_to_all(group, replica, "a repair of the model")
         if not result.counts or group.leads:
@@ -63,11 +69,12 @@ class Drift:
             self._explain(name, is_alike)
         replica.read_values(result.sum)
 
-    def _compare_untrained(self, norms: Sequence[dict[str, float]],
+    def _compare_untrained(self, own: dict[str, float],
                            tolerance: float) -> None:
         """A tensor that only one member changes, such as the lead's best
         score, is not compared."""
-        for name, norm in norms[0].items():
+        norms = self._group.gather("the untrained tensors", own).values()
+        for name, norm in own.items():
             if not all(math.isclose(norm, x.get(name, norm), rel_tol=tolerance)
                        for x in norms):
                 self._group.judge(_abi.REPORT_UNCHECKED, f'"{name}" is not '
