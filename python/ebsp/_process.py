@@ -120,13 +120,14 @@ def _leave(run: Run, pid: int) -> None:
 
 def _advise_at_exit(pid: int) -> None:
     """A script may fail before it has joined. The run then shows only its last
-    lines. If the package is loaded under two names, the script's one speaks.
-    """
+    line, so that repeats the error. If the package is loaded under two names,
+    the script's one speaks."""
     error = _exit.find_failure()
     if error and os.getpid() == pid and (PACKAGE == "ebsp"
                                          or "ebsp" not in sys.modules):
         if advice := _advice.for_failure(error, not _run and workers() > 1):
-            print(f"ebsp: {advice}", file=sys.stderr)
+            print(f"{type(error).__name__}: {error}; {advice}",
+                  file=sys.stderr)
 
 
 def rank() -> int:

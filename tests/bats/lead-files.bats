@@ -89,6 +89,7 @@ open("best-" + me)'
     script 'os.makedirs("out")' '' '' ''
     trains 1
     stderr_has 'FileExistsError at train.py:3: all workers run this line'
+    stderr_has "File exists: 'out'"
     stderr_has 'exist_ok=True'
     script 'os.makedirs("out", exist_ok=True)' '' 'if epoch == 0: os.remove("old")' ''
     touch old
