@@ -407,6 +407,12 @@ coordinator_worker_missed(struct coordinator *co, struct worker_slot *w)
     slot_describe(w, w->why, text, sizeof text);
     co->n_lost++;
     err_set(&co->first_loss, ERR_WORKERS, "%s", text);
+    if (w->is_hopeless && !w->seat) { /* the others were faster than its exit */
+        struct err err = ERR_INIT;
+
+        err_set(&err, ERR_FAIL, "%s", text);
+        coordinator_remember_failure(co, &err);
+    }
     lost_event(co, w, w->why, "end");
     log_line(co->c.log, co->state.failure.code ? LOG_INFO : LOG_WARN, "run",
              "%s\nit has not come back by the end", text);

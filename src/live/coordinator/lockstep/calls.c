@@ -137,7 +137,7 @@ send_out_leavers(struct coordinator *co)
             lockstep_tell_of_signal(w);
             send_out(w, 0, "its program ends after a signal");
         } else if (is_refused_alone(w) && is_complete(co)) {
-            send_out(w, 0, "its program is about to fail");
+            lockstep_answer(w, 0); /* the others wait until it has failed */
         }
 }
 
