@@ -1,0 +1,33 @@
+# SPDX-License-Identifier: Apache-2.0
+"""An entry of the generator's tables."""
+from __future__ import annotations
+
+from textwrap import dedent
+
+
+class Idiom:
+    """One way in which scripts do a thing.
+
+    `slots` have its code, by the places where that goes (template.py).
+
+    `has` lists traits. An idiom is combined with none that has a trait which
+    it `avoids`. The judge knows these traits:
+
+        noise     the model depends on chance, so the samples are compared
+        blind     "What no run can see" in ebsp-python(7) lists the idiom
+        memory    that list has it, too, but only beside the next trait
+        takeover  a process that began late may save the model
+
+    `excuse` is a word. The model may differ if the verdict has that word
+    behind "apart from". An idiom's `weight` makes it more frequent.
+    """
+
+    def __init__(self, *, has: str = "", avoids: str = "", excuse: str = "",
+                 weight: int = 1, **slots: str) -> None:
+        self.has, self.avoids = set(has.split()), set(avoids.split())
+        self.excuse, self.weight = excuse, weight
+        self.slots = {name: dedent(code).strip("\n")
+                      for name, code in slots.items()}
+
+    def goes_with(self, other: Idiom) -> bool:
+        return not (self.has & other.avoids or other.has & self.avoids)
