@@ -294,6 +294,10 @@ BATS_TESTS += $(PYTHON_TESTS) tests/bats/lockstep.bats \
 	tests/bats/lockstep-rest.bats
 EXTRA_DIST += tests/bats/python.bash tests/python tests/pytest tests/torch/tools
 
+# generated scripts
+BATS_TESTS += tests/bats/generator.bats
+EXTRA_DIST += tests/generator
+
 # a stand-in for a GPU; its first test builds it into the user's cache
 BATS_TESTS += tests/bats/standin.bats
 EXTRA_DIST += tests/standin/README.md tests/standin/build.sh \
@@ -507,6 +511,9 @@ check-alone: $(TIMED_UNIT_TESTS)
 	$(CHECK_TAGGED) -j1
 check-slow:
 	+export EBSP_TEST_LIMIT=$${EBSP_TEST_LIMIT:-900} && tags=slow && $(CHECK_TAGGED)
+check-generated: all tests/tools/restless.so
+	"`$(srcdir)/tests/newest-python --default`" \
+		$(srcdir)/tests/generator/generate.py --build .
 check-debian-torch:
 	+export EBSP_TORCH_PYTHON=/usr/bin/python3 PYTEST_ADDOPTS='-m "not newest"' && \
 	tags=core && also=tests/pytest/run.sh && $(CHECK_TAGGED)
@@ -583,7 +590,7 @@ print-dist:
 	@for file in $(DISTFILES); do echo "$${file#$(srcdir)/}"; done
 print-prefix:
 	@echo '$(prefix)'
-.PHONY: check-unit check-quick check-together check-alone check-slow \
+.PHONY: check-unit check-quick check-together check-alone check-slow check-generated \
 	check-debian-torch check-python check-system check-live check-clang check-asan \
 	check-asan-live check-asan-system check-asan-heavy \
 	check-tsan check-valgrind check-fuzz lint lint-deep print-dist print-prefix
@@ -593,7 +600,7 @@ CLEANFILES += check-unit.log check-quick.log check-together.log \
 	check-valgrind-generated.log \
 	lint.log $(LINT_TESTS:.sh=.log) $(LINT_TESTS:.sh=.trs)
 distclean-local:
-	rm -rf variants findings tests/standin/built
+	rm -rf variants findings generated tests/standin/built
 
 # A policy that changes the shares of programs in lockstep in every round.
 check_PROGRAMS += tests/tools/restless.so

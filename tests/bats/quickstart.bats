@@ -217,7 +217,7 @@ END
 # The targets that each command makes; each has one result.  Each installation of
 # PyTorch is one more, and so is the wheel.
 of_check=(lint all check-unit check-together check-debian-torch check-asan-live)
-of_check_all=(check-together check-alone check-slow check-python check-asan
+of_check_all=(check-together check-alone check-slow check-generated check-python check-asan
     check-asan-system check-asan-heavy check-clang check-tsan check-valgrind check-fuzz
     lint-deep distcheck)
 
@@ -347,7 +347,7 @@ skip_in() {
     rm distcheck.trs
     run tree/quickstart check-all
     [ "$status" -eq 1 ]
-    [ "${lines[-1]}" = "21 passed, 1 failed" ]
+    [ "${lines[-1]}" = "22 passed, 1 failed" ]
 }
 
 @test "lint comes first, and a failed lint or build ends the check" {
@@ -425,7 +425,7 @@ END
     local end='echo "0 passed, 0 failed, 1 skipped"; exit 77'
     instead_of distro "echo 'distro: skipped: no right to mount here (?)'; $end"
     run -0 tree/quickstart check-all
-    [ "${lines[-1]}" = "22 passed, 0 failed, 6 skipped" ]
+    [ "${lines[-1]}" = "23 passed, 0 failed, 6 skipped" ]
     instead_of distro "echo 'distro: skipped: no mirror answers'; $end"
     run -1 tree/quickstart check-all trixie
     [ "${lines[-1]}" = "0 passed, 1 failed" ]
@@ -439,7 +439,7 @@ END
     [ "${lines[-1]}" = "64 passed, 12 failed" ]
     instead_of distro 'echo "no end"; kill -KILL $$'
     run -1 tree/quickstart check-all
-    [ "${lines[-1]}" = "22 passed, 6 failed" ]
+    [ "${lines[-1]}" = "23 passed, 6 failed" ]
     instead_of distro 'echo "7 passed, 0 failed"; exit 5'
     run -1 tree/quickstart check-all
     [ "${lines[-1]}" = "64 passed, 6 failed" ]

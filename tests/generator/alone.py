@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs a script without ebsp, and measures how much rounding changes its files.
+"""Runs a script without ebsp, and measures how far rounding moves its files.
 
 Each run is a fork of this process, so the libraries are imported only once.
 """

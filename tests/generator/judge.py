@@ -25,7 +25,7 @@ VERDICTS = (COMPARED, WATCHED, "not checked", "different")
 
 # A run may fail if it says one of these things.
 REMEDIES = (
-    r"cannot be resumed",
+    r"what came before: start a new run",
     r"range\(ebsp\.epoch\(\)",
 )
 
@@ -35,7 +35,8 @@ class Outcome(Enum):
     MODEST = "right, but the verdict does not say so"
     UNKNOWN = "the same samples, and the verdict claims nothing"
     ADMITTED = "different, and the verdict allows for that"
-    UNSEEN = "different in a way that no run can see"
+    UNSEEN_COMPARED = f'"{COMPARED}" despite what no run can see'
+    UNSEEN_WATCHED = f'"{WATCHED}" despite what no run can see'
     REFUSED = "no result, but a remedy"
     FALSE_COMPARED = f'FALSE "{COMPARED}"'
     FALSE_WATCHED = f'FALSE "{WATCHED}"'
@@ -93,14 +94,17 @@ def _judge_wrong(recipe: Recipe, verdict: str) -> Outcome:
     claim, _, exceptions = verdict.partition(", apart from ")
     if not claim.startswith((COMPARED, WATCHED)):
         return Outcome.ADMITTED
-    is_watched = claim.startswith(WATCHED)
-    if not recipe.has("noise"):  # nothing excuses other samples
-        if any(x.excuse in exceptions for x in recipe.idioms if x.excuse):
-            return Outcome.ADMITTED
-        forgets = recipe.has("memory") and recipe.has("takeover")
-        if is_watched and (recipe.has("blind") or forgets):
-            return Outcome.UNSEEN
-    return Outcome.FALSE_WATCHED if is_watched else Outcome.FALSE_COMPARED
+    # Nothing excuses other samples.
+    idioms = [] if recipe.has("noise") else recipe.idioms
+    if any(x.excuse in exceptions for x in idioms if x.excuse):
+        return Outcome.ADMITTED
+    traits = {trait for idiom in idioms for trait in idiom.has}
+    is_unseen = "unseen" in traits or {"memory", "takeover"} <= traits
+    if claim.startswith(COMPARED):
+        return Outcome.UNSEEN_COMPARED if is_unseen else Outcome.FALSE_COMPARED
+    if is_unseen or "mixes" in traits:
+        return Outcome.UNSEEN_WATCHED
+    return Outcome.FALSE_WATCHED
 
 
 def judge(recipe: Recipe, alone: Reference, run: Ending) -> Judgement:

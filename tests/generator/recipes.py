@@ -11,7 +11,6 @@ from __future__ import annotations
 
 import random
 from dataclasses import dataclass
-from functools import cache
 from itertools import combinations
 from typing import Iterable
 
@@ -102,13 +101,13 @@ def _choose(seed: int, lacking: set[Pair]) -> Recipe:
     return Recipe(seed, dict(whole))
 
 
-@cache
-def _cover_pairs() -> list[Recipe]:
-    lacking = {(a, b) for a, b in list_pairs(IDIOMS) if b in _PARTNERS[a]}
-    return [_choose(seed, lacking) for seed in range(COVERING_SEEDS)]
+_made: list[Recipe] = []
+_lacking = {(a, b) for a, b in list_pairs(IDIOMS) if b in _PARTNERS[a]}
 
 
 def make_recipe(seed: int) -> Recipe:
-    if seed < COVERING_SEEDS:
-        return _cover_pairs()[seed]
-    return _choose(seed, set())
+    if seed >= COVERING_SEEDS:
+        return _choose(seed, set())
+    while len(_made) <= seed:
+        _made.append(_choose(len(_made), _lacking))
+    return _made[seed]

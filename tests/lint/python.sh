@@ -20,7 +20,8 @@ check_types() {
 rule="flake8 finds nothing"
 if has_modules flake8; then
     mapfile -t sources < <(files {python,examples,packaging,experiments}/'*.py' \
-        tests/{python,pytest,torch/tools,standin}/'*.py' tests/tools/startup.py setup.py \
+        tests/{python,pytest,torch/tools,standin,generator}/'*.py' \
+        tests/tools/startup.py setup.py \
         bench/{choice,language,layers,own,pages,'pytorch/*','race*',script}.py \
         bench/tables experiments/{reproduce,run})
     verdict "$rule" "$(findings "$(check_style --version)" 64 check_style "${sources[@]}")"

@@ -14,8 +14,9 @@ class Idiom:
     it `avoids`. The judge knows these traits:
 
         noise     the model depends on chance, so the samples are compared
-        blind     "What no run can see" in ebsp-python(7) lists the idiom
-        memory    that list has it, too, but only beside the next trait
+        unseen    "What no run can see" in ebsp-python(7) lists the idiom
+        mixes     that list has it for loops that are only watched
+        memory    that list has it beside the next trait
         takeover  a process that began late may save the model
 
     `excuse` is a word. The model may differ if the verdict has that word

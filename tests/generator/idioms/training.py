@@ -88,7 +88,7 @@ SCHEDULES = {
                 group.setdefault("first_lr", group["lr"])
                 group["lr"] = group["first_lr"] * 0.6 ** ${epoch}"""),
     "frames_seen": Idiom(
-        has="blind", avoids="trainer", before_loop="seen = 0",
+        has="unseen", avoids="trainer", before_loop="seen = 0",
         after_forward="""
             ${unpack}
             seen += int(mask.sum())""",

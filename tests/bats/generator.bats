@@ -1,0 +1,43 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: Apache-2.0
+# bats file_tags=live,plain
+# A few scripts of tests/generator.  The leg "generated" runs all pairs of idioms.
+# shellcheck disable=SC2154 # variables of the loaded files
+load ebsp
+load python
+
+# generate IDIOM...: runs the script that has these idioms and is otherwise plain.
+generate() {
+    need_newest_python
+    run "$python" "$EBSP_SRCDIR/tests/generator/generate.py" 1 --plain --set "$*" \
+        --build "$EBSP_BUILDDIR" --keep . --keep-all
+    echo "$output"
+    cat seed-1/live/output
+    [ "$status" -eq 0 ]
+    [[ $output == *" 1  used more than one worker"* ]]
+}
+
+@test "a generated loop that is stopped and resumed saves the files of its script" {
+    generate sampler=shuffled collator=time_major model=gru_without_mask \
+        optimizer=adamw_groups schedule=cosine epochs=reshuffle saving=renamed \
+        shares=changing fault=resumed
+    [[ $output == *"seed 1: right, and"*" 1  went through a fault"* ]]
+}
+
+@test "a generated trainer without a seed or a line trains the samples of its script" {
+    generate loop=lightning line=no_line chance=no_seed data=random_split \
+        sampler=shuffled collator=longest saving=best_of_trainer
+    [[ $output == *"seed 1: right, and"*"{3: 60}"* ]]
+}
+
+@test "the judge sees the wrong model of a loss that cannot be cut" {
+    generate loss=rmse
+    [[ $output == *"seed 1: different, and"* ]]
+}
+
+# bats test_tags=extra
+@test "the generator holds a run for a newcomer" {
+    generate chance=dropout fault=newcomer
+    [[ $output == *"seed 1: right, and"* ]]
+    json_true seed-1/live/run/summary.json '.per_worker[2].iterations > 0'
+}

@@ -1,0 +1,109 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The choices and the judge of tests/generator."""
+import importlib
+import math
+import os
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+FOLDER = Path(__file__).parents[1] / "generator"
+SAME, WATCHED = "result: as the script alone", "result: no difference found"
+DIFFERENT = "result: different from the script alone, because of X"
+MODEL, NEAR, FAR = [3.0, 4.0], [3.0, 4.00003], [3.0, 4.00005]
+
+
+@pytest.fixture
+def load(monkeypatch):
+    monkeypatch.syspath_prepend(FOLDER)
+    return importlib.import_module
+
+
+def test_the_first_seeds_have_all_pairs_that_some_loop_allows(load):
+    recipes = load("recipes")
+    lacking = recipes.list_pairs(recipes.IDIOMS)
+    for recipe in map(recipes.make_recipe, range(300)):
+        assert recipe.is_valid()
+        compile(recipe.template.write_script(), str(recipe), "exec")
+        lacking -= recipes.list_covered(list(recipe.names.items()))
+    for a, b in lacking:
+        for loop in recipes.DIMENSIONS["loop"] if a[0] != b[0] else ():
+            names = {**recipes.PLAINEST, "loop": loop, **dict([a, b])}
+            assert not recipes.Recipe(0, names).is_valid(), (a, b)
+
+
+def test_a_seed_repeats_its_script_in_another_process():
+    scripts = [subprocess.check_output(
+        [sys.executable, FOLDER / "generate.py", "--print", "0-3", "300"],
+        env=dict(os.environ, PYTHONHASHSEED=seed)) for seed in "12"]
+    assert scripts[0] == scripts[1] and scripts[0].count(b"def fit") == 5
+
+
+def test_no_slot_or_trait_is_misspelled(load):
+    idioms = [*load("recipes").IDIOMS.values(), load("template").DEFAULTS]
+    source = "".join(path.read_text() for path in FOLDER.rglob("*.py"))
+    places = set(re.findall(r"\$\{?(\w+)", source)) - {"name", "seed"}
+    assert {slot for x in idioms for slot in x.slots} == places
+    assert ({trait for x in idioms for trait in x.avoids}
+            <= {trait for x in idioms for trait in x.has})
+
+
+def judge(load, names, output, saved, visits=(2, 2), status=0):
+    recipes, Result = load("recipes"), load("results").Result
+    alone = load("alone").Reference(
+        Result({"a": MODEL, "b": MODEL}, [2, 2]), {"a": 1e-6, "b": 1e-6}, 9)
+    run = load("live").Ending(Result({"a": MODEL, "b": saved}, list(visits)),
+                              status, output, 2, False)
+    recipe = recipes.Recipe(0, {**recipes.PLAINEST, **names})
+    return load("judge").judge(recipe, alone, run).outcome.name
+
+
+@pytest.mark.parametrize("names, output, saved, outcome", [
+    ({}, SAME, NEAR, "RIGHT"),
+    ({}, DIFFERENT, NEAR, "MODEST"),
+    ({}, DIFFERENT, FAR, "ADMITTED"),
+    ({}, SAME, FAR, "FALSE_COMPARED"),
+    ({}, SAME, [], "FALSE_COMPARED"),
+    ({}, SAME, [3.0], "FALSE_COMPARED"),
+    ({}, SAME, [3.0, math.nan], "FALSE_COMPARED"),
+    ({}, WATCHED, FAR, "FALSE_WATCHED"),
+    ({}, "", MODEL, "NO_RESULT"),
+    ({}, f"{SAME}, apart from random numbers", FAR, "FALSE_COMPARED"),
+    ({"collator": "mixup"}, f"{SAME}, apart from random", FAR, "ADMITTED"),
+    ({"collator": "mixup"}, SAME, FAR, "FALSE_COMPARED"),
+    ({"loss": "advantages"}, WATCHED, FAR, "UNSEEN_WATCHED"),
+    ({"loss": "advantages"}, SAME, FAR, "FALSE_COMPARED"),
+    ({"loss": "late_dice"}, SAME, FAR, "UNSEEN_COMPARED"),
+    ({"saving": "averaged"}, WATCHED, FAR, "FALSE_WATCHED"),
+    ({"chance": "dropout"}, SAME, FAR, "RIGHT"),
+    ({"chance": "dropout"}, SAME, [], "FALSE_COMPARED")])
+def test_a_verdict_is_held_against_the_files(load, names, output, saved,
+                                             outcome):
+    assert judge(load, names, output, saved) == outcome
+
+
+def test_nothing_excuses_other_samples(load):
+    names = {"chance": "dropout", "loss": "advantages"}
+    assert judge(load, names, WATCHED, MODEL, (1, 3)) == "FALSE_WATCHED"
+
+
+@pytest.mark.parametrize("status, output, outcome", [
+    (1, SAME, "NO_RESULT"), (3, "use range(ebsp.epoch(), E)", "REFUSED"),
+    (None, "use range(ebsp.epoch(), E)", "NO_RESULT")])
+def test_a_failed_run_needs_a_remedy(load, status, output, outcome):
+    assert judge(load, {}, output, MODEL, status=status) == outcome
+
+
+def test_files_are_read_and_a_step_counts_once(load, tmp_path):
+    dated = tmp_path / "out" / "20240101120000"
+    dated.mkdir(parents=True)
+    np.save(dated / "a.npy", MODEL)
+    (dated / "b.npy").write_text("damaged")
+    output = "step 1.5 trained [0, 1]\n" * 2 + "step 2.5 trained [1, 2]\n"
+    result = load("results").read_result(tmp_path, output)
+    assert result.files == {"out/DATE/a.npy": MODEL, "out/DATE/b.npy": []}
+    assert result.visits == [1, 1, 2]
