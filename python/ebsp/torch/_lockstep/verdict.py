@@ -102,14 +102,16 @@ class Verdict:
         self._owners = [*self._model.modules(), *owners]
 
     def _examine_objects(self) -> None:
-        """Looks at them in two steps, once the workers divide the samples."""
+        """Looks at them in two steps, once the workers divide the samples of
+        a step."""
         steps = self._run.steps()
         if self._carried and self._carried[0] < steps:
             if self._carried[1].has_changed():
                 self._group.count_watched()
             self._owners, self._carried = [], None
-        elif not self._carried and (self._has_cut
-                                    or self._run.collectives.has_own_batch):
+        elif not self._carried and (
+                self._has_cut or self._run.collectives.has_own_batch
+                and not self._group.cutter.has_stopped_cutting):
             self._carried = steps, Carried(self._owners)
 
     def _is_divided(self) -> bool:
