@@ -8,7 +8,7 @@ import sys
 from typing import Any, Callable
 
 from .._process import Run
-from . import names
+from . import accelerate, names
 from .names import Names, later, present, watch, wrap
 
 _Note = Callable[[Any], None]
@@ -27,6 +27,13 @@ def list_names(package: Any) -> list[Names]:
 
 def check(package: Any) -> None:
     names.check("lightning", list_names(package), package)
+
+
+def unwrap_optimizer(opt: Any) -> Any:
+    """The one that steps inside a wrapper of Fabric or accelerate."""
+    if any(x.__name__ == "_FabricOptimizer" for x in type(opt).__mro__):
+        return opt.optimizer
+    return accelerate.unwrap(opt)
 
 
 def watch_setups(package: Any, on_model: _Note, on_optimizer: _Note,

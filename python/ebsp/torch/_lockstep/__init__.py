@@ -24,7 +24,7 @@
     derived.py     the script's other loaders
     saving.py      torch.save in all workers
     verdict.py     says whether the run trains what the script trains alone
-    carried.py     finds what a trainer's steps leave in the script's objects
+    carried.py     finds what the steps leave in the script's objects
     graph.py       finds in a backward pass what a cut changes
     coupling.py    follows a term of the loss back to its samples
     nodes.py       the nodes of that pass, for both
@@ -151,7 +151,8 @@ def start(model: Module | Sequence[Module],
           grain: Grain = Grain()) -> tuple[TorchRun, Any]:
     """Joins the run. Returns it, and the loader to loop over."""
     pytorch.check()
-    optimizers, kept = list(map(accelerate.unwrap, as_list(opt))), list(keep)
+    optimizers = list(map(fabric.unwrap_optimizer, as_list(opt)))
+    kept = list(keep)
     given, loader = loader, accelerate.unwrap(loader)
     _keep.save(kept)  # fails early for what cannot be kept
     tensors = Tensors(model, optimizers)

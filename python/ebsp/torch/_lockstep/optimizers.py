@@ -10,7 +10,7 @@ from torch import Tensor
 from torch.optim import LBFGS, Optimizer
 from torch.utils.hooks import unserializable_hook
 
-from ..._libraries import accelerate, pytorch
+from ..._libraries import accelerate, fabric, pytorch
 from ..._libraries.python import find_instances
 from ..._lockstep.group import Group
 from ..._lockstep.passes import Passes
@@ -106,7 +106,7 @@ class Optimizers:
         between two means the others may have had no overflow."""
         replica, before = self._replica, list(self._replica.steps)
         loss = step()
-        opt = accelerate.unwrap(optimizer)
+        opt = fabric.unwrap_optimizer(optimizer)
         if opt in replica.optimizers and before == replica.steps:
             self._steps.count_step(replica.optimizers.index(opt))
         return loss

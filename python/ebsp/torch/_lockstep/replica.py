@@ -17,7 +17,7 @@ from ..._digest import digest
 from ..._error import Error
 from ..._generators import Generators
 from ..._libraries import python
-from ..._libraries.accelerate import unwrap
+from ..._libraries.fabric import unwrap_optimizer
 from .. import _memory
 from .._table import as_real, fingerprint, list_parameters
 from . import settings
@@ -302,7 +302,7 @@ class Replica:
         if monotonic() - self._searched < most_seconds:
             return self._helpers
         self._helpers = [x for x in python.find_objects(_has_state) if (
-            any(unwrap(vars(x).get("optimizer")) is opt
+            any(unwrap_optimizer(vars(x).get("optimizer")) is opt
                 for opt in self.optimizers)
             or is_scaler(x))]
         self._searched = monotonic()
