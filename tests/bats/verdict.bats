@@ -145,6 +145,21 @@ EOF
 }
 
 # bats test_tags=extra
+@test "the lead's rate reaches an optimizer inside Fabric's wrapper" {
+    need_newest_python
+    judges different 'unequal learning rates' -p balance --max-batch 1:2 -- \
+        "$python" "$programs/verdict.py" rate fabric
+}
+
+# bats test_tags=extra
+@test "whole mini-batches are as the script alone unless the loop keeps a figure" {
+    needs torch
+    local script=(-p balance -- "$python" "$programs/verdict.py")
+    judges same 'result: as the script alone' "${script[@]}" windows
+    judges same 'result: no difference found' "${script[@]}" total
+}
+
+# bats test_tags=extra
 @test "--ddp only watches, and names the command that compares" {
     needs torch
     expect 0 run --ddp -n 2 -p balance --max-batch 1:3 -- \

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """What changes the verdict although the gradients of the shares are right."""
 import json
+import weakref
 from types import SimpleNamespace
 from unittest.mock import Mock
 
@@ -128,9 +129,19 @@ class Model(torch.nn.Module):
                          [None, "attribute", "buffer", "global", "object"])
 def test_what_a_step_leaves_in_the_script_is_noticed(habit):
     model = Model()
-    carried = Carried(model.modules())
+    carried = Carried(model.modules(), has_loop=False)
     model(torch.ones(2, 1, 1), habit).backward()
     with torch.no_grad():
         for x in model.parameters():
             x -= x.grad
     assert carried.has_changed() == bool(habit)
+
+
+def test_a_look_at_the_loop_finds_its_total_and_keeps_no_batch():
+    total, batch = 0, torch.ones(2)
+    carried, last = Carried([], has_loop=True), weakref.ref(batch)
+    batch = torch.ones(2)
+    assert last() is None
+    assert not carried.has_changed()
+    total += len(batch)
+    assert carried.has_changed()

@@ -52,6 +52,9 @@ if "trainer" in sys.argv:
     trainer.train()
 else:
     opt = torch.optim.SGD(model.parameters(), 0.1)
+    if "fabric" in sys.argv:
+        from lightning_fabric import Fabric
+        opt = Fabric(accelerator="cpu").setup(model, opt)[1]
     loader = ebsp.join(model, opt, torch.utils.data.DataLoader(
         data, 1 if habit == "single" else 8))
     if habit in ("scaler", "overflow"):
@@ -62,6 +65,15 @@ else:
             scaler.scale(compute(batch) * factor).backward()
             scaler.step(opt)
             scaler.update()
+    elif habit in ("windows", "total"):
+        total = 0
+        for window in ebsp.windows(loader, 2):
+            opt.zero_grad()
+            for batch in window:
+                loss = compute(batch)
+                loss.backward()
+                total += loss.item() if habit == "total" else 0
+            opt.step()
     else:
         for batch in loader:
             opt.zero_grad()

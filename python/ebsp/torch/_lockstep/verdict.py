@@ -46,7 +46,7 @@ class Verdict:
         self._has_cut = False
         self._has_named_versions = False
         self._n_uses = 0  # of collectives, up to the last backward pass
-        self._owners: list[object] = []  # see watch_objects
+        self._owners: list[object] = [*model.modules()]  # see Carried
         self._carried: tuple[int, Carried] | None = None  # since that step
 
     def _can_examine(self) -> bool:
@@ -99,20 +99,22 @@ class Verdict:
 
     def watch_objects(self, owners: Iterable[object]) -> None:
         """A trainer calls these in its steps, besides the model."""
-        self._owners = [*self._model.modules(), *owners]
+        self._owners += owners
 
     def _examine_objects(self) -> None:
         """Looks at them in two steps, once the workers divide the samples of
-        a step."""
+        a step. A loop of the script's own that is cut is watched anyway."""
         steps = self._run.steps()
-        if self._carried and self._carried[0] < steps:
+        if self._has_cut and not self._has_trainer:
+            self._owners, self._carried = [], None
+        elif self._carried and self._carried[0] < steps:
             if self._carried[1].has_changed():
                 self._group.count_watched()
             self._owners, self._carried = [], None
         elif not self._carried and (
                 self._has_cut or self._run.collectives.has_own_batch
                 and not self._group.cutter.has_stopped_cutting):
-            self._carried = steps, Carried(self._owners)
+            self._carried = steps, Carried(self._owners, not self._has_trainer)
 
     def _is_divided(self) -> bool:
         """Whether no worker has all rows of the mini-batch under way."""
