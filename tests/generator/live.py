@@ -19,6 +19,7 @@ from typing import Any, Callable
 from recipes import Recipe
 from results import Result, read_result
 
+_STARTUP = Path(__file__).resolve().with_name("worker_startup.py")
 _LIMIT_SECONDS = 90 * int(os.environ.get("EBSP_TEST_PATIENCE", "1"))
 
 
@@ -39,6 +40,7 @@ class _Run:
         self._environment = dict(
             os.environ, EBSP_LIBRARY=str(build / "libebsp.so.1"),
             EBSP_TEST_HOLD=str(self._hold), EBSP_TEST_STRICT="1",
+            EBSP_TEST_STARTUP=str(_STARTUP),
             EBSP_TEST_LOCKSTEP_TIMES="0+0.01 0+0.02")
         if shares := self._fill("$shares"):
             self._environment["EBSP_TEST_SHARES"] = shares
@@ -64,8 +66,9 @@ class _Run:
             self._process.kill()  # the workers end with their coordinator
             self._process.wait()
         ranks = {x["rank"] for x in self._list_events("push") if x["samples"]}
-        return Ending(read_result(self._folder, self._read("run/log")), status,
-                      self._read("output"), len(ranks), self._had_fault)
+        output = self._read("output")
+        result = read_result(self._folder, self._read("output.first") + output)
+        return Ending(result, status, output, len(ranks), self._had_fault)
 
     # ---- the actions that a fault consists of ----
 
@@ -93,6 +96,7 @@ class _Run:
 
     def resume(self) -> None:
         self._release()
+        (self._folder / "output").rename(self._folder / "output.first")
         self._start("--resume", "run")
 
     # ---- the process and its files ----

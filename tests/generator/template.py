@@ -143,7 +143,7 @@ DEFAULTS = Idiom(
 
 # A script with noise gets a parameter whose gradient shows which samples went
 # into a step, whichever worker has computed them. A pass that is thrown away
-# leaves no mark. All workers print the same line for a step.
+# leaves no mark. The checksum tells a step that two leads have printed.
 WITNESS = Idiom(
     layers="self.marks = nn.Parameter(torch.zeros(229))",
     terms="loss = loss + (model.marks - model.marks.detach())[ids].mean()",

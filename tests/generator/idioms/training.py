@@ -45,10 +45,10 @@ OPTIMIZERS = {
 }
 
 
-def _scheduler(call: str, lightning: str, avoids: str = "",
+def _scheduler(call: str, lightning: str, has: str = "", avoids: str = "",
                **slots: str) -> Idiom:
     return Idiom(
-        avoids=avoids, weight=2,
+        has=has, avoids=avoids, weight=2,
         definitions=f"""
             def make_scheduler(optimizer, steps):
                 return optim.lr_scheduler.{call}""",
@@ -77,8 +77,10 @@ SCHEDULES = {
     "validation_plateau": _scheduler(
         _PLATEAU, 'monitor="val_loss"', avoids="hf",
         loop_epoch_end="scheduler.step(evaluate(model))"),
+    "logged_plateau": _scheduler(
+        _PLATEAU, 'monitor="train_loss"', avoids="hf loop"),
     "training_plateau": _scheduler(
-        _PLATEAU, 'monitor="train_loss"', avoids="hf",
+        _PLATEAU, "", has="unseen", avoids="trainer",
         loop_epoch_start="total = 0", after_forward="total += loss.item()",
         loop_epoch_end="scheduler.step(total / len(loader))"),
     "by_hand": Idiom(
