@@ -22,8 +22,7 @@ LOSS = "the loss"  # a Gradient may have its value under this name
 _MARGIN, _TENSOR_MARGIN = 2.5, 30
 _CLEAR = 3  # times the tolerance; a smaller difference is no reason to act
 _MOST_ROUNDING = 0.25  # a larger relative difference never passes
-# Noise leaves a difference, but the right weights remove most of it.
-_NOISE_LEFT = 0.25
+_MOST_LEFT = 0.25  # of a difference, by the weights that explain it
 
 
 class Kind(enum.IntEnum):
@@ -204,13 +203,14 @@ def compare(get: Callable[[Kind], Pass], is_sum: bool = False) -> Result:
     if (excess < _CLEAR and found.difference <= _MOST_ROUNDING
             and whole.precision.is_measurable):
         return found._replace(cause=Cause.SLIGHT)
-    noise = whole.is_noisy * _NOISE_LEFT * _norm(rest)
-    for cause, weights, limit in (
-            (Cause.MEAN_LOSS, mean, noise) if is_sum
-            else (Cause.SUMMED_LOSS, (1, 1), noise),
-            (Cause.TOKEN_MEAN, _fit_mean(whole, *parts), 0)):
+    for cause, weights, allows_noise in (
+            (Cause.MEAN_LOSS, mean, True) if is_sum
+            else (Cause.SUMMED_LOSS, (1, 1), True),
+            (Cause.TOKEN_MEAN, _fit_mean(whole, *parts), False)):
         left = _subtract(whole, parts, weights)
-        if _find_excess(whole, left, roundings) <= 1 or _norm(left) < limit:
+        if _norm(left) < _MOST_LEFT * _norm(rest) and (
+                allows_noise and whole.is_noisy
+                or _find_excess(whole, left, roundings) <= 1):
             return found._replace(cause=cause)
     return found._replace(
         cause=Cause.NOISE if whole.is_noisy else Cause.COUPLED_SAMPLES)

@@ -186,7 +186,7 @@ class Narrow(nn.Linear):
 def test_the_rounding_of_a_deep_model_is_measured(coupling, outcome):
     layers = [Narrow(n, 32, bias=False) for n in [4] + [32] * 16]
     for x in layers:
-        nn.init.orthogonal_(x.weight, 2)
+        nn.init.orthogonal_(x.weight, 1.6)
     model = nn.Sequential(*(nn.Sequential(x, nn.Tanh()) for x in layers))
     assert find_outcome(lambda x, y, _: F.cross_entropy(
         (x - coupling * x.mean(0)).float(), y), model=model) == outcome
@@ -206,8 +206,7 @@ def test_a_value_at_the_kink_of_a_relu_is_rounding():
 
 def test_a_scale_that_overflows_is_lowered():
     assert find_outcome(
-        lambda x, y, _: x.half().float().mean() * 3 * 2.0 ** 22
-    ).cause is not Cause.FAILED
+        lambda x, y, _: x.half().float().mean() * 9 * 2.0 ** 20) == EXACT
 
 
 @pytest.mark.parametrize("is_reentrant", [False, True])

@@ -31,7 +31,7 @@ def _cut(kind: int, size: int) -> Cut:
         give_up("a mini-batch has only one sample")
     border = size * 3 // 4
     own = {Kind.FIRST: range(border),
-           Kind.SECOND: range(border, size)}.get(kind, range(size))
+           Kind.SECOND: range(border, size)}.get(Kind(kind), range(size))
     return Cut(0, (), size, {}, own, len(own))
 
 

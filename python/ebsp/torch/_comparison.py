@@ -31,7 +31,7 @@ def project(gradient: Tensor) -> Any:
     linear, and keeps the norm to about 5 %."""
     if gradient.is_sparse:
         gradient = gradient.cpu().to_dense()
-    x = torch.atleast_1d(as_real(gradient))
+    x = as_real(gradient)
     if x.numel() <= _WIDTH:
         return x.flatten().cpu().double().clone()
     generator, total = torch.Generator().manual_seed(0), torch.zeros(
@@ -66,15 +66,16 @@ class Conditions:
 
     @contextlib.contextmanager
     def applied(self) -> Iterator[None]:
+        def hook(layer: Module, inputs: Any, output: Any) -> Any:
+            return _nested.convert(output, self._round,
+                                   lambda x: type(x) is not tuple)
+
         with contextlib.ExitStack() as stack:
             stack.enter_context(pytorch.without_compiler())
             stack.enter_context(pytorch.holding_noise(self._model, self._hold))
             for layer in list_layers(self._model):
                 if list(layer.parameters(recurse=False)):
-                    stack.enter_context(layer.register_forward_hook(
-                        lambda _, inputs, output: _nested.convert(
-                            output, self._round,
-                            lambda x: type(x) is not tuple)))
+                    stack.enter_context(layer.register_forward_hook(hook))
             yield
 
     @property

@@ -240,8 +240,10 @@ class _Recorder:
         self._stack = contextlib.ExitStack()
         self._leaves: set[Tensor] = set()
         self._n_passes = self._depth = 0
-        # Beside accumulated gradients there is no room for new ones.
-        self._is_crowded = any(x.grad is not None for x in model.parameters())
+        # Beside older gradients a new one is dropped when the next comes, and
+        # the two largest old ones make room for these two.
+        self._older = sorted((x.grad for x in model.parameters()
+                              if x.grad is not None), key=torch.numel)[-2:]
         self._last: Tensor | None = None  # that has got a gradient
 
     def weigh(self, weight: float | None) -> None:
@@ -250,11 +252,15 @@ class _Recorder:
     @contextlib.contextmanager
     def recording(self) -> Iterator[None]:
         with self._stack, pytorch.replacing_backward(self._backward):
+            x: Any
             for name, x in self._model.named_parameters():
                 if x.requires_grad:
                     self._set_aside(x)
                     self._stack.enter_context(x.register_hook(
                         functools.partial(self._take, name, x)))
+            for gradient in self._older:
+                self._stack.enter_context(_in_main_memory(gradient))
+            self._stack.callback(self._drop_last)  # before those come back
             yield
 
     def _set_aside(self, leaf: Tensor) -> None:
@@ -280,14 +286,28 @@ class _Recorder:
 
     def _take(self, name: str, parameter: Tensor,
               gradient: Tensor | None) -> None:
-        if self._is_crowded and self._last is not None:
-            self._last.grad = None
+        self._drop_last()
         self._last = parameter
         if gradient is not None:
             self._add(name, project(gradient) / self._factor)
 
+    def _drop_last(self) -> None:
+        if self._older and self._last is not None:
+            self._last.grad = None
+
     def _add(self, name: str, x: Tensor) -> None:
         self.gradient[name] = self.gradient.get(name, 0) + x
+
+
+@contextlib.contextmanager
+def _in_main_memory(x: Tensor) -> Iterator[None]:
+    device = x.device
+    if x.is_cuda and not x.is_sparse and pytorch.owns_memory(x):
+        x.data = x.data.cpu()
+    try:
+        yield
+    finally:
+        x.data = x.data.to(device)
 
 
 def _find_leaves(losses: list[Tensor]) -> Iterator[Tensor]:

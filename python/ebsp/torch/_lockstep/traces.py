@@ -125,7 +125,7 @@ def _find_memory(x: Any) -> int:
     return 0
 
 
-class _Tensors(TorchFunctionMode):
+class _Tensors(TorchFunctionMode):  # type: ignore[misc]
     """Remembers the tensors among some objects. As a context it sees the
     writes to them, also through `data` and through views."""
 
