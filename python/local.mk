@@ -130,7 +130,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/selftest/scene.py \
 	python/ebsp/selftest/script.py \
 	python/ebsp/torch/__init__.py \
-	python/ebsp/torch/_comparison.py \
+	python/ebsp/torch/_conditions.py \
 	python/ebsp/torch/_dealt/__init__.py \
 	python/ebsp/torch/_dealt/loader.py \
 	python/ebsp/torch/_dealt/optimizer.py \
@@ -152,7 +152,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/torch/_lockstep/per_share.py \
 	python/ebsp/torch/_lockstep/carried.py \
 	python/ebsp/torch/_lockstep/changes.py \
-	python/ebsp/torch/_lockstep/comparisons.py \
+	python/ebsp/torch/_lockstep/checks.py \
 	python/ebsp/torch/_lockstep/constants.py \
 	python/ebsp/torch/_lockstep/coupling.py \
 	python/ebsp/torch/_lockstep/derived.py \

@@ -17,7 +17,7 @@ from torch.utils.checkpoint import checkpoint  # noqa: E402
 from ebsp._comparison import Cause  # noqa: E402
 from ebsp._libraries import losses  # noqa: E402
 from ebsp._lockstep.collectives import Collectives  # noqa: E402
-from ebsp.torch._comparison import project  # noqa: E402
+from ebsp.torch._conditions import project  # noqa: E402
 from ebsp.torch._generators import TorchGenerators  # noqa: E402
 from ebsp.torch._lockstep.divisors import Divisors  # noqa: E402
 from ebsp.torch._lockstep.exact import (  # noqa: E402

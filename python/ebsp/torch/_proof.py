@@ -20,7 +20,7 @@ from .._lockstep.cuts import Cut
 from .._lockstep.feeds import Samples
 from .._proof import finding
 from .._proof.trials import Trials
-from ._comparison import Conditions, multiply, project
+from ._conditions import Conditions, multiply, project
 from ._generators import TorchGenerators
 from ._loaders import clone, stand_in
 from ._lockstep import loader as _loader

@@ -117,7 +117,7 @@ def _is_padded(row: Any, own: Any) -> bool:
     return is_same(front, own) or is_same(back, own)
 
 
-def _list_shapes(batch: Any) -> list[tuple[int, ...]]:
+def list_shapes(batch: Any) -> list[tuple[int, ...]]:
     return [get_shape(x) for _, x in walk(batch) if is_rows(x)]
 
 
@@ -225,7 +225,7 @@ class Experiment:
         if all(is_same(*x) for x in pairs):
             return found._replace(is_equal=True)
         return found._replace(
-            pads=any(_list_shapes(a) != _list_shapes(b) for a, b in pairs),
+            pads=any(list_shapes(a) != list_shapes(b) for a, b in pairs),
             only_pads=all(_is_padded(*x) for x in pairs))
 
     def _pair_halved(self) -> Iterator[tuple[Any, Any]]:

@@ -28,7 +28,7 @@
     graph.py       finds in a backward pass what a cut changes
     coupling.py    follows a term of the loss back to its samples
     nodes.py       the nodes of that pass, for both
-    comparisons.py when a trainer tests the cut, and what the run then says
+    checks.py      when a trainer tests the cut, and what the run then says
     exact.py       makes the passes of that test
     traces.py      takes back what that test changes in the script's objects
     trainers.py    is shared by hugging_face.py and lightning.py, whose steps

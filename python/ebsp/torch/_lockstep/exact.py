@@ -23,7 +23,7 @@ from ..._error import is_out_of_memory
 from ..._generators import Generators, are_equal
 from ..._libraries import pytorch
 from ..._lockstep.collectives import Collectives
-from .._comparison import Conditions, list_layers, multiply, project
+from .._conditions import Conditions, list_layers, multiply, project
 from . import traces
 from .divisors import Divisors, Rehearsal
 from .tensors import as_list

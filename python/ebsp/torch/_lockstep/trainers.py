@@ -17,7 +17,7 @@ from ..._lockstep.loop import Loop
 from ..._lockstep.way import Way
 from ..._lockstep.window import Window
 from . import TorchRun, exact, start
-from .comparisons import STOPPING, Comparisons
+from .checks import STOPPING, Checks
 
 
 class Record:
@@ -56,7 +56,7 @@ class Planner:
         self._plan = Plan(1)
         self._needs_cut = False
         self._way: Way | None = None  # of that plan
-        self._comparisons = Comparisons(run)
+        self._checks = Checks(run)
 
     def iterate(self, size: int, end: int, skip: int = 0,
                 needs_cut: bool = False,
@@ -75,18 +75,18 @@ class Planner:
 
     def test_cut(self, window: Window, own: exact.Pass) -> Any:
         """Comes before each pass, and returns its rows."""
-        run, comparisons = self._run, self._comparisons
+        run, checks = self._run, self._checks
         cutter = run.group.cutter
         if self._way:
-            self._way.test(lambda: comparisons.allows_cutting(window, own))
+            self._way.test(lambda: checks.allows_cutting(window, own))
         run.verdict.leave_to_trainer()
         if self._needs_cut:
-            comparisons.leave_untested(own.is_coupled)
+            checks.leave_untested(own.is_coupled)
             return own.batch
         may_stop = self._plan.may_stop_cutting and window.may_become_whole()
         cause = None
-        if not cutter.has_stopped_cutting and comparisons.take_turn(may_stop):
-            cause = comparisons.find_cause(window, own)
+        if not cutter.has_stopped_cutting and checks.take_turn(may_stop):
+            cause = checks.find_cause(window, own)
             if may_stop:
                 self._agree(cause)
         if (may_stop and cutter.has_stopped_cutting
@@ -94,23 +94,25 @@ class Planner:
             return self._make_whole(window, own)
         if cause and self._way:
             self._way.forbid_cutting()
-        comparisons.note_pass()
-        return comparisons.choose_rows(window, own)
+        checks.note_pass()
+        return checks.choose_rows(window, own)
 
     def _agree(self, own: Cause | None) -> None:
         """The members hear whether any comparison has failed."""
         group = self._run.group
         told, uncut = zip(*group.gather("the test of the cut", [
             own and own.name, group.cutter.uncut]).values())
-        if causes := [x for x in STOPPING if x.name in told]:
+        if any(told):
             group.cutter.stop_cutting(max(uncut))
-            self._comparisons.explain_stop(causes[0])
+            self._checks.explain_stop(next(
+                (x for x in STOPPING if x.name in told),
+                Cause.COUPLED_SAMPLES))  # an older package names no cause
 
     def _make_whole(self, window: Window, own: exact.Pass) -> Any:
         """A stand-in takes as many rows as in later steps, because the loss
         may fail on fewer."""
         rows, = window.make_whole() or [window.load_together(
-            range(self._comparisons.count_fitting(window.largest)))]
+            range(self._checks.count_fitting(window.largest)))]
         return own.prepare(rows)
 
 

@@ -6,9 +6,10 @@ from __future__ import annotations
 from collections import Counter
 from typing import Any
 
-from ... import _abi, _advice, _nested
+from ... import _abi, _advice
 from ..._comparison import REMEDIES, Cause
 from ..._lockstep.window import Window
+from .._survey import list_shapes
 from . import TorchRun, exact
 from .exact import Outcome
 from .graph import EXAMINED_PASSES
@@ -33,11 +34,7 @@ def choose_parts(own: range, n: int, n_rows: int,
     return rows[:-n_second], rows[-n_second:]
 
 
-def _list_shapes(batch: Any) -> list[Any]:
-    return [x.shape for x in _nested.walk(batch) if hasattr(x, "shape")]
-
-
-class Comparisons:
+class Checks:
     def __init__(self, run: TorchRun) -> None:
         self._run, self._group = run, run.group
         self._turns: Counter[tuple[int, bool]] = Counter()  # see take_turn
@@ -143,8 +140,8 @@ class Comparisons:
             outcome = test(window.load_apart)
         if outcome.has_passed:
             self._has_padding_differed = self._has_padding_differed or any(
-                _list_shapes(window.load_apart(x))
-                != _list_shapes(window.load_together(x)) for x in parts)
+                list_shapes(window.load_apart(x))
+                != list_shapes(window.load_together(x)) for x in parts)
             if self._has_padding_differed and self._n_made >= EXAMINED_PASSES:
                 self._loads_apart = True
                 window.allow_apart(True)
