@@ -49,16 +49,11 @@ class Checks:
         # As pad_packed_sequence does, which needs a row of the full length.
         self._fails_on_slices = False
 
-    def _is_divided(self) -> bool:
-        cut = self._run.passes.current.cut
-        return bool(cut and not cut.is_whole
-                    and cut.n_rows not in map(len, cut.parts.values()))
-
     def take_turn(self, is_common: bool) -> bool:
         """Whether a member may compare before the pass under way. The count
         begins anew with each newcomer, so all members answer alike for passes
         that are common to them."""
-        if not self._is_divided():
+        if not self._run.verdict.is_divided():
             return False
         key = self._group.n_changes, is_common
         self._turns[key] += 1
@@ -165,7 +160,7 @@ class Checks:
     def note_pass(self) -> None:
         """The pass under way stays as it is, whatever has been found."""
         doubt, self._doubt = self._doubt, None
-        if not self._is_divided():
+        if not self._run.verdict.is_divided():
             return
         self._has_cut = True
         cause = self._cause or doubt
@@ -196,6 +191,8 @@ class Checks:
             f"one worker computes each mini-batch, because {cause.value}, so "
             "the run is no faster than that worker: "
             f"{REMEDIES[cause].for_trainer}")
+        if cause is Cause.CARRIED_STATE:  # which a worker that rests misses
+            self._group.count_watched()
         if self._has_cut:
             self._doubt_earlier_steps()
 

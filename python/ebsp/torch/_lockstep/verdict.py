@@ -80,7 +80,7 @@ class Verdict:
                 self._group.judge(_abi.REPORT_SAME, untested)
         if self._noise.is_looking and self._group.client.memory.workers > 1:
             self._name_exceptions()
-        if not self._has_cut and self._is_divided():
+        if not self._has_cut and self.is_divided():
             self._has_cut = True
             self._examine_layers()
         if self._owners:
@@ -116,7 +116,7 @@ class Verdict:
                 and not self._group.cutter.has_stopped_cutting):
             self._carried = steps, Carried(self._owners, not self._has_trainer)
 
-    def _is_divided(self) -> bool:
+    def is_divided(self) -> bool:
         """Whether no worker has all rows of the mini-batch under way."""
         cut = self._run.passes.current.cut
         return not (self._run.is_whole()
