@@ -315,6 +315,9 @@ enum {
 /* Since 1.9.  PLAIN: the program cannot know that all members make this call.
  * If they do not, its result is empty, and the worker stays a member. */
 #define EBSP_COLLECT_OPTIONAL 16384u
+/* Since 1.9.  END: only a training has ended, and the program has another one,
+ * perhaps with other tensors.  See EBSP_RESULT_AGAIN. */
+#define EBSP_COLLECT_AGAIN 32768u
 
 struct ebsp_bytes {
     const void *at;
@@ -391,6 +394,9 @@ struct ebsp_member {
 /* Since 1.9.  In the empty result of an optional call: the lead's program has
  * come to its end. */
 #define EBSP_RESULT_LEAD_ENDS 4096u
+/* Since 1.9.  With OVER: the lead has another training.  To take part in that,
+ * call ebsp_close, ebsp_open and ENTER. */
+#define EBSP_RESULT_AGAIN 2048u
 
 /* Its pointers are valid until the next ebsp_collect. */
 struct ebsp_result {
@@ -486,7 +492,10 @@ enum {
      * under way: the gradients of shares agree with that of their mini-batch,
      * or the program has only looked for known causes of a difference. */
     EBSP_REPORT_COMPARED = 12,
-    EBSP_REPORT_WATCHED = 13
+    EBSP_REPORT_WATCHED = 13,
+    /* Since 1.9, in lockstep.  It has chosen another training than the lead, as
+     * the text says.  The run ends this program, and does not replace it. */
+    EBSP_REPORT_OTHER_CHOICE = 16
 };
 
 /* Since 1.2 a program that is dealt mini-batches may call it, too. */

@@ -295,6 +295,9 @@ add_sums(struct buf *b, const struct checkpoint_state *st)
         buf_addf(b, ", \"evaluations\": %" PRIu32 "},\n", st->patience.n);
     }
     add_verdict(b, &st->verdict);
+    if (st->earlier_trainings > 0)
+        buf_addf(b, " \"earlier_trainings\": %" PRIu64 ",\n",
+                 st->earlier_trainings);
     if (!st->cancels_weights)
         buf_adds(b, " \"weights_act\": true,\n");
     buf_adds(b, " \"staleness_histogram\": [");

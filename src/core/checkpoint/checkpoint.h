@@ -27,6 +27,7 @@ struct checkpoint_state {
     uint64_t max_gap;
     uint64_t failed_checkpoints;
     uint64_t samples, steps;  /* for a program, as in struct ledger */
+    uint64_t earlier_trainings; /* that the program has left behind */
     double best_accuracy;     /* NaN: none yet */
     struct score peak;        /* the best evaluation; samples 0: none */
     struct patience patience; /* best.samples 0: no evaluation yet */
@@ -107,6 +108,8 @@ char *checkpoint_find_model(const char *path, struct log *log, struct err *err);
 /* Appends the state of a program in lockstep from a checked checkpoint. */
 int checkpoint_read_program_state(const char *path, struct buf *to,
                                   struct err *err);
+/* ERR_CONFIG if it was taken after the first training of a program. */
+int checkpoint_check_resumable(const char *path, struct err *err);
 /* Fills store, assign and state from a checked checkpoint folder.  The caller
  * sets state->data_hash.  Refuses other data, another seed, other shards and
  * parameters whose checksum differs from the saved one. */

@@ -366,6 +366,25 @@ checkpoint_load(const char *path, const struct job *job, struct store *store,
 }
 
 int
+checkpoint_check_resumable(const char *path, struct err *err)
+{
+    char *state = fs_join(path, CHECKPOINT_STATE);
+    struct json_doc doc = {0};
+    int r = state ? json_doc_load(&doc, state, err) : err_nomem(err);
+
+    if (r == 0 && json_object_get(doc.root, "earlier_trainings"))
+        r = err_set(err, ERR_CONFIG,
+                    "%s: the script had gone on to another training or to "
+                    "further parameters, and a checkpoint does not have what "
+                    "came before: start a new run; ebsp.load reads the model "
+                    "of this one",
+                    path);
+    json_doc_release(&doc);
+    mem_free(state);
+    return r;
+}
+
+int
 checkpoint_read_program_state(const char *path, struct buf *to, struct err *err)
 {
     char *file = fs_join(path, CHECKPOINT_PROGRAM);

@@ -102,6 +102,7 @@ trained_model_get_sums(const struct trained_model *m,
     st->verdict = coordinator_get_verdict(m->coordinator);
     st->samples = m->ledger.samples;
     st->steps = m->ledger.steps;
+    st->earlier_trainings = m->earlier_trainings;
     st->cancels_weights = m->ledger.scaling.cancels;
 }
 

@@ -277,6 +277,11 @@ const char *coordinator_get_checkpoint(const struct coordinator *co);
 /* True if the training has ended with a checkpoint, but the program that was to
  * evaluate and save that model has failed. */
 bool coordinator_lacks_saver(const struct coordinator *co);
+/* True if the program has ended a training in order to begin another.  Such a
+ * run takes no new workers, and cannot be resumed. */
+bool coordinator_is_past_first_training(const struct coordinator *co);
+#define COORDINATOR_NO_NEWCOMERS                                               \
+    "a new worker cannot enter after the script's first training"
 /* True if it has ended before the training, because the policy is open and the
  * script can join only in lockstep. */
 bool coordinator_wants_lockstep(const struct coordinator *co);

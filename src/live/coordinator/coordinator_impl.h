@@ -338,6 +338,7 @@ struct params *slot_pull(struct worker_slot *w, struct params *p,
 int slot_prepare(struct worker_slot *w, bool share, struct err *err);
 /* Allocates `push`, for which the tensors must be known. */
 int slot_alloc_push(struct worker_slot *w, struct err *err);
+int slot_free_push(struct worker_slot *w, struct err *err);
 /* Sends an order without steps, such as that of ledger_fetch. */
 int slot_fetch(struct worker_slot *w, struct err *err);
 /* Orders the same mini-batches again, on the newest parameters. */

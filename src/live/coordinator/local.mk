@@ -70,6 +70,7 @@ libebsp_a_SOURCES += \
 	src/live/coordinator/lockstep/signals.c \
 	src/live/coordinator/lockstep/state.c \
 	src/live/coordinator/lockstep/sum.c \
+	src/live/coordinator/lockstep/trainings.c \
 	src/live/coordinator/models/engine.c \
 	src/live/coordinator/models/models.h \
 	src/live/coordinator/models/placement.c \

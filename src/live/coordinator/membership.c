@@ -290,8 +290,9 @@ static void
 part_with_joined(struct coordinator *co, struct worker_slot *w, const char *why,
                  const char *text)
 {
-    if (co->state.phase == COORDINATOR_TRAINING &&
-        coordinator_count(co, SLOT_REMAINING) > 1) {
+    if (coordinator_is_past_first_training(co) ||
+        (co->state.phase == COORDINATOR_TRAINING &&
+        coordinator_count(co, SLOT_REMAINING) > 1)) {
         lost_event(co, w, why, "drop");
         drop(co, w, text);
         return;
@@ -324,11 +325,12 @@ coordinator_worker_lost(struct coordinator *co, struct worker_slot *w,
     const struct faults *f = coordinator_faults(co);
     struct err err = ERR_INIT;
     char text[sizeof err.text];
+    bool may_replace = !coordinator_is_past_first_training(co);
     bool is_outage, again;
 
     silence_end(w);
-    is_outage = outage_explains(w, code);
-    if (w->is_too_far && !w->seat) {
+    is_outage = may_replace && outage_explains(w, code);
+    if (w->is_too_far && !w->seat && may_replace) {
         coordinator_worker_restart(co, w, "the run has gone back");
         return;
     }
@@ -351,7 +353,7 @@ coordinator_worker_lost(struct coordinator *co, struct worker_slot *w,
         part_with_joined(co, w, why, text);
         return;
     }
-    if (is_excused(co, w, code)) {
+    if (may_replace && is_excused(co, w, code)) {
         lost_event(co, w, why, "replace");
         log_warn(co->c.log, "run",
                  "%s\nstarting it again: it was the coordinator that was "
@@ -374,7 +376,7 @@ coordinator_worker_lost(struct coordinator *co, struct worker_slot *w,
         await_host(co, w, why, text);
         return;
     }
-    again = f->on_loss == ON_LOSS_REPLACE && w->tries < f->max_restarts;
+    again = may_replace && f->on_loss == ON_LOSS_REPLACE && w->tries < f->max_restarts;
     lost_event(co, w, why, again ? "replace" : "drop");
     if (again) {
         log_warn(co->c.log, "run", "%s\nstarting it again (%u of %u)", text,

@@ -201,8 +201,8 @@ release_shared(struct worker_slot *w)
 
 /* Frees the memory of contributions; the store first reads an uncommitted
  * one. */
-static int
-free_push(struct worker_slot *w, struct err *err)
+int
+slot_free_push(struct worker_slot *w, struct err *err)
 {
     if (w->push && store_flush_push(w->model->ledger.store, w->push, err) != 0)
         return -1;
@@ -220,7 +220,7 @@ slot_prepare(struct worker_slot *w, bool share, struct err *err)
     if (!share && w->push && !w->shared.base)
         return 0;
     /* New memory for each process: the previous one may still run and write. */
-    if (free_push(w, err) != 0)
+    if (slot_free_push(w, err) != 0)
         return -1;
     if (share)
         w->shared.fd = shm_reserve("ebsp-push");

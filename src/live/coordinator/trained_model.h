@@ -65,6 +65,7 @@ struct trained_model {
 
     struct checkpoint_state before; /* sums over earlier sessions */
     uint64_t samples_before;
+    uint64_t earlier_trainings; /* of its program, before the one under way */
     struct checkpoint_writer *writer;
     struct {
         struct epoch_timer timer;

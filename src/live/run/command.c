@@ -45,9 +45,11 @@ train_add_old_files(const struct train *t, const char *run,
     buf_addf(to,
              "the worker that evaluates and saves has failed after the "
              "training, so the script's files may be old or missing\n"
-             "the final model is in %s, which ebsp.load reads\n"
-             "to run the script on it: ",
+             "the final model is in %s, which ebsp.load reads",
              coordinator_get_checkpoint(co));
+    if (coordinator_is_past_first_training(co))
+        return;
+    buf_adds(to, "\nto run the script on it: ");
     train_add_command(t, run, NULL, to);
 }
 

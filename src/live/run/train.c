@@ -530,6 +530,7 @@ describe_next_steps(const struct running *r, const struct err *failure,
         buf_adds(to, "\n");
         train_add_old_files(r->t, r->run, r->coordinator, to);
     } else if (!will_recur(r, failure) &&
+               !coordinator_is_past_first_training(r->coordinator) &&
                ((r->reported && coordinator_get_checkpoint(r->coordinator)) ||
                 r->checkpoint)) {
         buf_adds(to, "; to go on: ");

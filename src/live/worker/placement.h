@@ -38,6 +38,7 @@ struct sum_handlers {
 struct sum_route {
     /* Comes first, each time the worker has sent READY. */
     void (*open)(struct worker *w, const struct sum_handlers *h, void *ctx);
+    void (*close)(struct worker *w); /* the handlers are called no more */
     /* Adds a tensor of w->model->state.push to those that wait. */
     void (*add)(struct worker *w, size_t tensor);
     /* Starts to send those that wait. */

@@ -15,6 +15,8 @@ coordinator_add_worker(struct coordinator *co, const char *host, uint32_t *rank,
 
     if (co->state.phase >= COORDINATOR_ENDING)
         return err_set(err, ERR_FAIL, "the run is ending");
+    if (coordinator_is_past_first_training(co))
+        return err_set(err, ERR_FAIL, COORDINATOR_NO_NEWCOMERS);
     if (!w)
         return err_set(err, ERR_FAIL,
                        "all %u ranks are taken; start a run with more: "

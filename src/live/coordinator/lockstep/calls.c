@@ -282,6 +282,17 @@ complete_run(struct coordinator *co, struct result *r, struct result *state)
     lockstep_end_run(co);
 }
 
+static void
+complete_training(struct coordinator *co, struct result *r,
+                  struct result *state)
+{
+    co->model->earlier_trainings++;
+    if (co->lockstep.stop.asked_ns || *co->lockstep.stop.why)
+        complete_run(co, r, state);
+    else
+        lockstep_end_training(co, state);
+}
+
 /* No program has evaluated and saved.  The members end, and the replacement of
  * the lost lead does it from a checkpoint of the final state. */
 static void
@@ -357,6 +368,7 @@ complete_state(struct coordinator *co)
     struct run_lockstep *l = &co->lockstep;
     const struct slot_lockstep *lead = &get_lead(co)->lockstep;
     bool is_end = lead->call.kind == EBSP_COLLECT_END;
+    bool goes_on = lockstep_ends_training(&lead->call);
     struct result r = {.has_members = true};
     struct result state = {.flags = EBSP_RESULT_STATE,
                            .has_members = true,
@@ -367,12 +379,14 @@ complete_state(struct coordinator *co)
         (lead->call.flags & EBSP_COLLECT_ONLY_SAVES)) {
         complete_save(co, &r, &state);
     } else if (!l->is_lead_told || (!state.has_sum && !is_end)) {
-        l->lacks_saver |= is_end;
+        l->lacks_saver |= is_end && !goes_on;
         r.flags = EBSP_RESULT_WANTS_STATE;
         answer_members(co, &r, NULL);
     } else if (lead->call.flags & EBSP_COLLECT_TO_ALL) {
         state.flags |= get_wishes(co);
         answer_members(co, &state, NULL);
+    } else if (goes_on) {
+        complete_training(co, &r, &state);
     } else if (is_end && l->lacks_saver && state.has_sum) {
         complete_without_saver(co, state.notes);
     } else if (is_end || l->stop.asked_ns) {
@@ -421,9 +435,12 @@ lockstep_advance(struct coordinator *co)
     lockstep_count_silence(co);
     do {
         l->has_changed = false;
+        lockstep_advance_trainings(co);
+        if (lockstep_is_between(co))
+            break;
         lockstep_answer_returns(co);
         lockstep_answer_entries(co);
-        if (settle_differences(co))
+        if (settle_differences(co) && !lockstep_awaits_resting(co))
             complete(co);
     } while (l->has_changed && co->state.phase == COORDINATOR_TRAINING);
     lockstep_sum_early(co);
@@ -457,6 +474,8 @@ lockstep_take_call(struct worker_slot *w)
     lockstep_watch_lead(w);
     if (w->state == SLOT_STOPPING || co->state.phase >= COORDINATOR_ENDING)
         lockstep_answer(w, EBSP_RESULT_OVER);
+    else if (lockstep_take_call_between(w))
+        return;
     else if (s->call.kind == EBSP_COLLECT_ENTER)
         lockstep_ask_entry(w);
     else if (!s->is_member && !s->held.may_return)

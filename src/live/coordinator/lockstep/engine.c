@@ -39,21 +39,30 @@ lockstep_open(struct coordinator *co, struct err *err)
 }
 
 void
+lockstep_release_slot(struct worker_slot *w)
+{
+    struct slot_lockstep *s = &w->lockstep;
+
+    lockstep_clear_slot(w);
+    range_in_release(&s->coming);
+    prefixes_release(&s->early.final);
+    mem_free(s->present);
+    s->coming = (struct range_in){0};
+    s->early = (struct slot_early){0};
+    s->present = NULL;
+}
+
+void
 lockstep_release(struct coordinator *co)
 {
     struct run_lockstep *l = &co->lockstep;
 
-    for (uint32_t i = 0; co->slot && i < co->n_slots; i++) {
-        lockstep_clear_slot(&co->slot[i]);
-        range_in_release(&co->slot[i].lockstep.coming);
-        prefixes_release(&co->slot[i].lockstep.early.final);
-        mem_free(co->slot[i].lockstep.present);
-    }
+    for (uint32_t i = 0; co->slot && i < co->n_slots; i++)
+        lockstep_release_slot(&co->slot[i]);
     notes_unref(l->last_step.note);
     notes_unref(l->state);
     gain_meter_release(&l->gain.meter);
-    range_codec_release(&l->pushed);
-    sum_release(&l->sum);
+    lockstep_close_sum(co);
     shm_release(&l->shared);
     program_close(co);
 }
@@ -115,6 +124,7 @@ lockstep_check_joined(struct worker_slot *w, int64_t now_ns)
 void
 lockstep_forget(struct worker_slot *w)
 {
+    w->lockstep.goes_on = false;
     lockstep_on_cut(w);
     w->lockstep.held = (struct slot_state_held){0};
     w->lockstep.has_rested = false;

@@ -10,16 +10,50 @@
 /* Only the lead's note may be longer: it can hold a whole optimizer. */
 #define MAX_NOTE ((uint64_t)64 << 20)
 
+static int
+refuse_if_late(const struct worker_slot *w, struct err *err)
+{
+    return lockstep_has_missed_training(w)
+               ? err_set(err, ERR_CONFIG, COORDINATOR_NO_NEWCOMERS)
+               : 0;
+}
+
+/* The same script may choose another model in each worker.  Where the scripts
+ * or commands differ, another model is a mistake. */
+static bool
+has_chosen_otherwise(const struct worker_slot *w, const struct err *err)
+{
+    const struct coordinator *co = w->coordinator;
+
+    if (err->code != ERR_CONFIG)
+        return false;
+    return w->lockstep.goes_on ||
+           (w->program.has_same_code && !w->seat && co->program.dealer.queue &&
+            !co->c.job->program.is_ddp &&
+            co->state.phase == COORDINATOR_STARTING);
+}
+
 int
 lockstep_on_model(struct worker_slot *w, const struct frame_head *h,
                   const void *body, struct err *err)
 {
     struct coordinator *co = w->coordinator;
 
-    if (program_put_off_model(w, h, body, lockstep_on_model))
-        return 0;
-    if (program_read_model(w, h, body, err) != 0)
+    if (refuse_if_late(w, err) != 0)
         return -1;
+    if (co->lockstep.stage == STAGE_OPENING) /* it has left the old tensors */
+        w->has_sent_ready = w->program.is_accepted = false;
+    if (program_put_off_model(w, h, body, lockstep_on_model)) {
+        coordinator_settle(co);
+        return 0;
+    }
+    if (program_read_model(w, h, body, err) != 0) {
+        if (!has_chosen_otherwise(w, err))
+            return -1;
+        lockstep_send_away(w, err->text);
+        err_clear(err);
+        return 0;
+    }
     w->lockstep.signal.number = 0; /* this is a new process */
     if (lockstep_open_sum(co, err) != 0) {
         coordinator_fail(co, err);
@@ -30,7 +64,13 @@ lockstep_on_model(struct worker_slot *w, const struct frame_head *h,
         return -1;
     if (!w->lockstep.present)
         w->lockstep.present = mem_alloc(co->model->t->n, 1);
-    return w->lockstep.present ? program_send_accept(w, err) : err_nomem(err);
+    if (!w->lockstep.present)
+        return err_nomem(err);
+    if (program_send_accept(w, err) != 0)
+        return -1;
+    if (w->rank == co->program.owner)
+        program_retry_models(co);
+    return 0;
 }
 
 /* ---- a call -------------------------------------------------------------- */
@@ -154,6 +194,23 @@ lockstep_on_report(struct worker_slot *w, const struct frame_head *h,
     return program_on_report(w, h, body, err);
 }
 
+static int
+on_report(struct worker_slot *w, const struct frame_head *h, const void *body,
+          struct err *err)
+{
+    char text[WIRE_TEXT_CAP];
+    struct msg_report m;
+
+    if (msg_get_report(&m, body, h->body_len, err) != 0)
+        return -1;
+    if (m.kind != EBSP_REPORT_OTHER_CHOICE || w->state == SLOT_STOPPING)
+        return lockstep_on_report(w, h, body, err);
+    str_escape(text, sizeof text, m.text, strlen(m.text));
+    lockstep_send_away(w, text);
+    coordinator_settle(w->coordinator);
+    return 0;
+}
+
 /* True if no worker is left, although the training has not come to an end. */
 static bool
 is_deserted(const struct coordinator *co)
@@ -173,9 +230,12 @@ on_bye(struct worker_slot *w, const struct frame_head *h, const void *body,
     bool is_signalled = is_training && lockstep_is_signalled(w);
     bool has_led = is_training && w->lockstep.is_member && w->rank == co->lead;
     bool had_state = w->lockstep.is_member || w->lockstep.held.may_return;
+    bool is_last_training = is_training && lockstep_is_between(co) &&
+                            w->lockstep.goes_on && w->rank == co->lead;
 
     if (slot_read_bye(w, h, body, err) != 0)
         return -1;
+    w->lockstep.goes_on = is_last_training; /* so that no other one leads */
     lockstep_on_cut(w);
     w->lockstep.held.may_return = false;
     coordinator_leave_policy(co, w, "its program has ended");
@@ -184,6 +244,8 @@ on_bye(struct worker_slot *w, const struct frame_head *h, const void *body,
         lockstep_tell_of_signal(w);
     } else if (is_signalled) {
         lockstep_blame_signal(w);
+        lockstep_end_run(co);
+    } else if (is_last_training) {
         lockstep_end_run(co);
     } else if (has_led) {
         log_warn(co->c.log, "checkpoint",
@@ -202,7 +264,7 @@ const struct slot_frame lockstep_frames[] = {
     {MSG_COLLECT, lockstep_may_call, lockstep_place_note, lockstep_on_collect},
     {MSG_RANGE, lockstep_may_call, place_range, on_range},
     {MSG_TELL, program_is_accepted, NULL, program_on_tell},
-    {MSG_REPORT, program_is_accepted, NULL, lockstep_on_report},
+    {MSG_REPORT, program_is_accepted, NULL, on_report},
     {MSG_SCRIPT, program_is_joined, NULL, program_on_script},
     {MSG_MODEL, program_is_joined, NULL, lockstep_on_model},
     {MSG_READY, program_may_be_ready, NULL, program_on_ready},

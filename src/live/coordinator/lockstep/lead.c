@@ -42,16 +42,23 @@ set_lead(const struct worker_slot *w)
     co->lockstep.is_lead_told = co->lockstep.may_hand_over = false;
 }
 
+static bool
+may_lead(const struct worker_slot *w)
+{
+    return lockstep_is_between(w->coordinator) ? w->lockstep.goes_on
+                                               : w->lockstep.is_member;
+}
+
 void
 lockstep_choose_lead(struct coordinator *co)
 {
     const struct worker_slot *lead = NULL;
 
-    if (co->slot[co->lead].lockstep.is_member && co->lockstep.is_lead_told)
+    if (may_lead(&co->slot[co->lead]) && co->lockstep.is_lead_told)
         return;
     for (const struct worker_slot *w = co->slot; w < co->slot + co->n_slots;
          w++)
-        if (w->lockstep.is_member && (!lead || comes_before(w, lead)))
+        if (may_lead(w) && (!lead || comes_before(w, lead)))
             lead = w;
     if (lead && lead->rank != co->lead)
         set_lead(lead);

@@ -24,6 +24,7 @@
  *   calls.c      completes a call, or deals with calls that differ
  *   members.c    workers that enter, rest or are lost
  *   returns.c    members that come back with their state, when no other has it
+ *   trainings.c  from one training of a program to its next
  *   signals.c    members that end after a signal
  *   lead.c       which member leads, and how it hands over
  *   shares.c     steps as pushes for the policy; shares and their limits
@@ -108,6 +109,7 @@ struct slot_lockstep {
     uint64_t entry;   /* members that entered earlier have a lower one */
     bool is_newcomer; /* it has entered a run that was under way */
     bool has_rested;  /* it has left to rest, and has not entered again */
+    bool goes_on;     /* it has got the end of the last training that ended */
 
     bool has_called; /* it waits for the result of `call` */
     struct msg_collect call;
@@ -156,7 +158,19 @@ struct slot_lockstep {
     } rank;
 };
 
+enum lockstep_stage {
+    STAGE_TRAINING,
+    STAGE_OPENING, /* the programs describe their next training */
+    STAGE_ENTERING /* they have their memory for it */
+};
+
 struct run_lockstep {
+    enum lockstep_stage stage;
+    int64_t awaited_ns; /* since when the lead waits in that stage; 0: not */
+    struct {
+        uint64_t samples, version;
+    } began; /* of the run when this training did; zeros in the first */
+
     struct shm shared; /* two vectors for `sum`; base NULL: no model is known */
     struct sum sum;
     uint32_t n_counted; /* members in the early sums; 0: there are none */
@@ -235,6 +249,8 @@ struct run_lockstep {
 /* engine.c */
 int lockstep_open(struct coordinator *co, struct err *err);
 void lockstep_release(struct coordinator *co);
+/* Frees what the slot has for the tensors of one training. */
+void lockstep_release_slot(struct worker_slot *w);
 bool lockstep_delays_start(struct coordinator *co);
 void lockstep_describe_start(const struct coordinator *co, struct events *e);
 bool lockstep_is_proven(const struct coordinator *co);
@@ -297,6 +313,23 @@ void lockstep_answer_returns(struct coordinator *co);
 /* See engine_ops.get_rejoin_limit. */
 int64_t lockstep_get_rejoin_limit(const struct worker_slot *w,
                                   int64_t usual_ns);
+
+/* trainings.c */
+bool lockstep_is_between(const struct coordinator *co); /* two trainings */
+/* True for an END that another training follows. */
+bool lockstep_ends_training(const struct msg_collect *m);
+/* True if the worker's process cannot take part any more. */
+bool lockstep_has_missed_training(const struct worker_slot *w);
+/* Removes a worker whose training is not the lead's. */
+void lockstep_send_away(struct worker_slot *w, const char *difference);
+/* True while the end of a training waits for a worker that has rested, and is
+ * still skipping epochs. */
+bool lockstep_awaits_resting(const struct coordinator *co);
+/* Completes such an END.  Workers that wait to enter get `state`. */
+void lockstep_end_training(struct coordinator *co, struct result *state);
+/* Returns false for a call that belongs to the training under way. */
+bool lockstep_take_call_between(struct worker_slot *w);
+void lockstep_advance_trainings(struct coordinator *co);
 
 /* signals.c */
 /* Handles MSG_REPORT_SIGNAL, and asks for a checkpoint. */
@@ -363,6 +396,7 @@ void lockstep_log_gain(struct coordinator *co);
 
 /* sum.c */
 int lockstep_open_sum(struct coordinator *co, struct err *err);
+void lockstep_close_sum(struct coordinator *co); /* but keeps its memory */
 /* Adds up the pushes of the members' call.  Returns whether any has a tensor.
  */
 bool lockstep_add_up(struct coordinator *co);
@@ -421,6 +455,8 @@ int lockstep_save(struct trained_model *m, struct snapshot *snapshot,
 /* The run goes back to where it had used so many samples.  Returns how many are
  * undone. */
 uint64_t lockstep_go_back(struct coordinator *co, uint64_t samples);
+/* Returns the newest checkpoint of the training under way, or NULL. */
+const char *lockstep_find_checkpoint(const struct coordinator *co);
 /* Goes back to the newest checkpoint: fills the sum with its values.  *state is
  * NULL if there is none, and then the run begins again. */
 int lockstep_recover(struct coordinator *co, struct notes **state,

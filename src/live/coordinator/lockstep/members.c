@@ -103,6 +103,10 @@ begin_rest(struct worker_slot *w)
     w->lockstep.has_rested = true;
     w->lockstep.rests = false; /* the policy decides anew when it returns */
     lockstep_dismiss(w, "it rests");
+    /* No new process could begin this training again if the lead is lost. */
+    if (coordinator_is_past_first_training(w->coordinator) &&
+        !lockstep_find_checkpoint(w->coordinator))
+        trained_model_save_timed(w->model);
 }
 
 void

@@ -281,6 +281,7 @@ lockstep_clear_slot(struct worker_slot *w)
                                 .entry = s->entry,
                                 .is_newcomer = s->is_newcomer,
                                 .has_rested = s->has_rested,
+                                .goes_on = s->goes_on,
                                 .signal = s->signal,
                                 .held = s->held,
                                 .present = s->present,

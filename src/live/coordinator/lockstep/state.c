@@ -194,12 +194,22 @@ go_back_to_checkpoint(struct coordinator *co, const char *path,
                         "saves more often");
 }
 
+const char *
+lockstep_find_checkpoint(const struct coordinator *co)
+{
+    const struct trained_model *m = co->model;
+
+    if (coordinator_is_past_first_training(co) &&
+        m->saved.version <= co->lockstep.began.version)
+        return NULL;
+    return m->saved.path ? m->saved.path : co->c.resume;
+}
+
 int
 lockstep_recover(struct coordinator *co, struct notes **state, struct err *err)
 {
-    const char *path =
-        co->model->saved.path ? co->model->saved.path : co->c.resume;
-    uint64_t samples = 0;
+    const char *path = lockstep_find_checkpoint(co);
+    uint64_t samples = co->lockstep.began.samples;
 
     *state = NULL;
     lockstep_end_early(co);

@@ -3,25 +3,51 @@
 #include "live/coordinator/coordinator_impl.h"
 
 #include <fcntl.h>
+#include <string.h>
+
+/* A later training keeps the memory that workers have inherited, if it fits. */
+static int
+make_memory(struct coordinator *co, size_t n_bytes, struct err *err)
+{
+    struct shm *m = &co->lockstep.shared;
+    int inherited = m->base ? -1 : co->program.reserved_fd;
+
+    if (m->base && m->n_bytes >= n_bytes) {
+        memset(m->base, 0, n_bytes); /* for the gaps between the tensors */
+        return 0;
+    }
+    shm_release(m);
+    return shm_new_in(m,
+                      inherited >= 0 ? fcntl(inherited, F_DUPFD_CLOEXEC, 0)
+                                     : shm_reserve("ebsp-sum"),
+                      n_bytes, SHM_PEERS_READ, err);
+}
 
 int
 lockstep_open_sum(struct coordinator *co, struct err *err)
 {
     struct run_lockstep *l = &co->lockstep;
-    int inherited = co->program.reserved_fd;
-    size_t n_floats = co->model->t->n_floats;
+    size_t n = co->model->t->n_floats;
 
-    if (l->shared.base)
+    if (l->sum.t)
         return 0;
     l->pushed = (struct range_codec){.job = co->c.job, .way = CODEC_PUSH};
-    if (shm_new_in(&l->shared,
-                   inherited >= 0 ? fcntl(inherited, F_DUPFD_CLOEXEC, 0)
-                                  : shm_reserve("ebsp-sum"),
-                   (msg_get_second_vector(n_floats) + n_floats) * sizeof(float),
-                   SHM_PEERS_READ, err) != 0)
+    if (make_memory(co, (msg_get_second_vector(n) + n) * sizeof(float), err) !=
+        0)
         return -1;
-    return sum_init(&l->sum, co->c.job, (struct range){0, n_floats},
+    return sum_init(&l->sum, co->c.job, (struct range){0, n},
                     (void *)l->shared.base, err);
+}
+
+void
+lockstep_close_sum(struct coordinator *co)
+{
+    struct run_lockstep *l = &co->lockstep;
+
+    range_codec_release(&l->pushed);
+    sum_release(&l->sum);
+    l->pushed = (struct range_codec){0};
+    l->sum = (struct sum){0};
 }
 
 /* A push of weight 0 is not read, so it may hold NaN. */

@@ -161,6 +161,7 @@ program_compare_model(struct worker_slot *w, const struct jcur *root,
         str_printf(owner, sizeof owner, "worker %u", co->program.owner);
     else /* a resumed run may have become longer */
         m.epochs = known->epochs;
+    w->program.has_same_code = m.code != 0 && m.code == known->code;
     if (r == 0)
         r = program_model_compare(&m, known, owner, err);
     if (r == 0 && program_model_has_other_samples(&m, known)) {
@@ -196,17 +197,20 @@ program_judge_differences(const struct worker_slot *w)
 }
 
 /* The first model is the standard for all others, so it comes from one of the
- * run's own workers as long as there is one. */
+ * run's own workers as long as there is one.  In lockstep it comes from the
+ * worker that is going to lead. */
 static bool
 must_wait(const struct worker_slot *w)
 {
     const struct coordinator *co = w->coordinator;
+    bool is_by_rank = co->mode.engine == ENGINE_LOCKSTEP;
 
-    if (!w->seat || co->program.dealer.queue)
-        return false;
+    if (co->program.dealer.queue)
+        return co->lockstep.stage == STAGE_OPENING;
     for (const struct worker_slot *v = co->slot; v < co->slot + co->n_slots;
          v++)
-        if (slot_is(v, SLOT_REMAINING) && !v->seat && !v->is_vacant)
+        if (slot_is(v, SLOT_REMAINING) && !v->seat && !v->is_vacant &&
+            (w->seat || (is_by_rank && v < w)))
             return true;
     return false;
 }
@@ -245,4 +249,12 @@ program_retry_model(struct worker_slot *w)
     if (buf_ok(&m.text, &err) != 0 || m.handle(w, &h, m.text.data, &err) != 0)
         coordinator_worker_lost(w->coordinator, w, err.code, err.text);
     buf_release(&m.text);
+}
+
+void
+program_retry_models(struct coordinator *co)
+{
+    for (struct worker_slot *w = co->slot; w < co->slot + co->n_slots; w++)
+        if (w->program.waiting.handle && co->state.phase < COORDINATOR_ENDING)
+            program_retry_model(w);
 }

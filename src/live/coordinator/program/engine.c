@@ -15,6 +15,8 @@ program_load(struct coordinator *co, struct err *err)
 {
     co->program.reserved_fd = -1;
     trained_model_init_only(co);
+    if (co->c.resume && checkpoint_check_resumable(co->c.resume, err) != 0)
+        return err_wrap(err, "resume");
     if (program_note_command(co, err) != 0)
         return -1;
     return trained_model_load(co->model, false, -1, err);
@@ -104,6 +106,7 @@ program_check_joined(struct worker_slot *w, int64_t now_ns)
     } else if (w->program.has_trainer) {
         program_answer_trainer(w);
     } else if (w->program.waiting.handle) {
+        w->since_ns = now_ns; /* it is not the one that is late */
         program_retry_model(w);
     } else if ((double)waited_ns / (double)NS_PER_S > p->join_limit) {
         /* A joiner gets this text, and must not learn the run's command. */

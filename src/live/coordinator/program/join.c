@@ -71,6 +71,47 @@ take_first(struct worker_slot *w, const struct jcur *root, struct err *err)
     return 0;
 }
 
+static int
+take_next(struct coordinator *co, const struct jcur *root, struct err *err)
+{
+    struct trained_model *m = co->model;
+    uint64_t version = store_get_version(m->ledger.store);
+    uint64_t samples = m->ledger.samples;
+
+    m->c.resume = NULL; /* that checkpoint has the first training's tensors */
+    if (take_model(co, root, err) != 0)
+        return -1;
+    store_set_version(m->ledger.store, version);
+    m->ledger.samples = samples;
+    epoch_timer_start(&m->saved.timer, co->c.job->checkpoint_every,
+                      ledger_epochs(&m->ledger));
+    dealer_release(&co->program.dealer);
+    return dealer_init(&co->program.dealer, m->ledger.assign, co->n_slots, err);
+}
+
+int
+program_renew_model(const struct worker_slot *w, struct err *err)
+{
+    const struct buf *text = &w->program.waiting.text;
+    struct json_doc doc;
+    struct jcur root;
+    int r;
+
+    if (json_doc_parse(&doc, "MODEL", text->data, text->len, err) != 0)
+        return -1;
+    root = jcur_root(&doc);
+    r = take_next(w->coordinator, &root, err);
+    w->coordinator->program.owner = w->rank;
+    json_doc_release(&doc);
+    return r;
+}
+
+bool
+coordinator_is_past_first_training(const struct coordinator *co)
+{
+    return co->model->earlier_trainings > 0;
+}
+
 /* During an overlap a program writes its memory for pushes while the last one
  * still counts, so the coordinator cannot read them there.  Nor can a snapshot
  * of a replica go there, because it does not wait for the program. */
@@ -92,7 +133,7 @@ program_send_accept(struct worker_slot *w, struct err *err)
     if (!w->order.absent)
         w->order.absent = mem_alloc(w->model->t->n, 1);
     if (!w->order.absent ||
-        (!w->program.is_accepted && alloc_push(w, err) != 0))
+        (!w->program.is_accepted && !w->shared.base && alloc_push(w, err) != 0))
         return err_nomem(err);
     w->program.is_accepted = true;
     slot_set_limits(w);

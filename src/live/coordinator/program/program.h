@@ -23,7 +23,7 @@
 typedef int program_model_fn(struct worker_slot *w, const struct frame_head *h,
                              const void *body, struct err *err);
 
-/* The MODEL of a joiner that has come before those of the run's own workers. */
+/* A MODEL that has come before the one that it is compared with. */
 struct waiting_model {
     program_model_fn *handle; /* NULL: none waits */
     struct buf text;
@@ -55,6 +55,7 @@ struct slot_program {
     bool has_trainer; /* which waits for the answer to TRAINER */
     /* Warnings have said in what it differs from the run. */
     bool has_other_script, has_other_command, has_other_samples;
+    bool has_same_code; /* as the run, and both have told theirs */
     struct waiting_model waiting;
 };
 
@@ -104,6 +105,9 @@ void program_describe_joined(const struct coordinator *co, char *to,
 int program_read_model(struct worker_slot *w, const struct frame_head *h,
                        const void *body, struct err *err);
 int program_send_accept(struct worker_slot *w, struct err *err);
+/* Makes the model that waits in this slot the run's, in place of that of an
+ * earlier training.  The counts of samples and updates go on. */
+int program_renew_model(const struct worker_slot *w, struct err *err);
 /* Decides about a trainer that waits, if that is possible by now. */
 void program_answer_trainer(struct worker_slot *w);
 int program_on_trainer(struct worker_slot *w, const struct frame_head *h,
@@ -136,6 +140,7 @@ void program_judge_differences(const struct worker_slot *w);
 bool program_put_off_model(struct worker_slot *w, const struct frame_head *h,
                            const void *body, program_model_fn *handle);
 void program_retry_model(struct worker_slot *w);
+void program_retry_models(struct coordinator *co); /* all that wait */
 void program_drop_model(struct worker_slot *w);
 
 /* orders.c */

@@ -20,6 +20,10 @@ sum(struct coordinator *co, struct result *r)
                                         : EBSP_PUSH_GRADIENT,
                             .bits = lockstep_get_way(co).bits};
 
+    if (coordinator_is_past_first_training(co)) { /* whose ranges they have */
+        lockstep_sum(co, r);
+        return;
+    }
     r->has_sum = lockstep_find_present(co);
     if (!r->has_sum)
         return;

@@ -331,6 +331,23 @@ close_socket(int fd)
         close(fd);
 }
 
+void
+agent_forget_model(struct agent *a)
+{
+    close_socket(a->deal_fd);
+    a->deal_fd = -1;
+    if (a->way && a->way->release)
+        a->way->release(a);
+    a->lockstep = NULL;
+    step_order_release(&a->order);
+    a->order = (struct step_order){0};
+    a->w->model->pulled = NULL; /* it was lent to the worker */
+    shm_release(&a->pulled);
+    shm_release(&a->pushed);
+    model_in_clear(&a->model);
+    buf_clear(&a->model_text);
+}
+
 /* Waits until all processes of the program have ended. */
 static void
 agent_free(struct agent *a)
@@ -341,16 +358,9 @@ agent_free(struct agent *a)
     (void)guard_end(&a->guard);
     close_socket(a->listen_fd);
     close_socket(a->fd);
-    close_socket(a->deal_fd);
-    if (a->way && a->way->release)
-        a->way->release(a);
-    step_order_release(&a->order);
+    agent_forget_model(a);
     job_release(&a->job);
-    a->w->model->pulled = NULL; /* it was lent to the worker */
-    shm_release(&a->pulled);
-    shm_release(&a->pushed);
     emulator_release(&a->emulator);
-    model_in_clear(&a->model);
     msg_order_release(&a->message);
     buf_release(&a->script_text);
     buf_release(&a->model_text);

@@ -89,6 +89,8 @@ struct agent {
     struct guard guard;
     bool has_joined;            /* the run has answered the program */
     bool has_ended;             /* the program has ended with success */
+    bool may_reopen;            /* it has got EBSP_RESULT_AGAIN */
+    bool has_reopened;          /* it is past its first training */
     int listen_fd, fd, deal_fd; /* -1: none */
     pid_t peer;                 /* process that has connected; 0: none */
     uv_poll_t guard_poll, listen_poll, poll;
@@ -135,6 +137,8 @@ void agent_send_told(struct agent *a);
  * a->timing, or a test holds this step.  Else *factor is the emulated slowness.
  */
 bool agent_has_emulated(struct agent *a, uint64_t step, double *factor);
+/* Frees all that depends on the tensors of one training. */
+void agent_forget_model(struct agent *a);
 /* Sets ERR_PROTO for a packet that must not come now, and returns -1. */
 int agent_fail_unexpected(uint32_t type, struct err *err);
 

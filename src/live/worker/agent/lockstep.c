@@ -72,6 +72,13 @@ get_codec(const struct lockstep *l)
     return l->pushed.codec;
 }
 
+/* Parameter servers have the ranges of the first training only. */
+static const struct sum_route *
+get_route(const struct lockstep *l)
+{
+    return l->agent->has_reopened ? NULL : l->agent->w->placement->sums;
+}
+
 static bool
 is_remote(const struct lockstep *l)
 {
@@ -294,6 +301,7 @@ take_result(struct lockstep *l, const void *body, size_t n, struct err *err)
         return buf_ok(&l->held, err);
     }
     a->has_joined = true;
+    a->may_reopen = m.flags & EBSP_RESULT_AGAIN;
     if (l->call.kind >= EBSP_COLLECT_STATE && a->signal.awaits_checkpoint)
         agent_pass_signal(a);
     if (m.flags & (MSG_RESULT_NOT_FINITE | EBSP_RESULT_OUT))
@@ -448,7 +456,7 @@ static void
 send_call(struct lockstep *l)
 {
     struct worker *w = l->agent->w;
-    const struct sum_route *route = w->placement->sums;
+    const struct sum_route *route = get_route(l);
 
     if (!l->has_call || l->is_queued)
         return;
@@ -552,6 +560,7 @@ on_collect(struct lockstep *l, size_t n, struct err *err)
         range_codec_begin(&l->pushed, m->flags & EBSP_COLLECT_MOVES, err) != 0)
         return -1;
     l->has_call = true;
+    l->agent->may_reopen = false;
     l->is_odd = !l->is_odd;
     m->flags =
         (m->flags & ~MSG_COLLECT_ODD) | (l->is_odd ? MSG_COLLECT_ODD : 0);
@@ -574,16 +583,14 @@ static bool
 may_send_early(struct lockstep *l)
 {
     return l->is_in_run && !get_codec(l) &&
-           (!is_remote(l) || l->agent->w->placement->sums || open_ranges(l));
+           (!is_remote(l) || get_route(l) || open_ranges(l));
 }
 
 static void
 send_queued(struct lockstep *l)
 {
-    struct worker *w = l->agent->w;
-
-    if (w->placement->sums)
-        w->placement->sums->send(w);
+    if (get_route(l))
+        get_route(l)->send(l->agent->w);
     else
         ranges_send(l->ranges);
 }
@@ -601,7 +608,7 @@ on_early(struct lockstep *l, size_t n)
     for (size_t at = 0; at + sizeof i <= in.n; at += sizeof i) {
         memcpy(&i, in.bytes + at, sizeof i);
         if (i < get_tensors(l)->n)
-            add_part(l, l->agent->w->placement->sums, i, UINT64_MAX);
+            add_part(l, get_route(l), i, UINT64_MAX);
     }
     send_queued(l);
 }
@@ -611,7 +618,7 @@ on_early(struct lockstep *l, size_t n)
 static void
 on_parts(struct lockstep *l, size_t n)
 {
-    const struct sum_route *route = l->agent->w->placement->sums;
+    const struct sum_route *route = get_route(l);
     struct buf body = BUF_INIT(FRAME_MAX_BODY);
     struct packet_parts p;
     struct packet_arrays in = packet_read(&p, sizeof p, l->agent->packet, n);
@@ -631,7 +638,7 @@ on_parts(struct lockstep *l, size_t n)
         else if (x.tensor < get_tensors(l)->n)
             add_part(l, route, x.tensor, x.count);
     }
-    if (!route) { /* servers add up only when they have all */
+    if (!l->agent->w->placement->sums) { /* such a run has no early sums */
         l->is_announced = true;
         agent_send(l->agent, MSG_EARLY, &body);
     }
@@ -673,8 +680,8 @@ on_ready(struct agent *a)
     struct worker *w = a->w;
 
     conn_set_limits(w->up.conn, FRAME_MAX_BODY, FRAME_MAX_BULK);
-    if (w->placement->sums)
-        w->placement->sums->open(w, &handlers, l);
+    if (get_route(l))
+        get_route(l)->open(w, &handlers, l);
     send_call(l);
 }
 
@@ -724,7 +731,7 @@ gives_state(const struct agent *a)
 {
     const struct lockstep *l = a->lockstep;
 
-    return l->is_in_run && !a->job.program.is_ddp &&
+    return l && l->is_in_run && !a->job.program.is_ddp &&
            l->call.kind != EBSP_COLLECT_ENTER &&
            l->call.kind != EBSP_COLLECT_END;
 }
@@ -736,6 +743,8 @@ release(struct agent *a)
 
     if (!l)
         return;
+    if (get_route(l))
+        get_route(l)->close(a->w);
     ranges_close(l->ranges);
     range_codec_release(&l->pushed);
     range_codec_release(&l->pulled);

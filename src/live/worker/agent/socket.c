@@ -229,6 +229,8 @@ admit(struct agent *a, int fd, struct err *err)
         peer.uid != geteuid() || !proc_descends(peer.pid, getpid()))
         return err_set(err, ERR_PROTO,
                        "only a process that \"ebsp run\" has started can join");
+    if (a->may_reopen && a->peer == peer.pid)
+        return 0;
     if (a->peer && a->job.program.joins_trainers &&
         !proc_descends(a->peer, getpid()))
         return err_set(
@@ -246,6 +248,32 @@ admit(struct agent *a, int fd, struct err *err)
     return 0;
 }
 
+/* The program opens the run for its next training.  The old socket may not have
+ * ended, because the processes of a loader inherit it. */
+static void
+reopen(struct agent *a, int fd)
+{
+    struct err err = ERR_INIT;
+
+    while (!a->w->up.ending && agent_read(a))
+        continue;
+    if (a->w->up.ending || !a->may_reopen)
+        return;
+    uv_poll_stop(&a->poll);
+    agent_forget_model(a);
+    shm_release(&a->w->published);
+    shm_release(&a->w->contribution);
+    a->stage = AGENT_STARTED;
+    a->may_reopen = a->w->ready = false;
+    a->has_reopened = true;
+    if (dup3(fd, a->fd, O_CLOEXEC) >= 0) {
+        uv_poll_start(&a->poll, UV_READABLE, on_readable);
+        return;
+    }
+    err_errno(&err, "socket for the program");
+    uplink_end(&a->w->up, &err);
+}
+
 void
 agent_on_peer(uv_poll_t *p, int status, int events)
 {
@@ -259,6 +287,11 @@ agent_on_peer(uv_poll_t *p, int status, int events)
         return;
     if (admit(a, fd, &why) != 0) {
         refuse(fd, why.text);
+        close(fd);
+        return;
+    }
+    if (a->may_reopen) {
+        reopen(a, fd);
         close(fd);
         return;
     }

@@ -220,7 +220,8 @@ check_ready(struct worker *w)
         if (!all->link[k].conn)
             return false;
     last = &all->link[all->n - 1].server;
-    if (last->first + last->count == worker_vector_floats(w))
+    /* They do not serve the later trainings of a program. */
+    if (w->ready_ns || last->first + last->count == worker_vector_floats(w))
         return true;
     err_set(&err, ERR_PROTO, "the servers hold %llu numbers, not %zu",
             (unsigned long long)(last->first + last->count),

@@ -56,6 +56,13 @@ open_route(struct worker *w, const struct sum_handlers *h, void *ctx)
 }
 
 static void
+close_route(struct worker *w)
+{
+    if (server_links_of(w))
+        server_links_of(w)->sums.h = NULL;
+}
+
+static void
 add(struct worker *w, size_t tensor)
 {
     struct server_links *all = server_links_of(w);
@@ -109,7 +116,7 @@ server_link_on_have(struct server_link *p, const struct frame_head *h,
 }
 
 const struct sum_route server_links_sums = {
-    .open = open_route, .add = add, .send = send_waiting, .flush = flush};
+    .open = open_route, .close = close_route, .add = add, .send = send_waiting, .flush = flush};
 
 /* ---- sums ---------------------------------------------------------------- */
 

@@ -1,0 +1,284 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The way from one training of a program to its next, which may have other
+ * tensors.  The workers that have got EBSP_RESULT_AGAIN go on, and no other
+ * worker takes part from then on: a new process would lack the results of the
+ * earlier trainings.
+ *
+ * There are no members between two trainings, and the run waits twice for all
+ * who go on.  When they have sent MODEL, none uses the old vectors, and these
+ * are made anew for the lead's tensors.  When they have called ENTER, they
+ * become the members. */
+#include "base/clock.h"
+#include "base/mem.h"
+#include "live/coordinator/coordinator_impl.h"
+
+#include <string.h>
+
+#define MISSED "it has missed the end of a training"
+
+bool
+lockstep_is_between(const struct coordinator *co)
+{
+    return co->lockstep.stage != STAGE_TRAINING;
+}
+
+bool
+lockstep_ends_training(const struct msg_collect *m)
+{
+    return m->kind == EBSP_COLLECT_END && (m->flags & EBSP_COLLECT_AGAIN);
+}
+
+bool
+lockstep_has_missed_training(const struct worker_slot *w)
+{
+    return coordinator_is_past_first_training(w->coordinator) &&
+           !w->lockstep.goes_on;
+}
+
+void
+lockstep_send_away(struct worker_slot *w, const char *difference)
+{
+    char why[WIRE_TEXT_CAP + 160];
+
+    snprintf(why, sizeof why,
+             "its script has chosen another training: %s; if it chooses at "
+             "random, as Optuna does, give that choice a seed",
+             difference);
+    coordinator_worker_dismiss(w->coordinator, w, why);
+}
+
+static bool
+is_overdue(const struct coordinator *co, int64_t since_ns)
+{
+    return (double)deadline_get_elapsed(co, since_ns, clock_now_ns()) >
+           co->c.job->program.join_limit * NS_PER_S;
+}
+
+/* ---- the end of a training ----------------------------------------------- */
+
+bool
+lockstep_awaits_resting(const struct coordinator *co)
+{
+    const struct slot_lockstep *lead = &co->slot[co->lead].lockstep;
+
+    if (!lockstep_ends_training(&lead->call) || co->lockstep.stop.asked_ns)
+        return false;
+    EACH_SLOT (w, co)
+        if (w->lockstep.has_rested && w->conn && !w->lockstep.has_called)
+            return !is_overdue(co, lead->called_ns);
+    return false;
+}
+
+static void
+answer_all(struct coordinator *co, struct result *state)
+{
+    const struct result r = {.flags = EBSP_RESULT_OVER | EBSP_RESULT_AGAIN,
+                             .has_members = true};
+
+    state->flags |= r.flags;
+    EACH_SLOT (w, co) {
+        struct slot_lockstep *s = &w->lockstep;
+
+        s->goes_on = s->has_called && (s->is_member || state->has_sum);
+        s->is_newcomer |= !s->is_member;
+        if (s->goes_on)
+            lockstep_send(w, s->is_member ? &r : state);
+    }
+}
+
+void
+lockstep_end_training(struct coordinator *co, struct result *state)
+{
+    if (state->has_sum)
+        lockstep_keep_state(co, state->notes);
+    answer_all(co, state);
+    co->lockstep.stage = STAGE_OPENING;
+    co->lockstep.awaited_ns = 0;
+    co->lockstep.lacks_saver = false;
+    EACH_SLOT (w, co) {
+        w->lockstep.held.may_return = w->lockstep.has_rested = false;
+        if (w->lockstep.goes_on)
+            lockstep_end_call(w);
+        if (w->lockstep.is_member)
+            lockstep_dismiss(w, "its training has ended");
+    }
+}
+
+bool
+lockstep_take_call_between(struct worker_slot *w)
+{
+    enum lockstep_stage stage = w->coordinator->lockstep.stage;
+    bool enters = w->lockstep.call.kind == EBSP_COLLECT_ENTER;
+
+    if (lockstep_has_missed_training(w) || (stage == STAGE_OPENING && enters))
+        coordinator_worker_dismiss(w->coordinator, w, MISSED);
+    else if (stage == STAGE_OPENING) /* the first answer was lost */
+        lockstep_answer(w, EBSP_RESULT_OVER | EBSP_RESULT_AGAIN);
+    else
+        return stage == STAGE_ENTERING && enters;
+    return true;
+}
+
+/* ---- waiting for all ----------------------------------------------------- */
+
+/* A frame in the queue of its connection may point into the old sum. */
+static bool
+has_arrived(const struct worker_slot *w)
+{
+    if (w->coordinator->lockstep.stage == STAGE_ENTERING)
+        return w->lockstep.has_called;
+    return w->program.waiting.handle && conn_get_queued(w->conn) == 0;
+}
+
+/* The lead may take as long as it likes, unless its host is silent. */
+static bool
+have_all_arrived(struct coordinator *co)
+{
+    struct run_lockstep *l = &co->lockstep;
+    const struct worker_slot *lead = &co->slot[co->lead];
+    bool has_any = false, lacks_any = false;
+
+    EACH_SLOT (w, co) {
+        if (!w->lockstep.goes_on || !slot_is(w, SLOT_REMAINING))
+            continue;
+        has_any |= has_arrived(w);
+        lacks_any |= !has_arrived(w);
+    }
+    if (!has_any || (slot_is(lead, SLOT_REMAINING) && !has_arrived(lead)))
+        return false;
+    if (l->awaited_ns == 0)
+        l->awaited_ns = clock_now_ns();
+    return !lacks_any || is_overdue(co, l->awaited_ns);
+}
+
+/* A worker that was removed may still be sending into its old push. */
+static void
+remove_missing(struct coordinator *co)
+{
+    EACH_SLOT (w, co) {
+        if (w->lockstep.goes_on && !has_arrived(w))
+            coordinator_worker_dismiss(co, w,
+                                       "it has not come to the next training; "
+                                       "--join-limit gives it more time");
+        else if (!w->lockstep.goes_on && slot_is(w, SLOT_IN_RUN))
+            coordinator_worker_dismiss(co, w, MISSED);
+        if (!w->lockstep.goes_on)
+            slot_detach(w);
+    }
+    co->lockstep.awaited_ns = 0;
+}
+
+/* ---- the next training --------------------------------------------------- */
+
+/* Shared memory is sealed, and a worker can only inherit it. */
+static int
+renew_slot(struct worker_slot *w, struct err *err)
+{
+    size_t n_bytes = w->model->t->n_floats * sizeof(float);
+
+    lockstep_release_slot(w);
+    w->lockstep.held = (struct slot_state_held){0};
+    w->lockstep.rank.proven = 0;
+    mem_free(w->order.absent);
+    w->order.absent = NULL;
+    if (!w->shared.base || w->shared.n_bytes < n_bytes)
+        return slot_free_push(w, err);
+    memset(w->push, 0, n_bytes); /* for the gaps between the tensors */
+    return 0;
+}
+
+static int
+renew_model(struct coordinator *co, struct err *err)
+{
+    struct run_lockstep *l = &co->lockstep;
+
+    lockstep_close_sum(co);
+    if (program_renew_model(&co->slot[co->lead], err) != 0)
+        return -1;
+    EACH_SLOT (w, co)
+        if (renew_slot(w, err) != 0)
+            return -1;
+    notes_unref(l->last_step.note);
+    l->last_step.note = NULL;
+    l->last_step.epoch = l->last_step.steps = l->total = l->from = 0;
+    l->is_whole = false;
+    l->began.samples = co->model->ledger.samples;
+    l->began.version = store_get_version(co->model->ledger.store);
+    return lockstep_open_sum(co, err);
+}
+
+static void
+accept_models(struct coordinator *co)
+{
+    struct err err = ERR_INIT;
+
+    if (renew_model(co, &err) != 0) {
+        coordinator_fail(co, &err);
+        return;
+    }
+    if (co->c.servers > 0 && co->model->earlier_trainings == 1)
+        log_warn(co->c.log, "servers",
+                 "the parameter servers serve only the first training, so the "
+                 "coordinator adds up the gradients from now on");
+    co->lockstep.stage = STAGE_ENTERING;
+    program_retry_models(co);
+}
+
+/* Before its first push the policy holds all who join behind the first, so the
+ * others enter as newcomers then. */
+static void
+admit_all(struct coordinator *co)
+{
+    struct run_lockstep *l = &co->lockstep;
+
+    log_info(co->c.log, "run", "training %llu begins",
+             (unsigned long long)co->model->earlier_trainings + 1);
+    EACH_SLOT (w, co) {
+        if (!w->lockstep.goes_on ||
+            (w->rank != co->lead && !program_is_proven(co)))
+            continue;
+        if (w->lockstep.call.uncut > l->from)
+            l->from = w->lockstep.call.uncut;
+        w->lockstep.is_member = true;
+        slot_become_ready(w);
+    }
+    l->stage = STAGE_TRAINING;
+    l->n_calls++;
+    EACH_MEMBER (w, co) {
+        lockstep_send(w, &(struct result){.has_members = true});
+        lockstep_end_call(w);
+    }
+}
+
+/* The run would otherwise wait for joiners, or for hosts that are away. */
+static void
+give_up_if_deserted(struct coordinator *co)
+{
+    struct err err = ERR_INIT;
+
+    EACH_SLOT (w, co)
+        if (!lockstep_has_missed_training(w))
+            return;
+    if (coordinator_count(co, SLOT_REMAINING) == 0)
+        return;
+    err_set(&err, ERR_WORKERS,
+            "0 workers left that have the results of the earlier trainings");
+    coordinator_give_up(co, &err);
+}
+
+void
+lockstep_advance_trainings(struct coordinator *co)
+{
+    give_up_if_deserted(co);
+    /* The thread that writes a checkpoint reads the table of tensors. */
+    if (!lockstep_is_between(co) ||
+        checkpoint_writer_is_busy(co->model->writer) || !have_all_arrived(co))
+        return;
+    remove_missing(co);
+    if (co->state.phase != COORDINATOR_TRAINING)
+        return;
+    if (co->lockstep.stage == STAGE_OPENING)
+        accept_models(co);
+    else
+        admit_all(co);
+}
