@@ -17,6 +17,8 @@ static const struct setup setups[] = {
     {"one worker", 1, 6, .local = 0x1f},
     {"four workers with buckets", 4, 9, .local = 0x05, .has_buckets = true},
     {"a slow lead", 3, 20, .local = 0x06, .slow = 0x01},
+    {"three trainings", 3, 6, .local = 0x05, .training = 2},
+    {"two trainings with a slow worker", 2, 36, .slow = 0x02, .training = 18},
 };
 
 static struct rng rng;
@@ -117,6 +119,19 @@ test_every_point(const struct fault *fault)
 }
 
 static void
+test_next_training(const struct fault *fault)
+{
+    static const struct setup setup = {"two trainings", 2, 2, .local = 0x01,
+                                       .training = 1};
+    bool is_good = true;
+
+    for (enum victim v = 0; is_good && v < (fault->hit_run ? 1 : N_VICTIMS);
+         v++)
+        is_good = holds_from(draw_order(&setup), 0, fault, v);
+    ok(is_good, "at every point of two trainings: %s", fault->name);
+}
+
+static void
 test_together(const struct setup *setup)
 {
     struct plan calm = draw_order(setup);
@@ -182,6 +197,7 @@ test_reach(void)
         [SAW_RETURN] = "a member has returned with the only state",
         [SAW_REST] = "a member has rested",
         [SAW_HANDOVER] = "the lead has handed over",
+        [SAW_NEXT_TRAINING] = "a further training has begun",
     };
 
     for (int i = 0; i < N_SIGHTS; i++)
@@ -198,8 +214,10 @@ main(void)
     rng_init(&rng, tap_seed(1));
     test_seeds();
     test_last_calls();
-    for (size_t i = 0; i < rig_n_faults; i++)
+    for (size_t i = 0; i < rig_n_faults; i++) {
         test_every_point(&rig_faults[i]);
+        test_next_training(&rig_faults[i]);
+    }
     for (size_t i = 0; i < ARRAY_LEN(setups); i++)
         test_together(&setups[i]);
     test_reach();

@@ -26,7 +26,8 @@ send_model(const struct process *p)
              "\"batch\": %d, \"epochs\": 0, \"groups\": 0}, \"tensors\": [",
              EPOCH, EPOCH * BATCH, BATCH);
     for (int i = 0; i < N_TENSORS; i++)
-        buf_addf(&out, "{\"name\": \"t%d\", \"shape\": [%d]}%s", i, TENSOR,
+        buf_addf(&out, "{\"name\": \"t%d.%d\", \"shape\": [%d]}%s", i,
+                 (int)p->script.first_step, TENSOR,
                  i + 1 < N_TENSORS ? ", " : "]}");
     send_out(p, MSG_MODEL, NULL, 0);
 }
@@ -103,6 +104,13 @@ agent_call(struct process *p, const struct msg_collect *m, const void *note)
     a->call.n_tensors = N_TENSORS;
     a->call.present = m->n_note > 0 ? all : none;
     send_call(p);
+}
+
+void
+agent_reopen(struct process *p)
+{
+    p->agent.is_accepted = p->agent.is_in_run = p->agent.is_odd = false;
+    send_model(p);
 }
 
 /* The process ends when the coordinator has closed the connection. */

@@ -57,12 +57,19 @@ count_flagged(const struct answer *a, uint32_t flag)
 }
 
 /* A newcomer is at the step of the state that it gets. */
+static uint64_t
+get_entry_step(const struct process *p, const struct answer *a)
+{
+    return a->m.flags & EBSP_RESULT_STATE ? a->notes.state.place.step
+                                          : p->script.first_step;
+}
+
 static void
 check_same_for_all(const struct process *p, const struct answer *a)
 {
-    const struct state *s = p->agent.call.kind == EBSP_COLLECT_ENTER
-                                ? &a->notes.state
-                                : &p->script.state;
+    uint64_t step = p->agent.call.kind == EBSP_COLLECT_ENTER
+                        ? get_entry_step(p, a)
+                        : p->script.state.place.step;
     uint64_t hash = a->m.from;
     struct told *t;
 
@@ -73,10 +80,10 @@ check_same_for_all(const struct process *p, const struct answer *a)
         hash = rng_hash(hash, m->rank << 8 | m->flags, m->share);
     t = &told[a->occasion];
     if (!t->hash)
-        *t = (struct told){hash, s->place.step, 0};
+        *t = (struct told){hash, step, 0};
     must(t->hash == hash, "worker %u is told of other members or shares",
          p->rank);
-    must(t->step == s->place.step, "worker %u is at another step", p->rank);
+    must(t->step == step, "worker %u is at another step", p->rank);
     must(!(t->ranks >> p->rank & 1), "worker %u gets a result twice", p->rank);
     t->ranks |= 1u << p->rank;
 }
@@ -117,7 +124,7 @@ static void
 check_entry(const struct process *p, const struct answer *a)
 {
     bool has_giver = count_flagged(a, EBSP_MEMBER_CALLED) > 0;
-    uint64_t step = a->notes.state.place.step;
+    uint64_t step = get_entry_step(p, a);
 
     if (a->m.flags & EBSP_RESULT_STATE) {
         must(is_state_of(&a->notes.state, a->sum),
@@ -204,6 +211,10 @@ referee_check_end(void)
     bool is_complete = rig.saved.state.place.step == rig.plan->setup->steps;
     /* The script that was to save the model may not have done so. */
     bool lacks_saver = is_complete && rig.is_end_hit;
+    /* No new process takes part after the first training. */
+    unsigned fatal = coordinator_is_past_first_training(rig.co)
+                         ? COSTS_RANK | COSTS_STATE
+                         : COSTS_RANK;
 
     if (!failure->code)
         must(is_complete || ((rig.costs & COSTS_REST) &&
@@ -211,7 +222,7 @@ referee_check_end(void)
                               may_cost(COSTS_STATE))),
              "the run ends without a checkpoint of its last step");
     else if (strstr(failure->text, "0 workers left"))
-        must(may_cost(COSTS_RANK) || (lacks_saver && (rig.costs & COSTS_RANK)),
+        must(may_cost(fatal) || (lacks_saver && (rig.costs & fatal)),
              "the run fails: %s", failure->text);
     else
         must(failure->code != ERR_BUG &&

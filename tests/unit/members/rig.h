@@ -42,6 +42,7 @@ struct setup {
     uint32_t workers, steps;
     unsigned local, slow; /* bits of ranks; the local ones share memory */
     bool has_buckets;
+    uint32_t training; /* steps after which another one begins; 0: never */
 };
 
 struct process;
@@ -80,6 +81,7 @@ enum sight {
     SAW_RETURN,
     SAW_REST,
     SAW_HANDOVER,
+    SAW_NEXT_TRAINING,
     N_SIGHTS
 };
 
@@ -142,6 +144,7 @@ struct process {
         struct step_note note;
         float values[N_FLOATS], push[N_FLOATS];
         uint64_t uncut, epoch;
+        uint64_t first_step; /* of its training */
         size_t n_final; /* floats of the push */
         int64_t compute_ns;
         bool leads;
@@ -200,6 +203,7 @@ void agent_receive(struct process *p, const struct frame_head *h,
 void agent_send_bucket(struct process *p, double weight);
 void agent_call(struct process *p, const struct msg_collect *m,
                 const void *note);
+void agent_reopen(struct process *p); /* for the next training */
 void agent_say_bye(struct process *p);
 void agent_exit_too_far(struct process *p);
 

@@ -150,6 +150,9 @@ go_on(struct process *p, uint32_t flags)
     p->script.epoch = step / EPOCH;
     if (step == rig.plan->setup->steps) {
         give_state(p, EBSP_COLLECT_END, 0);
+    } else if (rig.plan->setup->training > 0 &&
+               step == p->script.first_step + rig.plan->setup->training) {
+        give_state(p, EBSP_COLLECT_END, EBSP_COLLECT_AGAIN);
     } else if ((flags & EBSP_RESULT_WANTS_STATE) &&
                last->kind == EBSP_COLLECT_STATE) {
         give_state(p, EBSP_COLLECT_STATE,
@@ -186,11 +189,27 @@ static bool
 take_state(struct script *s, const struct answer *a)
 {
     if (!(a->m.flags & EBSP_RESULT_STATE))
-        return s->state.place.step == 0 && s->epoch == 0;
+        return s->state.place.step == s->first_step &&
+               s->epoch == s->first_step / EPOCH;
     s->state = a->notes.state;
     s->uncut = s->state.place.step;
     memcpy(s->values, a->sum, sizeof s->values);
     return s->epoch <= s->state.place.step / EPOCH;
+}
+
+/* The next training goes on with the model and the counts of this one. */
+static void
+begin_next_training(struct process *p, const struct answer *a)
+{
+    struct script *s = &p->script;
+
+    (void)take_state(s, a);
+    s->first_step = s->uncut = s->state.place.step;
+    s->epoch = s->first_step / EPOCH;
+    must(s->first_step % rig.plan->setup->training == 0,
+         "worker %u goes on without the result of its training", p->rank);
+    rig.outcome.saw[SAW_NEXT_TRAINING] = true;
+    agent_reopen(p);
 }
 
 void
@@ -199,7 +218,9 @@ script_take(struct process *p, const struct answer *a)
     struct script *s = &p->script;
     uint32_t kind = p->agent.call.kind, flags = a->m.flags;
 
-    if ((flags & EBSP_RESULT_OVER) ||
+    if (flags & EBSP_RESULT_AGAIN) {
+        begin_next_training(p, a);
+    } else if ((flags & EBSP_RESULT_OVER) ||
         ((flags & EBSP_RESULT_OUT) && kind == EBSP_COLLECT_END)) {
         agent_say_bye(p);
     } else if (flags & EBSP_RESULT_OUT) {

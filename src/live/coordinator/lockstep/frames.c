@@ -10,14 +10,6 @@
 /* Only the lead's note may be longer: it can hold a whole optimizer. */
 #define MAX_NOTE ((uint64_t)64 << 20)
 
-static int
-refuse_if_late(const struct worker_slot *w, struct err *err)
-{
-    return lockstep_has_missed_training(w)
-               ? err_set(err, ERR_CONFIG, COORDINATOR_NO_NEWCOMERS)
-               : 0;
-}
-
 /* The same script may choose another model in each worker.  Where the scripts
  * or commands differ, another model is a mistake. */
 static bool
@@ -39,8 +31,10 @@ lockstep_on_model(struct worker_slot *w, const struct frame_head *h,
 {
     struct coordinator *co = w->coordinator;
 
-    if (refuse_if_late(w, err) != 0)
-        return -1;
+    if (lockstep_has_missed_training(w)) {
+        coordinator_worker_dismiss(co, w, COORDINATOR_NO_NEWCOMERS);
+        return 0;
+    }
     if (co->lockstep.stage == STAGE_OPENING) /* it has left the old tensors */
         w->has_sent_ready = w->program.is_accepted = false;
     if (program_put_off_model(w, h, body, lockstep_on_model)) {
