@@ -69,6 +69,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_lockstep/__init__.py \
 	python/ebsp/_lockstep/arrays.py \
 	python/ebsp/_lockstep/broadcasts.py \
+	python/ebsp/_lockstep/choices.py \
 	python/ebsp/_lockstep/claims.py \
 	python/ebsp/_lockstep/collation.py \
 	python/ebsp/_lockstep/collectives.py \
@@ -104,6 +105,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_lockstep/stopwatch.py \
 	python/ebsp/_lockstep/stored.py \
 	python/ebsp/_lockstep/totals.py \
+	python/ebsp/_lockstep/trainings.py \
 	python/ebsp/_lockstep/way.py \
 	python/ebsp/_lockstep/window.py \
 	python/ebsp/_lockstep/windows.py \
@@ -153,6 +155,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/torch/_lockstep/carried.py \
 	python/ebsp/torch/_lockstep/changes.py \
 	python/ebsp/torch/_lockstep/checks.py \
+	python/ebsp/torch/_lockstep/choices.py \
 	python/ebsp/torch/_lockstep/constants.py \
 	python/ebsp/torch/_lockstep/coupling.py \
 	python/ebsp/torch/_lockstep/derived.py \

@@ -30,6 +30,7 @@ MEMBER_LEADS, MEMBER_CALLED = 1, 2
 RESULT_TAKES_LEAD, RESULT_ONLY_SAVES, RESULT_FEW_PARTS = 256, 512, 1024
 RESULT_NO_SINGLES, RESULT_NO_SLICES, RESULT_NO_CUTS = 8192, 16384, 32768
 RESULT_LEAD_ENDS = 4096
+COLLECT_AGAIN, RESULT_AGAIN, REPORT_OTHER_CHOICE = 32768, 2048, 16
 REPORT_WARNING, REPORT_HOPELESS, REPORT_NO_MEMORY = 1, 2, 3
 REPORT_BUSY, REPORT_AWAY, REPORT_ERROR, REPORT_TOO_FAR = 4, 5, 6, 7
 REPORT_DIFFERENT, REPORT_UNCHECKED, REPORT_SAME = 8, 9, 10
@@ -159,6 +160,7 @@ def load_library() -> CDLL:
                     f"{SONAME} in EBSP_LIBRARY") from None
     run = c_void_p
     lib.ebsp_open.argtypes = [POINTER(run), POINTER(Start), POINTER(Memory)]
+    lib.ebsp_close.argtypes, lib.ebsp_close.restype = [run], None
     lib.ebsp_push.argtypes = [run, POINTER(Done)]
     lib.ebsp_wait.argtypes = [run, POINTER(Order), c_int64]
     lib.ebsp_batch.argtypes = [run, POINTER(Dealt), c_int64]

@@ -2,10 +2,12 @@
 """The calls of the client library, with exceptions in place of results."""
 from __future__ import annotations
 
+import threading
 from ctypes import (addressof, c_double, c_float, c_int64, c_uint64, c_void_p,
                     sizeof)
 from math import prod
-from typing import Any, Iterable, Mapping, NamedTuple, Sequence, Tuple
+from typing import (Any, Callable, Iterable, Mapping, NamedTuple, Sequence,
+                    Tuple)
 
 from . import _abi
 from ._error import Error, Lost
@@ -31,27 +33,38 @@ class Entry(NamedTuple):
 
 
 class Client:
-    """An open run. It stays open until the process ends, because arrays and
-    tensors refer to its memory."""
+    """An open run. Arrays and tensors refer to its memory, so it stays open
+    until the next training or the end of the process."""
 
     def __init__(self, entries: Sequence[Entry], **start: Any) -> None:
-        """`start` has fields of struct ebsp_start."""
         self._lib = _abi.load_library()
         self._run = c_void_p()
+        self._lock = threading.RLock()  # because any thread may report
+        self.before_closing: list[Callable[[], object]] = []
         self._dealt = _abi.Dealt(sizeof(_abi.Dealt))
-        n = len(entries)
-        self.start = _abi.Start(
-            sizeof(_abi.Start), sizeof(_abi.Tensor),
-            (_abi.Tensor * n)(*map(Entry.to_struct, entries)), n, **start)
-        self.memory = _abi.Memory(sizeof(_abi.Memory))
         self.done = _abi.Done(sizeof(_abi.Done), sizeof(_abi.Setting))
         self.order = _abi.Order(sizeof(_abi.Order))
-        self._check(self._lib.ebsp_open(self._run, self.start, self.memory))
-        self._shared = {self.memory.push}
         self.n_answers = 0  # that the run has given
         # It stays true if a handler of a signal ends the script meanwhile.
         self.is_waiting = False
         self.can_sum_early = hasattr(self._lib, "ebsp_sum_early")
+        self.open(entries, **start)
+
+    def open(self, entries: Sequence[Entry], **start: Any) -> None:
+        """`start` has fields of struct ebsp_start. A further call needs a
+        result with RESULT_AGAIN, and frees the vectors of the one before."""
+        n, self.described = len(entries), start
+        self.start = _abi.Start(
+            sizeof(_abi.Start), sizeof(_abi.Tensor),
+            (_abi.Tensor * n)(*map(Entry.to_struct, entries)), n, **start)
+        self.memory = _abi.Memory(sizeof(_abi.Memory))
+        while self.before_closing:
+            self.before_closing.pop()()
+        with self._lock:
+            self._lib.ebsp_close(self._run)
+            self._check(self._lib.ebsp_open(self._run, self.start,
+                                            self.memory))
+        self._shared = {self.memory.push}
         # The part of a vector that each tensor takes, and its shape.
         self.layout = [(slice(at, at + prod(entry.shape)), entry.shape)
                        for at, entry in zip(self.memory.offset[:n], entries)]
@@ -103,7 +116,7 @@ class Client:
         self._shared.add(result.sum)
 
     def is_shared(self, address: int) -> bool:
-        """Tells the vectors of the run, which are never freed, from others."""
+        """Tells the vectors of the run from others."""
         return address in self._shared
 
     def sum_early(self, parts: Iterable[Part], factor: float,
@@ -143,8 +156,9 @@ class Client:
         return list(counts)
 
     def report(self, kind: int, text: str = "", samples: int = 0) -> None:
-        self._check(self._lib.ebsp_report(self._run, kind, text.encode(),
-                                          samples))
+        with self._lock:
+            self._check(self._lib.ebsp_report(self._run, kind, text.encode(),
+                                              samples))
 
     def _call_until_answered(self, name: str, answer: object) -> int:
         function = getattr(self._lib, name)

@@ -43,6 +43,9 @@ class Run(Protocol):
 
 
 _run: Run | None = None
+_client: Client | None = None
+_has_led: bool | None = None  # in the last training that has ended
+_is_in_trainer = False
 _has_told_rank = False
 
 
@@ -65,6 +68,8 @@ def leads() -> bool:
     that is worker 0, unless it is a replacement."""
     if group := getattr(_run, "group", None):
         return bool(group.leads)
+    if _has_led is not None:
+        return _has_led
     return get_rank() == 0 and os.getenv("EBSP_RESTARTS", "0") == "0"
 
 
@@ -91,13 +96,21 @@ def check_reduction(reduction: str) -> None:
 
 def connect(entries: Sequence[Entry], epochs: int | None,
             **start: Any) -> Client:
+    global _client
     if _run is not None:
         raise Error(f"process {os.getpid()} has joined already")
     if not any(entry.kind == _abi.TENSOR_TRAINED for entry in entries):
         raise Error("the model has no parameter to train")
     if epochs is not None:
         start["epochs"] = positive("epochs", epochs)
-    return Client(entries, code=digest_code(), **start)
+    if _client and has_left_training():
+        # The progress counts the samples of all trainings, so its end is not
+        # known. A module that only the lead has imported is no difference.
+        start.update(epochs=0, code=_client.start.code)
+        _client.open(entries, **start)
+    else:
+        _client = Client(entries, code=digest_code(), **start)
+    return _client
 
 
 def enter(run: Run) -> None:
@@ -106,7 +119,28 @@ def enter(run: Run) -> None:
     _run = run
     _advice.note_join()
     os.environ.pop("EBSP_HOOK", None)  # so that no child joins by itself
+    atexit.unregister(_leave)
     atexit.register(_leave, run, os.getpid())
+
+
+def leave_training(leads: bool) -> None:
+    """Until the next training the process has no run."""
+    global _run, _has_led
+    _run, _has_led = None, leads
+    atexit.unregister(_leave)
+
+
+def note_trainer(is_at_work: bool) -> None:
+    global _is_in_trainer
+    _is_in_trainer = is_at_work
+
+
+def is_in_trainer() -> bool:
+    return _is_in_trainer
+
+
+def has_left_training() -> bool:
+    return _has_led is not None
 
 
 def current() -> Run | None:
@@ -197,7 +231,9 @@ def evaluates() -> bool:
         if ebsp.evaluates():
             torch.save(model.state_dict(), "model.pt")
     """
-    return get_rank() == 0 if _run is None else _run.evaluates()
+    if _run:
+        return _run.evaluates()
+    return get_rank() == 0 if _has_led is None else _has_led
 
 
 def tell(**numbers: SupportsFloat) -> None:

@@ -16,20 +16,32 @@ from typing import Callable, Iterable, Tuple
 from . import _abi, _exit
 from ._client import Client
 from ._error import Error
+from ._libraries.names import on_undo
 from ._script import get_module, is_installed, is_users
 
 _LOOK_SECONDS = 1.5
 _LOADER = "torch.utils.data"
 
 Place = Tuple[FrameType, int]  # a frame, and its line
+_watched: tuple[int, Callable[[], bool]] | None = None
 
 
 def watch(client: Client, is_away: Callable[[], bool]) -> None:
     """Is called by the thread that trains. `is_away` says whether that has
-    left its training loop."""
+    left its training loop. The call of a later training replaces both."""
+    global _watched
+    has_begun, _watched = bool(_watched), (threading.get_ident(), is_away)
+    on_undo(_leave_loop)
+    if has_begun:
+        return
     threading.Thread(target=_look, name="ebsp", daemon=True,
-                     args=(client, threading.get_ident(), is_away)).start()
+                     args=(client,)).start()
     atexit.register(_report_error, client, os.getpid())
+
+
+def _leave_loop() -> None:
+    global _watched
+    _watched = threading.get_ident(), lambda: True
 
 
 def name_place(stack: Iterable[Place]) -> str:
@@ -61,14 +73,14 @@ def describe(frame: FrameType, is_away: bool) -> str | None:
     return f"its script {doing}, at {name_place(stack)}"
 
 
-def _look(client: Client, thread: int, is_away: Callable[[], bool]) -> None:
+def _look(client: Client) -> None:
     """Reports the place whenever the run has not answered for a while."""
     with contextlib.suppress(Error):
         while True:
             n_answers = client.n_answers
             time.sleep(_LOOK_SECONDS)
-            if client.n_answers == n_answers:
-                _report_place(client, thread, is_away())
+            if client.n_answers == n_answers and _watched:
+                _report_place(client, _watched[0], _watched[1]())
 
 
 def _report_place(client: Client, thread: int, is_away: bool) -> None:

@@ -10,16 +10,15 @@ from .loops import Parts
 
 
 def install(package: Any) -> None:
-    if not claim.is_open():
+    if not claim.may_join():
         return
     parts = Parts()
-    joined: dict[int, Any] = {}  # by the id of the script's loader
 
-    def replace(loader: Any, trains: bool) -> Any:
-        if parts.has_loader(loader) and (trains or parts.trains(loader)):
-            joined[id(loader)] = parts.join(loader)
-            accelerate.share_attributes(loader, joined[id(loader)])
-        return joined.get(id(loader), loader)
+    def replace(loader: Any, resumes: bool) -> Any:
+        chosen = parts.choose(loader, resumes)
+        if chosen is not loader:
+            accelerate.share_attributes(loader, chosen)
+        return chosen
 
     accelerate.watch_preparations(package, parts.add_model,
                                   parts.add_optimizer, parts.add_loader)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Whether this process may join by itself. Only its first training does."""
+"""Whether this process may join by itself."""
 from __future__ import annotations
 
 import os
@@ -7,7 +7,6 @@ import sys
 from typing import Callable
 
 from .. import _policy, _process
-from .._error import Error
 from . import command
 
 when_taken: list[Callable[[], None]] = []
@@ -22,14 +21,21 @@ def is_open() -> bool:
             and (_process.is_lockstep() or not command.has_lines()))
 
 
+def is_taken() -> bool:
+    """Whether a training of this process has joined. All later ones do."""
+    return _claimant == os.getpid()
+
+
+def may_join() -> bool:
+    return is_taken() or is_open()
+
+
 def take(example: str = "") -> bool:
-    """Returns whether the training that begins is the one to join. An example
+    """Returns whether the training that begins joins. An example
     has the lines with which it could join where mini-batches are dealt."""
     global _claimant
-    if _claimant == os.getpid():
-        raise Error("the command begins a second training, but a run has only "
-                    "one: start each with an `ebsp run` of its own, or choose "
-                    "one with a line; see TRAINERS in ebsp-python(7)")
+    if is_taken():
+        return True
     if not is_open():
         return False
     if not _process.is_lockstep():

@@ -11,17 +11,20 @@ from .loops import Parts
 
 
 def install(package: Any) -> None:
-    if not claim.is_open():
+    if not claim.may_join():
         return
     if finding.is_for_ddp():
         names.replace_options(package.Fabric, lightning.ONE_DEVICE)
     parts = Parts()
 
     def replace(loader: Any) -> Any:
-        if not (parts.has_loader(loader) and parts.trains(loader)):
-            return loader
-        fabric.check(package)
-        return parts.join(loader)
+        if claim.is_taken():
+            from ..torch._loaders import find_original
+            loader = find_original(loader)
+        chosen = parts.choose(loader)
+        if chosen is not loader:
+            fabric.check(package)
+        return chosen
 
     fabric.watch_setups(package, parts.add_model, parts.add_optimizer,
                         parts.add_loader)

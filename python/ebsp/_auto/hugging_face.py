@@ -15,5 +15,5 @@ def _join(trainer: Any) -> None:
 
 
 def install(module: Any) -> None:
-    if claim.is_open():
+    if claim.may_join():
         transformers.watch_trainings(module, _join)

@@ -9,14 +9,18 @@ from .._proof import finding
 from . import claim
 
 
-def _join(trainer: Any) -> None:
-    if claim.take("with_lightning.py"):
-        from ..torch._lockstep.lightning import Strategy
-        Strategy.take_over(trainer)
+def _fit(own: Any, trainer: Any, /, *args: Any, **options: Any) -> Any:
+    if not claim.take("with_lightning.py"):
+        return own(trainer, *args, **options)
+    from ..torch._lockstep.lightning import Strategy
+    Strategy.take_over(trainer)
+    result = own(trainer, *args, **options)
+    trainer.strategy.await_lead()
+    return result
 
 
 def install(package: Any) -> None:
-    if claim.is_open():
-        lightning.watch_trainings(package, _join)
+    if claim.may_join():
+        lightning.wrap_trainings(package, _fit)
         if finding.is_for_ddp():
             names.replace_options(package.Trainer, lightning.ONE_DEVICE)

@@ -6,13 +6,16 @@ is made when an iteration begins, from what the script has done until then.
 """
 from __future__ import annotations
 
+import gc
 import weakref
 from typing import Any
 
 import torch
 from torch.utils.data import SequentialSampler
 
+from .. import _process
 from .._error import Error
+from .._libraries import names
 from .._proof import finding
 from . import claim
 
@@ -23,10 +26,12 @@ class _Living:
     def __init__(self) -> None:
         self._references: list[weakref.ref[Any]] = []
 
+    def __contains__(self, x: Any) -> bool:
+        return any(x is other for other in self.get())
+
     def add(self, x: Any) -> None:
-        known = self.get()
-        if not any(x is other for other in known):
-            self._references = [weakref.ref(y) for y in (*known, x)]
+        if x not in self:
+            self._references = [weakref.ref(y) for y in (*self.get(), x)]
 
     def get(self) -> list[Any]:
         return [x for ref in self._references if (x := ref()) is not None]
@@ -48,42 +53,84 @@ class Parts:
         self._models, self._optimizers = _Living(), _Living()
         self._loaders = _Living()
         self._sets_modes = False  # a model has been seen in training mode
-        self._joined: Any = None  # keeps the loader's id from being reused
+        self._trained_on = _Living()  # loaders
+        self._first = _Living()  # the first loader since each of those
+        self._awaits_first = True
+        self._forget_training()
+
+    def _forget_training(self) -> None:
+        self._joined_models = _Living()
+        self._loader: Any = None  # the script's, which is joined now
+        self._joined: Any = None  # and what takes its place
 
     def add_model(self, model: Any) -> None:
         self._models.add(model)
         self._sets_modes |= model.training
 
     def add_optimizer(self, optimizer: Any) -> None:
-        self._optimizers.add(optimizer)
+        if not _process.is_in_trainer():  # which may use accelerate
+            self._optimizers.add(optimizer)
 
     def add_loader(self, loader: Any) -> None:
         self._loaders.add(loader)
+        if self._awaits_first:
+            self._first.add(loader)
+        self._awaits_first = False
 
-    def has_loader(self, loader: Any) -> bool:
-        """Whether this loader could be joined now."""
-        return (claim.is_open() and bool(self._list_trained())
-                and any(loader is x for x in self._loaders.get()))
+    def choose(self, loader: Any, resumes: bool = False) -> Any:
+        """An iteration begins. Returns the loader to loop over. A new model
+        begins a new training, and a new loader alone goes on with the old."""
+        if _process.is_in_trainer() or not (
+                claim.may_join() and loader in self._loaders
+                and self._list_trained()):
+            return loader
+        if any(x not in self._joined_models for x in self._list_trained()):
+            if resumes or self._trains(loader, loader in self._first):
+                self._join(loader)
+        elif loader is not self._loader and self._trains(loader, False):
+            self._change_loader(loader)
+        return self._joined if loader is self._loader else loader
 
-    def trains(self, loader: Any) -> bool:
+    def _trains(self, loader: Any, is_first: bool) -> bool:
         """Whether the iteration that begins looks like a training. A
         pretrained model comes in evaluation mode, and may be trained so."""
         if not torch.is_grad_enabled():
             return False
+        if loader in self._trained_on:
+            return True
         if any(model.training for model in self._list_trained()):
-            return _shuffles(loader) or loader is self._loaders.get()[0]
+            return _shuffles(loader) or is_first
         return _shuffles(loader) and not self._sets_modes
 
-    def join(self, loader: Any) -> Any:
-        """Returns the loader to loop over."""
+    def _join(self, loader: Any) -> None:
         claim.take()
+        from .._lockstep.trainings import end_previous
         from ..torch import _lockstep, _proof
-        self._joined, models = loader, self._list_trained()
+        end_previous()
+        if _process.has_left_training():  # so all workers have the same models
+            gc.collect()
+        models = self._list_trained()
         parts = (models[0] if len(models) == 1 else models,
                  self._optimizers.get(), loader)
-        if finding.is_asked():
-            return _proof.join(*parts, "mean")
-        return _lockstep.start(*parts, None, (), "mean")[1]
+        self._take(loader, _proof.join(*parts, "mean") if finding.is_asked()
+                   else _lockstep.start(*parts, None, (), "mean")[1])
+        for model in models:
+            self._joined_models.add(model)
+        with names.for_training():
+            names.on_undo(self._forget_training)
+
+    def _change_loader(self, loader: Any) -> None:
+        """One that is begun inside the joined loop stays whole."""
+        from ..torch._lockstep import TorchRun
+        run = _process.current()
+        if (isinstance(run, TorchRun) and not run.epochs.is_inside
+                and run.can_take(loader)):
+            self._take(loader, run.take_loader(loader))
+
+    def _take(self, loader: Any, joined: Any) -> None:
+        self._loader, self._joined = loader, joined
+        self._trained_on.add(loader)
+        self._awaits_first = True
 
     def refuse_pass(self) -> None:
         """Every worker would train alone, and the run would fail only when

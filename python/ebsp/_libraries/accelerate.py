@@ -57,12 +57,13 @@ def adapt(run: Run, optimizers: list[Any], loader: Any) -> None:
     for opt in filter(_is_prepared, optimizers):
         opt.__setstate__({})  # looks up `step` again, which is watched now
     wrap(accelerator, "no_sync", lambda own, self, model: run.no_sync())
-    state.is_main_process = state.is_local_main_process = property(
-        lambda self: run.evaluates())
+    for name in "is_main_process", "is_local_main_process":
+        names.assign(state, name, property(lambda self: run.evaluates()))
     wrap(state, "on_main_process",
          lambda own, self, function: _in_lead(run, function))
-    accelerator.save_state = _in_lead(run, accelerator.save_state)
-    accelerator.save_model = _in_lead(run, accelerator.save_model)
+    for name in "save_state", "save_model":
+        names.assign(accelerator, name,
+                     _in_lead(run, getattr(accelerator, name)))
 
 
 def watch_preparations(package: Any, on_model: Callable[[Any], None],
@@ -142,6 +143,20 @@ def rewrap(loader: Any, joined: Any, count_skipped: Callable[[], int],
             yield from type(loader).__iter__(self)
 
     return wrap_like(loader, joined, __iter__=iterate)
+
+
+def unjoin(loader: Any, find_original: Callable[[Any], Any]) -> Any:
+    """Takes the loader of an earlier training out of a prepared one, and keeps
+    its count of epochs."""
+    inner = unwrap(loader)
+    if inner is loader:
+        return find_original(loader)
+    if find_original(inner) is inner:
+        return loader
+    kind = next(x for x in type(loader).__mro__ if x.__module__ != __name__)
+    plain: Any = object.__new__(kind)
+    vars(plain).update(vars(loader), base_dataloader=find_original(inner))
+    return plain
 
 
 def _catch_up(loader: Any, count_skipped: Callable[[], int]) -> None:

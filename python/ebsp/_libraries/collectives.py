@@ -12,7 +12,7 @@ from .._error import PACKAGE
 from .._lockstep.run import LockstepRun
 from ..torch._lockstep.gathers import Gathers
 from ..torch._lockstep.per_share import Rank, RankOfRole, Workers
-from .names import precede, wrap
+from .names import assign, precede, wrap
 from .pytorch import uncompiled
 
 _Function = Callable[..., Any]
@@ -52,7 +52,7 @@ def _replace_number(kind: Any, name: str, make: Callable[[int], int]) -> None:
     def get(self: Any) -> Any:
         return own(self) if _is_called_by_library() else make(own(self))
 
-    setattr(kind, name, property(get))
+    assign(kind, name, property(get))
 
 
 def _replace_rank(gathers: Gathers, kind: Any, name: str) -> None:
@@ -109,9 +109,7 @@ def watch_calls(listener: Callable[[], None]) -> None:
 
 # ---- accelerate ----
 
-def replace_in_accelerate(gathers: Gathers, run: LockstepRun,
-                          loader: Any) -> None:
-    """`loader` is the joined one."""
+def replace_in_accelerate(gathers: Gathers, run: LockstepRun) -> None:
     accelerate = sys.modules["accelerate"]
     kind = accelerate.Accelerator
 
@@ -153,21 +151,21 @@ def replace_in_accelerate(gathers: Gathers, run: LockstepRun,
     _replace_rank(gathers, kind, "process_index")
     _replace_workers(gathers, kind, "num_processes")
     state = accelerate.state.GradientState()
-    gathers.collectives.extend(lambda: state.active_dataloader is loader
+    gathers.collectives.extend(lambda: run.has_joined(state.active_dataloader)
                                and state.end_of_dataloader)
 
 
 def _replace_everywhere(gathers: Gathers, home: Any,
                         functions: dict[str, _Function]) -> None:
     """Other modules have imported these functions by name already."""
-    users = [vars(module) for name, module in list(sys.modules.items())
+    users = [module for name, module in list(sys.modules.items())
              if hasattr(module, "__dict__") and not _is_library(name)]
     for name, function in functions.items():
         own = getattr(home, name)
         _replace_call(gathers, home, name, function)
-        for names in users:
-            if names.get(name) is own:
-                names[name] = getattr(home, name)
+        for module in users:
+            if vars(module).get(name) is own:
+                assign(module, name, getattr(home, name))
 
 
 # ---- Fabric and Lightning ----

@@ -73,6 +73,7 @@ def adapt(run: Run) -> None:
     for package in map(sys.modules.get, _PACKAGES):
         if kind := getattr(package, "Fabric", None):
             wrap(kind, "no_backward_sync", no_backward_sync)
-            kind.is_global_zero = property(lambda self: run.evaluates())
+            names.assign(kind, "is_global_zero",
+                         property(lambda self: run.evaluates()))
             for name in "save", "log_dict":
                 wrap(kind, name, in_lead)

@@ -90,9 +90,17 @@ def guess_package(script: dict[str, Any]) -> Any:
     return max(imported, key=lambda x: x.__name__.partition(".")[0] in used)
 
 
-def watch_trainings(package: Any, before: Callable[[Any], None]) -> None:
-    """`before` gets each Trainer whose `fit` is called."""
-    names.precede(package.Trainer, "fit", before)
+def wrap_trainings(package: Any, wrapper: _Function) -> None:
+    wrap(package.Trainer, "fit", wrapper)
+
+
+@contextlib.contextmanager
+def wrapped_tuners(trainer: Any, wrapper: _Function) -> Iterator[None]:
+    """Wraps the searches for a learning rate and for a batch size."""
+    kinds = find_package(trainer).callbacks
+    with wrapped(kinds.LearningRateFinder, "lr_find", wrapper), \
+            wrapped(kinds.BatchSizeFinder, "scale_batch_size", wrapper):
+        yield
 
 
 def change_class(strategy: Any, kind: type) -> None:

@@ -161,17 +161,72 @@ def _describe(owner: object) -> str:
             else type(owner)).__name__
 
 
+# ---- patches ----
+
+_undoings: list[Callable[[], object]] = []
+_is_for_training = False
+_ABSENT = object()
+
+
+@contextlib.contextmanager
+def for_training(holds: bool = True) -> Iterator[None]:
+    """The patches that are made in this context last until `undo`."""
+    global _is_for_training
+    before, _is_for_training = _is_for_training, holds
+    try:
+        yield
+    finally:
+        _is_for_training = before
+
+
+def on_undo(function: Callable[[], object]) -> None:
+    """Does nothing outside of `for_training`."""
+    if _is_for_training:
+        _undoings.append(function)
+
+
+def undo() -> None:
+    while _undoings:
+        _undoings.pop()()
+
+
+def assign(owner: Any, name: str, value: object) -> None:
+    """Sets an attribute. `undo` leaves it if the script has set it since."""
+    before = getattr(owner, "__dict__", {}).get(name, _ABSENT)
+
+    def restore() -> None:
+        if vars(owner).get(name) is not value:
+            return
+        if before is _ABSENT:
+            delattr(owner, name)
+        else:
+            setattr(owner, name, before)
+
+    setattr(owner, name, value)
+    on_undo(restore)
+
+
+def guard(wrapper: Callable[..., Any]) -> list[Callable[..., Any]]:
+    """Returns a list with the wrapper, in which `undo` puts one that only
+    passes the call on. The script may have kept or wrapped a patch."""
+    held = [wrapper]
+    on_undo(lambda: held.__setitem__(
+        0, lambda own, /, *args, **options: own(*args, **options)))
+    return held
+
+
 def wrap(owner: Any, name: str, wrapper: Callable[..., Any]) -> None:
     """Replaces a function of a module or class, or a method of one object. The
     wrapper gets the old one before its arguments, and need not know them all.
     """
-    own, wrapper = getattr(owner, name), signatures.pass_on_unknown(wrapper)
+    own = getattr(owner, name)
+    held = guard(signatures.pass_on_unknown(wrapper))
 
     @functools.wraps(own)
     def call(*args: Any, **options: Any) -> Any:
-        return wrapper(own, *args, **options)
+        return held[0](own, *args, **options)
 
-    setattr(owner, name, call)
+    assign(owner, name, call)
 
 
 def precede(kind: type, name: str, before: Callable[[Any], None]) -> None:

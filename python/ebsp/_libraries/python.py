@@ -8,10 +8,17 @@ import functools
 import gc
 import io
 import sys
-from typing import Any, Callable, Container, NoReturn
+import weakref
+from typing import Any, Callable, Iterable, NoReturn, Tuple
+
+from .names import assign, on_undo
+
+_Listener = Callable[[str, Tuple[Any, ...]], None]
 
 # With more classes, a search for their referrers is slower than a plain one.
 _FEW_CLASSES = 32
+_FINALIZERS, _CHILDREN = "_exitfunc", "_run_finalizers"
+_listeners: dict[str, list[_Listener]] = {}  # by event
 
 
 def find_objects(is_wanted: Callable[[type], bool]) -> list[Any]:
@@ -33,23 +40,35 @@ def find_instances(base: type) -> list[Any]:
     return [x for x in gc.get_referrers(*kinds) if type(x) in kinds]
 
 
-def watch_events(names: Container[str],
-                 listener: Callable[[str, tuple[Any, ...]], None]) -> None:
-    """The listener gets these events of sys.audit until the process ends, such
-    as the opening of a file."""
-    # Each hash of a tensor is an event, too, and Python calls a hook that is a
-    # function three times as fast as one that is a method.
-    def hook(event: str, args: tuple[Any, ...]) -> None:
-        if event in names:
+def remove_temporary_files() -> None:
+    """Does that part of Python's exit which runs no code of the script."""
+    for owner, name in ((weakref.finalize, _FINALIZERS),
+                        (sys.modules.get("multiprocessing.util"), _CHILDREN)):
+        getattr(owner, name, lambda: None)()
+
+
+# Each hash of a tensor is an event, too, and Python calls a hook that is a
+# function three times as fast as one that is a method.
+def _hook(event: str, args: tuple[Any, ...]) -> None:
+    if event in _listeners:
+        for listener in _listeners[event]:
             listener(event, args)
 
-    sys.addaudithook(hook)
+
+def watch_events(events: Iterable[str], listener: _Listener) -> None:
+    """The listener gets these events of sys.audit, such as the opening of a
+    file. Python cannot remove a hook, so all listeners share one."""
+    if not _listeners:
+        sys.addaudithook(_hook)
+    for event in events:
+        _listeners.setdefault(event, []).append(listener)
+        on_undo(functools.partial(_listeners[event].remove, listener))
 
 
 def wrap_open(wrapper: Callable[..., Any]) -> None:
     """The wrapper gets `open` before its arguments."""
     for module in builtins, io:
-        setattr(module, "open", functools.update_wrapper(
+        assign(module, "open", functools.update_wrapper(
             functools.partial(wrapper, module.open), module.open))
 
 

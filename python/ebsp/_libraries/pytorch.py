@@ -187,7 +187,8 @@ def wrap_backward(wrapper: _Function) -> None:
     """Tensor.backward and reentrant checkpoints both call this function. Hooks
     on parameters could not tell the end of the one from that of the other."""
     wrap(torch.autograd, "backward", wrapper)
-    torch.autograd.backward = uncompiled(torch.autograd.backward)
+    names.assign(torch.autograd, "backward",
+                 uncompiled(torch.autograd.backward))
 
 
 def watch_clipping(before: Callable[[], None]) -> None:
@@ -212,7 +213,7 @@ def replace_sync_batch_norm(normalize: _Function) -> None:
         plain = nn.modules.batchnorm._BatchNorm.forward
         return plain(module, x) if y is None else y
 
-    setattr(nn.SyncBatchNorm, "forward", uncompiled(forward))
+    names.assign(nn.SyncBatchNorm, "forward", uncompiled(forward))
 
 
 def get_reduction(node: Any) -> str | None:
@@ -228,20 +229,20 @@ def is_sink(node: Any) -> bool:
 
 def wrap_save(wrapper: _Function) -> None:
     wrap(torch, "save", wrapper)
-    torch.serialization.save = torch.save
+    names.assign(torch.serialization, "save", torch.save)
 
 
 # ---- optimizers ----
 
 def _wrap_step(opt: Any, wrapper: _Function) -> None:
-    own = opt.step
+    own, held = opt.step, names.guard(wrapper)
 
     # GradScaler reads the signature, and schedulers look for their marks.
     @functools.wraps(getattr(own, "__func__", own))
     def step(_: Optimizer, *args: Any, **options: Any) -> Any:
-        return wrapper(own, *args, **options)
+        return held[0](own, *args, **options)
 
-    opt.step = MethodType(step, opt)
+    names.assign(opt, "step", MethodType(step, opt))
 
 
 def _call_before_update(function: Callable[[], None], args: tuple[Any, ...],
@@ -286,7 +287,8 @@ def _hook_steps(opt: Any, before_update: Callable[[], None],
         rest, options = _call_before_update(before_update, args[1:], options)
         return (*args[:1], *rest), options
 
-    opt.register_step_pre_hook(uncompiled(before))
+    names.on_undo(opt.register_step_pre_hook(uncompiled(before)).remove)
+    names.on_undo(lambda: handles and handles.pop().remove())
 
 
 def watch_steps(opt: Any, before_update: Callable[[], None],
@@ -413,7 +415,7 @@ def stop_steps(opt: Optimizer) -> None:
     _wrap_step(opt, step)
 
 
-def _find_dropout_rates(module: Module) -> dict[str, float]:
+def find_dropout_rates(module: Module) -> dict[str, float]:
     """Attention and stochastic depth have rates of their own."""
     kind = type(module).__name__
     is_layer = "Drop" in kind or "Stochastic" in kind
@@ -424,7 +426,7 @@ def _find_dropout_rates(module: Module) -> dict[str, float]:
 
 
 def has_dropout(whole: Module) -> bool:
-    return any(x.training and any(_find_dropout_rates(x).values())
+    return any(x.training and any(find_dropout_rates(x).values())
                for x in whole.modules())
 
 
@@ -525,7 +527,7 @@ def holding_noise(whole: Module, on_noise: Callable[[Hashable, Tensor], None]
             changes.append(_replacing(functional, name, attend))
     for module in whole.modules():
         changes += [_setting(module, name, 0.0)
-                    for name in _find_dropout_rates(module)]
+                    for name in find_dropout_rates(module)]
         changes += [_setting(x, "n_power_iterations", 0)
                     for x in (module, *module._forward_pre_hooks.values())
                     if hasattr(x, "n_power_iterations")]

@@ -21,7 +21,7 @@ _REPLACED = ("_init_training_state", "_prepare_for_training", "_run_epoch",
              "_load_rng_state", "_finalize_training", "get_batch_samples",
              "training_step", "log", "_save_checkpoint",
              "_maybe_log_save_evaluate", "is_world_process_zero",
-             "is_local_process_zero")
+             "is_local_process_zero", "_inner_training_loop")
 # These attributes go into the record for newcomers.
 _OF_STATE = ("epoch", "global_step", "num_input_tokens_seen", "total_flos",
              "log_history", "best_metric", "best_global_step")
@@ -36,7 +36,7 @@ def list_names(trainer: Any) -> list[Names]:
                 "_run_epoch(epoch=, steps_in_epoch=, resume_from_checkpoint=, "
                 "epochs_trained=, steps_trained_in_current_epoch=, ...) "
                 "callback_handler.on_epoch_begin(args, state, control) "
-                "_finalize_training(...)"),
+                "_finalize_training(...) _inner_training_loop(...)"),
         present(trainer,
                 "get_batch_samples(epoch_iterator, num_batches, device) "
                 "_get_num_items_in_batch(batch_samples, device) "

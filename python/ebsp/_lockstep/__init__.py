@@ -6,8 +6,9 @@ A run is made of parts. Each uses only those below it in this list, and only a
 part itself writes its attributes.
 
     arrays.py      a model of NumPy arrays
+    trainings.py   from one training of a script to its next
     run.py         builds the parts, and has the functions that a script calls
-    ending.py      the end of the process
+    ending.py      the end of a training, and of the process
     failure.py     refusals, and failures over the lead's files
     following.py   how the other workers keep out of the lead's files
     sinks.py       open files whose output is dropped
@@ -43,6 +44,7 @@ part itself writes its attributes.
     epochs.py      where the run is, and which epochs a newcomer skips
     passes.py      a backward pass, and those that an exchange stands for
     stopwatch.py   the times that a step reports
+    choices.py     workers that have chosen another training than the lead
     group.py       the collective calls
     cuts.py        who computes which samples
 

@@ -14,12 +14,14 @@ from .._client import Client, Entry
 from .._digest import digest
 from .._error import Error
 from .._generators import Generators
+from .._libraries import names
 from .._stand_in import StandIn
 from .cuts import Grain
 from .datasets import Datasets
 from .feeds import Feed, NumberedFeed, StreamFeed
 from .group import Group
 from .run import LockstepRun
+from .trainings import end_previous
 
 Arrays = Mapping[str, NDArray[Any]]
 
@@ -212,6 +214,7 @@ def join(model: Arrays, whole: Any,
          unit: int, **start: Any) -> Any:
     """`whole` has the mini-batches of the script alone, or is None. If they
     are numbers, `sample` gives them for a seed and an epoch."""
+    end_previous()
     client = _process.connect(
         [Entry(name, x.shape) for name, x in model.items() if x.size], epochs,
         lockstep=1, least=unit, **start)
@@ -229,7 +232,8 @@ def join(model: Arrays, whole: Any,
     run.group.cutter.keep_together(Grain(unit))
     watch_data(run.membership.datasets)
     _process.enter(run)
-    run.begin()
+    with names.for_training():
+        run.begin()
     if not (run.loop and run.windowing):
         return None
     joined = StandIn(whole, run.loop.iterate)

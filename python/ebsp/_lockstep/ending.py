@@ -1,22 +1,26 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a worker does when its process ends."""
+"""What a worker does when a training or its process ends."""
 from __future__ import annotations
 
 import sys
-from typing import NoReturn
+from collections import Counter
+from typing import Any, NoReturn
 
 from .. import _abi
 from .._error import exit_now, is_out_of_memory
+from .._libraries import python
 from .broadcasts import Broadcasts
 from .epochs import Epochs
 from .group import Group
 from .local import LocalSteps
 from .membership import Membership
 from .passes import Passes
-from .replica import Replica
+from .replica import Replica, give_values_to_all
 
 _SKIPPED = ("this worker has come late and has skipped the epochs that were "
             "done, which are empty")
+
+_samples: Counter[str] = Counter()  # of the trainings that have ended
 
 
 class Ending:
@@ -27,6 +31,79 @@ class Ending:
         self._epochs, self._passes = epochs, passes
         self._membership, self._local = membership, local
         self._broadcasts = broadcasts
+        self._last_generators: Any = None  # when a trainer has ended
+
+    # ---- the end of a trainer's work ----
+
+    def take_lead_result(self) -> None:
+        """All get the weights and the generators that the lead has now. Only
+        the lead may have loaded its best model."""
+        group, replica = self._group, self._replica
+        self._local.average(_abi.COLLECT_LAST)
+        self._passes.stopwatch.go_away()
+        if group.is_over:  # as it is for a worker that has rested
+            state = self._membership.state or {}
+            if generators := state.get("last generators"):
+                replica.generators.load(generators)
+            return
+        self._last_generators = replica.generators.save()
+        found = group.try_gather("the end of the training", [
+            group.size > 1 and replica.fingerprint(), self._last_generators])
+        if not found or group.lead not in found:
+            return
+        replica.generators.load(found[group.lead][1])
+        if len({fingerprint for fingerprint, _ in found.values()}) > 1:
+            given = give_values_to_all(group, replica, "the final model")
+            if given.counts and not group.leads:
+                replica.read_values(given.sum)
+
+    def await_lead(self) -> None:
+        """Leaves the rest of the script to the lead. Returns if that needs
+        this worker again, or if this worker has become the lead."""
+        group = self._group
+        is_needed = not group.await_lead() and group.is_active
+        if is_needed or group.leads or group.goes_on:
+            return
+        if group.is_active:
+            self.finish()
+        python.remove_temporary_files()
+        _exit(0, "the lead runs the rest of the script")
+
+    # ---- before the run is opened again ----
+
+    def end_training(self) -> None:
+        """Returns only if the lead goes on to another training, too."""
+        group, membership = self._group, self._membership
+        if not group.is_over:
+            self._check_trained()
+            self._local.average(_abi.COLLECT_LAST)
+        if not group.is_member:
+            membership.enter()
+        if group.leads and membership.state:
+            group.judge(_abi.REPORT_UNCHECKED, "the script has gone on from "
+                        "the checkpoint of a finished training to another one")
+        self._count_samples()
+        if group.is_active:
+            membership.end({**self._broadcasts.save(),
+                            "last generators": self._last_generators},
+                           _abi.COLLECT_AGAIN)
+        self._check_goes_on()
+
+    def end_tensors(self) -> None:
+        """The training goes on with further parameters. It is in the middle
+        of a step, so there is no state to give."""
+        self._local.average()
+        while self._group.is_active:  # a new lead is asked once more
+            self._group.call(_abi.COLLECT_END, "further parameters",
+                             flags=_abi.COLLECT_AGAIN)
+        self._check_goes_on()
+
+    def _check_goes_on(self) -> None:
+        if not self._group.goes_on:
+            _exit(0, "the script ends here, because the run has ended or goes "
+                  "on without this worker")
+
+    # ---- the end of the process ----
 
     def finish(self) -> None:
         """The script has come to its end."""
@@ -87,11 +164,17 @@ class Ending:
                   "short mini-batches, use drop_last=True, because len(x) is "
                   "this worker's share")
 
+    def _count_samples(self) -> None:
+        cutter = self._group.cutter
+        _samples.update(drawn=self._epochs.run.drawn or 0,
+                        dropped=cutter.n_dropped + cutter.n_orphans)
+
     def _tell_samples(self) -> None:
         group = self._group
-        if drawn := self._epochs.run.drawn:
+        self._count_samples()
+        if drawn := _samples["drawn"]:
             group.client.tell({"drawn_samples": drawn})
-        if n := group.cutter.n_dropped + group.cutter.n_orphans:
+        if n := _samples["dropped"]:
             group.client.tell({"dropped_samples": n})
             group.client.report(_abi.REPORT_UNTRAINED, samples=n)
             group.differ("samples were left out", f"{n} samples that lost "

@@ -10,7 +10,7 @@ from typing import Any, Callable, Mapping, NamedTuple, NoReturn, Sequence
 
 from .. import _abi, _advice, _process, _tree
 from .._client import TIMEOUT_MS, Client
-from .._error import Error
+from .._error import Error, exit_now
 from .cuts import Cutter, Shares
 
 
@@ -96,6 +96,7 @@ class Group:
 
         self.is_member = False
         self.is_over = False
+        self.goes_on = False  # only a training is over, and another follows
         self.is_remote = False  # tensors go over a connection
         # Some member has a bus or a connection that can move its gradients
         # while it computes. Each comparison of the models finds that out anew.
@@ -319,6 +320,13 @@ class Group:
             self._findings.add((kind, reason))
             self.client.report(kind, reason)
 
+    def withdraw(self, difference: str) -> NoReturn:
+        """This worker has chosen another training than the lead. The run says
+        so, and ends its process."""
+        self.client.report(_abi.REPORT_OTHER_CHOICE, difference)
+        self.call(_abi.COLLECT_END, "its end")
+        exit_now(0, f"ebsp: this worker leaves the run: {difference}")
+
     def fail(self, text: str) -> NoReturn:
         """Raises an error that ends the run, because it would recur."""
         self._has_failed = True
@@ -330,6 +338,7 @@ class Group:
         flags, stride = r.flags, r.member_stride
         members = _read_members(r.member[:r.n_members * stride], stride)
         self.is_over = bool(flags & _abi.RESULT_OVER)
+        self.goes_on = bool(flags & _abi.RESULT_AGAIN)
         self.is_remote = bool(flags & _abi.RESULT_REMOTE)
         self._was_astray = bool(flags & _abi.RESULT_ASTRAY)
         if flags & _abi.RESULT_OUT:

@@ -138,6 +138,12 @@ class LocalSteps:
         if self.is_on and self._group.size > 1:
             self._mean.begin()
 
+    def follow_tensors(self) -> None:
+        """Other tensors travel from now on, and the models are equal."""
+        self._mean = Mean(self._group.client, self._replica)
+        self._fingerprint = None
+        self._keep_base()
+
     # ---- steps during the exchange ----
 
     def _may_overlap(self) -> bool:

@@ -79,6 +79,7 @@ class Loop:
         self._is_entered_late = False  # this iteration, after its start
         self._has_asked_position = False
         self._has_trainer = False
+        self.is_closed = False  # the script has begun another training
         self._n_late = 0  # iterations since the run has ended
 
     @property
@@ -103,6 +104,8 @@ class Loop:
                 skip: int = 0) -> Iterator[Any]:
         """Begins an iteration. `whole` has what the loop gets alone, and it
         leaves out `skip` mini-batches."""
+        if self.is_closed:
+            return iter(whole)
         epochs, passes = self._epochs, self._passes
         self._local.begin_iteration()
         self.end_iteration(is_late=True)
@@ -176,6 +179,11 @@ class Loop:
                                  else None)
         if told and None not in told.values():
             self._datasets.end_iteration(told)
+
+    def close(self) -> None:
+        """From now on the loader gives what it gives alone."""
+        self.end_iteration()
+        self.is_closed = True
 
     def _has_passed(self) -> bool:
         """Whether the run has made a backward pass in this iteration."""

@@ -9,6 +9,7 @@ from typing import Any, Callable, NoReturn
 from .. import _abi, _tree
 from .._digest import digest
 from .._error import Error, exit_now
+from .choices import Choices, compare
 from .cuts import make_key
 from .datasets import Datasets
 from .draws import Draws
@@ -64,7 +65,7 @@ class Membership:
 
     # ---- entering ----
 
-    def enter(self, flags: int = 0) -> None:
+    def enter(self, flags: int = 0, chosen: Choices | None = None) -> None:
         """Afterwards it is a member, unless the flags allow otherwise or the
         run is over."""
         group = self._group
@@ -77,7 +78,7 @@ class Membership:
             elif result.flags & _abi.RESULT_BEHIND and result.state:
                 self._epochs.follow(read_progress(result.state))
             elif result.shares:
-                self._begin_run(result)
+                self._begin_run(result, chosen or {})
             if group.is_member or result.flags & _abi.RESULT_BEHIND:
                 break
 
@@ -140,7 +141,7 @@ class Membership:
         exit_now(1, "ebsp: the run returns to a step that this worker has "
                  "passed, so its script is started again")
 
-    def _begin_run(self, result: Result) -> None:
+    def _begin_run(self, result: Result, chosen: Choices) -> None:
         """The first members take the lead's model, as it may be unseeded."""
         if self._epochs.next > 0 or any(self._replica.steps):
             self._start_again()
@@ -150,6 +151,7 @@ class Membership:
         self._group.cutter.announce(0, result.shares)
         if self._group.size == 1:
             return
+        compare(self._group, chosen)
         client = self._group.client
         self._replica.write_values()
         constants, models = zip(*self._group.gather(
@@ -208,6 +210,16 @@ class Membership:
             self._group.differ("the script's new settings are not used, and "
                                "those of the checkpoint hold", details)
 
+    def enter_again(self) -> None:
+        """All members have opened the run anew, with further parameters. These
+        may have been drawn at random, so the models are compared soon."""
+        result = self._group.call(_abi.COLLECT_ENTER, "",
+                                  flags=_abi.COLLECT_IF_FIRST)
+        if not result.shares or result.flags & _abi.RESULT_STATE:
+            exit_now(1, "ebsp: the run has gone on without this worker")
+        self._group.cutter.announce(result.first, result.shares)
+        self._drift.check_soon()
+
     # ---- between two steps ----
 
     def between_steps(self, begins_iteration: bool) -> None:
@@ -250,13 +262,14 @@ class Membership:
         if self.is_live and not group.leads and group.cutter.is_idle():
             self.enter(flags)
 
-    def end(self, entries: dict[str, Any]) -> bool:
+    def end(self, entries: dict[str, Any], flags: int = 0) -> bool:
         """Gives the final state, with these further entries. False if the
         others go on."""
         epoch = self._epochs.next if self._passes.ahead.is_exhausted else 0
         self._close_epoch()
         give(self._group, self._replica, _abi.COLLECT_END, "its end",
-             lambda: {**self._save(), **entries, "final": True}, epoch=epoch)
+             lambda: {**self._save(), **entries, "final": True}, flags,
+             epoch=epoch)
         return self._group.is_over
 
     def give_after_refusal(self) -> None:

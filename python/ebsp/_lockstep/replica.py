@@ -87,6 +87,9 @@ def give(group: Group, replica: Replica, kind: int, what: str,
               "longer as joined" if kind == _abi.COLLECT_END
               else "no checkpoint can be taken, so a failure loses the work"
               if flags & _abi.COLLECT_ONLY_SAVES else None)
+    if flags & _abi.COLLECT_AGAIN:
+        excuse = ("a training ends without a new checkpoint, because the "
+                  "model is no longer as joined")
     while True:
         note: list[_tree.Part] = []
         present, began_ns = None, monotonic_ns()

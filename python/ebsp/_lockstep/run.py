@@ -11,6 +11,7 @@ from .._client import Client
 from .._error import Error, Lost
 from .._grouped import Grouped
 from .broadcasts import Broadcasts
+from .choices import Choices
 from .collectives import Collectives, join_rows
 from .ending import Ending
 from .epochs import Epochs
@@ -91,23 +92,41 @@ class LockstepRun:
         self._following = Following(group, epochs, passes, membership,
                                     self.files, bool(feed))
         self._failure = Failure(group, replica, membership, self._following)
-        self._ending = Ending(group, replica, epochs, passes, membership,
-                              local, self._broadcasts)
+        self.ending = Ending(group, replica, epochs, passes, membership,
+                             local, self._broadcasts)
 
-    def begin(self) -> None:
+    def begin(self, chosen: Choices | None = None) -> None:
         """A newcomer with a loader enters only when its loop needs it to, so
         that the others do not wait while it gets ready."""
-        self.membership.enter(_abi.COLLECT_IF_FIRST if self.loop else 0)
+        self.membership.enter(_abi.COLLECT_IF_FIRST if self.loop else 0,
+                              chosen)
         self.files.watch()
         if not self._replica.keep:
             self.files.keep_earlier(self.membership.is_founder)
         self._following.watch()
         _whereabouts.watch(self.group.client, self.stopwatch.is_away)
 
+    def end_training(self) -> None:
+        """The script begins another one."""
+        has_begun = (self.epochs.next or self.passes.n_begun
+                     or self.loop and self.loop.has_trainer)
+        if not (has_begun or self.membership.state or self.group.is_over):
+            self.group.fail("the script has joined already, and has not "
+                            "trained since: to train several models together, "
+                            "pass lists to one ebsp.join")
+        if self.loop:
+            self.loop.close()
+        self.totals.check()
+        self.ending.end_training()
+        self.files.claims.release()
+
     def offer_windows(self, joined: Any, read: ReadWindows) -> None:
         """`read` begins an iteration over windows of a size, or returns None
         if that iteration does not train."""
         self._joined = joined, read
+
+    def has_joined(self, loader: Any) -> bool:
+        return self._joined is not None and loader is self._joined[0]
 
     def note_division(self, place: str, is_by_samples: bool) -> None:
         """A mean of the shares' means is an estimate of the whole one."""
@@ -252,7 +271,7 @@ class LockstepRun:
             error = None
         with contextlib.suppress(Lost):
             if error is not None:
-                self._ending.explain(error)
+                self.ending.explain(error)
                 self._failure.settle(error)
                 return
             if self.group.client.is_waiting:  # no further call is possible
@@ -260,4 +279,4 @@ class LockstepRun:
             if self.loop:
                 self.loop.end_iteration()
             self.totals.check()
-            self._ending.finish()
+            self.ending.finish()

@@ -41,6 +41,11 @@ def clone(loader: Any, kind: type | None = None, **changes: object) -> Any:
     return new
 
 
+def find_original(loader: Any) -> Any:
+    """The script's own loader, if `stand_in` has made this one from it."""
+    return vars(type(loader)).get("ebsp_original", loader)
+
+
 def stand_in(loader: Any, train: Callable[[FrameType], Iterator[Any]],
              on_length: Callable[[FrameType, bool, bool], None] | None = None
              ) -> Any:
@@ -63,6 +68,8 @@ def stand_in(loader: Any, train: Callable[[FrameType], Iterator[Any]],
         return property(get)
 
     class Joined:
+        ebsp_original = loader
+
         def __iter__(self) -> Iterator[Any]:
             nonlocal has_trained
             has_trained = torch.is_grad_enabled()
@@ -83,4 +90,5 @@ def stand_in(loader: Any, train: Callable[[FrameType], Iterator[Any]],
     kind = type(loader)
     return clone(loader, type(kind.__name__, (kind,), {
         "__iter__": Joined.__iter__, "__len__": Joined.__len__,
+        "ebsp_original": loader,
         "dataset": watched("dataset"), "sampler": watched("sampler")}))

@@ -37,6 +37,13 @@ def pin(shared: Tensor, flags: int, device: torch.device) -> bool:
     return not error
 
 
+def unpin(address: int) -> None:
+    """Comes before the memory is freed, or the driver would keep its pages."""
+    cuda: Any = torch.cuda
+    cuda.synchronize()
+    cuda.cudart().cudaHostUnregister(address)
+
+
 class Direct:
     """The model reads and writes shared memory itself."""
 

@@ -2,6 +2,7 @@
 """A PyTorch script in lockstep; see ebsp._lockstep.
 
     tensors.py     which tensors of the model travel
+    choices.py     the settings that the workers compare
     forward.py     watches the first forward pass of a loop without a loader
     queue.py       how far a worker without exchanges runs ahead of its GPU
     gradients.py   the exchange at the end of a backward pass
@@ -51,20 +52,23 @@ from torch.optim import Optimizer
 
 from ... import _keep, _nested, _process
 from ..._client import Client
-from ..._libraries import accelerate, collectives, fabric, pytorch
+from ..._libraries import accelerate, collectives, fabric, names, pytorch
+from ..._lockstep.choices import Choices
 from ..._lockstep.cuts import Grain, Plan, round_up
 from ..._lockstep.passes import Pass
 from ..._lockstep.run import LockstepRun
+from ..._lockstep.trainings import end_previous
 from ..._lockstep.window import Window
 from .._generators import TorchGenerators
-from .._loaders import find_generators
-from . import batch_norm
+from .._loaders import find_generators, find_original
+from . import batch_norm, choices
 from . import loader as _loader
 from .derived import OtherLoaders
 from .divisors import Divisors
 from .forward import ForwardWatch
 from .gathers import Gathers
 from .gradients import Gradients
+from .mapped import Mapped
 from .optimizers import Optimizers, StrangerWatch
 from .replica import Replica
 from .saving import guard_saves
@@ -79,8 +83,8 @@ class TorchRun(LockstepRun):
     def __init__(self, client: Client, tensors: Tensors,
                  optimizers: list[Optimizer], loader: Any,
                  keep: Sequence[object], reduction: str) -> None:
-        memory = map_memory(client, tensors.device,
-                            lambda text: self.group.warn(text))
+        self._tensors = tensors
+        memory = self._map_memory(client)
         self.generators = generators = TorchGenerators(
             find_generators(loader), tensors.device)
         replica = Replica(tensors, memory, optimizers, generators, keep)
@@ -101,7 +105,8 @@ class TorchRun(LockstepRun):
                               replica.scalers, self.divisors, self._begin_pass)
         replica.scalers.watch()
         self.divisors.watch()
-        gradients.watch()
+        self._gradients = gradients
+        gradients.watch(self._follow_model)
         if self.windowing:
             self.windowing.combine_with(gradients.combine)
         self.gathers = Gathers(self.group, self.collectives, self.stepping,
@@ -116,6 +121,44 @@ class TorchRun(LockstepRun):
         collectives.replace_in_lightning(self.gathers, self)
         # A decorator would import the compiler together with this package.
         self._gather = pytorch.uncompiled(self._gather_any)
+
+    def _map_memory(self, client: Client) -> Mapped:
+        return map_memory(client, self._tensors.device,
+                          lambda text: self.group.warn(text))
+
+    def _follow_model(self) -> None:
+        """Opens the run anew if the script has unfrozen or added parameters.
+        """
+        if not (self.membership.is_live and self._tensors.has_grown()):
+            return
+        client = self.group.client
+        self.ending.end_tensors()
+        self._tensors.grow()
+        client.open(self._tensors.entries, **client.described)
+        memory = self._map_memory(client)
+        self._replica.take_memory(memory)
+        self._gradients.take_memory(memory)
+        self._strangers.forget()
+        self.membership.enter_again()
+        self.local.follow_tensors()
+        self.stopwatch.spoil()
+
+    def can_take(self, loader: Any) -> bool:
+        return _loader.can_follow(accelerate.unwrap(loader), self.sources,
+                                  self.group.client.start.ahead)
+
+    @names.for_training()
+    def take_loader(self, loader: Any) -> Any:
+        """The training goes on with another loader. Returns the one to loop
+        over."""
+        if not (self.loop and self.sources and self.can_take(loader)):
+            self.group.fail("the new training loader is of another kind than "
+                            "the first, or has more processes: make them "
+                            "alike, or call fit once for each")
+        given = accelerate.unjoin(loader, find_original)
+        self.loop.end_iteration()
+        self.sources.join(accelerate.unwrap(given))
+        return _join_loader(self, given)
 
     def _begin_pass(self, losses: Any) -> Pass:
         """Does all that comes before a backward pass on these losses."""
@@ -145,15 +188,20 @@ class TorchRun(LockstepRun):
         return super().share(rows)
 
 
+@names.for_training()
 def start(model: Module | Sequence[Module],
           opt: Optimizer | Sequence[Optimizer] | None, loader: Any,
           epochs: int | None, keep: Iterable[object], reduction: str,
-          grain: Grain = Grain()) -> tuple[TorchRun, Any]:
-    """Joins the run. Returns it, and the loader to loop over."""
+          grain: Grain = Grain(),
+          chosen: Choices | None = None) -> tuple[TorchRun, Any]:
+    """Joins the run for one training. Returns it, and the loader to loop over.
+    `chosen` takes the place of the settings that are compared by default."""
+    end_previous()
     pytorch.check()
     optimizers = list(map(fabric.unwrap_optimizer, as_list(opt)))
     kept = list(keep)
-    given, loader = loader, accelerate.unwrap(loader)
+    given = accelerate.unjoin(loader, find_original)
+    loader = accelerate.unwrap(given)
     _keep.save(kept)  # fails early for what cannot be kept
     tensors = Tensors(model, optimizers)
     client = _process.connect(tensors.entries, epochs, lockstep=1,
@@ -168,14 +216,15 @@ def start(model: Module | Sequence[Module],
     # another step, while all the others wait.
     if client.memory.workers > 1 and gc.isenabled():
         gc.collect()
-    run.begin()
+    run.begin(choices.read(tensors.whole, optimizers) if chosen is None
+              else chosen)
     if warning := tensors.explain_offloading():
         run.group.warn(warning)
     guard_saves(run.files, run.membership, run.local,
                 run.group.count_steps)
     joined = _join_loader(run, given)
     if "accelerate" in sys.modules:
-        collectives.replace_in_accelerate(run.gathers, run, joined)
+        collectives.replace_in_accelerate(run.gathers, run)
     return run, joined
 
 

@@ -119,12 +119,15 @@ class Buckets:
         self._crowded = crowded if self._memory.is_asynchronous else ()
         self._is_on = bool(self._crowded) or self._is_worthwhile()
         if not self._is_on:
-            while self._hooks:
-                self._hooks.popitem()[1]()
+            self.remove_hooks()
         elif len(self._hooks) < len(self._parameters):
             for i, parameter in enumerate(self._parameters):
                 if i not in self._hooks and parameter.requires_grad:
                     self._hooks[i] = self._hook(i, parameter)
+
+    def remove_hooks(self) -> None:
+        while self._hooks:
+            self._hooks.popitem()[1]()
 
     def _is_worthwhile(self) -> bool:
         """Without transfers buckets hide nothing, because the processors that

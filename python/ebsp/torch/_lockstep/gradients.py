@@ -15,7 +15,7 @@ from typing import Any, Callable
 import torch
 from torch import Tensor
 
-from ..._error import Error
+from ..._libraries.names import on_undo
 from ..._libraries.pytorch import get_version, measure_all, wrap_backward
 from ..._lockstep.group import Group, Result
 from ..._lockstep.passes import Pass
@@ -64,8 +64,17 @@ class Gradients:
         self._given: int | None = None  # see were_edited
         self.n_exchanges = 0
 
-    def watch(self) -> None:
+    def watch(self, follow_model: Callable[[], None]) -> None:
+        """`follow_model` is called before new gradients are looked for."""
+        self._follow_model = follow_model
         wrap_backward(self._backward)
+        on_undo(lambda: self._buckets.remove_hooks())
+
+    def take_memory(self, memory: Mapped) -> None:
+        """The tensors have grown, and the run has new vectors for them."""
+        self._buckets.remove_hooks()
+        self._buckets = Buckets(self._group, self._tensors, memory)
+        self._memory = memory
 
     def find_unexchanged(self) -> set[Tensor]:
         return {self._parameters[i] for i in self._new
@@ -89,10 +98,7 @@ class Gradients:
         if self._running or not self._steps.takes_part():
             own(*args, **options)
             return
-        try:
-            self._tensors.check_step()
-        except Error as error:
-            self._group.fail(str(error))
+        self._follow_model()
         losses = args[0] if args else options.get("tensors")
         coming = self._begin_pass(losses)
         keeps = self._steps.keeps_gradients()
@@ -139,6 +145,7 @@ class Gradients:
     def combine(self) -> None:
         """Exchanges at the end of a window, also without any pass. All older
         gradients are set aside, so that Result.factor spares them."""
+        self._follow_model()
         keeps = self._steps.keeps_gradients()
         self._set_aside(_NO_PASS, keeps)
         (self._keep if keeps else self._exchange)()

@@ -4,18 +4,25 @@ from __future__ import annotations
 
 import contextlib
 import os
+import weakref
 from typing import Any, Iterator, NoReturn
 
 from ... import _process
-from ..._error import Error
-from ..._libraries import (pytorch, sentence_transformers, signatures,
+from ..._error import PACKAGE, Error
+from ..._libraries import (names, pytorch, sentence_transformers, signatures,
                            transformers, transformers4, trl)
+from ..._lockstep import trainings
 from ..._lockstep.loop import Left, Loop
 from ..._lockstep.window import Window
 from ..._proof import finding
 from .. import _proof
-from . import TorchRun, hugging_face_evaluation, trainers
+from . import TorchRun, choices, hugging_face_evaluation, trainers
 from .hugging_face_windows import Turns
+
+_CHOSEN = ("learning_rate num_train_epochs max_steps lr_scheduler_type "
+           "warmup_steps weight_decay gradient_accumulation_steps "
+           "max_grad_norm label_smoothing_factor")
+_joined: weakref.WeakSet[Any] = weakref.WeakSet()  # Trainers
 
 
 class _Methods:
@@ -28,6 +35,25 @@ class _Methods:
 
     def __init__(self, trainer: Any) -> None:
         self._trainer = trainer
+
+    # ---- the start ----
+
+    def inner_training_loop(self, own: Any, /, *args: Any,
+                            **options: Any) -> Any:
+        """Each call is one training."""
+        with trainings.of_trainer():
+            self._reset()
+            output = own(*args, **options)
+        self._take_lead_result()
+        if PACKAGE != "ebsp":
+            trainings.await_lead()
+        state = self._trainer.state
+        state.best_model_checkpoint = self._find_best_checkpoint()
+        state.is_world_process_zero = self._run.group.leads
+        return output
+
+    def _reset(self) -> None:
+        trainer = self._trainer
         self._record = trainers.Record(self._describe)
         self._epoch = 0  # that is under way, or begins next
         self._n_done = 0  # mini-batches to skip, which a checkpoint has
@@ -37,14 +63,13 @@ class _Methods:
         self._n_batches = 0  # of an epoch
         self._windows: Iterator[Window] | None = None  # of this epoch
 
-    # ---- the start ----
-
     def init_training_state(self, own: Any, *args: Any,
                             **options: Any) -> tuple[int, int]:
         """The run may be in an earlier epoch than the Trainer's checkpoint, so
         the Trainer's loop begins at 0, and run_epoch skips what is done."""
         self._epoch, self._n_done = own(*args, **options)
-        transformers.hold_back_epoch_begin(self._trainer)
+        with names.for_training():
+            transformers.hold_back_epoch_begin(self._trainer)
         return 0, 0
 
     def prepare_for_training(self, own: Any, *args: Any,
@@ -53,8 +78,15 @@ class _Methods:
         model, loader = own(*args, **options)
         if finding.is_asked():
             self._prove(model, loader)
+        return model, self._join(model, loader)
+
+    @names.for_training()
+    def _join(self, model: Any, loader: Any) -> Any:
+        trainer = self._trainer
+        chosen = {**choices.read_attributes(trainer.args, _CHOSEN),
+                  **choices.read(model, [trainer.optimizer])}
         self._run, self._loop, loader = trainers.join(
-            model, trainer.optimizer, loader, self._record,
+            model, trainer.optimizer, loader, self._record, chosen,
             trl.find_grain(trainer))
         sentence_transformers.gather_in_losses(trainer, self._run.gathers)
         self._run.verdict.watch_objects(
@@ -62,7 +94,7 @@ class _Methods:
         self._turns = Turns(trainer, self._run)
         hugging_face_evaluation.leave_to_one(trainer, self._run.evaluation)
         self._follow_lead()
-        return model, loader
+        return loader
 
     def _prove(self, model: Any, loader: Any) -> NoReturn:
         """Makes only the Trainer's backward passes, so that no callback logs
@@ -162,14 +194,25 @@ class _Methods:
         """Only the worker that leads now loads the best checkpoint."""
         self._record.freeze()
         self._follow_lead()
+        self._trainer.state.best_model_checkpoint = (
+            self._find_best_checkpoint() if self._run.group.leads else None)
+        return own(*args, **options)
+
+    def _find_best_checkpoint(self) -> Any:
+        """Another worker may have been the lead that has written it."""
         trainer, state = self._trainer, self._trainer.state
         best = os.path.join(trainer.args.output_dir,
                             f"checkpoint-{state.best_global_step}")
-        if not self._run.group.leads:
-            state.best_model_checkpoint = None
-        elif os.path.isdir(best):
-            state.best_model_checkpoint = best
-        return own(*args, **options)
+        if os.path.isdir(best) and not state.is_hyper_param_search:
+            return best
+        return state.best_model_checkpoint
+
+    def _take_lead_result(self) -> None:
+        group, lead = self._run.group, self._run.group.lead
+        self._run.ending.take_lead_result()
+        if group.lead != lead and self._trainer.args.load_best_model_at_end:
+            group.differ("the lead was lost while it loaded the best model",
+                         "take that model from the Trainer's checkpoints")
 
     # ---- steps ----
 
@@ -233,6 +276,8 @@ class _Methods:
 
 
 def join(trainer: Any) -> None:
+    if trainer in _joined:
+        return
     trainers.check_policy("ebsp.transformers.join")
     pytorch.check()
     if transformers4.is_needed(trainer):
@@ -241,6 +286,7 @@ def join(trainer: Any) -> None:
     if trainer.args.n_gpu > 1:
         raise Error(f"the Trainer would use {trainer.args.n_gpu} GPUs: start "
                     "one worker for each, and let it see only that one")
+    _joined.add(trainer)
     transformers.replace_methods(trainer, _Methods(trainer))
     transformers.stop_counting(trainer)
     transformers.keep_loader_on_resume(trainer)  # get_batch_samples skips

@@ -11,14 +11,17 @@ from typing import TYPE_CHECKING, Any, Iterator
 
 import torch
 
-from ... import _process
+from ... import _abi, _process
 from ..._error import Error
-from ..._libraries import lightning
+from ..._libraries import lightning, names
+from ..._lockstep import trainings
+from ..._lockstep.choices import Choices
 from ..._lockstep.group import Group
 from ..._lockstep.loop import Left, Loop
 from ..._proof import finding
 from .. import _proof
-from . import TorchRun, lightning_evaluation, trainers
+from .._loaders import find_original
+from . import TorchRun, choices, lightning_evaluation, trainers
 from .lightning_windows import Turns, has_windows, log_at_once
 
 # The base of a strategy is known only when one is made, because each of
@@ -29,6 +32,8 @@ else:
     _Base = object
 
 
+_CHOSEN = "max_epochs max_steps accumulate_grad_batches gradient_clip_val"
+_has_tuned = False
 _derived: dict[tuple[type, type], type] = {}
 
 
@@ -46,9 +51,9 @@ class Strategy(_Base):  # type: ignore[misc]
 
     The loader's batch size is then that of the whole run, and only one worker
     writes logs and checkpoints. A script that does not import ebsp needs no
-    such line, because its first `fit` joins by itself.
+    such line, because each `fit` joins by itself.
 
-    Caller: all workers, for one call of `fit`.
+    Caller: all workers. Each call of `fit` is one training.
     Policies: balance and auto. Under the others it raises Error.
     Without `ebsp run`: trains alone, on the first of the Trainer's devices.
 
@@ -75,6 +80,8 @@ class Strategy(_Base):  # type: ignore[misc]
     def take_over(cls, trainer: Any) -> None:
         """Turns the strategy that a Trainer has into one of this class."""
         strategy, package = trainer.strategy, lightning.find_package(trainer)
+        if isinstance(strategy, cls):
+            return
         if not isinstance(strategy, package.strategies.SingleDeviceStrategy):
             raise Error(f"the Trainer has a {type(strategy).__name__}, but a "
                         'worker has one device: give it strategy="auto" and '
@@ -85,6 +92,16 @@ class Strategy(_Base):  # type: ignore[misc]
 
     def prepare_lockstep(self, devices: list[torch.device]) -> None:
         self.parallel_devices = devices
+        self._unnumbered: list[Any] = []  # loggers that choose their version
+        self._fit = contextlib.ExitStack()  # is open during `fit`
+        self._is_tuning = False
+        self._forget_training()
+        if not _process.is_alone():
+            trainers.check_policy("ebsp.lightning.Strategy")
+            self._follow_lead()
+
+    def _forget_training(self) -> None:
+        vars(self).pop("_loop", None)
         self._run: TorchRun | None = None
         self._turns: Turns | None = None
         self._record = trainers.Record(self._describe)
@@ -92,10 +109,8 @@ class Strategy(_Base):  # type: ignore[misc]
         self._loader: Any = None  # that trains
         self._joined: Any = None
         self._has_begun = self._has_ended = False
-        self._unnumbered: list[Any] = []  # loggers that choose their version
-        if not _process.is_alone():
-            trainers.check_policy("ebsp.lightning.Strategy")
-            self._follow_lead()
+        self._is_new = False  # Lightning has not yet looked at that loader
+        self._unread: Any = None  # a loader whose last iteration is
 
     @property
     def root_device(self) -> torch.device:
@@ -105,10 +120,11 @@ class Strategy(_Base):  # type: ignore[misc]
     def is_global_zero(self) -> bool:
         """Until it has joined, a replacement leaves the files to the others.
         """
-        if self._run:
-            return self._run.evaluates() or self._run.group.leads
-        return _process.is_alone() or (_process.get_rank() == 0
-                                       and os.getenv("EBSP_RESTARTS") == "0")
+        run = _process.current()
+        if isinstance(run, TorchRun):
+            return run.evaluates() or run.group.leads
+        # In a tuner each worker saves a checkpoint of its own.
+        return self._is_tuning or _process.is_alone() or _process.leads()
 
     def _follow_lead(self) -> None:
         """The loggers of a worker that takes over begin a new version, or they
@@ -132,20 +148,46 @@ class Strategy(_Base):  # type: ignore[misc]
             lightning.check(trainer)
             self._unnumbered += lightning.find_unnumbered_loggers(trainer)
             lightning.wrap_prepare_data(trainer, _prepare_in_turn)
+            if trainer.state.fn == "fit":
+                self._fit.enter_context(trainings.of_trainer())
+                self._fit.enter_context(
+                    lightning.wrapped_tuners(trainer, self._tune))
+                self._forget_training()
+
+    def teardown(self) -> None:
+        self._fit.close()
+        super().teardown()
+
+    def _tune(self, own: Any, *args: Any, **options: Any) -> Any:
+        """A tuner takes its steps back, so each worker runs it alone. The run
+        then has one training less, and can still be resumed."""
+        global _has_tuned
+        if self._run:
+            raise Error("a tuner begins inside a training: run it before fit")
+        self._is_tuning = _has_tuned = True
+        try:
+            return own(*args, **options)
+        finally:
+            self._is_tuning = False
 
     def process_dataloader(self, dataloader: Any) -> Any:
         """Lightning may ask before it has the optimizers, so the run is joined
         only when the training begins or the first mini-batch is read."""
         if _process.is_alone() or not self.lightning_module.trainer.training:
             return dataloader
-        if self._loader is not None:
-            raise Error("ebsp cuts one training loader, in one call of fit: "
-                        "do not combine or reload loaders")
-        self._loader, read = dataloader, self._read
+        if self._is_new:
+            raise Error("ebsp cuts one training loader at a time: combine the "
+                        "data sets instead of their loaders")
+        self._loader = dataloader = find_original(dataloader)
+        self._is_new, begin = True, self._begin_iteration
+        if self._run:
+            self._joined = self._run.take_loader(dataloader)
 
         class Joined:
+            ebsp_original = dataloader
+
             def __iter__(self) -> Iterator[Any]:
-                return read()
+                return begin()
 
             def __len__(self) -> int:
                 return len(dataloader)
@@ -162,15 +204,44 @@ class Strategy(_Base):  # type: ignore[misc]
         return lightning.count_batches(self.lightning_module.trainer,
                                        self._loader)
 
-    def _read(self) -> Iterator[Any]:
+    def _begin_iteration(self) -> Iterator[Any]:
+        """Lightning begins a new loader twice, unless it is in its first
+        epoch. Alone the first of these draws random numbers, too."""
+        loader, run = self._loader, self._run
+        if (self._unread is loader and not (run and run.membership.state)
+                and not getattr(loader, "persistent_workers", False)):
+            iter(loader)
+        self._unread, self._is_new = loader, False
+        return self._read(self._is_tuning)
+
+    def _read(self, is_from_tuner: bool) -> Iterator[Any]:
         """Lightning begins a loader without a length before its loop. A
         newcomer begins it again when it has entered."""
+        self._unread = None
+        if self._is_tuning:
+            yield from self._loader
+            return
         self._join()
         run = self._run
+        if run and is_from_tuner:
+            run.group.doubt("after a tuner among the callbacks the samples "
+                            "are shuffled as with another seed",
+                            "call Tuner(trainer) before fit instead")
         if self._has_begun or not run or _is_first_member(run):
             yield from (self._turns and self._turns.iterate(
                 self._count_batches())) or self._joined
 
+    def _read_choices(self) -> Choices:
+        """Tuners may find other rates on other devices, and the lead's holds.
+        """
+        module = self.lightning_module
+        found = {**choices.read_attributes(module.trainer, _CHOSEN),
+                 **choices.read_floats(module.hparams),
+                 **choices.read(module, self.optimizers)}
+        return {name: x for name, x in found.items() if not (
+            _has_tuned and name.startswith(("lr", "learning_rate")))}
+
+    @names.for_training()
     def _join(self) -> None:
         if self._joined is not None:
             return
@@ -187,8 +258,9 @@ class Strategy(_Base):  # type: ignore[misc]
                 finding.conclude(finding.WHOLE)
             self._joined = _proof.join(*parts, "mean", is_trainer=True)
             return
-        self._run, self._loop, self._joined = trainers.join(*parts,
-                                                            self._record)
+        self._run, self._loop, self._joined = trainers.join(
+            *parts, self._record, self._read_choices())
+        names.on_undo(self._forget_training)
         self._run.verdict.watch_objects(
             self.lightning_module.trainer.callbacks)
         self._turns = Turns(self.lightning_module, self._run,
@@ -201,8 +273,9 @@ class Strategy(_Base):  # type: ignore[misc]
         self._run.passes.ahead.set_lag(int(self._count_batches() is None),
                                        is_fixed=True)
 
+    @names.for_training()
     def on_train_start(self) -> None:
-        if self._loader is None:
+        if self._loader is None or self._is_tuning:
             return
         self._join()
         self._has_begun = True
@@ -228,6 +301,10 @@ class Strategy(_Base):  # type: ignore[misc]
         if self._loop.arrive() and self._record.taken:
             lightning.restore(trainer, self._record.taken)
             lightning.begin_epoch_again(trainer)
+            if trainer.reload_dataloaders_every_n_epochs and run.group.leads:
+                run.group.judge(_abi.REPORT_UNCHECKED, "the lead has made its "
+                                "loader anew when it went on from a "
+                                "checkpoint")
             self._follow_lead()
         if run.over() or run.membership.state and trainer.fit_loop.done:
             raise StopIteration
@@ -259,6 +336,7 @@ class Strategy(_Base):  # type: ignore[misc]
         if self._run:
             self._record.freeze()
             self._has_ended = True
+            self._run.ending.take_lead_result()
 
     def load_checkpoint(self, path: Any, *args: Any, **options: Any) -> Any:
         """Only the lead has written checkpoints, perhaps on another machine.
@@ -267,6 +345,12 @@ class Strategy(_Base):  # type: ignore[misc]
                 and not os.path.exists(path)):
             sys.exit()
         return super().load_checkpoint(path, *args, **options)
+
+    def await_lead(self) -> None:
+        """`fit` returns to a script that has no line."""
+        if self._has_ended:
+            trainings.await_lead()
+            self._follow_lead()
 
     # ---- steps ----
 

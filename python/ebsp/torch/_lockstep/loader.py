@@ -127,6 +127,13 @@ class _StreamCollator:
         return pytorch.pin_batch(batch) if self._pins else batch
 
 
+def can_follow(loader: Any, sources: Sources | None, ahead: int) -> bool:
+    """Whether it can take the place of a joined loader with these sources. The
+    run has been told how far that reads ahead."""
+    return bool(sources and _has_numbers(loader)
+                and count_ahead(loader) <= ahead)
+
+
 def make_sources(loader: Any) -> Sources | None:
     return Sources(loader) if _has_numbers(loader) else None
 
@@ -162,7 +169,7 @@ def join(loader: Any, sources: Sources | None, loop: Loop,
             on_division(place, is_of_samples)
 
     def train(caller: FrameType) -> Iterator[Any]:
-        if sources:
+        if sources and not loop.is_closed:
             sources.choose().begin()
         return loop.iterate(loader)
 

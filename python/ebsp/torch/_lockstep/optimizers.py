@@ -10,7 +10,7 @@ from torch import Tensor
 from torch.optim import LBFGS, Optimizer
 from torch.utils.hooks import unserializable_hook
 
-from ..._libraries import accelerate, fabric, pytorch
+from ..._libraries import accelerate, fabric, names, pytorch
 from ..._libraries.python import find_instances
 from ..._lockstep.group import Group
 from ..._lockstep.passes import Passes
@@ -68,8 +68,9 @@ class Optimizers:
 
     def _adopt(self, opt: Optimizer) -> None:
         """Joins an optimizer of the model that the script creates later."""
-        if all(map(self._tensors.has, list_parameters(opt))):
-            self._watch_steps(opt, self._replica.adopt(opt))
+        if self._tensors.adopt(opt):
+            with names.for_training():
+                self._watch_steps(opt, self._replica.adopt(opt))
 
     def _watch_steps(self, opt: Optimizer, index: int) -> None:
         seen = 0  # exchanges at the last step
@@ -168,6 +169,8 @@ class StrangerWatch:
     def __init__(self, group: Group, joined: Iterable[Tensor]) -> None:
         self._group, self._joined = group, joined
         self._has_searched = False
+        self._hooks: list[Any] = []
+        names.on_undo(self.forget)
 
     def search_once(self) -> None:
         """The search takes as long as a step, and all run the same script. So
@@ -189,4 +192,11 @@ class StrangerWatch:
             for param_group in vars(opt).get("param_groups", ()):
                 for tensor in param_group["params"]:
                     if tensor.requires_grad and tensor not in known:
-                        tensor.register_hook(unserializable_hook(warn))
+                        self._hooks.append(
+                            tensor.register_hook(unserializable_hook(warn)))
+
+    def forget(self) -> None:
+        """Those parameters may be joined now, or in the next training."""
+        self._has_searched = False
+        while self._hooks:
+            self._hooks.pop().remove()

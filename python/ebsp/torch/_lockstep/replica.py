@@ -111,6 +111,10 @@ class Replica:
         self._loaded_epochs: dict[Any, int] = {}  # of each ReduceLROnPlateau
         self._searched = -float("inf")
 
+    def take_memory(self, memory: Mapped) -> None:
+        """The tensors have grown, and the run has new vectors for them."""
+        self._memory, self.n_trained = memory, len(self._tensors.trained)
+
     def adopt(self, opt: Optimizer) -> int:
         """A new optimizer takes the place of the one that has had any of its
         parameters, or else the next one. Returns its index."""

@@ -270,6 +270,10 @@ class Sources:
     which the script has derived from it."""
 
     def __init__(self, loader: Any) -> None:
+        self.join(loader)
+
+    def join(self, loader: Any) -> None:
+        """This is the joined loader from now on."""
         self._joined = self._current = Source(loader)
 
     def choose(self, derived: Any = None) -> Source:

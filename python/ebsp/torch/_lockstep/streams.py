@@ -17,7 +17,7 @@ from torch import Tensor
 
 from ..._client import Client
 from ..._libraries.pytorch import copy_all
-from .._memory import READ_ONLY, WRITABLE, pin, vector_at
+from .._memory import READ_ONLY, WRITABLE, pin, unpin, vector_at
 from .mapped import Mapped, Mark
 
 # A stage takes a 32nd of the vector, within these numbers of floats.
@@ -239,7 +239,9 @@ class Streamed(Mapped):
             return vector, True
         flags = WRITABLE if address == self._push else READ_ONLY
         is_pinned = pin(vector, flags, self._device)
-        if not is_pinned:
+        if is_pinned:
+            self._client.before_closing.append(lambda: unpin(address))
+        else:
             self._warn(
                 f"the driver of {_cuda.get_device_name(self._device)} cannot "
                 f"pin {'read-only ' * (flags == READ_ONLY)}shared memory, so "

@@ -2,6 +2,7 @@
 """The tensors that travel in lockstep, and those that belong to the state."""
 from __future__ import annotations
 
+from operator import attrgetter
 from typing import Any, Sequence
 
 import torch
@@ -11,7 +12,9 @@ from torch.optim import Optimizer
 from ..._error import Error
 from ..._libraries import pytorch
 from ..._libraries.pytorch import get_version, plain_name
-from .._table import Place, Table, as_real
+from .._table import Place, Table, as_real, list_parameters
+
+_requires_grad = attrgetter("requires_grad")
 
 
 def as_list(x: Any) -> list[Any]:
@@ -42,9 +45,6 @@ class Buffer:
 
 
 class Tensors(Table):
-    unfrozen_advice = "freeze it after ebsp.join instead of before"
-    added_advice = "make it part of the model before"
-
     def __init__(self, model: nn.Module | Sequence[nn.Module],
                  optimizers: Sequence[Optimizer]) -> None:
         whole = model if isinstance(model, nn.Module) else nn.ModuleList(model)
@@ -53,6 +53,10 @@ class Tensors(Table):
             _check_optimizer(opt)
         super().__init__(whole, optimizers)
         self.models = as_list(model)
+        self._survey_modules()
+
+    def _survey_modules(self) -> None:
+        whole = self.whole
         self.buffers = list(map(Buffer, self.places))
         # Batch normalization needs two samples.
         self.least = 1 + any(map(pytorch.is_batch_norm, whole.modules()))
@@ -66,6 +70,35 @@ class Tensors(Table):
                          "it, mind that a worker sees only one GPU, which has "
                          "to hold all that is trained")
         super()._add_parameter(name, tensor)
+
+    def adopt(self, opt: Optimizer) -> bool:
+        """Returns whether a new optimizer is one of the model as it is now."""
+        self._n_optimized = -1  # it may have as many as the one it replaces
+        now = self._read_names()
+        return all(self.has(x) or x in now for x in list_parameters(opt))
+
+    def has_grown(self) -> bool:
+        """Whether the script trains a parameter that does not travel."""
+        n_before, self._n_optimized = (self._n_optimized,
+                                       self._count_optimized())
+        return (n_before != self._n_optimized and bool(self._find_added())
+                or any(map(_requires_grad, self.frozen.values())))
+
+    def grow(self) -> None:
+        """Takes in all that is trained now. The tensors of `trained` keep
+        their numbers, also those that the model no longer has."""
+        now, known = self._read_names(), set(self.trained)
+        listed = dict.fromkeys([*self.trained, *now, *self._list_optimized()])
+        self._names = {x: now.get(x, f"parameter.{i}")
+                       for i, x in enumerate(listed)}
+        self.entries = [entry._replace(name=self._names[x])
+                        for x, entry in zip(self.trained, self.entries)]
+        self.frozen, self.places = {}, []
+        for tensor, name in self._names.items():
+            if tensor not in known and tensor.numel() > 0:
+                self._add_parameter(name, tensor)
+        self._add_buffers()
+        self._survey_modules()
 
     def explain_offloading(self) -> str | None:
         """A warning if `device_map` has found no room for some layers."""

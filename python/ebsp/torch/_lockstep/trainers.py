@@ -12,6 +12,7 @@ from ... import _policy, _process
 from ..._comparison import Cause
 from ..._error import Error
 from ..._libraries import names
+from ..._lockstep.choices import Choices
 from ..._lockstep.cuts import Grain, Plan
 from ..._lockstep.loop import Loop
 from ..._lockstep.way import Way
@@ -124,10 +125,11 @@ def check_policy(what: str) -> None:
 
 
 def join(model: Any, optimizers: Any, loader: Any, record: Record,
+         chosen: Choices,
          grain: Grain = Grain()) -> tuple[TorchRun, Loop, Any]:
     """Returns the run, its loop, and the loader to loop over."""
     run, joined = start(model, optimizers, loader, None, [record], "mean",
-                        grain)
+                        grain, chosen)
     assert run.loop
     run.loop.expect_trainer()
     for lost, reason in names.lacking.items():

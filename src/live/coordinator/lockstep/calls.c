@@ -145,7 +145,8 @@ static void
 turn_down_if_optional(struct worker_slot *w)
 {
     const struct msg_collect *lead = &get_lead(w->coordinator)->lockstep.call;
-    bool lead_ends = lead->kind == EBSP_COLLECT_END;
+    bool lead_ends =
+        lead->kind == EBSP_COLLECT_END && !lockstep_ends_training(lead);
 
     if (w->lockstep.call.kind == EBSP_COLLECT_PLAIN &&
         (w->lockstep.call.flags & EBSP_COLLECT_OPTIONAL))

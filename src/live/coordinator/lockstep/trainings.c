@@ -240,6 +240,7 @@ admit_all(struct coordinator *co)
         if (w->lockstep.call.uncut > l->from)
             l->from = w->lockstep.call.uncut;
         w->lockstep.is_member = true;
+        w->lockstep.rank.rest_end_ns = 0;
         slot_become_ready(w);
     }
     l->stage = STAGE_TRAINING;

@@ -164,6 +164,11 @@ program_compare_model(struct worker_slot *w, const struct jcur *root,
     w->program.has_same_code = m.code != 0 && m.code == known->code;
     if (r == 0)
         r = program_model_compare(&m, known, owner, err);
+    /* Samples that have differed from the start may do so on purpose. */
+    if (r == 0 && coordinator_is_past_first_training(co) &&
+        !w->program.has_other_samples &&
+        program_model_has_other_samples(&m, known))
+        r = err_set(err, ERR_CONFIG, "its samples are not those of %s", owner);
     if (r == 0 && program_model_has_other_samples(&m, known)) {
         w->program.has_other_samples = true;
         log_warn(co->c.log, "run",
