@@ -357,10 +357,7 @@ class StreamFeed:
                  stream: Iterable[Any],
                  collator: Collator | None = None) -> None:
         self._group, self._generators = group, generators
-        self._stream, self._collator = stream, collator
-        self.slicer = Slicer(
-            group, collator.survey if collator else lambda: _ROWS,
-            self._load_rows)
+        self.take_stream(stream, collator)
         self._numbers = CommonNumbers(group, generators)
         self._iteration = self._position = self.first_key = 0
         self._plan = _SINGLES
@@ -369,6 +366,14 @@ class StreamFeed:
         self._last: list[Cut] = []  # with own rows
         self._seeds: States | None = None  # at the start of the stream
         self._digest: int | None = None  # of the members' first mini-batch
+
+    def take_stream(self, stream: Iterable[Any],
+                    collator: Collator | None) -> None:
+        """The iterations from now on read this one."""
+        self._stream, self._collator = stream, collator
+        self.slicer = Slicer(
+            self._group, collator.survey if collator else lambda: _ROWS,
+            self._load_rows)
 
     def read_epoch(self) -> int:
         return 0

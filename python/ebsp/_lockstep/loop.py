@@ -76,6 +76,7 @@ class Loop:
         self._n_earlier_passes = 0  # before this iteration
         self._n_passes_at_union = 0  # see `_unite`
         self._has_stepped_last = False  # in this iteration
+        self._steps_before: list[int] = []  # likewise, of each optimizer
         self._is_entered_late = False  # this iteration, after its start
         self._has_asked_position = False
         self._has_trainer = False
@@ -135,6 +136,7 @@ class Loop:
         self._go_live()
         if not is_entry:
             self._datasets.begin_iteration()
+        self._steps_before = list(self._replica.steps)
         self._draws.part()
         self._check_own_count()
         # A newcomer may wait for this place, so it serves even if gradients of
@@ -333,12 +335,19 @@ class Loop:
         self._datasets.check_step()
         if (self._ahead.is_exhausted and not self._ahead.pending
                 and not self._has_stepped_last
-                and len(set(self._replica.steps)) == 1):
+                and self._have_all_stepped()):
             self._has_stepped_last = True
             self._feed.close()
             self._unite(compares=True)
         else:
             self._draws.part()
+
+    def _have_all_stepped(self) -> bool:
+        """An optimizer may have no part in an iteration, as that of another
+        fold has none."""
+        pairs = zip(self._replica.steps, self._steps_before)
+        return (len(set(self._replica.steps)) == 1
+                or len({now - before for now, before in pairs} - {0}) == 1)
 
     # ---- a worker that is not live ----
 

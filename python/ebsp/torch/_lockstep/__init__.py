@@ -151,13 +151,17 @@ class TorchRun(LockstepRun):
     def take_loader(self, loader: Any) -> Any:
         """The training goes on with another loader. Returns the one to loop
         over."""
-        if not (self.loop and self.sources and self.can_take(loader)):
+        if not (self.loop and self.can_take(loader)):
             self.group.fail("the new training loader is of another kind than "
                             "the first, or has more processes: make them "
                             "alike, or call fit once for each")
         given = accelerate.unjoin(loader, find_original)
         self.loop.end_iteration()
-        self.sources.join(accelerate.unwrap(given))
+        plain = accelerate.unwrap(given)
+        _loader.change(plain, self.sources, self._feed)
+        _loader.watch_data(self.membership.datasets, plain,
+                           _loader.describe(plain).get("sketch", ()))
+        self.epochs.note_new_data()
         return _join_loader(self, given)
 
     def _begin_pass(self, losses: Any) -> Pass:

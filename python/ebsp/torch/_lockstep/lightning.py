@@ -301,7 +301,8 @@ class Strategy(_Base):  # type: ignore[misc]
         if self._loop.arrive() and self._record.taken:
             lightning.restore(trainer, self._record.taken)
             lightning.begin_epoch_again(trainer)
-            if trainer.reload_dataloaders_every_n_epochs and run.group.leads:
+            if (trainer.reload_dataloaders_every_n_epochs > 1
+                    and run.group.leads):
                 run.group.judge(_abi.REPORT_UNCHECKED, "the lead has made its "
                                 "loader anew when it went on from a "
                                 "checkpoint")

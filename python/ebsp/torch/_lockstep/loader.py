@@ -130,8 +130,9 @@ class _StreamCollator:
 def can_follow(loader: Any, sources: Sources | None, ahead: int) -> bool:
     """Whether it can take the place of a joined loader with these sources. The
     run has been told how far that reads ahead."""
-    return bool(sources and _has_numbers(loader)
-                and count_ahead(loader) <= ahead)
+    if not _has_numbers(loader):
+        return not sources
+    return bool(sources) and count_ahead(loader) <= ahead
 
 
 def make_sources(loader: Any) -> Sources | None:
@@ -147,14 +148,26 @@ def make_feed(loader: Any, sources: Sources | None, generators: Generators,
                             _LISTS_AT_ONCE if is_own else 1, sources.load,
                             sources.load_one, lambda: _read_epoch(loader),
                             (sources, TorchGenerators()))
+    return StreamFeed(group, generators, *_open_stream(loader))
+
+
+def _open_stream(loader: Any) -> tuple[Any, _StreamCollator | None]:
     if not isinstance(loader, DataLoader):
-        return StreamFeed(group, generators, loader)
+        return loader, None
     if (isinstance(loader.batch_sampler, BatchSampler)
             and loader.collate_fn is not default_collate):
         collator = _StreamCollator(loader)
-        return StreamFeed(group, generators, clone_shielded(
-            loader, collate_fn=collator, pin_memory=False), collator)
-    return StreamFeed(group, generators, clone_shielded(loader))
+        return clone_shielded(loader, collate_fn=collator,
+                              pin_memory=False), collator
+    return clone_shielded(loader), None
+
+
+def change(loader: Any, sources: Sources | None, feed: Feed | None) -> None:
+    """Puts a loader that `can_follow` in the place of the joined one."""
+    if sources:
+        sources.join(loader)
+    elif isinstance(feed, StreamFeed):
+        feed.take_stream(*_open_stream(loader))
 
 
 def join(loader: Any, sources: Sources | None, loop: Loop,
