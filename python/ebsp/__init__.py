@@ -81,7 +81,8 @@ def join(model: Arrays, samples: int | Iterable[Any] | None = None,
     and under the other policies each worker needs its own. The other arguments
     are as in ebsp.torch.join.
 
-    Caller: all workers, once, as the last thing before the loop.
+    Caller: all workers, as the last thing before the loop. Under balance and
+        auto a further call begins a further training.
     Policies: all. `keep`, `reduction`, `unit` and a call without `samples` are
         for balance and auto.
     Without `ebsp run`: returns all mini-batches, and leaves the arrays as they

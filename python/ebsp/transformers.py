@@ -27,9 +27,9 @@ def join(trainer: Any) -> None:
 
     The Trainer's batch size is then that of the whole run, and only one worker
     writes logs and checkpoints. A script that does not import ebsp needs no
-    such line, because its first training joins by itself.
+    such line, because each of its trainings joins by itself.
 
-    Caller: all workers, once, before `train`.
+    Caller: all workers, once for each Trainer, before `train`.
     Policies: balance and auto. Under the others it raises Error.
     Without `ebsp run`: does nothing.
 

@@ -63,6 +63,7 @@ def hugging_face():
         train_dataset=samples(), eval_dataset=samples())
     trainer.evaluate()
     trainer.train()
+    trainer.accelerator.check_trigger()  # so that all workers go on
     logs = [log[key] for log in trainer.state.log_history for key in (
         "loss", "eval_loss", "grad_norm", "epoch", "train_loss") if key in log]
     return [*trainer.model.parameters(), torch.tensor(logs)]
@@ -96,6 +97,8 @@ def lightning(name):
                               default_root_dir=f"out-{RANK}")
     trainer.validate(module, held_out)
     trainer.fit(module, DataLoader(samples(), 8, shuffle=True), held_out)
+    fabric = sys.modules[name if name == "lightning" else "lightning_fabric"]
+    fabric.Fabric(accelerator="cpu").barrier()  # so that all workers go on
     assert len(passes) <= 5 + 2 + 2 * (5 + 5)  # with its validations
     return [*module.parameters(), trainer.callback_metrics["val_loss"],
             *module.gathered]

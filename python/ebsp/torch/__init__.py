@@ -67,7 +67,8 @@ def join(model: Module | Sequence[Module],
     `epochs` ends the run, and `schedule` names a scheduler that the loop steps
     after each step, so that it follows the steps of all workers.
 
-    Caller: all workers, once, as the last thing before the loop.
+    Caller: all workers, as the last thing before the loop. Under balance and
+        auto a further call begins a further training.
     Policies: all.
     Without `ebsp run`: returns `loader`, and changes nothing.
 

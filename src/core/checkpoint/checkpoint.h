@@ -26,11 +26,11 @@ struct checkpoint_state {
     uint64_t max_staleness, sum_staleness; /* of applied pushes */
     uint64_t max_gap;
     uint64_t failed_checkpoints;
-    uint64_t samples, steps;  /* for a program, as in struct ledger */
+    uint64_t samples, steps;    /* for a program, as in struct ledger */
     uint64_t earlier_trainings; /* that the program has left behind */
-    double best_accuracy;     /* NaN: none yet */
-    struct score peak;        /* the best evaluation; samples 0: none */
-    struct patience patience; /* best.samples 0: no evaluation yet */
+    double best_accuracy;       /* NaN: none yet */
+    struct score peak;          /* the best evaluation; samples 0: none */
+    struct patience patience;   /* best.samples 0: no evaluation yet */
     uint64_t histogram[POLICY_HOST_HISTOGRAM];
     struct verdict verdict; /* of a program, about the steps so far */
     bool cancels_weights;   /* see ledger/scaling.h */

@@ -292,7 +292,7 @@ part_with_joined(struct coordinator *co, struct worker_slot *w, const char *why,
 {
     if (coordinator_is_past_first_training(co) ||
         (co->state.phase == COORDINATOR_TRAINING &&
-        coordinator_count(co, SLOT_REMAINING) > 1)) {
+         coordinator_count(co, SLOT_REMAINING) > 1)) {
         lost_event(co, w, why, "drop");
         drop(co, w, text);
         return;
@@ -376,7 +376,8 @@ coordinator_worker_lost(struct coordinator *co, struct worker_slot *w,
         await_host(co, w, why, text);
         return;
     }
-    again = may_replace && f->on_loss == ON_LOSS_REPLACE && w->tries < f->max_restarts;
+    again = may_replace && f->on_loss == ON_LOSS_REPLACE &&
+            w->tries < f->max_restarts;
     lost_event(co, w, why, again ? "replace" : "drop");
     if (again) {
         log_warn(co->c.log, "run", "%s\nstarting it again (%u of %u)", text,

@@ -145,7 +145,7 @@ struct process {
         float values[N_FLOATS], push[N_FLOATS];
         uint64_t uncut, epoch;
         uint64_t first_step; /* of its training */
-        size_t n_final; /* floats of the push */
+        size_t n_final;      /* floats of the push */
         int64_t compute_ns;
         bool leads;
     } script;

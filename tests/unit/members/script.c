@@ -221,7 +221,7 @@ script_take(struct process *p, const struct answer *a)
     if (flags & EBSP_RESULT_AGAIN) {
         begin_next_training(p, a);
     } else if ((flags & EBSP_RESULT_OVER) ||
-        ((flags & EBSP_RESULT_OUT) && kind == EBSP_COLLECT_END)) {
+               ((flags & EBSP_RESULT_OUT) && kind == EBSP_COLLECT_END)) {
         agent_say_bye(p);
     } else if (flags & EBSP_RESULT_OUT) {
         if (a->m.n_notes > 0)

@@ -74,7 +74,6 @@ class _Methods:
 
     def prepare_for_training(self, own: Any, *args: Any,
                              **options: Any) -> Any:
-        trainer = self._trainer
         model, loader = own(*args, **options)
         if finding.is_asked():
             self._prove(model, loader)

@@ -115,8 +115,11 @@ server_link_on_have(struct server_link *p, const struct frame_head *h,
     return 0;
 }
 
-const struct sum_route server_links_sums = {
-    .open = open_route, .close = close_route, .add = add, .send = send_waiting, .flush = flush};
+const struct sum_route server_links_sums = {.open = open_route,
+                                            .close = close_route,
+                                            .add = add,
+                                            .send = send_waiting,
+                                            .flush = flush};
 
 /* ---- sums ---------------------------------------------------------------- */
 
