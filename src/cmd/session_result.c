@@ -273,7 +273,7 @@ print(const struct train *t, const char *run, const struct json_doc *doc,
     if (fs_has(run, "events.pack"))
         printf("its events.jsonl has only the latest events; `ebsp trace "
                "--events` prints all\n");
-    if (json_object_get(summary, "trainings")) /* it cannot be resumed */
+    if (json_get_number(summary, "trainings") > 1) /* it cannot be resumed */
         return;
     train_add_command(t, run, summary, &command);
     if (!command.bad && (t->data || *why)) /* a program has its own epochs */

@@ -410,7 +410,7 @@ put_traffic(json_t *v, const struct summary *s)
         PUT("gain", gain_to_json(&co->gain));
     if (sums->verdict.kind != VERDICT_NONE)
         PUT("verdict", verdict_to_json(&sums->verdict));
-    if (coordinator_is_past_first_training(co))
+    if (sums->verdict.kind != VERDICT_NONE) /* only a program has one */
         PUT("trainings", INT(co->model->earlier_trainings + 1));
     PUT("bytes_pushed", INT(sums->bytes_pushed));
     PUT("bytes_pulled", INT(sums->bytes_pulled));
