@@ -5,9 +5,11 @@ from __future__ import annotations
 import contextlib
 import random
 import sys
-from typing import Any, Iterator
+from typing import Any, Dict, Iterator
 
 from ._digest import derive_seed, digest
+
+States = Dict[str, Any]  # of Generators.save, or some of them
 
 
 def are_equal(a: Any, b: Any) -> bool:

@@ -5,9 +5,10 @@ from __future__ import annotations
 import contextlib
 import itertools
 from collections import deque
-from types import FunctionType, ModuleType
+from types import ModuleType
 from typing import Any, Iterable
 
+from ._script import list_variables
 from ._sketch import spread
 
 _MOST_OBJECTS = 128
@@ -49,7 +50,7 @@ def _look_at(x: Any) -> tuple[object, Iterable[object]]:
         return _pick_values(x), ()
     if issubclass(kind, (type, ModuleType)) or not kind.__dictoffset__:
         return id(x), ()
-    return id(x), [vars(x), _find_variables(getattr(kind, "__getitem__", x))]
+    return id(x), [vars(x), *list_variables(getattr(kind, "__getitem__", x))]
 
 
 def _pick_values(array: Any) -> str:
@@ -57,15 +58,3 @@ def _pick_values(array: Any) -> str:
     places = tuple([*itertools.islice(itertools.cycle(spread(n, _VALUES)),
                                       _VALUES)] for n in array.shape)
     return f"{array.shape} {array[places].tolist()}"
-
-
-def _find_variables(function: object) -> dict[object, object]:
-    """Those outside of a function that it uses."""
-    if not isinstance(function, FunctionType):
-        return {}
-    found: dict[object, object] = {
-        name: function.__globals__[name] for name in function.__code__.co_names
-        if name in function.__globals__}
-    for i, cell in enumerate(function.__closure__ or ()):
-        found[i] = cell.cell_contents
-    return found

@@ -10,8 +10,8 @@ import os
 import re
 import sys
 from pathlib import Path
-from types import FrameType, ModuleType
-from typing import Iterator
+from types import FrameType, FunctionType, ModuleType
+from typing import Any, Iterator, Mapping
 
 from ._digest import digest
 from ._error import PACKAGE
@@ -24,6 +24,19 @@ DIVISION = re.compile(r"/=? *len\([\w.]+\)")
 DIVISION_BY_SAMPLES = re.compile(r"/=? *len\([\w.]+\.(dataset|sampler)\)")
 # The test for worker 0 that ebsp advises before the join does not count.
 _RANK = re.compile(rb'ebsp[\w.]*\.rank\(|EBSP_RANK(?!", "0"\) == "0")')
+
+
+def list_variables(function: object,
+                   *spaces: Mapping[str, Any]) -> Iterator[Any]:
+    """The values that a function of Python names in these name spaces, among
+    its globals, or in the functions around it."""
+    if isinstance(function, FunctionType):
+        yield from (space[name] for name in function.__code__.co_names
+                    for space in (*spaces, function.__globals__)
+                    if name in space)
+        for cell in function.__closure__ or ():
+            with contextlib.suppress(ValueError):  # it may be empty
+                yield cell.cell_contents
 
 
 def get_module(frame: FrameType) -> str:

@@ -392,7 +392,8 @@ class Cutter:
         self._changes = list(state["changes"]) if has_members else []
         others = set(state.get("roomy", ())) - {self._rank}
         self._roomy = others | self._roomy & {self._rank}
-        self._barred = has_members and state.get("barred") or (set(), 0)
+        ranks, size = state.get("barred", ((), 0))
+        self._barred = set(ranks if has_members else ()), size
         ways = state.get("ways", [])
         self._ways = (list(ways) if has_members
                       else [(0, is_whole) for _, is_whole in ways[-1:]])

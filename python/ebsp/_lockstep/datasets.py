@@ -139,5 +139,6 @@ class Datasets:
         return [self._odd, self._sketch if self._epochs.run.data_vary else ()]
 
     def load(self, state: Any, has_members: bool) -> None:
-        odd, sketch = state or (set(), ())
-        self._odd, self._stored = (odd, ()) if has_members else (set(), sketch)
+        odd, sketch = state or ((), ())
+        self._odd = set(odd if has_members else ())
+        self._stored = () if has_members else sketch

@@ -2,20 +2,18 @@
 """Which random numbers a worker draws.
 
 The lead draws as the script does alone. The others draw the same numbers
-between two iterations, and numbers of their own while they train. So do workers
-that skip iterations, because they take the generators that these have left.
+between two iterations, and numbers of their own while they train. A worker
+that skips an iteration takes the generators that this has left in the lead.
 """
 from __future__ import annotations
 
-from typing import Any, Dict
+from typing import Any
 
 from .. import _process
-from .._generators import Generators, are_equal
+from .._generators import Generators, States, are_equal
 from .epochs import Epochs
 from .feeds import Feed
 from .group import Group
-
-States = Dict[str, Any]  # of Generators.save, or some of them
 
 _MOST_ENDS = 512  # each takes up to 15 kB of a state
 
@@ -103,5 +101,5 @@ class Draws:
         return [self._ends, self._last_end]
 
     def load(self, state: list[dict[int, States]] | None) -> None:
-        self._ends, self._last_end = state or ({}, {})
+        self._ends, self._last_end = state or [{}, {}]
         self._replayed = {}

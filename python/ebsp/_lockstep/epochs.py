@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import contextlib
 from dataclasses import dataclass
-from typing import Iterator
+from typing import Any, Iterator
 
 
 @dataclass
@@ -21,6 +21,14 @@ class Progress:
     drawn: int | None = None  # samples; None: an old checkpoint lacks them
     began_trained: bool = False  # the first script had loaded an optimizer
     data_vary: bool = False  # the script changes them between iterations
+
+    def save(self) -> dict[str, Any]:
+        """An older package fails on `data_vary`, so that is left out while
+        such a worker can still keep its data right."""
+        fields = dict(vars(self))
+        if not self.data_vary:
+            del fields["data_vary"]
+        return fields
 
     def is_peek(self, iteration: int) -> bool:
         return bool(self.peeks >> iteration & 1)

@@ -12,11 +12,11 @@ from typing import Any, Callable, Iterable, Iterator, Protocol
 from .. import _nested, _tree
 from .._digest import digest
 from .._error import Error
-from .._generators import Generators
+from .._generators import Generators, States
 from .collation import Collation, Slicer
 from .cuts import Cut, Plan, make_key
 from .group import Group
-from .loading import CommonNumbers, States
+from .loading import CommonNumbers
 
 # Lists that stay after their mini-batch was taken, for a newcomer to a loop
 # that reads ahead.

@@ -3,13 +3,11 @@
 from __future__ import annotations
 
 import contextlib
-from typing import Any, ContextManager, Dict
+from typing import ContextManager
 
 from .. import _abi
-from .._generators import Generators, are_equal
+from .._generators import Generators, States, are_equal
 from .group import Group
-
-States = Dict[str, Any]  # see Generators.save
 
 
 def _list_moved(before: States, after: States) -> list[str]:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import ctypes
-import dataclasses
 from typing import Any, Callable, NoReturn
 
 from .. import _abi, _tree
@@ -292,7 +291,7 @@ class Membership:
         passes, replica = self._passes, self._replica
         progress = self._epochs.describe(max(replica.steps))
         position = passes.ahead.n_computed
-        return {"progress": dataclasses.asdict(progress),
+        return {"progress": progress.save(),
                 "position": position, "lag": passes.ahead.lag,
                 "pending": [cut.source for cut in passes.ahead.pending],
                 "checks": self._drift.save(),

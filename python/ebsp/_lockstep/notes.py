@@ -54,7 +54,7 @@ class Notes:
         if not (leads or figures or scale):
             return []
         progress = self._epochs.describe(max(self._replica.steps))
-        note = [self._replica.get_rates() if leads else None, vars(progress),
+        note = [self._replica.get_rates() if leads else None, progress.save(),
                 figures, scale, self._kept.write() if leads else None]
         return [_tree.Part.of(_encode(note).encode())]
 

@@ -23,6 +23,7 @@ import torch
 from .._generators import are_equal
 from .._lockstep.collation import Collation, Misfit
 from .._lockstep.feeds import is_rows
+from .._script import list_variables
 from ._generators import TorchGenerators
 from ._layout import (Layout, as_numbers, get_shape, is_same, list_items,
                       map_items, select, walk)
@@ -41,10 +42,7 @@ STACKED = Collation(Layout().slice, is_equal=True)  # that of default_collate
 
 def _list_reached(x: Any) -> Iterator[Any]:
     if isinstance(x, FunctionType):
-        yield from map(x.__globals__.get, x.__code__.co_names)
-        for cell in x.__closure__ or ():
-            with contextlib.suppress(ValueError):  # it may be empty
-                yield cell.cell_contents
+        yield from list_variables(x)
     elif isinstance(x, MethodType):
         yield from (x.__func__, x.__self__)
     elif isinstance(x, functools.partial):

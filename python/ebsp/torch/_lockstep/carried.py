@@ -16,6 +16,7 @@ from torch import Tensor
 from torch.nn import Module
 
 from ..._libraries.pytorch import get_members
+from ..._script import list_variables
 from .changes import describe
 from .traces import is_of_script
 
@@ -23,17 +24,14 @@ _MOST_FIGURES = 1000  # a larger dictionary is taken for data
 
 
 def _list_variables(owner: object) -> Iterator[Any]:
-    """The attributes and globals that the script's methods of it name."""
+    """The attributes and variables that the script's methods of it name."""
     spaces = [getattr(owner, "__dict__", {})]
     if isinstance(owner, Module):
         spaces += get_members(owner)[1:]
     for kind in type(owner).__mro__:
         if is_of_script(kind.__module__):
             for method in filter(inspect.isfunction, vars(kind).values()):
-                if inspect.isfunction(plain := inspect.unwrap(method)):
-                    yield from (space[name] for name in plain.__code__.co_names
-                                for space in (*spaces, plain.__globals__)
-                                if name in space)
+                yield from list_variables(inspect.unwrap(method), *spaces)
 
 
 def _read(owners: Iterable[object]) -> Iterator[Any]:
