@@ -11,6 +11,7 @@ from typing import Any, Iterable
 from ._script import list_variables
 from ._sketch import spread
 
+_READERS = "__getitem__", "__iter__"
 _MOST_OBJECTS = 128
 _MOST_ATTRIBUTES = 64
 _ITEMS = 8  # of a list
@@ -50,7 +51,8 @@ def _look_at(x: Any) -> tuple[object, Iterable[object]]:
         return _pick_values(x), ()
     if issubclass(kind, (type, ModuleType)) or not kind.__dictoffset__:
         return id(x), ()
-    return id(x), [vars(x), *list_variables(getattr(kind, "__getitem__", x))]
+    readers = x, *(getattr(kind, name, None) for name in _READERS)
+    return id(x), [vars(x), *itertools.chain(*map(list_variables, readers))]
 
 
 def _pick_values(array: Any) -> str:

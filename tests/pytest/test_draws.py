@@ -11,7 +11,7 @@ from ebsp._generators import Generators
 from ebsp._glance import glance
 from ebsp._lockstep.datasets import Datasets
 from ebsp._lockstep.draws import Draws
-from ebsp._lockstep.epochs import Epochs
+from ebsp._lockstep.epochs import Epochs, Progress
 
 
 def make_lead():
@@ -94,3 +94,15 @@ def test_samples_are_read_in_each_short_epoch_only_if_they_change(
         epochs.begin()
         datasets.begin_iteration()
     assert (make.call_count, epochs.run.data_vary) == (n_sketches, step > 0)
+
+
+@pytest.mark.parametrize("data_vary", [False, True])
+def test_a_resumed_stream_that_the_script_changes_is_not_checked(data_vary):
+    group, epochs = make_lead(), Epochs()
+    epochs.follow(Progress(iteration=2, data_vary=data_vary))
+    epochs.jump()
+    epochs.begin()
+    datasets = Datasets(group, epochs)
+    datasets.load(send(datasets.save()), has_members=False)
+    datasets.admit()
+    assert group.judge.called == data_vary

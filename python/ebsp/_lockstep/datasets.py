@@ -11,7 +11,7 @@ from __future__ import annotations
 from time import monotonic
 from typing import Any, Callable, Sequence
 
-from .. import _process
+from .. import _abi, _process
 from .._glance import glance
 from .._sketch import are_alike
 from .epochs import Epochs
@@ -28,7 +28,7 @@ class Datasets:
     def __init__(self, group: Group, epochs: Epochs) -> None:
         self._group, self._epochs = group, epochs
         self._odd: set[int] = set()  # the ranks whose data differ
-        self._stored: Sketch = ()  # in the checkpoint that this worker resumes
+        self._stored: Sketch | None = None  # in the checkpoint that it resumes
         self.watch(lambda: None, None, ())
 
     def watch(self, find: Callable[[], object],
@@ -74,16 +74,23 @@ class Datasets:
 
     def admit(self) -> None:
         """All members call this when some have entered, and so do those."""
-        stored, self._stored = self._stored, ()
+        stored, self._stored = self._stored, None
         self.describe()
-        if stored and self._group.leads:
-            self._renew()
-            if not are_alike(stored, self._sketch):
-                self._group.differ(
-                    "the resumed script has other data in this epoch than it "
-                    "had before", "make each epoch's data from the original "
-                    "ones, with the epoch as the seed")
+        if stored is not None and self._epochs.run.data_vary:
+            self._check_resumed(stored)
         self._compare()
+
+    def _check_resumed(self, stored: Sketch) -> None:
+        self._renew()
+        if not any(stored) and self._epochs.current > 0:
+            self._group.judge(
+                _abi.REPORT_UNCHECKED, "the script changes its data between "
+                "epochs, and may not have repeated that when it was resumed")
+        elif self._group.leads and not are_alike(stored, self._sketch):
+            self._group.differ(
+                "the resumed script has other data in this epoch than it had "
+                "before", "make each epoch's data from the original ones, "
+                "with the epoch as the seed")
 
     def end_iteration(self, told: dict[int, Sketch]) -> None:
         """Gets what `describe` has returned in each member."""
@@ -136,9 +143,9 @@ class Datasets:
     # ---- the state ----
 
     def save(self) -> Any:
-        return [self._odd, self._sketch if self._epochs.run.data_vary else ()]
+        return [self._odd, self._sketch]
 
     def load(self, state: Any, has_members: bool) -> None:
         odd, sketch = state or ((), ())
         self._odd = set(odd if has_members else ())
-        self._stored = () if has_members else sketch
+        self._stored = None if has_members else sketch

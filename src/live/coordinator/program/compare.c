@@ -173,7 +173,7 @@ program_compare_model(struct worker_slot *w, const struct jcur *root,
         w->program.has_other_samples = true;
         log_warn(co->c.log, "run",
                  "worker %u (%s): its samples differ from those of %s: does "
-                 "the program split its data without a seed (random_split), or "
+                 "the program split its data by an unseeded generator, or "
                  "do its files or their order differ?",
                  w->rank, w->host, owner);
     }
