@@ -318,6 +318,9 @@ enum {
 /* Since 1.9.  END: only a training has ended, and the program has another one,
  * perhaps with other tensors.  See EBSP_RESULT_AGAIN. */
 #define EBSP_COLLECT_AGAIN 32768u
+/* Since 1.9.  END: the program has become the lead only behind the lines that
+ * save, so a replacement runs these on the final state. */
+#define EBSP_COLLECT_UNSAVED 524288u
 
 struct ebsp_bytes {
     const void *at;

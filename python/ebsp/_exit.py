@@ -2,6 +2,7 @@
 """Tells the functions of atexit whether the process fails, and why."""
 from __future__ import annotations
 
+import contextlib
 import sys
 
 from ._libraries import python
@@ -18,7 +19,9 @@ def _note(request: SystemExit) -> None:
 
 
 def watch() -> None:
-    python.watch_exit(_note)
+    """An interpreter that is built otherwise shows only exceptions."""
+    with contextlib.suppress(AttributeError, LookupError, TypeError):
+        python.watch_exit(_note)
 
 
 def find_failure() -> BaseException | None:

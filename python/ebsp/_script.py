@@ -23,7 +23,8 @@ LENGTH = re.compile(r"\blen\([\w.]+\)")
 DIVISION = re.compile(r"/=? *len\([\w.]+\)")
 DIVISION_BY_SAMPLES = re.compile(r"/=? *len\([\w.]+\.(dataset|sampler)\)")
 # The test for worker 0 that ebsp advises before the join does not count.
-_RANK = re.compile(rb'ebsp[\w.]*\.rank\(|EBSP_RANK(?!", "0"\) == "0")')
+_RANK = re.compile(rb'ebsp[\w.]*(\.| import .*)\brank\b|'
+                   rb'EBSP_RANK(?!", "0"\) == "0")')
 
 
 def list_variables(function: object,

@@ -77,6 +77,22 @@ print("end", me, file=log)'
     [ "$(xargs <log.txt)" = '0 0 0 end 1' ]
 }
 
+@test "a replacement runs the lines in which the lead was lost" {
+    script '' '' '' 'if ebsp.evaluates():
+    if os.environ["EBSP_RESTARTS"] == "0": os._exit(1)
+    pathlib.Path("model").write_text(str(round(w[0])))
+pathlib.Path("notes").write_text(me)'
+    trains 0
+    [ "$(<model)" = 12 ]
+}
+
+@test "a write that is dropped inside the loop names its line" {
+    script '' 'if me == "0" or epoch: open("rows", "a").write(me)' '' ''
+    trains 0
+    stderr_has 'train.py:7: several workers write the same file'
+    [ "$(<rows)" = 000000000000 ]
+}
+
 @test "a worker that lacks a file of the lead after the training is not lost" {
     script '' '' '' 'if ebsp.evaluates(): open("best-0", "w").close()
 open("best-" + me)'

@@ -88,9 +88,10 @@ def watch_exit(listener: Callable[[SystemExit], None]) -> None:
         """Up to Python 3.11 sys.exit may create no exception object."""
         raise SystemExit() if status is None else SystemExit(status)
 
+    clear_cache = ctypes.PYFUNCTYPE(None, ctypes.py_object)(
+        ("PyType_Modified", ctypes.pythonapi))
     attributes = gc.get_referents(vars(SystemExit))[0]
     code = attributes["code"]
     attributes["code"] = property(get_code, code.__set__, code.__delete__)
-    ctypes.PYFUNCTYPE(None, ctypes.py_object)(
-        ("PyType_Modified", ctypes.pythonapi))(SystemExit)
+    clear_cache(SystemExit)
     sys.exit = exit

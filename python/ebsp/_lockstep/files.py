@@ -214,6 +214,9 @@ class Files:
             return
         if self._group.leads:  # so that the others leave it alone from now on
             self.claims.claim(path, "lead")
+        self.warn_of_clash()
+
+    def warn_of_clash(self) -> None:
         stack = list(traceback.walk_stack(sys._getframe()))
         if any(is_users(frame) for frame, _ in stack):
             self._group.warn(

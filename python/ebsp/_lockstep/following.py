@@ -45,7 +45,8 @@ class Following:
         self._has_loader = has_loader
         self._is_wanted = not tells_workers_apart()
         self._temporary: set[str] = set()
-        self._folders: set[str] = set()  # a script may ask for one each epoch
+        self._seen: set[str] = set()  # what the script has wanted to change
+        self._skipped_at = -1  # the steps; see note_skipped
         self._n_answers = -1  # of the client, after the last wait
         self._lead_ends = False
         self._outputs = dict(list_outputs())
@@ -78,6 +79,10 @@ class Following:
                         and self._files.claims.is_claimed(path)):
                     divert(fd, path)
 
+    def note_skipped(self) -> None:
+        """The script leaves out lines that only the lead runs."""
+        self._skipped_at = self._group.count_steps()
+
     def await_lead(self) -> bool:
         """Lets the lead come to its next call, where this worker can wait.
         Returns whether the lead's script has come to its end."""
@@ -89,6 +94,8 @@ class Following:
         if self._n_answers != group.client.n_answers and self._can_wait():
             self._lead_ends = group.await_lead()
             self._n_answers = group.client.n_answers
+            if group.leads and self._skipped_at == group.count_steps():
+                group.note_unsaved()
         return self._lead_ends and not group.leads
 
     def _can_wait(self) -> bool:
@@ -119,12 +126,18 @@ class Following:
         if not path or self._files.has_written(path) or (
                 os.path.exists(path) and not os.path.isfile(path)):
             return False
-        # A script without a loader may be inside its loop.
-        if self._has_loader or not self._files.is_of_another(path):
+        # Without a loader, only a repetition shows where the loop is.
+        is_in_loop = (self._epochs.is_inside if self._has_loader
+                      else path in self._seen)
+        self._seen.add(path)
+        if not is_in_loop:
             self._give_way()
-        return not self._group.leads and (
+        is_left_out = not self._group.leads and (
             self._files.is_of_another(path) or os.path.exists(path)
             and not self._membership.has_current_model())
+        if is_left_out and is_in_loop:  # it may be about this worker's share
+            self._files.warn_of_clash()
+        return is_left_out
 
     def _open(self, own: Callable[..., Any], file: Any, mode: str = "r",
               *args: Any, **options: Any) -> Any:
@@ -144,7 +157,6 @@ class Following:
         elif args[-1] in (-1, None, args[0]) and (
                 path := self._find_path(args[_CHANGES[event]])):
             if not (self._files.has_written(path)
-                    or event == "os.mkdir" and path in self._folders):
+                    or event == "os.mkdir" and path in self._seen):
                 self._give_way()
-            if event == "os.mkdir":
-                self._folders.add(path)
+            self._seen.add(path)

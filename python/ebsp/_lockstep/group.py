@@ -109,6 +109,7 @@ class Group:
         self.steps = 1  # between two exchanges, as the policy wants
         self.overlap = 0  # of these, the steps during an exchange
         self.lead = -1
+        self._unsaved_at = -1  # the steps; see note_unsaved
         self.size = 0
         self.n_changes = 0  # results in which a member has entered
         self.n_departures = 0  # results in which a member has left
@@ -155,6 +156,11 @@ class Group:
     def keep_lead_in_folder(self) -> None:
         """From now on it hands over only to a worker that has its files."""
         self._has_saved = True
+
+    def note_unsaved(self) -> None:
+        """The lead was lost in lines that this successor has left out. Unless
+        it trains on, a replacement has to run them."""
+        self._unsaved_at = self.count_steps()
 
     def _get_lead_flags(self) -> int:
         if (not self._allows_handover or self._keeps_lead
@@ -205,6 +211,8 @@ class Group:
         self.catch_up()
         steps, mark, iteration = self._locate()
         fields["flags"] = fields.get("flags", 0) | self._get_lead_flags()
+        if kind == _abi.COLLECT_END and steps == self._unsaved_at:
+            fields["flags"] |= _abi.COLLECT_UNSAVED
         parts = (_abi.Bytes * len(note))(
             *(_abi.Bytes(part.address, part.size) for part in note))
         self.client.collect(_abi.Collective(

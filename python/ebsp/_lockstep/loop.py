@@ -10,7 +10,7 @@ import threading
 import time
 from typing import Any, Iterable, Iterator, Protocol
 
-from .. import _abi, _advice
+from .. import _abi
 from .._error import PACKAGE, Error, Lost
 from .epochs import Epochs
 from .feeds import Feed
@@ -211,12 +211,11 @@ class Loop:
         if (PACKAGE != "ebsp" and not self._has_trainer and self._group.leads
                 and not self._membership.is_founder
                 and any(self._replica.steps)):
-            line = _advice.for_loop("begin that count at `ebsp.steps()`")
             self._group.doubt(
                 "the lead's script has missed steps of the run",
                 "if it counts steps to end the training or to name its "
                 "checkpoints, it trains too long and replaces older ones; "
-                f"{line}")
+                "begin that count at `ebsp.steps()`")
 
     # ---- mini-batches ----
 

@@ -192,7 +192,7 @@ class Membership:
         self.is_resumed = not has_members
         if state.get("refused"):
             group.differ("the checkpoint was taken when ebsp refused the "
-                         "script, and the rest of that epoch is left out",
+                         "script, and lacks the place in its epoch",
                          "for the exact model, start a new run")
         self._compare_settings(state)
         replica.read_values(result.sum)

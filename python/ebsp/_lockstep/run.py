@@ -154,6 +154,7 @@ class LockstepRun:
 
     def evaluates(self) -> bool:
         if not self.group.leads:
+            self._following.note_skipped()
             self.evaluation.call_in_all("has a part that only the lead runs")
             if not (self.loop and self.loop.has_trainer):
                 self._notes.expect_lead_part()

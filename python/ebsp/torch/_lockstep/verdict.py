@@ -63,7 +63,7 @@ class Verdict:
     def _advise(self, line: str = _advice.WINDOWS) -> str:
         loop = self._run.loop
         has_trainer = loop and loop.has_trainer
-        return _advice.ACCUMULATE if has_trainer else _advice.for_loop(line)
+        return _advice.ACCUMULATE if has_trainer else line
 
     def give_up(self, reason: str) -> None:
         """The loss cannot be examined, which matters only for a cut."""
@@ -167,7 +167,7 @@ class Verdict:
             self.give_up(sign.value)
         elif sign is Sign.COUNT:
             self._group.differ(sign.value, f"{_MULTIPLY}; or else "
-                               f"{_advice.for_loop(_advice.SUM)}")
+                               f"{_advice.SUM}")
         elif gathers:
             self._note_gathers()
         else:
