@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tells the functions of atexit whether the process fails, and why."""
+"""The exit of the process: whether it fails and why, and its open files."""
 from __future__ import annotations
 
 import contextlib
+import io
 import sys
 
 from ._libraries import python
@@ -33,3 +34,13 @@ def find_failure() -> BaseException | None:
             behind := error.__cause__ or error.__context__):
         error = behind
     return error or getattr(sys, "last_value", None)
+
+
+def flush_files() -> None:
+    """Python flushes a file that the script has left open when it frees that.
+    But a run holds on to the script's objects beyond the exit."""
+    kinds = io.TextIOWrapper, io.BufferedWriter, io.BufferedRandom
+    for file in python.find_objects(kinds.__contains__):
+        with contextlib.suppress(OSError, ValueError):
+            if file.writable() and file.seekable():  # a pipe might block
+                file.flush()

@@ -149,6 +149,7 @@ def current() -> Run | None:
 
 def _leave(run: Run, pid: int) -> None:
     if os.getpid() == pid:  # and not a process of a loader
+        _exit.flush_files()
         run.leave(_exit.find_failure())
 
 

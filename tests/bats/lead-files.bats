@@ -46,8 +46,10 @@ print(round(w[0]))'
 with tempfile.TemporaryDirectory() as own:
     pathlib.Path(own, "x").write_text(me)
     assert pathlib.Path(own, "x").read_text() == me
-np.save("out/before-a-call.npy", me)
-ebsp.sum(1)
+np.save("out/between-trainings.npy", me)
+for _ in ebsp.join({"w": w}, 32, batch=8): ebsp.step()
+log.write(me)
+with open("out/epochs", "a") as f: f.write(me)
 os.makedirs("out/final")
 pathlib.Path("out/new").write_text(me)
 os.rename("out/new", "out/final/model")'

@@ -90,7 +90,7 @@ class Following:
         if group.leads or not self._is_wanted or group.client.is_waiting:
             return False
         if group.is_over:
-            return True
+            return not group.goes_on
         if self._n_answers != group.client.n_answers and self._can_wait():
             self._lead_ends = group.await_lead()
             self._n_answers = group.client.n_answers

@@ -376,7 +376,8 @@ complete_state(struct coordinator *co)
                            .has_sum = l->is_lead_told && lockstep_add_up(co),
                            .notes = notes_ref(lead->note)};
 
-    l->lacks_saver |= is_end && (lead->call.flags & EBSP_COLLECT_UNSAVED);
+    l->lacks_saver |=
+        is_end && !goes_on && (lead->call.flags & EBSP_COLLECT_UNSAVED);
     if (l->is_lead_told && !is_end &&
         (lead->call.flags & EBSP_COLLECT_ONLY_SAVES)) {
         complete_save(co, &r, &state);
