@@ -73,10 +73,6 @@ class Table:
     """`entries` describes the tensors of `trained`, and then those of
     `places`. These are levels: they travel as values, not as gradients."""
 
-    # How a script mends a parameter that it has unfrozen or added too late.
-    unfrozen_advice: str
-    added_advice: str
-
     def __init__(self, whole: nn.Module,
                  optimizers: Sequence[Optimizer]) -> None:
         """The list of optimizers may change later."""
@@ -109,22 +105,6 @@ class Table:
     def levels(self) -> list[Tensor]:
         """Looks them up, because a module may assign new buffers."""
         return [place.get() for place in self.places]
-
-    def check_step(self) -> None:
-        """Fails if the script trains a parameter that does not travel."""
-        if self._count_optimized() != self._n_optimized:
-            self.check_model()
-            self._n_optimized = self._count_optimized()
-        for tensor in self.frozen.values():
-            if tensor.requires_grad:
-                self._refuse(tensor, "was unfrozen after ebsp.join: "
-                             f"{self.unfrozen_advice}")
-
-    def check_model(self) -> None:
-        """Fails if a parameter is new; too slow for every step."""
-        for tensor in self._find_added():
-            self._refuse(tensor,
-                         f"was added after ebsp.join: {self.added_advice}")
 
     # ---- what a way to train may decide otherwise ----
 

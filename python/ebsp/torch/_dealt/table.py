@@ -61,9 +61,6 @@ def _find_kept(prefix: str, holder: Any) -> Iterator[Place]:
 class DealtTable(Table):
     """The last `n_kept` levels are tensors of `keep`."""
 
-    unfrozen_advice = "join later, or freeze it after joining"
-    added_advice = "join later"
-
     def __init__(self, model: nn.Module, opt: torch.optim.Optimizer | None,
                  keep: Iterable[object] = ()) -> None:
         if isinstance(model, nn.parallel.DistributedDataParallel):
@@ -89,8 +86,20 @@ class DealtTable(Table):
         return digest(map(digest_tensor, [*self.frozen.values(), *self._idle,
                                           *self.find_tables()]))
 
+    def check_model(self) -> None:
+        """Fails if a parameter is new; too slow for every step."""
+        for tensor in self._find_added():
+            self._refuse(tensor, "was added after ebsp.join: join later")
+
     def check_step(self) -> None:
-        super().check_step()
+        """Fails if the script trains a parameter that does not travel."""
+        if self._count_optimized() != self._n_optimized:
+            self.check_model()
+            self._n_optimized = self._count_optimized()
+        for tensor in self.frozen.values():
+            if tensor.requires_grad:
+                self._refuse(tensor, "was unfrozen after ebsp.join: join "
+                             "later, or freeze it after joining")
         for tensor, version in self._idle.items():
             if pytorch.get_version(tensor) != version:
                 self._refuse(tensor, "changes outside of the optimizer: with "
