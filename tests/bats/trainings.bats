@@ -26,7 +26,7 @@ equals_alone() {
 @test "each training has its own tensors, and such a run says why it cannot be resumed" {
     arrays ""
     have_passed 2
-    json_true run/summary.json '.trainings == 3 and .samples == 480'
+    json_true run/summary.json '.trainings == 3 and .samples == 480 and .setback == null'
     expect 0 replay run
     expect 0 chaos --check run
     expect 3 run --resume run
@@ -88,6 +88,7 @@ equals_alone() {
     have_passed 1
 }
 
+# bats test_tags=extra
 @test "all four trainers train several times without a line, and only the lead ends the script" {
     need_newest_python
     equals_alone fabric accelerate lightning hugging_face

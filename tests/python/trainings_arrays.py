@@ -30,6 +30,7 @@ for training, size in enumerate([4000, 3, 9000], 1):
     for x in ebsp.join({"w": w}, batches):
         step(w, x)
         ebsp.step()
+    ebsp.tell(test_loss=10 * training)
     for x in batches:
         step(alone, x)
     if sys.argv[1:] != ["stops"]:

@@ -202,6 +202,7 @@ renew_model(struct coordinator *co, struct err *err)
     l->last_step.note = NULL;
     l->last_step.epoch = l->last_step.steps = l->total = l->from = 0;
     l->is_whole = false;
+    co->model->eval.peak = SCORE_NONE;
     l->began.samples = co->model->ledger.samples;
     l->began.version = store_get_version(co->model->ledger.store);
     return lockstep_open_sum(co, err);
