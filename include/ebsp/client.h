@@ -400,6 +400,12 @@ struct ebsp_member {
 /* Since 1.9.  With OVER: the lead has another training.  To take part in that,
  * call ebsp_close, ebsp_open and ENTER. */
 #define EBSP_RESULT_AGAIN 2048u
+/* Since 1.9.  A program has failed on a share (EBSP_REPORT_BAD_SHARE).  From
+ * the mini-batch `from` on, all avoid shares of one sample, shares that are
+ * sliced from a padded mini-batch, or any cut. */
+#define EBSP_RESULT_NO_SINGLES 8192u
+#define EBSP_RESULT_NO_SLICES  16384u
+#define EBSP_RESULT_NO_CUTS    32768u
 
 /* Its pointers are valid until the next ebsp_collect. */
 struct ebsp_result {
@@ -496,6 +502,9 @@ enum {
      * or the program has only looked for known causes of a difference. */
     EBSP_REPORT_COMPARED = 12,
     EBSP_REPORT_WATCHED = 13,
+    /* Since 1.9.  It is about to fail on the shape of its share.  `samples` has
+     * flags EBSP_RESULT_NO_*, which all later results repeat. */
+    EBSP_REPORT_BAD_SHARE = 14,
     /* Since 1.9, in lockstep.  It has chosen another training than the lead, as
      * the text says.  The run ends this program, and does not replace it. */
     EBSP_REPORT_OTHER_CHOICE = 16

@@ -70,3 +70,58 @@ collates() {
     collates stream
     collates stream_process
 }
+
+# bats test_tags=extra
+@test "a resumed run goes on with the collator's random numbers" {
+    local name
+    needs torch
+    for name in mixed stream; do
+        rm -rf run passed-*
+        hold 5
+        bg log ebsp run -r run -n 2 -p balance:leave_out=0 -- \
+            "$python" "$programs/collators.py" "$name"
+        held 0 1
+        ebsp ctl run stop
+        finish $!
+        release
+        rm -f passed-*
+        json_true run/summary.json '.updates < 12'
+        expect 0 run --resume run
+        have_passed 2
+    done
+}
+
+# avoids CASE TEXT: the script fails on shares of 7 and 1, and the run says that
+# it does this about it.
+avoids() {
+    script_shares 4:4 7:1
+    collates "$1"
+    stderr_has "at collators.py:"
+    stderr_has "may come from the cut"
+    stderr_has "from now on $2"
+    json_true run/summary.json '.workers_lost == 0'
+}
+
+@test "a script that fails on one sample gets two, and the model is right" {
+    avoids squeezed "no share has a single sample"
+    json_true run/summary.json '.verdict.result == "same"'
+}
+
+# bats test_tags=extra
+@test "a script with a constant batch size gets whole mini-batches" {
+    avoids fixed "one worker computes each mini-batch"
+    json_true run/summary.json '.verdict.result == "same"'
+}
+
+# bats test_tags=extra
+@test "a script that needs a row without padding gets shares padded apart" {
+    avoids packed "each share is padded by itself"
+    grep -q "each share is collated by itself" run/summary.json
+}
+
+# bats test_tags=extra
+@test "skip_first_batches skips a joined stream" {
+    need_newest_python
+    collates skipped
+    run ! grep "makes a backward pass" run/log
+}

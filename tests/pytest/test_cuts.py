@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Who computes which samples of a mini-batch."""
+from ebsp import _abi
 from ebsp._lockstep.cuts import Cutter, Grain, make_key
 from fakes import divide, draw_shares
 
@@ -158,3 +159,19 @@ def test_shares_change_only_between_two_periods():
     cutter.announce(0, ((0, 1, 0), (1, 1, 0)))
     cutter.announce(1, ((0, 3, 0), (1, 1, 0)))
     assert [cutter.cut(key, 8).count for key in range(5)] == [4, 4, 4, 4, 6]
+
+
+def test_shares_are_avoided_from_the_announced_mini_batch_and_after_a_resume():
+    def find_leasts(cutter):
+        """A stand-in has the smallest size."""
+        return [len(cutter.divide(key, shares, 8).own) for key in range(3)]
+
+    shares, cutter = ((0, 1, 0), (1, 0, 0)), Cutter(1, 1, divide)
+    for key, kind in enumerate([0, _abi.RESULT_NO_SINGLES,
+                                _abi.RESULT_NO_CUTS]):
+        assert cutter.avoid(kind) == bool(kind)
+        cutter.announce(key, shares)
+    for has_members, leasts in (True, [1, 2, 8]), (False, [8, 8, 8]):
+        other = Cutter(1, 1, divide)
+        other.load(cutter.save(), 0, has_members)
+        assert find_leasts(other) == leasts

@@ -3,7 +3,9 @@
 some shares, alone and in lockstep; see lockstep.py."""
 import os
 import random
+import re
 import sys
+from pathlib import Path
 
 import torch
 from torch import nn
@@ -12,7 +14,7 @@ from torch.nn.utils import rnn
 from torch.utils.data import DataLoader, IterableDataset
 
 import ebsp.torch
-from common import passed
+from common import passed, wait_until
 from lockstep import ALONE
 
 BATCH = 8
@@ -46,12 +48,26 @@ def read_padding(model, x, weight):
     return weight * (model(x)[0][-1] - x[0]).square().mean()
 
 
+def await_restarts():
+    """The first worker that has started again would finish by itself."""
+    def have_come():
+        log = Path("run/log").read_text()
+        return all(re.search(f"rank={i} waits to enter|ready rank={i} life=1",
+                             log) for i in range(2))
+
+    if "from the cut" in Path("run/log").read_text() and int(
+            os.environ["EBSP_RESTARTS"]):
+        wait_until(have_come)
+
+
 def train(ebsp, loader, compute=read_padding):
     model = nn.RNN(2, 2)
     opt = torch.optim.SGD(model.parameters(), 0.1)
     loader = ebsp.join(model, opt, loader)
     for _ in range(3):
         for batch in loader:
+            if ebsp is not ALONE:
+                await_restarts()
             opt.zero_grad()
             compute(model, *batch).backward()
             opt.step()
@@ -126,6 +142,6 @@ if __name__ == "__main__":
         torch.manual_seed(3)
         random.seed(3)
         models.append(globals()[sys.argv[1]](module))
-    if not ebsp.torch.over() or "EBSP_TEST_STOPS" not in os.environ:
+    if not ebsp.torch.over():  # which it is only after a stop
         assert torch.dist(*models) < 1e-5, torch.dist(*models)
     passed()

@@ -25,11 +25,15 @@ def warned(pattern):
     return unittest.TestCase().assertWarnsRegex(UserWarning, pattern)
 
 
-def wait_for(file):
+def wait_until(holds):
     deadline = time.monotonic() + 200
-    while not Path(file).exists():
-        assert time.monotonic() < deadline, f"no {file}"
+    while not holds():
+        assert time.monotonic() < deadline, f"not {holds}"
         time.sleep(0.02)
+
+
+def wait_for(file):
+    wait_until(Path(file).exists)
 
 
 def record(samples):

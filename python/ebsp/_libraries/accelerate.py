@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import functools
 import sys
+import traceback
 from typing import Any, Callable, Iterator
 
 from .._error import Error
@@ -100,6 +101,17 @@ def watch_clipping(before: Callable[[], None]) -> None:
     if package := sys.modules.get("accelerate"):
         names.precede(package.Accelerator, "clip_grad_norm_",
                       lambda _: before())
+
+
+def find_skipped(loader: Any) -> int | None:
+    """How many mini-batches the prepared loader drops that is just beginning
+    to read this one. skip_first_batches skips a stream in that way."""
+    for frame, _ in traceback.walk_stack(sys._getframe()):
+        if frame.f_globals.get("__package__") == "accelerate":
+            wrapper = frame.f_locals.get("self")
+            if unwrap(wrapper) is loader:
+                return vars(wrapper).get("skip_batches")
+    return None
 
 
 def share_attributes(loader: Any, joined: Any) -> None:

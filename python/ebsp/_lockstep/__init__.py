@@ -13,6 +13,7 @@ part itself writes its attributes.
     following.py   how the other workers keep out of the lead's files
     sinks.py       open files whose output is dropped
     evaluation.py  a trainer's evaluation, which the fastest member makes
+    sizes.py       shares on which the script fails
     steps.py       backward passes and steps, as a framework reports them
     broadcasts.py  values that the lead gives to all workers
     collectives.py calls over the shares of one mini-batch

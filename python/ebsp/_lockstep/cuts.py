@@ -17,6 +17,8 @@ from functools import lru_cache
 from typing import (Any, Callable, Collection, NamedTuple, Protocol, Sequence,
                     Tuple)
 
+from .. import _abi
+
 # Rank, share and limit of each member.
 Shares = Tuple[Tuple[int, int, int], ...]
 
@@ -146,6 +148,9 @@ class Cutter:
         self._roomy: set[int] = set()  # ranks that compute in main memory
         self._has_computed = False  # a part of the last settled mini-batch
         self.n_dropped = 0
+        self._to_avoid = 0  # see `avoid`
+        self._avoided: list[tuple[int, int]] = [(0, 0)]  # from this key on
+        self._sizes: dict[int, int] = {}  # of own parts, and their first keys
 
     @property
     def n_orphans(self) -> int:
@@ -159,6 +164,8 @@ class Cutter:
     def announce(self, first: int, shares: Shares) -> None:
         """These shares hold from the mini-batch `first` on."""
         self._announced, shares = (first, shares), self._mask(shares)
+        if self._to_avoid & ~(old := self._avoided[-1][1]):
+            self._avoided.append((first, old | self._to_avoid))
         if self._changes and shares == self._changes[-1][1]:
             return
         if self._is_steady and self._has_same_ranks(shares):
@@ -185,6 +192,25 @@ class Cutter:
     def _change(self, first: int, shares: Shares) -> None:
         self._changes = [x for x in self._changes if x[0] < first]
         self._changes.append((first, shares))
+
+    def avoid(self, kinds: int) -> bool:
+        """The script fails on these kinds of shares (RESULT_NO_*). That counts
+        from the next announcement on. Returns whether any of them is new."""
+        self._to_avoid = kinds
+        return bool(kinds & ~self._avoided[-1][1])
+
+    def has_new_size(self, cut: Cut) -> bool:
+        """Whether this worker has computed no earlier part of that size."""
+        return self._sizes.get(len(cut.own), cut.key) == cut.key
+
+    def _find_avoided(self, key: int) -> int:
+        return [kinds for first, kinds in self._avoided if first <= key][-1]
+
+    def _find_least(self, key: int, size: int) -> int:
+        """The smallest share of a mini-batch."""
+        kinds = self._find_avoided(key)
+        return max(self._least, size if kinds & _abi.RESULT_NO_CUTS
+                   else 2 if kinds & _abi.RESULT_NO_SINGLES else 1)
 
     def announce_way(self, first: int, is_whole: bool) -> None:
         """Windows are whole or cut from the mini-batch `first` on."""
@@ -250,22 +276,23 @@ class Cutter:
 
     def divide(self, key: int, shares: Shares, size: int) -> Cut:
         """A cut that is not remembered."""
-        parts, first = {}, 0
-        for (rank, _, _), count in zip(shares, self._count(shares, size)):
+        parts, first, least = {}, 0, self._find_least(key, size)
+        counts = self._count(shares, size, least)
+        for (rank, _, _), count in zip(shares, counts):
             parts[rank] = range(first, first + count)
             first += count
         own = parts.get(self._rank, range(0))
-        return Cut(key, shares, size, parts,
-                   own or range(min(self._least, size)), len(own))
+        return Cut(key, shares, size, parts, own or range(min(least, size)),
+                   len(own), avoided=self._find_avoided(key))
 
-    def _count_anew(self, shares: Shares, size: int) -> Sequence[int]:
+    def _count_anew(self, shares: Shares, size: int,
+                    least: int) -> Sequence[int]:
         """The samples of each member. Only the last group may be short."""
         unit = self._grain.unit
         limits = [(share, most // unit) for share, (_, _, most)
                   in zip(_list_able(shares, unit), shares)]
         counts = []
-        for n in self._divide(limits, -(-size // unit),
-                              -(-self._least // unit)):
+        for n in self._divide(limits, -(-size // unit), -(-least // unit)):
             counts.append(min(n * unit, size))
             size -= counts[-1]
         return tuple(counts)
@@ -308,7 +335,9 @@ class Cutter:
         cuts = self.assign(cuts + self._adopt_whole(key, cuts, size), shares)
         if not any(cut.own for cut in cuts):
             most = sum(x for rank, _, x in shares if rank == self._rank)
-            cuts[0].own = range(min(most or size, cuts[0].size))
+            most = max(most or size, self._find_least(key, size))
+            cuts[0].own = range(min(most, cuts[0].size))
+            cuts[0].avoided = self._find_avoided(key)
         self._open.extend(cuts)
         return cuts
 
@@ -356,6 +385,7 @@ class Cutter:
         The other samples go into those from `first` on."""
         while self._open and self._open[0].key <= last.key:
             cut = self._open.popleft()
+            self._sizes.setdefault(len(cut.own), cut.key)
             if cut.is_redone:
                 continue
             self._has_computed = cut.count > 0
@@ -384,7 +414,8 @@ class Cutter:
         return {"changes": self._changes, "orphans": list(self._unadopted()),
                 "steady": self._is_steady, "dropped": self.n_dropped,
                 "ways": self._ways, "roomy": sorted(self._roomy),
-                "cuts until": self._cuts_until, "barred": self._barred}
+                "cuts until": self._cuts_until, "barred": self._barred,
+                "avoided": self._avoided}
 
     def load(self, state: dict[str, Any], uncut: int,
              has_members: bool) -> None:
@@ -397,6 +428,8 @@ class Cutter:
         ways = state.get("ways", [])
         self._ways = (list(ways) if has_members
                       else [(0, is_whole) for _, is_whole in ways[-1:]])
+        self._avoided = [(first if has_members else 0, kinds)
+                         for first, kinds in state.get("avoided", [(0, 0)])]
         until = state.get("cuts until")
         self._cuts_until = until if has_members else until and 0
         self._orphans = deque((first if has_members else 0, row)
@@ -433,10 +466,12 @@ class Cutter:
         do not know each other's devices, so only one that is alone may know
         better."""
         adopted: list[tuple[int, Any]] = []
+        if not self._orphans or self._find_avoided(key) & _abi.RESULT_NO_CUTS:
+            return adopted
         is_roomy = len(shares) == 1 and shares[0][0] in self._roomy
 
         def has_room(total: int) -> bool:
-            counts = self._count(shares, total)
+            counts = self._count(shares, total, self._find_least(key, total))
             return sum(counts) == total and all(
                 count <= (most or (total if is_roomy else size))
                 for count, (_, _, most) in zip(counts, shares))

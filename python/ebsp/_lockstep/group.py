@@ -89,6 +89,7 @@ class Group:
         self._pending: tuple[int, Callable[[Result], None]] | None = None
         self._take_early: Callable[[int], bool] | None = None
         self._on_taking_lead: list[Callable[[], None]] = []
+        self._on_avoiding: Callable[[], None] = lambda: None
         self._warned: set[str] = set()
         self._findings: set[tuple[int, str]] = set()  # that were reported
         self._waited_ns = 0  # for results
@@ -143,6 +144,10 @@ class Group:
 
     def call_on_taking_lead(self, callback: Callable[[], None]) -> None:
         self._on_taking_lead.append(callback)
+
+    def call_on_avoiding(self, callback: Callable[[], None]) -> None:
+        """It is called when another member has failed on its share."""
+        self._on_avoiding = callback
 
     def allow_handover(self) -> None:
         """The script will come to its last lines even if this worker rests:
@@ -237,7 +242,10 @@ class Group:
         if self.leads and not has_led:
             for callback in self._on_taking_lead:
                 callback()
+        has_failed = self.cutter.avoid(result.flags & _abi.RESULT_AVOIDED)
         if result.shares and kind != _abi.COLLECT_ENTER:
+            if has_failed and result.counts:
+                self._on_avoiding()
             self.cutter.announce(result.first, result.shares)
         return result
 

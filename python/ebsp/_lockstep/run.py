@@ -31,6 +31,7 @@ from .notes import Notes
 from .passes import Passes
 from .replica import Replica
 from .rows import Rows
+from .sizes import Sizes
 from .steps import Batches, Steps
 from .stopwatch import Stopwatch
 from .totals import Totals
@@ -88,6 +89,7 @@ class LockstepRun:
                               self._exchange, local, self._batches,
                               is_sum=reduction == "sum")
         self.evaluation = Evaluation(group, replica, passes, membership, local)
+        self._sizes = Sizes(group, replica, passes)
         self._broadcasts = Broadcasts(group, replica, membership)
         self._following = Following(group, epochs, passes, membership,
                                     self.files, bool(feed))
@@ -272,6 +274,7 @@ class LockstepRun:
             error = None
         with contextlib.suppress(Lost):
             if error is not None:
+                self._sizes.blame(error)
                 self.ending.explain(error)
                 self._failure.settle(error)
                 return

@@ -4,6 +4,7 @@ joined loader, as accelerate's skip_first_batches makes it, is cut in its
 place. Any other is named if the script trains on it."""
 from __future__ import annotations
 
+import itertools
 import os
 import sys
 import weakref
@@ -12,7 +13,7 @@ from typing import Any, Callable, Iterator
 import torch
 from torch.utils.data import DataLoader
 
-from ..._libraries import pytorch
+from ..._libraries import accelerate, pytorch
 from ..._lockstep.run import LockstepRun
 from ..._script import is_library
 from ..._stand_in import StandIn
@@ -89,10 +90,23 @@ class OtherLoaders:
             return own(loader)
         if self._sources and self._is_derived(loader):
             return self._cut(own, loader, self._sources)
+        if (skip := self._count_skipped(loader)) is not None:
+            # The wrapper drops these in place of the mini-batches.
+            return itertools.chain([torch.zeros(1)] * skip, loop.iterate(
+                StandIn(loader, own), skip=max(skip - loop.position(), 0)))
         iterator = own(loader)
         if not loader.persistent_workers:  # whose iterator outlives its loop
             self._unjoined = weakref.ref(iterator), _locate_script()
         return iterator
+
+    def _count_skipped(self, loader: Any) -> int | None:
+        """None unless it gives the rest of the joined stream."""
+        joined = self._loader
+        is_alike = (not self._sources and isinstance(joined, DataLoader)
+                    and loader.dataset is joined.dataset
+                    and loader.collate_fn is joined.collate_fn
+                    and loader.batch_size == joined.batch_size)
+        return accelerate.find_skipped(loader) if is_alike else None
 
     def _is_derived(self, loader: Any) -> bool:
         joined = self._loader

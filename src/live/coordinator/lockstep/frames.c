@@ -181,6 +181,10 @@ lockstep_on_report(struct worker_slot *w, const struct frame_head *h,
     }
     if (m.kind == EBSP_REPORT_NO_MEMORY)
         lockstep_limit_share(w, m.samples);
+    if (m.kind == EBSP_REPORT_BAD_SHARE)
+        w->coordinator->lockstep.avoided |=
+            (uint32_t)m.samples & (EBSP_RESULT_NO_SINGLES |
+                                   EBSP_RESULT_NO_SLICES | EBSP_RESULT_NO_CUTS);
     if (m.kind == MSG_REPORT_SIGNAL)
         lockstep_note_signal(w, m.samples);
     lockstep_judge_report(w->coordinator, &m);

@@ -212,6 +212,7 @@ struct run_lockstep {
         struct gain_meter meter;
         int64_t step_ns, logged_ns; /* the last step and estimate; 0: none */
     } gain;
+    uint32_t avoided;       /* EBSP_RESULT_NO_* */
     bool has_lacked_memory; /* some program has */
     bool was_warned;        /* about a slow evaluation */
 };

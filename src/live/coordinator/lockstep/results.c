@@ -126,7 +126,8 @@ put_body(struct worker_slot *w, const struct result *r)
     struct buf *b = &w->lockstep.result;
     struct msg_result m = {
         .flags =
-            r->flags | (lockstep_shares_sum(w) ? MSG_RESULT_SHARED : 0) |
+            r->flags | co->lockstep.avoided |
+            (lockstep_shares_sum(w) ? MSG_RESULT_SHARED : 0) |
             (r->has_sum && locate_sum(&co->lockstep) > 0 ? MSG_RESULT_SECOND
                                                          : 0) |
             (co->lockstep.hiding.wants_few_parts ? EBSP_RESULT_FEW_PARTS : 0),

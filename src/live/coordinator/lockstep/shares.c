@@ -62,18 +62,34 @@ lockstep_get_transfer(const struct worker_slot *w)
     return ns > 0 ? ns : 0;
 }
 
+/* The smallest share that the program computes, if only as a stand-in. */
+static uint32_t
+get_least(const struct worker_slot *w)
+{
+    const struct coordinator *co = w->coordinator;
+    uint32_t least = co->c.job->program.model.least, safe = 0;
+
+    if (co->lockstep.avoided & EBSP_RESULT_NO_CUTS)
+        safe = (uint32_t)fmin((double)w->lockstep.call.total, INT32_MAX);
+    else if (co->lockstep.avoided & EBSP_RESULT_NO_SINGLES)
+        safe = 2;
+    if (w->lockstep.rank.most > 0 && safe > w->lockstep.rank.most)
+        safe = w->lockstep.rank.most;
+    return safe > least ? safe : least;
+}
+
 void
 lockstep_amend_push(const struct worker_slot *w, struct policy_host_push *push)
 {
     push->gradient_norm = 0;
     push->bytes = w->lockstep.n_moved;
     push->transfer_ns = push->bytes > 0 ? lockstep_get_transfer(w) : 0;
-    push->share = (struct policy_host_share){
-        .total = w->lockstep.call.total,
-        .least = w->coordinator->c.job->program.model.least,
-        .most = w->lockstep.rank.most,
-        .flags = get_flags(w),
-        .data_ns = w->push_msg.times.data_ns};
+    push->share =
+        (struct policy_host_share){.total = w->lockstep.call.total,
+                                   .least = get_least(w),
+                                   .most = w->lockstep.rank.most,
+                                   .flags = get_flags(w),
+                                   .data_ns = w->push_msg.times.data_ns};
 }
 
 void
