@@ -78,10 +78,14 @@ takes() {
 # bats test_tags=extra
 @test "a later comparison finds what the first ones cannot, with a small worker" {
     need_newest_python
-    passes 2 'comparisons.py late' -p balance:leave_out=0 --max-batch 1:1
-    stderr_has 'one worker computes each mini-batch'
-    stdout_has 'the first mini-batches were cut'
-    [[ $output != *'too little memory'* ]]
+    # The steps, and those before the one that is compared: the last, or the 16th.
+    for steps in 9:8 20:15; do
+        passes 2 "comparisons.py late ${steps%:*}" -p balance:leave_out=0 --max-batch 1:1
+        stderr_has 'one worker computes each mini-batch'
+        stdout_has 'the first mini-batches were cut'
+        [[ $output != *'too little memory'* ]]
+        json_true run/summary.json ".verdict.steps.cut == ${steps#*:}"
+    done
 }
 
 # bats test_tags=extra

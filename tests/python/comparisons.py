@@ -55,7 +55,8 @@ def fixed_size() -> Tensor:
 
 
 def late() -> None:
-    train_on(lambda x, step: (x - (step > 5) * x.mean(0)).square().mean(), 18)
+    train_on(lambda x, step: (x - (step > 5) * x.mean(0)).square().mean(),
+             int(sys.argv[2]))
 
 
 def make_llama(n_layers: int) -> Any:

@@ -14,9 +14,9 @@ from . import TorchRun, exact
 from .exact import Outcome
 from .graph import EXAMINED_PASSES
 
-# The first steps may show nothing, as behind a matrix that begins at zero. So
-# these steps are compared, too.
-_LATE_TURNS = frozenset(4 ** n for n in range(2, 20))
+# The first steps may show nothing, as behind a matrix that begins at zero. The
+# count of steps grows by these factors from one late comparison to the next.
+_GROWTH, _GROWTH_AT_EPOCHS, _FIRST_LATE = 4, 1.5, 16
 _LEAST_SAMPLES = 4  # two for each part
 _CERTAIN = Cause.SUMMED_LOSS, Cause.TOKEN_MEAN, Cause.COUPLED_SAMPLES
 # Whole mini-batches are right for these. With others the run goes on cutting.
@@ -38,6 +38,7 @@ class Checks:
     def __init__(self, run: TorchRun) -> None:
         self._run, self._group = run, run.group
         self._turns: Counter[tuple[int, bool]] = Counter()  # see take_turn
+        self._last_late: Counter[tuple[int, bool]] = Counter()  # a turn
         self._is_late = False
         self._n_made = 0
         self._has_cut = False
@@ -49,16 +50,23 @@ class Checks:
         # As pad_packed_sequence does, which needs a row of the full length.
         self._fails_on_slices = False
 
-    def take_turn(self, is_common: bool) -> bool:
+    def take_turn(self, window: Window, own: exact.Pass,
+                  is_common: bool) -> bool:
         """Whether a member may compare before the pass under way. The count
         begins anew with each newcomer, so all members answer alike for passes
-        that are common to them."""
+        that are common to them. The last step shows any term that has begun
+        late and stayed."""
         if not self._run.verdict.is_divided():
             return False
         key = self._group.n_changes, is_common
         self._turns[key] += 1
-        self._is_late = self._turns[key] in _LATE_TURNS
-        return self._is_late or self._turns[key] <= EXAMINED_PASSES
+        turn = self._turns[key]
+        growth = _GROWTH_AT_EPOCHS if window.ends_epoch else _GROWTH
+        self._is_late = (own.is_in_last_step and window.index == 0 or turn
+                         >= max(_FIRST_LATE, growth * self._last_late[key]))
+        if self._is_late:
+            self._last_late[key] = turn
+        return self._is_late or turn <= EXAMINED_PASSES
 
     def find_cause(self, window: Window, own: exact.Pass) -> Cause | None:
         """Returns a cause only if whole mini-batches are the answer to it."""

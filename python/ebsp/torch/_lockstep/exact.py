@@ -50,6 +50,7 @@ class Pass(NamedTuple):
     # 16 bits can show.
     is_coupled: bool = False
     begin: Callable[[], None] = lambda: None  # enters the mode of the pass
+    is_in_last_step: bool = False  # of the training, as it is planned
 
 
 class Samples(NamedTuple):

@@ -88,6 +88,8 @@ class Turns:
             model, functools.partial(self._rehearse, step, model), inputs,
             [trainer, trainer.state, trainer.control],
             is_coupled=self._is_coupled,
+            is_in_last_step=(trainer.state.global_step + 1
+                             == trainer.state.max_steps),
             begin=functools.partial(transformers.begin_training_mode, trainer,
                                     model)))
         n_tokens = None

@@ -171,6 +171,9 @@ class Turns:
         trainer = self._module.trainer
         batch = self._planner.test_cut(window, exact.Pass(
             self._module, rehearse, batch,
+            is_in_last_step=trainer.global_step + 1 == trainer.max_steps or (
+                window.ends_epoch
+                and trainer.current_epoch + 1 == trainer.max_epochs),
             prepare=lambda rows: lightning.transfer(trainer, rows)))
         n_calls: Counter[str] = Counter()
         logged = []

@@ -86,7 +86,8 @@ class Planner:
             return own.batch
         may_stop = self._plan.may_stop_cutting and window.may_become_whole()
         cause = None
-        if not cutter.has_stopped_cutting and checks.take_turn(may_stop):
+        if not cutter.has_stopped_cutting and checks.take_turn(
+                window, own, may_stop):
             cause = checks.find_cause(window, own)
             if may_stop:
                 self._agree(cause)
