@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "live/coordinator/coordinator_impl.h"
 
+#include <math.h>
 #include <string.h>
 
 #define MISSED "it has missed the end of a training"
