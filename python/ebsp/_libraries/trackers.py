@@ -146,7 +146,8 @@ def _guard_wandb(wandb: Any, leads: _Leads) -> None:
         log = run.log
         opened: list[Any] = []
         for name in "log", "use_artifact":
-            vars(run)[name] = vars(wandb)[name] = functools.partial(use, name)
+            for owner in run, wandb:
+                setattr(owner, name, functools.partial(use, name))
         return run
 
     def begin(own: _Function, *args: Any, **options: Any) -> Any:
