@@ -87,7 +87,7 @@ LOSSES = {
             return F.cross_entropy(logits, y, reduction="sum") / BATCH"""),
     "rmse": Idiom(
         criterion="""
-            return F.mse_loss(logits, F.one_hot(y, CLASSES).float()).sqrt()
+            return F.mse_loss(logits, F.one_hot(y, CLASSES).float()) ** 0.5
             """),
     "hardest_half": Idiom(
         has="mixes",
