@@ -18,7 +18,7 @@ from recipes import Recipe
 from results import Result, read_result
 from template import list_imports
 
-_STEP = "the optimizer steps"
+_STEP = "the first optimizer steps"
 
 
 class BrokenScript(Exception):
@@ -29,7 +29,7 @@ class BrokenScript(Exception):
 class Reference:
     result: Result
     rounding: dict[str, float]  # the gap that rounding makes in each file
-    steps: int
+    steps: int  # in its first training
 
 
 def import_libraries(recipes: Iterable[Recipe]) -> None:
@@ -43,14 +43,16 @@ def _execute(folder: Path, error: float) -> None:
     torch: Any = import_module("torch")
     optimizers: Any = import_module("torch.optim.optimizer")
     generator = torch.Generator().manual_seed(0)
-    disturbed = set()
+    disturbed, stepped = set(), []
 
     def disturb(grad: Any) -> Any:
         noise = torch.randn(grad.shape, generator=generator)
         return grad + error * noise * grad.square().mean().sqrt()
 
     def before_step(optimizer: Any, *_: Any) -> None:
-        print(_STEP)
+        stepped.append(optimizer)
+        if optimizer is stepped[0]:
+            print(_STEP)
         for group in optimizer.param_groups if error else ():
             for x in group["params"]:
                 if x.requires_grad and x not in disturbed:

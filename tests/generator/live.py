@@ -148,6 +148,7 @@ class _Run:
 
 
 def run_live(recipe: Recipe, folder: Path, build: Path, steps: int) -> Ending:
-    """The folder has the script, which takes so many steps alone."""
+    """The folder has the script. The fault comes in its first training, which
+    has so many steps, because a hold counts the steps of each one anew."""
     fault_step = random.Random(recipe.seed).randint(2, max(2, steps - 3))
     return _Run(recipe, folder / "live", build).complete(fault_step)

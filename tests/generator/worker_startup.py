@@ -2,7 +2,7 @@
 """Takes the place of tests/tools/startup.py in the workers, and saves more.
 
 No generated script compiles, so nothing has to be kept from the compiler. And
-triton would report leaks at the exit, which hide the error of a failed worker.
+triton would report leaks at the exit, which hide a failed worker's error.
 """
 import os
 import runpy
