@@ -97,10 +97,11 @@ class NumberedFeed:
         self._group, self._generators = group, generators
         self._sample, self._at_once, self._load = sample, at_once, load
         self._load_one, self._read_epoch = load_one, read_epoch
-        self._surveyed, of_loading = surveyed or (None, generators)
+        self._surveyed = surveyed[0] if surveyed else None
         self._survey = surveyed[0].survey if surveyed else lambda: _ROWS
         self.slicer = Slicer(group, self._survey, self._load_rows)
-        self._numbers = CommonNumbers(group, of_loading)
+        self._numbers = CommonNumbers(group,
+                                      surveyed[1] if surveyed else generators)
         self._iteration = self.first_key = 0
         self._plan = _SINGLES
         self._cuts: deque[list[Cut]] = deque()  # of windows that are not taken

@@ -75,7 +75,7 @@ def as_numbers(x: Any) -> Tensor | None:
     if not (is_array(x) or isinstance(x, Number) or is_rows(x)):
         return None
     try:
-        found = torch.as_tensor(x if torch.is_tensor(x) else copy.copy(x))
+        found = torch.as_tensor(x if isinstance(x, Tensor) else copy.copy(x))
     except (TypeError, ValueError, RuntimeError):  # such as texts
         return None
     return (found.abs() if found.is_complex() else found).cpu()

@@ -248,7 +248,7 @@ def copy_samples(samples: Any) -> Any:
 
 def _copy_data(x: Any) -> Any:
     """deepcopy would take all of the tensor that a sample is a view of."""
-    if torch.is_tensor(x):
+    if isinstance(x, torch.Tensor):
         return x.clone()
     if is_rows(x) or not isinstance(x, (list, tuple, dict, UserDict)):
         return copy.copy(x) if is_rows(x) else x
