@@ -64,6 +64,7 @@ OWN = np.random.default_rng(0)
     (pad, EVEN, "padded"),
     (lambda s: pad([x.flip(0) for x in s]).flip(1), RAGGED, "padded"),
     (lambda s: pad(sorted(s, key=len)), RAGGED, "sliced"),
+    (lambda s: pad(sorted(s, key=len)), sorted(RAGGED, key=len), "sliced"),
     (lambda s: torch.stack(s) - torch.stack(s).mean(0), EVEN, "sliced"),
     (mix_rarely(random.random), EVEN, "sliced"),
     (mix_rarely(lambda: OWN.random()), EVEN, "sliced"),

@@ -217,14 +217,19 @@ class Experiment:
                  singles: list[Any]) -> Collation:
         if not found.slices:
             return found._replace(is_equal=_is_concatenated(whole, singles))
-        pairs = [(found.slice(whole, len(singles), range(i, i + 1)), single)
-                 for i, single in enumerate(singles)]
-        pairs += self._pair_halved()
+        pairs = [*self._pair(whole, singles), *self._pair_halved()]
         if all(is_same(*x) for x in pairs):
             return found._replace(is_equal=True)
+        # A loader may sort the samples, and these may have been in order.
+        pairs += self._pair(self._load([self._keys[::-1]])[0][0],
+                            singles[::-1])
         return found._replace(
             pads=any(list_shapes(a) != list_shapes(b) for a, b in pairs),
             only_pads=all(_is_padded(*x) for x in pairs))
+
+    def _pair(self, whole: Any, singles: list[Any]) -> list[tuple[Any, Any]]:
+        return [(self._layout.slice(whole, len(singles), range(i, i + 1)), x)
+                for i, x in enumerate(singles)]
 
     def _pair_halved(self) -> Iterator[tuple[Any, Any]]:
         """The samples may be equally long by chance. This yields the rows of a
