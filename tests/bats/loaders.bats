@@ -54,6 +54,11 @@ runs() {
     [[ $output == *"the loop at loaders.py:"*"$said"* ]]
 }
 
+# bats test_tags=extra
+@test "an unread iteration of persistent processes draws as it does alone" {
+    runs unread
+}
+
 # collates CASE: with other shares in every round.
 collates() {
     needs torch

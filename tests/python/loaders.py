@@ -103,6 +103,17 @@ def persistent(ebsp):
                                persistent_workers=True))
 
 
+def unread(ebsp):
+    """Lightning begins a new loader twice."""
+    def list_epochs(joined):
+        for _ in range(2):
+            iter(joined)
+            yield joined
+
+    return train(ebsp, DataLoader(data(), 16, True, num_workers=1,
+                                  persistent_workers=True), list_epochs)
+
+
 def threaded(ebsp):
     """An epoch has more lists than the run draws at once."""
     def list_epochs(joined):

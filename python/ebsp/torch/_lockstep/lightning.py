@@ -208,9 +208,11 @@ class Strategy(_Base):  # type: ignore[misc]
         """Lightning begins a new loader twice, unless it is in its first
         epoch. Alone the first of these draws random numbers, too."""
         loader, run = self._loader, self._run
-        if (self._unread is loader and not (run and run.membership.state)
-                and not getattr(loader, "persistent_workers", False)):
-            iter(loader)
+        if self._unread is loader and not (run and run.membership.state):
+            if not getattr(loader, "persistent_workers", False):
+                iter(loader)
+            elif run and run.sources:
+                run.sources.choose().draw_unread()
         self._unread, self._is_new = loader, False
         return self._read(self._is_tuning)
 

@@ -104,6 +104,7 @@ class Source:
         self._gate = None if self._is_plain else Gate(count_ahead(loader))
         self._endless: Iterator[Any] | None = None
         self._is_unread = False  # the iteration that has begun last
+        self._seed: torch.Generator | None = None  # see draw_unread
         self._n_restarts = 0
         probe = _Probe(loader)
         self.survey = Surveyor(probe.collator, probe.survey)
@@ -112,13 +113,21 @@ class Source:
         """The script calls iter(). Alone that draws seeds at once, and here
         only with the first mini-batch. So the seeds of an iteration that was
         never read are drawn now, or all later epochs had another order."""
-        loader = self._loader
-        if (self._is_unread and self._is_plain
-                and not loader.persistent_workers):
-            _draw_seed(loader)
-            if loader.num_workers:  # which ask for their first lists
-                next(iter(loader.batch_sampler), None)
+        if self._is_unread:
+            self.draw_unread()
         self._is_unread = True
+
+    def draw_unread(self) -> None:
+        """Persistent processes get a seed only in their first iteration."""
+        loader = self._loader
+        if not self._is_plain:
+            return
+        if not loader.persistent_workers:
+            _draw_seed(loader)
+        elif self._seed is None and not pytorch.has_processes(self._fed):
+            self._seed = _draw_seed(loader)
+        if loader.num_workers:  # which ask for their first lists
+            next(iter(loader.batch_sampler), None)
 
     def sample(self) -> Iterable[Any]:
         """The lists of an epoch."""
@@ -151,7 +160,8 @@ class Source:
     def _read(self, fed: Any, lists: Iterable[Any],
               gate: Gate | None = None) -> Iterator[Any]:
         given = Lists(self._loader.batch_sampler, lists, gate)
-        vars(fed).update(batch_sampler=given, generator=self._loader.generator)
+        vars(fed).update(batch_sampler=given,
+                         generator=self._seed or self._loader.generator)
         for name in pytorch.list_iterators(fed):
             vars(fed)[name] = self._restart(fed)
         # Persistent processes keep the sampler that they have begun with.
