@@ -46,6 +46,7 @@ _run: Run | None = None
 _client: Client | None = None
 _has_led: bool | None = None  # in the last training that has ended
 _is_in_trainer = False
+_is_in_tuner = False  # which each worker runs alone
 _has_told_rank = False
 
 
@@ -137,6 +138,15 @@ def note_trainer(is_at_work: bool) -> None:
 
 def is_in_trainer() -> bool:
     return _is_in_trainer
+
+
+def note_tuner(is_at_work: bool) -> None:
+    global _is_in_tuner
+    _is_in_tuner = is_at_work
+
+
+def is_in_tuner() -> bool:
+    return _is_in_tuner
 
 
 def has_left_training() -> bool:
@@ -483,7 +493,7 @@ def windows(loader: Iterable[Any], size: int) -> Grouped:
 
 
 def _joined(call: str) -> Run | None:
-    if _run is None and not is_alone():
+    if _run is None and not (is_alone() or _is_in_tuner):
         raise Error(f"ebsp.{call} comes after ebsp.join")
     return _run
 

@@ -149,6 +149,8 @@ def lightning():
                           enable_progress_bar=False,
                           enable_checkpointing=False, **options)
 
+    pl.tuner.Tuner(make(accumulate_grad_batches=2)).lr_find(Module(3),
+                                                            num_training=2)
     module, trainer = Module(5), make()
     pl.tuner.Tuner(trainer).lr_find(module, max_lr=0.2, num_training=20)
     trainer.fit(module)

@@ -94,14 +94,13 @@ class Strategy(_Base):  # type: ignore[misc]
         self.parallel_devices = devices
         self._unnumbered: list[Any] = []  # loggers that choose their version
         self._fit = contextlib.ExitStack()  # is open during `fit`
-        self._is_tuning = False
         self._forget_training()
         if not _process.is_alone():
             trainers.check_policy("ebsp.lightning.Strategy")
             self._follow_lead()
 
     def _forget_training(self) -> None:
-        vars(self).pop("_loop", None)
+        self.__dict__.pop("_loop", None)
         self._run: TorchRun | None = None
         self._turns: Turns | None = None
         self._record = trainers.Record(self._describe)
@@ -124,7 +123,8 @@ class Strategy(_Base):  # type: ignore[misc]
         if isinstance(run, TorchRun):
             return run.evaluates() or run.group.leads
         # In a tuner each worker saves a checkpoint of its own.
-        return self._is_tuning or _process.is_alone() or _process.leads()
+        return (_process.is_in_tuner() or _process.is_alone()
+                or _process.leads())
 
     def _follow_lead(self) -> None:
         """The loggers of a worker that takes over begin a new version, or they
@@ -164,11 +164,12 @@ class Strategy(_Base):  # type: ignore[misc]
         global _has_tuned
         if self._run:
             raise Error("a tuner begins inside a training: run it before fit")
-        self._is_tuning = _has_tuned = True
+        _has_tuned = True
+        _process.note_tuner(True)
         try:
             return own(*args, **options)
         finally:
-            self._is_tuning = False
+            _process.note_tuner(False)
 
     def process_dataloader(self, dataloader: Any) -> Any:
         """Lightning may ask before it has the optimizers, so the run is joined
@@ -214,13 +215,13 @@ class Strategy(_Base):  # type: ignore[misc]
             elif run and run.sources:
                 run.sources.choose().draw_unread()
         self._unread, self._is_new = loader, False
-        return self._read(self._is_tuning)
+        return self._read(_process.is_in_tuner())
 
     def _read(self, is_from_tuner: bool) -> Iterator[Any]:
         """Lightning begins a loader without a length before its loop. A
         newcomer begins it again when it has entered."""
         self._unread = None
-        if self._is_tuning:
+        if _process.is_in_tuner():
             yield from self._loader
             return
         self._join()
@@ -277,7 +278,7 @@ class Strategy(_Base):  # type: ignore[misc]
 
     @names.for_training()
     def on_train_start(self) -> None:
-        if self._loader is None or self._is_tuning:
+        if self._loader is None or _process.is_in_tuner():
             return
         self._join()
         self._has_begun = True
