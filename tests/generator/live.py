@@ -19,7 +19,7 @@ from typing import Any, Callable
 from recipes import Recipe
 from results import Result, read_result
 
-_STARTUP = Path(__file__).resolve().with_name("worker_startup.py")
+_STARTUP = Path(__file__).resolve().parents[1] / "tools/startup.py"
 _LIMIT_SECONDS = 90 * int(os.environ.get("EBSP_TEST_PATIENCE", "1"))
 
 

@@ -4,7 +4,7 @@ EBSP_TEST_STARTUP names before anything else.
 
 A tiny training spends most of its time on two things that it does not need.
 The garbage collector walks over all that the imports make, again and again.
-And an optimizer imports PyTorch's compiler, only to tell it to keep out.
+And optimizers and ebsp import PyTorch's compiler, only to tell it to keep out.
 """
 from __future__ import annotations
 
@@ -35,6 +35,20 @@ def _patch_compile(module: Any) -> None:
     module._disable_dynamo = disable
 
 
+def _patch_compiler(module: Any) -> None:
+    decorate = module.disable
+
+    def disable(fn: Function | None = None, **options: Any) -> Any:
+        if fn is None or "torch._dynamo" in sys.modules:
+            return decorate(fn, **options)
+
+        @functools.wraps(fn)
+        def disabled(*arguments: Any, **keywords: Any) -> Any:
+            return decorate(fn, **options)(*arguments, **keywords)
+        return _until_compiler(fn, disabled)
+    module.disable = disable
+
+
 def _patch_optimizer(module: Any) -> None:
     decorate = module._use_grad_for_differentiable
 
@@ -48,6 +62,7 @@ def _patch_optimizer(module: Any) -> None:
 
 
 _PATCHES = {"torch._compile": _patch_compile,
+            "torch.compiler": _patch_compiler,
             "torch.optim.optimizer": _patch_optimizer}
 
 
@@ -67,5 +82,7 @@ class _Finder:
 
 
 sys.meta_path.insert(0, _Finder())
+# Triton would report the frozen objects as leaks, behind a script's error.
+sys.modules["triton"] = None  # type: ignore[assignment]
 gc.set_threshold(200_000)
 atexit.register(gc.freeze)
