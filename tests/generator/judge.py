@@ -35,7 +35,6 @@ class Outcome(Enum):
     MODEST = "right, but the verdict does not say so"
     UNKNOWN = "the same samples, and the verdict claims nothing"
     ADMITTED = "different, and the verdict allows for that"
-    UNSEEN_COMPARED = f'"{COMPARED}" despite what no run can see'
     UNSEEN_WATCHED = f'"{WATCHED}" despite what no run can see'
     REFUSED = "no result, but a remedy"
     FALSE_COMPARED = f'FALSE "{COMPARED}"'
@@ -98,11 +97,10 @@ def _judge_wrong(recipe: Recipe, verdict: str) -> Outcome:
     idioms = [] if recipe.has("noise") else recipe.idioms
     if any(x.excuse in exceptions for x in idioms if x.excuse):
         return Outcome.ADMITTED
-    traits = {trait for idiom in idioms for trait in idiom.has}
-    is_unseen = "unseen" in traits or {"memory", "takeover"} <= traits
     if claim.startswith(COMPARED):
-        return Outcome.UNSEEN_COMPARED if is_unseen else Outcome.FALSE_COMPARED
-    if is_unseen or "mixes" in traits:
+        return Outcome.FALSE_COMPARED
+    traits = {trait for idiom in idioms for trait in idiom.has}
+    if traits & {"unseen", "mixes"} or {"memory", "takeover"} <= traits:
         return Outcome.UNSEEN_WATCHED
     return Outcome.FALSE_WATCHED
 

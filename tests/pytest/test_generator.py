@@ -77,7 +77,7 @@ def judge(load, names, output, saved, visits=(2, 2), status=0):
     ({"collator": "mixup"}, SAME, FAR, "FALSE_COMPARED"),
     ({"loss": "advantages"}, WATCHED, FAR, "UNSEEN_WATCHED"),
     ({"loss": "advantages"}, SAME, FAR, "FALSE_COMPARED"),
-    ({"loss": "late_dice"}, SAME, FAR, "UNSEEN_COMPARED"),
+    ({"loss": "late_dice"}, SAME, FAR, "FALSE_COMPARED"),
     ({"saving": "averaged"}, WATCHED, FAR, "FALSE_WATCHED"),
     ({"chance": "dropout"}, SAME, FAR, "RIGHT"),
     ({"chance": "dropout"}, SAME, [], "FALSE_COMPARED")])
