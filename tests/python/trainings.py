@@ -131,7 +131,7 @@ def lightning():
     class Module(pl.LightningModule):
         def __init__(self, width):
             super().__init__()
-            self.net, self.lr = Network(width), 0.1
+            self.net, self.lr, self.batch_size = Network(width), 0.1, BATCH
             self.backbone = self.net[0]
 
         def training_step(self, batch):
@@ -151,6 +151,7 @@ def lightning():
 
     pl.tuner.Tuner(make(accumulate_grad_batches=2)).lr_find(Module(3),
                                                             num_training=2)
+    pl.tuner.Tuner(make()).scale_batch_size(Module(3), max_trials=2)
     module, trainer = Module(5), make()
     pl.tuner.Tuner(trainer).lr_find(module, max_lr=0.2, num_training=20)
     trainer.fit(module)

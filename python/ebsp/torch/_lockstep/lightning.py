@@ -215,18 +215,21 @@ class Strategy(_Base):  # type: ignore[misc]
             elif run and run.sources:
                 run.sources.choose().draw_unread()
         self._unread, self._is_new = loader, False
-        return self._read(_process.is_in_tuner())
+        if not _process.is_in_tuner():
+            return self._read(None)
+        self._unread = None
+        return self._read(iter(loader))
 
-    def _read(self, is_from_tuner: bool) -> Iterator[Any]:
+    def _read(self, of_tuner: Iterator[Any] | None) -> Iterator[Any]:
         """Lightning begins a loader without a length before its loop. A
         newcomer begins it again when it has entered."""
         self._unread = None
         if _process.is_in_tuner():
-            yield from self._loader
+            yield from self._loader if of_tuner is None else of_tuner
             return
         self._join()
         run = self._run
-        if run and is_from_tuner:
+        if run and of_tuner is not None:
             run.group.doubt("after a tuner among the callbacks the samples "
                             "are shuffled as with another seed",
                             "call Tuner(trainer) before fit instead")
