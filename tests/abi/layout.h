@@ -35,5 +35,6 @@ extern const struct layout client_added_1_4[], client_added_1_4_now[];
 extern const struct layout client_added_1_5[], client_added_1_5_now[];
 extern const struct layout client_added_1_6[], client_added_1_6_now[];
 extern const struct layout client_added_1_7[], client_added_1_7_now[];
+extern const struct layout client_added_1_9[], client_added_1_9_now[];
 
 #endif

@@ -43,3 +43,6 @@
 
 #define CLIENT_ADDED_1_7 client_added_1_7_now
 #include "client_added_1_7.inc"
+
+#define CLIENT_ADDED_1_9 client_added_1_9_now
+#include "client_added_1_9.inc"
