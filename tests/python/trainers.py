@@ -165,6 +165,7 @@ def accelerate(folder):
                 after_step()
         after_epoch()
     accelerator.save_state(folder)
+    assert accelerator.save_iteration == 1, "a worker has not counted it"
     return list(model.parameters())
 
 

@@ -62,9 +62,9 @@ def adapt(run: Run, optimizers: list[Any], loader: Any) -> None:
         names.assign(state, name, property(lambda self: run.evaluates()))
     wrap(state, "on_main_process",
          lambda own, self, function: _in_lead(run, function))
-    for name in "save_state", "save_model":
-        names.assign(accelerator, name,
-                     _in_lead(run, getattr(accelerator, name)))
+    names.assign(accelerator, "save_model",
+                 _in_lead(run, accelerator.save_model))
+    wrap(accelerator, "save_state", functools.partial(_save_state, run))
 
 
 def watch_preparations(package: Any, on_model: Callable[[Any], None],
@@ -126,6 +126,16 @@ def _in_lead(run: Run, function: Any) -> Any:
         return function(*args, **options) if run.evaluates() else None
 
     return guarded
+
+
+def _save_state(run: Run, own: Any, accelerator: Any, *args: Any,
+                **options: Any) -> Any:
+    """The other workers count the checkpoints, so that a new lead gives its
+    first one the next number."""
+    if run.evaluates():
+        return own(accelerator, *args, **options)
+    accelerator.project_configuration.iteration += 1
+    return None
 
 
 def wrap_like(loader: Any, inner: Any, **methods: Any) -> Any:
