@@ -90,7 +90,8 @@ END
 @test "all shuffle alike between epochs and have their own noise, however the loop ends" {
     for loop in plain break ahead; do
         trains "--loop $loop"
-        [ -z "$(sort noise-0 noise-1 | uniq -d)" ]
+        sort noise-0 noise-1 >noise
+        [ -z "$(uniq -d noise)" ]
         has_equal_data
         equals_alone --loop $loop
     done
