@@ -72,12 +72,15 @@ def _compare_files(alone: Reference, run: Result) -> tuple[bool, str]:
         f"by rounding {alone.rounding[worst]:.1e}")
 
 
+def _find_missing(alone: Result, run: Result) -> str | None:
+    return next((x for x in alone.files if not run.files.get(x)), None)
+
+
 def _compare(recipe: Recipe, alone: Reference,
              run: Result) -> tuple[bool, str]:
     """Returns whether the result is right, and the evidence."""
-    for name in alone.result.files:
-        if not run.files.get(name):
-            return False, f"{name} is missing or damaged"
+    if name := _find_missing(alone.result, run):
+        return False, f"{name} is missing or damaged"
     if recipe.has("noise"):
         return _compare_samples(alone.result, run)
     return _compare_files(alone, run)
@@ -89,12 +92,13 @@ def _judge_right(recipe: Recipe, verdict: str) -> Outcome:
     return Outcome.UNKNOWN if recipe.has("noise") else Outcome.MODEST
 
 
-def _judge_wrong(recipe: Recipe, verdict: str) -> Outcome:
+def _judge_wrong(recipe: Recipe, verdict: str, lacks_file: bool) -> Outcome:
     claim, _, exceptions = verdict.partition(", apart from ")
     if not claim.startswith((COMPARED, WATCHED)):
         return Outcome.ADMITTED
-    # Nothing excuses other samples.
-    idioms = [] if recipe.has("noise") else recipe.idioms
+    # An idiom excuses other weights, but not other samples or a lost file.
+    is_lost = lacks_file and not recipe.has("stops")
+    idioms = [] if is_lost or recipe.has("noise") else recipe.idioms
     if any(x.excuse in exceptions for x in idioms if x.excuse):
         return Outcome.ADMITTED
     if claim.startswith(COMPARED):
@@ -115,7 +119,9 @@ def judge(recipe: Recipe, alone: Reference, run: Ending) -> Judgement:
         evidence, verdict = f"the exit status is {run.status}", ""
     else:
         is_right, evidence = _compare(recipe, alone, run.result)
-        outcome = (_judge_right if is_right else _judge_wrong)(recipe, verdict)
+        lacks_file = bool(_find_missing(alone.result, run.result))
+        outcome = (_judge_right(recipe, verdict) if is_right
+                   else _judge_wrong(recipe, verdict, lacks_file))
     return Judgement(outcome, evidence, verdict, run.workers, run.had_fault)
 
 

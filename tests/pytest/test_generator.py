@@ -78,6 +78,7 @@ def judge(load, names, output, saved, visits=(2, 2), status=0):
     ({"loss": "advantages"}, WATCHED, FAR, "UNSEEN_WATCHED"),
     ({"loss": "advantages"}, SAME, FAR, "FALSE_COMPARED"),
     ({"loss": "late_dice"}, SAME, FAR, "FALSE_COMPARED"),
+    ({"loss": "late_dice"}, WATCHED, [], "FALSE_WATCHED"),
     ({"saving": "averaged"}, WATCHED, FAR, "FALSE_WATCHED"),
     ({"chance": "dropout"}, SAME, FAR, "RIGHT"),
     ({"chance": "dropout"}, SAME, [], "FALSE_COMPARED")])

@@ -189,7 +189,7 @@ BETWEEN_EPOCHS = {
                 weight = model.head.weight
                 weight.mul_(0.9).add_(0.02 * torch.randn_like(weight))"""),
     "stop_early": Idiom(
-        has="memory uneven", avoids="hf", before_loop="scores = []",
+        has="memory uneven stops", avoids="hf", before_loop="scores = []",
         loop_epoch_end="""
             scores.append(evaluate(model))
             if scores[-1] > min(scores):
