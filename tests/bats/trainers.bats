@@ -93,7 +93,7 @@ takes() {
     need_newest_python
     passes 2 'comparisons.py padding' -p balance:leave_out=0
     stdout_has 'result: as the script alone'
-    [ "$(cat size-1)" -lt 8 ]
+    [ "$(cat size-1)" -lt 80 ]
 }
 
 # bats test_tags=extra

@@ -69,10 +69,13 @@ def make_llama(n_layers: int) -> Any:
 
 
 def padding() -> Tensor:
-    """The file "size-RANK" counts the samples that were collated last."""
+    """The file "size-RANK" counts the distinct samples that were collated."""
+    lengths: set[int] = set()
+
     def collate(texts: list[Tensor]) -> dict[str, Tensor]:
+        lengths.update(map(len, texts))
         with open(f"size-{ebsp.rank()}", "w") as file:
-            print(len(texts), file=file)
+            print(len(lengths), file=file)
         x = nn.utils.rnn.pad_sequence(texts, True, -100)
         return {"input_ids": x.clamp(min=0), "labels": x,
                 "attention_mask": x >= 0}
