@@ -10,7 +10,7 @@
 /* Only the lead's note may be longer: it can hold a whole optimizer. */
 #define MAX_NOTE ((uint64_t)64 << 20)
 
-/* The same script may choose another model in each worker.  Where the scripts
+/* One script may choose another model in each worker.  Where the scripts
  * or commands differ, another model is a mistake. */
 static bool
 has_chosen_otherwise(const struct worker_slot *w, const struct err *err)
