@@ -79,6 +79,8 @@ equals_alone() {
 @test "a loop joins again, unfreezes a layer and gets a new one" {
     equals_alone own_loop
     have_passed 2
+    expect 0 replay run
+    expect 0 chaos --check run
 }
 
 # bats test_tags=extra

@@ -66,7 +66,9 @@ def own_loop():
     for width in 9, 3, 400:
         model = Network(width)
         opt = optimize(model)
+        model[0].requires_grad_(width != 9)  # until just before the first step
         loader = ebsp.join(model, opt, load())
+        model.requires_grad_(True)
         found += train(model, opt, loader)
         if width == 9:
             first = weakref.ref(model)

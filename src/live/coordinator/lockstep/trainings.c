@@ -87,6 +87,20 @@ answer_all(struct coordinator *co, struct result *state)
     }
 }
 
+/* Before its first push the policy holds all who join behind the first.  A
+ * member in the middle of a step cannot wait for that, so it stays with the
+ * policy. */
+static void
+end_membership(struct worker_slot *w, bool is_in_step)
+{
+    if (!is_in_step || program_is_proven(w->coordinator)) {
+        lockstep_dismiss(w, "its training has ended");
+        return;
+    }
+    w->lockstep.is_member = false;
+    slot_set_state(w, SLOT_JOINED);
+}
+
 void
 lockstep_end_training(struct coordinator *co, struct result *state)
 {
@@ -101,7 +115,7 @@ lockstep_end_training(struct coordinator *co, struct result *state)
         if (w->lockstep.goes_on)
             lockstep_end_call(w);
         if (w->lockstep.is_member)
-            lockstep_dismiss(w, "its training has ended");
+            end_membership(w, !state->has_sum);
     }
 }
 
@@ -226,8 +240,7 @@ accept_models(struct coordinator *co)
     program_retry_models(co);
 }
 
-/* Before its first push the policy holds all who join behind the first, so the
- * others enter as newcomers then. */
+/* A worker that the policy would hold enters as a newcomer instead. */
 static void
 admit_all(struct coordinator *co)
 {
@@ -236,14 +249,20 @@ admit_all(struct coordinator *co)
     log_info(co->c.log, "run", "training %llu begins",
              (unsigned long long)co->model->earlier_trainings + 1);
     EACH_SLOT (w, co) {
+        bool has_stayed =
+            policy_host_get_state(co->host, w->rank) == POLICY_HOST_RUNNING;
+
         if (!w->lockstep.goes_on ||
-            (w->rank != co->lead && !program_is_proven(co)))
+            (w->rank != co->lead && !has_stayed && !program_is_proven(co)))
             continue;
         if (w->lockstep.call.uncut > l->from)
             l->from = w->lockstep.call.uncut;
         w->lockstep.is_member = true;
         w->lockstep.rank.rest_end_ns = 0;
-        slot_become_ready(w);
+        if (has_stayed)
+            slot_set_state(w, SLOT_READY);
+        else
+            slot_become_ready(w);
     }
     l->stage = STAGE_TRAINING;
     l->n_calls++;
