@@ -120,4 +120,6 @@ def _tolerating(group: Group, excuse: str | None) -> Iterator[None]:
     except Exception as reason:
         if not excuse:
             raise
-        group.warn(f"{excuse}: {reason}")
+        lack = " is missing" if isinstance(reason, KeyError) else ""
+        group.warn(f"{excuse}: {reason}{lack}; the files that the script "
+                   "saves itself are not affected")

@@ -336,7 +336,9 @@ class Gradients:
                 self._group.doubt(
                     f'the buffer "{level.name}" depends on a worker\'s own '
                     "samples", "all take its mean, which is right for a "
-                    "running average, but not for a queue or a maximum")
+                    "running average; compute a count, a queue or a maximum "
+                    "from `ebsp.gather(x)`, or under Lightning from "
+                    "`self.all_gather(x)`")
             level.remember()
         return targets
 
