@@ -13,6 +13,8 @@ from .._client import TIMEOUT_MS, Client
 from .._error import Error, exit_now
 from .cuts import Cutter, Shares
 
+_AVOIDED = _abi.RESULT_NO_SINGLES | _abi.RESULT_NO_SLICES | _abi.RESULT_NO_CUTS
+
 
 class Place(NamedTuple):
     """Where a script is. Members that make a call must be at the same."""
@@ -242,7 +244,7 @@ class Group:
         if self.leads and not has_led:
             for callback in self._on_taking_lead:
                 callback()
-        has_failed = self.cutter.avoid(result.flags & _abi.RESULT_AVOIDED)
+        has_failed = self.cutter.avoid(result.flags & _AVOIDED)
         if result.shares and kind != _abi.COLLECT_ENTER:
             if has_failed and result.counts:
                 self._on_avoiding()
