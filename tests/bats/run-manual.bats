@@ -141,6 +141,8 @@ told() {
         -n 1 --hosts 127.0.0.1 --ssh ./ssh --invite invitation --listen 127.0.0.1
     expect 0 train --resume run -q --epochs 5 --ssh ./ssh
     touch run/{events.pack,stats.json} # of a long run, as in packed.bats
+    expect 0 run -q -r lockstep -n 1 -p balance -- "$EBSP_BUILDDIR/tests/tools/shares"
+    cp lockstep/seeds.json run
     diff <(cd run && printf '%s\n' * |
         sed 's/-[0-9]\{12\}$/-VERSION/; s/-[0-9a-f]\{16\}[.]/-CHECKSUM./' | uniq) \
         <(perl -ne 'print "$1\n" if /^=item F<(.*?)\/?>/' \
