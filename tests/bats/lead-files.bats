@@ -62,6 +62,19 @@ os.rename("out/new", "out/final/model")'
     [[ $stderr != *'same file'* && $stderr != *'has ended this worker'* ]]
 }
 
+@test "no other worker deletes or moves what only the lead has saved" {
+    script 'import shutil' '' 'shutil.rmtree("out/best", ignore_errors=True)
+    os.makedirs("out/best/part")
+    if os.path.exists("out/last"): os.replace("out/last", "out/older")
+    for name in ("out/best/part/model", "out/last") * ebsp.evaluates():
+        pathlib.Path(name).write_text(str(epoch))' '
+for _ in ebsp.join({"w": w}, 32, batch=8): ebsp.step()'
+    "$python" train.py
+    mv out alone
+    trains 0 --on-worker-loss abort
+    diff -r alone out
+}
+
 @test "a worker that rests leaves the lead's files as they are" {
     script '' '' '' 'with open("model", "a") as f: f.write(me)'
     trains 0 -p "$EBSP_BUILDDIR/tests/tools/restless.so:rest=4,who=1"

@@ -7,6 +7,7 @@ import ctypes
 import functools
 import gc
 import io
+import os
 import sys
 import weakref
 from typing import Any, Callable, Iterable, NoReturn, Tuple
@@ -65,11 +66,31 @@ def watch_events(events: Iterable[str], listener: _Listener) -> None:
         on_undo(functools.partial(_listeners[event].remove, listener))
 
 
+def _wrap_builtin(module: Any, name: str, wrapper: Callable[..., Any]) -> None:
+    """Like the built-in function, a partial does not become a method."""
+    own = getattr(module, name)
+    assign(module, name,
+           functools.update_wrapper(functools.partial(wrapper, own), own))
+
+
 def wrap_open(wrapper: Callable[..., Any]) -> None:
     """The wrapper gets `open` before its arguments."""
     for module in builtins, io:
-        assign(module, "open", functools.update_wrapper(
-            functools.partial(wrapper, module.open), module.open))
+        _wrap_builtin(module, "open", wrapper)
+
+
+def guard_os(functions: str, leaves_out: Callable[[str], bool]) -> None:
+    """These functions of `os` do nothing if `leaves_out` is true of their
+    first path. shutil and pathlib call them, too."""
+    def call(own: Callable[..., None], /, *args: Any, **options: Any) -> None:
+        fd = options.get("dir_fd", options.get("src_dir_fd"))
+        folder = "" if fd is None else f"/proc/self/fd/{fd}"
+        if not (args and leaves_out(os.path.join(folder,
+                                                 os.fsdecode(args[0])))):
+            own(*args, **options)
+
+    for name in functions.split():
+        _wrap_builtin(os, name, call)
 
 
 def watch_exit(listener: Callable[[SystemExit], None]) -> None:

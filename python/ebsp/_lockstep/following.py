@@ -46,6 +46,7 @@ class Following:
         self._is_wanted = not tells_workers_apart()
         self._temporary: set[str] = set()
         self._seen: set[str] = set()  # what the script has wanted to change
+        self._spared: set[str] = set()  # folders with what it may not delete
         self._skipped_at = -1  # the steps; see note_skipped
         self._n_answers = -1  # of the client, after the last wait
         self._lead_ends = False
@@ -66,6 +67,9 @@ class Following:
         if self._group.size > 1 or not self._group.leads:
             python.watch_events({*_CHANGES, *_TEMPORARY}, self._on_event)
             python.wrap_open(self._open)
+            python.guard_os("remove unlink rmdir", self._spares)
+            python.guard_os("rename replace", self._leaves_in_place)
+            python.guard_os("mkdir", self._was_spared)
             safetensors.watch_saves(self._leaves_out)
 
     def _take_lead(self) -> None:
@@ -148,6 +152,29 @@ class Following:
             os.path.realpath(os.fsdecode(file)))
         with self._files.unwatched():
             return own(file, mode, *args, **options)
+
+    def _spares(self, name: str) -> bool:
+        """Comes before the script deletes something. True if that is a file of
+        the lead, or a folder with one. The lead may have saved it behind this
+        line, by a function that writes nothing in this worker."""
+        path = self._find_path(name)
+        if not path or os.path.islink(name) or self._files.has_written(path):
+            return False
+        self._give_way()
+        if self._group.leads or not (self._was_spared(path)
+                                     or self._files.is_of_another(path)):
+            return False
+        self._spared.add(os.path.dirname(path))
+        return True
+
+    def _leaves_in_place(self, name: str) -> bool:
+        """A worker with a folder of its own needs the file's new name."""
+        return (self._files.claims.is_claimed(".", "lead")
+                and self._spares(name))
+
+    def _was_spared(self, name: str) -> bool:
+        """The script takes such a folder for deleted, and may make it anew."""
+        return self._find_path(name) in self._spared and os.path.isdir(name)
 
     def _on_event(self, event: str, args: tuple[Any, ...]) -> None:
         """A name below the descriptor of a folder comes from shutil.rmtree."""
