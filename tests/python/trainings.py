@@ -92,6 +92,8 @@ def own_loop():
         opt.step()
     found += train(model, opt, loader)
     found += train(model, opt, ebsp.join(model, opt, load(16)))
+    ebsp.join(model, opt, load())  # which stays unused
+    found += train(model, opt, ebsp.join(model, opt, load(16)))
     return [*found, torch.tensor([len(x["x"]) for x in earlier])]
 
 

@@ -6,7 +6,7 @@ import contextlib
 import functools
 from typing import Any, Callable, ContextManager, Iterable, Iterator
 
-from .. import _abi, _whereabouts
+from .. import _abi, _process, _whereabouts
 from .._client import Client
 from .._error import Error, Lost
 from .._grouped import Grouped
@@ -109,8 +109,10 @@ class LockstepRun:
         _whereabouts.watch(self.group.client, self.stopwatch.is_away)
 
     def end_training(self) -> None:
-        """The script begins another one."""
+        """The script begins another one. Any but the first may stay empty, as
+        when a loop joins a new loader after each epoch."""
         has_begun = (self.epochs.next or self.passes.n_begun
+                     or _process.has_left_training()
                      or self.loop and self.loop.has_trainer)
         if not (has_begun or self.membership.state or self.group.is_over):
             self.group.fail("the script has joined already, and has not "
