@@ -73,7 +73,8 @@ EOF
     stdout_has 'different from the script alone, because the workers take local'
     judges same 'as the script alone' -p balance "${program[@]}"
     expect 0 run --resume run "${program[@]}" again
-    stdout_has 'result: as the script alone'
+    # The new script has not seen the first epoch.
+    stdout_has 'result: no difference found'
 }
 
 @test "the command that compares can be pasted" {
@@ -111,7 +112,8 @@ EOF
     expect 0 run --resume run "${program[@]}" COMPARED WATCHED
     expect 0 run --resume run "${program[@]}" COMPARED WATCHED COMPARED
     stdout_has 'result: no difference found'
-    json_true run/summary.json '.verdict.steps == {cut: 6, compared: 4, watched: 2}'
+    # The end of each resumed script counts as watched, too.
+    json_true run/summary.json '.verdict.steps == {cut: 6, compared: 4, watched: 4}'
     expect 0 report --text run
     stdout_has 'result: no difference found'
     jq 'del(.verdict.steps)' run/summary.json >older

@@ -264,6 +264,9 @@ class Membership:
     def end(self, entries: dict[str, Any], flags: int = 0) -> bool:
         """Gives the final state, with these further entries. False if the
         others go on."""
+        if self._group.leads and not self.is_founder:
+            # The script's own variables lack the steps that it has missed.
+            self._group.count_watched()
         epoch = self._epochs.next if self._passes.ahead.is_exhausted else 0
         self._close_epoch()
         give(self._group, self._replica, _abi.COLLECT_END, "its end",
