@@ -10,6 +10,7 @@ import torch
 from torch import Tensor
 
 from ..._client import Client
+from ..._error import Error
 from ..._libraries.pytorch import copy_all
 from .._memory import split, vector_at
 
@@ -134,6 +135,6 @@ class Mapped:
     def check_shapes(self, tensors: Mapping[int, Tensor]) -> None:
         for i, tensor in tensors.items():
             if tensor.shape != self._shapes[i]:
-                raise ValueError(
+                raise Error(
                     f"a tensor of the shape {list(self._shapes[i])} has "
                     f"become {list(tensor.shape)}")
