@@ -27,7 +27,9 @@ from .graph import DOUBTS, Schedule, Sign, Watch
 from .scalers import Scalers
 from .tensors import as_list
 
-_LINES = {Sign.DIVISOR: _advice.WEIGH, Sign.SUM: _advice.SUM}
+_LINES = {Sign.DIVISOR: f"{_advice.WEIGH}; but if that number is a constant, "
+                        f"{_advice.SUM}",
+          Sign.SUM: _advice.SUM}
 _MULTIPLY = ("multiply it by `accelerator.num_processes` or `world_size`, "
              "read inside the loop")
 
