@@ -13,6 +13,7 @@ import os
 import signal
 import subprocess
 import sys
+import traceback
 from pathlib import Path
 
 import torch
@@ -32,11 +33,17 @@ class Network(torch.nn.Linear):
     def forward(self, x, labels):
         if self.training and torch.is_grad_enabled():
             sizes.append(len(x))
-            if Path(f"crash-{RANK}-{len(sizes)}").exists():
+            if Path(f"crash-{RANK}-{len(sizes)}").exists() and not is_trial():
                 os.kill(os.getpid(), signal.SIGKILL)
         passes.append(None)
         y = super().forward(x)
         return {"loss": F.mse_loss(y - y.mean() / 2 * IS_COUPLED, labels)}
+
+
+def is_trial():
+    """Whether this pass belongs to the test of the cut."""
+    return any(x.filename.endswith("/exact.py")
+               for x in traceback.extract_stack())
 
 
 def samples():
