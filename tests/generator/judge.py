@@ -26,6 +26,7 @@ VERDICTS = (COMPARED, WATCHED, "not checked", "different")
 # A run may fail if it says one of these things.
 REMEDIES = (
     r"what came before: start a new run",
+    r"join the DataLoader itself",
     r"range\(ebsp\.epoch\(\)",
 )
 

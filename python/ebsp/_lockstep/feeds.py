@@ -520,6 +520,8 @@ def count_rows(batch: Any) -> int:
         found = (f"its arrays have the lengths {sorted(lengths)}" if lengths
                  else f"a {type(batch).__name__} has no arrays")
         raise Error(f"cannot cut a mini-batch along its first axis: {found}; "
+                    "join the DataLoader itself, before anything such as "
+                    "fabric.setup_dataloaders wraps it; or else "
                     "join without the loader, and cut with ebsp.share")
     return lengths.pop()
 
