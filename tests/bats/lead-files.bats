@@ -75,6 +75,13 @@ for _ in ebsp.join({"w": w}, 32, batch=8): ebsp.step()'
     diff -r alone out
 }
 
+@test "a worker lets the lead go first before it renames what it has written" {
+    script '' 'pathlib.Path("new-" + me).write_text(me)' '' \
+        'os.replace("new-" + me, "model")'
+    trains 0 --on-worker-loss abort
+    [ "$(<model) $(echo new-*)" = '0 new-1 new-2' ]
+}
+
 @test "a worker that rests leaves the lead's files as they are" {
     script '' '' '' 'with open("model", "a") as f: f.write(me)'
     trains 0 -p "$EBSP_BUILDDIR/tests/tools/restless.so:rest=4,who=1"

@@ -168,9 +168,15 @@ class Following:
         return True
 
     def _leaves_in_place(self, name: str) -> bool:
-        """A worker with a folder of its own needs the file's new name."""
-        return (self._files.claims.is_claimed(".", "lead")
-                and self._spares(name))
+        """A worker with a folder of its own needs the file's new name. Any
+        other lets the lead go first, because torch.save writes in both."""
+        if not (self._find_path(name)
+                and self._files.claims.is_claimed(".", "lead")):
+            return False
+        self._give_way()
+        return self._spares(name) or not (
+            self._group.leads or self._epochs.is_inside
+            or os.path.lexists(name))
 
     def _was_spared(self, name: str) -> bool:
         """The script takes such a folder for deleted, and may make it anew."""
