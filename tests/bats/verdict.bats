@@ -178,6 +178,7 @@ EOF
     judges same 'result: no difference found' "${script[@]}" loss counts
     judges same 'result: no difference found' "${script[@]}" root
     judges not_checked 'the monitored metric "metric"' "${script[@]}" metric
+    judges not_checked 'a hook changes the mini-batch' "${script[@]}" loss centers
 }
 
 # examines WORDS ADVICE ARG...: a plain mean passes, a contrastive loss does not.

@@ -17,6 +17,10 @@ class Module(lightning.LightningModule):
         self.layer, self.seen = torch.nn.Linear(4, 1), 0
         self.metric = torchmetrics.MeanMetric()
 
+    def on_train_batch_start(self, x, number):
+        if "centers" in sys.argv:
+            x -= x.mean(0)
+
     def training_step(self, x):
         loss = self.layer(x).square().mean()
         self.log_dict({"loss": loss, "root": loss.sqrt()}, on_epoch=True)

@@ -362,10 +362,13 @@ class Strategy(_Base):  # type: ignore[misc]
     # ---- steps ----
 
     def batch_to_device(self, batch: Any, *args: Any, **options: Any) -> Any:
-        if (self._turns and self._turns.is_idle
-                and self.lightning_module.trainer.training):
-            return batch
-        return super().batch_to_device(batch, *args, **options)
+        turns = self._turns
+        if not (turns and self.lightning_module.trainer.training):
+            return super().batch_to_device(batch, *args, **options)
+        if not turns.is_idle:
+            batch = super().batch_to_device(batch, *args, **options)
+            turns.note_transfer(batch)
+        return batch
 
     def training_step(self, *args: Any, **options: Any) -> Any:
         if not (self._run and self._turns):

@@ -23,6 +23,7 @@ from ..._lockstep.cuts import Cut
 from ..._lockstep.group import Group
 from ..._lockstep.window import Window
 from . import TorchRun, exact, trainers
+from .changes import describe
 
 _Function = Callable[..., Any]
 _Numbers = Sequence[float]
@@ -67,6 +68,11 @@ def _list_monitored(trainer: Any) -> set[str]:
             for name in (given, re.sub("_(epoch|step)$", "", given))}
 
 
+def _describe_rows(batch: Any) -> Any:
+    """A tokenizer gives a mapping that is no dict."""
+    return describe(dict(batch) if isinstance(batch, Mapping) else batch)
+
+
 def has_windows(module: Any, n_batches: int | None) -> bool:
     """False if the windows are not known in advance: the loader has no length,
     or the script or L-BFGS decides about steps."""
@@ -88,6 +94,8 @@ class Turns:
         self.is_idle = False  # this turn has no pass
         self._args: tuple[Any, ...] = ()  # of the last call of training_step
         self._output: Any = None  # of the last pass, detached
+        self._transferred: Any = None  # describes the rows of this turn
+        self._is_new_turn = False  # training_step has not got them yet
         self._monitored = _list_monitored(module.trainer)  # and not judged yet
 
     def iterate(self, n_batches: int | None) -> Iterator[Any] | None:
@@ -108,14 +116,30 @@ class Turns:
             self.window = window
             for self._turn in range(len(window)):
                 self.is_idle = not window.n_left
+                self._is_new_turn = not self.is_idle
                 if self.is_idle:
                     lightning.skip_next_transfer_hook(self._module)
                 yield self._args[0] if self.is_idle else window.take()
 
     # ---- passes ----
 
+    def note_transfer(self, batch: Any) -> None:
+        self._transferred = _describe_rows(batch)
+
+    def _check_rows(self, batch: Any) -> None:
+        """The hooks between the transfer and the pass run once in a turn. So
+        the test of the cut lacks them, and so do further passes."""
+        is_new, self._is_new_turn = self._is_new_turn, False
+        if (is_new and self._run.group.size > 1
+                and _describe_rows(batch) != self._transferred):
+            self._run.group.doubt(
+                "a hook changes the mini-batch before training_step",
+                "make that change in on_after_batch_transfer, or in "
+                "training_step itself")
+
     def training_step(self, window: Window, batch: Any, *number: int) -> Any:
         """Lightning calls `backward` only for an output with a loss."""
+        self._check_rows(batch)
         self._args = batch, *number
         output = self._output if self.is_idle else self._compute(window, batch)
         if not self.is_idle and output is not None:
