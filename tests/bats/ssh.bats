@@ -121,7 +121,7 @@ END
     kill -KILL "$(remote_workers | head -n 1)"
     finish "$train"
     [ "$status" -eq 8 ]
-    grep -qE 'worker [012].*127.0.0.[123]: the worker was killed there' log
+    grep -qE 'worker [012] \(.*127.0.0.[123]\): the worker was killed there' log
     within 20 no_processes
 
     rm -r run
@@ -129,7 +129,7 @@ END
     kill -KILL "$(clients | head -n 1)"
     finish "$train"
     [ "$status" -eq 8 ]
-    grep -qE 'worker [012].*127.0.0.[123]: ssh was killed by signal 9' log
+    grep -qE 'worker [012] \(.*127.0.0.[123]\): ssh was killed by signal 9' log
     within 20 no_processes
 }
 
@@ -385,7 +385,7 @@ END
     EBSP_TEST_SECOND=300 run_ebsp train job.json -r run --ssh ./silent --hosts 127.0.0.1
     [ "$status" -eq 3 ]
     stderr_has 'for worker 0 (127.0.0.1): ssh runs, no greeting yet'
-    stderr_has 'worker 0 (127.0.0.1): no word of "ebsp worker" within 20 s'
+    stderr_has 'worker 0: 127.0.0.1: no word of "ebsp worker" within 20 s'
     [[ $stderr != *'starting it again'* ]]
     [ "$(grep -c '"event":"spawn"' run/events.jsonl)" -eq 1 ]
 }
