@@ -86,13 +86,18 @@ recorded() {
 @test "a run whose rates have cancelled its weights replays and resumes so" {
     local epochs rates='[.[] | select(.event == "commit" and .pushes == 2).lr * 1e6 |
         round][-6:] | unique | length'
+    # shellcheck disable=SC2016 # a variable of jq
+    local products='[foreach .[] as $e ({sum: 0};
+        if $e.event == "add" then {sum: (.sum + $e.weight)}
+        elif $e.event == "commit" then {sum: 0, pushes: $e.pushes, product: (.sum * $e.lr)}
+        else {sum} end; select(.pushes == 2).product * 1e6 | round)] | unique | length'
     tar -xf "$BATS_TEST_DIRNAME/../stored/cancelled-weights.tar.xz"
     expect 0 train cancelled-weights/job.json -r new
     jq_true -s "$rates == 1" <new/events.jsonl
     for epochs in 4 6; do
         expect 0 train --resume cancelled-weights --epochs "$epochs"
         stderr_has "goes on cancelling the policy's weights"
-        jq_true -s "$rates > 1" <cancelled-weights/events.jsonl
+        jq_true -s "$products == 1" <cancelled-weights/events.jsonl
         run_ebsp replay cancelled-weights --json
         jq_true --argjson n "$(recorded cancelled-weights)" \
             '.alone == null and .actions == $n' <<<"$output"
