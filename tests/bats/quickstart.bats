@@ -420,7 +420,7 @@ END
     instead_of distro 'echo "$1: fine"; echo "3 passed, 0 failed, 1 skipped"'
     run -0 tree/quickstart check-all
     [[ $output == *"trixie: fine"* ]]
-    [ "${lines[-1]}" = "40 passed, 0 failed, 6 skipped" ]
+    [ "${lines[-1]}" = "41 passed, 0 failed, 6 skipped" ]
     # one that cannot be tried
     local end='echo "0 passed, 0 failed, 1 skipped"; exit 77'
     instead_of distro "echo 'distro: skipped: no right to mount here (?)'; $end"
@@ -436,13 +436,13 @@ END
     fake_project
     instead_of distro 'echo "7 passed, 2 failed"; exit 1'
     run -1 tree/quickstart check-all
-    [ "${lines[-1]}" = "64 passed, 12 failed" ]
+    [ "${lines[-1]}" = "65 passed, 12 failed" ]
     instead_of distro 'echo "no end"; kill -KILL $$'
     run -1 tree/quickstart check-all
     [ "${lines[-1]}" = "23 passed, 6 failed" ]
     instead_of distro 'echo "7 passed, 0 failed"; exit 5'
     run -1 tree/quickstart check-all
-    [ "${lines[-1]}" = "64 passed, 6 failed" ]
+    [ "${lines[-1]}" = "65 passed, 6 failed" ]
 }
 
 @test "tagged names the files in which bats finds a case with these tags" {
