@@ -2,15 +2,18 @@
 """Lets a test's Python start sooner. The locked environment runs the file that
 EBSP_TEST_STARTUP names before anything else.
 
-A tiny training spends most of its time on two things that it does not need.
+A tiny training spends most of its time on things that it does not need.
 The garbage collector walks over all that the imports make, again and again.
-And optimizers and ebsp import PyTorch's compiler, only to tell it to keep out.
+Optimizers and ebsp import PyTorch's compiler, only to tell it to keep out.
+PyTorch reads its own source to find out where each operator is defined, and
+transformers reads that of all its models to list their names.
 """
 from __future__ import annotations
 
 import atexit
 import functools
 import gc
+import os
 import sys
 from importlib.machinery import PathFinder
 from typing import Any, Callable
@@ -61,9 +64,37 @@ def _patch_optimizer(module: Any) -> None:
     module._use_grad_for_differentiable = use_grad
 
 
+def _patch_sources(module: Any) -> None:
+    def get_source(stacklevel: int) -> str:
+        frame = sys._getframe(stacklevel)
+        return f"{frame.f_code.co_filename}:{frame.f_lineno}"
+    module.get_source = get_source
+
+
+def _patch_model_names(module: Any) -> None:
+    """The list is kept in the environment, whose packages never change."""
+    import pickle
+    from pathlib import Path
+    read = module.create_import_structure_from_path
+    kept = Path(sys.prefix, "model-names.pickle")
+
+    def read_once(path: str) -> Any:
+        folder = str(path).removesuffix("/__init__.py")
+        if not (folder.startswith(sys.prefix) and folder.endswith("/models")):
+            return read(path)
+        if not kept.exists():
+            fresh = kept.with_suffix(f".{os.getpid()}")
+            fresh.write_bytes(pickle.dumps(read(path)))
+            fresh.replace(kept)
+        return pickle.loads(kept.read_bytes())
+    module.create_import_structure_from_path = read_once
+
+
 _PATCHES = {"torch._compile": _patch_compile,
+            "torch._library.utils": _patch_sources,
             "torch.compiler": _patch_compiler,
-            "torch.optim.optimizer": _patch_optimizer}
+            "torch.optim.optimizer": _patch_optimizer,
+            "transformers.utils.import_utils": _patch_model_names}
 
 
 class _Finder:
