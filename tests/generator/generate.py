@@ -82,7 +82,7 @@ def try_recipe(options: argparse.Namespace, recipe: Recipe) -> Judgement:
 
 def show(recipe: Recipe, judgement: Judgement) -> None:
     print(f"seed {recipe.seed}: {judgement.outcome.value}: "
-          f"{judgement.evidence}")
+          f"{judgement.evidence}; workers: {judgement.workers}")
     if judgement.outcome is not Outcome.RIGHT:
         print(f"    {recipe}\n    result: {judgement.verdict or 'none'}")
     sys.stdout.flush()
