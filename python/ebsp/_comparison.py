@@ -107,8 +107,8 @@ class Precision(NamedTuple):
     is_measurable: bool = True  # the passes UP and DOWN round differently
 
 
-class Pass(NamedTuple):
-    """A backward pass."""
+class Measured(NamedTuple):
+    """What a backward pass has given."""
 
     gradient: Gradient
     weight: float  # its samples, or what else its loss is a mean over
@@ -139,7 +139,7 @@ def _norm_of(gradient: Gradient, name: str) -> float:
     return math.sqrt((gradient[name] ** 2).sum()) if name in gradient else 0
 
 
-def _subtract(whole: Pass, parts: Sequence[Pass],
+def _subtract(whole: Measured, parts: Sequence[Measured],
               weights: Sequence[float] = (1,)) -> Gradient:
     rest = dict(whole.gradient)
     for part, weight in zip(parts, weights):
@@ -148,12 +148,12 @@ def _subtract(whole: Pass, parts: Sequence[Pass],
     return rest
 
 
-def _describe(cause: Cause | None, whole: Pass, rest: Gradient) -> Result:
+def _describe(cause: Cause | None, whole: Measured, rest: Gradient) -> Result:
     return Result(cause, _norm(rest) / (whole.norm or 1),
                   max(rest, key=lambda x: _norm_of(rest, x), default=""))
 
 
-def _find_excess(whole: Pass, rest: Gradient,
+def _find_excess(whole: Measured, rest: Gradient,
                  roundings: Sequence[Gradient]) -> float:
     """The difference `rest`, as a multiple of the tolerance. Each tensor also
     counts by itself, because Adam takes full steps on a small gradient."""
@@ -169,20 +169,21 @@ def _find_excess(whole: Pass, rest: Gradient,
     return excess
 
 
-def _fit_mean(whole: Pass, first: Pass, second: Pass) -> tuple[float, float]:
+def _fit_mean(whole: Measured, first: Measured,
+              second: Measured) -> tuple[float, float]:
     """The weights that add up to 1 and come nearest to the whole."""
     span = _subtract(first, [second])
     weight = _dot(_subtract(whole, [second]), span) / (_dot(span, span) or 1)
     return weight, 1 - weight
 
 
-def compare_repeat(whole: Pass, again: Pass) -> Result | None:
+def compare_repeat(whole: Measured, again: Measured) -> Result | None:
     """None if the same samples have given the same gradient again."""
     found = _describe(Cause.CARRIED_STATE, whole, _subtract(whole, [again]))
     return found if found.difference > whole.precision.of_repeat else None
 
 
-def compare(get: Callable[[Kind], Pass], is_sum: bool = False) -> Result:
+def compare(get: Callable[[Kind], Measured], is_sum: bool = False) -> Result:
     """It asks only for the passes that it needs, and for each at most once.
     Their gradients must be finite."""
     whole, *parts = map(get, (Kind.WHOLE, Kind.FIRST, Kind.SECOND))

@@ -21,7 +21,7 @@ from ebsp.torch._conditions import project  # noqa: E402
 from ebsp.torch._generators import TorchGenerators  # noqa: E402
 from ebsp.torch._lockstep.divisors import Divisors  # noqa: E402
 from ebsp.torch._lockstep.exact import (  # noqa: E402
-    CutTest, Outcome, Pass, Samples)
+    CutTest, Outcome, Samples, Task)
 
 X = torch.randn(8, 4, generator=torch.Generator().manual_seed(0))
 Y = torch.tensor([0, 0, 0, 1, 0, 1, 2, 2])
@@ -57,7 +57,7 @@ def find_outcome(loss, collate=lambda rows: (X[rows], Y[rows]), model=None):
         return collate(list(rows))
 
     with watching(divisors):
-        return CutTest(Pass(model, make, None),
+        return CutTest(Task(model, make, None),
                        Samples(range(6), range(6, 8), load, load),
                        TorchGenerators(), collectives, divisors).run()
 

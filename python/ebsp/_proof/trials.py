@@ -11,8 +11,8 @@ import math
 from collections import defaultdict
 from typing import Any, Callable, ContextManager, Iterable, Iterator, NoReturn
 
-from .._comparison import (Gradient, Kind, Pass, Precision, Result, Trial,
-                           compare, compare_repeat)
+from .._comparison import (Gradient, Kind, Measured, Precision, Result,
+                           Trial, compare, compare_repeat)
 from .._generators import Generators, are_equal
 from .._lockstep.cuts import Cut
 from .._lockstep.feeds import count_rows, take_rows
@@ -57,7 +57,7 @@ class Trials:
         self._weight: float | None = None  # of the next pass
         # What the script has passed to share, sum and mean, by trial.
         self._arguments: dict[int, list[Any]] = defaultdict(list)
-        self._passes: dict[int, list[Pass]] = defaultdict(list)
+        self._passes: dict[int, list[Measured]] = defaultdict(list)
         self._n_judged = self._n_compared = 0  # mini-batches
         self._findings: list[Finding] = []
         self.caveat = ""  # that follows the verdict "ok"
@@ -191,7 +191,7 @@ class Trials:
                     "pass their numbers to ebsp.share, and not their count")
         weight, self._weight = self._weight, None
         is_noisy = not are_equal(self._seeds, self._generators.save())
-        self._passes[trial].append(Pass(
+        self._passes[trial].append(Measured(
             gradient, self._sizes.get(trial, 0) if weight is None else weight,
             precision, is_noisy))
         if len(self._passes[trial]) > _MOST_BATCHES:

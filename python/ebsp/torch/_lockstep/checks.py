@@ -50,7 +50,7 @@ class Checks:
         # As pad_packed_sequence does, which needs a row of the full length.
         self._fails_on_slices = False
 
-    def take_turn(self, window: Window, own: exact.Pass,
+    def take_turn(self, window: Window, own: exact.Task,
                   is_common: bool) -> bool:
         """Whether a member may compare before the pass under way. The count
         begins anew with each newcomer, so all members answer alike for passes
@@ -68,7 +68,7 @@ class Checks:
             self._last_late[key] = turn
         return self._is_late or turn <= EXAMINED_PASSES
 
-    def find_cause(self, window: Window, own: exact.Pass) -> Cause | None:
+    def find_cause(self, window: Window, own: exact.Task) -> Cause | None:
         """Returns a cause only if whole mini-batches are the answer to it."""
         cut = self._run.passes.current.cut
         if not self._cause and cut and cut.count and (
@@ -81,7 +81,7 @@ class Checks:
                 self._doubt = cause
         return self._cause
 
-    def allows_cutting(self, window: Window, own: exact.Pass) -> bool:
+    def allows_cutting(self, window: Window, own: exact.Task) -> bool:
         """For way.py: whether a cut is exact, and costs no round trip."""
         own.begin()
         if exact.find_batch_norm(own.model):
@@ -97,7 +97,7 @@ class Checks:
         return min([n, *(most for rank, _, most in self._group.cutter.latest
                          if most and rank == self._group.rank)])
 
-    def _compare(self, window: Window, own: exact.Pass) -> Outcome:
+    def _compare(self, window: Window, own: exact.Task) -> Outcome:
         """It takes about as many samples as the share has. Leaving out a
         quarter of the mini-batch makes room for the rows in hand."""
         cut = self._run.passes.current.cut
@@ -117,7 +117,7 @@ class Checks:
             self._group.count_compared()
         return outcome
 
-    def _compare_parts(self, window: Window, own: exact.Pass,
+    def _compare_parts(self, window: Window, own: exact.Task,
                        parts: tuple[range, range]) -> Outcome:
         """Where the run slices only because of padding, this also finds out
         whether that is needed."""
@@ -156,7 +156,7 @@ class Checks:
             return test(window.load_part)
         return outcome
 
-    def choose_rows(self, window: Window, own: exact.Pass) -> Any:
+    def choose_rows(self, window: Window, own: exact.Task) -> Any:
         """Those in hand, unless they are a slice that the loss fails on."""
         cut = self._run.passes.current.cut
         if self._fails_on_slices and cut and cut.whole is not None:
@@ -183,7 +183,7 @@ class Checks:
 
     def leave_untested(self, is_coupled: bool) -> None:
         """The trainer keeps state between its passes, so it cannot take whole
-        mini-batches either. See exact.Pass for `is_coupled`."""
+        mini-batches either. See exact.Task for `is_coupled`."""
         if is_coupled and not self._run.is_whole():
             cause = Cause.COUPLED_SAMPLES
             self._group.differ(cause.value, _advice.UNCOUPLE)

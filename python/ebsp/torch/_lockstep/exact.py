@@ -18,7 +18,7 @@ from torch import Tensor
 from torch.nn import Module, SyncBatchNorm
 
 from ... import _comparison, _nested
-from ..._comparison import LOSS, Cause, Gradient, Kind, Trial
+from ..._comparison import LOSS, Cause, Gradient, Kind, Measured, Trial
 from ..._error import is_out_of_memory
 from ..._generators import Generators, are_equal
 from ..._libraries import pytorch
@@ -35,7 +35,7 @@ Load = Callable[[range], Any]
 _SCALES = 1, 2 ** -6, 2 ** -16
 
 
-class Pass(NamedTuple):
+class Task(NamedTuple):
     """A pass that a trainer is about to make."""
 
     model: Module
@@ -91,9 +91,9 @@ class CutTest:
     # These belong to one series of passes; see _rehearsing.
     _conditions: Conditions
     _means: Rehearsal
-    _whole: _comparison.Pass
+    _whole: Measured
 
-    def __init__(self, own: Pass, samples: Samples, generators: Generators,
+    def __init__(self, own: Task, samples: Samples, generators: Generators,
                  collectives: Collectives, divisors: Divisors) -> None:
         self._pass, self._samples = own, samples
         self._generators, self._seeds = generators, generators.save()
@@ -201,7 +201,7 @@ class CutTest:
                 enter(layer.register_forward_pre_hook(hold_still))
             yield stack
 
-    def _make(self, kind: Kind, diverges: bool = False) -> _comparison.Pass:
+    def _make(self, kind: Kind, diverges: bool = False) -> Measured:
         samples, start = self._samples, self._rows.start
         part = {Kind.FIRST: samples.first,
                 Kind.SECOND: samples.second}.get(kind)
@@ -219,7 +219,7 @@ class CutTest:
             self._pass.make(self._pass.prepare(copy.deepcopy(batch)),
                             recorder.weigh)
         # A run leaves out a pass without weight, whose loss may be NaN.
-        made = _comparison.Pass(
+        made = Measured(
             recorder.gradient if recorder.weight else {}, recorder.weight,
             self._conditions.precision,
             not are_equal(self._seeds, self._generators.save()))

@@ -84,7 +84,7 @@ class Turns:
         trainer, window = self._trainer, self._window
         if window.tokens:
             self._run.divisors.leave_quotients()
-        inputs = self._planner.test_cut(window, exact.Pass(
+        inputs = self._planner.test_cut(window, exact.Task(
             model, functools.partial(self._rehearse, step, model), inputs,
             [trainer, trainer.state, trainer.control],
             is_coupled=self._is_coupled,
@@ -147,7 +147,7 @@ class Turns:
 
     def _rehearse(self, step: Any, model: Any, rows: Any,
                   weigh: Callable[[float | None], None]) -> None:
-        """See exact.Pass. A subclass may have its loss in `training_step`."""
+        """See exact.Task. A subclass may have its loss in `training_step`."""
         def backward(own: Any, loss: Tensor) -> Any:
             weigh(self._run.stepping.take_weight())
             return own(loss)

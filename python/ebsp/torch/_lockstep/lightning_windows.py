@@ -193,7 +193,7 @@ class Turns:
                                           else loss)
 
         trainer = self._module.trainer
-        batch = self._planner.test_cut(window, exact.Pass(
+        batch = self._planner.test_cut(window, exact.Task(
             self._module, rehearse, batch,
             is_in_last_step=trainer.global_step + 1 == trainer.max_steps or (
                 window.ends_epoch

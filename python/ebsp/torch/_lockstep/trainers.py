@@ -74,7 +74,7 @@ class Planner:
         assert run.windowing
         return run.windowing.iterate(self._plan, skip)
 
-    def test_cut(self, window: Window, own: exact.Pass) -> Any:
+    def test_cut(self, window: Window, own: exact.Task) -> Any:
         """Comes before each pass, and returns its rows."""
         run, checks = self._run, self._checks
         cutter = run.group.cutter
@@ -110,7 +110,7 @@ class Planner:
                 (x for x in STOPPING if x.name in told),
                 Cause.COUPLED_SAMPLES))  # an older package names no cause
 
-    def _make_whole(self, window: Window, own: exact.Pass) -> Any:
+    def _make_whole(self, window: Window, own: exact.Task) -> Any:
         """A stand-in takes as many rows as in later steps, because the loss
         may fail on fewer."""
         rows, = window.make_whole() or [window.load_together(
