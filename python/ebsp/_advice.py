@@ -24,9 +24,9 @@ WINDOWS = ("give the workers whole mini-batches, several for each step, with "
 UNCOUPLE = ("this trainer cannot take whole mini-batches, so set "
             "router_aux_loss_coef and entropy_coef to 0, and choose another "
             "loss_type than bnpo")
-WEIGH = ("call `ebsp.weigh(n)` before backward(), with the number that the "
-         "loss divides by")
-SUM = 'write `ebsp.join(..., reduction="sum")`'
+GATHER = ("with manual optimization, L-BFGS or a loader without a length, "
+          "Lightning cannot take whole mini-batches, so compute the loss on "
+          "`self.all_gather(x)`, and use SyncBatchNorm in place of BatchNorm")
 EQUAL_SHARES = "use -p bsp, under which the ranks keep equal shares"
 
 

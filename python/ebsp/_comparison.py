@@ -3,7 +3,8 @@
 of their two parts?
 
 `ebsp check` (_proof/) and the trainers (torch/_lockstep/exact.py) make the
-passes. This module judges them, and names the cause of a difference.
+passes. This module judges them, and names the cause of a difference. Its
+causes and remedies also serve for passes that are only watched.
 """
 from __future__ import annotations
 
@@ -50,13 +51,12 @@ class Trial(NamedTuple):
 
 
 class Cause(enum.Enum):
-    """Why a comparison has not passed, in words that can follow "because".
+    """Why a cut may change the gradient, in words that can follow "because".
     `ebsp check` reports the name in lower case."""
 
     SUMMED_LOSS = "the loss is a sum over the samples"
     MEAN_LOSS = "the loss is a mean over the samples, and not a sum"
-    TOKEN_MEAN = ("the loss is a mean over something else than samples, such "
-                  "as tokens")
+    TOKEN_MEAN = "the loss is a mean over something else than samples"
     COUPLED_SAMPLES = ("the loss of a mini-batch is not the mean of the "
                        "losses of its shares")
     CARRIED_STATE = "the script carries state from one mini-batch to the next"
@@ -67,21 +67,42 @@ class Cause(enum.Enum):
     GATHERS = "the loss gathers from all workers"
     LOADING = "the loader gives a sample another way each time"
     MEMORY = "a worker has too little memory for the test of the cut"
+    # Only a pass that is watched shows the following ones.
+    COUNT = "the loss divides the sum of a share by a count of all workers"
+    STATISTIC = "the loss depends on a statistic of the mini-batch"
+    PRODUCT = "the loss compares the samples of a mini-batch with each other"
+    BATCH_NORM = "BatchNorm normalizes each share by itself"
+    FACTOR = "the loss has a factor that ebsp cannot interpret"
+    OPAQUE = "torch.compile or a checkpoint hides a part of the graph"
+    UNCLEAR = "ebsp cannot follow a term of the loss back to its sample"
+    UNKNOWN = "an operation that ebsp does not know reduces over the samples"
+
+
+# With these a cut gives another model. With any other the run cannot tell.
+CERTAIN = (Cause.SUMMED_LOSS, Cause.TOKEN_MEAN, Cause.COUPLED_SAMPLES,
+           Cause.COUNT, Cause.STATISTIC, Cause.PRODUCT, Cause.BATCH_NORM)
 
 
 class Remedy(NamedTuple):
-    for_loop: str
+    for_loop: str = _advice.WINDOWS
     for_trainer: str = _advice.ACCUMULATE
 
 
 _RESET = ("if it belongs to the samples, as a hidden state does, reset it for "
           "each mini-batch")
+_MULTIPLY = ("multiply it by `accelerator.num_processes` or `world_size`, "
+             "read inside the loop")
 _USE_FLOAT32 = "to tell a small cause from rounding, check once in float32"
+_SUM = 'write `ebsp.join(..., reduction="sum")`'
 REMEDIES = {
-    Cause.SUMMED_LOSS: Remedy(_advice.SUM),
+    **dict.fromkeys(Cause, Remedy()),
+    Cause.SUMMED_LOSS: Remedy(_SUM),
     Cause.MEAN_LOSS: Remedy('remove reduction="sum" from ebsp.join'),
-    Cause.TOKEN_MEAN: Remedy(f"{_advice.WEIGH}; if a library computes the "
-                             f"loss, {_advice.WINDOWS}"),
+    Cause.TOKEN_MEAN: Remedy(
+        "call `ebsp.weigh(n)` before backward(), with the number that the "
+        f"loss divides by; but if that number is a constant, {_SUM}; if a "
+        f"library computes the loss, {_advice.WINDOWS}"),
+    Cause.COUNT: Remedy(f"{_MULTIPLY}; or else {_SUM}", _MULTIPLY),
     Cause.COUPLED_SAMPLES: Remedy(
         f"{_advice.WINDOWS}; a loop with ebsp.join can also use -p bsp"),
     Cause.CARRIED_STATE: Remedy(
@@ -95,7 +116,6 @@ REMEDIES = {
         "without it",
         "if they do not mix the samples, run with `--mini-batches cut`"),
     Cause.SLIGHT: Remedy(_USE_FLOAT32, _USE_FLOAT32),
-    Cause.FAILED: Remedy(_advice.WINDOWS),
 }
 
 

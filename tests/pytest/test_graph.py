@@ -10,8 +10,9 @@ torch = pytest.importorskip("torch")
 nn, F = torch.nn, torch.nn.functional
 checkpoint = importlib.import_module("torch.utils.checkpoint").checkpoint
 
+from ebsp._comparison import Cause  # noqa: E402
 from ebsp.torch._lockstep.graph import (  # noqa: E402
-    Schedule, Sign, Watch, mark_corrected)
+    Schedule, Watch, mark_corrected)
 
 N = 6  # samples; the other axes have this length, too
 LABELS = torch.arange(N)
@@ -41,45 +42,48 @@ RIGHT = {
     "masked weight": lambda h, w: (h @ (w * MASK)).square().mean()}
 
 WRONG = {
-    "ignored": (Sign.DIVISOR, lambda h: F.cross_entropy(h, LABELS,
-                                                        ignore_index=2)),
-    "class weights": (Sign.DIVISOR, lambda h: F.cross_entropy(
+    "ignored": (Cause.TOKEN_MEAN,
+                lambda h: F.cross_entropy(h, LABELS, ignore_index=2)),
+    "class weights": (Cause.TOKEN_MEAN, lambda h: F.cross_entropy(
         h, LABELS, torch.arange(1.0, N + 1))),
-    "mask": (Sign.DIVISOR, lambda h: (h * MASK).sum() / MASK.sum()),
-    "selection": (Sign.DIVISOR, lambda h: h[MASK].square().mean()),
-    "sum": (Sign.SUM, lambda h: F.cross_entropy(h, LABELS, reduction="sum")),
-    "mean, then sum": (Sign.SUM, lambda h: h[:, :5].square().mean(1).sum()),
-    "factor": (Sign.FACTOR, lambda h: h.square().sum() * 0.1),
-    "whole size": (Sign.FACTOR, lambda h: h.square().sum() / (3 * N)),
-    "loop": (Sign.FACTOR,
+    "mask": (Cause.TOKEN_MEAN, lambda h: (h * MASK).sum() / MASK.sum()),
+    "selection": (Cause.TOKEN_MEAN, lambda h: h[MASK].square().mean()),
+    "sum": (Cause.SUMMED_LOSS,
+            lambda h: F.cross_entropy(h, LABELS, reduction="sum")),
+    "mean, then sum": (Cause.SUMMED_LOSS,
+                       lambda h: h[:, :5].square().mean(1).sum()),
+    "factor": (Cause.FACTOR, lambda h: h.square().sum() * 0.1),
+    "whole size": (Cause.FACTOR, lambda h: h.square().sum() / (3 * N)),
+    "loop": (Cause.FACTOR,
              lambda h: torch.stack([x[:5].mean() for x in h]).mean()),
-    "centered": (Sign.STATISTIC,
+    "centered": (Cause.STATISTIC,
                  lambda h: (h[:, :5] - h[:, :5].mean(0)).exp().mean()),
-    "root": (Sign.STATISTIC, lambda h: F.mse_loss(h, 0 * MASK.float()).sqrt()),
-    "contrastive": (Sign.PRODUCT,
+    "root": (Cause.STATISTIC,
+             lambda h: F.mse_loss(h, 0 * MASK.float()).sqrt()),
+    "contrastive": (Cause.PRODUCT,
                     lambda h: F.cross_entropy(h @ h.tanh().T, LABELS)),
-    "pairs": (Sign.PRODUCT,
+    "pairs": (Cause.PRODUCT,
               lambda h: (h[:, None] - h[None]).square().mean())}
 
 
-def find_signs(compute, **options):
+def find_causes(compute, **options):
     torch.manual_seed(0)
-    layer, signs = nn.Linear(N, N), set()
+    layer, causes = nn.Linear(N, N), set()
     loss = compute(layer(torch.randn(N, N)), layer.weight)
-    Watch([loss], N, 3 * N, signs.add, **options)
+    Watch([loss], N, 3 * N, causes.add, **options)
     loss.backward()
-    return signs
+    return causes
 
 
 @pytest.mark.parametrize("name", RIGHT)
 def test_a_mean_over_independent_samples_raises_no_alarm(name):
-    assert find_signs(RIGHT[name]) == set()
+    assert find_causes(RIGHT[name]) == set()
 
 
 @pytest.mark.parametrize("name", WRONG)
 def test_each_cause_is_told_from_the_others(name):
-    sign, compute = WRONG[name]
-    assert find_signs(lambda h, w: compute(h)) == {sign}
+    cause, compute = WRONG[name]
+    assert find_causes(lambda h, w: compute(h)) == {cause}
 
 
 # ---- whole models, on shares of several sizes ----
@@ -217,26 +221,28 @@ RIGHT_MODELS = {
     "learned weights": weigh_tasks}
 
 WRONG_MODELS = {
-    "einsum": (Sign.PRODUCT, lambda x: classify(
+    "einsum": (Cause.PRODUCT, lambda x: classify(
         torch.einsum("id,jd->ij", embed(x), embed(x + 1)))),
-    "temperature": (Sign.PRODUCT, lambda x: classify(
+    "temperature": (Cause.PRODUCT, lambda x: classify(
         torch.ones((), requires_grad=True) * embed(x) @ embed(x + 1).T)),
-    "first tokens": (Sign.PRODUCT, lambda x: (
+    "first tokens": (Cause.PRODUCT, lambda x: (
         lambda h: classify(h @ h.T / 9))(encode(x)[:, 0])),
-    "simclr": (Sign.PRODUCT, simclr), "mined": (Sign.PRODUCT, mine_triplets),
-    "input with a gradient": (Sign.PRODUCT,
+    "simclr": (Cause.PRODUCT, simclr), "mined": (Cause.PRODUCT, mine_triplets),
+    "input with a gradient": (Cause.PRODUCT,
                               lambda x: simclr(x.requires_grad_())),
-    "positions": (Sign.PRODUCT,
+    "positions": (Cause.PRODUCT,
                   lambda x: simclr(x + nn.Parameter(torch.ones(T, D)))),
-    "recurrent": (Sign.SUM, lambda x: nn.LSTM(D, D, batch_first=True)(x)[0]
+    "recurrent": (Cause.SUMMED_LOSS,
+                  lambda x: nn.LSTM(D, D, batch_first=True)(x)[0]
                   .square().sum()),
-    "normalized": (Sign.SUM, lambda x: nn.LayerNorm(D)(x).square().sum()),
-    "cox": (Sign.PRODUCT, cox), "mixup": (Sign.PRODUCT, mix_up),
-    "flat dice": (Sign.STATISTIC, lambda x: dice(convolve(x).view(-1))),
-    "flat root": (Sign.STATISTIC, lambda x: F.mse_loss(
+    "normalized": (Cause.SUMMED_LOSS,
+                   lambda x: nn.LayerNorm(D)(x).square().sum()),
+    "cox": (Cause.PRODUCT, cox), "mixup": (Cause.PRODUCT, mix_up),
+    "flat dice": (Cause.STATISTIC, lambda x: dice(convolve(x).view(-1))),
+    "flat root": (Cause.STATISTIC, lambda x: F.mse_loss(
         encode(x).view(-1, D), x.view(-1, D)).sqrt()),
-    "norm": (Sign.STATISTIC, lambda x: torch.norm(encode(x) - x)),
-    "beside a corrected loss": (Sign.DIVISOR, lambda x: model_language(x)
+    "norm": (Cause.STATISTIC, lambda x: torch.norm(encode(x) - x)),
+    "beside a corrected loss": (Cause.TOKEN_MEAN, lambda x: model_language(x)
                                 + encode(x).square().sum() / 101)}
 
 
@@ -267,10 +273,10 @@ UNCLEAR_MODELS = {
 
 def watch_model(compute, n):
     torch.manual_seed(0)
-    signs, loss = set(), compute(torch.randn(n, T, D))
-    Watch([loss], n, 5 * n + 1, signs.add)
+    causes, loss = set(), compute(torch.randn(n, T, D))
+    Watch([loss], n, 5 * n + 1, causes.add)
     loss.backward()
-    return signs
+    return causes
 
 
 @pytest.mark.parametrize("n", [2, 3, 4, D, T])
@@ -282,24 +288,24 @@ def test_a_right_loss_raises_no_alarm(name, n):
 @pytest.mark.parametrize("n", [3, 4, D])  # T would look like the samples
 @pytest.mark.parametrize("name", WRONG_MODELS)
 def test_a_wrong_loss_is_found_whatever_its_operations(name, n):
-    sign, compute = WRONG_MODELS[name]
-    assert watch_model(compute, n) == {sign}
+    cause, compute = WRONG_MODELS[name]
+    assert watch_model(compute, n) == {cause}
 
 
 @pytest.mark.parametrize("n", [2, 3, D])
 @pytest.mark.parametrize("name", UNCLEAR_MODELS)
 def test_a_doubt_is_no_alarm(name, n):
-    assert watch_model(UNCLEAR_MODELS[name], n) == {Sign.UNCLEAR}
+    assert watch_model(UNCLEAR_MODELS[name], n) == {Cause.UNCLEAR}
 
 
 def test_a_watch_that_fails_leaves_the_pass_alone(monkeypatch):
     monkeypatch.setattr("ebsp.torch._lockstep.coupling._project", None)
-    assert watch_model(simclr, 3) == {Sign.UNCLEAR}
+    assert watch_model(simclr, 3) == {Cause.UNCLEAR}
 
 
 def test_the_rows_of_another_loader_may_be_whole():
     assert watch_model(lambda x: classify(encode(torch.ones(16, D))),
-                       3) == {Sign.FACTOR}
+                       3) == {Cause.FACTOR}
 
 
 @pytest.mark.parametrize("is_checkpointed", [False, True])
@@ -319,15 +325,15 @@ def test_the_script_notices_nothing(is_checkpointed):
         loss = (checkpoint(compute, h, use_reentrant=False) if is_checkpointed
                 else compute(h))
         if is_watched:
-            Watch([loss], N, 3 * N, signs.add)
+            Watch([loss], N, 3 * N, causes.add)
             gc.collect()
         loss.backward()
         return calls, [x.tolist() for x in (h.grad, layer.weight.grad,
                                             torch.rand(1))]
 
-    signs = set()
+    causes = set()
     assert run(True) == run(False)
-    assert signs
+    assert causes
 
 
 def test_unequal_shares_and_ever_fewer_later_passes_are_watched():
@@ -348,16 +354,16 @@ def test_a_mean_may_be_over_groups():
     def compute(h, w):
         return F.cross_entropy(h[:, 0].reshape(-1, 3), LABELS[:2])
 
-    assert find_signs(compute) == {Sign.DIVISOR}
-    assert find_signs(compute, unit=3) == set()
+    assert find_causes(compute) == {Cause.TOKEN_MEAN}
+    assert find_causes(compute, unit=3) == set()
 
 
 def test_only_a_sum_is_wrong_to_divide_by_a_count_of_all_workers():
-    for compute, signs in (
-            (lambda h, w: h.square().sum() * 1 / 24, {Sign.COUNT}),
-            (lambda h, w: h.square().sum() / 24 / N, {Sign.FACTOR}),
+    for compute, causes in (
+            (lambda h, w: h.square().sum() * 1 / 24, {Cause.COUNT}),
+            (lambda h, w: h.square().sum() / 24 / N, {Cause.FACTOR}),
             (lambda h, w: h.square().mean() / 24, set())):
-        assert find_signs(compute, counts=[24]) == signs
+        assert find_causes(compute, counts=[24]) == causes
 
 
 class Fused(torch.autograd.Function):
@@ -374,9 +380,10 @@ class Fused(torch.autograd.Function):
 
 @pytest.mark.parametrize("axes", [(0, 1), (0,), (1,)])
 def test_an_unknown_node_that_reduces_the_samples_is_a_doubt(axes):
-    signs = find_signs(lambda h, w: Fused.apply(h, w, axes).mean() + h.mean())
-    assert (Sign.UNKNOWN in signs) == (0 in axes)
+    causes = find_causes(
+        lambda h, w: Fused.apply(h, w, axes).mean() + h.mean())
+    assert (Cause.UNKNOWN in causes) == (0 in axes)
 
 
 def test_a_constant_in_place_of_a_loss_is_no_doubt():
-    assert not find_signs(lambda h, w: torch.zeros((), requires_grad=True))
+    assert not find_causes(lambda h, w: torch.zeros((), requires_grad=True))

@@ -8,6 +8,7 @@ from unittest.mock import Mock
 import pytest
 
 from ebsp import _abi, _process
+from ebsp._comparison import Cause
 from ebsp._error import Error
 from ebsp._lockstep import drift
 from ebsp._lockstep.group import Group
@@ -18,6 +19,7 @@ torch = pytest.importorskip("torch")
 from ebsp.torch._lockstep.carried import Carried  # noqa: E402
 from ebsp.torch._lockstep.tensors import Tensors  # noqa: E402
 from ebsp.torch._lockstep.untrained import Untrained  # noqa: E402
+from ebsp.torch._lockstep.verdict import Verdict  # noqa: E402
 
 DIFFERENT = [_abi.REPORT_DIFFERENT, _abi.REPORT_WARNING]
 LOSSES = []
@@ -56,6 +58,20 @@ def test_unequal_rates_need_an_explanation(group, own, lead, scene, reports):
         notes.read(SimpleNamespace(notes={0: note}))
     assert replica.rates == [lead]
     assert list_reports(group) == reports
+
+
+@pytest.mark.parametrize("has_trainer, has_windows, remedy", [
+    (False, False, "ebsp.windows"), (True, True, "accumulate_grad_batches"),
+    (True, False, "SyncBatchNorm")])
+def test_only_a_trainer_with_windows_is_told_to_accumulate(
+        group, has_trainer, has_windows, remedy):
+    verdict = Verdict(Mock(group=group, has_trainer=has_trainer),
+                      torch.nn.Identity(), *[Mock()] * 4)
+    if has_windows:
+        verdict.leave_to_trainer()
+    verdict.blame(Cause.BATCH_NORM)
+    assert list_reports(group) == DIFFERENT
+    assert remedy in group.client.report.call_args.args[1]
 
 
 def check_drift(group, monkeypatch, fingerprint=1, machine="own", norm=1.0):

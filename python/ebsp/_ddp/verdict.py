@@ -14,11 +14,12 @@ from torch import Tensor
 from torch.nn import Module
 
 from .. import _abi, _advice, _nested
+from .._comparison import CERTAIN, Cause
 from .._libraries import names
 from .._lockstep.group import Group
 from ..torch._generators import TorchGenerators
 from ..torch._lockstep.exact import find_batch_norm
-from ..torch._lockstep.graph import DOUBTS, Schedule, Sign, Watch
+from ..torch._lockstep.graph import Schedule, Watch
 from ..torch._noise import Noise
 from .reading import Batch, Reading
 from .shares import Divider
@@ -74,10 +75,10 @@ class Verdict:
             self._has_examined_cut = True
             self._group.count_watched()
             if self._has_gathered:
-                self.give_up("the loss gathers from all workers")
+                self._blame(Cause.GATHERS)
         Watch(_nested.find(losses, lambda x: isinstance(x, Tensor)), n,
               batch.size * self._group.size,
-              lambda sign: self._take(sign, batch.is_cut))
+              lambda cause: self._take(cause, batch.is_cut))
 
     def note_pass(self, reading: Reading, batch: Batch) -> None:
         """A pass on these samples has begun."""
@@ -97,22 +98,21 @@ class Verdict:
         self._group.judge(_abi.REPORT_SAME, names.describe_untested())
         self._name_noise()
         if not self._has_examined_cut:
-            self.give_up("ebsp cannot find the samples of a share in the "
-                         "inputs of the model")
+            self._group.judge(_abi.REPORT_UNCHECKED, "ebsp cannot find the "
+                              "samples of a share in the inputs of the model")
         if any(map(find_batch_norm, self._models)):
-            self._group.differ("BatchNorm normalizes each share by itself",
-                               _advice.EQUAL_SHARES)
+            self._blame(Cause.BATCH_NORM)
 
-    def give_up(self, reason: str) -> None:
-        self._group.judge(_abi.REPORT_UNCHECKED, reason)
+    def _blame(self, cause: Cause) -> None:
+        if cause in CERTAIN:
+            self._group.differ(cause.value, _advice.EQUAL_SHARES)
+        else:
+            self._group.judge(_abi.REPORT_UNCHECKED, cause.value)
 
-    def _take(self, sign: Sign, is_cut: bool) -> None:
-        if self._counts_tokens and sign in (Sign.DIVISOR, Sign.FACTOR):
+    def _take(self, cause: Cause, is_cut: bool) -> None:
+        if self._counts_tokens and cause in (Cause.TOKEN_MEAN, Cause.FACTOR):
             return
-        if sign in DOUBTS:
-            if is_cut:
-                self.give_up(sign.value)
-            return
-        self._divider.prefer_equal(sign.value)
+        if cause in CERTAIN:
+            self._divider.prefer_equal(cause.value)
         if is_cut:
-            self._group.differ(sign.value, _advice.EQUAL_SHARES)
+            self._blame(cause)

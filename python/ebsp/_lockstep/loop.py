@@ -79,13 +79,9 @@ class Loop:
         self._steps_before: list[int] = []  # likewise, of each optimizer
         self._is_entered_late = False  # this iteration, after its start
         self._has_asked_position = False
-        self._has_trainer = False
+        self.has_trainer = False
         self.is_closed = False  # the script has begun another training
         self._n_late = 0  # iterations since the run has ended
-
-    @property
-    def has_trainer(self) -> bool:
-        return self._has_trainer
 
     def position(self) -> int:
         self._has_asked_position = True
@@ -208,7 +204,7 @@ class Loop:
     def _check_own_count(self) -> None:
         """A loop that has joined by itself cannot ask for the run's steps, and
         the lead's script decides when the run ends."""
-        if (PACKAGE != "ebsp" and not self._has_trainer and self._group.leads
+        if (PACKAGE != "ebsp" and not self.has_trainer and self._group.leads
                 and not self._membership.is_founder
                 and any(self._replica.steps)):
             self._group.doubt(
@@ -353,7 +349,7 @@ class Loop:
     def expect_trainer(self) -> None:
         """A trainer can begin its loop again. So a worker that is no member
         raises Left in place of waiting inside its loader; see `arrive`."""
-        self._has_trainer = True
+        self.has_trainer = True
         self._singles.expect_trainer()
 
     def arrive(self) -> bool:
@@ -396,10 +392,10 @@ class Loop:
         """
         group, epochs = self._group, self._epochs
         if not (group.is_member or epochs.is_behind()):
-            if self._has_trainer and not group.is_over:
+            if self.has_trainer and not group.is_over:
                 raise Left
             self._membership.enter(_abi.COLLECT_IN_EPOCH)
-        if epochs.run.data_vary and not (group.is_member or self._has_trainer):
+        if epochs.run.data_vary and not (group.is_member or self.has_trainer):
             self._membership.enter()
 
     def _go_live(self) -> None:
@@ -430,7 +426,7 @@ class Loop:
         mini-batches of an epoch. So an epoch that has passed during a rest has
         one, whose step is taken back."""
         epochs = self._epochs
-        if self._has_trainer or epochs.current >= epochs.run.iteration:
+        if self.has_trainer or epochs.current >= epochs.run.iteration:
             return
         if batches := self._feed.repeat():
             try:

@@ -112,8 +112,7 @@ class LockstepRun:
         """The script begins another one. Any but the first may stay empty, as
         when a loop joins a new loader after each epoch."""
         has_begun = (self.epochs.next or self.passes.n_begun
-                     or _process.has_left_training()
-                     or self.loop and self.loop.has_trainer)
+                     or _process.has_left_training() or self.has_trainer)
         if not (has_begun or self.membership.state or self.group.is_over):
             self.group.fail("the script has joined already, and has not "
                             "trained since: to train several models together, "
@@ -128,6 +127,10 @@ class LockstepRun:
         """`read` begins an iteration over windows of a size, or returns None
         if that iteration does not train."""
         self._joined = joined, read
+
+    @property
+    def has_trainer(self) -> bool:
+        return bool(self.loop and self.loop.has_trainer)
 
     def has_joined(self, loader: Any) -> bool:
         return self._joined is not None and loader is self._joined[0]
@@ -160,13 +163,13 @@ class LockstepRun:
         if not self.group.leads:
             self._following.note_skipped()
             self.evaluation.call_in_all("has a part that only the lead runs")
-            if not (self.loop and self.loop.has_trainer):
+            if not self.has_trainer:
                 self._notes.expect_lead_part()
         if not (self.group.leads and self.membership.has_arrived()):
             return False
         self.stopwatch.go_away()
         self._kept.note_evaluation()
-        if not (self.loop and self.loop.has_trainer):  # which follows the lead
+        if not self.has_trainer:  # which follows the lead
             self.files.note_evaluation()
             if self.passes.n_begun == 0:  # what it sets up, no other has
                 self.group.keep_lead()

@@ -7,7 +7,7 @@ from collections import Counter
 from typing import Any
 
 from ... import _abi, _advice
-from ..._comparison import REMEDIES, Cause
+from ..._comparison import CERTAIN, REMEDIES, Cause
 from ..._lockstep.window import Window
 from .._survey import list_shapes
 from . import TorchRun, exact
@@ -18,9 +18,8 @@ from .graph import EXAMINED_PASSES
 # count of steps grows by these factors from one late comparison to the next.
 _GROWTH, _GROWTH_AT_EPOCHS, _FIRST_LATE = 4, 1.5, 16
 _LEAST_SAMPLES = 4  # two for each part
-_CERTAIN = Cause.SUMMED_LOSS, Cause.TOKEN_MEAN, Cause.COUPLED_SAMPLES
 # Whole mini-batches are right for these. With others the run goes on cutting.
-STOPPING = *_CERTAIN, Cause.CARRIED_STATE, Cause.NOISE, Cause.FAILED
+STOPPING = *CERTAIN, Cause.CARRIED_STATE, Cause.NOISE, Cause.FAILED
 
 
 def choose_parts(own: range, n: int, n_rows: int,
@@ -176,10 +175,8 @@ class Checks:
             cause = Cause.COUPLED_SAMPLES  # a newcomer has not heard which
         if cause is Cause.GATHERS:
             self._run.verdict.watch_next_pass()
-        elif cause in _CERTAIN:
-            self._group.differ(cause.value, REMEDIES[cause].for_trainer)
         elif cause:
-            self._group.judge(_abi.REPORT_UNCHECKED, cause.value)
+            self._run.verdict.blame(cause)
 
     def leave_untested(self, is_coupled: bool) -> None:
         """The trainer keeps state between its passes, so it cannot take whole

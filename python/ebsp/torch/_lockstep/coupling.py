@@ -12,13 +12,13 @@ parameter's gradient, and the tensors that the node has saved are still there.
 """
 from __future__ import annotations
 
-import enum
 from collections import Counter
 from typing import Any, Callable, Iterable
 
 import torch
 from torch import Tensor
 
+from ..._comparison import Cause
 from ..._libraries import pytorch
 from . import nodes
 from .nodes import Gradients, Node, get_name, list_inputs
@@ -30,18 +30,12 @@ _MOST_TERMS = 16  # each needs as much memory as the output of the model
 _NOISE = 1e-4  # of the largest gradient; rounding leaves that where two cancel
 
 
-class Reach(enum.Enum):
-    STATISTIC = enum.auto()  # a single number depends on several samples
-    SAMPLES = enum.auto()  # one of many terms does
-    UNCLEAR = enum.auto()
-
-
 class Probe:
     """Follows terms through one backward pass, which has yet to run."""
 
     def __init__(self, order: list[Node], activations: set[Node],
                  n_samples: int, n_groups: int,
-                 report: Callable[[Reach], None]) -> None:
+                 report: Callable[[Cause], None]) -> None:
         self._activations, self._report = activations, report
         self._n, self._n_groups = n_samples, n_groups
         self._layers: set[Node] = set()
@@ -62,7 +56,7 @@ class Probe:
         """A loop makes many nodes of the same form, of which one will do."""
         forms = {self._forms[x]: x for x in terms if x in self._may_mix}
         if len(forms) > _MOST_TERMS:
-            self._report(Reach.UNCLEAR)
+            self._report(Cause.UNCLEAR)
         stack = list(forms.values())[:_MOST_TERMS]
         self._terms.update(stack)
         while stack:
@@ -70,7 +64,7 @@ class Probe:
             if node in self._activations and node not in self._arrived:
                 self._arrived[node] = {}
                 nodes.call_after(node, self._visit,
-                                 lambda: self._report(Reach.UNCLEAR))
+                                 lambda: self._report(Cause.UNCLEAR))
                 if node not in self._layers:
                     stack += list_inputs(node)
 
@@ -132,7 +126,7 @@ class Probe:
                 term, gradients = arrived.popitem()
                 found = _run(node, gradients, inputs, outputs)
                 if found is None:
-                    self._report(Reach.UNCLEAR)
+                    self._report(Cause.UNCLEAR)
                 else:
                     self._send(node, term, found, inputs)
 
@@ -184,10 +178,10 @@ class Probe:
         # The time may come first, and each sample may have two views.
         has_samples = {n, 2 * n} & {*shape[:1 + (len(shape) == 3)]}
         if has_samples and self._n_calls[self._forms[layer]] < n:
-            self._report(Reach.STATISTIC if term in self._scalars
-                         else Reach.SAMPLES)
+            self._report(Cause.STATISTIC if term in self._scalars
+                         else Cause.PRODUCT)
         elif has_samples or all(x.all() for x in axes[:-1]):
-            self._report(Reach.UNCLEAR)
+            self._report(Cause.UNCLEAR)
 
     def _is_one_group(self, sizes: Tensor) -> bool:
         """Whether the gradient is within one group of samples, if these are on

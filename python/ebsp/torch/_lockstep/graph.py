@@ -12,7 +12,6 @@ sample, which coupling.py tests.
 """
 from __future__ import annotations
 
-import enum
 import functools
 import math
 from collections import Counter
@@ -20,9 +19,10 @@ from typing import Any, Callable, Collection, Iterable
 
 from torch import Tensor, finfo
 
+from ..._comparison import Cause
 from ..._libraries import pytorch
 from . import nodes
-from .coupling import Probe, Reach
+from .coupling import Probe
 from .nodes import Gradients, Node, get_name, list_inputs
 
 EXAMINED_PASSES = 3  # because one share may hide a cause by chance
@@ -32,22 +32,6 @@ _REDUCTIONS = {"Sum", "Mean", "Var", "Std", "VarMean", "StdMean", "Logsumexp"}
 _PRODUCTS = {"Mm", "Cdist", "EuclideanDist"}
 _CORRECTED = "ebsp corrects the divisor"  # a key in the metadata of a node
 _CLOSE = 1e-2  # which allows for numbers of 16 bits
-
-
-class Sign(enum.Enum):
-    DIVISOR = "the loss is a mean over something else than samples"
-    SUM = "the loss is a sum over the samples"
-    COUNT = "the loss divides the sum of a share by a count of all workers"
-    STATISTIC = "the loss depends on a statistic of the mini-batch"
-    PRODUCT = "the loss compares the samples of a mini-batch with each other"
-    FACTOR = "the loss has a factor that ebsp cannot interpret"
-    OPAQUE = "torch.compile or a checkpoint hides a part of the graph"
-    UNCLEAR = "ebsp cannot follow a term of the loss back to its sample"
-    UNKNOWN = "an operation that ebsp does not know reduces over the samples"
-
-
-# With these the loss may be right.
-DOUBTS = Sign.FACTOR, Sign.OPAQUE, Sign.UNCLEAR, Sign.UNKNOWN
 
 
 class Schedule:
@@ -117,7 +101,7 @@ class Watch:
     """Watches one backward pass, which has yet to run."""
 
     def __init__(self, losses: Iterable[Tensor], n_samples: int,
-                 n_whole: int, report: Callable[[Sign], None],
+                 n_whole: int, report: Callable[[Cause], None],
                  counts: Collection[float] = (), unit: int = 1) -> None:
         """The share has `n_samples`, and its mini-batch `n_whole`. `counts`
         are those of all workers that the script may know. A mean may be over
@@ -135,7 +119,7 @@ class Watch:
         self._activations = nodes.find_activations(order)
         if not (self._activations or nodes.has_gathered_rows(order)
                 or all(map(nodes.is_constant, losses))):
-            report(Sign.UNCLEAR)
+            report(Cause.UNCLEAR)
         # For each node of the tail, what the loss divides it by. The hooks
         # fill that in, and NaN stands for a factor.
         self._divisors: dict[Node, float] = dict.fromkeys(roots, 1.0)
@@ -145,11 +129,11 @@ class Watch:
         # The judgements of totals, by the mean that gives them their terms.
         self._waiting: dict[Node, Callable[[], None]] = {}
         self._probe = Probe(order, self._activations, n_samples,
-                            self._n_groups, self._take_reach)
+                            self._n_groups, self._take_from_probe)
         self._probe.follow(self._find_terms(roots, order))
         for node in order:
             if get_name(node) in nodes.OPAQUE:
-                report(Sign.OPAQUE)
+                report(Cause.OPAQUE)
             elif node in self._activations and (look := self._choose(node)):
                 self._hook(node, look)
 
@@ -203,7 +187,7 @@ class Watch:
                 look(node, [x.detach() for x in inputs if x is not None],
                      outputs[0].detach())
 
-        nodes.call_after(node, hook, lambda: self._report(Sign.UNCLEAR))
+        nodes.call_after(node, hook, lambda: self._report(Cause.UNCLEAR))
 
     def _has_samples(self, x: Tensor) -> bool:
         return x.numel() % self._n_groups == 0
@@ -273,17 +257,18 @@ class Watch:
                 # The rows of another loader are whole in every worker.
                 is_unclear = (self._is_multiple(divisor)
                               or len(terms) == self._n_whole)
-                self._report(Sign.FACTOR if is_unclear else Sign.DIVISOR)
+                self._report(Cause.FACTOR if is_unclear else Cause.TOKEN_MEAN)
         elif node in self._counted:
-            self._report(Sign.FACTOR if node in self._averaged else Sign.COUNT)
+            self._report(Cause.FACTOR if node in self._averaged
+                         else Cause.COUNT)
         elif math.isnan(divisor):
-            self._report(Sign.FACTOR)
+            self._report(Cause.FACTOR)
         elif divisor == 1:
-            self._report(Sign.SUM)
+            self._report(Cause.SUMMED_LOSS)
         elif not self._is_multiple(divisor):
-            self._report(Sign.DIVISOR)
+            self._report(Cause.TOKEN_MEAN)
         elif abs(divisor - self._n_whole) < _CLOSE:
-            self._report(Sign.FACTOR)  # wrong, unless the script accumulates
+            self._report(Cause.FACTOR)  # wrong, unless the script accumulates
 
     def _adds_losses(self, node: Node, terms: Tensor) -> bool:
         """As in `torch.stack([a, b]).sum()`, where each has its own divisor.
@@ -303,38 +288,36 @@ class Watch:
 
     # ---- the rest of the graph ----
 
-    def _take_reach(self, reach: Reach) -> None:
+    def _take_from_probe(self, cause: Cause) -> None:
         if not self._has_statistic:  # which is the cause, and is reported
-            self._report({Reach.STATISTIC: Sign.STATISTIC,
-                          Reach.SAMPLES: Sign.PRODUCT,
-                          Reach.UNCLEAR: Sign.UNCLEAR}[reach])
+            self._report(cause)
 
     def _look_at_statistic(self, node: Node, inputs: Gradients,
                            output: Tensor) -> None:
         if self._loses_samples(inputs[0], output):
             self._has_statistic = True
-            self._report(Sign.STATISTIC)
+            self._report(Cause.STATISTIC)
 
     def _look_at_unknown(self, node: Node, inputs: Gradients,
                          output: Tensor) -> None:
         """A layer may be fused with its loss, which hides the divisor."""
         if any(x.numel() > 1 == output.numel()
                or self._loses_samples(x, output) for x in inputs):
-            self._report(Sign.UNKNOWN)
+            self._report(Cause.UNKNOWN)
 
     def _look_at_product(self, node: Node, inputs: Gradients,
                          output: Tensor) -> None:
         """Is for the inside of the model, where the probe does not go.
         Attention multiplies within each sample, and so has a third axis."""
         if output.dim() == 2 and all(x % self._n == 0 for x in output.shape):
-            self._report(Sign.PRODUCT)
+            self._report(Cause.PRODUCT)
 
     def _look_at_constant(self, node: Node, inputs: Gradients,
                           output: Tensor) -> None:
         """The factor without a gradient may have the features of the other
         samples from a frozen model, or just as many classes."""
         if output.shape == (self._n, self._n):
-            self._report(Sign.UNCLEAR)
+            self._report(Cause.UNCLEAR)
 
 
 def _is_whole_number(x: float) -> bool:

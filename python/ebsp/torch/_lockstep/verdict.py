@@ -14,6 +14,7 @@ from torch import Tensor
 from torch.nn import Module
 
 from ... import _abi, _advice
+from ..._comparison import CERTAIN, REMEDIES, Cause
 from ..._generators import Generators
 from ..._libraries import names
 from ..._lockstep.cuts import Cut
@@ -23,15 +24,12 @@ from .._noise import Noise
 from . import exact
 from .carried import Carried
 from .gathers import Gathers
-from .graph import DOUBTS, Schedule, Sign, Watch
+from .graph import Schedule, Watch
 from .scalers import Scalers
 from .tensors import as_list
 
-_LINES = {Sign.DIVISOR: f"{_advice.WEIGH}; but if that number is a constant, "
-                        f"{_advice.SUM}",
-          Sign.SUM: _advice.SUM}
-_MULTIPLY = ("multiply it by `accelerator.num_processes` or `world_size`, "
-             "read inside the loop")
+# A script that sums or weighs looks after these itself.
+_OF_DIVISOR = Cause.TOKEN_MEAN, Cause.COUNT, Cause.SUMMED_LOSS, Cause.FACTOR
 
 
 class Verdict:
@@ -62,10 +60,19 @@ class Verdict:
         return self._can_examine() and self._schedule.takes(
             cut.count, cut.count * len(cut.parts) != cut.n_rows)
 
-    def _advise(self, line: str = _advice.WINDOWS) -> str:
-        loop = self._run.loop
-        has_trainer = loop and loop.has_trainer
-        return _advice.ACCUMULATE if has_trainer else line
+    def blame(self, cause: Cause) -> None:
+        """The pass under way is cut, and has shown this cause."""
+        if cause in CERTAIN:
+            self._group.differ(cause.value, self._advise(cause))
+        else:
+            self.give_up(cause.value)
+
+    def _advise(self, cause: Cause) -> str:
+        if not self._run.has_trainer:
+            return REMEDIES[cause].for_loop
+        advice = REMEDIES[cause].for_trainer
+        is_futile = advice == _advice.ACCUMULATE and not self._has_trainer
+        return _advice.GATHER if is_futile else advice
 
     def give_up(self, reason: str) -> None:
         """The loss cannot be examined, which matters only for a cut."""
@@ -140,8 +147,7 @@ class Verdict:
                 self._needs_watch or not self._has_trainer):
             self.give_up("each share has only one sample or group")
         if cut and exact.find_batch_norm(self._model):
-            self._group.differ("BatchNorm normalizes each share by itself",
-                               self._advise())
+            self.blame(Cause.BATCH_NORM)
 
     def _watch(self, losses: Any, cut: Cut, gathers: bool) -> None:
         """A loss on gathered rows is that of the script alone if all members
@@ -149,7 +155,7 @@ class Verdict:
         self._needs_watch = False
         Watch([x for x in as_list(losses) if isinstance(x, Tensor)], cut.count,
               cut.n_rows,
-              lambda sign: self._take(sign, gathers or self._has_trainer),
+              lambda cause: self._take(cause, gathers or self._has_trainer),
               self._gathers.list_counts(), self._group.cutter.unit)
         self._gathers.expect_common_loss(self._note_gathers)
         if self._gathers.has_constant_rows():
@@ -157,24 +163,15 @@ class Verdict:
         self._group.count_watched()
 
     def _note_gathers(self) -> None:
-        self.give_up("the loss gathers from all workers")
+        self.blame(Cause.GATHERS)
 
-    def _take(self, sign: Sign, gathers: bool) -> None:
+    def _take(self, cause: Cause, gathers: bool) -> None:
         """A loss that uses a collective may be right for the whole."""
         steps = self._run.stepping
-        if sign in (Sign.DIVISOR, Sign.COUNT, Sign.SUM, Sign.FACTOR) and (
-                steps.has_weighed or steps.is_sum):
+        if cause in _OF_DIVISOR and (steps.has_weighed or steps.is_sum):
             return
-        if sign in DOUBTS:
-            self.give_up(sign.value)
-        elif sign is Sign.COUNT:
-            self._group.differ(sign.value, f"{_MULTIPLY}; or else "
-                               f"{_advice.SUM}")
-        elif gathers:
-            self._note_gathers()
-        else:
-            self._group.differ(sign.value,
-                               self._advise(_LINES.get(sign, _advice.WINDOWS)))
+        is_excused = gathers and cause in CERTAIN and cause is not Cause.COUNT
+        self.blame(Cause.GATHERS if is_excused else cause)
 
     # ---- trainers ----
 
