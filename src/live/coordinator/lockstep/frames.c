@@ -167,6 +167,27 @@ fails_alone(const struct worker_slot *w)
            w->rank != co->lead && lockstep_count_members(co) > 0;
 }
 
+static void
+take_report(struct worker_slot *w, const struct msg_report *m)
+{
+    if (m->kind == EBSP_REPORT_HOPELESS && fails_alone(w)) {
+        w->tries = coordinator_faults(w->coordinator)->max_restarts;
+        return;
+    }
+    if (m->kind == EBSP_REPORT_NO_MEMORY)
+        lockstep_limit_share(w, m->samples);
+    if (m->kind == EBSP_REPORT_BAD_SHARE)
+        w->coordinator->lockstep.avoided |=
+            (uint32_t)m->samples &
+            (EBSP_RESULT_NO_SINGLES | EBSP_RESULT_NO_SLICES |
+             EBSP_RESULT_NO_CUTS);
+    if (m->kind == MSG_REPORT_SIGNAL)
+        lockstep_note_signal(w, m->samples);
+    lockstep_judge_report(w->coordinator, m);
+    w->is_too_far |= m->kind == EBSP_REPORT_TOO_FAR && w->lockstep.is_member;
+    program_take_report(w, m);
+}
+
 int
 lockstep_on_report(struct worker_slot *w, const struct frame_head *h,
                    const void *body, struct err *err)
@@ -175,23 +196,11 @@ lockstep_on_report(struct worker_slot *w, const struct frame_head *h,
 
     if (msg_get_report(&m, body, h->body_len, err) != 0)
         return -1;
-    if (m.kind == EBSP_REPORT_HOPELESS && fails_alone(w)) {
-        w->tries = coordinator_faults(w->coordinator)->max_restarts;
-        return 0;
-    }
-    if (m.kind == EBSP_REPORT_NO_MEMORY)
-        lockstep_limit_share(w, m.samples);
-    if (m.kind == EBSP_REPORT_BAD_SHARE)
-        w->coordinator->lockstep.avoided |=
-            (uint32_t)m.samples & (EBSP_RESULT_NO_SINGLES |
-                                   EBSP_RESULT_NO_SLICES | EBSP_RESULT_NO_CUTS);
-    if (m.kind == MSG_REPORT_SIGNAL)
-        lockstep_note_signal(w, m.samples);
-    lockstep_judge_report(w->coordinator, &m);
-    w->is_too_far |= m.kind == EBSP_REPORT_TOO_FAR && w->lockstep.is_member;
-    return program_on_report(w, h, body, err);
+    take_report(w, &m);
+    return 0;
 }
 
+/* Unlike a rank of DDP, this worker may leave over what it has chosen. */
 static int
 on_report(struct worker_slot *w, const struct frame_head *h, const void *body,
           struct err *err)
@@ -201,8 +210,10 @@ on_report(struct worker_slot *w, const struct frame_head *h, const void *body,
 
     if (msg_get_report(&m, body, h->body_len, err) != 0)
         return -1;
-    if (m.kind != EBSP_REPORT_OTHER_CHOICE || w->state == SLOT_STOPPING)
-        return lockstep_on_report(w, h, body, err);
+    if (m.kind != EBSP_REPORT_OTHER_CHOICE || w->state == SLOT_STOPPING) {
+        take_report(w, &m);
+        return 0;
+    }
     str_escape(text, sizeof text, m.text, strlen(m.text));
     lockstep_send_away(w, text);
     coordinator_settle(w->coordinator);

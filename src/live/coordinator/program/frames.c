@@ -102,25 +102,32 @@ warn_once(const struct worker_slot *w, const char *text)
              w->host, shown);
 }
 
-int
-program_on_report(struct worker_slot *w, const struct frame_head *h,
-                  const void *body, struct err *err)
+void
+program_take_report(struct worker_slot *w, const struct msg_report *m)
+{
+    if (m->kind == EBSP_REPORT_WARNING)
+        warn_once(w, m->text);
+    else if (m->kind == EBSP_REPORT_BUSY || m->kind == EBSP_REPORT_AWAY)
+        stalls_note_doing(w, m->text, m->kind == EBSP_REPORT_AWAY);
+    else if (m->kind == EBSP_REPORT_ERROR)
+        str_escape(w->error.text, sizeof w->error.text, m->text,
+                   strlen(m->text));
+    else if (m->kind == MSG_REPORT_SIGNAL)
+        program_note_signal(w);
+    w->error.ahead = w->program.ahead;
+    w->error.is_out_of_memory |= m->kind == EBSP_REPORT_NO_MEMORY;
+    w->is_hopeless |= m->kind == EBSP_REPORT_HOPELESS;
+}
+
+static int
+on_report(struct worker_slot *w, const struct frame_head *h, const void *body,
+          struct err *err)
 {
     struct msg_report m;
 
     if (msg_get_report(&m, body, h->body_len, err) != 0)
         return -1;
-    if (m.kind == EBSP_REPORT_WARNING)
-        warn_once(w, m.text);
-    else if (m.kind == EBSP_REPORT_BUSY || m.kind == EBSP_REPORT_AWAY)
-        stalls_note_doing(w, m.text, m.kind == EBSP_REPORT_AWAY);
-    else if (m.kind == EBSP_REPORT_ERROR)
-        str_escape(w->error.text, sizeof w->error.text, m.text, strlen(m.text));
-    else if (m.kind == MSG_REPORT_SIGNAL)
-        program_note_signal(w);
-    w->error.ahead = w->program.ahead;
-    w->error.is_out_of_memory |= m.kind == EBSP_REPORT_NO_MEMORY;
-    w->is_hopeless |= m.kind == EBSP_REPORT_HOPELESS;
+    program_take_report(w, &m);
     return 0;
 }
 
@@ -206,7 +213,7 @@ const struct slot_frame program_frames[] = {
     {MSG_ASK, program_is_accepted, NULL, program_on_ask},
     {MSG_TOTAL, program_is_accepted, NULL, program_on_total},
     {MSG_TELL, program_is_accepted, NULL, program_on_tell},
-    {MSG_REPORT, program_is_accepted, NULL, program_on_report},
+    {MSG_REPORT, program_is_accepted, NULL, on_report},
     {MSG_SCRIPT, program_is_joined, NULL, program_on_script},
     {MSG_TRAINER, program_is_joined, NULL, program_on_trainer},
     {MSG_MODEL, program_is_joined, NULL, program_on_model},

@@ -211,8 +211,7 @@ bool program_may_be_ready(const struct worker_slot *w);
 bool program_may_say_bye(const struct worker_slot *w);
 int program_on_ready(struct worker_slot *w, const struct frame_head *h,
                      const void *body, struct err *err);
-int program_on_report(struct worker_slot *w, const struct frame_head *h,
-                      const void *body, struct err *err);
+void program_take_report(struct worker_slot *w, const struct msg_report *m);
 int program_on_tell(struct worker_slot *w, const struct frame_head *h,
                     const void *body, struct err *err);
 
