@@ -11,6 +11,8 @@ from typing import NoReturn
 _NO_MEMORY = re.compile(
     r"out.?of.?(device.|host.)?memory|can't allocate memory"
     r"|alloc(ation)?.?failed|status_memory_error", re.IGNORECASE)
+_OF_SHAPES = re.compile(r"size|shape|dim|len\b|length|\b\d-?d\b|index|batch"
+                        r"|not iterable|more than 1", re.IGNORECASE)
 
 # "ebsp", or the name under which _site/sitecustomize.py has loaded it.
 PACKAGE = __name__.partition(".")[0]
@@ -69,3 +71,11 @@ def is_out_of_memory(error: BaseException) -> bool:
     return (isinstance(error, MemoryError)
             or bool(_NO_MEMORY.search(f"{type(error).__name__} {error}"))
             or cause is not None and is_out_of_memory(cause))
+
+
+def is_about_shapes(error: BaseException) -> bool:
+    """Whether the size of a share may explain it."""
+    if isinstance(error, (Error, OSError)) or is_out_of_memory(error):
+        return False
+    return isinstance(error, AssertionError) or bool(
+        _OF_SHAPES.search(str(error)))

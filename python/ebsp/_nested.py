@@ -29,7 +29,7 @@ def find(x: Any, is_wanted: Test) -> Iterator[Any]:
     return filter(is_wanted, walk(x, is_wanted))
 
 
-def _rebuild(sequence: Any, items: Iterable[Any]) -> Any:
+def rebuild(sequence: Any, items: Iterable[Any]) -> Any:
     kind = type(sequence)
     return kind(*items) if hasattr(sequence, "_fields") else kind(items)
 
@@ -44,8 +44,8 @@ def convert(x: Any, function: Callable[[Any], Any],
     if is_leaf(x) or not is_container(x):
         return function(x)
     if not isinstance(x, Mapping):
-        return _rebuild(x, (convert(item, function, is_leaf, keeps_mappings)
-                            for item in x))
+        return rebuild(x, (convert(item, function, is_leaf, keeps_mappings)
+                           for item in x))
     items = dict.fromkeys(x)
     for key in sorted(x, key=str):
         items[key] = convert(x[key], function, is_leaf, keeps_mappings)
@@ -63,6 +63,6 @@ def merge(own: Any, values: Sequence[Any],
         return {key: merge(own.get(key), [x.get(key, 0) for x in values],
                            function) for key in keys}
     if is_container(own):
-        return _rebuild(own, (merge(x, column, function)
-                              for x, *column in zip(own, *values)))
+        return rebuild(own, (merge(x, column, function)
+                             for x, *column in zip(own, *values)))
     return function(own, list(values))

@@ -53,6 +53,11 @@ def name_place(stack: Iterable[Place]) -> str:
     return f"{os.path.basename(frame.f_code.co_filename)}:{line}"
 
 
+def name_line() -> str:
+    """The line that has led to this call."""
+    return name_place(traceback.walk_stack(sys._getframe()))
+
+
 def name_error(error: BaseException) -> str:
     """Its class, and the line at which it was raised."""
     stack = list(traceback.walk_tb(error.__traceback__))[::-1]

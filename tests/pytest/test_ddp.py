@@ -96,7 +96,7 @@ def test_an_error_about_sizes_is_blamed_on_unequal_shares(first, text, warns):
     group.client = SimpleNamespace(cut=divide)
     divider = Divider(group, shares)
     divider.cut(shares, list(range(12)))
-    divider.explain(AssertionError(text))
+    divider.explain(RuntimeError(text))
     assert any("may have failed" in x for x in group.warnings) == warns
 
 

@@ -62,7 +62,7 @@ def begin_window(rank, shares, sizes, is_whole):
     cuts = cutter.cut_window(0, sizes, plan)
     context = Context(
         SimpleNamespace(rank=rank, read_clock=int), passes,
-        SimpleNamespace(has_next=bool, first_key=0), None,
+        SimpleNamespace(has_next=bool, first_key=0, slicer=None), None,
         SimpleNamespace(count=int), None)
     window = Window(context, plan, cuts, (cut for cut in cuts if cut.own))
     window.begin(None, is_local=False)

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import functools
-import re
 import zlib
 from typing import Any, NoReturn
 
 from .. import _abi, _advice
+from .._error import is_about_shapes
 from .._lockstep.cuts import Shares
 from .._lockstep.group import Group
 from . import samplers
@@ -19,7 +19,6 @@ _ASSUMPTION = ("--ddp gives the ranks unequal shares of each step's samples, "
                "and assumes that the loss is a mean over samples")
 _UNSEEN = ("the loop has begun its loader before the model was wrapped in DDP "
            "and in training mode")
-_ABOUT_SIZES = re.compile(r"\b(size|shape)", re.IGNORECASE)  # of an exception
 
 
 class Divider:
@@ -71,7 +70,7 @@ class Divider:
     def explain(self, error: BaseException) -> None:
         """The script has failed. It may need the batch size that it has set,
         or an even one, as mixup does."""
-        if self._has_planned_cut and _ABOUT_SIZES.search(str(error)):
+        if self._has_planned_cut and is_about_shapes(error):
             self._group.warn("the script may have failed because its share "
                              "differs from the batch size that it has set: "
                              f"{_advice.EQUAL_SHARES}")

@@ -7,12 +7,10 @@ step travels with the final state, under the line that has made the call.
 """
 from __future__ import annotations
 
-import sys
-import traceback
 from typing import Any
 
 from .. import _abi, _tree
-from .._whereabouts import name_place
+from .._whereabouts import name_line
 from .group import Group
 from .membership import Membership
 from .replica import Replica
@@ -46,7 +44,7 @@ class Broadcasts:
         if (not state or self._group.is_member
                 or not self._membership.has_arrived()):
             return x
-        values = state.get("broadcasts", {}).get(_name_line())
+        values = state.get("broadcasts", {}).get(name_line())
         return _tree.fill_in(values.pop(0), x) if values else x
 
     def save(self) -> dict[str, Any]:
@@ -62,13 +60,9 @@ class Broadcasts:
         parts = _tree.pack(x)
         self._n_bytes += sum(part.size for part in parts)
         if self._n_bytes <= _MOST_BYTES:
-            self._kept.setdefault(_name_line(), []).append(_tree.join(parts))
+            self._kept.setdefault(name_line(), []).append(_tree.join(parts))
 
     def _forget_older(self) -> None:
         if self._kept_at != self._replica.steps:
             self._kept, self._n_bytes = {}, 0
             self._kept_at = list(self._replica.steps)
-
-
-def _name_line() -> str:
-    return name_place(traceback.walk_stack(sys._getframe()))

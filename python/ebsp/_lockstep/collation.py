@@ -39,10 +39,10 @@ class Collation(NamedTuple):
 
 class Slicer:
     def __init__(self, group: Group, survey: Callable[[], Collation],
-                 load: Callable[[Cut, range], Any]) -> None:
-        """`load` collates some samples of a mini-batch out of their turn, and
-        leaves the generators as they were."""
-        self._group, self._survey, self._load = group, survey, load
+                 load_apart: Callable[[Cut, range], Any]) -> None:
+        """`load_apart` collates some samples of a mini-batch out of their
+        turn, and leaves the generators as they were."""
+        self._group, self._survey, self.load_apart = group, survey, load_apart
         self._harmless: Collation | None = None  # see allow_apart
         self._is_in_doubt = False  # about some share
 
@@ -69,8 +69,8 @@ class Slicer:
 
     def load_own(self, cut: Cut) -> Any:
         if len(cut.own) == cut.n_rows and cut.whole is None:
-            return self._load(cut, cut.own)
-        load = self.load_together if self.needs_whole(cut) else self._load
+            return self.load_apart(cut, cut.own)
+        load = self.load_together if self.needs_whole(cut) else self.load_apart
         return load(cut, cut.own)
 
     def judge(self) -> None:
@@ -86,15 +86,12 @@ class Slicer:
         """Their rows in the whole mini-batch, if that can be sliced."""
         collation = self._survey()
         if cut.whole is None and collation.slice is not _refuse:
-            cut.whole = self._load(cut, range(cut.n_rows))
+            cut.whole = self.load_apart(cut, range(cut.n_rows))
         try:
             return collation.slice(cut.whole, cut.n_rows, rows)
         except Misfit:
             self._is_in_doubt = True
-            return self._load(cut, rows)
-
-    def load_apart(self, cut: Cut, rows: range) -> Any:
-        return self._load(cut, rows)
+            return self.load_apart(cut, rows)
 
     def load_part(self, cut: Cut, rows: range) -> Any:
         """Loads them as a share is loaded. Where both ways give equal rows, a
@@ -102,7 +99,7 @@ class Slicer:
         collation = self._survey()
         if self._slices(cut) or collation.is_equal and collation.draws:
             return self.load_together(cut, rows)
-        return self._load(cut, rows)
+        return self.load_apart(cut, rows)
 
     @property
     def may_load_apart(self) -> bool:

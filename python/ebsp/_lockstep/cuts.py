@@ -98,15 +98,20 @@ class Cut:
         return self.size + len(self.adopted)
 
     @property
+    def n_placed(self) -> int:
+        """The limits of the members may leave out the last rows."""
+        return sum(map(len, self.parts.values()))
+
+    @property
     def fraction(self) -> float:
-        return self.count and self.count / sum(map(len, self.parts.values()))
+        return self.count and self.count / self.n_placed
 
     def measure_left(self, ranks: Collection[int]) -> float:
         """The fraction that goes into later mini-batches if only these ranks
         compute their parts."""
         left = sum(len(x) for rank, x in self.parts.items()
                    if rank not in ranks and self.rows is not None)
-        return left and left / sum(map(len, self.parts.values()))
+        return left and left / self.n_placed
 
     def take(self, rows: Any) -> Any:
         return rows[self.own.start:self.own.stop]
@@ -365,7 +370,7 @@ class Cutter:
             cuts.append(replace(
                 cut, shares=new.shares, parts=parts, count=new.count,
                 own=rows[new.own.start:new.own.stop], is_whole=False))
-            rows = rows[sum(map(len, parts.values())) or len(rows):]
+            rows = rows[new.n_placed or len(rows):]
         return cuts
 
     def _adopt_whole(self, key: int, cuts: list[Cut], size: int) -> list[Cut]:
@@ -391,8 +396,7 @@ class Cutter:
             self._has_computed = cut.count > 0
             missing = [part for rank, part in cut.parts.items()
                        if rank not in ranks]
-            placed = sum(map(len, cut.parts.values()))
-            for part in *missing, range(placed, cut.n_rows):
+            for part in *missing, range(cut.n_placed, cut.n_rows):
                 self.leave_behind(cut, part, first)
         self._changes = self._relevant()
 

@@ -2,7 +2,6 @@
 """Gives all workers the same mini-batches, and each its part of them."""
 from __future__ import annotations
 
-import ctypes
 import functools
 import itertools
 from collections import deque
@@ -488,8 +487,7 @@ class StreamFeed:
         self._digest = self._seeds.pop("digest", None) if self._seeds else None
 
     def _compare(self, first: Any, is_new: bool) -> None:
-        own = digest(ctypes.string_at(part.address, part.size)
-                     for part in _tree.pack(first))
+        own = digest(part.read() for part in _tree.pack(first))
         found = {own, self._digest or own}
         if is_new:
             self._digest = own

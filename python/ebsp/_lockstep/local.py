@@ -11,7 +11,9 @@ before single steps.
 from __future__ import annotations
 
 import math
+import time
 
+from .. import _abi
 from .exchange import Exchange
 from .group import Group, Result
 from .means import Mean
@@ -20,6 +22,7 @@ from .passes import Passes
 from .replica import Replica
 
 _LONG_STREAK = 8  # steps
+_POLL_SECONDS = 0.2
 
 
 class LocalSteps:
@@ -233,6 +236,15 @@ class LocalSteps:
         was_local, self._period = self.is_on, self._group.steps
         if was_local and self._period == 1:
             self._membership.take_lead_state("the end of local steps")
+
+    def poll_for_room(self, size: int = 0) -> None:
+        """The members cannot train, and let a newcomer in. With a `size` the
+        coordinator ends the run if it expects none with room for that."""
+        time.sleep(_POLL_SECONDS)
+        self.average()
+        self._group.call(_abi.COLLECT_PLAIN, "a worker with room", total=size)
+        if self._membership.is_live:
+            self.between_steps()
 
     def begin_iteration(self) -> None:
         self._note_change()

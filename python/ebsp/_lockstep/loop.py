@@ -7,7 +7,6 @@ import contextlib
 import os
 import sys
 import threading
-import time
 from typing import Any, Iterable, Iterator, Protocol
 
 from .. import _abi
@@ -26,7 +25,6 @@ from .totals import Totals
 # After the end of the run, a loop that goes on for longer has no end itself.
 _MOST_LATE_EPOCHS = 10_000
 _FEW_PASSES = 4  # an epoch of fewer may only accumulate
-_POLL_SECONDS = 0.2
 
 _OWN_CHECKPOINT = (
     "the script has loaded a checkpoint of its own, and ebsp would skip the "
@@ -283,16 +281,11 @@ class Loop:
                 and self._passes.is_between_steps())
 
     def _await_room(self) -> None:
-        """The coordinator ends the run if no worker with room is expected."""
         group, size = self._group, self._group.client.start.batch
         while self._lacks_room():
             group.warn("the workers that are left cannot hold a mini-batch of "
                        f"{size} samples: the run waits for another one")
-            time.sleep(_POLL_SECONDS)
-            self._local.average()
-            group.call(_abi.COLLECT_PLAIN, "a worker with room", total=size)
-            if self._membership.is_live:
-                self._local.between_steps()
+            self._local.poll_for_room(size)
 
     def _exhaust(self) -> None:
         passes = self._passes

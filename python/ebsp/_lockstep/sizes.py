@@ -6,10 +6,8 @@ coordinator repeats that in all results, so it outlives the workers.
 """
 from __future__ import annotations
 
-import re
-
 from .. import _abi, _process
-from .._error import Error, exit_now, is_out_of_memory
+from .._error import exit_now, is_about_shapes
 from .._whereabouts import name_error
 from .cuts import Cut
 from .group import Group
@@ -31,16 +29,6 @@ _ANSWERS = {
                           "room for it",
                           "write len(x) in place of the batch size")}
 
-_OF_SHAPES = re.compile(r"size|shape|dim|len\b|length|\b\d-?d\b|index|batch"
-                        r"|not iterable|more than 1", re.IGNORECASE)
-
-
-def _is_about_shapes(error: BaseException) -> bool:
-    if isinstance(error, (Error, OSError)) or is_out_of_memory(error):
-        return False
-    return isinstance(error, AssertionError) or bool(
-        _OF_SHAPES.search(str(error)))
-
 
 class Sizes:
     def __init__(self, group: Group, replica: Replica, passes: Passes) -> None:
@@ -51,7 +39,7 @@ class Sizes:
         """The process ends with this exception."""
         group, cut = self._group, self._passes.find_in_hand()
         if not (cut and group.is_active and len(cut.own) != cut.size
-                and _is_about_shapes(error) and self._is_in_step()
+                and is_about_shapes(error) and self._is_in_step()
                 and (kind := self._choose(cut))):
             return
         answer = _ANSWERS[kind]

@@ -132,8 +132,7 @@ class Steps:
             return self._normalize(weight)
         if cut.is_whole or self.are_local:
             return found.weight
-        part = sum(map(len, cut.parts.values())) / cut.n_rows
-        return part * self._normalize(weight)
+        return cut.n_placed / cut.n_rows * self._normalize(weight)
 
     def _normalize(self, weight: float) -> float:
         """The coordinator divides by the sum of the weights of an exchange.

@@ -58,6 +58,7 @@ class Window:
         """`batches` has the rows of each cut that has own ones."""
         self._group, self._passes = context.group, context.passes
         self._context, self._plan, self._cuts = context, plan, cuts
+        self.slicer = context.feed.slicer
         self.is_whole = cuts[0].is_whole
         self._length = sum(cut.size > 0 for cut in cuts)
         self.largest = max(cut.n_rows for cut in cuts)
@@ -177,27 +178,10 @@ class Window:
         have."""
         self._passes.state(replace(self._passes.current, weight=weight))
 
-    def _get_cut(self) -> Cut:
+    @property
+    def cut(self) -> Cut:
         """That of the mini-batch of the pass under way."""
         return self._cuts[self.index]
-
-    # These five are for a comparison on that mini-batch; see Slicer.
-
-    def load_together(self, rows: range) -> Any:
-        return self._context.feed.slicer.load_together(self._get_cut(), rows)
-
-    def load_apart(self, rows: range) -> Any:
-        return self._context.feed.slicer.load_apart(self._get_cut(), rows)
-
-    def load_part(self, rows: range) -> Any:
-        return self._context.feed.slicer.load_part(self._get_cut(), rows)
-
-    @property
-    def may_load_apart(self) -> bool:
-        return self._context.feed.slicer.may_load_apart
-
-    def allow_apart(self, is_harmless: bool) -> None:
-        self._context.feed.slicer.allow_apart(is_harmless)
 
     def may_become_whole(self) -> bool:
         """Whether the first pass on the only mini-batch is under way, which is
@@ -329,6 +313,5 @@ class Window:
 
 
 def _list_pieces(batch: int, cut: Cut) -> list[_Piece]:
-    placed = sum(map(len, cut.parts.values()))
-    return [_Piece(batch, rank, rows) for rank, rows
-            in (*cut.parts.items(), (None, range(placed, cut.n_rows))) if rows]
+    parts = *cut.parts.items(), (None, range(cut.n_placed, cut.n_rows))
+    return [_Piece(batch, rank, rows) for rank, rows in parts if rows]

@@ -2,10 +2,8 @@
 """A loop that takes its mini-batches in accumulation windows."""
 from __future__ import annotations
 
-import time
 from typing import Any, Callable, Iterable, Iterator
 
-from .. import _abi
 from .._error import Error
 from .._grouped import Grouped
 from .cuts import Plan
@@ -13,8 +11,6 @@ from .local import LocalSteps
 from .loop import Loop
 from .passes import Pass
 from .window import Context, Window
-
-_POLL_SECONDS = 0.2
 
 
 class Windows:
@@ -138,10 +134,7 @@ class Windows:
                 group.fail(f"{lack}: make the mini-batches smaller, and the "
                            "windows longer")
             group.warn(f"{lack}: the run waits for one that has")
-            time.sleep(_POLL_SECONDS)
-            self._local.average()
-            group.call(_abi.COLLECT_PLAIN, "a worker with room")
-            self._local.between_steps()
+            self._local.poll_for_room()
             self._feed.has_next()
         return group.is_active
 

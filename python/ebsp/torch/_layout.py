@@ -17,6 +17,7 @@ from torch import Tensor
 
 from .._lockstep.collation import Misfit
 from .._lockstep.feeds import is_rows
+from .._nested import rebuild
 
 Path = Tuple[Any, ...]  # the keys that lead to a value
 
@@ -46,15 +47,11 @@ def list_items(x: Any) -> dict[Any, Any]:
                and not name.startswith("__")}, **getattr(x, "__dict__", {})}
 
 
-def _make_like(x: Any, items: Any) -> Any:
-    return type(x)(*items) if hasattr(x, "_fields") else type(x)(items)
-
-
 def map_items(x: Any, function: Callable[[Any, Any], Any]) -> Any:
     """A copy with what the function makes of each key and item."""
     items = {key: function(key, item) for key, item in list_items(x).items()}
     if isinstance(x, _LISTS):
-        return _make_like(x, items.values())
+        return rebuild(x, items.values())
     new = copy.copy(x) if items else x
     for key, item in items.items():
         if isinstance(x, dict):
@@ -108,7 +105,7 @@ def select(x: Any, axis: int, spans: list[range]) -> Any:
         return part.pin_memory() if is_pinned else part
     numbers = [i for span in spans for i in span]
     if isinstance(x, _LISTS):
-        return _make_like(x, [x[i] for i in numbers])
+        return rebuild(x, [x[i] for i in numbers])
     return x.take(numbers, axis)
 
 

@@ -42,8 +42,16 @@ def clone(loader: Any, kind: type | None = None, **changes: object) -> Any:
 
 
 def find_original(loader: Any) -> Any:
-    """The script's own loader, if `stand_in` has made this one from it."""
+    """The script's own loader, if this one stands in for it."""
     return vars(type(loader)).get("ebsp_original", loader)
+
+
+def make_proxy(loader: Any, **methods: object) -> Any:
+    """An object with these methods, and with the attributes of the loader."""
+    return type("Joined", (), {
+        **methods, "ebsp_original": loader,
+        "__getattr__": lambda _, name: getattr(loader, name),
+        "__setattr__": lambda _, name, value: setattr(loader, name, value)})()
 
 
 def stand_in(loader: Any, train: Callable[[FrameType], Iterator[Any]],
@@ -67,28 +75,18 @@ def stand_in(loader: Any, train: Callable[[FrameType], Iterator[Any]],
             return getattr(loader, name)
         return property(get)
 
-    class Joined:
-        ebsp_original = loader
+    def iterate(_: object) -> Iterator[Any]:
+        nonlocal has_trained
+        has_trained = torch.is_grad_enabled()
+        return train(sys._getframe(1)) if has_trained else iter(loader)
 
-        def __iter__(self) -> Iterator[Any]:
-            nonlocal has_trained
-            has_trained = torch.is_grad_enabled()
-            return train(sys._getframe(1)) if has_trained else iter(loader)
-
-        def __len__(self) -> int:
-            note_length(is_of_samples=False)
-            return len(loader)
-
-        def __getattr__(self, name: str) -> Any:
-            return getattr(loader, name)
-
-        def __setattr__(self, name: str, value: Any) -> None:
-            setattr(loader, name, value)
+    def count(_: object) -> int:
+        note_length(is_of_samples=False)
+        return len(loader)
 
     if not isinstance(loader, DataLoader):
-        return Joined()
+        return make_proxy(loader, __iter__=iterate, __len__=count)
     kind = type(loader)
     return clone(loader, type(kind.__name__, (kind,), {
-        "__iter__": Joined.__iter__, "__len__": Joined.__len__,
-        "ebsp_original": loader,
+        "__iter__": iterate, "__len__": count, "ebsp_original": loader,
         "dataset": watched("dataset"), "sampler": watched("sampler")}))

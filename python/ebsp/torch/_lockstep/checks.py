@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 from collections import Counter
+from functools import partial
 from typing import Any
 
 from ... import _abi, _advice
@@ -120,10 +121,12 @@ class Checks:
                        parts: tuple[range, range]) -> Outcome:
         """Where the run slices only because of padding, this also finds out
         whether that is needed."""
-        run = self._run
+        run, slicer = self._run, window.slicer
+        together, apart, as_share = (partial(x, window.cut) for x in (
+            slicer.load_together, slicer.load_apart, slicer.load_part))
 
         def test(load: exact.Load) -> Outcome:
-            whole = load if self._fails_on_slices else window.load_together
+            whole = load if self._fails_on_slices else together
             outcome = exact.CutTest(
                 own, exact.Samples(*parts, whole, load),
                 run.generators, run.collectives, run.divisors).run()
@@ -134,32 +137,32 @@ class Checks:
                     "training loader deliver these samples")
             return outcome
 
-        if self._padding_matters or not window.may_load_apart:
-            return test(window.load_part)
-        outcome = test(window.load_apart)
+        if self._padding_matters or not slicer.may_load_apart:
+            return test(as_share)
+        outcome = test(apart)
         if outcome.cause is Cause.FAILED:
             self._fails_on_slices = True
-            outcome = test(window.load_apart)
+            outcome = test(apart)
         if outcome.has_passed:
             self._has_padding_differed = self._has_padding_differed or any(
-                list_shapes(window.load_apart(x))
-                != list_shapes(window.load_together(x)) for x in parts)
+                list_shapes(apart(x)) != list_shapes(together(x))
+                for x in parts)
             if self._has_padding_differed and self._n_made >= EXAMINED_PASSES:
                 self._loads_apart = True
-                window.allow_apart(True)
+                slicer.allow_apart(True)
         elif outcome.cause not in (None, Cause.MEMORY):
             self._padding_matters, self._fails_on_slices = True, False
-            window.allow_apart(False)
+            slicer.allow_apart(False)
             if self._loads_apart:
                 self._doubt_earlier_steps()
-            return test(window.load_part)
+            return test(as_share)
         return outcome
 
     def choose_rows(self, window: Window, own: exact.Task) -> Any:
         """Those in hand, unless they are a slice that the loss fails on."""
         cut = self._run.passes.current.cut
         if self._fails_on_slices and cut and cut.whole is not None:
-            return own.prepare(window.load_apart(cut.own))
+            return own.prepare(window.slicer.load_apart(window.cut, cut.own))
         return own.batch
 
     # ---- the verdict ----

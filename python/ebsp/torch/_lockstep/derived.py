@@ -5,8 +5,6 @@ place. Any other is named if the script trains on it."""
 from __future__ import annotations
 
 import itertools
-import os
-import sys
 import weakref
 from typing import Any, Callable, Iterator
 
@@ -15,8 +13,8 @@ from torch.utils.data import DataLoader
 
 from ..._libraries import accelerate, pytorch
 from ..._lockstep.run import LockstepRun
-from ..._script import is_library
 from ..._stand_in import StandIn
+from ..._whereabouts import name_line
 from .._loaders import clone
 from .source import Lists, Sources
 
@@ -35,14 +33,6 @@ def _list_samplers(loader: Any) -> list[Any]:
             new += [getattr(sampler, name, None)
                     for name in ("sampler", "batch_sampler")]
     return found
-
-
-def _locate_script() -> str:
-    frame = sys._getframe()
-    while frame.f_back and (is_library(frame) or frame.f_globals.get(
-            "__package__") == "accelerate"):
-        frame = frame.f_back
-    return f"{os.path.basename(frame.f_code.co_filename)}:{frame.f_lineno}"
 
 
 class OtherLoaders:
@@ -96,7 +86,7 @@ class OtherLoaders:
                 StandIn(loader, own), skip=max(skip - loop.position(), 0)))
         iterator = own(loader)
         if not loader.persistent_workers:  # whose iterator outlives its loop
-            self._unjoined = weakref.ref(iterator), _locate_script()
+            self._unjoined = weakref.ref(iterator), name_line()
         return iterator
 
     def _count_skipped(self, loader: Any) -> int | None:

@@ -20,7 +20,7 @@ from ..._lockstep.group import Group
 from ..._lockstep.loop import Left, Loop
 from ..._proof import finding
 from .. import _proof
-from .._loaders import find_original
+from .._loaders import find_original, make_proxy
 from . import TorchRun, choices, lightning_evaluation, trainers
 from .lightning_windows import Turns, has_windows, log_at_once
 
@@ -180,26 +180,11 @@ class Strategy(_Base):  # type: ignore[misc]
             raise Error("ebsp cuts one training loader at a time: combine the "
                         "data sets instead of their loaders")
         self._loader = dataloader = find_original(dataloader)
-        self._is_new, begin = True, self._begin_iteration
+        self._is_new = True
         if self._run:
             self._joined = self._run.take_loader(dataloader)
-
-        class Joined:
-            ebsp_original = dataloader
-
-            def __iter__(self) -> Iterator[Any]:
-                return begin()
-
-            def __len__(self) -> int:
-                return len(dataloader)
-
-            def __getattr__(self, name: str) -> Any:
-                return getattr(dataloader, name)
-
-            def __setattr__(self, name: str, value: Any) -> None:
-                setattr(dataloader, name, value)
-
-        return Joined()
+        return make_proxy(dataloader, __len__=lambda _: len(dataloader),
+                          __iter__=lambda _: self._begin_iteration())
 
     def _count_batches(self) -> int | None:
         return lightning.count_batches(self.lightning_module.trainer,

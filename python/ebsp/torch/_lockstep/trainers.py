@@ -113,8 +113,8 @@ class Planner:
     def _make_whole(self, window: Window, own: exact.Task) -> Any:
         """A stand-in takes as many rows as in later steps, because the loss
         may fail on fewer."""
-        rows, = window.make_whole() or [window.load_together(
-            range(self._checks.count_fitting(window.largest)))]
+        rows, = window.make_whole() or [window.slicer.load_together(
+            window.cut, range(self._checks.count_fitting(window.largest)))]
         return own.prepare(rows)
 
 
