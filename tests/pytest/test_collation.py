@@ -68,6 +68,7 @@ OWN = np.random.default_rng(0)
     (lambda s: torch.stack(s) - torch.stack(s).mean(0), EVEN, "sliced"),
     (mix_rarely(random.random), EVEN, "sliced"),
     (mix_rarely(lambda: OWN.random()), EVEN, "sliced"),
+    (lambda s: pad(s)[:, :min(map(len, s))], EVEN, "sliced"),
     (stack_even_counts, EVEN, "sliced"),
     (lambda s: (pad(s), sum(map(len, s))), RAGGED, "unknown"),
     (lambda s: (pad(s), torch.arange(len(s))), RAGGED, "unknown"),

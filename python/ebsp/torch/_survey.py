@@ -233,7 +233,7 @@ class Experiment:
 
     def _pair_halved(self) -> Iterator[tuple[Any, Any]]:
         """The samples may be equally long by chance. This yields the rows of a
-        shorter one, collated with another and by itself."""
+        short and a long one, collated together and by themselves."""
         with self._generators.seeded(0):
             samples = self._fetch(self._keys[:1])
         sample = samples[0] if isinstance(samples, list) else None
@@ -241,9 +241,9 @@ class Experiment:
         for length in sorted(lengths - {0, 1})[-_MOST_LENGTHS:]:
             with contextlib.suppress(Exception):  # then it does not pad these
                 short = _halve(sample, length)
-                both, single = (self._load([x], fetch=list)[0][0]
-                                for x in ([short, sample], [short]))
-                yield self._layout.slice(both, 2, range(1)), single
+                (both,), _ = self._load([[short, sample]], fetch=list)
+                singles, _ = self._load([[short], [sample]], fetch=list)
+                yield from self._pair(both, singles)
 
 
 def copy_samples(samples: Any) -> Any:
