@@ -41,3 +41,10 @@ generate() {
     [[ $output == *"seed 1: right, and"* ]]
     json_true seed-1/live/run/summary.json '.per_worker[2].iterations > 0'
 }
+
+# bats test_tags=extra
+@test "after a tuner the processes of a loader have the order of the script" {
+    generate loop=lightning line=no_line sampler=distributed loading=persistent \
+        trainings=lr_find fault=resumed
+    [[ $output == *"seed 1: right, and"* ]]
+}

@@ -23,6 +23,7 @@ from .. import _proof
 from .._loaders import find_original, make_proxy
 from . import TorchRun, choices, lightning_evaluation, trainers
 from .lightning_windows import Turns, has_windows, log_at_once
+from .loader import list_epochs
 
 # The base of a strategy is known only when one is made, because each of
 # Lightning's two packages accepts only its own.
@@ -110,6 +111,7 @@ class Strategy(_Base):  # type: ignore[misc]
         self._has_begun = self._has_ended = False
         self._is_new = False  # Lightning has not yet looked at that loader
         self._unread: Any = None  # a loader whose last iteration is
+        self._told: list[tuple[Any, int]] = []  # see _note_epochs
 
     @property
     def root_device(self) -> torch.device:
@@ -201,9 +203,20 @@ class Strategy(_Base):  # type: ignore[misc]
                 run.sources.choose().draw_unread()
         self._unread, self._is_new = loader, False
         if not _process.is_in_tuner():
+            self._note_epochs()
             return self._read(None)
         self._unread = None
         return self._read(iter(loader))
+
+    def _note_epochs(self) -> None:
+        """Alone, a loader with processes draws its order as soon as it is
+        begun. In the first epoch Lightning has not called set_epoch by then,
+        so the sampler still has the epoch of an earlier fit."""
+        is_repeated = (self._run and self._run.membership.state
+                       and self.lightning_module.trainer.current_epoch == 0)
+        if not is_repeated:
+            is_eager = getattr(self._loader, "num_workers", 0) > 0
+            self._told = list_epochs(self._loader) if is_eager else []
 
     def _read(self, of_tuner: Iterator[Any] | None) -> Iterator[Any]:
         """Lightning begins a loader without a length before its loop. A
@@ -218,6 +231,8 @@ class Strategy(_Base):  # type: ignore[misc]
             run.group.doubt("after a tuner among the callbacks the samples "
                             "are shuffled as with another seed",
                             "call Tuner(trainer) before fit instead")
+        for sampler, epoch in self._told:
+            sampler.set_epoch(epoch)
         if self._has_begun or not run or _is_first_member(run):
             yield from (self._turns and self._turns.iterate(
                 self._count_batches())) or self._joined

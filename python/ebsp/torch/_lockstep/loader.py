@@ -82,13 +82,14 @@ def watch_data(datasets: Datasets, loader: Any,
                    make if _has_numbers(loader) else None, sketch)
 
 
+def list_epochs(loader: Any) -> list[tuple[Any, int]]:
+    """The samplers that have set_epoch, each with what it was told last."""
+    return [(x, x.epoch) for x in _samplers(loader) if hasattr(x, "set_epoch")
+            and type(getattr(x, "epoch", None)) is int]
+
+
 def _read_epoch(loader: Any) -> int:
-    """What the script has passed to its sampler's set_epoch; else 0."""
-    for layer in _samplers(loader):
-        if hasattr(layer, "set_epoch") and type(getattr(layer, "epoch",
-                                                        None)) is int:
-            return int(layer.epoch)
-    return 0
+    return next((epoch for _, epoch in list_epochs(loader)), 0)
 
 
 class _StreamCollator:
