@@ -50,7 +50,9 @@ def _read_file(path: Path) -> list[float]:
 
 
 def count_visits(output: str) -> list[int]:
-    """Reads the lines of template.WITNESS."""
+    """Reads the lines of template.WITNESS. The steps that a run has taken
+    back do not count."""
+    output = re.split("the run goes back by .* to its start", output)[-1]
     steps = set(re.findall(r"step (\S+) trained (\[.*?])", output))
     visits = Counter(i for _, ids in steps for i in json.loads(ids))
     return sorted(visits.values())
