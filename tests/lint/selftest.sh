@@ -150,6 +150,9 @@ echo '#define TWICE(x) x * 2' >>"$tree/src/base/a.h"
 expect_red tidy "src/base/a.h:8"
 # A file that has failed is not remembered.
 expect_red tidy "src/base/a.c: clang-tidy has failed"
+# A lint that cannot make its cache has looked at no file.
+clean_tree
+XDG_CACHE_HOME=$tree/ok.json expect_red headers "the lint has ended early"
 clean_tree
 # shellcheck disable=SC2016 # the dollar signs are the bad example
 printf '#!/bin/sh\n# SPDX-License-Identifier: Apache-2.0\nrm $1\n' >"$tree/b.sh"
@@ -164,7 +167,8 @@ printf '#!/usr/bin/env bats\n@test "x" {\n  [ -e a ] && [ -e b ]\n  :\n}\n' >"$t
 expect_red shell "b.bats:3:  [ -e a ] &&"
 # shellcheck disable=SC2016
 for line in '! grep a log' 'grep a log || ! cat log' '[[ $output != *"old words"* ]]' \
-    "run ! grep 'old words' log"; do
+    "run ! grep 'old words' log" 'run ! grep gone log' '[[ $output != *gone* ]]' \
+    "run -1 grep -qE 'return [0-9]+|gone' log"; do
     printf '#!/usr/bin/env bats\nf() {\n  %s\n  :\n}\n' "$line" >"$tree/b.bats"
     expect_red shell "b.bats:3:  $line"
 done

@@ -35,7 +35,7 @@ make_base() {
     if ! debootstrap --variant=minbase --include=ca-certificates \
         "$suite" "$base" $(mirror) >"$log" 2>&1; then
         ! grep -qi 'failed getting release file' "$log" ||
-            skip "no mirror of \"$suite\" answers"
+            skip "no mirror of \"$suite\" answers" # another program's text
         tail -n 20 "$log"
         return 1
     fi
