@@ -149,6 +149,7 @@ static void
 test_last_calls(void)
 {
     static const struct setup setup = {"one step", 2, 1, .local = 0x03};
+    unsigned n_before = n_seen[SAW_DESERTION];
     bool is_good = true;
 
     for (unsigned i = 0; is_good && i < 96; i++) {
@@ -166,6 +167,69 @@ test_last_calls(void)
     }
     ok(is_good, "a run that loses its last member at the end does not pass for "
                 "complete");
+    ok(n_seen[SAW_DESERTION] > n_before, "%u of these runs have come to that",
+       n_seen[SAW_DESERTION] - n_before);
+}
+
+/* Equal workers get so unequal shares only in a probe of balance. */
+static bool
+is_probe(const struct outcome *o, unsigned step)
+{
+    return abs(o->step[step].samples - BATCH / 2) >= BATCH / 4;
+}
+
+/* Returns the step of the n-th trial of few parts from `first` on, or 0. */
+static unsigned
+find_trial(const struct outcome *o, unsigned first, unsigned n)
+{
+    for (unsigned i = first; i < MAX_STEPS; i++)
+        if (o->step[i].has_few_parts && !o->step[i - 1].has_few_parts &&
+            --n == 0)
+            return i;
+    return 0;
+}
+
+/* Changes the seed until the run has a late probe, and returns its step. */
+static unsigned
+draw_probe(struct plan *plan)
+{
+    for (int tries = 0; tries < 20; tries++, plan->seed++) {
+        struct outcome o = rig_run(plan);
+
+        for (unsigned i = MAX_STEPS / 2; i < MAX_STEPS - 20; i++)
+            if (is_probe(&o, i))
+                return i;
+    }
+    printf("Bail out! balance makes no probe\n");
+    exit(EXIT_FAILURE);
+}
+
+/* The links become slow at one step after another, so that the fourth trial of
+ * hiding.c is due before, in and after the first probe.  It follows them by
+ * about 135 steps, and the third trial by 64. */
+static void
+test_trials(void)
+{
+    struct setup setup = {"slow links", 2, MAX_STEPS, .congested = 110};
+    struct plan plan = draw_order(&setup);
+    unsigned probe = draw_probe(&plan), n_in_probe = 0, n_on_time = 0;
+    bool is_good = true;
+
+    for (setup.congested = probe - 142; setup.congested < probe - 125;
+         setup.congested += 2) {
+        struct outcome o = rig_run(&plan);
+        unsigned due = find_trial(&o, setup.congested, 3) + 64;
+        unsigned made = find_trial(&o, setup.congested, 4);
+
+        n_in_probe += is_probe(&o, due);
+        n_on_time += made == due;
+        is_good &= !o.broken.code && made >= due && made < due + 10 &&
+                   !is_probe(&o, made);
+    }
+    ok(n_in_probe > 0 && n_on_time > 0,
+       "a trial of few parts is due in a probe in %u runs, and on time in %u",
+       n_in_probe, n_on_time);
+    ok(is_good, "a probe of the policy puts it off until the shares are back");
 }
 
 static void
@@ -198,6 +262,7 @@ test_reach(void)
         [SAW_REST] = "a member has rested",
         [SAW_HANDOVER] = "the lead has handed over",
         [SAW_NEXT_TRAINING] = "a further training has begun",
+        [SAW_DESERTION] = "the last worker has ended without a state",
     };
 
     for (int i = 0; i < N_SIGHTS; i++)
@@ -214,6 +279,7 @@ main(void)
     rng_init(&rng, tap_seed(1));
     test_seeds();
     test_last_calls();
+    test_trials();
     for (size_t i = 0; i < rig_n_faults; i++) {
         test_every_point(&rig_faults[i]);
         test_next_training(&rig_faults[i]);

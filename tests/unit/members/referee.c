@@ -185,6 +185,20 @@ referee_check_saved(void)
          (unsigned)s->samples, (unsigned)s->state.place.samples);
 }
 
+bool
+referee_is_deserted(void)
+{
+    const struct coordinator *co = rig.co;
+
+    if (co->state.phase != COORDINATOR_TRAINING ||
+        coordinator_count(co, SLOT_REMAINING) != 1 || co->lockstep.lacks_saver)
+        return false;
+    EACH_SLOT (w, co)
+        if (slot_is(w, SLOT_REMAINING) && w->conn && !w->lockstep.is_member)
+            return rig.process[w->rank]->agent.has_ended;
+    return false;
+}
+
 void
 referee_check_members(void)
 {

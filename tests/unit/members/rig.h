@@ -22,7 +22,8 @@
 
 enum {
     MAX_RANKS = 5,
-    MAX_BATCHES = 40,
+    MAX_STEPS = 320,
+    PLANNED = 40, /* mini-batches whose shares a script keeps */
     MAX_INCIDENTS = 6,
     BATCH = 24, /* samples */
     EPOCH = 3,  /* mini-batches */
@@ -42,7 +43,8 @@ struct setup {
     uint32_t workers, steps;
     unsigned local, slow; /* bits of ranks; the local ones share memory */
     bool has_buckets;
-    uint32_t training; /* steps after which another one begins; 0: never */
+    uint32_t training;  /* steps after which another one begins; 0: never */
+    uint32_t congested; /* the step from which exchanges are long; 0: none */
 };
 
 struct process;
@@ -82,6 +84,7 @@ enum sight {
     SAW_REST,
     SAW_HANDOVER,
     SAW_NEXT_TRAINING,
+    SAW_DESERTION,
     N_SIGHTS
 };
 
@@ -90,6 +93,10 @@ struct outcome {
     uint64_t trace;    /* a hash of all frames and their times */
     unsigned n_points;
     bool saw[N_SIGHTS];
+    struct {
+        uint8_t samples;
+        bool has_few_parts;
+    } step[MAX_STEPS]; /* as the lead has made them */
 };
 
 struct outcome rig_run(const struct plan *plan);
@@ -104,7 +111,7 @@ struct place {
 /* The note of the lead's STATE or END. */
 struct state {
     struct place place;
-    uint8_t shares[MAX_BATCHES][MAX_RANKS];
+    uint8_t shares[PLANNED][MAX_RANKS]; /* from place.step on */
 };
 
 /* The note of a STEP. */
@@ -221,6 +228,8 @@ void referee_begin(void);
 uint64_t referee_get_occasion(void);
 void referee_check_answer(const struct process *p, const struct answer *a);
 void referee_check_saved(void);
+/* True if the only worker has no state, and its goodbye is on the way. */
+bool referee_is_deserted(void);
 /* Is called after each event. */
 void referee_check_members(void);
 void referee_check_end(void);

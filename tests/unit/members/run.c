@@ -276,6 +276,7 @@ pass_point(void)
         if (x->fault && x->point == rig.outcome.n_points)
             faults_inflict(x);
     }
+    rig.outcome.saw[SAW_DESERTION] |= referee_is_deserted();
     rig.outcome.n_points++;
 }
 

@@ -6,7 +6,8 @@
 #include <string.h>
 
 #define SAMPLE_NS (10 * MS)
-#define SLOW_NS   NS_PER_S /* that a slow rank adds to a step */
+#define SLOW_NS   NS_PER_S   /* that a slow rank adds to a step */
+#define LONG_NS   (100 * MS) /* of an exchange over a congested link */
 
 float
 script_get_gradient(const struct step_note *note, size_t i)
@@ -78,7 +79,8 @@ compute(void *process)
     struct process *p = process;
     struct script *s = &p->script;
     bool has_buckets = rig.plan->setup->has_buckets;
-    uint32_t n = s->note.cut[p->rank];
+    uint32_t n = s->note.cut[p->rank], from = rig.plan->setup->congested;
+    bool is_congested = from > 0 && s->state.place.step >= from;
 
     if (p->is_dead || p->is_hung || p->agent.has_ended)
         return;
@@ -96,6 +98,7 @@ compute(void *process)
                               .factor = n,
                               .weight = n,
                               .times.compute_ns = s->compute_ns,
+                              .times.push_ns = is_congested ? LONG_NS : 0,
                               .n_note = sizeof s->note},
          &s->note);
 }
@@ -108,7 +111,7 @@ begin_step(struct process *p)
 
     s->uncut = step + 1 + (p->rank + rig.plan->seed) % 3;
     s->note = (struct step_note){.place = s->state.place, .rank = p->rank};
-    cut(s->state.shares[step], s->note.cut);
+    cut(s->state.shares[0], s->note.cut);
     for (size_t i = 0; i < N_FLOATS; i++)
         s->push[i] = script_get_gradient(&s->note, i);
     s->n_final = 0;
@@ -126,6 +129,8 @@ end_step(struct script *s, const struct answer *a)
         s->state.place.samples += s->note.cut[a->member[i].rank];
     s->state.place.values_hash = wire_hash(s->values, sizeof s->values);
     s->state.place.step++;
+    memmove(s->state.shares, s->state.shares + 1,
+            sizeof s->state.shares - sizeof *s->state.shares);
 }
 
 /* ---- between two calls --------------------------------------------------- */
@@ -135,7 +140,7 @@ is_idle(const struct process *p)
 {
     const struct script *s = &p->script;
 
-    for (uint64_t k = s->state.place.step; k < MAX_BATCHES; k++)
+    for (uint64_t k = 0; k < PLANNED; k++)
         if (s->state.shares[k][p->rank] > 0)
             return false;
     return !s->leads && s->note.cut[p->rank] == 0;
@@ -166,12 +171,19 @@ go_on(struct process *p, uint32_t flags)
         enter(p, EBSP_COLLECT_IF_FIRST);
     } else {
         begin_step(p);
+        if (p->script.leads) {
+            rig.outcome.step[step].samples =
+                (uint8_t)p->script.note.cut[p->rank];
+            rig.outcome.step[step].has_few_parts =
+                flags & EBSP_RESULT_FEW_PARTS;
+        }
     }
 }
 
 static void
 take_members(struct process *p, const struct answer *a)
 {
+    uint64_t step = p->script.state.place.step;
     uint8_t share[MAX_RANKS] = {0};
 
     for (const struct msg_member *m = a->member; m < a->member + a->m.n_members;
@@ -180,8 +192,10 @@ take_members(struct process *p, const struct answer *a)
         if (m->rank == p->rank)
             p->script.leads = m->flags & EBSP_MEMBER_LEADS;
     }
-    for (uint64_t k = a->m.from; k < MAX_BATCHES; k++)
-        memcpy(p->script.state.shares[k], share, sizeof share);
+    must(a->m.from < step + PLANNED, "shares come too far ahead");
+    for (uint64_t k = 0; k < PLANNED; k++)
+        if (step + k >= a->m.from)
+            memcpy(p->script.state.shares[k], share, sizeof share);
 }
 
 /* Returns false if the run has gone back further than the script can. */
