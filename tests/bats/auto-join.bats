@@ -6,6 +6,7 @@ load ebsp
 load python
 load join
 load ../tools/sshd
+load ../tools/stand-in-ssh
 
 teardown() { sshd_teardown; }
 
@@ -111,6 +112,18 @@ write_script() {
     joiner_ends a 0
     json_true run/summary.json '.policy == "balance" and .workers == 2'
     [ ! -e trained-alone ]
+}
+
+@test "the second start goes on without a host that has just become unreachable" {
+    make_ssh
+    write_script
+    sed -i "2i if os.environ['EBSP_RANK'] == '1': open('$PWD/down', 'w')" train.py
+    mkdir sent
+    expect 0 run -r run --ssh ./ssh --hosts local,127.0.0.1 --send sent --chdir sent \
+        --on-worker-loss drop -- "$python" "$PWD/train.py"
+    stderr_has 'starts again under the policy balance'
+    stderr_has 'No route to host'
+    json_true run/summary.json '.policy == "balance" and .status == "done"'
 }
 
 @test "a joiner's trainer decides if the run has no worker of its own" {

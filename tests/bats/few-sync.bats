@@ -152,6 +152,18 @@ load ../tools/rogue
     done
 }
 
+@test "salf: divide=all counts a dropped push as zero, and its samples not at all" {
+    local rule loss halved speeds='all:10;1:1000' policy=salf:deadline=20
+    job '.workers = 2'
+    loss=$(virtual test_loss $policy,divide=all)
+    halved=$(virtual test_loss $policy --set optimizer.lr=0.001)
+    # Only the last of the 96 rounds has no dropped push.
+    jq_true -n "$loss / $halved - 1 | fabs < 0.005"
+    for rule in lr_scaling={sqrt,linear} global_batch=20; do
+        near "$loss" "$(virtual test_loss $policy,divide=all --set "$rule")"
+    done
+}
+
 @test "salf: a deadline that all meet is bsp; else the last layers count" {
     job '.lr_scaling = "linear"'
     close bsp salf
