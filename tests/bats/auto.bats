@@ -28,9 +28,8 @@ setup() {
 @test "balance: an overlap is that of local, and loses no sample" {
     close balance:steps=4,overlap=2 local:steps=4,overlap=2
     printf '%s\n' 'worker:0 computing 3 kill' >schedule
-    # The first order is not slowed down: on a busy machine it would take minutes.
-    disturb_paced 'slow all:1' j.json --epochs 50 --pace 2 -p balance:steps=4,overlap=2 \
-        --slow "1:steps(1,1,1,1$(printf ',200%.0s' {1..200}))" --slow 2:2
+    script_times 0+0.1 0+20 0+0.2 0+0.1
+    disturb j.json --epochs 50 -p balance:steps=4,overlap=2
     json_true run/summary.json '.samples == 50 * 480'
     replays
 }
@@ -55,8 +54,8 @@ setup() {
 
 @test "auto measures a slow link, says what it does, and replays" {
     blobs_job j.json '.workers = 2 | .layers[0].units = 2000 | .epochs = 1'
-    expect 0 train j.json -r run -p auto:leave_out=0,gain=3 --pace 5 \
-        --net 1:delay=2,rate=20mbit
+    script_times 5+0
+    expect 0 train j.json -r run -p auto:leave_out=0,gain=3 --net 1:delay=2,rate=20mbit
     stderr_has 'ebsp: note: a full exchange takes '
     stderr_has ', so auto uses 4 bits every '
     stderr_has '(-p balance:bits=4,steps='
@@ -95,7 +94,8 @@ setup() {
 
 @test "auto keeps the job's codecs" {
     blobs_job j.json '.workers = 2 | .layers[0].units = 2000 | .epochs = 1'
-    expect 0 train j.json -r run -p auto:leave_out=0 --pace 5 \
+    script_times 5+0
+    expect 0 train j.json -r run -p auto:leave_out=0 \
         --set compress=int8 --net 1:rate=20mbit
     stderr_has "so auto uses the job's codecs every "
     events_of release 'all(has("bits") | not)'

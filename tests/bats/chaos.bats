@@ -47,7 +47,8 @@ blobs() { # JQ-FILTER
     blobs_job j.json ".checkpoint_every = 1 | .eval_every = 2 | $1"
 }
 
-@test "bsp: a worker may be hit in each of its states" {
+# bats test_tags=alone
+@test "bsp: a worker may be hit in each state of its work" {
     blobs '.epochs = 14 | .workers = 5 | .data.train = 940 |
         .data.test = 30000'
     cat >schedule <<'END'
@@ -74,22 +75,24 @@ END
     hit >states
     json_true report '[.faults[] | select(.outcome == "recovered")] | length > 10'
     json_true run/summary.json '.workers_lost >= 6'
-    # 47 mini-batches: two workers have one in the last round, which takes long;
-    # a worker that is stopped meanwhile is still there when the run ends
-    rm -rf run
-    cat >schedule <<'END'
-worker:3 idle kill
-worker:4 idle stop 60s
-worker:4 stopping kill
-END
-    chaos --schedule schedule j.json -- --epochs 1 --pace 100 \
-        --slow '0:steps(1,1,1,1,1,1,1,1,1,20)'
-    [ "$status" -eq 0 ]
-    checked end faults samples processes
-    hit >>states
-    for state in starting reading held computing pushing idle stopping; do
+    for state in starting reading held computing pushing; do
         grep -qx "worker $state" states
     done
+}
+
+are_idle_ones_hit() { has_had 3 lost 1 && grep -q 'worker 4, idle: stop' log; }
+
+@test "bsp: a worker may be hit while it is idle, and while it stops" {
+    # Of the 7 mini-batches, workers 0 and 1 have the last two.  A worker that is
+    # stopped meanwhile is still there when the run ends.
+    blobs '.epochs = 1 | .workers = 5 | .data.train = 140'
+    printf 'worker:%s\n' '3 idle kill' '4 idle stop 600s' '4 stopping kill' >schedule
+    hold 2
+    release_after are_idle_ones_hit
+    chaos --schedule schedule j.json -- --set faults.min_silence=600
+    [ "$status" -eq 0 ]
+    checked end faults samples processes
+    [ "$(hit | xargs)" = "worker idle worker stopping" ]
 }
 
 # bats test_tags=extra
@@ -183,6 +186,7 @@ END
     stderr_has "samples:"
 }
 
+# bats test_tags=alone
 @test "a run that hangs is noticed and killed with all that it has started" {
     blobs '.epochs = 1000000'
     echo 'worker:0 computing 5 stop' >schedule
@@ -215,11 +219,13 @@ stop_after_recovery() { wait_for log ': recovered' 60 && ebsp ctl run stop; }
 
 @test "a worse accuracy is noticed" {
     blobs '.epochs = 8 | .optimizer.lr = 1e-9'
-    bg log ebsp chaos -r run --mtbf 1000 --compare j.json -- --pace 30
+    hold 2
+    bg log ebsp chaos -r run --mtbf 1000 --compare j.json
     pid=$!
     wait_for run/events.jsonl '"event":"push"'
     # what it is compared with learns something
     blobs '.epochs = 8'
+    release
     finish "$pid"
     cat log
     [ "$status" -eq 1 ]

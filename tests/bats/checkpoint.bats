@@ -37,6 +37,7 @@ no_drafts() {
     echo "EBSP_TEST_SEED=$seed"
     RANDOM=$seed
     kills=0
+    hold 200 # so three sessions cannot make all 720 updates
     while ((kills < 10)); do
         how=(j.json -r run)
         if [ -e run/job.json ]; then how=(--resume run); else rm -rf run; fi
@@ -50,6 +51,7 @@ no_drafts() {
         kills=$((kills + 1))
     done
     ((kills > 2))
+    release
     if ! grep -qs '"status": "done"' run/summary.json; then
         expect 0 train --resume run -q
     fi

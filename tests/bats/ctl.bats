@@ -305,7 +305,7 @@ has_asked() {
 }
 
 is_past() { ((SECONDS > $1)); }
-# bats test_tags=heavy
+# bats test_tags=heavy,alone
 @test "a coordinator that was stopped itself blames no worker" {
     local logged
     # A worker may be mute for 3 s; a stop of that length is noticed.

@@ -14,8 +14,12 @@ setup() {
     RANDOM=${EBSP_TEST_SEED:-3}
     echo "EBSP_TEST_SEED=${EBSP_TEST_SEED:-3}"
     epochs=4
-    blobs_job j.json '.faults = {min_silence: 1, max_silence: 3, rejoin: 5}'
+    blobs_job j.json
 }
+
+# Some faults show only as silence.  These limits may cut off a healthy worker, too,
+# so a case that uses them has to allow for further cuts.
+hasty=(--set faults.min_silence=1 --set faults.max_silence=3)
 
 # between A B: a random number.
 between() { echo $(($1 + (RANDOM * 32768 + RANDOM) % ($2 - $1))); }
@@ -30,8 +34,7 @@ survives() {
     [ -z "$relay_dir" ] || stop_relay
     rm -rf run
     start_relay "a b" "${rules[@]}"
-    bg log ebsp train j.json -r run "${relay_hosts[@]}" --pace 10 \
-        --epochs "$epochs" "$@"
+    bg log ebsp train j.json -r run "${relay_hosts[@]}" --epochs "$epochs" "$@"
     finish $!
     cat log
     if [ "$status" -ne 0 ]; then
@@ -45,16 +48,17 @@ survives() {
     replays_exactly run
 }
 
-# came_back: a worker has left, and joined again.
-came_back() {
-    jq -se 'map(select(.event == "leave")) as $left |
-        ($left | length) > 0 and ($left[0].rank as $who |
-        map(select(.event == "join" and .rank == $who)) | length) > 1' \
-        run/events.jsonl >/dev/null && return
-    echo "nobody has left and come back:"
-    grep -v '"event":"\(add\|push\|release\|commit\)"' run/events.jsonl
-    return 1
+# comes_back "RULE"... [-- ARG...]: the same, and a worker leaves and joins again.  The
+# run waits for that in the step $late, before which the first fault has to come.
+comes_back() {
+    rm -rf run
+    hold "${late:-30}"
+    release_after has_come_back
+    survives "$@"
+    has_come_back
 }
+
+has_come_back() { has_events 1 '"event":"leave"' && has_events 3 '"event":"ready"'; }
 
 unharmed() { # the same bits as on one machine
     [ -e quiet ] || expect 0 train j.json -r quiet
@@ -76,9 +80,8 @@ unharmed() { # the same bits as on one machine
 
 @test "a worker whose connection is cut comes back" {
     for how in reset close half; do
-        survives "a.0 up $how at $(between 2000 20000)" \
+        comes_back "a.0 up $how at $(between 2000 20000)" \
             "b.0 down $how at $(between 2000 20000)"
-        came_back
     done
 }
 
@@ -86,15 +89,15 @@ unharmed() { # the same bits as on one machine
     survives "a.0 up reset at $(between 0 150)"
     survives "b.0 down reset at $(between 0 150)" -- --insecure
     survives "a.0 up half at $(between 400 600)"
-    survives "a.0 reset after $(between 10 90)" "b.0 reset after $(between 10 90)"
+    survives "a.0 reset after $(between 10 90)" "b.0 reset after $(between 10 90)" \
+        -- --pace 2
 }
 
 # damaged WHAT [--insecure]: somewhere, in one direction of one worker.
 damaged() {
     local at=(a.0 b.0) way=(up down)
-    survives "${at[RANDOM % 2]} ${way[RANDOM % 2]} $1 at $(between 2000 20000)" \
-        -- "${@:2}"
-    came_back
+    comes_back "${at[RANDOM % 2]} ${way[RANDOM % 2]} $1 at $(between 2000 20000)" \
+        -- "${hasty[@]}" "${@:2}"
 }
 
 @test "wrong, missing and repeated bytes are noticed, by TLS" {
@@ -109,9 +112,7 @@ damaged() {
 }
 
 @test "a black hole: dropped after its silence, back by another way" {
-    epochs=12
-    survives "a.0 stall at $(between 2000 20000)"
-    came_back
+    comes_back "a.0 stall at $(between 2000 20000)" -- "${hasty[@]}"
     # Either side may notice first.
     jq -se 'map(select(.event == "leave"))[0].why |
         test("no sign of life|it connected again")' run/events.jsonl
@@ -123,8 +124,7 @@ damaged() {
 }
 
 @test "both are cut again and again" {
-    survives "a reset after 300" "b reset after 450"
-    came_back
+    comes_back "a up reset at 15000" "b up reset at 22000"
 }
 
 # A vector of 1.3 MB, so that parameters and gradients travel in pieces.
@@ -141,12 +141,10 @@ wide() {
 @test "pieces: over TCP, in TLS and in shared memory the bits are the same" {
     local how
     wide
-    # A slow worker is not removed.
-    jq 'del(.faults)' j.json >patient.json
-    expect 0 train patient.json -r quiet
+    expect 0 train j.json -r quiet
     for how in '' --tls=always; do
         # shellcheck disable=SC2086 # no word or one
-        expect 0 train patient.json -r "tcp$how" --transport=tcp $how
+        expect 0 train j.json -r "tcp$how" --transport=tcp $how
         [ "$(hash_of "tcp$how")" = "$(hash_of quiet)" ]
         json_true "tcp$how/summary.json" '.bytes_pulled > 25e6'
     done
@@ -155,9 +153,8 @@ wide() {
 @test "cut in the middle of pieces, in both directions: nothing is lost" {
     wide
     # 12 iterations of each worker, 1.1 MB each way
-    survives "a.0 up reset at $(between 2000000 3000000)" \
+    late=8 comes_back "a.0 up reset at $(between 2000000 3000000)" \
         "b.0 down reset at $(between 2000000 3000000)" \
         "b.1 up corrupt at $(between 300000 1000000)" -- \
         --insecure --servers 0
-    came_back
 }

@@ -13,8 +13,6 @@ setup() {
     ebsp_setup
     # asp is no policy for a high learning rate
     blobs_job job.json '.optimizer.lr = 0.02'
-    # What is silent for 2.5 s is cut off, and has a second to come back.
-    soon=(--set faults.max_silence=2.5 --set faults.rejoin=1)
 }
 
 # start ARG...: a run in the background; $train is its id.  Its workers are held
@@ -121,10 +119,10 @@ good() {
 
 @test "stopped: cut off, killed and replaced" {
     local stopped
-    start -n 2 "${soon[@]}"
+    start -n 2 --set faults.rejoin=0.2
     held 0 1
     stopped=$(pid_of 1)
-    kill -STOP "$stopped"
+    freeze "$stopped"
     comes 1 1
     is_gone "$stopped"
     good 1920
@@ -133,13 +131,13 @@ good() {
 
 @test "stopped and continued in time: the same process takes part again" {
     local stopped
-    start -n 2 --set faults.max_silence=2.5
+    start -n 2 --set faults.rejoin=600
     held 0 1
     stopped=$(pid_of 1)
-    kill -STOP "$stopped"
+    freeze "$stopped"
     within 20 has_events 1 '"event":"leave","rank":1,.*no sign of life'
     hold 5 1
-    kill -CONT "$stopped"
+    thaw "$stopped"
     within 20 has_events 2 '"event":"ready","rank":1,"life":0,'
     [ "$(pid_of 1)" = "$stopped" ]
     good 1920

@@ -4,7 +4,6 @@
 # shellcheck disable=SC2154 # setup sets $python and $programs
 load ebsp
 load python
-real_times
 
 # train BATCH STEPS OPTION...
 train() {
@@ -15,12 +14,14 @@ train() {
 
 @test "the last lines, top, the reports and the summary tell the same gain" {
     local said
-    train 1 6 -n 2 --pace 20 --fixed 100% --slow 1:3
+    script_times 2+0 6+0
+    train 1 6 -n 2
     [ "$(grep -c 'waiting [0-9]' <<<"$output")" -eq 1 ]
-    said=$(grep -A 1 'times as fast as worker [01] alone (estimated)' <<<"$output")
+    said=$(grep -A 1 'times as fast as worker 0 alone (estimated)' <<<"$output")
     [[ $said == *"passes that did not count"* ]]
     # A mini-batch of 1 cannot be cut, and each step takes the slow one's pass.
-    json_true run/summary.json '.gain.unused > 0 and .wall_seconds >= 6 * 0.06'
+    json_true run/summary.json '.gain | .unused > 0 and
+        all(.times, .waiting; . - 1 / 3 | fabs < 1e-3)'
     [[ $said == "$(printf %.2f "$(jq .gain.times run/summary.json)") times"* ]]
     expect 0 top --once run
     [[ $output == *"$said"* ]]
@@ -37,6 +38,7 @@ train() {
 
 @test "waiting in a call of the script counts as waiting" {
     local waited
+    real_times
     SECONDS_PER_RANK=0.05 train 1 5 -n 2
     waited=$(jq -s 'map(.waited // 0) | add' run/events.jsonl)
     json_true run/summary.json "$waited > 0 and .gain.waiting > 0 and

@@ -29,20 +29,38 @@
 #   script_times 0+1 20+3       a step of worker 0 takes 1 ms for each sample, and
 #                               one of any later rank 20 ms and 3 ms for each
 #   script_lockstep_times ...   the same only for programs in lockstep
-#   real_times                  ends both, and the scripted times that python.bash sets
+#   script_windows 5 4          a trainer that times both ways finds whole and cut
+#                               mini-batches in this ratio
+#   real_times                  ends all these, also those that python.bash sets
 #
-# No process waits for these times.  The policy, the choice of buckets and the events
-# get them, multiplied by the factor of --slow, and the run replays.  Transfers,
-# timers, the estimate of the gain, and what a script measures itself keep the clock.
+# No process waits for these times.  The policy, the choice of buckets, the estimate
+# of the gain and the events get them, multiplied by the factor of --slow, and the run
+# replays.  Transfers, timers and what else a script measures keep the clock.
+#
+# A healthy worker on a busy machine would exceed a short limit of silence.  So the
+# limits stay long, and only the time of a victim counts 100 times:
+#
+#   allow_lapses                before the start; `hold` does that, too
+#   freeze PID...               stops these workers, which are soon taken for silent
+#   thaw PID...                 lets them go on
+#
+# tests/tools/rogue.c declares by itself when it falls silent or gets stuck.
 #
 # The policy tests/tools/restless.so draws its shares, or takes scripted ones:
 #
 #   script_shares 1:3 5:3       the first round is cut 1 to 3, and all others 5 to 3
 
+allow_lapses() {
+    export EBSP_TEST_HOLD=$BATS_TEST_TMPDIR.hold
+    [ -d "$EBSP_TEST_HOLD" ] || mkdir "$EBSP_TEST_HOLD"
+}
+
+freeze() { kill -STOP "$@" && touch "${@/#/${EBSP_TEST_HOLD:?}/silent.}"; }
+thaw() { rm "${@/#/$EBSP_TEST_HOLD/silent.}" && kill -CONT "$@"; }
+
 hold() {
     local rank ranks=("${@:2}")
-    export EBSP_TEST_HOLD=$BATS_TEST_TMPDIR.hold
-    mkdir -p "$EBSP_TEST_HOLD"
+    allow_lapses
     for rank in "${ranks[@]:-all}"; do
         ln -s "$1" "$EBSP_TEST_HOLD/new"
         mv -T "$EBSP_TEST_HOLD/new" "$EBSP_TEST_HOLD/from.$rank"
@@ -56,11 +74,34 @@ held() {
     for rank; do
         # A process that has ended may have left this mark.  A held one renews it.
         rm -f "$EBSP_TEST_HOLD/held.$rank"
-        within 60 is_held "$rank" && continue
+        while_running is_held "$rank" && continue
         echo "worker $rank has not come to its hold"
         cat log
         return 1
     done
+}
+
+# while_running CMD...: waits until CMD succeeds.  It gives up after a minute, or as
+# soon as all that `bg` has started has ended.
+while_running() {
+    local has_succeeded=
+    within 60 succeeds_or_is_over "$@" && [ "$has_succeeded" ]
+}
+
+# shellcheck disable=SC2154 # bg fills pids
+succeeds_or_is_over() {
+    local each n_gone=0
+    for each in "${pids[@]}"; do ! is_gone "$each" || ((++n_gone)); done
+    "$@" && has_succeeded=yes && return
+    ((n_gone > 0 && n_gone == ${#pids[@]}))
+}
+
+# release_after CMD...: releases the next run, which may be in the foreground, as soon
+# as CMD succeeds.
+release_after() { bg "$BATS_TEST_TMPDIR.release" wait_and_release "$@"; }
+wait_and_release() {
+    within 60 "$@" || fail_later "the run was held in vain for: $*" || true
+    release
 }
 
 is_held() {
@@ -83,5 +124,6 @@ release() {
 are_times() { [[ "$* " =~ ^([0-9.]+\+[0-9.]+\ )+$ ]]; }
 script_times() { are_times "$@" && export EBSP_TEST_TIMES=$*; }
 script_lockstep_times() { are_times "$@" && export EBSP_TEST_LOCKSTEP_TIMES=$*; }
-real_times() { unset EBSP_TEST_TIMES EBSP_TEST_LOCKSTEP_TIMES; }
+script_windows() { export EBSP_TEST_WINDOW_WHOLE=$1 EBSP_TEST_WINDOW_CUT=$2; }
+real_times() { unset EBSP_TEST_{,LOCKSTEP_}TIMES EBSP_TEST_WINDOW_{WHOLE,CUT}; }
 script_shares() { export EBSP_TEST_SHARES=$*; }

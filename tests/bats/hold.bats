@@ -44,15 +44,29 @@ shares_are() { events_of push "map(select(.rank == $1).samples) | $2"; }
 @test "one worker is held beyond the limit of a step, while the other does the rest" {
     hold 1
     hold 2 1
-    start train j.json -p asp --set faults.max_iteration=3
+    start train j.json -p asp --set faults.max_iteration=30
     held 0 1
     hold 1000
     wait_for run/events.jsonl '"event":"idle","rank":0'
-    within 20 status_is '.seconds > 4'
+    held 1
+    touch "$EBSP_TEST_HOLD/stuck.$(pid_of 1)"
+    within 20 status_is ".seconds > $(ebsp ctl run status --json | jq .seconds) + 1"
+    rm "$EBSP_TEST_HOLD"/stuck.*
     release
     ends_with 0
     shares_are 1 'length == 2'
     json_true run/summary.json '.samples == 1920 and .workers_lost == 0'
+}
+
+@test "a run that has ended is not waited for" {
+    hold 3
+    start train absent.json
+    ended "$run"
+    # shellcheck disable=SC2317,SC2329 # within would call it
+    sleep() { exit 9; }
+    run -1 held 0
+    unset -f sleep
+    stdout_has "worker 0 has not come to its hold"
 }
 
 @test "scripted times decide the shares, and the run replays without them" {

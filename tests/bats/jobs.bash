@@ -85,7 +85,7 @@ disturb() {
         hold $((step + 2))
     done <schedule
     start_chaos "$@"
-    within 60 are_victims_back || { cat log && return 1; }
+    while_running are_victims_back || { cat log && return 1; }
     release
     finish_chaos
 }
@@ -120,16 +120,14 @@ bring_to_step() {
     fi
 }
 
-# disturb_paced REQUEST ARG...: the same for faults in other states, which ebsp chaos
-# has to catch in passing.  Give the run a pace and a length that outlast them by
-# far.  After the recovery, this request of ebsp ctl brings it to its end, such as
-# "pace 0" or "stop".
-disturb_paced() {
+# disturb_endless ARG...: the same for faults in other states, which ebsp chaos has to
+# catch in passing.  The run must have no end of its own, and is stopped after the
+# recovery.  A pace only saves processor time.
+disturb_endless() {
     local pid
-    start_chaos "${@:2}"
-    within 60 are_faults_over "$pid" || { cat log && return 1; }
-    # shellcheck disable=SC2086 # the words of the request
-    ebsp ctl run $1 || true # the run may be over
+    start_chaos "$@"
+    while_running are_faults_over || { cat log && return 1; }
+    ebsp ctl run stop
     finish_chaos
 }
 
@@ -149,11 +147,10 @@ finish_chaos() {
     [ "$status" -eq 0 ]
 }
 
-# are_faults_over PID: ebsp chaos has ended, or each process of the schedule has
-# recovered.  A count would not tell, because a fault that is late is repeated.
+# are_faults_over: each process of the schedule has recovered.  A count would not tell,
+# because a fault that is late is repeated.
 are_faults_over() {
     local role
-    ! is_gone "$1" || return 0
     while read -r role _; do
         grep -qs "${role/:/ }: recovered" log || return
     done <schedule

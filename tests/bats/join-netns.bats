@@ -32,7 +32,7 @@ table ip router {
     chain in { type filter hook forward priority 0; iifname cable ct state new drop; }
 }
 END
-    blobs_job j.json '.epochs = 20 | .eval_every = 0 | .checkpoint_every = 0'
+    blobs_job j.json '.epochs = 5 | .eval_every = 0 | .checkpoint_every = 0'
 }
 
 # start_in I|c LOG ARG...: ebsp in the background on this machine.
@@ -44,7 +44,8 @@ coordinator() {
     wait_for log 'join at'
 }
 new_run() {
-    coordinator j.json -r run --invite invitation --listen "$netns_listen" --pace 400 "$@"
+    hold 3
+    coordinator j.json -r run --invite invitation --listen "$netns_listen" "$@"
 }
 joiner_at_home() { # NAME ARG...
     start_in $home "$1.log" join "${@:2}"
@@ -62,6 +63,7 @@ joiner_at_home() { # NAME ARG...
     in_netns c ip address add "$netns_listen" peer 10.77.9.2 dev to0
     in_netns $router ip address add 10.77.9.2 peer "$netns_listen" dev cable
     within 40 status_has '.joiners[0].address // "" | startswith("10.77.9.2:")'
+    hold 9 # a worker comes back only when its step has ended
     within 40 has_returned
     works joiner1
     status_has '(.joiners | length) == 1 and .workers[1].life == 0'

@@ -25,10 +25,15 @@ joiner_ends() {
     [ "$status" -eq "$2" ] || { cat "$1.log" log && return 1; }
 }
 
-# works NAME: a worker of this joiner, such as joiner2, pushes from now on.
+# works NAME: a worker of this joiner, such as joiner2, pushes from now on.  A held
+# run waits until that worker is ready, and then makes three more steps.
 works() {
     local from
     from=$(wc -l <run/events.jsonl)
+    if [ -e "$BATS_TEST_TMPDIR.hold/on" ]; then
+        wait_for run/events.jsonl "\"event\":\"ready\".*\"host\":\"$1@" 40
+        hold $(($(hold_of all) + 3))
+    fi
     within 40 has_pushed "$1" "$from" || { cat log ./*.log && return 1; }
 }
 has_pushed() { # NAME FROM

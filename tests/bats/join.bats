@@ -10,8 +10,11 @@ load join
 
 setup() { program_setup; }
 
-# A job that lasts for minutes at --pace 400, and a moment without.
-long_job() { blobs_job j.json ".epochs = 20 | .eval_every = 0 | ${1:-.}"; }
+# Until `completes`, a run of this job makes only the steps that `works` allows.
+held_job() {
+    blobs_job j.json ".epochs = 5 | .eval_every = 0 | ${1:-.}"
+    hold 3
+}
 
 @test "a run without workers of its own waits for -n, and computes what a local one does" {
     blobs_job j.json
@@ -41,9 +44,11 @@ long_job() { blobs_job j.json ".epochs = 20 | .eval_every = 0 | ${1:-.}"; }
 
 # bats test_tags=sanitized
 @test "more joiners than -n come and go, and the run outlasts all of them" {
-    long_job '.faults.rejoin = 0.2'
-    invite train j.json -n 1 --pace 400
+    held_job '.faults.rejoin = 0.2'
+    invite train j.json -n 1
     joiner a invitation -n 2
+    within 40 has_events 2 '"event":"ready"'
+    works joiner1
     within 20 status_has '[.workers[] | select(.iterations > 0)] | length == 2'
     joiner b invitation
     works joiner2
@@ -60,8 +65,8 @@ long_job() { blobs_job j.json ".epochs = 20 | .eval_every = 0 | ${1:-.}"; }
 
 # bats test_tags=slow
 @test "a joiner waits for a free rank, and one that is removed gets no other" {
-    long_job
-    invite train j.json -n 2 --hosts local --max-workers 2 --pace 400
+    held_job
+    invite train j.json -n 2 --hosts local --max-workers 2
     joiner a invitation
     works joiner1
     joiner b invitation
@@ -73,8 +78,8 @@ long_job() { blobs_job j.json ".epochs = 20 | .eval_every = 0 | ${1:-.}"; }
 }
 
 @test "uses and revocations hold, also after an interrupted run is resumed" {
-    long_job
-    invite train j.json -n 1 --pace 400
+    held_job
+    invite train j.json -n 1
     expect 0 ctl run invite single --uses 1 --json
     [ "$output" = '{"ok":true,"name":"invitation2"}' ]
     joiner a single
@@ -105,8 +110,8 @@ long_job() { blobs_job j.json ".epochs = 20 | .eval_every = 0 | ${1:-.}"; }
 
 # bats test_tags=slow
 @test "joiners work with parameter servers, and a revoked one is out" {
-    long_job
-    invite train j.json -n 2 --servers 2 --pace 400
+    held_job
+    invite train j.json -n 2 --servers 2
     joiner a invitation
     wait_for log 'joiner1@'
     joiner b invitation
@@ -118,8 +123,8 @@ long_job() { blobs_job j.json ".epochs = 20 | .eval_every = 0 | ${1:-.}"; }
 }
 
 @test "joiners mix with each other and with the run's own workers" {
-    long_job
-    invite train j.json -n 4 --hosts local -p gossip --pace 400
+    held_job
+    invite train j.json -n 4 --hosts local -p gossip
     joiner a invitation
     wait_for log 'joiner1@'
     joiner b invitation -n 2
@@ -127,7 +132,7 @@ long_job() { blobs_job j.json ".epochs = 20 | .eval_every = 0 | ${1:-.}"; }
     expect 0 ctl run revoke joiner1
     joiner_ends a 6
     works joiner2
-    ebsp ctl run pace 0
+    release
     ends_with 0
     joiner_ends b 0
     expect 0 chaos --check run
@@ -254,8 +259,8 @@ joins_table() {
 
 # bats test_tags=slow
 @test "a crowd of strangers keeps no joiner out, and the run goes on" {
-    long_job
-    invite train j.json -n 1 --hosts local --pace 400
+    held_job
+    invite train j.json -n 1 --hosts local
     port=$(cut -d' ' -f3 invitation | cut -d: -f2)
     "$EBSP_BUILDDIR/tests/tools/strangers" noise "$port" 20 7
     bg crowd "$EBSP_BUILDDIR/tests/tools/strangers" flood "$port" 200

@@ -151,17 +151,18 @@ resumes() {
 
 # silence: stops both agents at step 15 until the run has cut them off.
 silence() {
-    starts hold=15 --set faults.min_silence=1.5 --set faults.max_silence=1.5 "$@"
+    allow_lapses
+    starts hold=15 "$@"
     are_held 0 1
     agents=("$(agent_of 0)" "$(agent_of 1)")
-    kill -STOP "${agents[@]}"
+    freeze "${agents[@]}"
     touch go
     within 30 have_state cut
 }
 
 @test "members that all come back go on with their state" {
     silence --transport tcp
-    kill -CONT "${agents[@]}"
+    thaw "${agents[@]}"
     ends_with 0
     says "is back, and the run goes on with its state: nothing is lost"
     expect 0 chaos --check run
@@ -195,7 +196,7 @@ have_pushed() {
 @test "an outage of all hosts loses nothing, and does not move the lead" {
     make_ssh
     silence --ssh ./ssh --hosts 127.0.0.1,local
-    kill -CONT "${agents[@]}"
+    thaw "${agents[@]}"
     ends_with 0
     says "worker 0 .* is back, and the run goes on with its state: nothing is lost"
     [ "$(grep -c 'the lead has moved' log)" -eq 0 ]
@@ -207,7 +208,7 @@ have_pushed() {
     silence
     kill -KILL "${agents[0]}"
     within 30 grep -q "rank=0 waits to enter" run/log
-    kill -CONT "${agents[1]}"
+    thaw "${agents[1]}"
     ends_with 0
     says "worker 1 .* is back"
     expect 0 chaos --check run

@@ -12,6 +12,7 @@ load ../tools/stand-in-ssh
 setup() {
     program_setup
     make_ssh
+    allow_lapses
     blobs_job j.json 'del(.workers) | .epochs = 100000 | .eval_every = 0'
 }
 
@@ -90,19 +91,17 @@ put_back() {
 
 # ---- a worker that is alive behind a silent host ----
 
-quickly=(--set faults.min_silence=1.5 --set faults.max_silence=1.5)
-
 # fall_silent TRIES: worker 0 and its host, until that was tried so often.
 fall_silent() {
     agent=$(agent_of 0)
     touch down
-    kill -STOP "$agent"
+    freeze "$agent"
     within 40 was_tried "$1"
 }
 
 # comes_back: that worker trains again as the same process.
 comes_back() {
-    kill -CONT "$agent"
+    thaw "$agent"
     wait_for log 'worker 0 .* is back after' 40
     rm down tries
     within 40 status_has '.workers[0] | .life == 0 and
@@ -110,8 +109,7 @@ comes_back() {
 }
 
 @test "a worker is left alone while its host is silent, and holds nobody up" {
-    start train j.json --hosts 127.0.0.1,local "${quickly[@]}" \
-        --set 'assignment={"type":"iid"}'
+    start train j.json --hosts 127.0.0.1,local --set 'assignment={"type":"iid"}'
     fall_silent 2
     grep -q 'going on with 1 worker; it may come back' log
     comes_back
@@ -126,7 +124,7 @@ comes_back() {
 
 # bats test_tags=slow
 @test "a silent worker is replaced when its host answers" {
-    start train j.json --hosts 127.0.0.1 "${quickly[@]}"
+    start train j.json --hosts 127.0.0.1
     fall_silent 1
     wait_for log 'the run waits up to 1h'
     put_back
@@ -138,7 +136,7 @@ comes_back() {
 
 # bats test_tags=slow
 @test "with faults.rejoin a silent worker has that time, and no more" {
-    start train j.json --hosts 127.0.0.1 "${quickly[@]}" --set faults.rejoin=0.5
+    start train j.json --hosts 127.0.0.1 --set faults.rejoin=0.5
     fall_silent 1
     within 20 is_dead "$agent"
     expect 0 ctl run stop --wait
@@ -147,7 +145,7 @@ comes_back() {
 
 # bats test_tags=extra
 @test "the only state of a run in lockstep outlasts the silence of its host" {
-    start run --hosts 127.0.0.1 "${quickly[@]}" -p balance -- \
+    start run --hosts 127.0.0.1 -p balance -- \
         "$EBSP_BUILDDIR/tests/tools/shares" 100000
     fall_silent 2
     comes_back
@@ -158,9 +156,9 @@ comes_back() {
 
 @test "the mini-batches that a silent program has read ahead go to the others" {
     hold 3
-    start run --hosts 127.0.0.1,local "${quickly[@]}" -p asp -- ./client
+    start run --hosts 127.0.0.1,local -p asp -- ./client
     touch down
-    kill -STOP "$(agent_of 0)"
+    freeze "$(agent_of 0)"
     completes
     grep -q 'it may come back' log
 }

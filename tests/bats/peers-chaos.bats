@@ -54,7 +54,7 @@ fails() {
 
 # survives ARG...: a run goes through the schedule, and passes the checks.
 survives() {
-    disturb_paced 'stop --wait' --replay j.json --pace 20 "$@"
+    disturb_endless --replay j.json --pace 20 "$@"
     [ "$(grep -cE '^ok +(faults|samples|replay) ' log)" -eq 3 ]
 }
 

@@ -34,6 +34,8 @@ stop() {
     replays_exactly run
 }
 
+is_mixing() { ebsp ctl run status --json | jq_true ".workers[$1].mixing"; }
+
 # Three hosts; they reach the coordinator, but not each other.
 hosts() {
     local i list=
@@ -138,8 +140,11 @@ has_rate() {
 }
 
 @test "a mix goes on without a member that hangs, and its successor gets a model" {
-    start -p adpsgd --set faults.max_silence=2.5 --set faults.rejoin=0.1
+    allow_lapses
+    start -p adpsgd --set faults.min_silence=30 --set faults.rejoin=0.1
     kill -STOP "$(pid_of 1)"
+    within 20 is_mixing 1
+    freeze "$(pid_of 1)"
     wait_for run/events.jsonl '"without":\[1\]'
     wait_for run/events.jsonl '"blank":\[1\]'
     stop
@@ -157,7 +162,7 @@ has_rate() {
 }
 
 @test "when all models are lost the samples since the snapshot are done again" {
-    start -p gossip -n 2 --set faults.max_silence=2.5
+    start -p gossip -n 2
     local both=("$(pid_of 0)" "$(pid_of 1)")
     kill -STOP "${both[@]}"
     kill -KILL "${both[@]}"

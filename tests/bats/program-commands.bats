@@ -112,9 +112,9 @@ END
 }
 
 @test "chaos kills the slowest worker in lockstep, and balance takes it back" {
-    echo 'worker:1 computing 5 kill' >faults
-    expect 0 chaos --schedule faults -r run -n 2 -p balance --pace 30 \
-        --slow 1:4 -- "$EBSP_BUILDDIR/tests/tools/shares" 60
+    echo 'worker:1 computing 5 kill' >schedule
+    script_times 0+0.01 0+0.04
+    disturb_endless -n 2 -p balance --pace 20 -- "$EBSP_BUILDDIR/tests/tools/shares" 1000000
     stdout_has "none is left"
 }
 

@@ -7,6 +7,8 @@ load hold
 
 # The workers get unequal shares, and the steps are too short to be worth a rest.
 script_lockstep_times 0+0.01 0+0.015
+# A trainer that tries to cut its mini-batches soon goes back to whole ones.
+script_windows 1 2
 
 setup() {
     ebsp_setup

@@ -40,13 +40,14 @@ alone() {
     blobs_job j.json '.checkpoint_every = 0.5 | .schedule = {"type": "cosine"}'
     expect 0 train j.json -r run -q -p asp
     # other values, killed between two checkpoints, and the same once more
-    bg log ebsp train --resume run --epochs 1000 --pace 20 -p ssp \
-        --set optimizer.lr=0.05
+    hold 50
+    bg log ebsp train --resume run --epochs 1000 -p ssp --set optimizer.lr=0.05
     pid=$!
     wait_for run/events.jsonl '"event":"checkpoint","version":1[2-9][0-9]'
     kill -KILL "$pid"
     finish "$pid"
-    expect 0 train --resume run -q --epochs 40 --pace 0 -p ssp --set optimizer.lr=0.05
+    release
+    expect 0 train --resume run -q --epochs 40 -p ssp --set optimizer.lr=0.05
     expect 0 train --resume run -q --epochs 42 --set optimizer.lr=0.02
     driven
     json_true o.json '.sessions == 4 and .samples == 42 * 480'
@@ -94,15 +95,14 @@ alone() {
     # 480 samples are 25 mini-batches of 19 and one of 5; orders of several
     # steps go from one epoch into the next
     blobs_job j.json '.batch = 19'
+    # Beside such long steps, the real moments of the pushes do not change the plan.
+    script_times 300000+0 100000+0
     for kind in dynamic iid; do
-        # what is planned hangs on the times: again when no order has several
-        for _ in {1..30}; do
-            rm -rf run
-            expect 0 train j.json -r run -q -n 4 --pace 2 --slow 0:3 \
-                -p elasticbsp:between=local \
-                --set "assignment={\"type\":\"$kind\"}"
-            ! grep -q '"rest":\[\[' run/events.jsonl || break
-        done
+        rm -rf run
+        hold 4
+        release_after has_events 1 planned_at_ms
+        expect 0 train j.json -r run -q -n 4 -p elasticbsp:between=local \
+            --set "assignment={\"type\":\"$kind\"}"
         grep -q '"rest":\[\[' run/events.jsonl
         driven
         json_true o.json '.samples == 1920'
@@ -222,8 +222,9 @@ EOF
 @test "the first action that differs from the recording is reported with its line" {
     local line who
     blobs_job j.json
-    expect 0 train j.json -r run -q -n 2 --pace 4 --slow 0:6 \
-        -p ssp:staleness=3
+    hold 1 0
+    release_after has_had 1 push 4
+    expect 0 train j.json -r run -q -n 2 -p ssp:staleness=3
     expect 1 replay run -p ssp:staleness=0
     # shellcheck disable=SC2154 # set by run --separate-stderr
     [[ $stderr =~ events.jsonl:([0-9]+): ]]

@@ -86,7 +86,10 @@ load jobs
 
 @test "fewer epochs than a run has begun are refused as such" {
     blobs_job j.json '.epochs = 2 | .checkpoint_every = 0.5 | .checkpoint_keep = 9'
-    expect 0 train j.json -r run -q --pace 20
+    # The last checkpoint would replace one that still waits for the disk.
+    hold 20
+    release_after test -d run/checkpoint-000000000018
+    expect 0 train j.json -r run -q
     rm -r run/checkpoint-000000000024
     [ -d run/checkpoint-000000000018 ]
     expect 2 train --resume run --epochs 1

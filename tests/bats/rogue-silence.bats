@@ -10,6 +10,7 @@ load ../tools/rogue
 setup() {
     ebsp_setup
     blobs_job job.json
+    allow_lapses
 }
 
 @test "connections closed at each state: time to come back, then lost" {
@@ -27,9 +28,9 @@ setup() {
     bg log ebsp train job.json -r last --hosts local,127.0.0.2 \
         --ssh "$rogue_program silence@stop"
     goes_on bsp 'silence@joined silence@ready silence@ordered silence@pushed half-silence' \
-        --set faults.max_silence=2.5 --set faults.rejoin=1 --pace 25
+        --set faults.min_silence=40 --set faults.rejoin=0.1
     for i in {1..5}; do
-        lost "$i" 'no sign of life for [2-9].* s (limit 2.5 s'
+        lost "$i" 'no sign of life for \([4-9]\|[1-9][0-9]\+\)[0-9]\.. s (limit 40.0 s'
     done
     finish $!
     [ "$status" -eq 0 ]
@@ -38,17 +39,17 @@ setup() {
 }
 
 @test "an iteration that does not end: slow bytes, ears shut" {
-    goes_on asp 'slow deaf@ordered' --set faults.max_iteration=1.5 "${own[@]}"
-    lost 1 'iteration 2 has taken .* s so far (limit 1.5 s'
-    lost 2 'iteration 2 has taken .* s so far (limit 1.5 s'
+    goes_on asp 'slow deaf@ordered' --set faults.max_iteration=40 "${own[@]}"
+    lost 1 'iteration 2 has taken .* s so far (limit 40.0 s'
+    lost 2 'iteration 2 has taken .* s so far (limit 40.0 s'
 }
 
 @test "a worker that does not read its parameters is removed" {
     blobs_job job.json '.layers[0].units = 1500 | .epochs = 1 |
         .layers |= .[:2] + [{"type": "dense", "name": "big", "units": 1500}] + .[2:]'
-    total=480 goes_on asp 'deaf@ready' --servers 0 --set faults.max_silence=2.5 \
-        --set faults.rejoin=1 --set optimizer.lr=0.001 --pace 120
-    lost 1 'it has read nothing for [2-9].* s, [0-9]* bytes wait'
+    total=480 goes_on asp 'deaf@ready' --servers 0 --set faults.max_silence=40 \
+        --set faults.rejoin=0.1 --set optimizer.lr=0.001 "${own[@]}"
+    lost 1 'it has read nothing for \([4-9]\|[1-9][0-9]\+\)[0-9]\.. s, [0-9]* bytes wait'
 }
 
 # bats test_tags=alone
@@ -61,12 +62,13 @@ setup() {
 }
 
 @test "abort: the exit status is that of the first loss" {
-    local deed
+    local deed rejoin
     for deed in garbage@ordered:6 exit:7@ordered:7 exit:0@pushed:8 \
         error:4@ordered:4 short:6 silence@ordered:8 close@pushed:8; do
+        # Any other status than 8 has to arrive before this time is over.
+        rejoin=$((${deed##*:} == 8 ? 0 : 60))
         rogue_train "${deed%:*} honest" --on-worker-loss abort \
-            --set faults.max_silence=2.5 --set faults.rejoin=1 --pace 20 \
-            --set epochs=100
+            --set "faults.rejoin=$rejoin" --pace 20 --set epochs=1000000
         echo "$deed: $status $stderr"
         [ "$status" -eq "${deed##*:}" ]
         [ "$(grep -c 'worker 1 (' <<<"$stderr")" -eq 1 ]

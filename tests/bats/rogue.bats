@@ -58,9 +58,10 @@ frames_at() {
 }
 
 @test "frames while nothing is left for it to do" {
-    # a mini-batch for each, for which the honest worker needs 3 s
-    total=480 frames_at idle asp -- --slow 0:30 --pace 100 --set epochs=1 \
-        --set batch=35
+    # Each worker has one mini-batch, and the honest one ends its own last.
+    hold 1 0
+    release_after has_events 12 '"event":"lost"'
+    total=480 frames_at idle asp -- --set epochs=1 --set batch=35
 }
 
 @test "pushes that are wrong" {

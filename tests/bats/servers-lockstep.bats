@@ -42,8 +42,9 @@ near() {
 
 @test "the share of a member that is killed or cut off counts whole or not at all" {
     printf '%s\n' 'worker:1 pushing 4 kill' 'worker:2 computing 9 cut' >schedule
-    disturb_paced 'pace 0' -n 3 -p "$restless" --servers 2 --pace 200 -- "$shares" 60 300000
-    near 1e-5 60
+    disturb_endless -n 3 -p "$restless" --servers 2 --pace 50 -- "$shares" 1000000 300000
+    # The program repeats a step that lacks a share.
+    near 1e-5 "$(grep -c '"event":"commit".*"samples":64[,}]' run/events.jsonl)"
 }
 
 @test "a killed server ends the run, which goes on from its checkpoint" {

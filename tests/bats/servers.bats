@@ -106,7 +106,7 @@ same_bits() {
 }
 
 @test "a killed server ends the run, which reports the cause" {
-    blobs_job job.json '.epochs = 1000 | .checkpoint_every = 1'
+    blobs_job job.json '.epochs = 1000000 | .checkpoint_every = 1'
     bg log ebsp train job.json -r run --servers 2 --pace 5
     train=$!
     wait_for run/events.jsonl '"event":"checkpoint"'

@@ -104,12 +104,13 @@ waits_again() {
 @test "the example continues after its time limit, and ends when all is done" {
     blobs_job job.json '.epochs = 30 | .eval_every = 0'
     expect 0 train job.json -q -r whole -n 4 --set checkpoint_every=1
+    hold 9
     PATH=$(dirname "$EBSP"):$PATH job=$(sbatch --parsable -o out \
-        --cpus-per-task=1 "$EBSP_SRCDIR/examples/slurm.sh" job.json \
-        --pace 20)
+        --cpus-per-task=1 "$EBSP_SRCDIR/examples/slurm.sh" job.json)
     wait_for "run-$job/events.jsonl" '"commit"' 40
     scancel --signal=TERM "$job"
     at_once "$job"
+    release
     within 60 job_ended "$job"
     grep -q "Slurm has started this job again: run-$job continues" out
     json_true "run-$job/summary.json" '.status == "done" and .resumed'

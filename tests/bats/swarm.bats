@@ -114,12 +114,31 @@ gpt() {
     expect 0 chaos --check run --replay
 }
 
+# release_victims: frees the workers that were hit, and succeeds when all are back.
+release_victims() {
+    local rank
+    for rank in 0 1 2; do
+        ! grep -qsE "worker $rank, computing: (kill|cut)" log || release "$rank"
+    done
+    has_had 0 ready 2 && has_had 1 ready 2 && has_had 2 ready 2
+}
+
 # bats test_tags=heavy
 @test "workers and the coordinator are killed, and the model stays that of bsp" {
     printf '%s\n' 'worker:0 computing 3 kill' 'worker:1 computing 9 cut' \
         'worker:2 computing 14 kill' 'coordinator committing 8 kill' >schedule
-    disturb_paced 'pace 0' --replay j.json -n 3 --epochs 4 --pace 100 \
-        --set checkpoint_every=0.5
+    hold 3 0
+    hold 9 1
+    hold 14 2
+    # The workers have 23 orders for each of the 24 updates, so the run cannot end
+    # while each has had at most 170.
+    hold 70
+    start_chaos --replay j.json -n 3 --epochs 4 --set checkpoint_every=0.5
+    while_running release_victims || { cat log && return 1; }
+    hold 170
+    while_running are_faults_over || { cat log && return 1; }
+    release
+    finish_chaos
     [ "$(grep -cE '^ok +(faults|samples|replay) ' <<<"$output")" -eq 3 ]
     near "$(loss_of run)" "$(loss_of_bsp --epochs 4)"
 }

@@ -108,6 +108,13 @@ def test_the_faster_way_stays(cut_time, n_cut, stays_cut):
     assert (ways.count(False), not ways[-1]) == (n_cut, stays_cut)
 
 
+def test_scripted_times_replace_the_clock(monkeypatch):
+    expected = choose(2, 8, 80)
+    monkeypatch.setenv("EBSP_TEST_WINDOW_WHOLE", "10")
+    monkeypatch.setenv("EBSP_TEST_WINDOW_CUT", "8")
+    assert choose(2, 8, 250) == expected
+
+
 def test_cutting_is_not_tried_if_it_is_wrong_or_cannot_gain():
     assert all(choose(2, 8, 50, is_exact=False))
     assert all(choose(14, 8, 50))

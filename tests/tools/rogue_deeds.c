@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "base/mem.h"
+#include "base/os/test_hooks.h"
 #include "base/rng.h"
 #include "frame_encode.h"
 #include "rogue.h"
@@ -166,8 +167,10 @@ rogue_strike(struct rogue *r, const char *when)
         wire_reset(&r->wire);
         rogue_end(r);
     } else if (rogue_does(r, "silence")) {
+        test_lapse_declare(TEST_SILENT);
         rogue_linger();
     } else if (rogue_does(r, "deaf")) {
+        test_lapse_declare(TEST_STUCK);
         r->wire.deaf = true;
     } else if (rogue_does(r, "exit")) {
         exit((int)strtol(d->value[0], NULL, 10));
@@ -262,13 +265,17 @@ rogue_push_strangely(struct rogue *r, const struct buf *body, const void *push)
     frame_encode(head, MSG_PUSH, body->data, (uint32_t)body->len, push, n);
     (void)wire_send_bytes(&r->wire, head, sizeof head);
     (void)wire_send_bytes(&r->wire, body->data, body->len);
+    if (rogue_does(r, "slow"))
+        test_lapse_declare(TEST_STUCK);
     for (size_t i = 0; rogue_does(r, "slow") && i < n; i++) {
         if (!wire_send_bytes(&r->wire, (const char *)push + i, 1))
             rogue_end(r);
         usleep(1000000);
     }
     (void)wire_send_bytes(&r->wire, push, n / 2);
-    if (rogue_does(r, "half-silence"))
+    if (rogue_does(r, "half-silence")) {
+        test_lapse_declare(TEST_SILENT);
         rogue_linger();
+    }
     rogue_end(r);
 }

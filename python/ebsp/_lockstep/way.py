@@ -9,6 +9,7 @@ and sends no worker to rest.
 """
 from __future__ import annotations
 
+import os
 from statistics import median
 from time import monotonic_ns
 from typing import Any, Callable
@@ -32,6 +33,11 @@ _MARGIN = 0.97  # cutting stays if it takes less of their time
 _CUT, _WHOLE, _NEEDS_CUT = "cut", "whole", "needs cut"
 
 
+def _get_scripted(way: str) -> int:
+    """Returns the time of a window that tests/bats/hold.bash states, or 0."""
+    return int(os.environ.get(f"EBSP_TEST_WINDOW_{way.upper()}", 0))
+
+
 class Way:
     """See cuts.Chooser. The lead's wish travels with an exchange, so all
     members change at the same window."""
@@ -50,7 +56,8 @@ class Way:
         """`batch` is the size of its mini-batches."""
         group, now_ns = self._group, self._clock()
         if self._timed and not self._is_settled:
-            self._times[self._timed[0]].append(now_ns - self._timed[1])
+            way, began_ns = self._timed
+            self._times[way].append(_get_scripted(way) or now_ns - began_ns)
         is_timed = is_full and group.leads and group.size > 1
         self._timed = ((_WHOLE if is_whole else _CUT, now_ns) if is_timed
                        else None)

@@ -7,6 +7,7 @@
 #include <limits.h>
 #include <math.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 /* The files of a hold are symbolic links whose targets are numbers, because
@@ -28,11 +29,12 @@ locate(char path[PATH_MAX], const char *name)
 }
 
 static bool
-locate_own(char path[PATH_MAX], const char *name, uint32_t rank)
+locate_own(char path[PATH_MAX], const char *name, uint32_t owner)
 {
     const char *folder = getenv("EBSP_TEST_HOLD");
 
-    return folder && str_printf(path, PATH_MAX, "%s/%s.%u", folder, name, rank);
+    return folder &&
+           str_printf(path, PATH_MAX, "%s/%s.%u", folder, name, owner);
 }
 
 static bool
@@ -79,6 +81,28 @@ test_hold_end_all(void)
 
     if (locate(path, "on"))
         (void)unlink(path);
+}
+
+static const char *const lapses[] = {
+    [TEST_SILENT] = "silent", [TEST_STUCK] = "stuck"};
+
+int64_t
+test_lapse_scale(enum test_lapse lapse, uint64_t pid, int64_t ns)
+{
+    char mark[PATH_MAX];
+    bool is_declared = locate_own(mark, lapses[lapse], (uint32_t)pid) &&
+                       access(mark, F_OK) == 0;
+
+    return is_declared ? 100 * ns : ns;
+}
+
+void
+test_lapse_declare(enum test_lapse lapse)
+{
+    char mark[PATH_MAX];
+
+    if (locate_own(mark, lapses[lapse], (uint32_t)getpid()))
+        (void)mknod(mark, S_IFREG | 0600, 0);
 }
 
 double

@@ -2,6 +2,7 @@
 /* Every wait has a deadline and a printed reason. */
 #include "base/buf.h"
 #include "base/clock.h"
+#include "base/os/test_hooks.h"
 #include "base/str.h"
 #include "live/coordinator/coordinator_impl.h"
 #include "live/coordinator/scripted.h"
@@ -120,8 +121,9 @@ bool
 deadline_is_silent(struct coordinator *co, struct worker_slot *w, int64_t now)
 {
     const struct adaptive_timeout_bounds *b = &coordinator_faults(co)->silence;
-    int64_t silence =
-        deadline_get_elapsed(co, conn_get_last_heard(w->conn), now);
+    int64_t silence = test_lapse_scale(
+        TEST_SILENT, w->pid,
+        deadline_get_elapsed(co, conn_get_last_heard(w->conn), now));
     char limit[160], why[320];
 
     if (silence <= adaptive_timeout_limit_ns(&w->beats, b))
@@ -139,7 +141,7 @@ is_not_reading(struct coordinator *co, struct worker_slot *w, int64_t now)
 {
     size_t queued = conn_get_queued(w->conn);
     uint64_t sent = conn_get_sent(w->conn);
-    int64_t limit = coordinator_faults(co)->silence.most_ns;
+    int64_t limit = coordinator_faults(co)->silence.most_ns, unread_ns;
     char why[160];
 
     if (queued == 0 || queued != w->queue.bytes || sent != w->queue.sent ||
@@ -147,11 +149,12 @@ is_not_reading(struct coordinator *co, struct worker_slot *w, int64_t now)
         w->queue.moved_ns = now;
     w->queue.bytes = queued;
     w->queue.sent = sent;
-    if (now - w->queue.moved_ns <= limit)
+    unread_ns = test_lapse_scale(TEST_STUCK, w->pid, now - w->queue.moved_ns);
+    if (unread_ns <= limit)
         return false;
     str_printf(why, sizeof why,
                "it has read nothing for %.1f s, %zu bytes wait",
-               seconds(now - w->queue.moved_ns), queued);
+               seconds(unread_ns), queued);
     coordinator_worker_cut(co, w, why);
     return true;
 }
@@ -166,7 +169,8 @@ deadline_is_stuck(struct coordinator *co, struct worker_slot *w, int64_t now)
     char limit[160], why[320];
 
     if (!slot_owes_answer(w) || w->waited_until_ns > now ||
-        deadline_get_elapsed(co, since_ns, now) <=
+        test_lapse_scale(TEST_STUCK, w->pid,
+                         deadline_get_elapsed(co, since_ns, now)) <=
             adaptive_timeout_limit_ns(&w->steps, b))
         return false;
     str_printf(

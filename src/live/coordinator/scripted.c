@@ -18,11 +18,10 @@ scripted_check_hold(struct worker_slot *w, int64_t now_ns)
 }
 
 static int64_t
-get_time(const struct worker_slot *w, const struct policy_host_push *push)
+get_time(const struct worker_slot *w, bool is_lockstep)
 {
     const struct msg_push *m = &w->push_msg;
-    double us = test_times_get_us(push->share.total > 0, w->rank, m->n_steps,
-                                  m->samples);
+    double us = test_times_get_us(is_lockstep, w->rank, m->n_steps, m->samples);
 
     return 1000 * llround(m->factor ? us * m->factor / 1000 : us);
 }
@@ -30,7 +29,7 @@ get_time(const struct worker_slot *w, const struct policy_host_push *push)
 void
 scripted_amend_push(struct worker_slot *w, struct policy_host_push *push)
 {
-    int64_t ns = get_time(w, push);
+    int64_t ns = get_time(w, push->share.total > 0);
 
     if (ns == 0)
         return;
@@ -43,6 +42,37 @@ void
 scripted_describe_stated(const struct worker_slot *w,
                          const struct policy_host_push *push)
 {
-    if (get_time(w, push) > 0)
+    if (get_time(w, push->share.total > 0) > 0)
         events_int(w->model->c.events, "scripted", 1);
+}
+
+static double
+get_call_seconds(const struct worker_slot *w)
+{
+    const struct slot_lockstep *s = &w->lockstep;
+    bool has_stepped = s->is_member && s->call.kind == EBSP_COLLECT_STEP;
+
+    return has_stepped ? (double)get_time(w, true) / 1e9 : 0;
+}
+
+void
+scripted_amend_step(const struct coordinator *co, struct gain_step *step)
+{
+    if (get_time(&co->slot[co->lead], true) == 0)
+        return;
+    step->seconds = 0;
+    for (uint32_t i = 0; i < co->n_slots; i++)
+        step->seconds = fmax(step->seconds, get_call_seconds(&co->slot[i]));
+}
+
+void
+scripted_amend_part(const struct worker_slot *w, const struct gain_step *step,
+                    struct gain_part *part)
+{
+    if (get_time(w, true) == 0)
+        return;
+    part->present_s = step->seconds;
+    part->train_s = get_call_seconds(w);
+    part->wait_s = part->present_s - part->train_s;
+    part->away_s = 0;
 }

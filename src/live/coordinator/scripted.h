@@ -5,6 +5,9 @@
 
 #include <stdint.h>
 
+struct coordinator;
+struct gain_part;
+struct gain_step;
 struct policy_host_push;
 struct worker_slot;
 
@@ -15,5 +18,10 @@ void scripted_amend_push(struct worker_slot *w, struct policy_host_push *push);
 /* Marks the event of such a push, so that a replay treats it alike. */
 void scripted_describe_stated(const struct worker_slot *w,
                               const struct policy_host_push *push);
+/* Under stated times a step in lockstep lasts as long as its slowest member
+ * computes, and the others wait for that one.  Nothing else takes any time. */
+void scripted_amend_step(const struct coordinator *co, struct gain_step *step);
+void scripted_amend_part(const struct worker_slot *w,
+                         const struct gain_step *step, struct gain_part *part);
 
 #endif

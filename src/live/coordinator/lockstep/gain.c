@@ -2,6 +2,7 @@
 /* Gives the members' times to gain/meter.h, and logs its estimates. */
 #include "base/clock.h"
 #include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/scripted.h"
 
 #define LOG_EVERY_NS NS_PER_S
 #define OUTAGE_NS    (2 * NS_PER_S) /* without a frame or a heartbeat */
@@ -65,6 +66,7 @@ count_step(struct coordinator *co, int64_t now_ns)
     int64_t since_ns = l->gain.step_ns ? l->gain.step_ns : co->state.start_ns;
     struct gain_step step = describe_step(co, since_ns, now_ns);
 
+    scripted_amend_step(co, &step);
     gain_meter_begin(&l->gain.meter, &step);
     for (struct worker_slot *w = co->slot; w < co->slot + co->n_slots; w++) {
         struct gain_part part;
@@ -72,6 +74,7 @@ count_step(struct coordinator *co, int64_t now_ns)
         if (!w->lockstep.is_member)
             continue;
         part = describe_part(w, since_ns, now_ns);
+        scripted_amend_part(w, &step, &part);
         w->lockstep.behind_ns = w->lockstep.silent_ns = 0;
         if (gain_meter_add(&l->gain.meter, &part) != 0)
             log_warn(co->c.log, "run", "no memory to estimate the gain");
