@@ -100,8 +100,8 @@ c_settings() {
 # SETTINGS, the scripts of the lint, the file, and what that includes.
 findings() (
     passed=${XDG_CACHE_HOME:-$HOME/.cache}/ebsp/lint todo=() clean=()
-    said=$(mktemp -d)
     trap '(($? == 0)) || echo "the lint has ended early"; rm -rf "$said"' EXIT
+    said=$(mktemp -d) || exit # set -e has no effect inside of $(...)
     mkdir -p "$passed"
     find "$passed" -type f -mtime +30 -delete 2>/dev/null || true
     settings=$(cat - "$lint_dir"/{lint.bash,"${0##*/}"} <<<"$1 $3" | sha256sum)

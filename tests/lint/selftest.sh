@@ -150,9 +150,9 @@ echo '#define TWICE(x) x * 2' >>"$tree/src/base/a.h"
 expect_red tidy "src/base/a.h:8"
 # A file that has failed is not remembered.
 expect_red tidy "src/base/a.c: clang-tidy has failed"
-# A lint that cannot make its cache has looked at no file.
+# A lint that cannot make its temporary folder has looked at no file.
 clean_tree
-XDG_CACHE_HOME=$tree/ok.json expect_red headers "the lint has ended early"
+TMPDIR=$tree/absent expect_red headers "the lint has ended early"
 clean_tree
 # shellcheck disable=SC2016 # the dollar signs are the bad example
 printf '#!/bin/sh\n# SPDX-License-Identifier: Apache-2.0\nrm $1\n' >"$tree/b.sh"
