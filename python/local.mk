@@ -32,7 +32,6 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_ddp/verdict.py \
 	python/ebsp/_dealt/__init__.py \
 	python/ebsp/_dealt/arrays.py \
-	python/ebsp/_dealt/files.py \
 	python/ebsp/_dealt/loop.py \
 	python/ebsp/_dealt/means.py \
 	python/ebsp/_dealt/run.py \

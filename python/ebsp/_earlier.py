@@ -13,7 +13,9 @@ import re
 import shutil
 import tempfile
 import time
-from typing import Any
+from typing import Any, Callable
+
+from ._libraries import python, safetensors
 
 # The first bytes of what torch.save, pickle, NumPy and safetensors write.
 _SIGNATURE = re.compile(rb"PK\x03\x04|\x80|\x93NUM|.{4}\0{4}\{", re.DOTALL)
@@ -31,10 +33,6 @@ def find_watched_path(name: str | bytes | int) -> str | None:
     return None if any(part in path for part in _CACHES) else path
 
 
-# The events of sys.audit for which `find_replaced_path` may find a file.
-REPLACING_EVENTS = {"open", "os.rename"}
-
-
 def find_replaced_path(event: str, args: tuple[Any, ...]) -> str | None:
     """The file that is about to lose its content at this event of sys.audit.
     """
@@ -48,20 +46,33 @@ def find_replaced_path(event: str, args: tuple[Any, ...]) -> str | None:
 class EarlierModels:
     """The models that other processes have saved before this worker led."""
 
-    def __init__(self, is_late: bool) -> None:
+    def __init__(self, is_late: bool, warn: Callable[[str], None],
+                 advice: str) -> None:
         """Unless this worker has come late, what was there before it is not
         from this run."""
         self._first_ns = 0 if is_late else time.time_ns() - _TICK_NS
         self._end_ns = time.time_ns()
+        self._warn, self._advice, self._pid = warn, advice, os.getpid()
+        self._replaced: set[str] = set()  # by this worker
+        safetensors.watch_saves(self.note_replacement)
+
+    def watch_events(self) -> None:
+        python.watch_events({"open", "os.rename"}, lambda *event:
+                            self.note_replacement(find_replaced_path(*event)))
 
     def extend(self) -> None:
         """Another worker may have been the lead until now."""
         self._end_ns = time.time_ns()
 
-    def copy(self, path: str) -> str | None:
-        """Returns the name of the copy, or None if the file is none of these
-        models."""
-        return _copy_model(path, range(self._first_ns, self._end_ns))
+    def note_replacement(self, path: str | None) -> None:
+        """Comes before the script replaces that file."""
+        if not path or path in self._replaced or os.getpid() != self._pid:
+            return
+        self._replaced.add(path)
+        if copy := _copy_model(path, range(self._first_ns, self._end_ns)):
+            self._warn("the script replaces a model from before a restart or "
+                       f'a change of the lead, which is kept as "{copy}": if '
+                       f"it saves its best model, {self._advice}")
 
 
 def _copy_model(path: str, times_ns: range) -> str | None:

@@ -15,7 +15,7 @@ from unittest.mock import Mock
 import numpy as np
 import pytest
 
-from ebsp._dealt import files as dealt
+from ebsp._earlier import EarlierModels
 from ebsp._lockstep.files import Files
 from ebsp._lockstep.kept import KeptNumbers
 
@@ -124,8 +124,7 @@ def test_a_restart_keeps_a_file_of_safetensors(start, monkeypatch, is_dealt,
     if is_imported_late:
         monkeypatch.delitem(sys.modules, "safetensors.numpy")
     if is_dealt:
-        monkeypatch.setattr(sys, "addaudithook", Mock())  # which would stay
-        dealt.Files(is_late=True)
+        EarlierModels(True, Mock(), "")
     else:
         start(is_founder=False)
     save(2)

@@ -17,14 +17,20 @@ see ebsp-tutorial(7):
     import ebsp.torch as ebsp
     loader = ebsp.join(model, opt, loader)"""
 
-_has_stepped = False
+_handles: list[Any] = []
 
 
-def _before_step(*_: Any) -> None:
-    global _has_stepped
-    if not _has_stepped and claim.is_open() and not command.has_lines():
+def _before_step(opt: Any, *_: Any) -> None:
+    """While PyTorch goes through a table of hooks, only the last of them may
+    change that table. So a new last hook removes both."""
+    if claim.is_open() and not command.has_lines():
         print(_WARNING, file=sys.stderr)
-    _has_stepped = True
+    _handles.append(opt.register_step_pre_hook(_remove_hooks))
+
+
+def _remove_hooks(*_: Any) -> None:
+    while _handles:
+        _handles.pop().remove()
 
 
 def install(package: Any) -> None:
@@ -32,4 +38,4 @@ def install(package: Any) -> None:
     register = getattr(sys.modules.get("torch.optim.optimizer"),
                        "register_optimizer_step_pre_hook", None)
     if register:
-        claim.when_taken.append(register(_before_step).remove)
+        _handles.append(register(_before_step))

@@ -4,12 +4,10 @@ from __future__ import annotations
 
 import os
 import sys
-from typing import Callable
 
 from .. import _policy, _process
 from . import command
 
-when_taken: list[Callable[[], None]] = []
 _claimant: int | None = None  # the process, which a fork has inherited
 
 
@@ -44,8 +42,6 @@ def take(example: str = "") -> bool:
         _policy.ask_for_lockstep("use -p balance" + (other if example else ""))
         return False
     _claimant = os.getpid()
-    for function in when_taken:
-        function()
     if library := os.environ.get("EBSP_HOOK_LIBRARY"):
         os.environ.setdefault("EBSP_LIBRARY", library)
     return True

@@ -7,7 +7,6 @@ pace, and the run holds the model. Nothing here knows PyTorch.
     sources.py  where mini-batches come from
     worker.py   pushes and orders
     means.py    ebsp.mean
-    files.py    the models that the script has saved before a restart
     watch.py    loops that mean something else in a worker
     arrays.py   a model of NumPy arrays
 """

@@ -7,9 +7,9 @@ import sys
 from typing import Any, ContextManager, Iterable, NoReturn, TypeVar, cast
 
 from .. import _abi, _whereabouts
-from .._error import Error, Lost
+from .._earlier import EarlierModels
+from .._error import Error, Lost, warn
 from .._grouped import Grouped
-from .files import Files
 from .loop import Loop
 from .means import Means
 
@@ -28,7 +28,9 @@ class DealtRun:
         self._loop = loop
         self._worker = loop.worker
         self._means = Means(loop)
-        self.files = Files(loop.worker.is_late)
+        self.earlier = EarlierModels(loop.worker.is_late, warn, "let it save "
+                                     "and load its best result, too")
+        self.earlier.watch_events()
         _whereabouts.watch(loop.worker.client, loop.is_between_epochs)
 
     def over(self) -> bool:
@@ -36,7 +38,7 @@ class DealtRun:
 
     def evaluates(self) -> bool:
         if evaluates := self._loop.evaluates():
-            self.files.note_evaluation()
+            self.earlier.extend()
         return evaluates
 
     def tell(self, numbers: dict[str, float]) -> None:

@@ -163,31 +163,30 @@ def _describe(owner: object) -> str:
 
 # ---- patches ----
 
-_undoings: list[Callable[[], object]] = []
-_is_for_training = False
+_training = contextlib.ExitStack()
+_scope: contextlib.ExitStack | None = None  # undoes the patches made now
 _ABSENT = object()
+undo = _training.close
 
 
 @contextlib.contextmanager
-def for_training(holds: bool = True) -> Iterator[None]:
-    """The patches that are made in this context last until `undo`."""
-    global _is_for_training
-    before, _is_for_training = _is_for_training, holds
+def until(scope: contextlib.ExitStack | None) -> Iterator[None]:
+    """The patches that are made in this context last until the scope is
+    closed. Without one they last for good."""
+    global _scope
+    before, _scope = _scope, scope
     try:
         yield
     finally:
-        _is_for_training = before
+        _scope = before
+
+
+for_training = functools.partial(until, _training)
 
 
 def on_undo(function: Callable[[], object]) -> None:
-    """Does nothing outside of `for_training`."""
-    if _is_for_training:
-        _undoings.append(function)
-
-
-def undo() -> None:
-    while _undoings:
-        _undoings.pop()()
+    if _scope:
+        _scope.callback(function)
 
 
 def assign(owner: Any, name: str, value: object) -> None:
@@ -259,13 +258,8 @@ def replace_options(kind: type, new: dict[str, Any]) -> None:
 @contextlib.contextmanager
 def wrapped(owner: Any, name: str,
             wrapper: Callable[..., Any]) -> Iterator[None]:
-    """As `wrap`, for a method of one object and only in this context."""
-    before = vars(owner).get(name)
-    wrap(owner, name, wrapper)
-    try:
+    """As `wrap`, but only in this context."""
+    with contextlib.ExitStack() as scope:
+        with until(scope):
+            wrap(owner, name, wrapper)
         yield
-    finally:
-        if before:
-            setattr(owner, name, before)
-        else:
-            delattr(owner, name)

@@ -115,4 +115,5 @@ def watch_exit(listener: Callable[[SystemExit], None]) -> None:
     code = attributes["code"]
     attributes["code"] = property(get_code, code.__set__, code.__delete__)
     clear_cache(SystemExit)
-    sys.exit = exit
+    if isinstance(sys.exit, type(len)):  # the start-up hook has not run
+        sys.exit = exit

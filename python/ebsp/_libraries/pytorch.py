@@ -315,12 +315,7 @@ def watch_steps(opt: Any, before_update: Callable[[], None],
 
 def watch_new_optimizers(on_new: Callable[[Optimizer], None]) -> None:
     """Reports each optimizer that is created from now on."""
-    def init(own: _Function, opt: Optimizer, *args: Any,
-             **options: Any) -> None:
-        own(opt, *args, **options)
-        on_new(opt)
-
-    wrap(Optimizer, "__init__", init)
+    names.watch(Optimizer, "__init__", lambda opt, _: on_new(opt))
 
 
 def _get_scaler() -> Any:
@@ -331,13 +326,11 @@ def watch_scaling(on_scaled: Callable[[Any, Any], None]) -> None:
     """Reports each GradScaler that is on, with the losses that it returns."""
     on_scaled = uncompiled(on_scaled)
 
-    def scale(own: _Function, scaler: Any, *args: Any, **options: Any) -> Any:
-        outputs = own(scaler, *args, **options)
+    def after(scaler: Any, outputs: Any) -> None:
         if scaler.is_enabled():
             on_scaled(scaler, outputs)
-        return outputs
 
-    wrap(_get_scaler(), "scale", scale)
+    names.watch(_get_scaler(), "scale", after)
 
 
 def wrap_scaled_steps(wrapper: Callable[[Any, _Function], Any]) -> None:
@@ -430,41 +423,12 @@ def has_dropout(whole: Module) -> bool:
                for x in whole.modules())
 
 
-@contextlib.contextmanager
-def _setting(owner: Any, name: str, value: Any) -> Iterator[None]:
-    before, is_inherited = getattr(owner, name), name not in vars(owner)
-    setattr(owner, name, value)
-    try:
-        yield
-    finally:
-        if is_inherited and name in vars(owner):
-            delattr(owner, name)
-        else:
-            setattr(owner, name, before)
-
-
-@contextlib.contextmanager
-def _replacing(owner: Any, name: str, wrapper: _Function) -> Iterator[None]:
-    """A module that imports the function meanwhile keeps the replacement, so
-    afterwards that only passes its calls on."""
-    own, is_on = getattr(owner, name), True
-
-    def call(*args: Any, **options: Any) -> Any:
-        return (wrapper(own, *args, **options) if is_on
-                else own(*args, **options))
-
-    try:
-        with _setting(owner, name, call):
-            yield
-    finally:
-        is_on = False
-
-
 def replacing_backward(wrapper: _Function) -> Any:
     """In this context the wrapper gets PyTorch's own function, and the other
     wrappers do not run."""
-    return _replacing(torch.autograd, "backward", lambda own, *args, **options:
-                      wrapper(inspect.unwrap(own), *args, **options))
+    return names.wrapped(
+        torch.autograd, "backward", lambda own, *args, **options:
+        wrapper(inspect.unwrap(own), *args, **options))
 
 
 @contextlib.contextmanager
@@ -518,22 +482,22 @@ def holding_noise(whole: Module, on_noise: Callable[[Hashable, Tensor], None]
         options.pop("dropout_p", None)
         return own(*args, **options)
 
-    changes = [_replacing(owner, name, draw)
-               for owner, draws in _DRAWS.items() for name in draws]
-    for name in dir(functional):
-        if "dropout" in name:
-            changes.append(_replacing(functional, name, keep))
-        elif name == "scaled_dot_product_attention":
-            changes.append(_replacing(functional, name, attend))
-    for module in whole.modules():
-        changes += [_setting(module, name, 0.0)
-                    for name in find_dropout_rates(module)]
-        changes += [_setting(x, "n_power_iterations", 0)
-                    for x in (module, *module._forward_pre_hooks.values())
-                    if hasattr(x, "n_power_iterations")]
-    with contextlib.ExitStack() as stack:
-        for change in changes:
-            stack.enter_context(change)
+    with contextlib.ExitStack() as scope:
+        with names.until(scope):
+            for owner, draws in _DRAWS.items():
+                for name in draws:
+                    wrap(owner, name, draw)
+            for name in dir(functional):
+                if "dropout" in name:
+                    wrap(functional, name, keep)
+                elif name == "scaled_dot_product_attention":
+                    wrap(functional, name, attend)
+            for module in whole.modules():
+                for name in find_dropout_rates(module):
+                    names.assign(module, name, 0.0)
+                for x in (module, *module._forward_pre_hooks.values()):
+                    if "n_power_iterations" in getattr(x, "__dict__", ()):
+                        names.assign(x, "n_power_iterations", 0)
         yield
 
 

@@ -11,6 +11,8 @@ import importlib
 import os
 from typing import Any, Callable
 
+from . import names
+
 _Function = Callable[..., Any]
 _Leads = Callable[[], bool]
 
@@ -18,11 +20,9 @@ _PUT_OFF = "ebsp_put_off"  # the attribute of an object that has its calls
 
 
 def _wrap(owner: Any, name: str, wrapper: _Function) -> None:
-    """Unlike names.wrap, this outlasts a training, and the name may be absent.
-    """
-    if own := vars(owner).get(name):
-        setattr(owner, name, functools.wraps(own, updated=())(
-            lambda *args, **options: wrapper(own, *args, **options)))
+    if name in vars(owner):
+        with names.until(None):  # a join may import the module
+            names.wrap(owner, name, wrapper)
 
 
 class _Blank:

@@ -15,7 +15,7 @@ from typing import Any, Callable, Iterator
 
 from .. import _advice
 from .._earlier import EarlierModels, find_replaced_path, find_watched_path
-from .._libraries import python, safetensors
+from .._libraries import python
 from .._script import is_users, tells_workers_apart
 from .._whereabouts import name_place
 from .claims import Claims
@@ -99,9 +99,9 @@ class Files:
         """The script names nothing in keep=. So the models that others have
         saved before it has entered, or has become the lead, are copied before
         it replaces them."""
-        self._earlier = EarlierModels(is_late=not is_founder)
+        self._earlier = EarlierModels(not is_founder, self._group.warn,
+                                      "name its best result so far in keep=")
         self._group.call_on_taking_lead(self._earlier.extend)
-        safetensors.watch_saves(self._before_safetensors)
 
     def note_save(self) -> None:
         """A trainer may load what it has saved, such as its best model."""
@@ -174,20 +174,9 @@ class Files:
 
     def _copy_if_earlier(self, path: str) -> None:
         """Comes before the script replaces that file."""
-        if not self._earlier or path in self._touched:
-            return
-        with self.unwatched():
-            copy = self._earlier.copy(path)
-        if copy:
-            self._group.warn(
-                "the script replaces a model from before a restart or a "
-                f'change of the lead, which is kept as "{copy}": if it saves '
-                "its best model, name its best result so far in keep=")
-
-    def _before_safetensors(self, path: str) -> None:
-        if self._caller == (os.getpid(), get_ident()):
-            self._copy_if_earlier(path)
-            self._touched.add(path)
+        if self._earlier:
+            with self.unwatched():
+                self._earlier.note_replacement(path)
 
     def _on_event(self, event: str, args: tuple[Any, ...]) -> None:
         if self._group.is_over or not self.is_watching() or not (

@@ -22,12 +22,11 @@ from torch.nn import Module
 from torch.optim import Optimizer
 
 from ... import _process
-from ..._dealt.files import Files
 from ..._dealt.loop import Loop
 from ..._dealt.run import DealtRun, needs_balance
 from ..._dealt.worker import Worker
 from ..._digest import derive_seed
-from ..._earlier import find_watched_path
+from ..._earlier import EarlierModels, find_watched_path
 from ..._libraries import pytorch
 from ..._process import rank, workers
 from . import loader as _loader
@@ -75,18 +74,17 @@ def join(model: Module | Sequence[Module],
         torch.manual_seed(derive_seed(torch.initial_seed(), rank()))
     loop = Loop(worker, _loader.make_source(loader, sampling, client))
     run = DealtRun(loop)
-    _watch_saves(run.files)
+    _watch_saves(run.earlier)
     _process.enter(run)
     return _loader.join(
         loader, loop, _Iterations(loop, table, opt, rates, watch).iterate)
 
 
-def _watch_saves(files: Files) -> None:
+def _watch_saves(earlier: EarlierModels) -> None:
     """PyTorch opens the file of a path without an event of sys.audit."""
     def save(own: Any, obj: Any, f: Any, *args: Any, **options: Any) -> None:
-        if isinstance(f, (str, os.PathLike)) and (
-                path := find_watched_path(os.fspath(f))):
-            files.note_replacement(path)
+        if isinstance(f, (str, os.PathLike)):
+            earlier.note_replacement(find_watched_path(os.fspath(f)))
         own(obj, f, *args, **options)
 
     pytorch.wrap_save(save)
