@@ -311,6 +311,7 @@ join_round_trip(void)
                      .slow = slow,
                      .pace_ms = 10,
                      .seed = 77,
+                     .script_seeds = {5, 6},
                      .age_ms = 1.5};
     struct buf b = BUF_INIT(JOIN_MAX_BYTES);
     struct err e = ERR_INIT;
@@ -326,6 +327,8 @@ join_round_trip(void)
     ok(join_decode_head(b.data, &n, &e) == 0 && n == b.len - head - 1,
        "the head has the length");
     ok(join_decode(&k, b.data + head + 1, n, &e) == 0, "decode %s", e.text);
+    ok(k.script_seeds.generators == 5 && k.script_seeds.hashes == 6,
+       "a joiner gets the seeds of the script");
     ok(!memcmp(k.key, j.key, sizeof k.key) && k.port == 4711 && k.rank == 7 &&
            k.life == 3 && k.tls && !strcmp(k.slow, slow) && !k.net &&
            k.pace_ms == 10 && k.seed == 77 && k.age_ms == 1.5 &&

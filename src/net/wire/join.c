@@ -101,16 +101,20 @@ join_key_from_hex(uint8_t *key, const char *hex)
 static int
 add_program(json_t *v, const struct join *j)
 {
+    /* A joiner needs the seeds, too, but has its own surroundings. */
+    if (json_object_update_new(
+            v, json_pack("{s:I, s:I}", "script_seed",
+                         (json_int_t)j->script_seeds.generators, "hash_seed",
+                         (json_int_t)j->script_seeds.hashes)) != 0)
+        return -1;
     if (!j->program_env)
         return 0;
     return json_object_update_new(
-        v, json_pack("{s:b, s:b, s:s, s:I, s:I, s:I, s:I}", "hides_gpus",
-                     (int)j->hides_gpus, "elsewhere", (int)j->is_elsewhere,
-                     "surroundings", j->program_env, "local_rank",
-                     (json_int_t)j->local_rank, "local_workers",
-                     (json_int_t)j->local_workers, "script_seed",
-                     (json_int_t)j->script_seeds.generators, "hash_seed",
-                     (json_int_t)j->script_seeds.hashes));
+        v,
+        json_pack("{s:b, s:b, s:s, s:I, s:I}", "hides_gpus", (int)j->hides_gpus,
+                  "elsewhere", (int)j->is_elsewhere, "surroundings",
+                  j->program_env, "local_rank", (json_int_t)j->local_rank,
+                  "local_workers", (json_int_t)j->local_workers));
 }
 
 int
@@ -212,18 +216,19 @@ read_program(struct join *j, const struct jcur *root, struct err *err)
 {
     int64_t rank = 0, workers = 0, seed = 0, hashes = 0;
 
+    if (jcur_int_or(root, "script_seed", 0, UINT32_MAX, &seed, err) != 0 ||
+        jcur_int_or(root, "hash_seed", 0, UINT32_MAX, &hashes, err) != 0)
+        return -1;
+    j->script_seeds = (struct script_seeds){(uint32_t)seed, (uint32_t)hashes};
     if (!jcur_has(root, "surroundings"))
         return 0;
     if (jcur_bool_or(root, "elsewhere", &j->is_elsewhere, err) != 0 ||
         jcur_bool_or(root, "hides_gpus", &j->hides_gpus, err) != 0 ||
         jcur_int(root, "local_rank", 0, UINT32_MAX, &rank, err) != 0 ||
-        jcur_int(root, "local_workers", 0, UINT32_MAX, &workers, err) != 0 ||
-        jcur_int_or(root, "script_seed", 0, UINT32_MAX, &seed, err) != 0 ||
-        jcur_int_or(root, "hash_seed", 0, UINT32_MAX, &hashes, err) != 0)
+        jcur_int(root, "local_workers", 0, UINT32_MAX, &workers, err) != 0)
         return -1;
     j->local_rank = (uint32_t)rank;
     j->local_workers = (uint32_t)workers;
-    j->script_seeds = (struct script_seeds){(uint32_t)seed, (uint32_t)hashes};
     return copy(root, "surroundings", &j->program_env, err);
 }
 
