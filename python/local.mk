@@ -80,6 +80,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_lockstep/epochs.py \
 	python/ebsp/_lockstep/evaluation.py \
 	python/ebsp/_lockstep/exchange.py \
+	python/ebsp/_lockstep/extent.py \
 	python/ebsp/_lockstep/failure.py \
 	python/ebsp/_lockstep/feeds.py \
 	python/ebsp/_lockstep/figures.py \

@@ -57,6 +57,7 @@ _TOOLS = {
 _CALL = re.compile(r"\bebsp\.(?!load)[a-z]")
 # How Python and libraries say that a file is in the way, or is missing.
 _EXISTS = re.compile(r"(?i)FileExists|already (exist|present)|not empty")
+_IS_LOCKED = re.compile("unable to lock|is locked")
 _IS_MISSING = re.compile(r"(?i)FileNotFound|no such file|no file named|"
                          r"can't find '|not a local folder")
 
@@ -101,6 +102,8 @@ def explain_clash(error: BaseException) -> str | None:
     if _EXISTS.search(text):
         remedy = ("let it accept what exists, as os.makedirs does with "
                   "exist_ok=True")
+    elif _IS_LOCKED.search(text):
+        remedy = leave_to_lead()
     elif _IS_MISSING.search(text):
         remedy = ("let every worker make the file that it reads, or put the "
                   f"code that handles the file under `if {_tool.guard}:`")

@@ -189,6 +189,7 @@ write_script() {
 opt = torch.optim.SGD([torch.ones(1, requires_grad=True)])
 for _ in range(2):
     opt.step()
+    assert not sys.modules["torch.optim.optimizer"]._global_optimizer_pre_hooks
     print("stepped", file=sys.stderr)'
     stderr_has $'loader = ebsp.join(model, opt, loader)\nstepped\nstepped'
 }

@@ -6,6 +6,10 @@
 # shellcheck disable=SC2154,SC2016 # variables of the loaded files; backticks
 load ebsp
 load python
+load join
+load ../tools/sshd
+
+teardown() { sshd_teardown; }
 
 # script BEFORE STEP EPOCH AFTER: writes train.py with these lines, of which the
 # first is line 3.  It learns its rank in a way that ebsp does not see.
@@ -48,6 +52,8 @@ with tempfile.TemporaryDirectory() as own:
     assert pathlib.Path(own, "x").read_text() == me
 np.save("out/between-trainings.npy", me)
 for _ in ebsp.join({"w": w}, 32, batch=8): ebsp.step()
+ebsp.sum(0)
+os.system("echo child >>out/child")
 log.write(me)
 with open("out/epochs", "a") as f: f.write(me)
 os.makedirs("out/final")
@@ -63,30 +69,36 @@ os.rename("out/new", "out/final/model")'
 }
 
 @test "no other worker deletes or moves what only the lead has saved" {
-    script 'import shutil' '' 'shutil.rmtree("out/best", ignore_errors=True)
+    script 'import shutil; from os import remove' '' 'shutil.rmtree("out/best", ignore_errors=True)
     os.makedirs("out/best/part")
     if os.path.exists("out/last"): os.replace("out/last", "out/older")
-    for name in ("out/best/part/model", "out/last") * ebsp.evaluates():
+    if os.path.exists("out/note"): remove(path="out/note")
+    if epoch: pathlib.Path("out/link").unlink()
+    os.symlink(me, "out/link")
+    pathlib.Path("out/new-" + me).write_text(me)
+    os.replace(dst="out/model", src="out/new-" + me)
+    for name in ("out/best/part/model", "out/last", "out/note") * ebsp.evaluates():
         pathlib.Path(name).write_text(str(epoch))' '
 for _ in ebsp.join({"w": w}, 32, batch=8): ebsp.step()'
     "$python" train.py
     mv out alone
     trains 0 --on-worker-loss abort
-    diff -r alone out
+    diff -r --no-dereference alone out
 }
 
 @test "a worker lets the lead go first before it renames what it has written" {
-    script '' 'pathlib.Path("new-" + me).write_text(me)' '' \
-        'os.replace("new-" + me, "model")'
+    script '' 'pathlib.Path("new-" + me).write_text(me)' \
+        'if epoch == 2: os.replace("new-" + me, "model")' ''
     trains 0 --on-worker-loss abort
-    [ "$(<model) $(echo new-*)" = '0 new-1 new-2' ]
+    [ "$(<model) $(echo new-*)" = '0 new-*' ]
 }
 
 @test "a worker that rests leaves the lead's files as they are" {
-    script '' '' '' 'with open("model", "a") as f: f.write(me)'
+    script '' '' '' 'os.system(f"echo {me} >>model")
+with open("model", "a") as f: f.write(me)'
     trains 0 -p "$EBSP_BUILDDIR/tests/tools/restless.so:rest=4,who=1"
     stderr_has 'it rests'
-    [ "$(<model)" = 0 ]
+    [ "$(xargs <model)" = '0 0' ]
 }
 
 @test "the successor of a lost lead goes on with its log, and saves" {
@@ -108,18 +120,20 @@ pathlib.Path("notes").write_text(me)'
     [ "$(<model)" = 12 ]
 }
 
-@test "a write that is dropped inside the loop names its line" {
-    script '' 'if me == "0" or epoch: open("rows", "a").write(me)' '' ''
+@test "a change that is dropped inside the loop names its line" {
+    script '' 'if me == "0" or epoch: open("rows", "a").write(me)
+        if me != "0" and epoch: os.remove("rows")' '' ''
     trains 0
     stderr_has 'train.py:7: several workers write the same file'
+    stderr_has 'train.py:8: several workers write the same file'
     [ "$(<rows)" = 000000000000 ]
 }
 
 @test "a worker that lacks a file of the lead after the training is not lost" {
-    script '' '' '' 'if ebsp.evaluates(): open("best-0", "w").close()
-open("best-" + me)'
+    script '' '' 'if ebsp.evaluates(): open("best-0", "w").close()
+    if epoch == 2: open("best-" + me)' ''
     trains 0 --on-worker-loss abort
-    stderr_has 'FileNotFoundError at train.py:12 has ended this worker'
+    stderr_has 'FileNotFoundError at train.py:11 has ended this worker'
     json_true run/summary.json '.workers_lost == 0'
 }
 
@@ -150,6 +164,39 @@ open("best-" + me)'
     script '' '' '' 'sys.exit("not good enough")'
     trains 1
     [ "$(count_starts) $(saved_weight)" = '3 12' ]
+}
+
+# bats test_tags=extra
+@test "an error in the lead's last lines keeps the model" {
+    script '' '' '' 'if ebsp.evaluates(): 1 / 0'
+    trains 1
+    stderr_has ZeroDivisionError
+    [ "$(saved_weight)" = 12 ]
+}
+
+# bats test_tags=extra
+@test "a host and a joiner draw, train twice and save as the lead does" {
+    need_sshd
+    start_sshd 127.0.0.1 127.0.0.2
+    local folder command=("$python" "$programs/twice.py") top=$PWD
+    mkdir host joiner
+    for folder in . host; do
+        rm -rf run out log invitation
+        printf 'local\n127.0.0.2 dir=%s\n' "$top/$folder" >hosts
+        invite run -n 3 -p balance:leave_out=0 --on-worker-loss abort --hosts hosts \
+            --env EBSP_LIBRARY --env PYTHONPATH --ssh "$sshd_client" -- "${command[@]}"
+        cd "${folder/host/joiner}"
+        joiner "$top/a" "$top/invitation" -- "${command[@]}"
+        cd "$top"
+        finish "$run"
+        [ "$status" -eq 0 ] || { cat log && return 1; }
+        joiner_ends "$top/a" 0
+        [ "$(xargs <out/log)" = '3 workers 3 workers end' ]
+        [ "$(echo out/*)" = 'out/last out/log' ]
+        run -1 grep -E 'differ|same file' log
+    done
+    diff -r out host/out
+    diff -r out joiner/out
 }
 
 @test "a refusal starts no worker again, and keeps what was trained" {

@@ -44,6 +44,23 @@ def test_a_run_of_wandb_begins_with_the_lead() -> None:
     assert not run.disabled and wandb.run.logged == [2, 3]
 
 
+def test_a_run_of_mlflow_begins_with_the_lead() -> None:
+    real, leads = Mock(), False
+    mlflow = SimpleNamespace(
+        __name__="mlflow", active_run=lambda: None, end_run=lambda: None,
+        start_run=real.start, log_param=real.param, log_metric=real.metric)
+    trackers.guard(mlflow, lambda: leads)
+    with mlflow.start_run("ended"):
+        mlflow.log_param(1)
+    with mlflow.start_run("open"):
+        mlflow.log_param(2)
+        mlflow.log_metric(3)
+        assert not real.mock_calls
+        leads = True
+        mlflow.log_metric(4)
+    assert [x.args[0] for x in real.mock_calls] == ["open", 2, 4]
+
+
 def test_a_file_of_tensorboard_begins_with_the_lead(tmp_path: Path) -> None:
     kind, leads = Mock(), False
     module = SimpleNamespace(__name__="writer", EventFileWriter=kind)

@@ -12,7 +12,7 @@ from .._error import PACKAGE
 from .._lockstep.run import LockstepRun
 from ..torch._lockstep.gathers import Gathers
 from ..torch._lockstep.per_share import Rank, RankOfRole, Workers
-from .names import assign, precede, wrap
+from .names import assign, list_holders, precede, wrap
 from .pytorch import uncompiled
 
 _Function = Callable[..., Any]
@@ -95,16 +95,12 @@ def _watch_log(run: LockstepRun, kind: type, name: str) -> None:
 def watch_calls(listener: Callable[[], None]) -> None:
     """Without a run: tells of each call of those libraries that are imported.
     """
-    def call(own: _Function, *args: Any, **options: Any) -> Any:
-        listener()
-        return own(*args, **options)
-
     for module, kind, methods in _CALLS:
         owner = sys.modules.get(module)
         owner = getattr(owner, kind, None) if kind else owner
         for name in methods.split():
             if hasattr(owner, name):
-                wrap(owner, name, call)
+                precede(owner, name, lambda _: listener())
 
 
 # ---- accelerate ----
@@ -158,14 +154,10 @@ def replace_in_accelerate(gathers: Gathers, run: LockstepRun) -> None:
 def _replace_everywhere(gathers: Gathers, home: Any,
                         functions: dict[str, _Function]) -> None:
     """Other modules have imported these functions by name already."""
-    users = [module for name, module in list(sys.modules.items())
-             if hasattr(module, "__dict__") and not _is_library(name)]
     for name, function in functions.items():
-        own = getattr(home, name)
-        _replace_call(gathers, home, name, function)
-        for module in users:
-            if vars(module).get(name) is own:
-                assign(module, name, getattr(home, name))
+        for module in list_holders(home, name):
+            if module is home or not _is_library(module.__name__):
+                _replace_call(gathers, module, name, function)
 
 
 # ---- Fabric and Lightning ----

@@ -228,13 +228,20 @@ def wrap(owner: Any, name: str, wrapper: Callable[..., Any]) -> None:
     assign(owner, name, call)
 
 
-def precede(kind: type, name: str, before: Callable[[Any], None]) -> None:
-    """`before` gets the object whenever this method of a class is called."""
-    def call(own: Any, self: Any, /, *args: Any, **options: Any) -> Any:
-        before(self)
-        return own(self, *args, **options)
+def list_holders(owner: Any, name: str) -> list[ModuleType]:
+    """The module of a function, and those that have imported it by name."""
+    own = getattr(owner, name)
+    return [x for x in list(sys.modules.values())
+            if type(x) is ModuleType and vars(x).get(name) is own]
 
-    wrap(kind, name, call)
+
+def precede(owner: Any, name: str, before: Callable[[Any], None]) -> None:
+    """`before` gets the first argument of each call, such as the object."""
+    def call(own: Any, /, *args: Any, **options: Any) -> Any:
+        before(args[0] if args else None)
+        return own(*args, **options)
+
+    wrap(owner, name, call)
 
 
 def watch(kind: type, name: str, after: Callable[[Any, Any], None]) -> None:

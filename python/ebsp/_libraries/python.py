@@ -2,23 +2,25 @@
 """What ebsp does to the interpreter as a whole."""
 from __future__ import annotations
 
-import builtins
 import ctypes
 import functools
 import gc
 import io
 import os
 import sys
+import traceback
 import weakref
+from types import FrameType
 from typing import Any, Callable, Iterable, NoReturn, Tuple
 
-from .names import assign, on_undo
+from .names import assign, list_holders, on_undo
 
 _Listener = Callable[[str, Tuple[Any, ...]], None]
 
 # With more classes, a search for their referrers is slower than a plain one.
 _FEW_CLASSES = 32
 _FINALIZERS, _CHILDREN = "_exitfunc", "_run_finalizers"
+_CHANGERS = "open remove unlink rmdir mkdir rename replace symlink link"
 _listeners: dict[str, list[_Listener]] = {}  # by event
 
 
@@ -58,39 +60,65 @@ def _hook(event: str, args: tuple[Any, ...]) -> None:
 
 def watch_events(events: Iterable[str], listener: _Listener) -> None:
     """The listener gets these events of sys.audit, such as the opening of a
-    file. Python cannot remove a hook, so all listeners share one."""
+    file. Python cannot remove a hook, so all listeners share one. The newest
+    comes first."""
     if not _listeners:
         sys.addaudithook(_hook)
     for event in events:
-        _listeners.setdefault(event, []).append(listener)
+        _listeners.setdefault(event, []).insert(0, listener)
         on_undo(functools.partial(_listeners[event].remove, listener))
 
 
-def _wrap_builtin(module: Any, name: str, wrapper: Callable[..., Any]) -> None:
-    """Like the built-in function, a partial does not become a method."""
-    own = getattr(module, name)
-    assign(module, name,
-           functools.update_wrapper(functools.partial(wrapper, own), own))
+class _Veto(BaseException):
+    """Takes the argument of `veto` from the audit hook to `_attempt`."""
 
 
-def wrap_open(wrapper: Callable[..., Any]) -> None:
-    """The wrapper gets `open` before its arguments."""
-    for module in builtins, io:
-        _wrap_builtin(module, "open", wrapper)
+def _attempt(own: Callable[..., Any], /, *args: Any, **options: Any) -> Any:
+    try:
+        return own(*args, **options)
+    except _Veto as raised:
+        instead, = raised.args
+    return instead(functools.partial(own, *args, **options))
 
 
-def guard_os(functions: str, leaves_out: Callable[[str], bool]) -> None:
-    """These functions of `os` do nothing if `leaves_out` is true of their
-    first path. shutil and pathlib call them, too."""
-    def call(own: Callable[..., None], /, *args: Any, **options: Any) -> None:
-        fd = options.get("dir_fd", options.get("src_dir_fd"))
-        folder = "" if fd is None else f"/proc/self/fd/{fd}"
-        if not (args and leaves_out(os.path.join(folder,
-                                                 os.fsdecode(args[0])))):
-            own(*args, **options)
+def allow_vetoes() -> None:
+    """An audit hook can only make a call fail. So the functions that change
+    files get a wrapper, which like them does not become a method."""
+    for name in _CHANGERS.split():
+        for module in list_holders(io if name == "open" else os, name):
+            own = getattr(module, name)
+            assign(module, name, functools.update_wrapper(
+                functools.partial(_attempt, own), own))
 
-    for name in functions.split():
-        _wrap_builtin(os, name, call)
+
+def veto(instead: Callable[[Callable[..., Any]], Any]) -> None:
+    """With this a listener itself cancels the call of its event. `instead`
+    gets that call, and gives its result. Returns if there is no wrapper."""
+    if sys._getframe(3).f_code is _attempt.__code__:
+        raise _Veto(instead)
+
+
+def watch_lines(frames: list[FrameType], before: Callable[[], None]) -> None:
+    """Calls it before each further line of these frames, unless a debugger
+    traces them. For a new frame getattr returns None, and runs no Python."""
+    def trace(frame: FrameType, event: str, arg: Any) -> None:
+        if event == "line":
+            before()
+
+    if sys.gettrace() is None:
+        for frame in frames:
+            frame.f_trace = trace
+        sys.settrace(getattr)
+
+
+def unwatch_lines() -> None:
+    if sys.gettrace() is getattr:
+        sys.settrace(None)
+        for frame, _ in traceback.walk_stack(sys._getframe()):
+            frame.f_trace = None
+
+
+os.register_at_fork(after_in_child=unwatch_lines)
 
 
 def watch_exit(listener: Callable[[SystemExit], None]) -> None:

@@ -10,7 +10,7 @@ import operator
 import re
 import sys
 import traceback
-from types import MethodType, ModuleType
+from types import MethodType
 from typing import Any, Callable, Hashable, Iterator
 
 import torch
@@ -194,16 +194,9 @@ def wrap_backward(wrapper: _Function) -> None:
 def watch_clipping(before: Callable[[], None]) -> None:
     """The script may have imported these functions by name already."""
     before = uncompiled(before)
-
-    def clip(own: _Function, *args: Any, **options: Any) -> Any:
-        before()
-        return own(*args, **options)
-
     for name in "clip_grad_norm_", "clip_grad_value_":
-        own = getattr(sys.modules["torch.nn.utils"], name)
-        for module in list(sys.modules.values()):
-            if type(module) is ModuleType and vars(module).get(name) is own:
-                wrap(module, name, clip)
+        for module in names.list_holders(sys.modules["torch.nn.utils"], name):
+            names.precede(module, name, lambda _: before())
 
 
 def replace_sync_batch_norm(normalize: _Function) -> None:

@@ -6,9 +6,11 @@ logs is dropped. The call is made when that worker first logs as the lead.
 """
 from __future__ import annotations
 
+import contextlib
 import functools
 import importlib
 import os
+import re
 from typing import Any, Callable
 
 from . import names
@@ -76,22 +78,18 @@ def _guard_accelerate(module: Any, leads: _Leads) -> None:
 
 def _guard_loggers(module: Any, leads: _Leads) -> None:
     """A logger of Fabric or Lightning opens its tracker when it first logs."""
-    def begin(own: _Function, self: Any, *args: Any, **options: Any) -> None:
+    def log(name: str, own: _Function, self: Any, /, *args: Any,
+            **options: Any) -> None:
         if leads():
             _catch_up(self)
             own(self, *args, **options)
-        else:
-            _put_off(self, "log_hyperparams", args, options)
-
-    def log(own: _Function, self: Any, *args: Any, **options: Any) -> None:
-        if leads():
-            _catch_up(self)
-            own(self, *args, **options)
+        elif name == "log_hyperparams":
+            _put_off(self, name, args, options)
 
     def derive(kind: Any, **options: Any) -> None:
         super(module.Logger, kind).__init_subclass__(**options)
-        _wrap(kind, "log_hyperparams", begin)
-        _wrap(kind, "log_metrics", log)
+        for name in "log_hyperparams", "log_metrics":
+            _wrap(kind, name, functools.partial(log, name))
 
     module.Logger.__init_subclass__ = classmethod(derive)
 
@@ -158,9 +156,44 @@ def _guard_wandb(wandb: Any, leads: _Leads) -> None:
     _wrap(wandb, "init", init)
 
 
+def _guard_mlflow(mlflow: Any, leads: _Leads) -> None:
+    """A worker that looks into its run, as for the id, gets a real one."""
+    calls: list[tuple[str, _Function]] = []  # that are put off
+    find_run = mlflow.active_run
+
+    def catch_up() -> None:
+        due, calls[:] = calls[:], []
+        for _, function in due:
+            function()
+
+    class Run(contextlib.ExitStack):
+        def __getattr__(self, name: str) -> Any:
+            catch_up()
+            return getattr(find_run(), name)
+
+    def call(name: str, own: _Function, /, *args: Any, **options: Any) -> Any:
+        if name == "end_run":
+            while calls and calls.pop()[0] != "start_run":
+                pass
+        elif leads() or name == "active_run" or find_run():
+            catch_up()
+        else:
+            if not re.match("log_(?!param)", name):
+                calls.append((name, lambda: own(*args, **options)))
+            run = Run()
+            run.callback(mlflow.end_run)
+            return run
+        return own(*args, **options)
+
+    for name in list(vars(mlflow)):
+        if re.match("log_|set_tag|(start|end|active)_run", name):
+            _wrap(mlflow, name, functools.partial(call, name))
+
+
 # By the last part of the module's name.
 _GUARDS = {"accelerator": _guard_accelerate, "logger": _guard_loggers,
-           "writer": _guard_tensorboard, "wandb": _guard_wandb}
+           "writer": _guard_tensorboard, "wandb": _guard_wandb,
+           "mlflow": _guard_mlflow}
 
 
 def guard(module: Any, leads: _Leads) -> None:

@@ -8,9 +8,10 @@ part itself writes its attributes.
     arrays.py      a model of NumPy arrays
     trainings.py   from one training of a script to its next
     run.py         builds the parts, and has the functions that a script calls
-    ending.py      the end of a training, and of the process
     failure.py     refusals, and failures over the lead's files
     following.py   how the other workers keep out of the lead's files
+    ending.py      the end of a training, and of the process
+    extent.py      the extent of a script's loop over its epochs
     sinks.py       open files whose output is dropped
     evaluation.py  a trainer's evaluation, which the fastest member makes
     sizes.py       shares on which the script fails

@@ -8,6 +8,7 @@ from typing import Any, NoReturn
 
 from .. import _abi
 from .._error import exit_now, is_out_of_memory
+from .._exit import flush_files
 from .._libraries import python
 from .broadcasts import Broadcasts
 from .epochs import Epochs
@@ -62,9 +63,13 @@ class Ending:
         this worker again, or if this worker has become the lead."""
         group = self._group
         is_needed = not group.await_lead() and group.is_active
-        if is_needed or group.leads or group.goes_on:
-            return
-        if group.is_active:
+        if not (is_needed or group.leads or group.goes_on):
+            self.leave_to_lead()
+
+    def leave_to_lead(self) -> NoReturn:
+        """Runs no further code of the script, not even under `finally`."""
+        flush_files()
+        if self._group.is_active:
             self.finish()
         python.remove_temporary_files()
         _exit(0, "the lead runs the rest of the script")

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import contextlib
 from dataclasses import dataclass
-from typing import Any, Iterator
+from typing import Any, Callable, Iterator
 
 
 @dataclass
@@ -47,6 +47,11 @@ class Epochs:
         self.n_skipped = 0
         self.not_before = 0  # it enters no earlier iteration
         self.is_aligned = False  # the script has said where its loop begins
+        self._on_move: Callable[[bool], None] = lambda begins: None
+
+    def call_on_move(self, callback: Callable[[bool], None]) -> None:
+        """It gets True when an iteration begins, and False when one ends."""
+        self._on_move = callback
 
     @property
     def current(self) -> int:
@@ -97,12 +102,15 @@ class Epochs:
     def skip(self) -> None:
         """The iteration that has begun is empty."""
         self.n_skipped += 1
+        self._on_move(True)
 
     def go_inside(self) -> None:
         self.is_inside = True
+        self._on_move(True)
 
     def go_outside(self) -> None:
         self.is_inside = False
+        self._on_move(False)
 
     @contextlib.contextmanager
     def repeating(self) -> Iterator[None]:

@@ -35,14 +35,10 @@ def _find_change_ns(path: str) -> int | None:
     return None
 
 
-def _writes(event: str, args: tuple[Any, ...]) -> bool:
-    """Without a mode it is os.open, with which libraries take locks."""
-    return event != "open" or not set(args[1] or "").isdisjoint("wa")
-
-
-def _creates_alone(event: str, args: tuple[Any, ...]) -> bool:
-    """Whether no other process can have the file, as with a temporary one."""
-    return event == "open" and bool(args[2] & os.O_EXCL)
+def _identify(path: str) -> tuple[int, ...]:
+    with contextlib.suppress(OSError):
+        return (status := os.stat(path)).st_ino, status.st_mtime_ns
+    return ()
 
 
 @contextlib.contextmanager
@@ -59,13 +55,15 @@ class Files:
     def __init__(self, group: Group) -> None:
         self._group = group
         self._caller = os.getpid(), get_ident()
-        self._joined_ns = time.clock_gettime_ns(_FILE_CLOCK)
+        self._joined_ns = time.time_ns()
+        # No later change must get an earlier time from the clock of files.
+        time.sleep(2 * time.clock_getres(_FILE_CLOCK))
         self._since_ns = 0
         self._has_led = False
         self._has_evaluated = False
         self._earlier: EarlierModels | None = None
         self._touched: set[str] = set()  # by this worker
-        self._written_ns: dict[str, int | None] = {}  # by `write_whole`
+        self._saved: dict[str, tuple[int, ...]] = {}  # by `write_whole`
         self.claims = Claims()
         self._is_writing = False
 
@@ -79,15 +77,17 @@ class Files:
         return (not self._is_writing
                 and self._caller == (os.getpid(), get_ident()))
 
-    def has_written(self, path: str) -> bool:
-        """The files of a worker that has handed over are its successor's."""
-        return path in self._touched and not (
-            self._has_led or self.claims.is_claimed(path, "lead"))
+    def has_saved(self, path: str) -> bool:
+        """Whether the file is still the one from this worker's `write_whole`.
+        The files of a worker that has handed over are its successor's."""
+        return not self._has_led and self._saved.get(path) == _identify(path)
 
     def is_of_another(self, path: str) -> bool:
-        """For a file that this worker has not written: whether another has."""
-        return ((_find_change_ns(path) or 0) >= self._joined_ns
-                or self.claims.is_claimed(path, "lead"))
+        """For a path that this worker has not changed: whether another has."""
+        with contextlib.suppress(OSError):
+            if os.lstat(path).st_ctime_ns >= self._joined_ns:
+                return True
+        return self.claims.is_claimed(path, "lead")
 
     def note_evaluation(self) -> None:
         """What the script writes from now on may depend on what only the lead
@@ -115,7 +115,7 @@ class Files:
                       is_current: bool) -> bool:
         """A script that saves under `if rank == 0` does so only in the worker
         that has handed over, which therefore replaces older runs' files."""
-        if changed_ns in (None, self._written_ns.get(path)):
+        if changed_ns is None or self._saved.get(path) == _identify(path):
             return False
         if (self._group.is_over and self.is_of_another(path)
                 and not tells_workers_apart()):
@@ -123,7 +123,7 @@ class Files:
         if is_current and self.claims.is_abandoned(path):
             return False
         has_handed_over = self._has_led and not self._group.leads
-        return not has_handed_over or (changed_ns or 0) > self._since_ns
+        return not has_handed_over or changed_ns > self._since_ns
 
     def write_whole(self, name: str | os.PathLike[str], may_replace: bool,
                     is_current: bool, write: Callable[[str], object],
@@ -161,7 +161,7 @@ class Files:
             self.claims.claim(path, tag)
         elif self.claims.is_claimed(path, tag) and os.path.exists(path):
             return
-        self._written_ns[path] = _find_change_ns(new)
+        self._saved[path] = _identify(new)
         shutil.move(new, path)
 
     @contextlib.contextmanager
@@ -179,20 +179,22 @@ class Files:
                 self._earlier.note_replacement(path)
 
     def _on_event(self, event: str, args: tuple[Any, ...]) -> None:
+        """Without a mode it is os.open, with which libraries take locks."""
+        is_alone = event == "open" and args[2] & os.O_EXCL  # no other has it
         if self._group.is_over or not self.is_watching() or not (
-                _writes(event, args) or _creates_alone(event, args)):
+                event != "open" or is_alone
+                or args[1] and args[2] & os.O_CREAT):
             return
         if self._group.leads and not self._has_led:  # it takes over the files
             self._has_led, self._since_ns = True, time.time_ns()
-        self._note_change(event, args)
-
-    def _note_change(self, event: str, args: tuple[Any, ...]) -> None:
         path = find_watched_path(args[_CHANGES[event]])
         if replaced := find_replaced_path(event, args):
             self._copy_if_earlier(replaced)
             if event == "os.rename":
                 self._touched.add(replaced)
-        if path and _creates_alone(event, args):
+                if self._group.leads and os.path.lexists(replaced):
+                    self.claims.claim(replaced, "lead")
+        if path and is_alone:
             self._touched.add(path)
         elif path:
             self._check_write(path, is_moved=event == "os.rename")

@@ -8,25 +8,29 @@ from __future__ import annotations
 
 import contextlib
 import os
-import sys
+import shutil
 import threading
+from types import CodeType
 from typing import Any, Callable
 
 from .._earlier import find_watched_path
-from .._libraries import python, safetensors
+from .._error import PACKAGE, Lost
+from .._libraries import names, python, safetensors
 from .._script import tells_workers_apart
+from . import extent, sinks
+from .ending import Ending
 from .epochs import Epochs
 from .files import Files
 from .group import Group
+from .loop import Loop
 from .membership import Membership
 from .passes import Passes
-from .sinks import divert, list_outputs, open_sink, restore
 
-# The events of sys.audit that change a folder, with the place of the name
-# among their arguments.
-_CHANGES = {"os.mkdir": 0, "os.remove": 0, "os.rename": 1, "os.link": 1,
-            "os.symlink": 1, "shutil.rmtree": 0}
-_TEMPORARY = "tempfile.mkdtemp", "tempfile.mkstemp"
+# The events of sys.audit that change files. For each path that they change,
+# it has the places of the name and of the folder's descriptor.
+_CHANGES = {"os.mkdir": [(0, 2)], "os.remove": [(0, 1)], "os.rmdir": [(0, 1)],
+            "os.link": [(1, 3)], "os.symlink": [(1, 2)],
+            "os.rename": [(0, 2), (1, 3)]}
 
 
 def _holds_lock() -> bool:
@@ -38,50 +42,80 @@ def _holds_lock() -> bool:
 
 class Following:
     def __init__(self, group: Group, epochs: Epochs, passes: Passes,
-                 membership: Membership, files: Files,
-                 has_loader: bool) -> None:
+                 membership: Membership, files: Files, ending: Ending,
+                 loop: Loop | None) -> None:
         self._group, self._epochs, self._passes = group, epochs, passes
         self._membership, self._files = membership, files
-        self._has_loader = has_loader
+        self._ending, self._loop = ending, loop
         self._is_wanted = not tells_workers_apart()
-        self._temporary: set[str] = set()
+        self._private: set[str] = set()  # with all that is below them
+        self._own: set[str] = set()  # what this worker has changed
         self._seen: set[str] = set()  # what the script has wanted to change
-        self._spared: set[str] = set()  # folders with what it may not delete
-        self._skipped_at = -1  # the steps; see note_skipped
+        self._loops: list[tuple[CodeType, range]] = []  # see extent.py
+        self._left_at = self._skipped_at = -1  # steps; see the next methods
         self._n_answers = -1  # of the client, after the last wait
         self._lead_ends = False
-        self._outputs = dict(list_outputs())
-        for path in self._outputs.values():
+        self._neighbour: int | None = None  # a lead that was in this folder
+        self._outputs = set(sinks.list_outputs())
+        for _, path in self._outputs:
             files.claims.claim(path)
+        files.claims.claim(".", str(group.rank))
 
     def watch(self) -> None:
         """Comes after the entry, when all first members have made their
         claims."""
         if not self._is_wanted:
             return
-        self._group.call_on_taking_lead(self._take_lead)
+        self._group.call_on_taking_lead(sinks.restore)
+        self._group.call_on_taking_lead(self._own.clear)
+        for fd, path in self._outputs.intersection(sinks.list_outputs()):
+            if not self._group.leads and self._files.claims.is_claimed(path):
+                with self._files.unwatched():
+                    sinks.divert(fd, path)
         if self._group.leads:
-            self._take_lead()
-        else:
-            self._divert_outputs()
+            sinks.restore()
         if self._group.size > 1 or not self._group.leads:
-            python.watch_events({*_CHANGES, *_TEMPORARY}, self._on_event)
-            python.wrap_open(self._open)
-            python.guard_os("remove unlink rmdir", self._spares)
-            python.guard_os("rename replace", self._leaves_in_place)
-            python.guard_os("mkdir", self._was_spared)
-            safetensors.watch_saves(self._leaves_out)
+            python.allow_vetoes()
+            python.watch_events(_CHANGES, self._on_change)
+            python.watch_events({"open"}, self._on_open)
+            python.watch_events({"tempfile.mkdtemp", "shutil.rmtree"},
+                                self._on_tree)
+            safetensors.watch_saves(lambda x: self._leaves_out(self._find(x)))
+            self._epochs.call_on_move(self._on_move)
+            names.on_undo(python.unwatch_lines)
 
-    def _take_lead(self) -> None:
-        restore()
-        self._files.claims.claim(".", "lead")
+    # ---- the lead goes first ----
 
-    def _divert_outputs(self) -> None:
-        with self._files.unwatched():
-            for fd, path in list_outputs():
-                if (self._outputs.get(fd) == path
-                        and self._files.claims.is_claimed(path)):
-                    divert(fd, path)
+    def _on_move(self, begins: bool) -> None:
+        """Lines are traced only between two iterations, so no step is slower.
+        """
+        python.unwatch_lines()
+        self._is_beside_lead()
+        if self._loop and not self._loop.has_trainer:
+            if begins:
+                self._loops, self._left_at = extent.find_loops(), -1
+            if self._loops and not self._epochs.is_inside and self._follows():
+                python.watch_lines(extent.list_frames(), self._before_line)
+
+    def _before_line(self) -> None:
+        """A script that has stored its mini-batches trains behind that loop.
+        """
+        if self._is_in_loop():
+            return
+        if self._left_at < 0:
+            self._left_at = self._group.count_steps()
+        if not (self._follows() and self.is_after_training()):
+            python.unwatch_lines()
+            return
+        with contextlib.suppress(Lost):  # the line may be handling that
+            self._give_way()
+
+    def _is_in_loop(self) -> bool:
+        return (extent.is_within(*self._loops[-1]) if self._loops
+                else bool(self._loop))
+
+    def is_after_training(self) -> bool:
+        return self._left_at == self._group.count_steps()
 
     def note_skipped(self) -> None:
         """The script leaves out lines that only the lead runs."""
@@ -102,94 +136,130 @@ class Following:
                 group.note_unsaved()
         return self._lead_ends and not group.leads
 
+    def _is_between_epochs(self) -> bool:
+        return bool(self._loop) and not self._epochs.is_inside
+
     def _can_wait(self) -> bool:
         """Inside the loop a wait would slow the steps down."""
-        return (self._membership.is_live and not self._epochs.is_inside
-                and (self._has_loader or self._passes.is_between_steps()
-                     and not self._group.overlap) and not _holds_lock())
+        return self._membership.is_live and (
+            self._is_between_epochs() or self._passes.is_between_steps()
+            and not (self._group.overlap or self._is_in_loop())
+        ) and not _holds_lock()
 
-    def _find_path(self, name: Any) -> str | None:
-        """None unless the script changes a file that may be the lead's."""
-        if (self._group.leads or not self._files.is_watching()
-                or not threading.main_thread().is_alive()):  # as in atexit
-            return None
-        path = above = find_watched_path(name)
-        while above and above not in self._temporary:
+    def _is_beside_lead(self) -> bool:
+        """Remembers that, because the lead's claim ends with its process."""
+        lead, claims = self._group.lead, self._files.claims
+        if self._neighbour != lead and claims.is_claimed(".", str(lead)):
+            self._neighbour = lead
+        return self._neighbour == lead
+
+    def _give_way(self, moved: str = "") -> None:
+        """With a line and a folder of its own, a worker saves its copy."""
+        if self.await_lead() and (PACKAGE != "ebsp" or self._is_beside_lead()):
+            self._discard(moved, moved)
+            self._ending.leave_to_lead()
+
+    # ---- a change to a file of the lead is left out ----
+
+    def _follows(self) -> bool:
+        return (not self._group.leads and self._files.is_watching()
+                and threading.main_thread().is_alive())  # not so in atexit
+
+    def _find(self, name: Any, folder: int | None = None) -> str:
+        """The path, if that may be the lead's. With the descriptor of a
+        folder, or -1, it follows no link at the end."""
+        if not self._follows() or isinstance(name, int):
+            return ""
+        name, link = os.fsdecode(name), ""
+        if folder not in (None, -1):
+            name = os.path.join(f"/proc/self/fd/{folder}", name)
+        if folder is not None and os.path.islink(name):
+            name, link = os.path.split(name)
+        path = above = find_watched_path(name) or ""
+        while above and above not in self._private:
             above = above.rpartition("/")[0]
-        return None if above else path
+        return "" if above or not path else f"{path}/{link}".rstrip("/")
 
-    def _give_way(self) -> None:
-        """A worker with a folder of its own goes on, and saves its copy."""
-        if self.await_lead() and self._files.claims.is_claimed(".", "lead"):
-            sys.exit()
+    def _is_own(self, path: str) -> bool:
+        return not path or (path in self._own and
+                            not self._files.claims.is_claimed(path, "lead"))
 
-    def _leaves_out(self, name: Any) -> bool:
-        """Comes before the script writes a file. True if that is the lead's.
-        """
-        path = self._find_path(name)
-        if not path or self._files.has_written(path) or (
-                os.path.exists(path) and not os.path.isfile(path)):
+    def _is_leads(self, path: str) -> bool:
+        """An empty folder may have its time from this worker's deletions."""
+        if self._is_own(path) or self._files.has_saved(path) or (
+                not self._is_beside_lead()
+                and next(os.walk(path), None) == (path, [], [])):
+            return False
+        return self._files.is_of_another(path) or (
+            os.path.lexists(path) and not self._membership.has_current_model())
+
+    def _leaves_out(self, path: str, source: str = "") -> bool:
+        """Decides about each change to a path; `source` is moved there. In a
+        folder of its own, that may come from a library in C."""
+        if self._is_own(path) and self._is_own(source):
             return False
         # Without a loader, only a repetition shows where the loop is.
-        is_in_loop = (self._epochs.is_inside if self._has_loader
-                      else path in self._seen)
+        is_in_step = not self._is_between_epochs() and (
+            self._is_in_loop() or path in self._seen)
         self._seen.add(path)
-        if not is_in_loop:
-            self._give_way()
-        is_left_out = not self._group.leads and (
-            self._files.is_of_another(path) or os.path.exists(path)
-            and not self._membership.has_current_model())
-        if is_left_out and is_in_loop:  # it may be about this worker's share
+        if not is_in_step:
+            self._give_way(source)
+        if self._group.leads:
+            return False
+        if self._is_leads(path) or source and self._is_beside_lead() and (
+                self._is_leads(source) or not os.path.lexists(source)):
+            if is_in_step:  # it may be about this worker's share
+                self._files.warn_of_clash()
+            return True
+        self._own.add(path)
+        return False
+
+    def _on_open(self, event: str, args: tuple[Any, ...]) -> None:
+        """Without a mode it is os.open, which makes locks and temporary files.
+        """
+        def open_sink(call: Callable[..., Any]) -> Any:
+            with self._files.unwatched():
+                return call(opener=lambda *_: sinks.open_sink(path))
+
+        name, mode, flags = args
+        if not (flags & os.O_CREAT and (path := self._find(name))):
+            return
+        if not mode and flags & os.O_EXCL:
+            self._private.add(path)
+        elif mode and (os.path.isfile(path) or not os.path.exists(path)
+                       ) and self._leaves_out(path):
+            python.veto(open_sink)
             self._files.warn_of_clash()
-        return is_left_out
 
-    def _open(self, own: Callable[..., Any], file: Any, mode: str = "r",
-              *args: Any, **options: Any) -> Any:
-        if (set(mode).isdisjoint("wax") or options.get("opener")
-                or not self._leaves_out(file)):
-            return own(file, mode, *args, **options)
-        options["opener"] = lambda *_: open_sink(
-            os.path.realpath(os.fsdecode(file)))
-        with self._files.unwatched():
-            return own(file, mode, *args, **options)
+    def _on_change(self, event: str, args: tuple[Any, ...]) -> None:
+        *moved, path = (self._find(args[name], args[folder])
+                        for name, folder in _CHANGES[event])
+        source = "".join(moved)
+        if event == "os.mkdir" and os.path.isdir(path):
+            if self._is_leads(path):
+                python.veto(lambda _: None)
+        elif self._leaves_out(path, source):
+            self._own.discard(os.path.dirname(path))  # which is not empty
+            python.veto(lambda _: self._discard(source, args[0]) if moved
+                        else None)
+            self._files.warn_of_clash()
+        elif source or event in ("os.remove", "os.rmdir"):
+            self._own.discard(source or path)
+            for top, folders, files in os.walk(source):
+                self._own.update(f"{path}{top[len(source):]}/{name}"
+                                 for name in folders + files)
 
-    def _spares(self, name: str) -> bool:
-        """Comes before the script deletes something. True if that is a file of
-        the lead, or a folder with one. The lead may have saved it behind this
-        line, by a function that writes nothing in this worker."""
-        path = self._find_path(name)
-        if not path or os.path.islink(name) or self._files.has_written(path):
-            return False
-        self._give_way()
-        if self._group.leads or not (self._was_spared(path)
-                                     or self._files.is_of_another(path)):
-            return False
-        self._spared.add(os.path.dirname(path))
-        return True
+    def _discard(self, path: str, name: Any) -> None:
+        """Deletes this worker's copy of what the lead has moved."""
+        if name and (self._is_own(path) or self._files.has_saved(path)):
+            self._own.add(path)
+            with contextlib.suppress(OSError):
+                (shutil.rmtree if os.path.isdir(name) else os.remove)(name)
 
-    def _leaves_in_place(self, name: str) -> bool:
-        """A worker with a folder of its own needs the file's new name. Any
-        other lets the lead go first, because torch.save writes in both."""
-        if not (self._find_path(name)
-                and self._files.claims.is_claimed(".", "lead")):
-            return False
-        self._give_way()
-        return self._spares(name) or not (
-            self._group.leads or self._epochs.is_inside
-            or os.path.lexists(name))
-
-    def _was_spared(self, name: str) -> bool:
-        """The script takes such a folder for deleted, and may make it anew."""
-        return self._find_path(name) in self._spared and os.path.isdir(name)
-
-    def _on_event(self, event: str, args: tuple[Any, ...]) -> None:
-        """A name below the descriptor of a folder comes from shutil.rmtree."""
-        if event in _TEMPORARY:
-            if path := self._find_path(args[0]):
-                self._temporary.add(path)
-        elif args[-1] in (-1, None, args[0]) and (
-                path := self._find_path(args[_CHANGES[event]])):
-            if not (self._files.has_written(path)
-                    or event == "os.mkdir" and path in self._seen):
-                self._give_way()
-            self._seen.add(path)
+    def _on_tree(self, event: str, args: tuple[Any, ...]) -> None:
+        """shutil.rmtree reads the folder before it changes anything."""
+        path = self._find(args[0])
+        if event == "tempfile.mkdtemp":
+            self._private.add(path)
+        elif not self._is_own(path):
+            self._give_way()

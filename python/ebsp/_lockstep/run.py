@@ -91,11 +91,11 @@ class LockstepRun:
         self.evaluation = Evaluation(group, replica, passes, membership, local)
         self._sizes = Sizes(group, replica, passes)
         self._broadcasts = Broadcasts(group, replica, membership)
-        self._following = Following(group, epochs, passes, membership,
-                                    self.files, bool(feed))
-        self._failure = Failure(group, replica, membership, self._following)
         self.ending = Ending(group, replica, epochs, passes, membership,
                              local, self._broadcasts)
+        self._following = Following(group, epochs, passes, membership,
+                                    self.files, self.ending, self.loop)
+        self._failure = Failure(group, replica, membership, self._following)
 
     def begin(self, chosen: Choices | None = None) -> None:
         """A newcomer with a loader enters only when its loop needs it to, so
@@ -274,8 +274,11 @@ class LockstepRun:
 
     def leave(self, error: BaseException | None) -> None:
         """A script may judge its model after an epoch, and exit with a
-        status. That fails the run, but only after the last checkpoint."""
-        if isinstance(error, SystemExit) and self.passes.ahead.is_exhausted:
+        status. That fails the run, but only after the last checkpoint. So
+        does an error after the training that has ended the lead before."""
+        if self.passes.ahead.is_exhausted and (
+                isinstance(error, SystemExit) or self.group.leads
+                and self._following.is_after_training()):
             error = None
         with contextlib.suppress(Lost):
             if error is not None:

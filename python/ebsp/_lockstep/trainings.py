@@ -38,10 +38,3 @@ def end_previous() -> None:
         run.end_training()
         _process.leave_training(run.group.leads)
         names.undo()
-
-
-def await_lead() -> None:
-    """A trainer that has joined by itself returns to its script."""
-    run = _process.current()
-    if isinstance(run, LockstepRun):
-        run.ending.await_lead()

@@ -35,7 +35,7 @@ _HOOKS = {
              "lightning_fabric.loggers.logger": "_auto.trackers",
              "tensorboardX.writer": "_auto.trackers",
              "torch.utils.tensorboard.writer": "_auto.trackers",
-             "wandb": "_auto.trackers",
+             "wandb": "_auto.trackers", "mlflow": "_auto.trackers",
              "torch": "_auto.alone"}}
 _HOOKS["check"] = {**_HOOKS["auto"], "torch": "_auto.check"}
 # The modules that have a global generator, and the function that seeds it.

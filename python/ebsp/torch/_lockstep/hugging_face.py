@@ -46,7 +46,7 @@ class _Methods:
             output = own(*args, **options)
         self._take_lead_result()
         if PACKAGE != "ebsp":
-            trainings.await_lead()
+            self._run.ending.await_lead()
         state = self._trainer.state
         state.best_model_checkpoint = self._find_best_checkpoint()
         state.is_world_process_zero = self._run.group.leads

@@ -355,8 +355,8 @@ class Strategy(_Base):  # type: ignore[misc]
 
     def await_lead(self) -> None:
         """`fit` returns to a script that has no line."""
-        if self._has_ended:
-            trainings.await_lead()
+        if self._run and self._has_ended:
+            self._run.ending.await_lead()
             self._follow_lead()
 
     # ---- steps ----
