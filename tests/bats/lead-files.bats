@@ -45,7 +45,8 @@ print(round(w[0]))'
 }
 
 @test "the files of a script with a line are those of the script alone" {
-    script 'log = open("out/log", "w")' 'log.write(me + me * int(me))' \
+    script 'log = open("out/log", "w"); old = tempfile.TemporaryDirectory(dir="out")' \
+        'log.write(me + me * int(me))' \
         'with open("out/epochs", "a") as f: f.write(me); os.fsync(f)' '
 with tempfile.TemporaryDirectory() as own:
     pathlib.Path(own, "x").write_text(me)
@@ -112,10 +113,11 @@ print("end", me, file=log)'
 }
 
 @test "a replacement runs the lines in which the lead was lost" {
-    script '' '' '' 'if ebsp.evaluates():
-    if os.environ["EBSP_RESTARTS"] == "0": os._exit(1)
-    pathlib.Path("model").write_text(str(round(w[0])))
-pathlib.Path("notes").write_text(me)'
+    script '' '' 'if epoch == 2 and ebsp.evaluates():
+        if os.environ["EBSP_RESTARTS"] == "0": os._exit(1)
+        pathlib.Path("model").write_text(str(round(w[0])))' \
+        'pathlib.Path("notes").write_text(me)'
+    sed -i 's/range(ebsp.epoch(), 3)/range(3)/' train.py
     trains 0
     [ "$(<model)" = 12 ]
 }
@@ -164,6 +166,15 @@ pathlib.Path("notes").write_text(me)'
     script '' '' '' 'sys.exit("not good enough")'
     trains 1
     [ "$(count_starts) $(saved_weight)" = '3 12' ]
+}
+
+# bats test_tags=extra
+@test "only the lead runs the last lines when a finished run is resumed" {
+    script '' '' '' 'os.system("echo sent >>uploads")'
+    sed -i 's/range(ebsp.epoch(), 3)/range(3)/' train.py
+    trains 0
+    expect 0 run --resume run
+    [ "$(xargs <uploads)" = 'sent sent' ]
 }
 
 # bats test_tags=extra

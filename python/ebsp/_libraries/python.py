@@ -45,6 +45,7 @@ def find_instances(base: type) -> list[Any]:
 
 def remove_temporary_files() -> None:
     """Does that part of Python's exit which runs no code of the script."""
+    _listeners.clear()
     for owner, name in ((weakref.finalize, _FINALIZERS),
                         (sys.modules.get("multiprocessing.util"), _CHILDREN)):
         getattr(owner, name, lambda: None)()

@@ -17,14 +17,15 @@ from .._earlier import find_watched_path
 from .._error import PACKAGE, Lost
 from .._libraries import names, python, safetensors
 from .._script import tells_workers_apart
-from . import extent, sinks
 from .ending import Ending
 from .epochs import Epochs
+from .extent import find_loops, is_within, list_frames
 from .files import Files
 from .group import Group
 from .loop import Loop
 from .membership import Membership
 from .passes import Passes
+from .sinks import divert, list_outputs, open_sink, restore
 
 # The events of sys.audit that change files. For each path that they change,
 # it has the places of the name and of the folder's descriptor.
@@ -56,7 +57,7 @@ class Following:
         self._n_answers = -1  # of the client, after the last wait
         self._lead_ends = False
         self._neighbour: int | None = None  # a lead that was in this folder
-        self._outputs = set(sinks.list_outputs())
+        self._outputs = set(list_outputs())
         for _, path in self._outputs:
             files.claims.claim(path)
         files.claims.claim(".", str(group.rank))
@@ -66,14 +67,14 @@ class Following:
         claims."""
         if not self._is_wanted:
             return
-        self._group.call_on_taking_lead(sinks.restore)
+        self._group.call_on_taking_lead(restore)
         self._group.call_on_taking_lead(self._own.clear)
-        for fd, path in self._outputs.intersection(sinks.list_outputs()):
+        for fd, path in self._outputs.intersection(list_outputs()):
             if not self._group.leads and self._files.claims.is_claimed(path):
                 with self._files.unwatched():
-                    sinks.divert(fd, path)
+                    divert(fd, path)
         if self._group.leads:
-            sinks.restore()
+            restore()
         if self._group.size > 1 or not self._group.leads:
             python.allow_vetoes()
             python.watch_events(_CHANGES, self._on_change)
@@ -93,9 +94,9 @@ class Following:
         self._is_beside_lead()
         if self._loop and not self._loop.has_trainer:
             if begins:
-                self._loops, self._left_at = extent.find_loops(), -1
+                self._loops, self._left_at = find_loops(), -1
             if self._loops and not self._epochs.is_inside and self._follows():
-                python.watch_lines(extent.list_frames(), self._before_line)
+                python.watch_lines(list_frames(), self._before_line)
 
     def _before_line(self) -> None:
         """A script that has stored its mini-batches trains behind that loop.
@@ -111,7 +112,7 @@ class Following:
             self._give_way()
 
     def _is_in_loop(self) -> bool:
-        return (extent.is_within(*self._loops[-1]) if self._loops
+        return (is_within(*self._loops[-1]) if self._loops
                 else bool(self._loop))
 
     def is_after_training(self) -> bool:
@@ -141,7 +142,9 @@ class Following:
 
     def _can_wait(self) -> bool:
         """Inside the loop a wait would slow the steps down."""
-        return self._membership.is_live and (
+        membership = self._membership
+        is_finished = bool(membership.state) and membership.has_arrived()
+        return (membership.is_live or is_finished) and (
             self._is_between_epochs() or self._passes.is_between_steps()
             and not (self._group.overlap or self._is_in_loop())
         ) and not _holds_lock()
@@ -217,9 +220,9 @@ class Following:
     def _on_open(self, event: str, args: tuple[Any, ...]) -> None:
         """Without a mode it is os.open, which makes locks and temporary files.
         """
-        def open_sink(call: Callable[..., Any]) -> Any:
+        def drop(call: Callable[..., Any]) -> Any:
             with self._files.unwatched():
-                return call(opener=lambda *_: sinks.open_sink(path))
+                return call(opener=lambda *_: open_sink(path))
 
         name, mode, flags = args
         if not (flags & os.O_CREAT and (path := self._find(name))):
@@ -228,7 +231,7 @@ class Following:
             self._private.add(path)
         elif mode and (os.path.isfile(path) or not os.path.exists(path)
                        ) and self._leaves_out(path):
-            python.veto(open_sink)
+            python.veto(drop)
             self._files.warn_of_clash()
 
     def _on_change(self, event: str, args: tuple[Any, ...]) -> None:
@@ -254,7 +257,7 @@ class Following:
         if name and (self._is_own(path) or self._files.has_saved(path)):
             self._own.add(path)
             with contextlib.suppress(OSError):
-                (shutil.rmtree if os.path.isdir(name) else os.remove)(name)
+                shutil.rmtree(name) if os.path.isdir(name) else os.remove(name)
 
     def _on_tree(self, event: str, args: tuple[Any, ...]) -> None:
         """shutil.rmtree reads the folder before it changes anything."""
