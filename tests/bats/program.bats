@@ -144,7 +144,7 @@ setup() { program_setup; }
     expect 0 run -r whole -n 2 ./client optimizer=2 epochs=4
     expect 0 run -r parts -n 2 ./client optimizer=2 epochs=2
     expect 3 run --resume parts ./client optimizer=2 pad=2
-    stderr_has 'is "pad" (2), but the checkpoint has "pad" (1)'
+    stderr_has 'is "pad" (2), but the checkpoint has "pad" (1); resume with the model'
     expect 0 run --resume parts ./client optimizer=2 epochs=4
     [ "$(json parts/summary.json '[.params_hash, .samples]')" = \
         "$(json whole/summary.json '[.params_hash, .samples]')" ]

@@ -25,7 +25,7 @@ VERDICTS = (COMPARED, WATCHED, "not checked", "different")
 
 # A run may fail if it says one of these things.
 REMEDIES = (
-    r"what came before: start a new run",
+    r"(what came before:|that the run has had, or) start a new run",
     r"join the DataLoader itself",
     r"range\(ebsp\.epoch\(\)",
 )

@@ -147,6 +147,18 @@ warn_of_code(const struct worker_slot *w, const char *owner)
     buf_release(&edited);
 }
 
+static int
+advise_on_resume(struct err *err)
+{
+    struct err cause = *err;
+
+    err_clear(err);
+    return err_set(err, cause.code,
+                   "%s; resume with the model and data that the run has had, "
+                   "or start a new run",
+                   cause.text);
+}
+
 int
 program_compare_model(struct worker_slot *w, const struct jcur *root,
                       struct err *err)
@@ -162,8 +174,8 @@ program_compare_model(struct worker_slot *w, const struct jcur *root,
     else /* a resumed run may have become longer */
         m.epochs = known->epochs;
     w->program.has_same_code = m.code != 0 && m.code == known->code;
-    if (r == 0)
-        r = program_model_compare(&m, known, owner, err);
+    if (r == 0 && program_model_compare(&m, known, owner, err) != 0)
+        r = co->program.dealer.queue ? -1 : advise_on_resume(err);
     /* Samples that have differed from the start may do so on purpose. */
     if (r == 0 && coordinator_is_past_first_training(co) &&
         !w->program.has_other_samples &&
