@@ -4,9 +4,12 @@ EBSP_TEST_STARTUP names before anything else.
 
 A tiny training spends most of its time on things that it does not need.
 The garbage collector walks over all that the imports make, again and again.
-Optimizers and ebsp import PyTorch's compiler, only to tell it to keep out.
+Optimizers and ebsp import PyTorch's compiler, only to tell it to keep out,
+and Lightning and accelerate only to ask whether a model is compiled.
 PyTorch reads its own source to find out where each operator is defined, and
 transformers reads that of all its models to list their names.
+PyTorch also prepares for tracing and exporting, and at the exit it removes
+its operators one by one.  torchmetrics imports the models of some metrics.
 """
 from __future__ import annotations
 
@@ -15,10 +18,45 @@ import functools
 import gc
 import os
 import sys
+from importlib import import_module
 from importlib.machinery import PathFinder
+from types import ModuleType
 from typing import Any, Callable
 
 Function = Callable[..., Any]
+
+# These parts of PyTorch are imported at their first use, or before one of the
+# modules that count on them.
+_DEFERRED = ("export", "_meta_registrations", "_native")
+_DEPENDENT = ("torch._decomp", "torch._dynamo", "torch._prims", "torch._refs")
+
+
+def _load_dependent(execute: Function, module: Any) -> None:
+    if "torch._meta_registrations" in sys.modules:
+        execute(module)
+        return
+    # They import each other, which works only in PyTorch's own order.
+    del sys.modules[module.__name__]
+    for part in _DEFERRED:
+        import_module(f"torch.{part}")
+    import_module(module.__name__)
+
+
+def _load_torch(execute: Function, module: Any) -> None:
+    import ctypes
+    for part in _DEFERRED:
+        sys.modules[f"torch.{part}"] = ModuleType(part)
+    execute(module)
+    for part in _DEFERRED:
+        del sys.modules[f"torch.{part}"]
+        vars(module).pop(part, None)
+    module._lazy_modules |= {*_DEFERRED, "_decomp", "_prims", "_refs"}
+    # torch._prims would do this.
+    module._C._set_generator_metaclass(
+        import_module("torch._custom_class_base").CustomClassBaseMeta)
+    # This runs when Python has ended, before the destructors of C++.
+    libc = ctypes.CDLL(None)
+    libc.on_exit(libc._exit, None)
 
 
 def _until_compiler(plain: Function, original: Function) -> Function:
@@ -64,6 +102,27 @@ def _patch_optimizer(module: Any) -> None:
     module._use_grad_for_differentiable = use_grad
 
 
+class _CompiledModels(type):
+    def __instancecheck__(cls, value: object) -> bool:
+        compiler = sys.modules.get("torch._dynamo.eval_frame")
+        return isinstance(value, getattr(compiler, "OptimizedModule", ()))
+
+
+def _load_without_compiler(execute: Function, module: Any) -> None:
+    stand_in: Any = ModuleType("torch._dynamo")
+    stand_in.OptimizedModule = _CompiledModels("OptimizedModule", (), {})
+    compiler = sys.modules.setdefault("torch._dynamo", stand_in)
+    execute(module)
+    if compiler is stand_in:
+        del sys.modules["torch._dynamo"]
+
+
+def _patch_accelerate(module: Any) -> None:
+    for name in "is_compiled_module", "has_compiled_regions":
+        setattr(module, name,
+                _until_compiler(lambda _: False, getattr(module, name)))
+
+
 def _patch_sources(module: Any) -> None:
     def get_source(stacklevel: int) -> str:
         frame = sys._getframe(stacklevel)
@@ -90,30 +149,50 @@ def _patch_model_names(module: Any) -> None:
     module.create_import_structure_from_path = read_once
 
 
-_PATCHES = {"torch._compile": _patch_compile,
+def _patch_metrics(module: Any) -> None:
+    module._TORCHVISION_AVAILABLE = False
+    module._TRANSFORMERS_GREATER_EQUAL_4_4 = False
+    module._TRANSFORMERS_GREATER_EQUAL_4_10 = False
+
+
+_PATCHES = {"accelerate.utils.other": _patch_accelerate,
+            "torch._compile": _patch_compile,
             "torch._library.utils": _patch_sources,
             "torch.compiler": _patch_compiler,
             "torch.optim.optimizer": _patch_optimizer,
+            "torchmetrics.utilities.imports": _patch_metrics,
             "transformers.utils.import_utils": _patch_model_names}
+
+
+def _load_patched(execute: Function, module: Any) -> None:
+    execute(module)
+    _PATCHES[module.__name__](module)
+
+
+_LOADERS = {"torch": _load_torch,
+            "lightning.fabric.wrappers": _load_without_compiler,
+            "lightning.pytorch.utilities.compile": _load_without_compiler,
+            **dict.fromkeys(_DEPENDENT, _load_dependent),
+            **dict.fromkeys(_PATCHES, _load_patched)}
 
 
 class _Finder:
     def find_spec(self, name: str, path: Any = None,
                   target: Any = None) -> Any:
-        if name not in _PATCHES:
+        if name not in _LOADERS:
             return None
         spec: Any = PathFinder.find_spec(name, path)
-        execute = spec.loader.exec_module
-
-        def execute_and_patch(module: Any) -> None:
-            execute(module)
-            _PATCHES[name](module)
-        spec.loader.exec_module = execute_and_patch
+        if not spec or not str(spec.origin).startswith(sys.prefix):
+            return None  # a test has hidden the library, or imitates it
+        spec.loader.exec_module = functools.partial(_LOADERS[name],
+                                                    spec.loader.exec_module)
         return spec
 
 
 sys.meta_path.insert(0, _Finder())
 # Triton would report the frozen objects as leaks, behind a script's error.
 sys.modules["triton"] = None  # type: ignore[assignment]
-gc.set_threshold(200_000)
+# PyTorch does without the bindings of CUDA.
+sys.modules["cuda"] = None  # type: ignore[assignment]
+gc.set_threshold(2_000_000)
 atexit.register(gc.freeze)
