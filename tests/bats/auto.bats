@@ -7,6 +7,7 @@
 load ebsp
 load jobs
 load virtual
+use_quick_kernels
 
 setup() {
     ebsp_setup

@@ -4,6 +4,7 @@
 # Checkpoints against everything: kill -9 at any time, damage, full disks.
 load ebsp
 load jobs
+use_quick_kernels
 
 # checkpoints RUN: paths, oldest first.
 checkpoints() { find "$1" -maxdepth 1 -name 'checkpoint-*' | sort; }

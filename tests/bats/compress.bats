@@ -6,6 +6,7 @@
 load ebsp
 load jobs
 load virtual
+use_quick_kernels
 
 # everywhere SPEC [ARG...]: shared memory, TCP, replay and virtual time agree.
 everywhere() {

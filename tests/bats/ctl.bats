@@ -4,6 +4,7 @@
 # ebsp ctl: shows the state of a running job, and changes it.
 load ebsp
 load jobs
+use_quick_kernels
 
 teardown() {
     local result=0

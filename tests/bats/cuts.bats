@@ -6,6 +6,7 @@
 load ebsp
 load jobs
 load ../tools/relay
+use_quick_kernels
 
 setup() {
     ebsp_setup

@@ -5,6 +5,7 @@
 # shellcheck disable=SC2016 # variables of jq
 load ebsp
 load jobs
+use_quick_kernels
 
 # noisy_job FILE [JQ-FILTER]: clouds that overlap, so that more training does not
 # help for long.

@@ -21,7 +21,21 @@ export EBSP_SRCDIR EBSP_BUILDDIR EBSP EBSP_SHARED
 # A run fails after a change of a rank's state that slot_state.c does not allow.
 export EBSP_TEST_STRICT=1
 
+# print_helpers: says in which helpers a command has failed.
+print_helpers() {
+    local i
+    ((BASH_SUBSHELL == 0)) || return 0
+    for ((i = 1; i < ${#FUNCNAME[@]}; i++)); do
+        [[ ${FUNCNAME[i]} != @(test|bats)_* ]] || break
+        echo "in ${FUNCNAME[i]}, ${BASH_SOURCE[i]##*/}:${BASH_LINENO[i - 1]}" >&4
+    done
+}
+
 ebsp_setup() {
+    # bats records the stack before each command, which takes far longer than most
+    # commands.  Without the option T it does so only for the lines of the case.
+    set +T
+    trap 'bats_error_trap; trap - DEBUG; print_helpers' ERR
     cd "$BATS_TEST_TMPDIR" || return
     export HOME=$BATS_TEST_TMPDIR LC_ALL=C.UTF-8 TZ=UTC
     unset EBSP_POLICY_PATH SLURM_JOB_ID
@@ -110,9 +124,13 @@ within() {
     until "$@"; do
         ((SECONDS <= end)) || return 1
         # A long wait must not take the processors from what it waits for.
-        sleep "$((tries++ < 20 ? 50 : 150))e-3"
+        if ((tries++ < 20)); then nap 0.05; else nap 0.15; fi
     done
 }
+
+# nap SECONDS: sleeps without a new process, on a pipe to which nobody writes.
+nap() { read -rt "$1" _ <>"$BATS_RUN_TMPDIR/silence" || true; }
+[ -p "$BATS_RUN_TMPDIR/silence" ] || mkfifo "$BATS_RUN_TMPDIR/silence"
 
 # wait_for FILE PATTERN [SECONDS]: until a line of FILE matches.
 wait_for() {
@@ -137,16 +155,27 @@ finish() {
 
 # leftovers: ids of ebsp processes that this test started and did not end.
 leftovers() {
-    local program exe
-    program=$(readlink -f -- "$EBSP") || return 0
-    find /proc/[0-9]*/exe \( -lname "$program" -o \
-        -lname "$program (deleted)" \) 2>/dev/null |
-        while IFS= read -r exe; do
-            ! grep -qsxzF "BATS_TEST_TMPDIR=$BATS_TEST_TMPDIR" \
-                "${exe%exe}environ" || basename "${exe%/exe}"
-        done
+    local process file files=()
+    for process in /proc/[0-9]*; do
+        [[ ! $process/exe -ef $EBSP ]] || files+=("$process/environ")
+    done
+    ((${#files[@]})) || return 0
+    # shellcheck disable=SC2013 # these paths have no spaces
+    for file in $(grep -lsxzF "BATS_TEST_TMPDIR=$BATS_TEST_TMPDIR" "${files[@]}" || true); do
+        echo "${file//[^0-9]/}"
+    done
 }
 no_leftovers() { [ -z "$(leftovers)" ]; }
+
+# --- kernels ---------------------------------------------------------------
+
+# use_quick_kernels: is for files whose tiny networks only keep a run busy.  Such a
+# run spends a third of its time while oneDNN generates kernels for AVX2, and those
+# for SSE4.1 come at once.  It acts in the legs that shorten the start of Python, too.
+# A real sshd does not pass the variable on, so its workers would get other bits.
+use_quick_kernels() {
+    [ -z "${EBSP_TEST_STARTUP:-}" ] || export DNNL_MAX_CPU_ISA=SSE41
+}
 
 # --- sanitizers and Python -------------------------------------------------
 
@@ -190,6 +219,9 @@ use_python() {
         [ -z "$runtime" ] || printf 'export LD_PRELOAD="%s libstdc++.so.6" %s\n' \
             "$runtime" 'ASAN_OPTIONS="$ASAN_OPTIONS:detect_leaks=0"'
         echo "export EBSP_TEST_STARTUP='${EBSP_TEST_STARTUP:-}'" # also over ssh
+        # Large pages spare the import of PyTorch a third of its page faults.
+        [ -z "${EBSP_TEST_STARTUP:-}" ] ||
+            echo 'export GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.top_pad=16777216'
         printf 'exec "%s" "$@"\n' "$real"
     } >"$python"
     chmod +x "$python"
@@ -217,6 +249,12 @@ shared() {
 # is not 0.1.  This filter makes doubles of them, as earlier versions do by themselves.
 as_doubles='if (1.0 | tojson) == "1" then . else walk(if type == "number" then . + 0 else . end) end'
 
+# quick_jq ARG...: runs gojq where it is installed, which starts in a tenth of the
+# time of jq 1.6.  It sorts the keys of objects, and lacks a few functions.
+quick_jq() {
+    if hash gojq 2>/dev/null; then gojq "$@"; else jq "$@"; fi
+}
+
 # json FILE EXPRESSION: prints what jq finds, strings without quotes.
 json() {
     command -v jq >/dev/null || skip "needs: jq"
@@ -225,18 +263,22 @@ json() {
 
 # jq_true ARG...: runs jq, which must print something, and neither false nor null.
 # The option -e of jq passes an empty input, and looks only at the last value.
-jq_true() {
+jq_true() { prints_true jq -c "$@"; }
+prints_true() {
     local values
-    values=$(jq -c "$@") || return
+    values=$("$@") || return
     echo "$values"
-    ! grep -qxE 'false|null|' <<<"$values"
+    [[ ! $'\n'$values$'\n' =~ $'\n'(false|null)?$'\n' ]]
 }
 
 # json_true FILE EXPRESSION: the jq expression holds; else shows the file.
+# Only jq can refute it, so it may use what gojq lacks.
 json_true() {
+    local text
     command -v jq >/dev/null || skip "needs: jq"
-    jq_true "$as_doubles | $2" -- "$1" >/dev/null && return
-    echo "not true in $1: $2"
-    cat -- "$1"
+    text=$(cat -- "$1") || return
+    prints_true gojq -c "$2" <<<"$text" &>/dev/null && return
+    jq_true "$as_doubles | $2" <<<"$text" >/dev/null && return
+    printf '%s\n' "not true in $1: $2" "$text"
     return 1
 }

@@ -90,7 +90,8 @@ numpy.save("x.npy", numpy.random.default_rng(1).integers(0, 256, (100, 28, 28), 
 
 @test "PyTorch computes what ebsp predict says, with every type of layer" {
     export_all
-    requires python3 -c 'import numpy, torch'
+    needs numpy
+    needs torch
     agrees pytorch net
 }
 

@@ -4,6 +4,7 @@
 # Wrong input and broken workers: the exit status and the words.
 load ebsp
 load jobs
+use_quick_kernels
 
 refused() { # JQ-FILTER TEXT...: exit 3, says each TEXT, starts nothing
     blobs_job bad.json "$1"

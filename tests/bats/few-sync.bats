@@ -10,6 +10,7 @@ load jobs
 load virtual
 load few-sync
 load ../tools/rogue
+use_quick_kernels
 
 @test "local: one step in a round is bsp, also with momentum" {
     job

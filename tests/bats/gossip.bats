@@ -5,6 +5,7 @@
 load ebsp
 load jobs
 load virtual
+use_quick_kernels
 
 # It learns slowly, so that the test loss shows every difference.
 job() { blobs_job j.json ".workers = 4 | .optimizer.lr = 0.002 | ${1:-.}"; }

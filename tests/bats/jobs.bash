@@ -5,7 +5,8 @@ load "$EBSP_SRCDIR/tests/bats/hold.bash"
 
 # blobs_job FILE [JQ-FILTER]: three gaussian clusters and a small MLP.
 blobs_job() {
-    cat >"$1.base" <<'EOF'
+    requires command -v jq
+    quick_jq "${2:-.}" >"$1" <<'EOF'
 {
   "name": "blobs",
   "input": [8],
@@ -23,14 +24,11 @@ blobs_job() {
   "policy": "bsp"
 }
 EOF
-    requires command -v jq
-    jq "${2:-.}" "$1.base" >"$1"
-    rm "$1.base"
 }
 
 # hash_of RUN: checksum of the parameters that a run reached.
 hash_of() {
-    jq_true -r .params_hash "$1/summary.json" || fail_later "$1 has no checksum"
+    prints_true quick_jq -r .params_hash "$1/summary.json" || fail_later "$1 has no checksum"
 }
 
 # replays_exactly RUN [ARG...]: one process that repeats the events of the run
@@ -49,7 +47,7 @@ replays() {
 }
 
 # events_true EXPRESSION: holds for the array of all events of run/.
-events_true() { json_true <(jq -s . run/events.jsonl) "$1"; }
+events_true() { json_true <(quick_jq -s . run/events.jsonl) "$1"; }
 
 # events_of KIND EXPRESSION: there are events of this kind, and it holds for their
 # array.
@@ -70,7 +68,7 @@ has_had() { has_events "$3" "$(event_pattern "$@")"; }
 
 # pid_of RANK: prints the id of its newest process that has connected.
 pid_of() {
-    grep "\"event\":\"hello\",\"rank\":$1," run/events.jsonl | tail -n 1 | jq .pid
+    grep "\"event\":\"hello\",\"rank\":$1," run/events.jsonl | tail -n 1 | quick_jq .pid
 }
 
 # disturb ARG...: a run in run/ goes through the faults of the file "schedule", and

@@ -8,6 +8,7 @@ load jobs
 load virtual
 load join
 load ../tools/rogue
+use_quick_kernels
 
 setup() {
     ebsp_setup

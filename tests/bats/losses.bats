@@ -7,6 +7,7 @@ load ebsp
 load jobs
 load program
 load join
+use_quick_kernels
 
 setup() {
     program_setup

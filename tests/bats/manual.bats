@@ -125,16 +125,12 @@ page_options() {
 # bats test_tags=heavy
 @test "podchecker finds nothing" {
     requires command -v podchecker
-    local page
-    for page in $(pages '*.pod'); do
-        run podchecker -warnings -warnings "$page"
-        [ "$status" -eq 0 ]
-        # "kernel" may be a key of several layers.
-        if grep -E 'WARNING|ERROR' <<<"$output" |
-            grep -v 'multiple occurrences .* of link target'; then
-            return 1
-        fi
-    done
+    run -0 podchecker -warnings -warnings "$man"/*.pod
+    # "kernel" may be a key of several layers.
+    if grep -E 'WARNING|ERROR' <<<"$output" |
+        grep -v 'multiple occurrences .* of link target'; then
+        return 1
+    fi
 }
 
 # bats test_tags=heavy

@@ -6,6 +6,7 @@
 load ebsp
 load jobs
 load virtual
+use_quick_kernels
 
 # job OPTIMIZER [JQ-FILTER]: it learns slowly, so that every difference shows.
 job() {

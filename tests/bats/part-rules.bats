@@ -10,6 +10,7 @@ load ebsp
 load jobs
 load virtual
 load few-sync
+use_quick_kernels
 
 @test "fit: one worker is local with a fresh optimizer" {
     job "$images | .workers = 1"

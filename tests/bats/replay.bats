@@ -4,6 +4,7 @@
 # Replays: the policy gets the recorded events and must repeat its actions.
 load ebsp
 load jobs
+use_quick_kernels
 
 # driven ARG...: a replay in which the policy took part and all was the same.
 driven() {

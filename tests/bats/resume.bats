@@ -5,6 +5,7 @@
 # shellcheck disable=SC2016 # variables of jq
 load ebsp
 load jobs
+use_quick_kernels
 
 @test "a resumed bsp run reaches the bits of the uninterrupted one" {
     blobs_job j.json '.checkpoint_every = 1 | .checkpoint_keep = 10 |

@@ -7,6 +7,7 @@
 load ebsp
 load jobs
 load ../tools/rogue
+use_quick_kernels
 
 setup() {
     ebsp_setup

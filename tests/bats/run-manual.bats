@@ -5,6 +5,7 @@
 load ebsp
 load jobs
 load ../tools/stand-in-ssh
+use_quick_kernels
 
 setup() {
     ebsp_setup
@@ -28,7 +29,7 @@ told() {
 @test "the page has the events and keys that the source writes" {
     find "$EBSP_SRCDIR/src" -name '*.c' -exec cat {} + | perl -0777 -ne '
         # A function "..._begin_NAME_event" leaves its event open for the caller.
-        $opens{$1} = $2 while s/^(\w+_begin_\w+_event)\((.*?)^}//ms;
+        s/\n\K(\w+?_begin_\w+_event)\((.*?)^}/$opens{$1} = $2; ""/gems;
         s/\b(\w+_begin_\w+_event)\(/$opens{$1}/g;
         print "release $_\n" for map /\{"(\w+)"/g, /struct field \{.*?fields\[\] =(.*?);/s;
         print "push $_\n" for map /\{"(\w+)"/g, /event_share_flags\[\] =(.*?);/s;

@@ -6,6 +6,7 @@
 # shellcheck disable=SC2016 # jq has variables of its own
 load ebsp
 load jobs
+use_quick_kernels
 
 job() { blobs_job j.json ".workers = 4 | .epochs = 2 | .shared.samples = 50 | ${1:-.}"; }
 linear='.layers = [{type: "dense", units: 3, bias: false}, {type: "mse"}] | .optimizer = {lr: 0.01}'

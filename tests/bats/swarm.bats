@@ -8,6 +8,7 @@ load ebsp
 load jobs
 load virtual
 load ../tools/rogue
+use_quick_kernels
 
 # j.json has three stages and rounds of four mini-batches; whole.json is the job
 # for bsp that must give the same.

@@ -11,7 +11,7 @@ virtual() {
 
 # near A B: equal but for the rounding of 100 float32 updates.
 near() {
-    jq -en --argjson a "$1" --argjson b "$2" '$a, $b, ($a / $b - 1 | fabs) < 2e-5'
+    quick_jq -en --argjson a "$1" --argjson b "$2" '$a, $b, ($a / $b - 1 | fabs) < 2e-5'
 }
 
 # close SPEC SPEC [ARG...]: their test losses are near.

@@ -5,6 +5,7 @@
 # shellcheck disable=SC2154 # setup sets $python and $programs
 load ebsp
 load python
+use_quick_kernels
 
 # The rate is so small that no run converges, which would hide a wrong one.
 write_job() {

@@ -2,6 +2,9 @@
 # shellcheck shell=bash
 # Starts fileserver.py for a test.
 
+# The first python3 of PATH may be a script of pyenv, which is slow to start.
+[ ! -x /usr/bin/python3 ] || hash -p /usr/bin/python3 python3
+
 # serve [CERTIFICATE]: starts a server of this folder; sets port, and url, the
 # address in front of the ways to serve.
 # shellcheck disable=SC2034 # they are the caller's
