@@ -8,11 +8,13 @@ causes and remedies also serve for passes that are only watched.
 """
 from __future__ import annotations
 
+import contextlib
 import enum
 import math
 from typing import Any, Callable, Dict, NamedTuple, Sequence
 
-from . import _advice
+from . import _advice, _nested
+from ._lockstep.feeds import find_rows, is_rows
 
 # Arrays or tensors by their parameter's name, or linear projections of these.
 Gradient = Dict[str, Any]
@@ -144,6 +146,26 @@ class Result(NamedTuple):
     cause: Cause | None  # None if rounding explains the difference
     difference: float  # relative to the norm of the gradient
     name: str  # of the parameter that differs most
+
+
+def _measure(row: Any) -> int:
+    """Counts the values that differ from the last one, unlike padding."""
+    parts = _nested.find(row, lambda x: is_rows(x) or isinstance(x, str))
+    return sum(sum(a != b for a, b in zip(x, x[1:])) if isinstance(x, Sequence)
+               else int((x[1:] != x[:-1]).sum()) for x in parts)
+
+
+def measure_pairs(batch: Any, size: int) -> list[int]:
+    """For each two neighbouring rows, how much shorter both are than the
+    longest one. Code that depends on the longest row shows only on a part that
+    lacks such a row, and a large part seldom does."""
+    lengths = [0] * size
+    for x in find_rows(batch):
+        with contextlib.suppress(Exception):  # such as a sparse tensor
+            if len(x) == size:
+                lengths = [n + _measure(row) for n, row in zip(lengths, x)]
+    longest = max(lengths, default=0)
+    return [longest - max(x) for x in zip(lengths, lengths[1:])] or [0]
 
 
 def _dot(a: Gradient, b: Gradient) -> float:

@@ -29,6 +29,7 @@ finds() {
     finds 3 mean_loss proof_arrays.py clean sum
     finds 3 coupled_samples proof_arrays.py coupled
     stdout_has '-p bsp'
+    finds 3 coupled_samples proof_arrays.py trims
     finds 3 carried_state proof_arrays.py state
     finds 3 own_samples proof_arrays.py own
     stdout_has ebsp.share

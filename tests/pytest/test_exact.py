@@ -14,11 +14,12 @@ F, nn = torch.nn.functional, torch.nn
 
 from torch.utils.checkpoint import checkpoint  # noqa: E402
 
-from ebsp._comparison import Cause  # noqa: E402
+from ebsp._comparison import Cause, measure_pairs  # noqa: E402
 from ebsp._libraries import losses  # noqa: E402
 from ebsp._lockstep.collectives import Collectives  # noqa: E402
 from ebsp.torch._conditions import project  # noqa: E402
 from ebsp.torch._generators import TorchGenerators  # noqa: E402
+from ebsp.torch._lockstep.checks import choose_parts  # noqa: E402
 from ebsp.torch._lockstep.divisors import Divisors  # noqa: E402
 from ebsp.torch._lockstep.exact import (  # noqa: E402
     CutTest, Outcome, Samples, Task)
@@ -94,6 +95,17 @@ def logs(scores, y, gather):
     (mock.Mock(side_effect=MemoryError), Outcome(Cause.MEMORY))])
 def test_only_a_loss_that_ebsp_cannot_make_right_fails(loss, outcome):
     assert find_outcome(loss) == outcome
+
+
+@pytest.mark.parametrize("short", range(8, 31))
+def test_one_part_lacks_the_longest_row(short):
+    x = torch.arange(1, 7).repeat(32, 1)
+    x[short:short + 2, 4:] = 0
+    first, second = choose_parts(range(8, 32), 20, 32, False,
+                                 measure_pairs({"ids": x[8:]}, 24))
+    assert range(short, short + 2) in (first, second)
+    assert 8 <= first.start and first.stop == second.start < second.stop <= 32
+    assert 4 <= len(first) + len(second) <= 20
 
 
 def test_the_last_parameters_may_be_unused():

@@ -10,7 +10,13 @@ habit, reduction = sys.argv[1], sys.argv[-1] if sys.argv[2:] else "mean"
 random = np.random.RandomState(1)
 inputs, targets = random.randn(64, 4), random.randn(64)
 w, hidden = np.ones(4), 0
-if habit == "own":
+if habit == "trims":  # only one mini-batch ends with padded rows
+    inputs[46:48, 2:] = 0
+    batches = ebsp.join({"w": w}, list(inputs.reshape(4, 16, 4)))
+    for x in batches:
+        w -= x.mean(0) / (x != 0).sum(1).max()
+        ebsp.step()
+elif habit == "own":
     ebsp.join({"w": w})
     batches = [random.randint(64, size=16) for _ in range(20)]
 else:

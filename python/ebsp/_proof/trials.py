@@ -12,7 +12,7 @@ from collections import defaultdict
 from typing import Any, Callable, ContextManager, Iterable, Iterator, NoReturn
 
 from .._comparison import (Gradient, Kind, Measured, Precision, Result,
-                           Trial, compare, compare_repeat)
+                           Trial, compare, compare_repeat, measure_pairs)
 from .._generators import Generators, are_equal
 from .._lockstep.cuts import Cut
 from .._lockstep.feeds import count_rows, take_rows
@@ -22,14 +22,16 @@ from .finding import UNSHARED, WHOLE, Finding, conclude, explain, give_up
 _BATCHES = 2  # that are compared
 _MOST_BATCHES = 16  # a gradient scaler needs some to find its scale
 _MOST_AHEAD = 8  # a loop that takes more before a backward pass does not train
+_CANDIDATES = 16  # mini-batches, of which one with a short end is compared
 _VERDICTS = "ok", "warning", "error"
 
 
-def _cut(kind: int, size: int) -> Cut:
-    """The shares are three quarters and one quarter."""
+def _cut(trial: int, size: int) -> Cut:
+    """The second share has a quarter of the rows, or in turn only two."""
+    batch, kind = divmod(trial, len(Kind))
     if kind >= Kind.FIRST and size < 2:
         give_up("a mini-batch has only one sample")
-    border = size * 3 // 4
+    border = max(size * 3 // 4, batch % 2 * (size - 2))
     own = {Kind.FIRST: range(border),
            Kind.SECOND: range(border, size)}.get(Kind(kind), range(size))
     return Cut(0, (), size, {}, own, len(own))
@@ -70,16 +72,15 @@ class Trials:
         return self._ahead.count_taken() - 1
 
     def _begin_trial(self) -> int:
-        """Returns its kind."""
+        """Returns its number."""
         self._ahead.deliver(self._given + 1)
         self._is_used = False
         if self._computed is None:
             self._judge_before(self._locate())
-        kind = self._given % len(Kind)
-        if kind == Kind.WHOLE:
+        if self._given % len(Kind) == Kind.WHOLE:
             self._seeds = self._generators.save()
         self._generators.load(self._seeds)
-        return kind
+        return self._given
 
     def repeat(self, batches: Iterable[Any],
                collate: Callable[[Any], Any] = lambda x: x) -> Iterator[Any]:
@@ -113,9 +114,12 @@ class Trials:
 
     def _take_batch(self, source: Iterator[Any]) -> None:
         """The last one is used again in place of a short one, or of none."""
-        for batch in itertools.islice(source, 1):
-            if self._batch is None or count_rows(batch) > 1:
-                self._batch = batch
+        is_pair, most = (self._given + 1) // len(Kind) % 2, -1
+        for batch in itertools.islice(source, _CANDIDATES if is_pair else 1):
+            size = count_rows(batch)
+            lack = measure_pairs(batch, size)[-1]
+            if self._batch is None or size > 1 and lack > most:
+                self._batch, most = batch, lack
 
     def _locate(self) -> int:
         """The trial that the script has in hand, or -1."""
@@ -141,7 +145,7 @@ class Trials:
             self._begin_trial()
         rows, trial = self._recall(rows), self._locate()
         is_count = isinstance(rows, int)
-        cut = _cut(trial % len(Kind), rows if is_count else len(rows))
+        cut = _cut(trial, rows if is_count else len(rows))
         if is_count:
             return cut.count
         self._sizes.setdefault(trial, cut.count)
@@ -159,7 +163,7 @@ class Trials:
         size = self._sizes.get(trial - kind)
         if self._is_loading or not size:
             return Trial(Kind.AGAIN - len(Kind), range(0), 0)
-        return Trial(trial, _cut(kind, size).own, size)
+        return Trial(trial, _cut(trial, size).own, size)
 
     # ---- taking gradients ----
 

@@ -8,7 +8,7 @@ from functools import partial
 from typing import Any
 
 from ... import _abi, _advice
-from ..._comparison import CERTAIN, REMEDIES, Cause
+from ..._comparison import CERTAIN, REMEDIES, Cause, measure_pairs
 from ..._lockstep.window import Window
 from .._survey import list_shapes
 from . import TorchRun, exact
@@ -23,11 +23,18 @@ _LEAST_SAMPLES = 4  # two for each part
 STOPPING = *CERTAIN, Cause.CARRIED_STATE, Cause.NOISE, Cause.FAILED
 
 
-def choose_parts(own: range, n: int, n_rows: int,
-                 is_shifted: bool) -> tuple[range, range]:
+def choose_parts(own: range, n: int, n_rows: int, is_shifted: bool,
+                 lacks: list[int]) -> tuple[range, range]:
     """Divides `n` of the rows of a mini-batch, near the share `own`. Shifted
     ones reach into the next share. A script may fail on a single sample, so a
-    part has only one if the share has, or if there are too few."""
+    part has only one if the share has, or if there are too few. If the share
+    has two short rows, these are a part; see measure_pairs for `lacks`."""
+    if any(lacks) and not is_shifted:
+        i = lacks.index(max(lacks))
+        before, pair, after = own[:i], own[i:i + 2], own[i + 2:]
+        if min(n - 2, max(len(before), len(after))) >= 2:
+            return ((before[2 - n:], pair) if len(before) > len(after)
+                    else (pair, after[:n - 2]))
     start = min(own.start + is_shifted * n // 2, n_rows - n)
     n_second = max(n // 4, 1 + (len(own) > 1 and n >= _LEAST_SAMPLES))
     rows = range(start, start + n)
@@ -111,7 +118,8 @@ class Checks:
         outcome = Outcome(Cause.MEMORY)
         while outcome.cause is Cause.MEMORY and n > 1:
             outcome = self._compare_parts(window, own, choose_parts(
-                cut.own, n, cut.n_rows, self._n_made % 2 == 0))
+                cut.own, n, cut.n_rows, self._n_made % 2 == 0,
+                measure_pairs(own.batch, len(cut.own))))
             n = (n + 1) // 2
         if outcome.has_passed:
             self._group.count_compared()
@@ -126,7 +134,7 @@ class Checks:
             slicer.load_together, slicer.load_apart, slicer.load_part))
 
         def test(load: exact.Load) -> Outcome:
-            whole = load if self._fails_on_slices else together
+            whole: Any = load if self._fails_on_slices else together
             outcome = exact.CutTest(
                 own, exact.Samples(*parts, whole, load),
                 run.generators, run.collectives, run.divisors).run()
