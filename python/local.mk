@@ -45,7 +45,6 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_error.py \
 	python/ebsp/_exit.py \
 	python/ebsp/_generators.py \
-	python/ebsp/_glance.py \
 	python/ebsp/_grouped.py \
 	python/ebsp/_keep.py \
 	python/ebsp/_libraries/__init__.py \
@@ -107,10 +106,12 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_lockstep/stored.py \
 	python/ebsp/_lockstep/totals.py \
 	python/ebsp/_lockstep/trainings.py \
+	python/ebsp/_lockstep/variables.py \
 	python/ebsp/_lockstep/way.py \
 	python/ebsp/_lockstep/window.py \
 	python/ebsp/_lockstep/windows.py \
 	python/ebsp/_nested.py \
+	python/ebsp/_objects.py \
 	python/ebsp/_policy.py \
 	python/ebsp/_process.py \
 	python/ebsp/_proof/__init__.py \
@@ -153,7 +154,6 @@ nobase_dist_hook_DATA = \
 	python/ebsp/torch/_lockstep/gate.py \
 	python/ebsp/torch/_lockstep/gathers.py \
 	python/ebsp/torch/_lockstep/per_share.py \
-	python/ebsp/torch/_lockstep/carried.py \
 	python/ebsp/torch/_lockstep/changes.py \
 	python/ebsp/torch/_lockstep/checks.py \
 	python/ebsp/torch/_lockstep/choices.py \

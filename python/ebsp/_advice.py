@@ -91,6 +91,12 @@ def complete_advice(text: str) -> str | None:
     return None
 
 
+def keep() -> str:
+    return ("put it into a callback, and under Lightning into its state_dict"
+            if _tool.parts else "name it in `ebsp.join(..., keep=[...])`, a "
+            "number inside a dictionary")
+
+
 def leave_to_lead() -> str:
     return f"put this line under `if {_tool.guard}:`"
 

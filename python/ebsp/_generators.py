@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import random
 import sys
-from typing import Any, Dict, Iterator
+from typing import Any, Dict, Iterator, Sequence
 
 from ._digest import derive_seed, digest
 
@@ -26,6 +26,8 @@ def are_equal(a: Any, b: Any) -> bool:
 
 class Generators:
     """Those of Python and NumPy. ebsp.torch adds its own."""
+
+    objects: Sequence[Any] = ()  # those that a script may hold
 
     def save(self) -> dict[str, Any]:
         states: dict[str, Any] = {"random": random.getstate()}

@@ -9,9 +9,10 @@ import linecache
 import os
 import re
 import sys
+import sysconfig
 from pathlib import Path
-from types import FrameType, FunctionType, ModuleType
-from typing import Any, Iterator, Mapping
+from types import FrameType, ModuleType
+from typing import Iterator
 
 from ._digest import digest
 from ._error import PACKAGE
@@ -27,17 +28,16 @@ _RANK = re.compile(rb'ebsp[\w.]*(\.| import .*)\brank\b|'
                    rb'EBSP_RANK(?!", "0"\) == "0")')
 
 
-def list_variables(function: object,
-                   *spaces: Mapping[str, Any]) -> Iterator[Any]:
-    """The values that a function of Python names in these name spaces, among
-    its globals, or in the functions around it."""
-    if isinstance(function, FunctionType):
-        yield from (space[name] for name in function.__code__.co_names
-                    for space in (*spaces, function.__globals__)
-                    if name in space)
-        for cell in function.__closure__ or ():
-            with contextlib.suppress(ValueError):  # it may be empty
-                yield cell.cell_contents
+@functools.lru_cache(maxsize=None)
+def is_of_script(module: str) -> bool:
+    """Whether the module belongs neither to Python nor to a library."""
+    if module == "__main__":
+        return True
+    path = str(getattr(sys.modules.get(module), "__dict__", {}).get("__file__")
+               or "")
+    return (bool(path) and module.partition(".")[0] not in LIBRARIES
+            and "-packages/" not in path
+            and not path.startswith(sysconfig.get_path("stdlib")))
 
 
 def get_module(frame: FrameType) -> str:

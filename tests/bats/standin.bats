@@ -55,6 +55,14 @@ have_equal_models() { cmp <(tail -n 1 model-0) <(tail -n 1 model-1); }
 }
 
 # bats test_tags=heavy,live,extra
+@test "the test of the cut fits into the memory of a compiled model" {
+    need_standin
+    passes 2 'comparisons.py compiled_memory' -p balance
+    stdout_has 'result: as the script alone'
+    json_true run/summary.json '.verdict.steps | .cut == 2 and .compared > 0'
+}
+
+# bats test_tags=heavy,live,extra
 @test "bsp: devices that can and cannot pin memory equal one process" {
     need_standin
     STANDIN_PIN=all,none passes 2 'standin_train.py --dealt' -p bsp

@@ -45,8 +45,8 @@ EOF
         -p balance -- "$python" train.py
     expect 0 report --text run
     stdout_has 'result: not checked'
-    judges same 'result: as the script alone' \
-        -p balance -- "$python" train.py windows
+    expect 0 run -n 1 -p balance -- "$python" train.py windows
+    stdout_has 'result: as the script alone'
 }
 
 @test "local steps and compression are named" {
@@ -71,8 +71,9 @@ EOF
     judges different 'local steps' -p balance:steps=2 "${program[@]}"
     expect 0 run --resume run -p balance "${program[@]}" again
     stdout_has 'different from the script alone, because the workers take local'
-    judges same 'as the script alone' -p balance "${program[@]}"
-    expect 0 run --resume run "${program[@]}" again
+    expect 0 run -r whole -n 1 -p balance "${program[@]}"
+    stdout_has 'result: as the script alone'
+    expect 0 run --resume whole "${program[@]}" again
     # The new script has not seen the first epoch.
     stdout_has 'result: no difference found'
 }

@@ -18,6 +18,7 @@ all_applied() {
 
 @test "NumPy: windows give the model of the script alone, with one call each" {
     passes 2 "windows_arrays.py 5" -p "$restless"
+    stdout_has "result: not checked, because a run cannot see how a loop of NumPy adds"
     each_sample 4
     all_applied 200
     jq_true -s 'map(select(.event == "push")) | length == 2 * 4 * 4 and

@@ -5,10 +5,10 @@ from unittest.mock import Mock
 
 import numpy as np
 import pytest
+from ebsp._objects import glance
 from fakes import send
 
 from ebsp._generators import Generators
-from ebsp._glance import glance
 from ebsp._lockstep.datasets import Datasets
 from ebsp._lockstep.draws import Draws
 from ebsp._lockstep.epochs import Epochs, Progress

@@ -16,10 +16,10 @@ from ebsp._lockstep.notes import Notes
 
 torch = pytest.importorskip("torch")
 
-from ebsp.torch._lockstep.carried import Carried  # noqa: E402
 from ebsp.torch._lockstep.tensors import Tensors  # noqa: E402
 from ebsp.torch._lockstep.untrained import Untrained  # noqa: E402
-from ebsp.torch._lockstep.verdict import Verdict  # noqa: E402
+from ebsp.torch._lockstep.verdict import (  # noqa: E402
+    Verdict, describe_carried)
 
 DIFFERENT = [_abi.REPORT_DIFFERENT, _abi.REPORT_WARNING]
 LOSSES = []
@@ -145,19 +145,22 @@ class Model(torch.nn.Module):
                          [None, "attribute", "buffer", "global", "object"])
 def test_what_a_step_leaves_in_the_script_is_noticed(habit):
     model = Model()
-    carried = Carried(model.modules(), has_loop=False)
+    before = describe_carried(model.modules(), has_loop=False)
     model(torch.ones(2, 1, 1), habit).backward()
     with torch.no_grad():
         for x in model.parameters():
             x -= x.grad
-    assert carried.has_changed() == bool(habit)
+    assert (describe_carried(model.modules(), False) != before) == bool(habit)
 
 
 def test_a_look_at_the_loop_finds_its_total_and_keeps_no_batch():
+    def look():
+        return str(describe_carried([], has_loop=True))
+
     total, batch = 0, torch.ones(2)
-    carried, last = Carried([], has_loop=True), weakref.ref(batch)
+    before, last = look(), weakref.ref(batch)
     batch = torch.ones(2)
     assert last() is None
-    assert not carried.has_changed()
+    assert look() == before
     total += len(batch)
-    assert carried.has_changed()
+    assert look() != before

@@ -108,6 +108,27 @@ def memory() -> None:
     assert peaks[-1] <= 1.1 * peaks[0], peaks
 
 
+class Waves(nn.Linear):
+    """The compiler computes its activations again, and saves hardly any."""
+
+    def forward(self, x: Tensor) -> Any:
+        x = super().forward(x)
+        for _ in range(4):
+            x = x.sin().cos().sin().cos().sin().cos() @ self.weight
+        return {"loss": x.square().mean()}
+
+
+def compiled_memory() -> None:
+    import standin
+
+    gc.collect()
+    model = Waves(16, 16)
+    model.compile(backend="aot_eager")
+    train(model, [{"x": x} for x in torch.randn(16, 256, 16)])
+    peaks.append(standin.state.peak)
+    assert peaks[-1] <= 1.1 * peaks[0], peaks
+
+
 def run_case() -> Any:
     torch.manual_seed(0)
     return globals()[sys.argv[1]]()

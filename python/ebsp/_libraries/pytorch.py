@@ -445,6 +445,21 @@ def without_compiler() -> Any:
             else contextlib.nullcontext())
 
 
+def offloading_compiled() -> Any:
+    """The compiler saves fewer activations than the code as it is written. So
+    in this context such code keeps them in main memory."""
+    def pack(x: Tensor) -> tuple[Tensor, torch.device]:
+        is_weight = isinstance(x._base if is_view(x) else x, nn.Parameter)
+        moves = x.is_cuda and not is_weight and would_be_compiled()
+        return x.detach().to("cpu" if moves else x.device), x.device
+
+    frames = sys.modules.get("torch._dynamo.eval_frame")
+    if torch.cuda.is_initialized() and getattr(frames, "cached_backends", ()):
+        return torch.autograd.graph.saved_tensors_hooks(
+            pack, lambda saved: saved[0].to(saved[1]))
+    return contextlib.nullcontext()
+
+
 def would_be_compiled() -> bool:
     """Whether the caller is inside a function that torch.compile has made."""
     return any(frame.f_globals.get("__name__") == "torch._dynamo.eval_frame"

@@ -82,6 +82,12 @@ class _Replica:
                 return name
         return None
 
+    def list_layers(self) -> list[object]:
+        return []
+
+    def list_kept(self) -> list[object]:
+        return [*self.keep, *self._model.values()]
+
     def describe_constants(self) -> Any:
         return None
 
@@ -197,7 +203,10 @@ class ArrayRun(LockstepRun):
                 if is_there}
 
     def _judge(self) -> None:
-        if self.is_whole():
+        if self.passes.is_in_window and self.group.size > 1:
+            self.group.judge(_abi.REPORT_UNCHECKED, "a run cannot see how a "
+                             "loop of NumPy adds up a window")
+        elif self.is_whole():
             self.group.judge(_abi.REPORT_SAME)
         else:
             self.group.judge(

@@ -105,6 +105,7 @@ class Loop:
         self._local.begin_iteration()
         self.end_iteration(is_late=True)
         has_work = self._prepare()
+        self._membership.variables.begin_epoch(epochs.epoch())
         epochs.begin()
         self._draws.begin()
         if not has_work:

@@ -19,6 +19,7 @@ from .group import Group, Result
 from .notes import read_progress
 from .passes import Passes
 from .replica import Replica, give, give_values_to_all
+from .variables import Variables
 
 _MOST_ASTRAY = 3  # times that a newcomer falls out of step before it gives up
 
@@ -35,6 +36,7 @@ class Membership:
         self._drift = Drift(group, replica)
         self.draws = Draws(group, replica.generators, epochs, feed)
         self.datasets = Datasets(group, epochs)
+        self.variables = Variables(group, replica)
         self.state: dict[str, Any] | None = None  # to be taken when it is live
         self._values = ctypes.create_string_buffer(0)  # and these with it
         self.has_gone_live = False  # since it last got a state
@@ -110,6 +112,7 @@ class Membership:
             self._compare_settings(state)
             self._replica.read_values(ctypes.addressof(self._values))
             self._replica.load(state["replica"], self._epochs.n_skipped == 0)
+            self.variables.compare(state, self._passes.n_begun > 0)
         self._values = ctypes.create_string_buffer(0)
         # A script that extends a run has drawn its data since the final state.
         if state and not (state["final"] and self._epochs.run.data_vary):
@@ -302,5 +305,6 @@ class Membership:
                 "feed": self._feed.save(position) if self._feed else None,
                 "generators": replica.generators.save(),
                 "draws": self.draws.save(), "datasets": self.datasets.save(),
+                "variables": self.variables.save(),
                 "unstepped": passes.n_unstepped, "final": False,
                 "replica": replica.save(passes.n_unstepped > 0)}

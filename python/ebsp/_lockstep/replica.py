@@ -40,6 +40,12 @@ class Replica(Protocol):
     def find_difference(self, address: int, tolerance: float) -> str | None:
         """Names a tensor that differs from the vector by more."""
 
+    def list_layers(self) -> list[object]:
+        """Those whose classes the script has written."""
+
+    def list_kept(self) -> list[object]:
+        """The objects that the values and the state cover."""
+
     def describe_constants(self) -> Any: ...
 
     def compare_constants(self, descriptions: list[Any]) -> None:

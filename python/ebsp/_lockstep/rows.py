@@ -7,6 +7,7 @@ from typing import Any
 
 from .. import _abi
 from .cuts import make_key
+from .datasets import SharedData
 from .group import Group
 from .local import LocalSteps
 from .membership import Membership
@@ -30,6 +31,7 @@ class Rows:
         self._generators: dict[str, Any] | None = None  # follow these
         self._shares_once = False  # for each pass
         self._n_late = 0
+        self._data = SharedData(group, replica)
 
     def position(self) -> int:
         return self._passes.ahead.count_taken()
@@ -38,11 +40,15 @@ class Rows:
 
     def share(self, rows: Any) -> Any:
         size, membership = _count(rows), self._membership
+        membership.variables.begin()
         if self._group.is_over:
             self._go_on_late()
         if not self._redelivered and membership.is_live:
             if not isinstance(rows, int):
                 rows = _take_from_lead(self._group, rows)
+            if self._data.is_due(0 if type(rows) is int else self.position()):
+                self._data.compare(
+                    [rows] if type(rows) is int else _list_numbers(rows))
         if not self._redelivered and membership.is_live:
             part = self._cut_rows(rows)
             if self._passes.is_between_steps():

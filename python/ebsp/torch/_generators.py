@@ -18,16 +18,16 @@ class TorchGenerators(Generators):
 
     def __init__(self, of_loader: Sequence[torch.Generator] = (),
                  device: torch.device = torch.device("cpu")) -> None:
-        self._generators = [torch.default_generator, *of_loader,
-                            *_memory.find_generators(device)]
+        self.objects = [torch.default_generator, *of_loader,
+                        *_memory.find_generators(device)]
 
     def save(self) -> dict[str, Any]:
         return {**super().save(), "torch": [
-            (x.device.type, x.get_state()) for x in self._generators]}
+            (x.device.type, x.get_state()) for x in self.objects]}
 
     def load(self, states: dict[str, Any]) -> None:
         super().load(states)
-        for x, (device, state) in zip(self._generators, states["torch"]):
+        for x, (device, state) in zip(self.objects, states["torch"]):
             if x.device.type == device and len(state) == len(x.get_state()):
                 x.set_state(state)
 
@@ -39,7 +39,7 @@ class TorchGenerators(Generators):
         """Unlike `seed` this takes in those of the loader, and leaves the
         other devices alone."""
         super().seed(seed)
-        for generator in self._generators:
+        for generator in self.objects:
             generator.manual_seed(seed)
 
     @contextlib.contextmanager

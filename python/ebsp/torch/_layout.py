@@ -10,7 +10,7 @@ import copy
 import enum
 from numbers import Number
 from types import ModuleType
-from typing import Any, Callable, Iterator, NamedTuple, Tuple
+from typing import Any, Callable, Iterator, NamedTuple
 
 import torch
 from torch import Tensor
@@ -18,14 +18,9 @@ from torch import Tensor
 from .._lockstep.collation import Misfit
 from .._lockstep.feeds import is_rows
 from .._nested import rebuild
-
-Path = Tuple[Any, ...]  # the keys that lead to a value
+from .._objects import Path, is_array
 
 _LISTS = list, tuple
-
-
-def is_array(x: Any) -> bool:
-    return hasattr(x, "dtype") and hasattr(x, "shape")
 
 
 def get_shape(x: Any) -> tuple[int, ...]:

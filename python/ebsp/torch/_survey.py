@@ -10,20 +10,16 @@ from __future__ import annotations
 import contextlib
 import copy
 import functools
-import itertools
 import math
-import pickle
-import random
 from collections import Counter, UserDict
-from types import FunctionType, MethodType, ModuleType
 from typing import Any, Callable, Iterator, List, Sequence
 
 import torch
 
+from .. import _objects
 from .._generators import are_equal
 from .._lockstep.collation import Collation, Misfit
 from .._lockstep.feeds import is_rows
-from .._script import list_variables
 from ._generators import TorchGenerators
 from ._layout import (Layout, as_numbers, get_shape, is_same, list_items,
                       map_items, select, walk)
@@ -33,45 +29,23 @@ Function = Callable[[List[Any]], Any]
 
 PROBES = 16  # samples
 _MOST_LENGTHS = 8  # of one sample, which are halved in turn
-_DEPTH, _MOST_OBJECTS = 5, 256  # at each depth, in the state of a collator
+_DEPTH, _MOST_ITEMS = 6, 256  # in the state of a collator
 
 STACKED = Collation(Layout().slice, is_equal=True)  # that of default_collate
 
 
 # ---- the state of a collator ----
 
-def _list_reached(x: Any) -> Iterator[Any]:
-    if isinstance(x, FunctionType):
-        yield from list_variables(x)
-    elif isinstance(x, MethodType):
-        yield from (x.__func__, x.__self__)
-    elif isinstance(x, functools.partial):
-        yield from (x.func, *x.args, *x.keywords.values())
-    elif isinstance(x, (dict, list, tuple)):
-        if len(x) <= _MOST_OBJECTS:  # and so holds no data
-            yield from list_items(x).values()
-    elif not isinstance(x, (type, ModuleType)):
-        yield vars(type(x)).get("__call__")
-        yield from list(getattr(x, "__dict__", {}).values())
-
-
 def describe_state(collator: Any) -> list[Any]:
     """The numbers and the generators that its code reaches."""
-    found: list[Any] = []
-    objects = [collator]
-    for _ in range(_DEPTH):
-        objects = list(itertools.islice(
-            (y for x in objects for y in _list_reached(x) if y is not None),
-            _MOST_OBJECTS))
-        for x in objects:
-            if isinstance(x, (int, float)):
-                found.append(x)
-            elif isinstance(x, torch.Generator):
-                found.append(x.get_state().tolist())
-            elif type(x) is random.Random or type(x).__module__.startswith(
-                    "numpy.random"):
-                found.append(pickle.dumps(x))
-    return found
+    def enter(x: Any) -> dict[Any, Any]:
+        is_data = isinstance(x, (dict, list, tuple)) and len(x) > _MOST_ITEMS
+        return {} if is_data else _objects.list_parts(x, "__call__")
+
+    return [_objects.mark(x) for path, x
+            in _objects.walk({0: collator}, enter, _DEPTH * _MOST_ITEMS)
+            if len(path) <= _DEPTH
+            and (isinstance(x, (int, float)) or _objects.is_generator(x))]
 
 
 class Surveyor:

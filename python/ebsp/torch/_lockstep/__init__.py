@@ -25,7 +25,6 @@
     derived.py     the script's other loaders
     saving.py      torch.save in all workers
     verdict.py     says whether the run trains what the script trains alone
-    carried.py     finds what the steps leave in the script's objects
     graph.py       finds in a backward pass what a cut changes
     coupling.py    follows a term of the loss back to its samples
     nodes.py       the nodes of that pass, for both

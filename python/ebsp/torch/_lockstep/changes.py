@@ -7,8 +7,9 @@ A change is a path of attributes and keys, and the new value at its end.
 from __future__ import annotations
 
 import numbers
+import sys
 from collections import OrderedDict, defaultdict, deque
-from typing import Any, Collection, Iterator, Sequence, Tuple
+from typing import Any, Collection, Sequence
 
 import torch
 from torch import Tensor, nn
@@ -17,8 +18,7 @@ from torch.utils.data import Dataset
 from ... import _nested
 from ..._digest import digest
 from ..._libraries.pytorch import get_version
-
-_Path = Tuple[Any, ...]
+from ..._objects import Path, is_array, walk
 
 # The objects of these packages keep no results of the script.
 _PACKAGES = {"accelerate", "datasets", "lightning", "lightning_fabric",
@@ -26,13 +26,8 @@ _PACKAGES = {"accelerate", "datasets", "lightning", "lightning_fabric",
              "torch", "transformers", __name__.partition(".")[0]}
 _MOST_ITEMS = 1000  # of a container whose items are looked at
 _MOST_NUMBERS = 1 << 20  # of an array that is hashed
-_MOST_DEPTH = 40
 _SCALARS = type(None), numbers.Number, str, bytes
 _IGNORED = object()
-
-
-def _is_array(x: Any) -> bool:
-    return type(x).__module__ == "numpy" and hasattr(x, "tobytes")
 
 
 def _is_ignored(x: Any) -> bool:
@@ -58,7 +53,7 @@ def describe(x: Any, depth: int = 2) -> Any:
         return repr(x)
     if isinstance(x, Tensor):
         return id(x), x.is_inference() or get_version(x)
-    if _is_array(x):
+    if is_array(x) and hasattr(x, "tobytes"):
         return id(x), x.size > _MOST_NUMBERS or digest([x.tobytes()])
     if not isinstance(x, (list, tuple, deque, set, dict)):
         return id(x)
@@ -72,7 +67,8 @@ def is_plain(value: Any) -> bool:
     return all(type(x) in (list, tuple, dict, OrderedDict, bool, int, float,
                            str, bytes, type(None))
                or isinstance(x, Tensor)
-               or _is_array(x) and not x.dtype.hasobject
+               or type(x).__module__ == "numpy" and is_array(x)
+               and not x.dtype.hasobject
                for x in _nested.walk(value))
 
 
@@ -94,28 +90,26 @@ class Changes:
         return [(path, x, _nested.convert(x, _is_on_device))
                 for path, x in changed.items()]
 
-    def _look(self) -> dict[_Path, tuple[Any, Any]]:
+    def _look(self) -> dict[Path, tuple[Any, Any]]:
         """Keeps the values, so that no new one gets the id of an old one."""
-        seen = set(map(id, self._objects))
-        return {path: (x, sign) for i, root in enumerate(self._objects)
-                for path, x, sign in self._enter(_find_items(root), (i,), seen)
-                }
+        def enter(x: Any) -> dict[Any, Any]:
+            items = {} if _is_ignored(x) or id(x) in roots else _find_items(x)
+            return {key: item for key, item in list((items or {}).items())
+                    if key not in self._left_out}
 
-    def _enter(self, items: dict[Any, Any] | None, path: _Path,
-               seen: set[int]) -> Iterator[tuple[_Path, Any, Any]]:
-        for key, x in list((items or {}).items()):
-            place = *path, key
-            if key in self._left_out or _is_ignored(x) or id(x) in seen:
-                yield place, _IGNORED, None
-                continue
-            inner = _find_items(x) if len(path) < _MOST_DEPTH else None
-            if inner is None:
-                yield place, x, describe(x)
-                continue
-            seen.add(id(x))
-            # Entries follow one by one, so a dictionary begins empty.
-            yield (place, {}, dict) if inner is x else (place, x, id(x))
-            yield from self._enter(inner, place, seen)
+        roots = set(map(id, self._objects))
+        seen = set(roots)
+        found: dict[Path, tuple[Any, Any]] = {}
+        for path, x in walk(dict(enumerate(map(_find_items, self._objects))),
+                            enter, sys.maxsize):
+            if _is_ignored(x) or id(x) in seen:
+                found[path] = _IGNORED, None
+            elif (inner := _find_items(x)) is None:
+                found[path] = x, describe(x)
+            else:  # entries follow one by one, so a dictionary begins empty
+                seen.add(id(x))
+                found[path] = ({}, dict) if inner is x else (x, id(x))
+        return found
 
 
 def _is_on_device(x: Any) -> bool:

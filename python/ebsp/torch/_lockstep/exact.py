@@ -23,6 +23,7 @@ from ..._error import is_out_of_memory
 from ..._generators import Generators, are_equal
 from ..._libraries import pytorch
 from ..._lockstep.collectives import Collectives
+from ..._objects import is_own
 from .._conditions import Conditions, list_layers, multiply, project
 from . import traces
 from .divisors import Divisors, Rehearsal
@@ -174,7 +175,7 @@ class CutTest:
                 stack.enter_context(x.register_forward_pre_hook(note))
                 stack.enter_context(x.register_forward_hook(note))
             self._make(Kind.WHOLE)
-        return {x for x in found if not traces.has_own_code(x)
+        return {x for x in found if not is_own(x)
                 and not getattr(x, "gradient_checkpointing", False)}
 
     @contextlib.contextmanager
@@ -197,6 +198,7 @@ class CutTest:
             enter(traces.leaving_none([*model.modules(), *self._pass.owners]))
             enter(self._collectives.alone(note_gather))
             self._means = enter(self._divisors.rehearsing())
+            enter(pytorch.offloading_compiled())
             for layer in self._still:
                 enter(layer.register_forward_pre_hook(hold_still))
             yield stack

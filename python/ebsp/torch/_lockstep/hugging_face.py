@@ -88,7 +88,7 @@ class _Methods:
             model, trainer.optimizer, loader, self._record, chosen,
             trl.find_grain(trainer))
         sentence_transformers.gather_in_losses(trainer, self._run.gathers)
-        self._run.verdict.watch_objects(
+        self._run.membership.variables.watch(
             [trainer, *trainer.callback_handler.callbacks])
         self._turns = Turns(trainer, self._run)
         hugging_face_evaluation.leave_to_one(trainer, self._run.evaluation)

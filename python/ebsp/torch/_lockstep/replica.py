@@ -18,6 +18,7 @@ from ..._error import Error
 from ..._generators import Generators
 from ..._libraries import python
 from ..._libraries.fabric import unwrap_optimizer
+from ..._objects import is_own
 from .. import _memory
 from .._table import as_real, fingerprint, list_parameters
 from . import settings
@@ -187,6 +188,16 @@ class Replica:
         return None
 
     # ---- the state ----
+
+    def list_layers(self) -> list[object]:
+        return list(filter(is_own, self._tensors.whole.modules()))
+
+    def list_kept(self) -> list[object]:
+        whole = self._tensors.whole
+        return [*self.keep, *whole.parameters(), *whole.buffers(),
+                *(x for x in whole.modules() if not is_own(x)),
+                *(opt.state for opt in self.optimizers),
+                *self.generators.objects]
 
     def describe_constants(self) -> Any:
         return self._constants.describe()

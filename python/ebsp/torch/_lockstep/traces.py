@@ -17,12 +17,10 @@ import io
 import random
 import re
 import sys
-import sysconfig
 import threading
 import traceback
-from argparse import Namespace
 from collections import deque
-from types import CellType, FunctionType, ModuleType, SimpleNamespace
+from types import CellType, FunctionType, ModuleType
 from typing import Any, Callable, Iterable, Iterator, Sequence
 
 import torch
@@ -31,49 +29,37 @@ from torch.nn import Module, Parameter
 from torch.overrides import TorchFunctionMode
 from torch.utils.data import Dataset
 
-from ... import _nested
+from ... import _nested, _objects
 from ..._libraries import pytorch
-from ..._script import LIBRARIES
+from ..._script import get_module, is_of_script
 
 # Larger ones hold data or weights, and are no counter or log.
 _MOST_ITEMS, _MOST_NUMBERS = 1 << 14, 1 << 20
 _MOST_OBJECTS = 1 << 18  # that are looked at
 _MOST_COPIED = 1 << 24  # numbers of all tensors
-_MOST_ENTERED = 64  # items of a list whose items are looked at
 # The globals in which torch.compile keeps its code.
 _OF_COMPILER = re.compile(r"__.*|.*_\d+_c\d+")
 # The functions of PyTorch that write to their first argument.
 _WRITES = re.compile(r".*[^_]_|__setitem__|__i(?!n|ter).*")
 
 
-@functools.lru_cache(maxsize=None)
-def is_of_script(module: str) -> bool:
-    """Whether the module belongs neither to Python nor to a library."""
-    if module == "__main__":
-        return True
-    path = str(getattr(sys.modules.get(module), "__dict__", {}).get("__file__")
-               or "")
-    return (bool(path) and module.partition(".")[0] not in LIBRARIES
-            and "-packages/" not in path
-            and not path.startswith(sysconfig.get_path("stdlib")))
-
-
-def has_own_code(layer: Module) -> bool:
-    """Whether the script has written its class."""
-    return is_of_script(type(layer).__module__)
-
-
 def _has_other_thread() -> bool:
     """Whether one runs code of the script. Its changes must stay."""
-    return any(is_of_script(str(frame.f_globals.get("__name__")))
+    return any(is_of_script(get_module(frame))
                for thread, top in sys._current_frames().items()
                if thread != threading.get_ident()
                for frame, _ in traceback.walk_stack(top))
 
 
-def _list_in_script(x: Any) -> Iterable[Any]:
-    """What the code of the script reaches through this object."""
-    kind = type(x)  # an object may compute its attributes, even its class
+def _list_items(x: Any) -> dict[Any, Any]:
+    is_container = issubclass(type(x), (dict, list, tuple))
+    return (_objects.list_parts(x, n_entries=_MOST_ITEMS)
+            if is_container and len(x) <= _MOST_ITEMS else {})
+
+
+def _list_holders(x: Any) -> Iterable[Any]:
+    """The dictionaries and cells in which the script's code can assign."""
+    kind = type(x)
     if kind is ModuleType:
         return [vars(x)] if is_of_script(x.__name__) else []
     if kind is FunctionType:
@@ -83,12 +69,11 @@ def _list_in_script(x: Any) -> Iterable[Any]:
         with contextlib.suppress(ValueError):  # it may be empty
             return [x.cell_contents]
     if issubclass(kind, type):
-        return [value for base in x.__mro__ if is_of_script(base.__module__)
-                for value in vars(base).values()]
-    if is_of_script(kind.__module__) and not issubclass(kind, Dataset):
+        return _objects.list_members(x)
+    if issubclass(kind, Module) or (_objects.is_own(x)
+                                    and not issubclass(kind, Dataset)):
         return [kind, vars(x)] if kind.__dictoffset__ else [kind]
-    is_open = issubclass(kind, (Module, Namespace, SimpleNamespace))
-    return [vars(x)] if is_open else []
+    return []
 
 
 def _remember(x: Any) -> Callable[[], None] | None:
@@ -195,23 +180,9 @@ def _restore_items(x: Any, saved: list[Any]) -> None:
         (x.update if isinstance(x, set) else x.extend)(saved)
 
 
-def _walk(roots: list[Any], enters_script: bool) -> dict[int, Any]:
-    """The objects by their id, the nearest ones first."""
-    found: dict[int, Any] = {}
-    queue = deque(roots)
-    while queue and len(found) < _MOST_OBJECTS:
-        x = queue.popleft()
-        if id(x) in found or x is sys.modules:
-            continue
-        found[id(x)] = x
-        if issubclass(type(x), dict) and len(x) <= _MOST_ITEMS:
-            queue.extend(value for key, value in dict.items(x)
-                         if not (type(key) is str and key.startswith("__")))
-        elif type(x) in (list, tuple) and len(x) <= _MOST_ENTERED:
-            queue.extend(x)
-        elif enters_script:
-            queue.extend(_list_in_script(x))
-    return found
+def _find(roots: Iterable[Any], enter: Any) -> dict[int, Any]:
+    return {id(x): x for _, x in _objects.walk(dict(enumerate(roots)), enter,
+                                               _MOST_OBJECTS)}
 
 
 @contextlib.contextmanager
@@ -219,9 +190,10 @@ def leaving_none(owners: Sequence[object]) -> Iterator[None]:
     """In this context the script also prints nothing to standard output. What
     a module of the script does when it is imported happens only once, and so
     must stay."""
-    near = _walk(list(map(vars, owners)), enters_script=False)
-    far = {} if _has_other_thread() else _walk(
-        [*owners, sys.modules["__main__"]], enters_script=True)
+    near = _find(map(vars, owners), _list_items)
+    far = {} if _has_other_thread() else _find(
+        [*owners, sys.modules["__main__"]],
+        lambda x: _list_items(x) or dict(enumerate(_list_holders(x))))
     found = {**near, **far}
     tensors = _Tensors(found.values())
     restorers = {key: functools.partial(tensors.restore, x) if _find_memory(x)

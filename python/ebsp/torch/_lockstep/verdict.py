@@ -8,6 +8,7 @@ nothing.
 """
 from __future__ import annotations
 
+from numbers import Number
 from typing import Any, Iterable
 
 from torch import Tensor
@@ -20,9 +21,11 @@ from ..._libraries import names
 from ..._lockstep.cuts import Cut
 from ..._lockstep.run import LockstepRun
 from ..._lockstep.stopwatch import UNTIMED_STEPS
+from ..._lockstep.variables import list_named
+from ..._objects import mark, read_frames, walk
 from .._noise import Noise
 from . import exact
-from .carried import Carried
+from .changes import describe
 from .gathers import Gathers
 from .graph import Schedule, Watch
 from .scalers import Scalers
@@ -30,6 +33,18 @@ from .tensors import as_list
 
 # A script that sums or weighs looks after these itself.
 _OF_DIVISOR = Cause.TOKEN_MEAN, Cause.COUNT, Cause.SUMMED_LOSS, Cause.FACTOR
+
+
+def describe_carried(owners: Iterable[object], has_loop: bool) -> list[Any]:
+    """What the script's own code carries from step to step, such as a count of
+    samples. That may steer the training, and no comparison shows it. In a loop
+    of the script's own, each pass replaces the mini-batch and the loss."""
+    held = walk(dict(enumerate(owners)), list_named)
+    frames = read_frames(reads_all=True) if has_loop else {}
+    return [(describe(x), mark(x)) for _, x in held] + [
+        mark(x) for _, x in walk(frames, list_named)
+        if isinstance(x, (Number, list)) or isinstance(x, Tensor)
+        and not (x.ndim or x.requires_grad)]
 
 
 class Verdict:
@@ -46,8 +61,8 @@ class Verdict:
         self._has_cut = False
         self._has_named_versions = False
         self._n_uses = 0  # of collectives, up to the last backward pass
-        self._owners: list[object] = [*model.modules()]  # see Carried
-        self._carried: tuple[int, Carried] | None = None  # since that step
+        self._seeks_carried = True
+        self._carried: tuple[int, Any] | None = None  # in that step
 
     def _can_examine(self) -> bool:
         cut = self._run.passes.current.cut
@@ -92,7 +107,7 @@ class Verdict:
         if not self._has_cut and self.is_divided():
             self._has_cut = True
             self._examine_layers()
-        if self._owners:
+        if self._seeks_carried:
             self._examine_objects()
         # The mean of a share has larger gradients, which overflow sooner.
         if self._scalers.has_backed_off and self._has_cut:
@@ -106,24 +121,21 @@ class Verdict:
         elif self._run.is_whole() and not self._has_cut:
             self._group.judge(_abi.REPORT_SAME)
 
-    def watch_objects(self, owners: Iterable[object]) -> None:
-        """A trainer calls these in its steps, besides the model."""
-        self._owners += owners
-
     def _examine_objects(self) -> None:
         """Looks at them in two steps, once the workers divide the samples of
         a step. A loop of the script's own that is cut is watched anyway."""
         steps = self._run.steps()
+        looks = self._run.membership.variables.owners, not self._has_trainer
         if self._has_cut and not self._has_trainer:
-            self._owners, self._carried = [], None
+            self._seeks_carried = False
         elif self._carried and self._carried[0] < steps:
-            if self._carried[1].has_changed():
+            if self._carried[1] != describe_carried(*looks):
                 self._group.count_watched()
-            self._owners, self._carried = [], None
+            self._seeks_carried = False
         elif not self._carried and (
                 self._has_cut or self._run.collectives.has_own_batch
                 and not self._group.cutter.has_stopped_cutting):
-            self._carried = steps, Carried(self._owners, not self._has_trainer)
+            self._carried = steps, describe_carried(*looks)
 
     def is_divided(self) -> bool:
         """Whether no worker has all rows of the mini-batch under way."""

@@ -1,0 +1,65 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: Apache-2.0
+# bats file_tags=live
+# What a script in lockstep holds in its own variables: state that the run does not
+# keep, and the data behind ebsp.share.
+# shellcheck disable=SC2154 # setup sets $python and $programs; run sets $stderr
+load ebsp
+load python
+
+# resumes HABIT...: variables.py is stopped in the middle of its third epoch.
+resumes() {
+    hold 10
+    bg log ebsp run -r run -n 1 -p balance -- "$python" "$programs/variables.py" 4 "$@"
+    held 0
+    expect 0 ctl run stop
+    finish "${pids[-1]}"
+    release
+    expect 0 run --resume run
+}
+
+@test "a resumed script is told which average and which count it lacks" {
+    resumes average count
+    stdout_has "result: not checked, because the lead's script has missed changes of \"average\""
+    stderr_has 'old values of "count": '
+}
+
+@test "a kept average, a running loss and a time draw no warning" {
+    resumes average keep
+    json_true run/summary.json '.verdict | .result == "same" and .reasons == []'
+}
+
+# bats test_tags=extra
+@test "a finished run that is extended knows the variables of its function" {
+    expect 0 run -r run -n 1 -p balance -- "$python" "$programs/variables.py" 3 count
+    expect 0 run --resume run -- "$python" "$programs/variables.py" 4 count
+    json_true run/summary.json '.verdict | .result == "same" and
+        .reasons == ["missed changes of \"count\""]'
+}
+
+# bats test_tags=extra
+@test "a newcomer lacks the average, and says so again as the lead" {
+    expect 0 run -r run -n 2 -p "$EBSP_BUILDDIR/tests/tools/restless.so" \
+        --on-worker-loss replace -- "$python" "$programs/variables.py" 1000000 average dies
+    stderr_has 'old values of "average": '
+    stderr_has "the lead's script has missed changes of \"average\""
+}
+
+@test "a script without a loader may shuffle its numbers, but not its data" {
+    cat >shuffle.py <<'END'
+import sys, numpy as np, ebsp
+x, order, seen, w = np.random.randn(24, 3), np.arange(24), np.zeros(24), np.ones(3)
+ebsp.join({"w": w})
+for epoch in range(2):
+    for rows in order.reshape(3, 8):
+        rows = ebsp.share(rows)
+        w -= x[rows].mean(0)
+        seen[rows] += 1
+        ebsp.step()
+    np.random.shuffle(globals()[sys.argv[1]])
+END
+    expect 0 run -n 2 -p balance -- "$python" shuffle.py x
+    stdout_has 'the workers have different values in "x"'
+    expect 0 run -n 2 -p balance -- "$python" shuffle.py order
+    [[ $output != *'different values'* ]]
+}
