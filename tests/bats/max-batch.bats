@@ -73,6 +73,10 @@ EOF
     expect 3 run -r lost -n 2 -p balance --max-batch 1:2 \
         --on-worker-loss drop -- "$python" train.py
     stderr_has 'add up to 2'
+    [[ $stderr != *'without a new checkpoint'* ]]
+    sed -i 's/i == 3/False/' train.py
+    expect 0 run --resume lost
+    json_true lost/summary.json '.samples == 640'
 }
 
 @test "limits that cannot hold are refused by name" {

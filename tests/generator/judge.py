@@ -26,6 +26,7 @@ VERDICTS = (COMPARED, WATCHED, "not checked", "different")
 # A run may fail if it says one of these things.
 REMEDIES = (
     r"(what came before:|that the run has had, or) start a new run",
+    r"add up to \d+: add a worker",
     r"join the DataLoader itself",
     r"range\(ebsp\.epoch\(\)",
 )

@@ -406,7 +406,6 @@ complete(struct coordinator *co)
     const struct msg_collect *lead = &get_lead(co)->lockstep.call;
     /* The members wait for a worker with room for so many samples. */
     uint64_t awaited = lead->kind == EBSP_COLLECT_PLAIN ? lead->total : 0;
-    struct err err = ERR_INIT;
 
     EACH_SLOT (w, co)
         if (w->lockstep.is_member && w->lockstep.call.uncut > co->lockstep.from)
@@ -421,8 +420,8 @@ complete(struct coordinator *co)
     else
         complete_sum(co);
     lockstep_end_early(co);
-    if (awaited > 0 && lockstep_check_room(co, awaited, &err) != 0)
-        coordinator_give_up(co, &err);
+    if (awaited > 0)
+        lockstep_require_room(co, awaited);
 }
 
 /* Admitting a worker settles the coordinator, which calls this again; so does

@@ -214,6 +214,7 @@ struct run_lockstep {
     } gain;
     uint32_t avoided;       /* EBSP_RESULT_NO_* */
     bool has_lacked_memory; /* some program has */
+    bool lacks_room;        /* for a mini-batch, which has failed the run */
     bool was_warned;        /* about a slow evaluation */
 };
 
@@ -367,6 +368,8 @@ void lockstep_check_step(struct coordinator *co);
 /* ERR_CONFIG if the limits of all workers leave no room for the mini-batch. */
 int lockstep_check_room(const struct coordinator *co, uint64_t total,
                         struct err *err);
+/* Fails the run with that error, after a last checkpoint. */
+void lockstep_require_room(struct coordinator *co, uint64_t total);
 /* The most steps and overlap and the fewest bits that the policy wants for a
  * member. */
 struct msg_way lockstep_get_way(const struct coordinator *co);

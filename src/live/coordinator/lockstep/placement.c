@@ -49,16 +49,18 @@ can_get_state(const struct coordinator *co)
     return lockstep_count_members(co) > 0 || lockstep_awaits_return(co);
 }
 
-/* A program that has broken a rule leaves a sound model in the others. */
+/* The members still have a sound model if they only lack room, or if another
+ * program has broken a rule. */
 static bool
 is_worth_saving(const struct coordinator *co)
 {
+    bool is_sound = co->lockstep.lacks_room;
+
     if (co->state.failure.code == ERR_OK)
         return true;
     EACH_SLOT (w, co)
-        if (w->is_hopeless && !w->seat)
-            return trained_model_count_unsaved(co->model) > 0;
-    return false;
+        is_sound |= w->is_hopeless && !w->seat;
+    return is_sound && trained_model_count_unsaved(co->model) > 0;
 }
 
 static bool

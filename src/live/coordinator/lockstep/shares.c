@@ -319,10 +319,10 @@ lockstep_check_step(struct coordinator *co)
                 "lockstep it has to work in rounds",
                 policy_host_get_policy(co->host), w->rank);
     }
-    if (err.code != ERR_OK ||
-        lockstep_check_room(co, co->slot[co->lead].lockstep.call.total, &err) !=
-            0)
+    if (err.code != ERR_OK)
         coordinator_give_up(co, &err);
+    else
+        lockstep_require_room(co, co->slot[co->lead].lockstep.call.total);
 }
 
 /* ---- shares -------------------------------------------------------------- */
@@ -429,6 +429,17 @@ lockstep_check_room(const struct coordinator *co, uint64_t total,
         "(max_batch) add up to %llu: add a worker, or accumulate "
         "smaller mini-batches in the script",
         (unsigned long long)total, (unsigned long long)room);
+}
+
+void
+lockstep_require_room(struct coordinator *co, uint64_t total)
+{
+    struct err err = ERR_INIT;
+
+    if (lockstep_check_room(co, total, &err) == 0)
+        return;
+    co->lockstep.lacks_room = true;
+    coordinator_give_up(co, &err);
 }
 
 /* Its last good share becomes its limit, or half of the bad one if that has
