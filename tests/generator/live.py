@@ -75,8 +75,10 @@ class _Run:
     # ---- the actions that a fault consists of ----
 
     def kill(self, rank: str) -> None:
-        """Does nothing if the run has sent that worker away already."""
-        for worker in self._list_workers():
+        """Does nothing if the run has sent that worker away already, or
+        all the others: a run that drops its last worker has to fail."""
+        workers = self._list_workers()
+        for worker in workers if len(workers) > 1 else ():
             if worker["rank"] == int(rank) and worker["pid"] > 0:
                 losses = len(self._list_events("lost"))
                 os.kill(worker["pid"], signal.SIGKILL)

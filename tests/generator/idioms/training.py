@@ -147,7 +147,6 @@ SAVINGS = {
             os.makedirs(folder)
             save_file(model.state_dict(), f"{folder}/model.safetensors")"""),
     "averaged": Idiom(
-        has="memory",
         before_fit="average = copy.deepcopy(model.state_dict())",
         epoch_end="""
             for name, value in model.state_dict().items():
