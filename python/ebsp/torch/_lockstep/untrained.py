@@ -3,6 +3,7 @@
 as a codebook or a count, so that the members can compare them."""
 from __future__ import annotations
 
+import math
 from typing import Iterator
 
 from torch import Tensor
@@ -13,6 +14,13 @@ from .._table import can_travel
 from .tensors import Tensors
 
 _MOST_NUMBERS = 1 << 20  # a larger tensor is taken for a frozen weight
+_PIECE = 1 << 16  # numbers that are copied at once
+
+
+def _measure(tensor: Tensor) -> float:
+    """Its norm. The device may have no room for a copy in float32."""
+    pieces = tensor.detach().flatten().chunk(tensor.numel() // _PIECE + 1)
+    return math.sqrt(sum(x.float().square().sum() for x in pieces))
 
 
 class Untrained:
@@ -23,8 +31,7 @@ class Untrained:
     def measure_changed(self) -> dict[str, float]:
         """The norms of those that have changed since the first call. Tensors
         that stay as they are may have another type in each worker."""
-        norms = {name: float(x.detach().float().square().sum().sqrt())
-                 for name, x in self._list()
+        norms = {name: _measure(x) for name, x in self._list()
                  if type(x) in (Tensor, Parameter) and can_travel(x)
                  and x.numel() <= _MOST_NUMBERS}
         return {name: norm for name, norm in norms.items()
