@@ -389,6 +389,9 @@ def mean(x: _T) -> _T:
     these. Under balance and auto it returns `x` inside the loop over a window
     (see `windows`), so call it after that loop.
 
+    The size of a share varies. So over several steps `x` must be a mean over
+    this worker's samples, and not over its mini-batches.
+
     Caller: all workers, at the same place of the script. So never call it
         under `if ebsp.evaluates():`.
     Policies: all. It is exact under balance, auto and bsp. Under the others it
@@ -396,7 +399,10 @@ def mean(x: _T) -> _T:
     Without `ebsp run`: returns `x`.
 
     Example:
-        plateau.step(ebsp.mean(total_loss / n_batches))
+        for x, y in loader:
+            total += train_on(x, y) * len(x)
+            n_samples += len(x)
+        plateau.step(ebsp.mean(total / n_samples))
     """
     return run.mean(x) if (run := _joined("mean")) else x
 

@@ -91,13 +91,14 @@ class Notes:
         their own samples, and then the lead's rate is wrong, too."""
         if self._replica.has_stepped_plateau():
             self._group.differ(
-                "ReduceLROnPlateau decides otherwise than in the lead", "give "
-                "it `ebsp.mean(loss)`, and not the loss of a worker's shares")
+                "ReduceLROnPlateau decides otherwise than in the lead", "it "
+                "has got the loss of a worker's shares, so add up "
+                "`ebsp.mean(loss.item())` in each step, and give it that")
         elif not (self._has_lead_part or _process.has_told_rank()):
             self._group.differ(
                 "the workers have set unequal learning rates", "all take the "
                 "lead's; if the rate follows a count of samples or a loss, "
-                "use `ebsp.sum(len(x))` or `ebsp.mean(loss)`")
+                "use `ebsp.sum(len(x))` or `ebsp.mean(loss)` in each step")
         elif has_set_own:
             self._group.judge(_abi.REPORT_UNCHECKED, "the learning rate may "
                               "depend on the lead's own samples")
