@@ -98,7 +98,9 @@ def keep() -> str:
 
 
 def leave_to_lead() -> str:
-    return f"put this line under `if {_tool.guard}:`"
+    """In a library such as ignite, one line of the script trains and saves."""
+    return (f"put this line under `if {_tool.guard}:`; if it also trains, add "
+            "only the handler that saves under that condition")
 
 
 def explain_clash(error: BaseException) -> str | None:
