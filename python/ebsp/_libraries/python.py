@@ -52,10 +52,12 @@ def remove_temporary_files() -> None:
 
 
 # Each hash of a tensor is an event, too, and Python calls a hook that is a
-# function three times as fast as one that is a method.
-def _hook(event: str, args: tuple[Any, ...]) -> None:
-    if event in _listeners:
-        for listener in _listeners[event]:
+# function three times as fast as one that is a method. At its exit it still
+# calls the hook when the globals of this module are gone.
+def _hook(event: str, args: tuple[Any, ...],
+          listeners: dict[str, list[_Listener]] = _listeners) -> None:
+    if event in listeners:
+        for listener in listeners[event]:
             listener(event, args)
 
 
