@@ -231,3 +231,38 @@ examines() {
     need_newest_python
     examines 'as the script alone' gradient_accumulation_steps trainer
 }
+
+# uses_gradients LINE: a loop with windows has this line behind each backward pass.
+uses_gradients() {
+    needs torch
+    cat >uses.py <<END
+import torch, ebsp.torch as ebsp
+model = torch.nn.Linear(3, 1)
+opt = torch.optim.SGD(model.parameters(), 0.1)
+loader = ebsp.join(model, opt, torch.utils.data.DataLoader(torch.randn(32, 3), 4))
+for window in ebsp.windows(loader, 4):
+    for x in window:
+        model(x).square().mean().backward()
+        $1
+    torch.nn.utils.clip_grad_norm_(model.parameters(), model.bias.grad.norm())
+    opt.step()
+    opt.zero_grad()
+END
+    expect 0 run -n 2 -p balance -- "$python" uses.py
+}
+
+# bats test_tags=live
+@test "a second pass that builds on accumulated gradients is not acquitted" {
+    uses_gradients 'model(x + model.weight.grad).square().mean().backward()'
+    stdout_has 'result: not checked, because the script uses gradients while they'
+}
+
+# bats test_tags=live,extra
+@test "inside a window gradients may be read, but not clipped" {
+    uses_gradients 'torch.nn.utils.clip_grad_norm_(model.parameters(), 0.1)'
+    stdout_has 'result: not checked, because the script uses gradients while they'
+    uses_gradients 'print(model.bias.grad)'
+    stdout_has 'result: no difference found'
+    uses_gradients 'model(-x).square().mean().backward()'
+    stdout_has 'result: as the script alone'
+}

@@ -10,7 +10,7 @@ import operator
 import re
 import sys
 import traceback
-from types import MethodType
+from types import FrameType, MethodType
 from typing import Any, Callable, Hashable, Iterator
 
 import torch
@@ -304,6 +304,17 @@ def watch_steps(opt: Any, before_update: Callable[[], None],
         return loss
 
     _wrap_step(opt, step)
+
+
+def watch_gradient_reads(on_read: Callable[[FrameType], None]) -> None:
+    """Reports each frame that reads `grad` of a parameter."""
+    def read(parameter: Tensor) -> Any:
+        on_read(sys._getframe(1))
+        return own.__get__(parameter)
+
+    own: Any = Tensor.grad
+    names.assign(nn.Parameter, "grad",
+                 property(read, own.__set__, own.__delete__))
 
 
 def watch_new_optimizers(on_new: Callable[[Optimizer], None]) -> None:

@@ -70,6 +70,14 @@ class Steps:
         return self._is_syncing and not self._passes.is_in_window
 
     @property
+    def accumulates(self) -> bool:
+        """Whether several members add up passes before their next exchange."""
+        passes = self._passes
+        return self._group.size > 1 and (
+            len(passes.new) > 1 if passes.is_in_window
+            else not self._is_syncing)
+
+    @property
     def awaits_passes(self) -> bool:
         """Whether other members count on each pass of this one."""
         return self._group.size > 1 and not self._passes.is_in_window

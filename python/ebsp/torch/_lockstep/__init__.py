@@ -6,6 +6,7 @@
     forward.py     watches the first forward pass of a loop without a loader
     queue.py       how far a worker without exchanges runs ahead of its GPU
     gradients.py   the exchange at the end of a backward pass
+    partial.py     notices a script that uses gradients before that exchange
     gathers.py     gathers rows over the shares, with their gradients
     per_share.py   the means, ranks and counts that code for many GPUs uses
     batch_norm.py  SyncBatchNorm

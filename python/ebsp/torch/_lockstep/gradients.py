@@ -25,6 +25,7 @@ from .buckets import Buckets
 from .divisors import Divisors
 from .mapped import Mapped
 from .nodes import is_constant
+from .partial import PartialGradients
 from .queue import Queue
 from .scalers import Scalers
 from .tensors import Tensors, as_list
@@ -52,6 +53,7 @@ class Gradients:
         self._parameters = tensors.trained
         self._buckets = Buckets(group, tensors, memory)
         self._queue = Queue(tensors.device)
+        self.partial = PartialGradients(group)
         self._aside: dict[int, Tensor] = {}
         self._new: dict[int, Tensor] = {}  # gradients that are not exchanged
         self._versions: dict[int, int] = {}  # of these, after their pass
@@ -101,6 +103,7 @@ class Gradients:
         self._follow_model()
         losses = args[0] if args else options.get("tensors")
         coming = self._begin_pass(losses)
+        self.partial.end(coming)
         keeps = self._steps.keeps_gradients()
         self._buckets.forget_pass()
         self._set_aside(coming, keeps)
@@ -123,6 +126,8 @@ class Gradients:
             self._steps.end_pass(coming)
             if self._steps.exchanges_after_pass:
                 (self._keep if keeps else self._exchange)()
+            elif coming.scale and not keeps and self._steps.accumulates:
+                self.partial.begin(coming)
         self._divisors.end_pass()
 
     def _is_empty(self, made: Pass, losses: Any) -> bool:
@@ -145,6 +150,7 @@ class Gradients:
     def combine(self) -> None:
         """Exchanges at the end of a window, also without any pass. All older
         gradients are set aside, so that Result.factor spares them."""
+        self.partial.end()
         self._follow_model()
         keeps = self._steps.keeps_gradients()
         self._set_aside(_NO_PASS, keeps)

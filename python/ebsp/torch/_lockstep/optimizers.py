@@ -41,8 +41,12 @@ class Optimizers:
         pytorch.wrap_scaled_steps(self._step_scaled)
         if self._replica.optimizers:
             pytorch.watch_new_optimizers(self._adopt)
-            pytorch.watch_clipping(self._abstain_if_due)
-            accelerate.watch_clipping(self._abstain_if_due)
+            pytorch.watch_clipping(self._before_clipping)
+            accelerate.watch_clipping(self._before_clipping)
+
+    def _before_clipping(self) -> None:
+        self._abstain_if_due()
+        self._gradients.partial.note_use()
 
     def _abstain_if_due(self) -> None:
         """The script is about to use the gradient, and has made no pass. What
