@@ -112,7 +112,8 @@ REMEDIES = {
         "bsp; these look the same and do no harm: a factor that follows the "
         "count of steps, noise from a generator of the script's own, and a "
         "position in a text that is not passed to ebsp.share",
-        f"{_RESET}; if it counts steps, use the trainer's global_step"),
+        f"{_RESET}; if it counts steps, use the trainer's global_step; if it "
+        "averages the weights, update it in a hook of the optimizer's step"),
     Cause.NOISE: Remedy(
         "noise does no harm in a run; to rule out other causes, check once "
         "without it",
