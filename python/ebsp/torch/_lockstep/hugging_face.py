@@ -45,10 +45,10 @@ class _Methods:
             self._reset()
             output = own(*args, **options)
         self._take_lead_result()
-        if PACKAGE != "ebsp":
-            self._run.ending.await_lead()
         state = self._trainer.state
         state.best_model_checkpoint = self._find_best_checkpoint()
+        if PACKAGE != "ebsp":
+            self._run.ending.await_lead()
         state.is_world_process_zero = self._run.group.leads
         return output
 
