@@ -266,3 +266,22 @@ END
     uses_gradients 'model(-x).square().mean().backward()'
     stdout_has 'result: as the script alone'
 }
+
+# bats test_tags=live,extra
+@test "a second loader in the steps is named, unless its rows are shared" {
+    needs torch
+    cat >two.py <<'END'
+import sys, torch, ebsp.torch as ebsp
+model = torch.nn.Linear(3, 1)
+opt = torch.optim.SGD(model.parameters(), 0.1)
+first, second = (torch.utils.data.DataLoader(torch.randn(32, 3), 8) for _ in range(2))
+for x, y in zip(ebsp.join(model, opt, first), second):
+    y = ebsp.share(y) if sys.argv[1:] else y[:len(x)]
+    model(x + y).square().mean().backward()
+    opt.step()
+END
+    expect 0 run -n 2 -p balance -- "$python" two.py
+    stdout_has 'result: not checked, because the steps also read a loader'
+    expect 0 run -n 2 -p balance -- "$python" two.py shares
+    stdout_has 'result: no difference found'
+}

@@ -49,8 +49,9 @@ def list_names() -> list[Names]:
                 "_non_persistent_buffers_set"),
         present(_get_scaler(), "scale(...) step(self, optimizer, ...)"),
         present(torch, "_foreach_norm"),
-        optional("_foreach_copy_ _orig_mod _iterator _saved_reduction "
-                 "_C _storage_Use_Count _cdata _post_accumulate_grad_hooks"),
+        optional("_foreach_copy_ _orig_mod _iterator _num_yielded "
+                 "_saved_reduction _C _storage_Use_Count _cdata "
+                 "_post_accumulate_grad_hooks"),
         # These tell schedulers and gradient scalers about an optimizer.
         optional("_with_counter _wrapped_by_lr_sched _step_count _opt_called "
                  "_step_supports_amp_scaling")]
@@ -163,6 +164,10 @@ def pin_batch(batch: Any) -> Any:
 def forget_processes(loader: Any) -> None:
     """A copy of a loader must not use the persistent ones of the original."""
     vars(loader)["_iterator"] = None
+
+
+def count_yielded(iterator: Any) -> int:
+    return getattr(iterator, "_num_yielded", 0)
 
 
 def has_processes(loader: Any) -> bool:

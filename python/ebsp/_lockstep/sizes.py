@@ -75,5 +75,5 @@ class Sizes:
     def _follow(self) -> None:
         if self._is_early():
             self._group.client.report(_abi.REPORT_TOO_FAR)
-            exit_now(1, "ebsp: another worker has failed on its share, so all "
+            exit_now(1, "ebsp: a worker has failed on its share, so all "
                      "start again with other shares")

@@ -187,6 +187,7 @@ class TorchRun(LockstepRun):
         """An evaluation gets all rows."""
         if not torch.is_grad_enabled():
             return rows
+        self._others.note_share()
         if not self.loop:
             self._forward.begin()
         return super().share(rows)

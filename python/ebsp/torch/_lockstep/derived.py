@@ -20,6 +20,7 @@ from .source import Lists, Sources
 
 # The run has been told how far the joined loader reads ahead.
 _OF_PROCESSES = "num_workers", "prefetch_factor", "timeout"
+_FEEDING_COUNTS = 3  # a look at one or two mini-batches shows fewer
 
 
 def _list_samplers(loader: Any) -> list[Any]:
@@ -42,6 +43,10 @@ class OtherLoaders:
         self._run, self._loader, self._sources = run, loader, sources
         # The last loop over an unjoined loader: its iterator and its place.
         self._unjoined: tuple[Callable[[], object], str] = lambda: None, ""
+        # The iterators of all unjoined loaders, each with the counts of its
+        # mini-batches that backward passes have seen.
+        self._beside: weakref.WeakKeyDictionary[Any, set[int]] = (
+            weakref.WeakKeyDictionary())
 
     def watch(self) -> None:
         if self._run.loop:
@@ -53,6 +58,22 @@ class OtherLoaders:
             self._run.group.differ(
                 "every worker computes a whole mini-batch of its own",
                 self.explain_pass() or "")
+        elif self._beside and self._run.group.size > 1:
+            self._check_beside()
+
+    def _check_beside(self) -> None:
+        """An iterator that moves on between passes feeds them."""
+        for iterator, counts in self._beside.items():
+            counts.add(pytorch.count_yielded(iterator))
+            if len(counts) == _FEEDING_COUNTS:
+                self._run.group.doubt(
+                    "the steps also read a loader that is not joined",
+                    "each worker has whole mini-batches of it, in an order of "
+                    "its own; pass each of their tensors through ebsp.share")
+
+    def note_share(self) -> None:
+        """The script cuts further samples itself."""
+        self._beside.clear()
 
     def explain_pass(self) -> str | None:
         """Says so if the last backward pass was outside of the joined loop."""
@@ -75,9 +96,10 @@ class OtherLoaders:
         loop = self._run.loop
         assert loop
         if (not torch.is_grad_enabled() or loop.has_trainer
-                or self._run.epochs.is_inside
                 or isinstance(loader.batch_sampler, Lists)):
             return own(loader)
+        if self._run.epochs.is_inside:
+            return self._follow(own(loader))
         if self._sources and self._is_derived(loader):
             return self._cut(own, loader, self._sources)
         if (skip := self._count_skipped(loader)) is not None:
@@ -87,6 +109,11 @@ class OtherLoaders:
         iterator = own(loader)
         if not loader.persistent_workers:  # whose iterator outlives its loop
             self._unjoined = weakref.ref(iterator), name_line()
+        return self._follow(iterator)
+
+    def _follow(self, iterator: Any) -> Any:
+        if self._sources:  # a joined stream may itself read several loaders
+            self._beside[iterator] = set()
         return iterator
 
     def _count_skipped(self, loader: Any) -> int | None:
