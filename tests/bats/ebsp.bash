@@ -119,17 +119,16 @@ bg() {
 # within SECONDS CMD...: until CMD succeeds.  EBSP_TEST_PATIENCE multiplies
 # the limit on slow builds (sanitizers, valgrind).
 within() {
-    local end=$((SECONDS + $1 * ${EBSP_TEST_PATIENCE:-1})) tries=0
+    local end=$((SECONDS + $1 * ${EBSP_TEST_PATIENCE:-1})) tries=0 pause=0.05
     shift
     until "$@"; do
         ((SECONDS <= end)) || return 1
         # A long wait must not take the processors from what it waits for.
-        if ((tries++ < 20)); then nap 0.05; else nap 0.15; fi
+        # Nobody writes to this pipe, so reading it sleeps without a new process.
+        ((tries++ < 20)) || pause=0.15
+        read -rt "$pause" _ <>"$BATS_RUN_TMPDIR/silence" || true
     done
 }
-
-# nap SECONDS: sleeps without a new process, on a pipe to which nobody writes.
-nap() { read -rt "$1" _ <>"$BATS_RUN_TMPDIR/silence" || true; }
 [ -p "$BATS_RUN_TMPDIR/silence" ] || mkfifo "$BATS_RUN_TMPDIR/silence"
 
 # wait_for FILE PATTERN [SECONDS]: until a line of FILE matches.
