@@ -487,7 +487,12 @@ check-quick:
 		TESTS='$(QUICK_TESTS) $(UNIT_TESTS) $(FUZZERS)'
 
 # Long tests begin first, so that none of them runs alone at the end.
-LONG_TESTS = tests/bats/faults.bats tests/bats/chaos.bats tests/bats/peers.bats \
+LONG_TESTS = tests/bats/auto-join.bats tests/bats/trainers.bats \
+	tests/bats/lockstep-faults.bats tests/bats/generator.bats \
+	tests/bats/lost-work.bats tests/bats/stored.bats tests/bats/bench.bats \
+	tests/bats/quickstart.bats tests/bats/manual.bats tests/bats/run-manual.bats \
+	tests/bats/install.bats tests/bats/machine.bats
+LONG_TESTS += tests/bats/faults.bats tests/bats/chaos.bats tests/bats/peers.bats \
 	tests/bats/examples.bats tests/bats/rogue.bats tests/bats/ssh.bats \
 	tests/bats/cuts.bats tests/bats/data-fetch.bats tests/bats/job-manual.bats \
 	tests/bats/torch.bats tests/bats/check.bats tests/bats/few-sync.bats \
@@ -516,7 +521,9 @@ check-slow:
 check-generated: all tests/tools/restless.so
 	"`$(srcdir)/tests/newest-python --default`" \
 		$(srcdir)/tests/generator/generate.py --build .
+# The tests write no bytecode, so each process would compile the package again.
 check-debian-torch:
+	-/usr/bin/python3 -m compileall -q $(abs_top_srcdir)/python/ebsp
 	+export EBSP_TORCH_PYTHON=/usr/bin/python3 PYTEST_ADDOPTS='-m "not newest"' && \
 	tags=core && also=tests/pytest/run.sh && $(CHECK_TAGGED)
 check-python:

@@ -51,7 +51,7 @@ good() {
     json_true run/summary.json '.workers_lost == 1'
 }
 
-# bats test_tags=sanitized
+# bats test_tags=sanitized,extra
 @test "kill -9 while it computes, while it waits, while it is replaced" {
     local policy
     for policy in bsp elasticbsp; do

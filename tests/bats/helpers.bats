@@ -57,6 +57,13 @@ is_ended() { ! pgrep -f "$1"; }
     [[ $output == *"exit status 1, expected 0"* ]]
 }
 
+@test "a failure names the line of the case, and those of its helpers" {
+    inner 'helper() {' '[[ a == b ]]' '}' helper true
+    [[ $output == *"inner.bats, line 6)"*"in helper, "*:4* ]]
+    inner true '[[ a == b ]]' true
+    [[ $output == *"inner.bats, line 4)"* ]]
+}
+
 @test "a test of an absent program or file is skipped with the reason" {
     inner 'requires command -v no-such-program'
     [[ $output == *"# skip needs: command -v no-such-program"* ]]

@@ -115,7 +115,7 @@ reached() {
     local type prefix n=0
     while read -r type prefix; do
         n=$((n + 1))
-        jq -n --arg type "$type" '
+        quick_jq -n --arg type "$type" '
             ({dense: {units: 4}, conv2d: {filters: 4, kernel: 3},
              maxpool: {kernel: 2}, avgpool: {kernel: 2},
              embedding: {tokens: 4, units: 3}, attention: {heads: 1},
@@ -169,14 +169,14 @@ examples() {
     for file in example-*.json; do
         if grep -q '^ *"' <(head -n 1 "$file"); then
             (echo '{' && cat "$file" && echo '}') >excerpt.json
-            jq -s '.[0] + .[1] | if .data.type == "cifar10" then
+            quick_jq -s '.[0] + .[1] | if .data.type == "cifar10" then
                 .layers[2].units = 10 else . end' base.json excerpt.json >"$file"
         fi
         jq_true .layers "$file" >/dev/null || continue # describes raw arrays
         n=$((n + 1))
         expect 0 inspect "$file"
         expect 0 train --dry-run "$file"
-        [ -z "$stderr" ] || [ "$(jq -r .data.type "$file")" = cifar10 ]
+        [ -z "$stderr" ] || [ "$(quick_jq -r .data.type "$file")" = cifar10 ]
     done
     [ "$n" -ge 8 ]
 }
@@ -186,7 +186,7 @@ examples() {
     local file
     examples
     for file in example-*.json; do
-        [ "$(jq -r '.name?' "$file" 2>/dev/null)" = residual ] || continue
+        [ "$(quick_jq -r '.name?' "$file" 2>/dev/null)" = residual ] || continue
         expect 0 train "$file" -r run -q --set data.train=128 --set data.test=64
         json_true run/summary.json '.status == "done" and .samples == 256'
         return
@@ -201,16 +201,16 @@ examples() {
     for file in example-*.json; do
         jq_true .train.x "$file" >/dev/null 2>&1 || continue
         n=$((n + 1))
-        numbers=$(jq '.shape | reduce .[] as $d (1; . * $d)' "$file")
-        bytes=$(jq 'if .type == "uint8" then 1 else 4 end' "$file")
-        targets=$(jq '.n_targets // 0' "$file")
+        numbers=$(quick_jq '.shape | reduce .[] as $d (1; . * $d)' "$file")
+        bytes=$(quick_jq 'if .type == "uint8" then 1 else 4 end' "$file")
+        targets=$(quick_jq '.n_targets // 0' "$file")
         for split in train test; do
             truncate -s $((20 * numbers * bytes)) \
-                "$(jq -r ".$split.x" "$file")"
+                "$(quick_jq -r ".$split.x" "$file")"
             truncate -s $((20 * (targets ? 4 * targets : 1))) \
-                "$(jq -r ".$split | .labels // .targets" "$file")"
+                "$(quick_jq -r ".$split | .labels // .targets" "$file")"
         done
-        jq --arg file "$file" '{input: .shape, layers: [
+        quick_jq --arg file "$file" '{input: .shape, layers: [
             {type: "dense", units: (.classes // .n_targets)},
             {type: (if .classes then "softmax_cross_entropy" else "mse" end)}],
             data: {type: "raw", path: $file}, batch: 10,

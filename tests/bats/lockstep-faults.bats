@@ -39,7 +39,7 @@ counts() {
     stdout_has "360 were drawn, $1 applied and $2 dropped"
 }
 
-# bats test_tags=sanitized,core
+# bats test_tags=sanitized,core,extra
 @test "the others take over a lost worker's samples, and it comes back equal" {
     order die 1 6
     order await 0 12

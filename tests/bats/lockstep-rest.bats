@@ -21,7 +21,7 @@ all_equal_alone() {
 
 last_pusher() { jq -s 'map(select(.event == "push"))[-1].rank' run/events.jsonl; }
 
-# bats test_tags=sanitized
+# bats test_tags=sanitized,extra
 @test "a lead hands over its random numbers and the terminal, and then rests" {
     passes 2 "resting.py --lead prints" -p "$lead_rests"
     stderr_has "takes over the lead from worker 0"

@@ -76,7 +76,7 @@ EOF
     equals_alone 2 statistics
 }
 
-# bats test_tags=sanitized
+# bats test_tags=sanitized,extra
 @test "NumPy arrays, with gradients and with movements" {
     local restless=$EBSP_BUILDDIR/tests/tools/restless.so
     passes 3 "lockstep_arrays.py momentum" -p "$restless"

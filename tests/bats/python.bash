@@ -53,7 +53,7 @@ have_passed() {
 
 # each_batch_once EPOCHS BATCHES: by the events of run/.
 each_batch_once() {
-    diff <(jq -nc "range($1) as \$e | range($2) | [\$e, .]") <(jq -nc '
+    diff <(quick_jq -nc "range($1) as \$e | range($2) | [\$e, .]") <(quick_jq -nc '
         reduce inputs as $e ({done: []};
             if $e.event == "push" then .pushed[$e.rank] = $e.batches
             elif $e.event == "add" then .done += .pushed[$e.rank]

@@ -42,7 +42,7 @@ find_process() {
     pgrep -f -- "$2" | grep -m 1 -xFf <(nat_processes "$1")
 }
 
-# bats test_tags=sanitized
+# bats test_tags=sanitized,extra
 @test "behind a NAT a run takes tunnels, says so once, and has the same bits" {
     make_nat 2
     nat_hosts+=:2

@@ -5,7 +5,7 @@
 # virtual KEY SPEC [ARG...]: a value of a training in virtual time.
 virtual() {
     ebsp simulate --train j.json -q --json --speeds "${speeds:-10}" -p "${@:2}" |
-        jq_true -r "first(.. | objects | select(has(\"$1\"))).$1" ||
+        prints_true quick_jq -r "first(.. | objects | select(has(\"$1\"))).$1" ||
         fail_later "no $1 in virtual time: ${*:2}"
 }
 

@@ -10,6 +10,7 @@ from torch.utils.data import DataLoader
 
 import ebsp.torch as ebsp
 from common import passed, refused, warned
+from ebsp._dealt import loop
 from ebsp._dealt.watch import check_divisions
 from ebsp.torch._dealt import strays, watch
 from ebsp.torch._dealt.table import DealtTable
@@ -61,6 +62,7 @@ with warned("goes on after the 6 epochs") as caught:
     assert not list(loader)
 assert (unused > 1) == any("without a step" in str(warning.message)
                            for warning in caught.warnings)
+loop._MAX_DRY_EPOCHS = 100  # the real number takes ten seconds
 with refused("while not ebsp.over"):
     while True:
         list(loader)

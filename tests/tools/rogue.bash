@@ -70,7 +70,7 @@ goes_on() {
 # done by COMMIT.  One cursor a release.
 applied_once() {
     local got
-    got=$(jq -cn --argjson total "$1" '
+    got=$(quick_jq -cn --argjson total "$1" '
         reduce inputs as $e ({share: {}, added: [], done: [], odd: []};
             ($e.rank | tostring) as $r |
             if $e.event == "release" then

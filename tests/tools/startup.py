@@ -123,6 +123,10 @@ def _patch_accelerate(module: Any) -> None:
                 _until_compiler(lambda _: False, getattr(module, name)))
 
 
+def _patch_comparison(module: Any) -> None:
+    module._HAS_DTENSOR = False  # or assert_close imports it, and SymPy
+
+
 def _patch_sources(module: Any) -> None:
     def get_source(stacklevel: int) -> str:
         frame = sys._getframe(stacklevel)
@@ -160,6 +164,7 @@ _PATCHES = {"accelerate.utils.other": _patch_accelerate,
             "torch._library.utils": _patch_sources,
             "torch.compiler": _patch_compiler,
             "torch.optim.optimizer": _patch_optimizer,
+            "torch.testing._comparison": _patch_comparison,
             "torchmetrics.utilities.imports": _patch_metrics,
             "transformers.utils.import_utils": _patch_model_names}
 
