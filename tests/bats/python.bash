@@ -52,6 +52,7 @@ have_passed() {
 }
 
 # each_batch_once EPOCHS BATCHES: by the events of run/.
+# shellcheck disable=SC2016 # variables of jq
 each_batch_once() {
     diff <(quick_jq -nc "range($1) as \$e | range($2) | [\$e, .]") <(quick_jq -nc '
         reduce inputs as $e ({done: []};

@@ -68,6 +68,7 @@ goes_on() {
 
 # The share of each worker from RELEASE to ADD, DROP or LEAVE; what is added is
 # done by COMMIT.  One cursor a release.
+# shellcheck disable=SC2016 # variables of jq
 applied_once() {
     local got
     got=$(quick_jq -cn --argjson total "$1" '
