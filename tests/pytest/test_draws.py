@@ -15,7 +15,8 @@ from ebsp._lockstep.epochs import Epochs, Progress
 
 
 def make_lead():
-    return Mock(leads=True, lead=0, size=2, try_gather=lambda _, x: {0: x})
+    return Mock(leads=True, lead=0, size=2, is_over=False,
+                try_gather=lambda _, x: {0: x})
 
 
 def run_script(plan, state=None):
@@ -53,6 +54,16 @@ def test_skipped_epochs_leave_the_numbers_of_trained_ones():
 def test_the_state_does_not_grow_without_need_or_end(before, inside, n_kept):
     _, (ends, _) = run_script([(before, inside)] * 520)
     assert len(ends) == n_kept
+
+
+def test_an_epoch_after_the_end_of_the_run_copies_no_generator():
+    generators, epochs = Mock(), Epochs()
+    draws = Draws(Mock(is_over=True), generators, epochs, Mock())
+    epochs.begin()
+    epochs.begin()
+    draws.begin()
+    draws.skip()
+    assert not generators.mock_calls
 
 
 ORDER = list(range(1000))

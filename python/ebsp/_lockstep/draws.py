@@ -70,10 +70,19 @@ class Draws:
 
     # ---- workers that skip iterations ----
 
+    def _is_past_end(self) -> bool:
+        """No member has had the current iteration, and none will. A script may
+        run through thousands of these, and copies of generators are slow."""
+        return (self._group.is_over
+                and self._epochs.current > self._epochs.run.iteration)
+
     def begin(self) -> None:
         """An iteration begins. The end of the one before is kept only for the
         generators that the script has used since, and only if a newcomer would
         not have it anyway."""
+        if self._is_past_end():
+            self._began = {}
+            return
         self._began, before = self._generators.save(), self._epochs.current - 1
         if self._origin is None:
             self._origin = self._generators.describe_seeds()
