@@ -109,6 +109,7 @@ avoids() {
 
 @test "a script that fails on one sample gets two, and the model is right" {
     avoids squeezed "no share has a single sample"
+    stderr_has "failed on its share, so all start again: the run goes back by"
     json_true run/summary.json '.verdict.result == "same"'
 }
 

@@ -185,6 +185,9 @@ take_report(struct worker_slot *w, const struct msg_report *m)
         lockstep_note_signal(w, m->samples);
     lockstep_judge_report(w->coordinator, m);
     w->is_too_far |= m->kind == EBSP_REPORT_TOO_FAR && w->lockstep.is_member;
+    if (m->kind == EBSP_REPORT_TOO_FAR && w->lockstep.is_member &&
+        w->coordinator->lockstep.avoided)
+        w->coordinator->lockstep.starts_again = true;
     program_take_report(w, m);
 }
 

@@ -213,6 +213,7 @@ struct run_lockstep {
         int64_t step_ns, logged_ns; /* the last step and estimate; 0: none */
     } gain;
     uint32_t avoided;       /* EBSP_RESULT_NO_* */
+    bool starts_again;      /* the members do, after a failure on a share */
     bool has_lacked_memory; /* some program has */
     bool lacks_room;        /* for a mini-batch, which has failed the run */
     bool was_warned;        /* about a slow evaluation */

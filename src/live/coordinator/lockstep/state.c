@@ -177,21 +177,26 @@ go_back_to_checkpoint(struct coordinator *co, const char *path,
 {
     uint64_t lost = lockstep_go_back(co, samples);
     char cause[128] = "all workers were lost", time[32];
+    const char *start = "its start; --checkpoint-minutes or --checkpoint-every "
+                        "saves more often";
 
-    if (has_resting_worker(co))
+    if (co->lockstep.starts_again) {
+        str_printf(cause, sizeof cause,
+                   "a worker has failed on its share, so all start again");
+        start = "its start";
+    } else if (has_resting_worker(co)) {
         str_printf(
             cause, sizeof cause,
             "the lead was lost while the other workers rested, and "
             "with it %s of training",
             str_duration(time, trained_model_get_unsaved_seconds(co->model)));
+    }
+    co->lockstep.starts_again = false;
     trained_model_note_rollback(co->model);
     if (lost > 0)
         log_warn(co->c.log, "run",
                  "%s: the run goes back by %llu samples, to %s", cause,
-                 (unsigned long long)lost,
-                 path ? path
-                      : "its start; --checkpoint-minutes or --checkpoint-every "
-                        "saves more often");
+                 (unsigned long long)lost, path ? path : start);
 }
 
 const char *
