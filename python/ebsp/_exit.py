@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import io
 import sys
+from typing import Any, Callable
 
+from ._error import Lost
 from ._libraries import python
 
 _failing_exit: SystemExit | None = None
@@ -19,8 +22,19 @@ def _note(request: SystemExit) -> None:
         _failing_exit = request
 
 
+def _show(own: Callable[..., object], kind: type, error: BaseException,
+          trace: Any) -> None:
+    """The place at which a script learns that it is out of the run tells
+    nothing, unless it was handling an error of its own."""
+    if kind is Lost and isinstance(error.__context__ or error, Lost):
+        print(f"ebsp.Lost: {error}", file=sys.stderr)
+    else:
+        own(kind, error, trace)
+
+
 def watch() -> None:
     """An interpreter that is built otherwise shows only exceptions."""
+    sys.excepthook = functools.partial(_show, sys.excepthook)
     with contextlib.suppress(AttributeError, LookupError, TypeError):
         python.watch_exit(_note)
 

@@ -17,6 +17,21 @@ def main():
 """
 
 
+def run(lines: str) -> "subprocess.CompletedProcess[str]":
+    path = f"{PYTHON / 'ebsp' / '_site'}:{PYTHON}"
+    return subprocess.run(
+        [sys.executable, "-c", START + lines], capture_output=True, text=True,
+        env={**os.environ, "PYTHONPATH": path, "EBSP_WORKER": "unused",
+             "EBSP_WORKERS": "1"})
+
+
+def test_a_lost_run_takes_one_line_and_hides_no_other_error() -> None:
+    lines = "import ebsp\ntry: 1 / {}\nfinally: raise ebsp.Lost('why')"
+    done = run(lines.format(1))
+    assert (done.returncode, done.stderr) == (1, "ebsp.Lost: why\n")
+    assert "ZeroDivisionError" in run(lines.format(0)).stderr
+
+
 @pytest.mark.parametrize("lines, status, failure", [
     ("main(); sys.exit(0)", 0, "NoneType"),
     ("main(); 1 / 0", 1, "ZeroDivisionError"),
@@ -27,9 +42,5 @@ def main():
     ("try: main() / 0\nexcept Exception: sys.exit()", 0, "NoneType"),
     ("try: sys.exit(main())\nexcept SystemExit as x: x.code", 0, "NoneType")])
 def test_the_failure_is_found(lines: str, status: int, failure: str) -> None:
-    path = f"{PYTHON / 'ebsp' / '_site'}:{PYTHON}"
-    done = subprocess.run(
-        [sys.executable, "-c", START + lines], capture_output=True, text=True,
-        env={**os.environ, "PYTHONPATH": path, "EBSP_WORKER": "unused",
-             "EBSP_WORKERS": "1"})
+    done = run(lines)
     assert (done.returncode, done.stdout) == (status, f"{failure}\n")
