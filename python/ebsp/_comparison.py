@@ -94,6 +94,8 @@ _RESET = ("if it belongs to the samples, as a hidden state does, reset it for "
           "each mini-batch")
 _MULTIPLY = ("multiply it by `accelerator.num_processes` or `world_size`, "
              "read inside the loop")
+_GATHER = ("to keep the model, compute the loss on `ebsp.gather((output, "
+           f"target))`; or {_advice.WINDOWS}")
 _USE_FLOAT32 = "to tell a small cause from rounding, check once in float32"
 _SUM = 'write `ebsp.join(..., reduction="sum")`'
 REMEDIES = {
@@ -105,6 +107,8 @@ REMEDIES = {
         f"loss divides by; but if that number is a constant, {_SUM}; if a "
         f"library computes the loss, {_advice.WINDOWS}"),
     Cause.COUNT: Remedy(f"{_MULTIPLY}; or else {_SUM}", _MULTIPLY),
+    Cause.STATISTIC: Remedy(_GATHER),
+    Cause.PRODUCT: Remedy(_GATHER),
     Cause.COUPLED_SAMPLES: Remedy(
         f"{_advice.WINDOWS}; a loop with ebsp.join can also use -p bsp"),
     Cause.CARRIED_STATE: Remedy(

@@ -197,6 +197,7 @@ examines() {
 @test "the first passes of a loop of one's own are watched" {
     needs torch
     examines 'no difference found' 'ebsp.windows(loader, N)'
+    stderr_has 'to keep the model, compute the loss on `ebsp.gather'
     judges same 'no difference found' -p balance -- \
         "$python" "$programs/verdict.py" weights
     # A mini-batch of 1 is never cut.
