@@ -25,7 +25,7 @@ from ..._libraries import pytorch
 from ..._lockstep.collectives import Collectives
 from ..._objects import is_own
 from .._conditions import Conditions, list_layers, multiply, project
-from . import traces
+from . import nodes, traces
 from .divisors import Divisors, Rehearsal
 from .tensors import as_list
 
@@ -280,7 +280,7 @@ class _Recorder:
             self._n_passes += 1
             for x in losses:
                 self._add(LOSS, project(x.sum()))
-            for leaf in _find_leaves(losses):
+            for leaf in nodes.list_leaves(losses):
                 self._set_aside(leaf)
             tensors = multiply(losses, self._factor)
         self._depth += 1
@@ -311,18 +311,6 @@ def _in_main_memory(x: Tensor) -> Iterator[None]:
         yield
     finally:
         x.data = x.data.to(device)
-
-
-def _find_leaves(losses: list[Tensor]) -> Iterator[Tensor]:
-    """The tensors that get a gradient, also those outside of the model."""
-    nodes: list[Any] = [x.grad_fn for x in losses]
-    seen = {None}
-    while nodes:
-        if (node := nodes.pop()) not in seen:
-            seen.add(node)
-            nodes += [x for x, _ in node.next_functions]
-            if type(node).__name__ == "AccumulateGrad":
-                yield node.variable
 
 
 def _distort(x: Any) -> Any:

@@ -59,6 +59,12 @@ def sort(roots: Iterable[Node]) -> list[Node]:
     return order
 
 
+def list_leaves(losses: Iterable[Tensor]) -> list[Tensor]:
+    """The tensors that get a gradient, also those outside of the model."""
+    return [node.variable for node in sort(x.grad_fn for x in losses)
+            if get_name(node) == "AccumulateGrad"]
+
+
 def has_gathered_rows(order: list[Node]) -> bool:
     return any(get_name(node) == _GATHERED for node in order)
 
@@ -101,8 +107,7 @@ def is_known_layer(node: Node) -> bool:
 
 def is_constant(loss: Tensor) -> bool:
     """Whether it is made only of single numbers that are no parameters."""
-    leaves = [x.variable for x in sort([loss.grad_fn])
-              if hasattr(x, "variable")] or [loss]
+    leaves = list_leaves([loss]) or [loss]
     return all(x.numel() == 1 and not isinstance(x, Parameter) for x in leaves)
 
 
