@@ -65,14 +65,16 @@ class EarlierModels:
         self._end_ns = time.time_ns()
 
     def note_replacement(self, path: str | None) -> None:
-        """Comes before the script replaces that file."""
+        """Comes before the script replaces that file. The warning is the same
+        for all files and workers, so that the run shows it once."""
         if not path or path in self._replaced or os.getpid() != self._pid:
             return
         self._replaced.add(path)
-        if copy := _copy_model(path, range(self._first_ns, self._end_ns)):
+        if _copy_model(path, range(self._first_ns, self._end_ns)):
             self._warn("the script replaces a model from before a restart or "
-                       f'a change of the lead, which is kept as "{copy}": if '
-                       f"it saves its best model, {self._advice}")
+                       "a change of the lead, which is kept as "
+                       "NAME.earlier-DATE-TIME beside it: if it saves its "
+                       f"best model, {self._advice}")
 
 
 def _copy_model(path: str, times_ns: range) -> str | None:

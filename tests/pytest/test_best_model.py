@@ -69,7 +69,7 @@ def start(tmp_path, monkeypatch):
         end()
         groups.append(Mock(is_over=False))
         files = Files(groups[-1])
-        files.watch()
+        files.watch(lambda: False)
         files.keep_earlier(is_founder)
         return files, groups[-1]
 
@@ -105,6 +105,16 @@ def test_each_restart_keeps_the_model_from_before(start, save):
         assert "is kept as" in group.warn.call_args_list[0].args[0]
     assert read_copies() == ["first", "second"]
     assert pickle.loads(Path("best").read_bytes()) == "third"
+
+
+def test_several_copies_get_one_warning(start):
+    for name in "ab":
+        dump(name, name)
+    _, group = start(is_founder=False)
+    for name in "ab":
+        dump("new", name)
+    assert read_copies() == ["a", "b"]
+    assert len({call.args for call in group.warn.call_args_list}) == 1
 
 
 @pytest.mark.newest

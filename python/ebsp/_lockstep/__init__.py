@@ -12,7 +12,6 @@ part itself writes its attributes.
     following.py   how the other workers keep out of the lead's files
     ending.py      the end of a training, and of the process
     extent.py      the extent of a script's loop over its epochs
-    sinks.py       open files whose output is dropped
     evaluation.py  a trainer's evaluation, which the fastest member makes
     sizes.py       shares on which the script fails
     steps.py       backward passes and steps, as a framework reports them
@@ -40,6 +39,7 @@ part itself writes its attributes.
     totals.py      sums and means over the workers
     stored.py      mini-batches that the script computes again
     files.py       files that several workers write
+    sinks.py       open files whose output is dropped
     claims.py      which files the living workers of this machine write
     feeds.py       the same mini-batches in all workers
     collation.py   whether a share is sliced from the whole, or loaded apart

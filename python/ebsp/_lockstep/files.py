@@ -17,9 +17,10 @@ from .. import _advice
 from .._earlier import EarlierModels, find_replaced_path, find_watched_path
 from .._libraries import python
 from .._script import is_users, tells_workers_apart
-from .._whereabouts import name_place
+from .._whereabouts import name_line, name_place
 from .claims import Claims
 from .group import Group
+from .sinks import list_outputs
 
 # The events of sys.audit that two workers cannot have for one file, with the
 # place of its name among their arguments.
@@ -51,6 +52,21 @@ def _in_turn(folder: str) -> Iterator[None]:
         yield
 
 
+def _warn_of_skipping(group: Group, file: str) -> None:
+    group.warn(
+        f"{name_line()}: what the script writes to {file} in the epochs that "
+        "it skips comes from the checkpoint's model, and may replace true "
+        "figures: write `for epoch in range(ebsp.epoch(), E)`, and append to "
+        "a log")
+
+
+def check_open_files(group: Group) -> None:
+    """The lead skips an epoch. No event shows a write to a file that is open.
+    """
+    if paths := [x for _, x in list_outputs() if find_watched_path(x)]:
+        _warn_of_skipping(group, f'"{os.path.basename(paths[-1])}"')
+
+
 class Files:
     def __init__(self, group: Group) -> None:
         self._group = group
@@ -66,9 +82,12 @@ class Files:
         self._saved: dict[str, tuple[int, ...]] = {}  # by `write_whole`
         self.claims = Claims()
         self._is_writing = False
+        self._skips_as_lead: Callable[[], bool] = lambda: False
 
-    def watch(self) -> None:
-        """From now on a file that several workers write gets a warning."""
+    def watch(self, skips_as_lead: Callable[[], bool]) -> None:
+        """From now on a file gets a warning if several workers write it, or if
+        the lead changes it in an epoch that it skips."""
+        self._skips_as_lead = skips_as_lead
         self._since_ns, self._has_led = time.time_ns(), self._group.leads
         python.watch_events(_CHANGES, self._on_event)
 
@@ -201,6 +220,8 @@ class Files:
 
     def _check_write(self, path: str, is_moved: bool) -> None:
         self._note_write()
+        if self._skips_as_lead() and os.path.isfile(path):
+            _warn_of_skipping(self._group, "a file")
         if not self._is_shared(path, is_moved):
             return
         if self._group.leads:  # so that the others leave it alone from now on

@@ -13,6 +13,7 @@ from .. import _abi
 from .._error import PACKAGE, Error, Lost
 from .epochs import Epochs
 from .feeds import Feed
+from .files import check_open_files
 from .group import Group
 from .local import LocalSteps
 from .membership import Membership
@@ -414,6 +415,8 @@ class Loop:
             if self._group.is_member:
                 self._group.fail(_OWN_CHECKPOINT)
             raise Error(_OWN_CHECKPOINT)
+        elif epochs.n_skipped == 1 and self._membership.skips_as_lead():
+            check_open_files(self._group)
 
     def _stand_in(self, is_window: bool) -> Iterator[Any]:
         """A script does not expect its worker to rest, and may divide by the

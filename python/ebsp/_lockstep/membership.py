@@ -53,6 +53,11 @@ class Membership:
         return not self.state or (self.state["final"]
                                   and not self._epochs.is_behind())
 
+    def skips_as_lead(self) -> bool:
+        """Whether the lead's script is in epochs that its model is past."""
+        return (self._group.leads and self._epochs.n_skipped > 0
+                and not self.has_arrived())
+
     def may_replace_files(self) -> bool:
         """The script of a newcomer saves in the epochs that it skips, and does
         not know the best model so far."""

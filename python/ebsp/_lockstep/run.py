@@ -102,7 +102,7 @@ class LockstepRun:
         that the others do not wait while it gets ready."""
         self.membership.enter(_abi.COLLECT_IF_FIRST if self.loop else 0,
                               chosen)
-        self.files.watch()
+        self.files.watch(self.membership.skips_as_lead)
         if not self._replica.keep:
             self.files.keep_earlier(self.membership.is_founder)
         self._following.watch()
