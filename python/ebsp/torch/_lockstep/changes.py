@@ -100,8 +100,9 @@ class Changes:
         roots = set(map(id, self._objects))
         seen = set(roots)
         found: dict[Path, tuple[Any, Any]] = {}
-        for path, x in walk(dict(enumerate(map(_find_items, self._objects))),
-                            enter, sys.maxsize):
+        # A root that is a dictionary is entered through its copy.
+        tops = [dict(_find_items(x) or {}) for x in self._objects]
+        for path, x in walk(dict(enumerate(tops)), enter, sys.maxsize):
             if _is_ignored(x) or id(x) in seen:
                 found[path] = _IGNORED, None
             elif (inner := _find_items(x)) is None:
