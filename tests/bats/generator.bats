@@ -9,10 +9,10 @@ load python
 # generate IDIOM...: runs the script that has these idioms and is otherwise plain.
 generate() {
     need_newest_python
-    run "$python" "$EBSP_SRCDIR/tests/generator/generate.py" 1 --plain --set "$*" \
+    run "$python" "$EBSP_SRCDIR/tests/generator/generate.py" "${seed:-1}" --plain --set "$*" \
         --build "$EBSP_BUILDDIR" --keep . --keep-all
     echo "$output"
-    cat seed-1/live/output
+    cat seed-*/live/output
     [ "$status" -eq 0 ]
     [[ $output == *" 1  used more than one worker"* ]]
 }
@@ -47,4 +47,11 @@ generate() {
     generate loop=lightning line=no_line sampler=distributed loading=persistent \
         trainings=lr_find fault=resumed
     [[ $output == *"seed 1: right, and"* ]]
+}
+
+# bats test_tags=extra
+@test "new processes of a persistent loader may have other data" {
+    local seed=0 # whose fault comes in the second epoch
+    generate loading=persistent epochs=reshuffle fault=resumed
+    [[ $output == *"changes data that its loader has copied"* ]]
 }

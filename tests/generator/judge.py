@@ -28,7 +28,7 @@ REMEDIES = (
     r"(what came before:|that the run has had, or) start a new run",
     r"add up to \d+: add a worker",
     r"join the DataLoader itself",
-    r"range\(ebsp\.epoch\(\)",
+    r"range\(ebsp\.epoch\(\)(?!.*append to a log)",
 )
 
 

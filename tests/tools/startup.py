@@ -9,7 +9,7 @@ and Lightning and accelerate only to ask whether a model is compiled.
 PyTorch reads its own source to find out where each operator is defined, and
 transformers reads that of all its models to list their names.
 PyTorch also prepares for tracing and exporting, and at the exit it removes
-its operators one by one.  torchmetrics imports the models of some metrics.
+its operators one by one. torchmetrics imports the models of some metrics.
 """
 from __future__ import annotations
 

@@ -32,12 +32,15 @@ class Datasets:
         self._group, self._epochs = group, epochs
         self._odd: set[int] = set()  # the ranks whose data differ
         self._stored: Sketch | None = None  # in the checkpoint that it resumes
+        self._n_departures = 0  # at the last step
         self.watch(lambda: None, None, ())
 
     def watch(self, find: Callable[[], object],
-              make: Callable[[], Sketch] | None, sketch: Sketch) -> None:
+              make: Callable[[], Sketch] | None, sketch: Sketch,
+              is_persistent: bool = False) -> None:
         """`find` returns the data set, and `make` a new sketch of it. A stream
-        has none: its feed compares it."""
+        has none: its feed compares it. See `note_reload` for the rest."""
+        self._is_persistent = is_persistent
         self._find, self._make, self._sketch = find, make, list(sketch)
         self._seen = self._sketched = glance(find())
         self._due = 0.0  # the time for a new sketch
@@ -63,6 +66,15 @@ class Datasets:
             self._epochs.note_new_data()
         self._sketched = self._seen
 
+    def note_reload(self) -> None:
+        """Samples are loaded by a new process. The persistent ones of a loader
+        have a copy of the data from their first epoch."""
+        if self._is_persistent and self._epochs.run.data_vary:
+            self._group.doubt(
+                "the script changes data that its loader has copied",
+                "persistent processes miss such changes, but the new ones of "
+                "this run have them; set persistent_workers=False")
+
     # ---- comparisons ----
 
     def begin_iteration(self) -> None:
@@ -79,6 +91,7 @@ class Datasets:
         """All members call this when some have entered, and so do those."""
         stored, self._stored = self._stored, None
         self.describe()
+        self.note_reload()
         if stored is not None and self._epochs.run.data_vary:
             self._check_resumed(stored)
         self._compare()
@@ -103,8 +116,12 @@ class Datasets:
                 _ADVICE)
 
     def check_step(self) -> None:
-        """A member with other data may be needed after all."""
+        """The members may have loaded the samples of a lost one, and one with
+        other data may be needed after all."""
         group = self._group
+        if self._n_departures != group.n_departures:
+            self._n_departures = group.n_departures
+            self.note_reload()
         if self._odd and (group.lead in self._odd or any(
                 share and rank in self._odd
                 for rank, share, _ in group.cutter.latest)):

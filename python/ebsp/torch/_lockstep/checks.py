@@ -170,6 +170,7 @@ class Checks:
         """Those in hand, unless they are a slice that the loss fails on."""
         cut = self._run.passes.current.cut
         if self._fails_on_slices and cut and cut.whole is not None:
+            self._run.membership.datasets.note_reload()
             return own.prepare(window.slicer.load_apart(window.cut, cut.own))
         return own.batch
 

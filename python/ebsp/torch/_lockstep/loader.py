@@ -79,7 +79,8 @@ def watch_data(datasets: Datasets, loader: Any,
             return sketch_samples(loader)
 
     datasets.watch(lambda: getattr(loader, "dataset", loader),
-                   make if _has_numbers(loader) else None, sketch)
+                   make if _has_numbers(loader) else None, sketch,
+                   getattr(loader, "persistent_workers", False))
 
 
 def list_epochs(loader: Any) -> list[tuple[Any, int]]:
