@@ -67,6 +67,14 @@ def is_users(frame: FrameType) -> bool:
                 or os.path.dirname(file) == os.path.dirname(sys.executable))
 
 
+def owns_process() -> bool:
+    """Whether the process may end with the script. Another one waits for the
+    answer of a notebook's kernel, or of a child of multiprocessing."""
+    children = sys.modules.get("multiprocessing")
+    return not (children and children.parent_process()) and (
+        hasattr(sys.modules["__main__"], "__file__") or sys.argv[:1] == ["-c"])
+
+
 def find_use(caller: FrameType, use: re.Pattern[str]) -> str | None:
     """Names the place at which a script takes the length of an epoch. list()
     takes it, too, so the line of the call decides."""

@@ -244,3 +244,21 @@ while not ebsp.sum(int(b"going on with" in open("run/log", "rb").read())):
     done
     stderr_has 'put this line under `if accelerator.is_main_process:`'
 }
+
+@test "a training in a child of multiprocessing gives its result in all workers" {
+    cat >train.py <<'END'
+import concurrent.futures, numpy, ebsp
+def train():
+    batches = ebsp.join({"w": numpy.zeros(3)}, 32, batch=8)
+    for epoch in range(2):
+        for rows in batches:
+            ebsp.step()
+    return "trained"
+if __name__ == "__main__":
+    with concurrent.futures.ProcessPoolExecutor(1) as pool:
+        result = pool.submit(train).result()
+    print(result, file=open("results", "a"))
+END
+    trains 0 --on-worker-loss abort
+    [ "$(xargs <results)" = 'trained trained trained' ]
+}

@@ -10,6 +10,7 @@ from .. import _abi
 from .._error import exit_now, is_out_of_memory
 from .._exit import flush_files
 from .._libraries import python
+from .._script import owns_process
 from .broadcasts import Broadcasts
 from .epochs import Epochs
 from .group import Group
@@ -63,7 +64,7 @@ class Ending:
         this worker again, or if this worker has become the lead."""
         group = self._group
         is_needed = not group.await_lead() and group.is_active
-        if not (is_needed or group.leads or group.goes_on):
+        if owns_process() and not (is_needed or group.leads or group.goes_on):
             self.leave_to_lead()
 
     def leave_to_lead(self) -> NoReturn:
