@@ -35,7 +35,9 @@ def list_items(x: Any) -> dict[Any, Any]:
         return dict(enumerate(x))
     if isinstance(x, dict):
         return dict(x)
-    if is_array(x) or callable(x) or isinstance(x, (enum.Enum, ModuleType)):
+    # The graphs of PyTorch Geometric hold data, although they can be called.
+    is_code = callable(x) and not hasattr(type(x), "__getitem__")
+    if is_array(x) or is_code or isinstance(x, (enum.Enum, ModuleType)):
         return {}
     slots = getattr(type(x), "__slots__", ())
     return {**{name: getattr(x, name) for name in slots if hasattr(x, name)
