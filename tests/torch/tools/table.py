@@ -70,6 +70,8 @@ def compare(row, alone, status, found, lines):
     differences = {name: measure_difference(numbers, found.get(name))
                    for name, numbers in alone.items()}
     model = differences.pop("movement", math.inf)
+    # The run quotes the error of a worker that has failed before the lead.
+    lines = [x.replace("  | ebsp.Error", "ebsp.Error") for x in lines]
     said = [re.sub(r"^ebsp[ \w.]*: (warning: )?(worker \d+[^:]*: )?", "", x)
             for x in lines if re.match(r"ebsp[ \w.]*: ", x)
             and not OF_ANY_TOOL.search(x)]
