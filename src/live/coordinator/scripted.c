@@ -46,33 +46,8 @@ scripted_describe_stated(const struct worker_slot *w,
         events_int(w->model->c.events, "scripted", 1);
 }
 
-static double
-get_call_seconds(const struct worker_slot *w)
+double
+scripted_get_share_seconds(const struct worker_slot *w)
 {
-    const struct slot_lockstep *s = &w->lockstep;
-    bool has_stepped = s->is_member && s->call.kind == EBSP_COLLECT_STEP;
-
-    return has_stepped ? (double)get_time(w, true) / 1e9 : 0;
-}
-
-void
-scripted_amend_step(const struct coordinator *co, struct gain_step *step)
-{
-    if (get_time(&co->slot[co->lead], true) == 0)
-        return;
-    step->seconds = 0;
-    for (uint32_t i = 0; i < co->n_slots; i++)
-        step->seconds = fmax(step->seconds, get_call_seconds(&co->slot[i]));
-}
-
-void
-scripted_amend_part(const struct worker_slot *w, const struct gain_step *step,
-                    struct gain_part *part)
-{
-    if (get_time(w, true) == 0)
-        return;
-    part->present_s = step->seconds;
-    part->train_s = get_call_seconds(w);
-    part->wait_s = part->present_s - part->train_s;
-    part->away_s = 0;
+    return (double)get_time(w, true) / 1e9;
 }

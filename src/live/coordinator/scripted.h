@@ -5,9 +5,6 @@
 
 #include <stdint.h>
 
-struct coordinator;
-struct gain_part;
-struct gain_step;
 struct policy_host_push;
 struct worker_slot;
 
@@ -18,10 +15,7 @@ void scripted_amend_push(struct worker_slot *w, struct policy_host_push *push);
 /* Marks the event of such a push, so that a replay treats it alike. */
 void scripted_describe_stated(const struct worker_slot *w,
                               const struct policy_host_push *push);
-/* Under stated times a step in lockstep lasts as long as its slowest member
- * computes, and the others wait for that one.  Nothing else takes any time. */
-void scripted_amend_step(const struct coordinator *co, struct gain_step *step);
-void scripted_amend_part(const struct worker_slot *w,
-                         const struct gain_step *step, struct gain_part *part);
+/* The stated time of the worker's last share, or 0 if there is none. */
+double scripted_get_share_seconds(const struct worker_slot *w);
 
 #endif

@@ -4,6 +4,8 @@
 #include "live/coordinator/coordinator_impl.h"
 #include "live/coordinator/scripted.h"
 
+#include <math.h>
+
 #define LOG_EVERY_NS NS_PER_S
 #define OUTAGE_NS    (2 * NS_PER_S) /* without a frame or a heartbeat */
 
@@ -59,6 +61,39 @@ describe_part(const struct worker_slot *w, int64_t since_ns, int64_t now_ns)
     return p;
 }
 
+static double
+get_scripted_seconds(const struct worker_slot *w)
+{
+    const struct slot_lockstep *s = &w->lockstep;
+    bool has_stepped = s->is_member && s->call.kind == EBSP_COLLECT_STEP;
+
+    return has_stepped ? scripted_get_share_seconds(w) : 0;
+}
+
+/* If a test states the times, a step lasts as long as its slowest member
+ * computes, and the others wait for that one.  Nothing else takes any time. */
+static void
+script_step(const struct coordinator *co, struct gain_step *step)
+{
+    if (scripted_get_share_seconds(&co->slot[co->lead]) == 0)
+        return;
+    step->seconds = 0;
+    EACH_SLOT (w, co)
+        step->seconds = fmax(step->seconds, get_scripted_seconds(w));
+}
+
+static void
+script_part(const struct worker_slot *w, const struct gain_step *step,
+            struct gain_part *part)
+{
+    if (scripted_get_share_seconds(w) == 0)
+        return;
+    part->present_s = step->seconds;
+    part->train_s = get_scripted_seconds(w);
+    part->wait_s = part->present_s - part->train_s;
+    part->away_s = 0;
+}
+
 static void
 count_step(struct coordinator *co, int64_t now_ns)
 {
@@ -66,7 +101,7 @@ count_step(struct coordinator *co, int64_t now_ns)
     int64_t since_ns = l->gain.step_ns ? l->gain.step_ns : co->state.start_ns;
     struct gain_step step = describe_step(co, since_ns, now_ns);
 
-    scripted_amend_step(co, &step);
+    script_step(co, &step);
     gain_meter_begin(&l->gain.meter, &step);
     for (struct worker_slot *w = co->slot; w < co->slot + co->n_slots; w++) {
         struct gain_part part;
@@ -74,7 +109,7 @@ count_step(struct coordinator *co, int64_t now_ns)
         if (!w->lockstep.is_member)
             continue;
         part = describe_part(w, since_ns, now_ns);
-        scripted_amend_part(w, &step, &part);
+        script_part(w, &step, &part);
         w->lockstep.behind_ns = w->lockstep.silent_ns = 0;
         if (gain_meter_add(&l->gain.meter, &part) != 0)
             log_warn(co->c.log, "run", "no memory to estimate the gain");
