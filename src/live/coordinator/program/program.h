@@ -19,6 +19,8 @@
 #include "live/coordinator/engine.h"
 #include "net/wire/msg_program.h"
 
+struct msg_report;
+
 /* An engine's handler of MODEL. */
 typedef int program_model_fn(struct worker_slot *w, const struct frame_head *h,
                              const void *body, struct err *err);
