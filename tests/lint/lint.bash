@@ -109,8 +109,11 @@ findings() (
     while read -r hash file; do
         [ -e "$passed/$hash" ] || todo+=("$file")
     done <"$said/hashes"
-    for ((i = 0, at_once = $(nproc) * $2; i < ${#todo[@]}; i += $2)); do
-        ((i < at_once)) || wait -n || true
+    for ((i = 0, at_once = $(nproc); i < ${#todo[@]}; i += $2)); do
+        # wait -n misses a job that has ended before it, so the jobs are counted.
+        jobs -pr >"$said/jobs"
+        mapfile running <"$said/jobs"
+        ((${#running[@]} < at_once)) || wait -n || true
         { "$3" "${todo[@]:i:$2}" || echo "exit status $?"; } &>"$said/$i.txt" &
     done
     wait
