@@ -38,7 +38,7 @@ ebsp_setup() {
     trap 'bats_error_trap; trap - DEBUG; print_helpers' ERR
     cd "$BATS_TEST_TMPDIR" || return
     export HOME=$BATS_TEST_TMPDIR LC_ALL=C.UTF-8 TZ=UTC
-    unset EBSP_POLICY_PATH SLURM_JOB_ID
+    unset EBSP_POLICY_PATH SLURM_JOB_ID XDG_CACHE_HOME
     # No test reaches for a real address of a data set.
     export EBSP_DATA_MIRROR=none
     pids=()
