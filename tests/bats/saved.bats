@@ -85,8 +85,7 @@ bench() {
     printf '100\n20\0000\n' >times.txt
     expect 3 simulate -n 1 --iterations 4 -p bsp --speeds 'all:trace(times.txt)'
     stderr_has 'times.txt:2:3: a zero byte'
-    blobs_job job.json '.name = "Büro"'
-    iconv -t LATIN1 job.json >latin1.json
+    printf '{\n  "name": "Büro"\n}\n' | iconv -t LATIN1 >latin1.json
     expect 3 inspect latin1.json
     stderr_has 'latin1.json:2:13: the byte 0xfc is not UTF-8'
 }
