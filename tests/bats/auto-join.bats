@@ -354,7 +354,7 @@ leaves_to_one() {
 
 # bats test_tags=slow
 @test "the Trainer leaves a loss that a cut would change to one worker" {
-    leaves_to_one balance hugging_face
+    leaves_to_one balance:leave_out=0 hugging_face # one that rests ends with the lead
 }
 
 # bats test_tags=slow
