@@ -110,6 +110,8 @@ bg() {
     local log=$1
     shift
     [ "$1" != ebsp ] || set -- "$EBSP" "${@:2}"
+    # The child may open the log only after the case has begun to read it.
+    [ ! -f "$log" ] || : >"$log"
     "$@" >"$log" 2>&1 3>&- 4>&- &
     pids+=($!)
 }
