@@ -36,6 +36,12 @@ train() {
     json_true run/summary.json 'has("gain") | not'
 }
 
+@test "scripted times do not make a worker without samples the fastest" {
+    script_times 0+2 0+6
+    train 1 6 -n 2
+    stdout_has '1.00 times as fast as worker 0 alone'
+}
+
 @test "waiting in a call of the script counts as waiting" {
     local waited
     real_times

@@ -92,6 +92,8 @@ script_part(const struct worker_slot *w, const struct gain_step *step,
     part->train_s = get_scripted_seconds(w);
     part->wait_s = part->present_s - part->train_s;
     part->away_s = 0;
+    /* The stated time leaves out the samples of a stand-in. */
+    part->is_timed &= part->samples > 0;
 }
 
 static void
