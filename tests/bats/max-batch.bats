@@ -79,6 +79,21 @@ EOF
     json_true lost/summary.json '.samples == 640'
 }
 
+# bats test_tags=live
+@test "the members also save their model if the loss itself fails the run" {
+    local option
+    for option in --on-worker-loss=abort --min-workers=2; do
+        rm -rf lost
+        write_failing_program
+        run ! ebsp run -r lost -n 2 -p balance:leave_out=0 \
+            --on-worker-loss drop "$option" -- "$python" train.py
+        [[ $output != *'without a new checkpoint'* ]]
+        sed -i 's/i == 3/False/' train.py
+        expect 0 run --resume lost
+        json_true lost/summary.json '.samples == 640'
+    done
+}
+
 @test "limits that cannot hold are refused by name" {
     write_program
     expect 3 run -n 2 -p balance --max-batch all:7 -- "$python" train.py

@@ -215,7 +215,6 @@ struct run_lockstep {
     uint32_t avoided;       /* EBSP_RESULT_NO_* */
     bool starts_again;      /* the members do, after a failure on a share */
     bool has_lacked_memory; /* some program has */
-    bool lacks_room;        /* for a mini-batch, which has failed the run */
     bool was_warned;        /* about a slow evaluation */
 };
 

@@ -49,18 +49,16 @@ can_get_state(const struct coordinator *co)
     return lockstep_count_members(co) > 0 || lockstep_awaits_return(co);
 }
 
-/* The members still have a sound model if they only lack room, or if another
- * program has broken a rule. */
+/* A failure that spoils the model ends the run at once, and does not come here.
+ * After any other the members finish their step, which needs the policy. */
 static bool
 is_worth_saving(const struct coordinator *co)
 {
-    bool is_sound = co->lockstep.lacks_room;
+    enum err_code failure = co->state.failure.code;
 
-    if (co->state.failure.code == ERR_OK)
-        return true;
-    EACH_SLOT (w, co)
-        is_sound |= w->is_hopeless && !w->seat;
-    return is_sound && trained_model_count_unsaved(co->model) > 0;
+    return failure == ERR_OK ||
+           (failure != ERR_POLICY && lockstep_count_members(co) > 0 &&
+            trained_model_count_unsaved(co->model) > 0);
 }
 
 static bool

@@ -436,10 +436,8 @@ lockstep_require_room(struct coordinator *co, uint64_t total)
 {
     struct err err = ERR_INIT;
 
-    if (lockstep_check_room(co, total, &err) == 0)
-        return;
-    co->lockstep.lacks_room = true;
-    coordinator_give_up(co, &err);
+    if (lockstep_check_room(co, total, &err) != 0)
+        coordinator_give_up(co, &err);
 }
 
 /* Its last good share becomes its limit, or half of the bad one if that has
