@@ -8,12 +8,16 @@ from typing import Any
 
 from .. import _process
 from .._libraries import trackers
+from .._proof import finding
 from . import claim
 
 
 def _may_open() -> bool:
     """Where mini-batches are dealt, any worker may log. But a script without a
-    line does not train there: the run starts it again in lockstep."""
+    line does not train there: the run starts it again in lockstep. The steps
+    of `ebsp check` are no training, so nothing tracks them."""
+    if finding.is_asked():
+        return False
     if not _process.is_lockstep():
         return not claim.is_open()
     process = sys.modules.get("ebsp._process", _process)
