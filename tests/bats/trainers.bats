@@ -61,10 +61,10 @@ takes() {
 # bats test_tags=slow
 @test "the Trainer tries cutting only if that leaves the gradient as it is" {
     equals_alone hugging_face_coupled
-    [ "$(sort -u sizes)" = 8 ]
+    json_true run/summary.json '.verdict.steps.cut == 0'
     rm -rf shared-*
     equals_alone "hugging_face_coupled plain"
-    [ "$(sort -u sizes)" != 8 ]
+    json_true run/summary.json '.verdict.steps.cut > 0'
 }
 
 @test "a loss that fails on a part of a mini-batch gets whole ones" {

@@ -108,16 +108,13 @@ def hugging_face_resumed(folder):
 
 def hugging_face_coupled(folder):
     """The loss has class weights, or is plain. The window is so short that the
-    lead considers cutting, and the file "sizes" shows whether it has cut."""
+    lead considers cutting."""
     import transformers
 
     import ebsp.transformers
 
     class Trainer(transformers.Trainer):
         def compute_loss(self, model, inputs, **options):
-            if model.training and os.environ["EBSP_WORKER"]:
-                with open("sizes", "a") as file:
-                    print(len(inputs["x"]), file=file)
             return F.cross_entropy(
                 model(inputs["x"]), inputs["y"], None if "plain" in sys.argv
                 else torch.tensor([1.0, 3.0, 9.0]))
