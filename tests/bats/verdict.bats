@@ -276,8 +276,9 @@ import sys, torch, ebsp.torch as ebsp
 model = torch.nn.Linear(3, 1)
 opt = torch.optim.SGD(model.parameters(), 0.1)
 first, second = (torch.utils.data.DataLoader(torch.randn(32, 3), 8) for _ in range(2))
+second = iter(second)
 for x, y in zip(ebsp.join(model, opt, first), second):
-    y = ebsp.share(y) if sys.argv[1:] else y[:len(x)]
+    y = ebsp.share(y) if sys.argv[1:] else y[:ebsp.share(8)]
     model(x + y).square().mean().backward()
     opt.step()
 END

@@ -44,12 +44,14 @@ def list_names() -> list[Names]:
                 "utils.data.dataloader._BaseDataLoaderIter "
                 "nn.modules.batchnorm._BatchNorm.forward(self, input) "
                 "nn.modules.batchnorm._NormBase"),
+        later(torch.utils.data.dataloader._BaseDataLoaderIter,
+              "_index_sampler"),
         present(Tensor, "_version _base"),
         present(Module(), "_parameters _buffers _modules _forward_pre_hooks "
                 "_non_persistent_buffers_set"),
         present(_get_scaler(), "scale(...) step(self, optimizer, ...)"),
         present(torch, "_foreach_norm"),
-        optional("_foreach_copy_ _orig_mod _iterator _num_yielded "
+        optional("_foreach_copy_ _orig_mod _iterator "
                  "_saved_reduction _C _storage_Use_Count _cdata "
                  "_post_accumulate_grad_hooks"),
         # These tell schedulers and gradient scalers about an optimizer.
@@ -166,8 +168,8 @@ def forget_processes(loader: Any) -> None:
     vars(loader)["_iterator"] = None
 
 
-def count_yielded(iterator: Any) -> int:
-    return getattr(iterator, "_num_yielded", 0)
+def get_batch_sampler(iterator: Any) -> Any:
+    return iterator._index_sampler
 
 
 def has_processes(loader: Any) -> bool:
@@ -184,6 +186,12 @@ def list_iterators(loader: Any) -> list[str]:
 
 def wrap_iteration(wrapper: _Function) -> None:
     wrap(torch.utils.data.DataLoader, "__iter__", wrapper)
+
+
+def watch_batches(after: Callable[[Any, Any], None]) -> None:
+    """Reports the iterator of any DataLoader with each of its mini-batches."""
+    names.watch(torch.utils.data.dataloader._BaseDataLoaderIter, "__next__",
+                after)
 
 
 # ---- backward passes and files ----

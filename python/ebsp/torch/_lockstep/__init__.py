@@ -187,7 +187,7 @@ class TorchRun(LockstepRun):
         """An evaluation gets all rows."""
         if not torch.is_grad_enabled():
             return rows
-        self._others.note_share()
+        self._others.note_share(rows)
         if not self.loop:
             self._forward.begin()
         return super().share(rows)

@@ -6,13 +6,16 @@ from __future__ import annotations
 
 import itertools
 import weakref
-from typing import Any, Callable, Iterator
+from collections import deque
+from typing import Any, Iterator
 
 import torch
 from torch.utils.data import DataLoader
 
+from ... import _nested
 from ..._libraries import accelerate, pytorch
 from ..._lockstep.run import LockstepRun
+from ..._objects import is_array, mark
 from ..._stand_in import StandIn
 from ..._whereabouts import name_line
 from .._loaders import clone
@@ -20,7 +23,8 @@ from .source import Lists, Sources
 
 # The run has been told how far the joined loader reads ahead.
 _OF_PROCESSES = "num_workers", "prefetch_factor", "timeout"
-_FEEDING_COUNTS = 3  # a look at one or two mini-batches shows fewer
+_FEEDING_PASSES = 3  # a look at one or two mini-batches shows fewer
+_KEPT_BATCHES = 4  # a script may read so many before it shares the first
 
 
 def _list_samplers(loader: Any) -> list[Any]:
@@ -36,44 +40,74 @@ def _list_samplers(loader: Any) -> list[Any]:
     return found
 
 
+class _Reading:
+    """An iteration over a loader that is not joined."""
+
+    def __init__(self, place: str = "") -> None:
+        self.place = place  # of its loop, if that is outside of the joined one
+        # The tensors of its last mini-batches that have not been shared.
+        self._whole: deque[list[Any]] = deque(maxlen=_KEPT_BATCHES)
+        self._n_read = self._n_shared = 0  # since the last pass that counted
+        self._n_fed = 0  # passes in a row that had more read than shared
+
+    def add(self, batch: Any) -> None:
+        self._whole.append(list(_nested.find(batch, is_array)) or [batch])
+        self._n_read += 1
+
+    def strike(self, rows: Any) -> bool:
+        """Returns whether the rows are from here. They may be a copy."""
+        for tensors in reversed(self._whole):
+            for i, x in enumerate(tensors):
+                if x is rows or is_array(x) and is_array(rows) and (
+                        x.shape == rows.shape and mark(x) == mark(rows)):
+                    del tensors[i]
+                    self._n_shared += not tensors
+                    return True
+        return False
+
+    def count_pass(self) -> bool:
+        """Returns whether this pass shows that it feeds the steps uncut."""
+        if not self._n_read:
+            return False
+        self._n_fed = self._n_fed + 1 if self._n_read > self._n_shared else 0
+        self._n_read = self._n_shared = 0
+        return self._n_fed == _FEEDING_PASSES
+
+
 class OtherLoaders:
     def __init__(self, run: LockstepRun, loader: Any,
                  sources: Sources | None) -> None:
         """`sources` is None if the samples of `loader` have no numbers."""
         self._run, self._loader, self._sources = run, loader, sources
-        # The last loop over an unjoined loader: its iterator and its place.
-        self._unjoined: tuple[Callable[[], object], str] = lambda: None, ""
-        # The iterators of all unjoined loaders, each with the counts of its
-        # mini-batches that backward passes have seen.
-        self._beside: weakref.WeakKeyDictionary[Any, set[int]] = (
-            weakref.WeakKeyDictionary())
+        self._readings: weakref.WeakKeyDictionary[Any, _Reading] = (
+            weakref.WeakKeyDictionary())  # by their iterators
 
     def watch(self) -> None:
         if self._run.loop:
             pytorch.wrap_iteration(self._iterate)
+        if self._sources:  # a joined stream may itself read several loaders
+            pytorch.watch_batches(self._note_batch)
 
     def check_pass(self) -> None:
         """A backward pass of a live member begins."""
-        if self._is_reading_unjoined() and self._run.group.size > 1:
+        if not self._readings or self._run.group.size < 2:
+            return
+        if self._find_unjoined():
             self._run.group.differ(
                 "every worker computes a whole mini-batch of its own",
                 self.explain_pass() or "")
-        elif self._beside and self._run.group.size > 1:
-            self._check_beside()
+        elif any(x.count_pass() for x in self._list_readings()):
+            self._run.group.doubt(
+                "the steps also read a loader that is not joined",
+                "each worker has whole mini-batches of it, in an order of its "
+                "own; put its samples into the joined data set, or outside of "
+                "windows pass each of its tensors unchanged to ebsp.share")
 
-    def _check_beside(self) -> None:
-        """An iterator that moves on between passes feeds them."""
-        for iterator, counts in self._beside.items():
-            counts.add(pytorch.count_yielded(iterator))
-            if len(counts) == _FEEDING_COUNTS:
-                self._run.group.doubt(
-                    "the steps also read a loader that is not joined",
-                    "each worker has whole mini-batches of it, in an order of "
-                    "its own; pass each of their tensors through ebsp.share")
-
-    def note_share(self) -> None:
-        """The script cuts further samples itself."""
-        self._beside.clear()
+    def note_share(self, rows: Any) -> None:
+        """Beside a whole mini-batch ebsp.share cuts nothing."""
+        cut = self._run.passes.find_in_hand()
+        if not (cut and cut.is_whole):
+            any(x.strike(rows) for x in self._list_readings())
 
     def explain_pass(self) -> str | None:
         """Says so if the last backward pass was outside of the joined loop."""
@@ -81,23 +115,42 @@ class OtherLoaders:
         if not run.loop or run.epochs.is_inside:
             return None
         advice = "train on the loader that ebsp.join has returned"
-        if self._is_reading_unjoined():
-            return (f"the loop at {self._unjoined[1]} makes a backward pass "
+        if place := self._find_unjoined():
+            return (f"the loop at {place} makes a backward pass "
                     f"on a loader that is not joined; {advice}")
         return None if run.membership.is_live else (
             f"the backward pass was not on the joined loader; {advice}")
 
-    def _is_reading_unjoined(self) -> bool:
-        return (self._unjoined[0]() is not None
-                and not self._run.epochs.is_inside)
+    def _list_readings(self) -> list[_Reading]:
+        """The newest comes first. Another thread may add one meanwhile."""
+        return [self._readings[x] for ref in self._readings.keyrefs()[::-1]
+                if (x := ref()) is not None]
+
+    def _find_unjoined(self) -> str:
+        """The place of a loop that runs instead of the joined one."""
+        return "" if self._run.epochs.is_inside else next(
+            (x.place for x in self._list_readings() if x.place), "")
+
+    def _may_train(self, batch_sampler: Any) -> bool:
+        """Whether the script may be about to train on an unjoined loader."""
+        assert self._run.loop
+        return torch.is_grad_enabled() and not (
+            self._run.loop.has_trainer or isinstance(batch_sampler, Lists))
+
+    def _note_batch(self, iterator: Any, batch: Any) -> None:
+        """The iterator may be older than the join."""
+        if iterator in self._readings or self._may_train(
+                pytorch.get_batch_sampler(iterator)):
+            self._readings.setdefault(iterator, _Reading()).add(batch)
 
     def _iterate(self, own: Any, loader: Any) -> Any:
         """A loader that is begun inside the joined loop stays whole."""
         loop = self._run.loop
         assert loop
-        if (not torch.is_grad_enabled() or loop.has_trainer
-                or isinstance(loader.batch_sampler, Lists)):
-            return own(loader)
+        if not self._may_train(loader.batch_sampler):
+            if (iterator := own(loader)) in self._readings:
+                del self._readings[iterator]  # a persistent one begins anew
+            return iterator
         if self._run.epochs.is_inside:
             return self._follow(own(loader))
         if self._sources and self._is_derived(loader):
@@ -106,14 +159,12 @@ class OtherLoaders:
             # The wrapper drops these in place of the mini-batches.
             return itertools.chain([torch.zeros(1)] * skip, loop.iterate(
                 StandIn(loader, own), skip=max(skip - loop.position(), 0)))
-        iterator = own(loader)
-        if not loader.persistent_workers:  # whose iterator outlives its loop
-            self._unjoined = weakref.ref(iterator), name_line()
-        return self._follow(iterator)
+        # The iterator of persistent processes outlives its loop.
+        return self._follow(own(loader),
+                            "" if loader.persistent_workers else name_line())
 
-    def _follow(self, iterator: Any) -> Any:
-        if self._sources:  # a joined stream may itself read several loaders
-            self._beside[iterator] = set()
+    def _follow(self, iterator: Any, place: str = "") -> Any:
+        self._readings[iterator] = _Reading(place)
         return iterator
 
     def _count_skipped(self, loader: Any) -> int | None:
