@@ -9,6 +9,7 @@ import pytest
 
 from ebsp import _advice
 from ebsp._libraries import trackers
+from ebsp._lockstep import ending
 from ebsp._lockstep.files import Files
 from ebsp._lockstep.group import Group
 
@@ -22,6 +23,15 @@ def test_no_worker_replaces_what_the_lead_has_saved(tmp_path: Path) -> None:
     workers = {x: Files(Mock(leads=x == "lead")) for x in ("lead", "other")}
     assert [save("lead", 1), save("other", 1)] == ["lead", "lead"]
     assert [save("other", 2), save("lead", 2)] == ["other", "lead"]
+
+
+def test_a_kernel_outlives_its_part_in_the_run(monkeypatch: Any) -> None:
+    monkeypatch.setattr(ending, "owns_process", lambda: False)
+    monkeypatch.setattr(ending, "exit_now", lambda *_: pytest.fail("ended"))
+    end = ending.Ending(Mock(is_active=False, goes_on=False), *[Mock()] * 6)
+    with pytest.raises(SystemExit, match="0"):
+        end.end_tensors()
+    end.leave_to_lead(lambda: pytest.fail("cleaned up"))
 
 
 def test_a_run_of_wandb_begins_with_the_lead() -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections import Counter
-from typing import Any, NoReturn
+from typing import Any, Callable, NoReturn
 
 from .. import _abi
 from .._error import exit_now, is_out_of_memory
@@ -64,11 +64,16 @@ class Ending:
         this worker again, or if this worker has become the lead."""
         group = self._group
         is_needed = not group.await_lead() and group.is_active
-        if owns_process() and not (is_needed or group.leads or group.goes_on):
+        if not (is_needed or group.leads or group.goes_on):
             self.leave_to_lead()
 
-    def leave_to_lead(self) -> NoReturn:
-        """Runs no further code of the script, not even under `finally`."""
+    def leave_to_lead(self, clean_up: Callable[[], None] = lambda: None
+                      ) -> None:
+        """Runs no further code of the script, not even under `finally`. Does
+        nothing if the process is not the script's own."""
+        if not owns_process():
+            return
+        clean_up()
         flush_files()
         if self._group.is_active:
             self.finish()
@@ -105,9 +110,15 @@ class Ending:
         self._check_goes_on()
 
     def _check_goes_on(self) -> None:
-        if not self._group.goes_on:
-            _exit(0, "the script ends here, because the run has ended or goes "
-                  "on without this worker")
+        """A process that is not the script's own only ends the script."""
+        if self._group.goes_on:
+            return
+        text = ("the script ends here, because the run has ended or goes on "
+                "without this worker")
+        if owns_process():
+            _exit(0, text)
+        print(f"ebsp: {text}", file=sys.stderr)
+        raise SystemExit(0)
 
     # ---- the end of the process ----
 

@@ -16,7 +16,7 @@ from typing import Any, Callable
 from .._earlier import find_watched_path
 from .._error import PACKAGE, Lost
 from .._libraries import names, python, safetensors
-from .._script import owns_process, tells_workers_apart
+from .._script import tells_workers_apart
 from .ending import Ending
 from .epochs import Epochs
 from .extent import find_loops, is_within, list_frames
@@ -158,10 +158,8 @@ class Following:
 
     def _give_way(self, moved: str = "") -> None:
         """With a line and a folder of its own, a worker saves its copy."""
-        if self.await_lead() and owns_process() and (
-                PACKAGE != "ebsp" or self._is_beside_lead()):
-            self._discard(moved, moved)
-            self._ending.leave_to_lead()
+        if self.await_lead() and (PACKAGE != "ebsp" or self._is_beside_lead()):
+            self._ending.leave_to_lead(lambda: self._discard(moved, moved))
 
     # ---- a change to a file of the lead is left out ----
 
