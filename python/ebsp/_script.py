@@ -9,7 +9,6 @@ import linecache
 import os
 import re
 import sys
-import sysconfig
 from pathlib import Path
 from types import FrameType, ModuleType
 from typing import Iterator
@@ -20,6 +19,7 @@ from ._error import PACKAGE
 # These ask for a length only to draw a bar, or to pass it on.
 LIBRARIES = ("ebsp", PACKAGE, "rich", "torch", "tqdm")
 
+INSTALLED = re.compile(r"/(site|dist)-packages/")
 LENGTH = re.compile(r"\blen\([\w.]+\)")
 DIVISION = re.compile(r"/=? *len\([\w.]+\)")
 DIVISION_BY_SAMPLES = re.compile(r"/=? *len\([\w.]+\.(dataset|sampler)\)")
@@ -28,16 +28,19 @@ _RANK = re.compile(rb'ebsp[\w.]*(\.| import .*)\brank\b|'
                    rb'EBSP_RANK(?!", "0"\) == "0")')
 
 
+def _is_editable(module: str, file: str) -> bool:
+    """Whether the code is neither of a library nor installed with Python, as
+    the command of a tool is."""
+    return not (module.partition(".")[0] in LIBRARIES or INSTALLED.search(file)
+                or file.startswith(("<", os.path.dirname(os.__file__)))
+                or os.path.dirname(file) == os.path.dirname(sys.executable))
+
+
 @functools.lru_cache(maxsize=None)
 def is_of_script(module: str) -> bool:
-    """Whether the module belongs neither to Python nor to a library."""
-    if module == "__main__":
-        return True
-    path = str(getattr(sys.modules.get(module), "__dict__", {}).get("__file__")
-               or "")
-    return (bool(path) and module.partition(".")[0] not in LIBRARIES
-            and "-packages/" not in path
-            and not path.startswith(sysconfig.get_path("stdlib")))
+    """The main module has the script's variables even if it is a tool's."""
+    file = getattr(sys.modules.get(module), "__dict__", {}).get("__file__")
+    return module == "__main__" or _is_editable(module, str(file or "<none>"))
 
 
 def get_module(frame: FrameType) -> str:
@@ -53,18 +56,15 @@ def is_library(frame: FrameType) -> bool:
 def is_installed(frame: FrameType) -> bool:
     """Whether the code belongs to another installed package, such as a tool.
     """
-    return "-packages" in frame.f_code.co_filename and not is_library(frame)
+    return (bool(INSTALLED.search(frame.f_code.co_filename))
+            and not is_library(frame))
 
 
 def is_users(frame: FrameType) -> bool:
-    """Whether the user can edit the code: it is neither of these libraries nor
-    installed with Python, as the command of a tool is."""
     file = frame.f_code.co_filename
     if file == "<string>" and sys.argv[0] == "-c":
         return get_module(frame) == "__main__"
-    return not (is_library(frame) or is_installed(frame)
-                or file.startswith(("<", os.path.dirname(os.__file__)))
-                or os.path.dirname(file) == os.path.dirname(sys.executable))
+    return _is_editable(get_module(frame), file)
 
 
 def owns_process() -> bool:

@@ -4,6 +4,9 @@ import os
 import sys
 from types import SimpleNamespace
 
+import pytest
+
+from ebsp._script import is_of_script, is_users
 from ebsp._whereabouts import name_place
 
 
@@ -31,3 +34,12 @@ def test_a_script_on_the_command_line_is_the_users(monkeypatch):
     assert name_place(stack) == "save.py:2"
     monkeypatch.setattr(sys, "argv", ["-c"])
     assert name_place(stack) == "<string>:5"
+
+
+@pytest.mark.parametrize("file, is_own", [
+    ("/my-packages/a.py", True), ("/my-packages-2/a.py", True),
+    ("/lib/dist-packages/a.py", False), (os.__file__, False),
+    (f"{os.path.dirname(sys.executable)}/a.py", False)])
+def test_a_module_and_its_lines_have_one_owner(monkeypatch, file, is_own):
+    monkeypatch.setitem(sys.modules, file, SimpleNamespace(__file__=file))
+    assert is_of_script(file) == is_users(place(file, file, 1)[0]) == is_own

@@ -20,7 +20,6 @@ from .. import _script
 
 _MAX_BYTES = 1 << 20  # a program lists its symbols near its beginning
 _SYMBOL = "\0ebsp_open\0"
-_INSTALLED = re.compile(r"/(site|dist)-packages/")
 _PYTHON = re.compile(r"#!.*python")
 _COMMENT = re.compile(r"#(?<!\S#).*")
 # A string in triple quotes is a docstring if it begins its line.
@@ -60,7 +59,7 @@ def _find(name: str, folders: set[str]) -> list[str]:
     """Leaves out what is installed with Python."""
     paths = (os.path.join(folder, name) for folder in folders)
     return [os.path.realpath(path) for path in paths
-            if os.path.isfile(path) and not _INSTALLED.search(path)]
+            if os.path.isfile(path) and not _script.INSTALLED.search(path)]
 
 
 def _find_module(name: str, folders: set[str]) -> list[str]:
