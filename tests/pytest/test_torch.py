@@ -1,11 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """The table of tensors, the stand-in loader and the watch of steps."""
+import sys
+
 import pytest
 
 from ebsp import Error
 
 torch = pytest.importorskip("torch", reason="needs: torch")
 
+from ebsp._auto import alone  # noqa: E402
 from ebsp._libraries import pytorch  # noqa: E402
 from ebsp.torch._dealt.table import DealtTable  # noqa: E402
 from ebsp.torch._generators import TorchGenerators  # noqa: E402
@@ -104,3 +107,24 @@ def test_each_step_is_counted_once(kind):
     opt.step()
     schedule.step()
     assert len(steps) == 1
+
+
+@pytest.mark.newest
+def test_a_loop_without_the_run_is_warned_once(monkeypatch, capsys):
+    """A hook of the script adds another, which comes last."""
+    def add_hook(*_):
+        opt.register_step_pre_hook(lambda *_: None)
+
+    module = sys.modules["torch.optim.optimizer"]
+    if not hasattr(module, "register_optimizer_step_pre_hook"):
+        pytest.skip("needs: PyTorch 2")
+    monkeypatch.setattr(alone.claim, "is_open", lambda: True)
+    monkeypatch.setattr(alone.command, "has_lines", lambda: False)
+    opt = torch.optim.SGD([torch.zeros(1)], 1)
+    before = dict(module._global_optimizer_pre_hooks)
+    alone.install(torch)
+    with module.register_optimizer_step_pre_hook(add_hook):
+        opt.step()
+    opt.step()
+    assert capsys.readouterr().err.count("trains without the run") == 1
+    assert module._global_optimizer_pre_hooks == before

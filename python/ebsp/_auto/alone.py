@@ -18,19 +18,23 @@ see ebsp-tutorial(7):
     loader = ebsp.join(model, opt, loader)"""
 
 _handles: list[Any] = []
+_spent: list[Any] = []
 
 
 def _before_step(opt: Any, *_: Any) -> None:
-    """While PyTorch goes through a table of hooks, only the last of them may
-    change that table. So a new last hook removes both."""
+    """No hook may change the table that PyTorch is going through. So one from
+    another table removes this one, and then stays idle."""
+    if not _handles:
+        return
     if claim.is_open() and not command.has_lines():
         print(_WARNING, file=sys.stderr)
-    _handles.append(opt.register_step_pre_hook(_remove_hooks))
+    _spent.append(_handles.pop())
+    opt.register_step_post_hook(_remove_spent)
 
 
-def _remove_hooks(*_: Any) -> None:
-    while _handles:
-        _handles.pop().remove()
+def _remove_spent(*_: Any) -> None:
+    while _spent:
+        _spent.pop().remove()
 
 
 def install(package: Any) -> None:
