@@ -109,6 +109,15 @@ def test_a_weight_of_the_script_holds_for_one_pass(count, accumulates, weight):
     assert steps.begin_pass().weight == count / 8
 
 
+@pytest.mark.parametrize("size, window, is_partial", [
+    (1, 0, False), (2, 0, True), (2, 1, False), (2, 2, True)])
+def test_which_gradients_lack_the_passes_of_others(size, window, is_partial):
+    passes = SimpleNamespace(is_in_window=window > 0, stopwatch=Stopwatch(int),
+                             new=[make_cut(0)] * window)
+    steps = Steps(SimpleNamespace(size=size), None, passes, *[None] * 5)
+    assert steps.has_partial_gradients == is_partial
+
+
 def test_weights_are_rounded_alike_by_all_versions_of_python():
     assert make_passes().sum_weights(*[Pass(None, 0.1)] * 10) == (
         10, 0.9999999999999999)

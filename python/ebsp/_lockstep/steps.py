@@ -70,12 +70,10 @@ class Steps:
         return self._is_syncing and not self._passes.is_in_window
 
     @property
-    def accumulates(self) -> bool:
-        """Whether several members add up passes before their next exchange."""
-        passes = self._passes
-        return self._group.size > 1 and (
-            len(passes.new) > 1 if passes.is_in_window
-            else not self._is_syncing)
+    def has_partial_gradients(self) -> bool:
+        """Whether those before the exchange may lack the passes of others."""
+        return self._group.size > 1 and (not self._passes.is_in_window
+                                         or len(self._passes.new) > 1)
 
     @property
     def awaits_passes(self) -> bool:

@@ -126,7 +126,8 @@ class Gradients:
             self._steps.end_pass(coming)
             if self._steps.exchanges_after_pass:
                 (self._keep if keeps else self._exchange)()
-            elif coming.scale and not keeps and self._steps.accumulates:
+            elif (coming.scale and not keeps
+                  and self._steps.has_partial_gradients):
                 self.partial.begin(coming)
         self._divisors.end_pass()
 

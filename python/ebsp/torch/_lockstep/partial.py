@@ -24,6 +24,8 @@ class PartialGradients:
         names.on_undo(self.end)
 
     def begin(self, last: Pass) -> None:
+        """A patch that stayed would slow down each of ebsp's own reads, which
+        costs more than making it anew."""
         self._last, self._were_read = last, False
         with names.until(self._patch):
             pytorch.watch_gradient_reads(self._note_read)
