@@ -116,6 +116,7 @@ avoids() {
 # bats test_tags=extra
 @test "a script with a constant batch size gets whole mini-batches" {
     avoids fixed "one worker computes each mini-batch"
+    stderr_has "make any hidden state anew for each mini-batch"
     json_true run/summary.json '.verdict.result == "same"'
 }
 

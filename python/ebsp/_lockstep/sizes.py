@@ -27,7 +27,9 @@ _ANSWERS = {
                             "total_length= of pad_packed_sequence"),
     _abi.RESULT_NO_CUTS: ("one worker computes each mini-batch, if any has "
                           "room for it",
-                          "write len(x) in place of the batch size")}
+                          "write len(x) in place of the batch size, and make "
+                          "any hidden state anew for each mini-batch; if the "
+                          "training has to carry it on, use one worker")}
 
 
 class Sizes:
