@@ -120,6 +120,8 @@ def hugging_face():
     trainer, found = make(Network()), []
     for _ in range(2):
         trainer.train()
+        assert trainer.state.best_model_checkpoint.endswith(
+            f"checkpoint-{trainer.state.best_global_step}")
         found += trainer.model.copy_result()
     trainer = make(Network(7))
     trainer.train()
