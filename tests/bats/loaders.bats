@@ -116,7 +116,7 @@ avoids() {
 # bats test_tags=extra
 @test "a script with a constant batch size gets whole mini-batches" {
     avoids fixed "one worker computes each mini-batch"
-    stderr_has "make any hidden state anew for each mini-batch"
+    stderr_has "any number of samples, and make any hidden state anew for each mini-batch"
     json_true run/summary.json '.verdict.result == "same"'
 }
 
@@ -131,4 +131,20 @@ avoids() {
     need_newest_python
     collates skipped
     run ! grep "makes a backward pass" run/log
+}
+
+# bats test_tags=extra
+@test "a script that skips all shares as too short is told to drop its test" {
+    needs torch
+    cat >short.py <<'END'
+import torch, ebsp.torch as ebsp
+model = torch.nn.Linear(3, 1)
+opt = torch.optim.SGD(model.parameters(), 0.1)
+for x in ebsp.join(model, opt, torch.utils.data.DataLoader(torch.randn(36, 3), 8)):
+    if len(x) == 8:
+        model(x).mean().backward()
+        opt.step()
+END
+    expect 1 run -r run -n 2 -p balance -- "$python" short.py
+    grep -q "drop_last=True in place of that test" run/log
 }

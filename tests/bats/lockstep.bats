@@ -131,7 +131,7 @@ all_equal_alone() {
     passes 2 lockstep_habits.py -p balance
     stderr_has "an optimizer that ebsp.join was not given"
     stderr_has "ReduceLROnPlateau decides otherwise"
-    stderr_has "an epoch had no step of a joined optimizer"
+    stderr_has "an epoch had no step of a joined optimizer: that is fine if it only measures"
     stderr_has "in place of itertools.cycle"
     stderr_has "has created another for its parameters"
     [ "$(grep -o 'py:.* counts an epoch' run/log)" = \

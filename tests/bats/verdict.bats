@@ -262,10 +262,44 @@ END
 @test "inside a window gradients may be read, but not clipped" {
     uses_gradients 'torch.nn.utils.clip_grad_norm_(model.parameters(), 0.1)'
     stdout_has 'result: not checked, because the script uses gradients while they'
+    uses_gradients 'model.weight.grad.data.clamp_(-1e-4, 1e-4)'
+    stdout_has 'result: not checked, because the script uses gradients while they'
     uses_gradients 'print(model.bias.grad)'
     stdout_has 'result: no difference found'
     uses_gradients 'model(-x).square().mean().backward()'
     stdout_has 'result: as the script alone'
+}
+
+# bats test_tags=live,extra
+@test "a script that computes with the gradient of a share is not acquitted" {
+    needs torch
+    cat >part.py <<'END'
+import sys, torch, ebsp.torch as ebsp
+from torch.autograd import grad
+model = torch.nn.Linear(3, 1)
+opt = torch.optim.SGD(model.parameters(), 0.1)
+model.bias.register_hook(lambda g: g.clamp(-9, 9) if "uses" in sys.argv else None)
+for x in ebsp.join(model, opt, torch.utils.data.DataLoader(torch.randn(32, 3), 8)):
+    if "accumulates" in sys.argv:
+        with ebsp.no_sync():
+            model(x).mean().backward()
+        model.bias.grad.data.clamp_(-0.1, 0.1)
+    y = model(x.requires_grad_()).tanh()
+    y = y.mean() if "uses" in sys.argv else y
+    slope, = grad(y, x, torch.ones_like(y), create_graph=True)
+    slope.square().mean().backward()
+    opt.step()
+    opt.zero_grad()
+END
+    expect 0 run -n 2 -p balance -- "$python" part.py uses
+    stdout_has 'result: not checked, because torch.autograd.grad returns'
+    stdout_has 'because a hook changes'
+    stdout_has 'to compare the gradients'
+    expect 0 run -n 2 -p balance -- "$python" part.py
+    stdout_has 'result: no difference found'
+    expect 0 run -n 2 -p balance -- "$python" part.py accumulates
+    stdout_has 'result: not checked, because the script uses gradients'
+    [[ $output != *'to compare the gradients'* ]]
 }
 
 # bats test_tags=live,extra

@@ -46,7 +46,7 @@ def list_names() -> list[Names]:
                 "nn.modules.batchnorm._NormBase"),
         later(torch.utils.data.dataloader._BaseDataLoaderIter,
               "_index_sampler"),
-        present(Tensor, "_version _base"),
+        present(Tensor, "_version _base _backward_hooks"),
         present(Module(), "_parameters _buffers _modules _forward_pre_hooks "
                 "_non_persistent_buffers_set"),
         present(_get_scaler(), "scale(...) step(self, optimizer, ...)"),
@@ -204,6 +204,37 @@ def wrap_backward(wrapper: _Function) -> None:
                  uncompiled(torch.autograd.backward))
 
 
+def watch_differentiation(
+        before: Callable[[FrameType, Any, Any], None]) -> None:
+    """Reports the caller, outputs and inputs of torch.autograd.grad."""
+    own, before = torch.autograd.grad, uncompiled(before)
+
+    @functools.wraps(own)
+    def grad(outputs: Any, inputs: Any, *args: Any, **options: Any) -> Any:
+        outputs, inputs = (tuple(x) if isinstance(x, Iterator) else x
+                           for x in (outputs, inputs))
+        before(sys._getframe(1), outputs, inputs)
+        return own(outputs, inputs, *args, **options)
+
+    for module in names.list_holders(torch.autograd, "grad"):
+        names.assign(module, "grad", grad)
+
+
+def wrap_hooks_once(leaf: Tensor, wrapper: _Function) -> None:
+    """At the next call of each hook, the wrapper gets it and its argument."""
+    for hooks in (leaf._backward_hooks or {},
+                  getattr(leaf, "_post_accumulate_grad_hooks", None) or {}):
+        for key, own in list(hooks.items()):
+            hooks[key] = functools.partial(_call_once, hooks, key, own,
+                                           wrapper)
+
+
+def _call_once(hooks: Any, key: int, own: _Function, wrapper: _Function,
+               given: Tensor) -> Any:
+    hooks[key] = own
+    return wrapper(own, given)
+
+
 def watch_clipping(before: Callable[[], None]) -> None:
     """The script may have imported these functions by name already."""
     before = uncompiled(before)
@@ -319,10 +350,10 @@ def watch_steps(opt: Any, before_update: Callable[[], None],
     _wrap_step(opt, step)
 
 
-def watch_gradient_reads(on_read: Callable[[FrameType], None]) -> None:
+def watch_gradient_reads(on_read: Callable[[FrameType, Tensor], None]) -> None:
     """Reports each frame that reads `grad` of a parameter."""
     def read(parameter: Tensor) -> Any:
-        on_read(sys._getframe(1))
+        on_read(sys._getframe(1), parameter)
         return own.__get__(parameter)
 
     own: Any = Tensor.grad

@@ -178,8 +178,8 @@ class Ending:
                 passes.current.cut or any(self._replica.steps)):
             group.client.report(_abi.REPORT_HOPELESS)
             _exit(1, "the script has made no backward pass: if it leaves out "
-                  "short mini-batches, use drop_last=True, because len(x) is "
-                  "this worker's share")
+                  "short mini-batches, use drop_last=True in place of that "
+                  "test, because len(x) is this worker's share")
 
     def _count_samples(self) -> None:
         cutter = self._group.cutter

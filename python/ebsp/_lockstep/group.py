@@ -318,7 +318,8 @@ class Group:
                   f"{cause}{': ' if advice else ''}{advice}")
 
     def doubt(self, reason: str, advice: str) -> None:
-        """As `differ`, where the run cannot tell whether the model suffers."""
+        """As `differ`, where the run cannot tell whether the model suffers.
+        If the reason begins with "the script", it offers no `ebsp check`."""
         self.judge(_abi.REPORT_UNCHECKED, reason)
         self.warn(f"{reason}: {advice}")
 

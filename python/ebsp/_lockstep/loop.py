@@ -302,9 +302,10 @@ class Loop:
         elif (passes.has_optimizer and passes.n_unstepped
               >= max(self._ahead.n_computed, _FEW_PASSES)):
             self._group.warn(
-                "an epoch had no step of a joined optimizer: pass all "
-                "optimizers to ebsp.join, or newcomers and checkpoints lack "
-                "their state")
+                "an epoch had no step of a joined optimizer: that is fine if "
+                "it only measures gradients; if another optimizer steps, pass "
+                "it to ebsp.join too, or newcomers and checkpoints lack its "
+                "state")
         self._local.exhaust_loader()
 
     # ---- backward passes ----

@@ -27,9 +27,9 @@ _ANSWERS = {
                             "total_length= of pad_packed_sequence"),
     _abi.RESULT_NO_CUTS: ("one worker computes each mini-batch, if any has "
                           "room for it",
-                          "write len(x) in place of the batch size, and make "
+                          "let that line take any number of samples, and make "
                           "any hidden state anew for each mini-batch; if the "
-                          "training has to carry it on, use one worker")}
+                          "training does not allow that, use one worker")}
 
 
 class Sizes:

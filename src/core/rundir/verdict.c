@@ -105,6 +105,19 @@ is_uncompared(const struct verdict_steps *steps)
     return steps->watched > 0 || (steps->cut > 0 && steps->compared == 0);
 }
 
+/* "ebsp check" compares the gradients of single passes.  It cannot settle what
+ * a script does between them, and such reasons have the script as subject. */
+static bool
+can_check_settle(const struct verdict *v)
+{
+    static const char subject[] = "the script ";
+
+    for (unsigned i = 0; i < v->n_reasons; i++)
+        if (strncmp(v->reason[i], subject, sizeof subject - 1) == 0)
+            return false;
+    return v->steps.cut > 0;
+}
+
 struct verdict_text
 verdict_describe(const json_t *summary)
 {
@@ -115,8 +128,8 @@ verdict_describe(const json_t *summary)
 
     if (v.kind == VERDICT_NONE)
         return t;
-    t.needs_check =
-        is_only_watched || (v.kind == VERDICT_UNCHECKED && v.steps.cut > 0);
+    t.needs_check = is_only_watched ||
+                    (v.kind == VERDICT_UNCHECKED && can_check_settle(&v));
     (void)str_printf(t.line[t.n++], VERDICT_CAP_LINE, "result: %s",
                      is_only_watched ? "no difference found"
                                      : kinds[v.kind].words);

@@ -1,27 +1,100 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Notices a script that uses `grad` while gradients accumulate.
+"""Notices a script that computes with a gradient before its exchange.
 
-Alone it holds all passes since the last step. In a run it holds only those of
-this worker until the exchange, even if no mini-batch is cut.
+Until then a gradient is only this worker's part: that of its share, or of its
+passes of an accumulation. The script may look at it. If it changes it, or goes
+on to a pass on the same samples, the run ends as "not checked".
 """
 from __future__ import annotations
 
 import contextlib
 from types import FrameType
+from typing import Any, Callable, Iterable
 
+import torch
+from torch import Tensor
+from torch.nn import Parameter
+
+from ... import _advice
 from ..._libraries import names, pytorch
+from ..._lockstep.cuts import Cut
 from ..._lockstep.group import Group
-from ..._lockstep.passes import Pass
-from ..._script import get_module, is_of_script
+from ..._lockstep.passes import Pass, Passes
+from ..._script import get_module, is_library, is_of_script
+from .tensors import as_list
+
+
+def _measure(gradient: Tensor | None) -> Tensor:
+    """Unlike a tensor's version, this shows a change through `data`."""
+    if gradient is None:
+        return torch.zeros(2)
+    x = gradient.detach()
+    x = x.coalesce().values() if x.is_sparse else x
+    x = torch.view_as_real(x.resolve_conj()) if x.is_complex() else x.float()
+    return torch.stack([x.sum(), torch.linalg.vector_norm(x)]).nan_to_num()
+
+
+def _was_changed(gradient: Tensor | None, before: Tensor) -> bool:
+    """To discard all parts is the same as to discard their sum."""
+    now = _measure(gradient).tolist()
+    return any(now) and now != before.tolist()
+
+
+class ShareGradients:
+    """Those that hooks get, and that torch.autograd.grad returns."""
+
+    def __init__(self, group: Group, passes: Passes) -> None:
+        self._group, self._passes = group, passes
+        self._differentiated: Cut | None = None
+        pytorch.watch_differentiation(self._note_differentiation)
+
+    def examine(self, cut: Cut, parameters: Iterable[Tensor]) -> None:
+        """Comes before a pass that is cut, and that nothing compares."""
+        if cut is self._differentiated:
+            self._doubt("torch.autograd.grad returns",
+                        "differentiate a value for each sample by the inputs, "
+                        "with grad_outputs=")
+        for parameter in parameters:
+            pytorch.wrap_hooks_once(parameter, self._call_hook)
+
+    def _note_differentiation(self, caller: FrameType, outputs: Any,
+                              inputs: Any) -> None:
+        """One number, or the gradient of a parameter, covers the share. A
+        sample's own value has the same gradient by its input as alone."""
+        if not is_library(caller) and (
+                any(isinstance(x, Tensor) and x.numel() == 1
+                    for x in as_list(outputs))
+                or any(isinstance(x, Parameter) for x in as_list(inputs))):
+            self._differentiated = self._passes.find_in_hand()
+
+    def _call_hook(self, hook: Callable[[Tensor], Any], given: Tensor) -> Any:
+        """A new tensor counts even with the same values, because a limit may
+        be reached only in a pass that is not examined."""
+        def get_gradient() -> Tensor | None:
+            return given.grad if isinstance(given, Parameter) else given
+
+        before = _measure(get_gradient())
+        result = hook(given)
+        if (result is not None and result is not given
+                or _was_changed(get_gradient(), before)):
+            self._doubt("a hook changes", "change `grad` after backward()")
+        return result
+
+    def _doubt(self, use: str, advice: str) -> None:
+        self._group.doubt(f"{use} the gradient of one worker's share",
+                          f"{advice}, or {_advice.WINDOWS}")
 
 
 class PartialGradients:
+    """Those in `grad` while they accumulate, even if nothing is cut."""
+
     def __init__(self, group: Group) -> None:
         self._group = group
         self._patch = contextlib.ExitStack()
         self._last: Pass | None = None  # that has left them
         self._were_read = self._has_counted = False
-        names.on_undo(self.end)
+        self._measures: dict[Tensor, Tensor] = {}  # by parameter, when read
+        names.on_undo(self._patch.close)
 
     def begin(self, last: Pass) -> None:
         """A patch that stayed would slow down each of ebsp's own reads, which
@@ -32,25 +105,32 @@ class PartialGradients:
 
     def end(self, coming: Pass | None = None) -> None:
         """A further pass on the same samples builds on what the script has
-        read, as in adversarial training. Otherwise it may only log that."""
+        read, as in adversarial training."""
         if not self._last:
             return
+        self._patch.close()
         if self._were_read and coming and coming.cut is self._last.cut:
             self.note_use()
-        self._patch.close()
+        while self._measures:
+            parameter, before = self._measures.popitem()
+            if _was_changed(parameter.grad, before):
+                self.note_use()
         self._last = None
 
     def note_use(self) -> None:
         if self._last:
             self._group.doubt(
                 "the script uses gradients while they accumulate",
-                "until the step each worker has only its own; clip them only "
-                "before the step, and train without accumulation if a second "
-                "pass depends on them")
+                "until the step each worker has only its own; change them "
+                "only before the step (under Lightning in "
+                "on_before_optimizer_step), and train without accumulation if "
+                "a second pass depends on them")
 
-    def _note_read(self, reader: FrameType) -> None:
+    def _note_read(self, reader: FrameType, parameter: Tensor) -> None:
         if is_of_script(get_module(reader)):
             self._were_read = True
+            if parameter not in self._measures:
+                self._measures[parameter] = _measure(parameter.grad)
             if not self._has_counted:
                 self._has_counted = True
                 self._group.count_watched()
