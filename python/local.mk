@@ -155,6 +155,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/torch/_lockstep/gathers.py \
 	python/ebsp/torch/_lockstep/partial.py \
 	python/ebsp/torch/_lockstep/per_share.py \
+	python/ebsp/torch/_lockstep/carried.py \
 	python/ebsp/torch/_lockstep/changes.py \
 	python/ebsp/torch/_lockstep/checks.py \
 	python/ebsp/torch/_lockstep/choices.py \

@@ -16,10 +16,11 @@ from ebsp._lockstep.notes import Notes
 
 torch = pytest.importorskip("torch")
 
+from ebsp.torch._lockstep.carried import (  # noqa: E402
+    Carried, describe_carried)
 from ebsp.torch._lockstep.tensors import Tensors  # noqa: E402
 from ebsp.torch._lockstep.untrained import Untrained  # noqa: E402
-from ebsp.torch._lockstep.verdict import (  # noqa: E402
-    Verdict, describe_carried)
+from ebsp.torch._lockstep.verdict import Verdict  # noqa: E402
 
 DIFFERENT = [_abi.REPORT_DIFFERENT, _abi.REPORT_WARNING]
 LOSSES = []
@@ -151,6 +152,35 @@ def test_what_a_step_leaves_in_the_script_is_noticed(habit):
         for x in model.parameters():
             x -= x.grad
     assert (describe_carried(model.modules(), False) != before) == bool(habit)
+
+
+def finds_change(look, length, n_steps):
+    """`look` gets the step, and `length` is that of an epoch."""
+    carried = Carried(lambda: look(step))
+    for step in range(n_steps):
+        if carried.has_changed(step // length, step, (step + 1) % length == 0):
+            return True
+    return False
+
+
+@pytest.mark.parametrize("length, warm_up, n_steps", [
+    (4, 4, 8), (4, 22, 24), (1, 5, 7), (1000, 998, 1000), (1000, 100, 200),
+    (4, 900, 1000)])
+def test_state_may_begin_to_change_late(length, warm_up, n_steps):
+    assert finds_change(lambda x: max(x, warm_up), length, n_steps)
+
+
+@pytest.mark.parametrize("length", [2, 50, 3200])
+def test_looks_are_rare_and_allow_changes_between_epochs(length):
+    look = Mock(side_effect=lambda x: x // length)
+    assert not finds_change(look, length, 3200)
+    assert look.call_count < 170
+
+
+def test_an_iterator_counts_as_changed():
+    model = Model()
+    model.seen = (x for x in range(9))
+    assert finds_change(lambda _: describe_carried([model], False), 2, 2)
 
 
 def test_a_look_at_the_loop_finds_its_total_and_keeps_no_batch():

@@ -26,6 +26,7 @@
     derived.py     the script's other loaders
     saving.py      torch.save in all workers
     verdict.py     says whether the run trains what the script trains alone
+    carried.py     notices state that the script carries from step to step
     graph.py       finds in a backward pass what a cut changes
     coupling.py    follows a term of the loss back to its samples
     nodes.py       the nodes of that pass, for both

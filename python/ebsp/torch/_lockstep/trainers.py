@@ -81,6 +81,7 @@ class Planner:
         if self._way:
             self._way.test(lambda: checks.allows_cutting(window, own))
         run.verdict.leave_to_trainer()
+        run.verdict.note_step(window.ends_epoch or own.is_in_last_step)
         if self._needs_cut:
             checks.leave_untested(own.is_coupled)
             return own.batch

@@ -8,8 +8,7 @@ nothing.
 """
 from __future__ import annotations
 
-from numbers import Number
-from typing import Any, Iterable
+from typing import Any
 
 from torch import Tensor
 from torch.nn import Module
@@ -21,11 +20,9 @@ from ..._libraries import names
 from ..._lockstep.cuts import Cut
 from ..._lockstep.run import LockstepRun
 from ..._lockstep.stopwatch import UNTIMED_STEPS
-from ..._lockstep.variables import list_named
-from ..._objects import mark, read_frames, walk
 from .._noise import Noise
 from . import exact
-from .changes import describe
+from .carried import Carried, describe_carried
 from .gathers import Gathers
 from .graph import Schedule, Watch
 from .partial import ShareGradients
@@ -34,18 +31,6 @@ from .tensors import as_list
 
 # A script that sums or weighs looks after these itself.
 _OF_DIVISOR = Cause.TOKEN_MEAN, Cause.COUNT, Cause.SUMMED_LOSS, Cause.FACTOR
-
-
-def describe_carried(owners: Iterable[object], has_loop: bool) -> list[Any]:
-    """What the script's own code carries from step to step, such as a count of
-    samples. That may steer the training, and no comparison shows it. In a loop
-    of the script's own, each pass replaces the mini-batch and the loss."""
-    held = walk(dict(enumerate(owners)), list_named)
-    frames = read_frames(reads_all=True) if has_loop else {}
-    return [(describe(x), mark(x)) for _, x in held] + [
-        mark(x) for _, x in walk(frames, list_named)
-        if isinstance(x, (Number, list)) or isinstance(x, Tensor)
-        and not (x.ndim or x.requires_grad)]
 
 
 class Verdict:
@@ -64,7 +49,9 @@ class Verdict:
         self._has_named_versions = False
         self._n_uses = 0  # of collectives, up to the last backward pass
         self._seeks_carried = True
-        self._carried: tuple[int, Any] | None = None  # in that step
+        self._carried = Carried(lambda: describe_carried(
+            run.membership.variables.owners, not self._has_trainer))
+        self._is_last = False  # the step ends an epoch or the training
 
     def _can_examine(self) -> bool:
         cut = self._run.passes.current.cut
@@ -124,20 +111,18 @@ class Verdict:
             self._group.judge(_abi.REPORT_SAME)
 
     def _examine_objects(self) -> None:
-        """Looks at them in two steps, once the workers divide the samples of
-        a step. A loop of the script's own that is cut is watched anyway."""
-        steps = self._run.steps()
-        looks = self._run.membership.variables.owners, not self._has_trainer
+        """Looks at them once the workers divide the samples of a step. A loop
+        of the script's own that is cut is watched anyway."""
+        run = self._run
+        is_shared = self._has_cut or (
+            run.collectives.has_own_batch
+            and not self._group.cutter.has_stopped_cutting)
         if self._has_cut and not self._has_trainer:
             self._seeks_carried = False
-        elif self._carried and self._carried[0] < steps:
-            if self._carried[1] != describe_carried(*looks):
-                self._group.count_watched()
+        elif is_shared and self._carried.has_changed(
+                run.epochs.current, run.steps(), self._is_last):
+            self._group.count_watched()
             self._seeks_carried = False
-        elif not self._carried and (
-                self._has_cut or self._run.collectives.has_own_batch
-                and not self._group.cutter.has_stopped_cutting):
-            self._carried = steps, describe_carried(*looks)
 
     def is_divided(self) -> bool:
         """Whether no worker has all rows of the mini-batch under way."""
@@ -193,6 +178,9 @@ class Verdict:
     def leave_to_trainer(self) -> None:
         """It weighs its passes itself, which their graphs do not show."""
         self._has_trainer = True
+
+    def note_step(self, is_last: bool) -> None:
+        self._is_last = is_last
 
     def watch_next_pass(self) -> None:
         """Its loss uses collectives, which a comparison cannot."""
