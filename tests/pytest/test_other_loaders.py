@@ -56,6 +56,12 @@ def test_an_iterator_may_be_older_than_the_join(run: Any) -> None:
     assert is_doubted(run, run.early, lambda x: [])
 
 
+def test_the_step_of_a_trainer_may_read_it(run: Any) -> None:
+    run.has_trainer = run.loop.has_trainer = True
+    assert is_doubted(run, SECOND, lambda x: [])
+    assert "ebsp.share" not in run.group.doubt.call_args.args[1]
+
+
 def test_its_tensors_may_be_copied_or_read_ahead(run: Any) -> None:
     assert not is_doubted(run, SECOND)
     assert not is_doubted(run, SECOND, lambda x: [y.clone() for y in x])

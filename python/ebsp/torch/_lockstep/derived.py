@@ -25,6 +25,10 @@ from .source import Lists, Sources
 _OF_PROCESSES = "num_workers", "prefetch_factor", "timeout"
 _FEEDING_PASSES = 3  # a look at one or two mini-batches shows fewer
 _KEPT_BATCHES = 4  # a script may read so many before it shares the first
+_FOR_LOOP = ("put its samples into the joined data set, or outside of windows "
+             "pass each of its tensors unchanged to ebsp.share")
+_FOR_TRAINER = ("let each item of the training data set hold a sample of both "
+                "kinds")
 
 
 def _list_samplers(loader: Any) -> list[Any]:
@@ -100,8 +104,8 @@ class OtherLoaders:
             self._run.group.doubt(
                 "the steps also read a loader that is not joined",
                 "each worker has whole mini-batches of it, in an order of its "
-                "own; put its samples into the joined data set, or outside of "
-                "windows pass each of its tensors unchanged to ebsp.share")
+                "own; " + (_FOR_TRAINER if self._run.has_trainer
+                           else _FOR_LOOP))
 
     def note_share(self, rows: Any) -> None:
         """Beside a whole mini-batch ebsp.share cuts nothing."""
@@ -133,12 +137,11 @@ class OtherLoaders:
 
     def _may_train(self, batch_sampler: Any) -> bool:
         """Whether the script may be about to train on an unjoined loader."""
-        assert self._run.loop
-        return torch.is_grad_enabled() and not (
-            self._run.loop.has_trainer or isinstance(batch_sampler, Lists))
+        return torch.is_grad_enabled() and not isinstance(batch_sampler, Lists)
 
     def _note_batch(self, iterator: Any, batch: Any) -> None:
-        """The iterator may be older than the join."""
+        """The iterator may be older than the join, or a trainer's step may
+        read it."""
         if iterator in self._readings or self._may_train(
                 pytorch.get_batch_sampler(iterator)):
             self._readings.setdefault(iterator, _Reading()).add(batch)
@@ -147,7 +150,7 @@ class OtherLoaders:
         """A loader that is begun inside the joined loop stays whole."""
         loop = self._run.loop
         assert loop
-        if not self._may_train(loader.batch_sampler):
+        if loop.has_trainer or not self._may_train(loader.batch_sampler):
             if (iterator := own(loader)) in self._readings:
                 del self._readings[iterator]  # a persistent one begins anew
             return iterator
