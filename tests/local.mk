@@ -228,7 +228,7 @@ BATS_TESTS += tests/bats/join.bats tests/bats/join-netns.bats \
 EXTRA_DIST += tests/bats/join.bash
 UNIT_TESTS += tests/unit/test_servers tests/unit/test_param_server
 UNIT_TESTS += tests/unit/test_ranges tests/unit/test_sum tests/unit/test_hiding
-UNIT_TESTS += tests/unit/test_slot_state
+UNIT_TESTS += tests/unit/test_slot_state tests/unit/test_plan
 UNIT_TESTS += tests/unit/test_members
 tests_unit_test_members_SOURCES = tests/unit/test_members.c \
 	tests/unit/members/agent.c tests/unit/members/disk.c \

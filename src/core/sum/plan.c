@@ -96,6 +96,15 @@ offer_draft(struct planner *pl)
         keep_draft(pl);
 }
 
+static void
+offer_searches(struct planner *pl, uint32_t max_depth)
+{
+    for (uint32_t sharpness = 2; sharpness <= 6; sharpness += 2) {
+        plan_search(&pl->draft, sharpness, max_depth);
+        offer_draft(pl);
+    }
+}
+
 /* Offers the drafts in which only the hosts of `may_sum` have children. */
 static void
 offer_drafts(struct planner *pl)
@@ -115,9 +124,9 @@ offer_drafts(struct planner *pl)
         plan_fill_shared(d);
         offer_draft(pl);
     }
-    for (uint32_t sharp = 2; n_hubs < n_summing && sharp <= 6; sharp += 2) {
-        plan_search(d, sharp);
-        offer_draft(pl);
+    if (n_hubs < n_summing) {
+        offer_searches(pl, 2);
+        offer_searches(pl, PLAN_MAX_HOSTS);
     }
 }
 

@@ -11,7 +11,7 @@
 #include <stdlib.h>
 
 /* The other half is left for plan_search. */
-#define N_SHARED (SUM_MAX_TREES / 2)
+enum { N_SHARED = SUM_MAX_TREES / 2 };
 
 struct ranked_host {
     double key;
@@ -139,22 +139,24 @@ choose_parent(struct growth *g)
     return best;
 }
 
-/* Gives it one more terminal, and the relays that come before that one. */
+/* Gives it one more child.  A relay without room does not count, because it
+ * stays in the tree only if there is no other way. */
 static void
 adopt(struct growth *g, struct ranked_host *parent)
 {
     const struct sum_network *net = g->d->net;
 
     while (g->n_tried[parent->host] < net->n) {
-        uint32_t h = g->by_room[g->n_tried[parent->host]++].host;
+        const struct ranked_host *r = &g->by_room[g->n_tried[parent->host]++];
+        uint32_t h = r->host;
 
         if (g->tree->parent[h] != SUM_ABSENT ||
             !plan_reaches(g->d, parent->host, h))
             continue;
         g->tree->parent[h] = parent->host;
-        if (net->host[h].has_members) {
+        if (net->host[h].has_members || r->key >= 2) {
             parent->key--;
-            g->n_missing--;
+            g->n_missing -= net->host[h].has_members;
             return;
         }
     }

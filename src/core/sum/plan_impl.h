@@ -58,7 +58,8 @@ void plan_fill_shared(struct plan_draft *d);
 /* Evens out the times of the cables, by new trees and other parts.  The draft
  * may be empty, and stays so if no tree exists.  A cable counts by its time to
  * the power of 2^sharpness: a low one converges fast, and a high one comes
- * close to minimizing the longest time. */
-void plan_search(struct plan_draft *d, uint32_t sharpness);
+ * close to minimizing the longest time.  In a new tree, only the children of
+ * host 0 may lie deeper than max_depth. */
+void plan_search(struct plan_draft *d, uint32_t sharpness, uint32_t max_depth);
 
 #endif

@@ -16,11 +16,11 @@
 #define GRAIN     16u /* parts move in multiples of this */
 #define MAX_STEPS 40
 /* The pairs of hosts that a search may look at. */
-#define MAX_WORK 4e6
+#define MAX_WORK 2e6
 
 struct search {
     struct plan_draft *d;
-    uint32_t sharpness;
+    uint32_t sharpness, max_depth;
     double work;
     double scale[PLAN_MAX_HOSTS]; /* turns the busiest host's load into 1 */
     double price[PLAN_MAX_HOSTS];
@@ -68,7 +68,7 @@ static bool
 span(struct search *s, struct plan_tree *t)
 {
     uint32_t n = s->d->net->n, next = SUM_ABSENT;
-    bool is_inside[PLAN_MAX_HOSTS] = {0};
+    uint32_t level[PLAN_MAX_HOSTS] = {0}; /* 1: the root; 0: outside */
 
     s->work += (double)n * n;
     for (uint32_t h = 0; h < n; h++) {
@@ -80,13 +80,16 @@ span(struct search *s, struct plan_tree *t)
         t->parent[next] = SUM_ROOT;
     while (next < n) {
         uint32_t last = next;
+        bool may_adopt;
 
-        is_inside[last] = true;
+        level[last] = t->parent[last] < n ? level[t->parent[last]] + 1 : 1;
+        may_adopt = level[last] <= s->max_depth || last == 0;
         next = SUM_ABSENT;
         for (uint32_t h = 0; h < n; h++) {
-            if (is_inside[h])
+            if (level[h] > 0)
                 continue;
-            if ((t->parent[h] >= n ||
+            if (may_adopt &&
+                (t->parent[h] >= n ||
                  s->price[last] < s->price[t->parent[h]]) &&
                 plan_reaches(s->d, last, h))
                 t->parent[h] = last;
@@ -126,11 +129,9 @@ find_tree(struct search *s, struct plan_tree *best)
     if (!span(s, best))
         return false;
     for (uint32_t h = 0; h < net->n && s->work < MAX_WORK; h++) {
-        if (net->host[h].has_members || !s->may_sum[h])
+        if (net->host[h].has_members || best->degree[h] == 0)
             continue;
         s->may_sum[h] = false;
-        if (best->degree[h] == 0)
-            continue;
         if (span(s, &t) && is_cheaper(s, &t, best, 0))
             *best = t;
         else
@@ -198,9 +199,9 @@ balance(struct search *s, struct plan_tree *cheapest, uint32_t step)
 }
 
 void
-plan_search(struct plan_draft *d, uint32_t sharpness)
+plan_search(struct plan_draft *d, uint32_t sharpness, uint32_t max_depth)
 {
-    struct search s = {.d = d, .sharpness = sharpness};
+    struct search s = {.d = d, .sharpness = sharpness, .max_depth = max_depth};
     struct plan_tree t;
 
     for (uint32_t step = 0, n_idle = 0;
