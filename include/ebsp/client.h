@@ -28,7 +28,7 @@ extern "C" {
 #endif
 
 #define EBSP_CLIENT_ABI_MAJOR 1
-#define EBSP_CLIENT_ABI_MINOR 9
+#define EBSP_CLIENT_ABI_MINOR 10
 
 /* Results.  After a negative one ebsp_client_error has the reason. */
 enum {
@@ -67,9 +67,17 @@ enum {
     EBSP_OPTIMIZER_ADAMW = 3
 };
 
+/* Since 1.10.  The type of a tensor's gradients in the program.  The push and
+ * the sum remain vectors of float32. */
+enum {
+    EBSP_PRECISION_FLOAT32 = 0,
+    EBSP_PRECISION_BFLOAT16 = 1,
+    EBSP_PRECISION_FLOAT16 = 2
+};
+
 #define EBSP_SKETCH_SIZE 16
 
-/* All workers of a run tell the same, except for `ahead`. */
+/* All workers of a run tell the same, except for `ahead` and `precision`. */
 struct ebsp_start {
     uint32_t struct_size, tensor_stride;
     const struct ebsp_tensor *tensor;
@@ -95,6 +103,12 @@ struct ebsp_start {
     /* Numbers that sum up some samples.  Unlike `data` they may differ by
      * rounding, up to 0.01. */
     double sketch[EBSP_SKETCH_SIZE];
+    /* Since 1.10, in lockstep.  [n_tensors] EBSP_PRECISION_*; NULL: float32.
+     * If the pushes of a trained tensor hold only numbers of its 16-bit type,
+     * they travel in 16 bits between hosts.  They are added in float32, and the
+     * sum may be rounded to that type.  None of this applies to a call with
+     * EBSP_COLLECT_MOVES, or to a state. */
+    const uint8_t *precision;
 };
 
 /* Valid until ebsp_close.  Tensor i begins at offset[i] of `push` and of the

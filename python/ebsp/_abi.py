@@ -10,6 +10,7 @@ SONAME = "libebsp.so.1"
 
 OK, ALONE, AGAIN, END, FAILED, LOST = 0, 1, 2, 3, -1, -2
 TENSOR_TRAINED, TENSOR_LEVEL = 0, 1
+PRECISION_FLOAT32, PRECISION_BFLOAT16, PRECISION_FLOAT16 = 0, 1, 2
 OPTIMIZER_OWN, OPTIMIZER_SGD, OPTIMIZER_ADAM, OPTIMIZER_ADAMW = 0, 1, 2, 3
 ORDER_KEEP, ORDER_LOCAL, ORDER_OVER, ORDER_FRESH = 1, 2, 4, 8
 MAX_ADDENDS = 1024
@@ -55,7 +56,8 @@ class Start(Structure):
                 ("samples", c_uint64), ("data", c_uint64),
                 ("lockstep", c_uint32), ("least", c_uint32),
                 ("batch", c_uint64), ("code", c_uint64),
-                ("sketch", c_double * SKETCH_SIZE)]
+                ("sketch", c_double * SKETCH_SIZE),
+                ("precision", POINTER(c_uint8))]
 
 
 class Memory(Structure):

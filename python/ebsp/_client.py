@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import threading
-from ctypes import (addressof, c_double, c_float, c_int64, c_uint64, c_void_p,
-                    sizeof)
+from ctypes import (addressof, c_double, c_float, c_int64, c_uint8, c_uint64,
+                    c_void_p, sizeof)
 from math import prod
 from typing import (Any, Callable, Iterable, Mapping, NamedTuple, Sequence,
                     Tuple)
@@ -25,6 +25,7 @@ class Entry(NamedTuple):
     shape: Sequence[int]
     kind: int = _abi.TENSOR_TRAINED
     group: int = 0
+    precision: int = _abi.PRECISION_FLOAT32
 
     def to_struct(self) -> _abi.Tensor:
         n = len(self.shape)
@@ -56,7 +57,8 @@ class Client:
         n, self.described = len(entries), start
         self.start = _abi.Start(
             sizeof(_abi.Start), sizeof(_abi.Tensor),
-            (_abi.Tensor * n)(*map(Entry.to_struct, entries)), n, **start)
+            (_abi.Tensor * n)(*map(Entry.to_struct, entries)), n,
+            precision=(c_uint8 * n)(*(x.precision for x in entries)), **start)
         self.memory = _abi.Memory(sizeof(_abi.Memory))
         while self.before_closing:
             self.before_closing.pop()()

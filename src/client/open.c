@@ -66,20 +66,23 @@ connect_to(struct ebsp_run *run, const char *name)
 }
 
 static int32_t
-send_tensor(struct ebsp_run *run, const struct ebsp_tensor *t, uint64_t *offset)
+send_tensor(struct ebsp_run *run, const struct ebsp_start *s, uint64_t i)
 {
+    const struct ebsp_tensor *t = get_tensor(s, i);
     struct packet_tensor p = {.head = {PACKET_TENSOR, sizeof p},
                               .n_dims = t->n_dims,
                               .kind = t->kind,
                               .group = t->group};
     uint64_t count = 1;
 
+    if (s->struct_size >= SIZE_UP_TO(ebsp_start, precision) && s->precision)
+        p.precision = s->precision[i];
     memcpy(p.name, t->name, strlen(t->name) + 1);
     for (uint32_t d = 0; d < t->n_dims; d++) {
         p.dim[d] = t->dim[d];
         count *= (uint64_t)t->dim[d];
     }
-    *offset = run->n_floats;
+    run->offset[i] = run->n_floats;
     run->n_floats += (count + PACKET_ALIGN - 1) / PACKET_ALIGN * PACKET_ALIGN;
     return client_send(run, &p.head, NULL, 0);
 }
@@ -115,7 +118,7 @@ send_start(struct ebsp_run *run, const struct ebsp_start *s)
         return client_fail("out of memory");
     r = client_send(run, &run->start.head, NULL, 0);
     for (uint64_t i = 0; r == EBSP_OK && i < s->n_tensors; i++)
-        r = send_tensor(run, get_tensor(s, i), &run->offset[i]);
+        r = send_tensor(run, s, i);
     return r == EBSP_LOST ? EBSP_OK : r; /* a refusal may wait to be read */
 }
 

@@ -99,6 +99,7 @@ struct packet_tensor {
     char name[256];
     int64_t dim[PACKET_MAX_DIMS];
     uint32_t n_dims, kind, group, reserved;
+    uint32_t precision, reserved2; /* since 1.10 */
 };
 
 /* The descriptors of MEMORY. */

@@ -4,7 +4,7 @@ import sys
 
 import pytest
 
-from ebsp import Error
+from ebsp import Error, _abi
 
 torch = pytest.importorskip("torch", reason="needs: torch")
 
@@ -128,3 +128,22 @@ def test_a_loop_without_the_run_is_warned_once(monkeypatch, capsys):
     opt.step()
     assert capsys.readouterr().err.count("trains without the run") == 1
     assert module._global_optimizer_pre_hooks == before
+
+
+def test_dense_trained_tensors_declare_their_precision():
+    model = nn.Sequential(nn.Linear(2, 2, bias=False).half(),
+                          nn.Linear(2, 2, bias=False),
+                          nn.Embedding(2, 2, sparse=True).bfloat16(),
+                          nn.BatchNorm1d(2).bfloat16())
+    model[3].bias.requires_grad_(False)
+    tensors = Tensors(model, [])
+
+    def declared():
+        return {x.name: x.precision for x in tensors.entries if x.precision}
+
+    first = {"0.weight": _abi.PRECISION_FLOAT16,
+             "3.weight": _abi.PRECISION_BFLOAT16}
+    assert declared() == first
+    model.requires_grad_(True)
+    tensors.grow()
+    assert declared() == {**first, "3.bias": _abi.PRECISION_BFLOAT16}

@@ -3,12 +3,15 @@
  * and what the store makes of a program's pushes. */
 #include "base/buf.h"
 #include "base/err.h"
+#include "base/mem.h"
 #include "core/job/job.h"
 #include "core/store/store.h"
 #include "live/worker/agent/packet_in.h"
+#include "net/codec/codec.h"
 #include "net/wire/msg_program.h"
 #include "tap.h"
 
+#include <ebsp/client.h>
 #include <ebsp/policy.h>
 
 #include <math.h>
@@ -43,6 +46,46 @@ test_versions(void)
     (void)packet_read(&now, sizeof now, &old, old.head.size);
     ok(now.steps == 3 && now.version == 0, "what an older one lacks is zero");
     is_int(packet_get_type(&open, sizeof open - 1), 0, "a cut packet is none");
+}
+
+static void
+test_precision(void)
+{
+    static const struct {
+        const char *what;
+        uint32_t kind, precision;
+        bool is_old;
+        enum codec_kind codec;
+    } row[] = {
+        {"bfloat16 is declared", 0, EBSP_PRECISION_BFLOAT16, false, CODEC_BF16},
+        {"float16 is declared", 0, EBSP_PRECISION_FLOAT16, false, CODEC_FP16},
+        {"a level keeps float32", EBSP_TENSOR_LEVEL, 1, false, CODEC_NONE},
+        {"so does an unknown type", 0, 3, false, CODEC_NONE},
+        {"and a packet of ABI 1.9", 0, 1, true, CODEC_NONE}};
+    struct packet_open open = {.head = {PACKET_OPEN, sizeof open},
+                               .major = 1,
+                               .n_tensors = ARRAY_LEN(row),
+                               .lockstep = 1};
+    struct model_in m = {0};
+    const json_t *tensors;
+
+    (void)packet_in_model(&m, &open, sizeof open, NULL);
+    for (size_t i = 0; i < ARRAY_LEN(row); i++) {
+        struct packet_tensor t = {.head = {PACKET_TENSOR, sizeof t},
+                                  .kind = row[i].kind,
+                                  .reserved = 1,
+                                  .precision = row[i].precision};
+
+        if (row[i].is_old)
+            t.head.size = offsetof(struct packet_tensor, precision);
+        ok(packet_in_model(&m, &t, t.head.size, NULL) == 0 &&
+               m.precision[i] == row[i].codec,
+           "%s", row[i].what);
+    }
+    tensors = json_object_get(m.v, "tensors");
+    ok(json_equal(json_array_get(tensors, 0), json_array_get(tensors, 4)),
+       "the precision is no part of the model");
+    model_in_clear(&m);
 }
 
 static void
@@ -126,6 +169,7 @@ int
 main(void)
 {
     test_versions();
+    test_precision();
     test_bytes();
     test_store();
     return done();

@@ -9,12 +9,15 @@ import torch
 from torch import Tensor, nn
 from torch.optim import Optimizer
 
+from ... import _abi
 from ..._error import Error
 from ..._libraries import pytorch
 from ..._libraries.pytorch import get_version, plain_name
 from .._table import Place, Table, as_real, list_parameters
 
 _requires_grad = attrgetter("requires_grad")
+_PRECISIONS = {torch.bfloat16: _abi.PRECISION_BFLOAT16,
+               torch.float16: _abi.PRECISION_FLOAT16}
 
 
 def as_list(x: Any) -> list[Any]:
@@ -63,6 +66,16 @@ class Tensors(Table):
         self.sparse = {module.weight for module in whole.modules()
                        if isinstance(module, (nn.Embedding, nn.EmbeddingBag))
                        and module.sparse}
+        self.entries[:len(self.trained)] = [
+            entry._replace(precision=self._find_precision(x))
+            for x, entry in zip(self.trained, self.entries)]
+
+    def _find_precision(self, parameter: Tensor) -> int:
+        """A sparse gradient is coalesced in float32. Its sum also marks absent
+        rows by -0, which rounding would make of a tiny negative number."""
+        if parameter in self.sparse:
+            return _abi.PRECISION_FLOAT32
+        return _PRECISIONS.get(parameter.dtype, _abi.PRECISION_FLOAT32)
 
     def _add_parameter(self, name: str, tensor: Tensor) -> None:
         if tensor.requires_grad and tensor.is_meta:

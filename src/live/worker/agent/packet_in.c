@@ -3,8 +3,10 @@
 
 #include "base/buf.h"
 #include "base/err.h"
+#include "base/mem.h"
 #include "base/str.h"
 #include "core/job/program.h"
+#include "net/codec/codec.h"
 #include "net/wire/msg_lockstep.h"
 #include "net/wire/msg_program.h"
 
@@ -96,18 +98,35 @@ read_open(struct model_in *m, const void *bytes, size_t n, struct err *err)
                      data, "tensors");
     m->is_lockstep = p.lockstep != 0;
     m->minor = p.minor;
-    if (!m->v)
+    m->precision = m->v ? mem_alloc(p.n_tensors, sizeof *m->precision) : NULL;
+    if (!m->precision) {
+        model_in_clear(m);
         return err_nomem(err);
+    }
     if (add_inputs(m, &p, err) != 0)
         return -1;
     return m->is_lockstep ? add_lockstep(m, &p, err) : 0;
+}
+
+/* float32 is right for any type, so a later version may add others. */
+static uint8_t
+get_precision(const struct model_in *m, const struct packet_tensor *p)
+{
+    static const uint8_t codec[] = {[EBSP_PRECISION_FLOAT32] = CODEC_NONE,
+                                    [EBSP_PRECISION_BFLOAT16] = CODEC_BF16,
+                                    [EBSP_PRECISION_FLOAT16] = CODEC_FP16};
+
+    if (!m->is_lockstep || p->kind != EBSP_TENSOR_TRAINED ||
+        p->precision >= ARRAY_LEN(codec))
+        return CODEC_NONE;
+    return codec[p->precision];
 }
 
 static int
 read_tensor(struct model_in *m, const void *bytes, size_t n, struct err *err)
 {
     struct packet_tensor p;
-    json_t *v;
+    json_t *tensors = json_object_get(m->v, "tensors"), *v;
     int r = 0;
 
     (void)packet_read(&p, sizeof p, bytes, n);
@@ -127,7 +146,8 @@ read_tensor(struct model_in *m, const void *bytes, size_t n, struct err *err)
         r |= json_object_set_new(v, "level", json_true());
     if (p.group)
         r |= json_object_set_new(v, "group", json_integer(p.group));
-    r |= json_array_append_new(json_object_get(m->v, "tensors"), v);
+    m->precision[json_array_size(tensors)] = get_precision(m, &p);
+    r |= json_array_append_new(tensors, v);
     m->n_missing--;
     return r == 0 ? 0 : err_nomem(err);
 }
@@ -149,6 +169,7 @@ void
 model_in_clear(struct model_in *m)
 {
     json_decref(m->v);
+    mem_free(m->precision);
     *m = (struct model_in){0};
 }
 

@@ -17,6 +17,10 @@ struct model_in {
     uint32_t minor; /* of the ABI of the program's libebsp */
     json_t *v;
     uint32_t n_missing; /* tensors */
+    /* For each tensor, the codec that keeps all bits of its gradients:
+     * CODEC_NONE, CODEC_BF16 or CODEC_FP16.  Workers may differ in it, so it is
+     * no part of `v`. */
+    uint8_t *precision;
 };
 
 /* Takes the next packet; the model is whole when n_missing is 0. */
