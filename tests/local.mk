@@ -237,6 +237,7 @@ tests_unit_test_members_SOURCES = tests/unit/test_members.c \
 	tests/unit/members/run.c tests/unit/members/script.c
 tests_unit_test_members_LDFLAGS = $(AM_LDFLAGS) \
 	-Wl,--wrap=clock_now_ns,--wrap=clock_boot_ns,--wrap=uv_queue_work \
+	-Wl,--wrap=survey_on_attach \
 	-Wl,--wrap=snapshot_lend_program_state,--wrap=checkpoint_write \
 	-Wl,--wrap=checkpoint_load,--wrap=checkpoint_read_program_state
 BATS_TESTS += tests/bats/servers.bats tests/bats/servers-program.bats \

@@ -3,6 +3,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "net/wire/msg_joiner.h"
+#include "net/wire/msg_links.h"
 #include "net/wire/msg_lockstep.h"
 #include "net/wire/msg_peers.h"
 #include "net/wire/msg_program.h"
@@ -228,6 +229,15 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         break;
     case MSG_TOTAL:
         TRY(total);
+        break;
+    case MSG_LINK:
+        TRY(link);
+        break;
+    case MSG_LINKED:
+        TRY(linked);
+        break;
+    case MSG_GAUGE:
+        TRY(gauge);
         break;
     case MSG_OFFER:
         TRY(offer);

@@ -66,8 +66,8 @@ coordinator_get_sums(const struct coordinator *co, struct checkpoint_state *st)
     for (uint32_t i = 0; i < co->n_slots; i++) {
         const struct worker_slot *w = &co->slot[i];
 
-        st->bytes_pushed +=
-            w->sums.bytes_pushed + (w->conn ? conn_get_received(w->conn) : 0);
+        st->bytes_pushed += w->sums.bytes_pushed - w->sums.bytes_echoed +
+                            (w->conn ? conn_get_received(w->conn) : 0);
         st->bytes_pulled += w->sums.bytes_pulled +
                             (w->conn ? conn_get_sent(w->conn) : 0) -
                             w->sums.bytes_probed;

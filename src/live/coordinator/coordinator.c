@@ -32,13 +32,22 @@ peer_host(const struct conn *c, char *to, size_t cap)
     str_printf(to, cap, "%.*s", (int)n, peer);
 }
 
+bool
+coordinator_is_on_loopback(const struct coordinator *co, const struct conn *c)
+{
+    char host[WIRE_HOST_CAP];
+
+    peer_host(c, host, sizeof host);
+    return strcmp(host, co->c.host) == 0;
+}
+
 struct msg_address
 coordinator_get_address(const struct coordinator *co, const struct conn *c)
 {
     struct msg_address a = {.tls = !co->c.remote_insecure};
 
     peer_host(c, a.host, sizeof a.host);
-    if (strcmp(a.host, co->c.host) != 0)
+    if (!coordinator_is_on_loopback(co, c))
         return a;
     if (co->c.remote_host)
         str_printf(a.host, sizeof a.host, "%s", co->c.remote_host);

@@ -153,6 +153,7 @@ struct worker_slot {
         int64_t setup_ns;
         uint64_t bytes_pushed, bytes_pulled; /* over closed connections */
         uint64_t bytes_probed; /* sent, but only to measure the link */
+        uint64_t bytes_echoed; /* received for that purpose */
     } sums;
     bool owes_model; /* a MIX waits for it */
     struct {
@@ -194,6 +195,7 @@ struct coordinator {
     /* Whether the output of rank 0 is shown while another rank leads. */
     enum { FIRST_SHOWN, FIRST_SHOWN_UNTIL_REPLACED, FIRST_HIDDEN } first_output;
     uint32_t n_emulations; /* changes to the emulation settings */
+    uint32_t n_links_metered;
     struct policy_host *host;
     struct step_thread *step_thread; /* NULL until it gets a task */
     struct worker_slot *slot;        /* [n_slots], by rank */
@@ -252,6 +254,7 @@ struct coordinator {
     struct verdict verdict; /* what the engine has found in this session */
     struct param_servers *servers;
     struct run_peering peering;
+    struct survey *survey; /* NULL: the run has made none */
     struct run_stages *stages;
     struct run_models *models;
 };
@@ -277,6 +280,9 @@ uint64_t coordinator_count_updates(const struct coordinator *co);
 void coordinator_close_listeners(struct coordinator *co);
 /* Logs a connection that is refused; ctx: the coordinator. */
 void coordinator_on_refused(void *ctx, const char *peer, const struct err *why);
+/* Does the connection come from this machine's loopback, as a tunnel does? */
+bool coordinator_is_on_loopback(const struct coordinator *co,
+                                const struct conn *c);
 /* Where the process behind a connection has to listen for workers.  One on
  * another machine: on the address that it connects from; one on this machine:
  * on the address that all workers reach the coordinator at. */

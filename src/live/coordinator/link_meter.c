@@ -47,19 +47,40 @@ link_meter_is_running(const struct worker_slot *w)
     return w->conn && w->meter.state == LINK_METER_RUNNING;
 }
 
+static bool
+has_turn(const struct worker_slot *w)
+{
+    return link_meter_is_running(w) &&
+           clock_now_ns() - w->meter.sent_ns < TURN_NS;
+}
+
+static bool
+is_waiting(const struct worker_slot *w)
+{
+    return w->conn && w->meter.state == LINK_METER_WAITING;
+}
+
+bool
+link_meter_is_busy(const struct coordinator *co)
+{
+    for (uint32_t i = 0; i < co->n_slots; i++)
+        if (has_turn(&co->slot[i]) || is_waiting(&co->slot[i]))
+            return true;
+    return false;
+}
+
 void
 link_meter_advance(struct coordinator *co)
 {
     struct worker_slot *next = NULL;
-    int64_t now_ns = clock_now_ns();
 
     for (struct worker_slot *w = co->slot; w < co->slot + co->n_slots; w++) {
-        if (link_meter_is_running(w) && now_ns - w->meter.sent_ns < TURN_NS)
+        if (has_turn(w))
             return;
-        if (!next && w->conn && w->meter.state == LINK_METER_WAITING)
+        if (!next && is_waiting(w))
             next = w;
     }
-    if (!next)
+    if (!next || ASK_OPTIONAL(co->placement->is_measuring, co))
         return;
     next->meter.state = LINK_METER_RUNNING;
     send_probe(next, 0);
@@ -97,6 +118,7 @@ finish(struct worker_slot *w)
     struct link_meter *m = &w->meter;
 
     m->state = LINK_METER_DONE;
+    w->coordinator->n_links_metered++;
     log_info(w->coordinator->c.log, "run",
              "link rank=%u rate=%.3gMbit/s latency=%.3fms", w->rank,
              m->rate * 8 / 1e6, (double)m->round_trip_ns / 2e6);

@@ -31,6 +31,8 @@ struct link_meter {
 bool link_meter_is_wanted(const struct coordinator *co);
 /* Has the link measured, if that is wanted and it has not begun. */
 void link_meter_begin(struct worker_slot *w);
+/* Is a measurement under way, or waiting for its turn? */
+bool link_meter_is_busy(const struct coordinator *co);
 /* Starts the next measurement if it is its turn; call it now and then. */
 void link_meter_advance(struct coordinator *co);
 /* True: the worker cannot become ready before its link is known, and will then.

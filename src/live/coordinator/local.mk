@@ -86,6 +86,12 @@ libebsp_a_SOURCES += \
 	src/live/coordinator/peers/peering.c src/live/coordinator/peers/peering.h \
 	src/live/coordinator/peers/placement.c \
 	src/live/coordinator/peers/snapshot.c \
+	src/live/coordinator/routes/survey.c \
+	src/live/coordinator/routes/survey.h \
+	src/live/coordinator/routes/survey_impl.h \
+	src/live/coordinator/routes/survey_links.c \
+	src/live/coordinator/routes/survey_map.c \
+	src/live/coordinator/routes/survey_rates.c \
 	src/live/coordinator/program/compare.c \
 	src/live/coordinator/program/ending.c \
 	src/live/coordinator/program/engine.c \

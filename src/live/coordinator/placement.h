@@ -63,6 +63,10 @@ struct placement_ops {
     /* Optional.  After each event: goes on with what has waited for several
      * workers.  That is a mix, or in lockstep a call and its sum. */
     void (*advance)(struct coordinator *co);
+    /* Optional.  Comes a few times in a second, also before the start. */
+    void (*on_tick)(struct coordinator *co, int64_t now_ns);
+    /* Optional.  True: it measures links, and probes would disturb that. */
+    bool (*is_measuring)(const struct coordinator *co);
     /* Optional.  Ends the run if all mini-batches are done, and returns true
      * then.  Without this entry `start_due` has to end the run. */
     bool (*end_if_done)(struct coordinator *co);

@@ -37,6 +37,8 @@ struct engine {
     bool (*delays_ready)(struct worker *w);
     /* The worker has sent READY.  May be NULL. */
     void (*on_ready)(struct worker *w);
+    /* Comes every second; a peer may be silent for limit_ns.  May be NULL. */
+    void (*on_beat)(struct worker *w, int64_t now_ns, int64_t limit_ns);
 
     /* Returns whether it is still being set up, or has an order. */
     bool (*is_busy)(const struct worker *w);

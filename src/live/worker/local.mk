@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 libebsp_a_SOURCES += \
+	src/live/worker/contact.c src/live/worker/contact.h \
 	src/live/worker/direct.c \
 	src/live/worker/emulation_update.c \
 	src/live/worker/emulator.c src/live/worker/emulator.h \
@@ -36,6 +37,7 @@ libebsp_a_SOURCES += \
 	src/live/worker/peers/peers.c src/live/worker/peers/peers.h \
 	src/live/worker/peers/source.c \
 	src/live/worker/peers/taker.c \
+	src/live/worker/routes/mesh.c src/live/worker/routes/mesh.h \
 	src/live/worker/probe/link.c \
 	src/live/worker/probe/machine.c \
 	src/live/worker/probe/probe.c src/live/worker/probe/probe.h \

@@ -51,6 +51,8 @@ on_beat(void *ctx, int64_t now)
 
     if (w->placement->on_beat)
         w->placement->on_beat(w, now, limit_ns, b->most_ns);
+    if (w->engine->on_beat)
+        w->engine->on_beat(w, now, limit_ns);
     return limit_ns;
 }
 

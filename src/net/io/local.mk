@@ -14,6 +14,7 @@ libebsp_a_SOURCES += \
 	src/net/io/conn_write.c \
 	src/net/io/connect.c \
 	src/net/io/deliver.c src/net/io/deliver.h \
+	src/net/io/gauge.c src/net/io/gauge.h \
 	src/net/io/link.c src/net/io/link.h \
 	src/net/io/listen.c \
 	src/net/io/local.c src/net/io/local.h \

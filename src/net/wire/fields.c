@@ -142,3 +142,19 @@ in_times(struct in *in, struct work_times *t)
     t->push_hidden_ns = in_time(in, "push_hidden_ns");
     t->pull_hidden_ns = in_time(in, "pull_hidden_ns");
 }
+
+void
+in_address(struct in *in, struct msg_address *a)
+{
+    in_host(in, a->host);
+    a->port = (uint16_t)in_u32(in, "port", 0, UINT16_MAX);
+    a->tls = in_u32(in, "tls", 0, 1);
+}
+
+void
+out_address(struct buf *b, const struct msg_address *a)
+{
+    buf_str(b, a->host);
+    buf_u32(b, a->port);
+    buf_u32(b, a->tls);
+}

@@ -33,6 +33,8 @@ int in_end(struct in *in);
 void in_times(struct in *in, struct work_times *t);
 void out_times(struct buf *b, const struct work_times *t);
 void in_host(struct in *in, char to[WIRE_HOST_CAP]);
+void in_address(struct in *in, struct msg_address *a);
+void out_address(struct buf *b, const struct msg_address *a);
 /* Replaces characters that could control a terminal: peers refuse them. */
 void out_text(struct buf *b, const char *text, size_t cap);
 

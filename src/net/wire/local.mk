@@ -6,6 +6,7 @@ libebsp_a_SOURCES += \
 	src/net/wire/msg.c src/net/wire/msg.h \
 	src/net/wire/msg_emulate.c \
 	src/net/wire/msg_joiner.c src/net/wire/msg_joiner.h \
+	src/net/wire/msg_links.c src/net/wire/msg_links.h \
 	src/net/wire/msg_lockstep.c src/net/wire/msg_lockstep.h \
 	src/net/wire/msg_peers.c src/net/wire/msg_peers.h \
 	src/net/wire/msg_program.c src/net/wire/msg_program.h \

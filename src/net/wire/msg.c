@@ -70,6 +70,10 @@ static const char *const names[] = {
     [MSG_EARLY] = "EARLY",
     [MSG_SCRIPT] = "SCRIPT",
     [MSG_TRAINER] = "TRAINER",
+    [MSG_LINK] = "LINK",
+    [MSG_LINKED] = "LINKED",
+    [MSG_GAUGE] = "GAUGE",
+    [MSG_ECHO] = "ECHO",
 };
 
 const char *

@@ -82,7 +82,11 @@ enum msg_type {
     MSG_EARLY,  /* msg_lockstep.h */
     MSG_SCRIPT, /* from here on: msg_program.h */
     MSG_TRAINER,
-    MSG_LAST = MSG_TRAINER
+    MSG_LINK, /* from here on: msg_links.h */
+    MSG_LINKED,
+    MSG_GAUGE,
+    MSG_ECHO,
+    MSG_LAST = MSG_ECHO
 };
 const char *msg_name(uint16_t type); /* "ORDER"; "?" when unknown */
 
@@ -93,6 +97,12 @@ const char *msg_name(uint16_t type); /* "ORDER"; "?" when unknown */
 #define WIRE_TEXT_CAP    512
 #define WIRE_MAX_STEPS   4096
 #define WIRE_MAX_HELLO   256 /* body limit before authentication */
+
+struct msg_address {
+    char host[WIRE_HOST_CAP];
+    uint16_t port;
+    bool tls;
+};
 
 struct msg_challenge {
     uint8_t nonce[WIRE_NONCE_BYTES];

@@ -14,14 +14,6 @@
 /* ---- encoding ------------------------------------------------------------ */
 
 static void
-put_address(struct buf *b, const struct msg_address *a)
-{
-    buf_str(b, a->host);
-    buf_u32(b, a->port);
-    buf_u32(b, a->tls);
-}
-
-static void
 put_attempt(struct buf *b, const struct msg_attempt *a)
 {
     buf_u64(b, a->id);
@@ -31,7 +23,7 @@ put_attempt(struct buf *b, const struct msg_attempt *a)
 void
 msg_put_peers(struct buf *b, const struct msg_peers *m)
 {
-    put_address(b, &m->own);
+    out_address(b, &m->own);
     buf_u32(b, m->may_share);
 }
 
@@ -56,7 +48,7 @@ msg_put_mix(struct buf *b, const struct msg_mix *m)
         buf_u32(b, m->partner[i].rank);
         buf_u32(b, m->partner[i].life);
         buf_f64(b, m->partner[i].weight);
-        put_address(b, &m->partner[i].address);
+        out_address(b, &m->partner[i].address);
     }
     for (uint32_t i = 0; i < m->n; i++)
         if (m->partner[i].has_ticket) {
@@ -97,14 +89,6 @@ msg_put_give(struct buf *b, const struct msg_give *m)
 }
 
 /* ---- decoding ------------------------------------------------------------ */
-
-static void
-in_address(struct in *in, struct msg_address *a)
-{
-    in_host(in, a->host);
-    a->port = (uint16_t)in_u32(in, "port", 0, UINT16_MAX);
-    a->tls = in_u32(in, "tls", 0, 1);
-}
 
 static void
 in_attempt(struct in *in, struct msg_attempt *a)

@@ -22,12 +22,6 @@
 
 #include "net/wire/msg.h"
 
-struct msg_address {
-    char host[WIRE_HOST_CAP];
-    uint16_t port;
-    bool tls;
-};
-
 struct msg_peers {
     struct msg_address own; /* to listen on; the port is 0 */
     bool may_share;         /* memory with workers at the same address */

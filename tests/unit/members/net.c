@@ -335,3 +335,12 @@ listener_close(struct listener *l)
 {
     l->h = NULL;
 }
+
+/* This network has no direct connections, so no worker enters the survey. */
+void __wrap_survey_on_attach(struct worker_slot *w);
+
+void
+__wrap_survey_on_attach(struct worker_slot *w)
+{
+    (void)w;
+}

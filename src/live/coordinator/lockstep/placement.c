@@ -6,6 +6,7 @@
 #include "base/str.h"
 #include "live/coordinator/central/central.h"
 #include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/routes/survey.h"
 
 /* How long an early end waits for that, and how long if a program evaluates. */
 #define STOP_NS      clock_limit(120 * NS_PER_S)
@@ -159,14 +160,28 @@ lockstep_on_ready(struct worker_slot *w)
     conn_set_limits(w->conn, FRAME_MAX_BODY, FRAME_MAX_BULK);
 }
 
+static int
+on_early(struct worker_slot *w, const struct frame_head *h, const void *body,
+         struct err *err)
+{
+    return lockstep_early_frames->handle(w, h, body, err);
+}
+
+static const struct slot_frame frames[] = {
+    SURVEY_FRAMES,
+    {MSG_EARLY, lockstep_may_call, NULL, on_early},
+    {0},
+};
+
 const struct placement_ops programs_placement = {
+    SURVEY_OPS,
     .open = central_open,
     .advance = lockstep_advance,
     .start_due = central_start_due,
 
     .prepare = slot_prepare,
     .on_ready = lockstep_on_ready,
-    .frames = lockstep_early_frames,
+    .frames = frames,
 
     .is_bypassed = true,
     .sum = lockstep_sum,

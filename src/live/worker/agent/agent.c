@@ -8,6 +8,7 @@
 #include "core/job/command/command.h"
 #include "core/job/program_env.h"
 #include "live/worker/worker_impl.h"
+#include "net/io/gauge.h"
 
 #include <limits.h>
 #include <stdio.h>
@@ -89,6 +90,7 @@ on_lost(struct worker *w)
 {
     struct agent *a = w->model->engine_state;
 
+    mesh_close_all(a->mesh, false);
     a->way->on_lost(a);
 }
 
@@ -126,6 +128,33 @@ on_initial(struct worker *w, const struct frame_head *h, const void *body,
         return worker_refuse(h, err);
     return conn_send(w->up.conn, MSG_INITIAL, NULL, 0, w->model->state.push,
                      worker_vector_bytes(w), on_values_sent, a, err);
+}
+
+/* ---- other agents -------------------------------------------------------- */
+
+static int
+on_link(struct worker *w, const struct frame_head *h, const void *body,
+        struct err *err)
+{
+    struct agent *a = w->model->engine_state;
+
+    return mesh_on_order(a->mesh, w->up.conn, h, body, err);
+}
+
+static int
+on_gauge(struct worker *w, const struct frame_head *h, const void *body,
+         struct err *err)
+{
+    return gauge_answer(w->up.conn, h, body, err);
+}
+
+static void
+on_beat(struct worker *w, int64_t now_ns, int64_t limit_ns)
+{
+    struct agent *a = w->model->engine_state;
+    int64_t since_ns = now_ns - limit_ns;
+
+    mesh_tick(a->mesh, w->up.excused_ns < since_ns ? since_ns : INT64_MIN);
 }
 
 /* ---- emulation ----------------------------------------------------------- */
@@ -281,6 +310,9 @@ init(struct worker *w, struct err *err)
         agent_set_environment(job, j, err) != 0 ||
         describe_command(a, err) != 0 || agent_listen(a, err) != 0)
         return -1;
+    a->mesh = mesh_new(&w->up.loop, j);
+    if (!a->mesh)
+        return err_nomem(err);
     a->way = job->program.is_lockstep ? &agent_lockstep_way : &agent_dealt_way;
     return guard_start(&a->guard, job->program.argv, err);
 }
@@ -322,6 +354,7 @@ close_handles(struct worker *w)
     for (size_t i = 0; i < ARRAY_LEN(all); i++)
         if (all[i]->data && !uv_is_closing(all[i]))
             uv_close(all[i], NULL);
+    mesh_close_all(a->mesh, w->up.err.code == ERR_OK);
 }
 
 static void
@@ -359,6 +392,7 @@ agent_free(struct agent *a)
     close_socket(a->listen_fd);
     close_socket(a->fd);
     agent_forget_model(a);
+    mesh_free(a->mesh);
     job_release(&a->job);
     emulator_release(&a->emulator);
     msg_order_release(&a->message);
@@ -394,6 +428,8 @@ release(struct worker *w, struct err *failure)
 static const struct worker_frame frames[] = {
     {MSG_DEAL, agent_on_deal, NULL},
     {MSG_TOTAL, agent_on_total, NULL},
+    {MSG_LINK, on_link, NULL},
+    {MSG_GAUGE, on_gauge, NULL},
     {MSG_SCRIPT, on_script, NULL},
     {MSG_TRAINER, agent_on_trainer_declined, NULL},
     {MSG_ACCEPT, on_accept, NULL},
@@ -411,6 +447,7 @@ const struct engine worker_agent_engine = {
     .open = open_handles,
     .on_connected = on_connected,
     .on_ready = on_ready,
+    .on_beat = on_beat,
     .is_busy = is_busy,
     .is_finishing = agent_is_finishing,
     .order = agent_order,

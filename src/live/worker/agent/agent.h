@@ -23,6 +23,7 @@
 #include "hosts/launch/guard.h"
 #include "live/worker/agent/packet_in.h"
 #include "live/worker/emulator.h"
+#include "live/worker/routes/mesh.h"
 #include "net/io/loop.h"
 #include "net/wire/msg_lockstep.h"
 #include "net/wire/msg_program.h"
@@ -112,6 +113,7 @@ struct agent {
     int packet_fd; /* that has come with it, for a handler to take; or -1 */
 
     struct lockstep *lockstep; /* lockstep.c has its state here */
+    struct mesh *mesh;         /* connections to other agents */
 
     uint64_t n_dealt, n_used;        /* mini-batches */
     struct msg_ask ask;              /* `wants` is set until it is answered */

@@ -4,6 +4,7 @@
 #include "base/buf.h"
 #include "base/mem.h"
 #include "base/str.h"
+#include "live/worker/contact.h"
 #include "net/wire/msg_servers.h"
 
 #include <ebsp/policy.h>
@@ -162,7 +163,6 @@ peers_on_invitation(struct worker *w, const struct frame_head *h,
                     const void *body, struct err *err)
 {
     struct buf answer = BUF_INIT(16);
-    char own[CONN_CAP_HOST];
     struct msg_peers m;
     struct peers *p;
 
@@ -178,12 +178,8 @@ peers_on_invitation(struct worker *w, const struct frame_head *h,
     p->setup = m;
     p->must_sever = false;
     replica_reset(p->replica);
-    conn_get_own_host(w->up.conn, own);
-    /* The coordinator has warned the user about a run without TLS. */
-    p->listener = listener_new(
-        &w->up.loop, listener_choose_host(m.own.host, own), 0, w->join.key,
-        (struct io_security){.tls = m.own.tls, .insecure = !m.own.tls},
-        &peer_taker_handlers, p, err);
+    p->listener = contact_listen(&w->up.loop, &w->join, w->up.conn, &m.own,
+                                 &peer_taker_handlers, p, err);
     if (!p->listener)
         return -1;
     msg_put_serving(&answer,

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "base/vec.h"
 #include "core/step/levels.h"
+#include "live/worker/contact.h"
 #include "net/wire/vector_in.h"
 
 #include <ebsp/policy.h>
@@ -218,16 +219,9 @@ static void
 connect_to(struct peer *x)
 {
     struct peer_source *s = &x->source;
-    const struct join *j = &x->all->w->join;
-    struct conn_request to = {
-        .host = s->address.host,
-        .port = s->address.port,
-        .how = {.tls = s->address.tls, .insecure = !s->address.tls},
-        .key = s->has_ticket ? s->ticket : j->key,
-        .is_own_key = s->has_ticket || j->is_joiner,
-        .rank = j->rank,
-        .life = j->life,
-        .timeout_ms = CONNECT_LIMIT_MS};
+    struct conn_request to = contact_make_request(
+        &x->all->w->join, &s->address, s->has_ticket ? s->ticket : NULL,
+        CONNECT_LIMIT_MS);
     struct err err = ERR_INIT;
 
     s->is_stale = false;

@@ -1,0 +1,159 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Describes the network of the present members for the planner. */
+#include "base/clock.h"
+#include "base/mem.h"
+#include "live/coordinator/routes/survey_impl.h"
+
+#include <math.h>
+
+#define USUAL_RATE 125e6 /* bytes per second, where nothing is measured */
+
+/* NULL: the worker has no direct connections. */
+static const struct survey_host *
+find_host(const struct coordinator *co, uint32_t rank)
+{
+    const struct worker_slot *w = &co->slot[rank];
+
+    return survey_get_role(w) == SURVEY_APART ? NULL
+                                              : survey_get_host(co->survey, w);
+}
+
+static bool
+are_connected(const struct coordinator *co, uint32_t a, uint32_t b)
+{
+    return find_host(co, a) && find_host(co, b) &&
+           survey_find_open(co->survey, a, b);
+}
+
+/* Returns the member's host in the map, which may be a new one. */
+static uint32_t
+place_member(struct survey_map *m, const struct worker_slot *w)
+{
+    const struct coordinator *co = w->coordinator;
+    const struct survey_host *own = find_host(co, w->rank);
+
+    if (lockstep_shares_sum(w))
+        return 0;
+    for (uint32_t k = 1; own && k < m->net.n; k++)
+        if (find_host(co, m->head[k]) == own &&
+            are_connected(co, m->head[k], w->rank))
+            return k;
+    m->head[m->net.n] = w->rank;
+    return m->net.n++;
+}
+
+/* The rate stays 0 if it is not known. */
+static struct sum_host
+describe_host(const struct coordinator *co, uint32_t head)
+{
+    const struct survey_host *known = co->survey ? &co->survey->home : NULL;
+    struct sum_host h = {.is_trusted = true};
+
+    if (head != SURVEY_COORDINATOR) {
+        const struct worker_slot *w = &co->slot[head];
+
+        known = find_host(co, head);
+        h.is_trusted = !w->seat;
+        if (w->meter.state == LINK_METER_DONE) {
+            h.rate = w->meter.rate;
+            h.latency = (double)w->meter.round_trip_ns / 2 / (double)NS_PER_S;
+        }
+    }
+    if (known && known->rate > 0) {
+        h.rate = known->rate;
+        h.latency = survey_get_latency(known);
+    }
+    return h;
+}
+
+/* Rates that differ by less than the error of a measurement become the highest
+ * of them, so that equal cables get equal parts. */
+static void
+level_rates(struct sum_network *net)
+{
+    double above = INFINITY;
+
+    while (above > 0) {
+        double top = 0;
+
+        for (const struct sum_host *h = net->host; h < net->host + net->n; h++)
+            if (h->rate < above)
+                top = fmax(top, h->rate);
+        for (struct sum_host *h = net->host; h < net->host + net->n; h++)
+            if (h->rate < top && !survey_is_faster(top, h->rate))
+                h->rate = top;
+        above = top;
+    }
+}
+
+/* An unknown host is taken for as slow as the slowest, so that little depends
+ * on it.  The coordinator has kept up with all that it has probed. */
+static void
+guess_rates(struct survey_map *m)
+{
+    double least = INFINITY, most = 0;
+
+    for (uint32_t k = 0; k < m->net.n; k++) {
+        m->is_measured[k] = m->net.host[k].rate > 0;
+        if (m->is_measured[k])
+            least = fmin(least, m->net.host[k].rate);
+        most = fmax(most, m->net.host[k].rate);
+    }
+    for (uint32_t k = 0; k < m->net.n; k++)
+        if (!m->is_measured[k])
+            m->net.host[k].rate =
+                k > 0 && most > 0 ? least : fmax(most, USUAL_RATE);
+}
+
+static int
+fill_map(const struct coordinator *co, struct survey_map *m)
+{
+    size_t n;
+
+    m->head = mem_alloc(co->n_slots + 1, sizeof *m->head);
+    m->host_of = mem_alloc(co->n_slots, sizeof *m->host_of);
+    if (!m->head || !m->host_of)
+        return -1;
+    m->head[m->net.n++] = SURVEY_COORDINATOR;
+    EACH_MEMBER (w, co)
+        m->host_of[w->rank] = place_member(m, w);
+    n = m->net.n;
+    m->net.host = mem_alloc(n, sizeof *m->net.host);
+    m->net.reaches = mem_alloc(n * n, sizeof *m->net.reaches);
+    m->is_measured = mem_alloc(n, sizeof *m->is_measured);
+    if (!m->net.host || !m->net.reaches || !m->is_measured)
+        return -1;
+    for (size_t a = 0; a < n; a++) {
+        m->net.host[a] = describe_host(co, m->head[a]);
+        for (size_t b = 0; b <= a; b++)
+            m->net.reaches[a * n + b] = m->net.reaches[b * n + a] =
+                b == 0 || b == a || are_connected(co, m->head[a], m->head[b]);
+    }
+    EACH_MEMBER (w, co)
+        m->net.host[m->host_of[w->rank]].has_members = true;
+    level_rates(&m->net);
+    guess_rates(m);
+    return 0;
+}
+
+int
+survey_describe(const struct coordinator *co, struct survey_map *m,
+                struct err *err)
+{
+    *m = (struct survey_map){0};
+    if (fill_map(co, m) == 0)
+        return 0;
+    survey_map_release(m);
+    return err_nomem(err);
+}
+
+void
+survey_map_release(struct survey_map *m)
+{
+    mem_free(m->net.host);
+    mem_free(m->net.reaches);
+    mem_free(m->head);
+    mem_free(m->host_of);
+    mem_free(m->is_measured);
+    *m = (struct survey_map){0};
+}

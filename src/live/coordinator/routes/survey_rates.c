@@ -1,0 +1,277 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Two hosts that measure with each other find the rate of the slower cable, or
+ * less if they are disturbed.  So a host's rate is the best that it has shown,
+ * and it is known to be the host's own limit only if a partner has shown more.
+ * Each host measures with one partner at a time. */
+#include "base/clock.h"
+#include "base/mem.h"
+#include "live/coordinator/routes/survey_impl.h"
+
+#include <math.h>
+
+#define N_PARTNERS 3 /* that a host tries while none of them is faster */
+#define N_FASTER   2 /* measurements with faster partners confirm a limit */
+/* A measurement that takes longer no longer holds up others. */
+#define TURN_NS (5 * NS_PER_S)
+/* These are enough where all sums have to pass the coordinator. */
+#define FEW_BYTES ((uint32_t)1 << 20)
+
+bool
+survey_is_faster(double rate, double other)
+{
+    return rate > other * (other > GAUGE_PRECISE_RATE ? 2 : 1.05);
+}
+
+/* ---- results ------------------------------------------------------------- */
+
+static double
+get_nearest(const struct survey_host *h)
+{
+    double latency = WIRE_MAX_LATENCY;
+
+    for (uint32_t i = 0; i < h->n_samples; i++)
+        latency = fmin(latency, h->sample[i].latency);
+    return latency;
+}
+
+/* A partner accounts for half of its shortest path, and the host for the rest.
+ */
+double
+survey_get_latency(const struct survey_host *h)
+{
+    double own = INFINITY;
+
+    for (const struct survey_sample *x = h->sample;
+         x < h->sample + h->n_samples; x++)
+        own = fmin(own,
+                   x->latency - fmin(get_nearest(x->partner), x->latency) / 2);
+    return isfinite(own) ? own : 0;
+}
+
+static void
+add_sample(struct survey_host *h, const struct survey_host *partner,
+           const struct msg_path *path)
+{
+    if (path)
+        h->rate = fmax(h->rate, path->rate);
+    if (h->n_samples < SURVEY_MAX_SAMPLES)
+        h->sample[h->n_samples++] =
+            (struct survey_sample){partner, path ? path->latency : HUGE_VAL};
+}
+
+static void
+end_turn(struct survey *s, struct survey_host *h)
+{
+    h->partner->partner = NULL;
+    h->partner = NULL;
+    s->n_measuring--;
+    s->may_measure = true;
+}
+
+void
+survey_end_measurement(struct survey *s, struct survey_host *a,
+                       struct survey_host *b, const struct msg_path *path)
+{
+    if (a->partner == b)
+        end_turn(s, a);
+    add_sample(a, b, path);
+    add_sample(b, a, path);
+    s->may_measure = true;
+    if (!path)
+        return;
+    s->version++;
+    log_info(s->co->c.log, "links",
+             "path from=%s to=%s rate=%.1fMbit/s latency=%.3fms", a->name,
+             b->name, path->rate * 8 / 1e6, path->latency * 1e3);
+}
+
+void
+survey_check_measurements(struct survey *s, int64_t now_ns)
+{
+    EACH_HOST (h, s)
+        if (h->partner && now_ns - h->since_ns > TURN_NS)
+            end_turn(s, h);
+}
+
+static void
+log_cables(struct survey *s)
+{
+    EACH_HOST (h, s) {
+        if (!survey_is_faster(h->rate, h->logged_rate))
+            continue;
+        h->logged_rate = h->rate;
+        log_info(s->co->c.log, "links",
+                 "cable host=%s rate=%.1fMbit/s latency=%.3fms", h->name,
+                 h->rate * 8 / 1e6, survey_get_latency(h) * 1e3);
+    }
+}
+
+/* ---- partners ------------------------------------------------------------ */
+
+static bool
+has_sample(const struct survey_host *h, const struct survey_host *partner)
+{
+    for (uint32_t i = 0; i < h->n_samples; i++)
+        if (h->sample[i].partner == partner && isfinite(h->sample[i].latency))
+            return true;
+    return false;
+}
+
+static uint32_t
+count_faster(const struct survey_host *h)
+{
+    uint32_t n = 0;
+
+    for (uint32_t i = 0; i < h->n_samples; i++)
+        n += isfinite(h->sample[i].latency) &&
+             survey_is_faster(h->sample[i].partner->rate, h->rate);
+    return n;
+}
+
+/* Can the way of the sums depend on the rates? */
+static bool
+has_choice(const struct survey *s)
+{
+    return s->n_listeners > 0 && s->home.next->next;
+}
+
+/* Could a measurement with b show that a is faster than it has seemed? */
+static bool
+can_learn(const struct survey *s, const struct survey_host *a,
+          const struct survey_host *b)
+{
+    if (a->n_samples == SURVEY_MAX_SAMPLES)
+        return false;
+    if (a->rate <= 0 || !has_choice(s))
+        return a->rate <= 0;
+    if (survey_is_faster(b->rate, a->rate))
+        return count_faster(a) < N_FASTER;
+    return a->n_samples < N_PARTNERS && !has_sample(a, b) &&
+           count_faster(a) == 0 && count_faster(b) == 0;
+}
+
+static bool
+can_measure(const struct survey *s, const struct survey_host *a,
+            const struct survey_host *b)
+{
+    const struct worker_slot *head = a->head ? a->head : b->head;
+    const struct survey_link *l;
+
+    if (a == b || a->partner || b->partner || !head)
+        return false;
+    if (a == &s->home || b == &s->home)
+        return !s->worker[head->rank].gauge;
+    l = a->head && b->head ? survey_find_open(s, a->head->rank, b->head->rank)
+                           : NULL;
+    return l && !l->is_measuring;
+}
+
+static bool
+is_better_partner(const struct survey_host *h, const struct survey_host *than)
+{
+    if (h->rate > 0 && than->rate > 0 &&
+        (survey_is_faster(h->rate, than->rate) ||
+         survey_is_faster(than->rate, h->rate)))
+        return h->rate > than->rate;
+    return h->n_samples < than->n_samples;
+}
+
+static struct survey_host *
+choose_partner(struct survey *s, const struct survey_host *a)
+{
+    struct survey_host *best = NULL;
+
+    EACH_HOST (b, s)
+        if (can_measure(s, a, b) && can_learn(s, a, b) &&
+            (!best || is_better_partner(b, best)))
+            best = b;
+    return best;
+}
+
+static void
+begin_turn(struct survey *s, struct survey_host *a, struct survey_host *b)
+{
+    const struct worker_slot *head = a->head ? a->head : b->head;
+
+    a->partner = b;
+    b->partner = a;
+    a->since_ns = b->since_ns = clock_now_ns();
+    s->n_measuring++;
+    if (a->head && b->head)
+        survey_measure_link(survey_find_open(s, a->head->rank, b->head->rank));
+    else
+        s->worker[head->rank].gauge = gauge_start(
+            head->conn, has_choice(s) ? GAUGE_MAX_BYTES : FEW_BYTES);
+}
+
+/* No vector leaves a host that has all the workers. */
+static bool
+has_several_hosts(const struct survey *s)
+{
+    const struct worker_slot *first = NULL;
+
+    EACH_SLOT (w, s->co) {
+        if (!w->conn)
+            continue;
+        if (first && survey_get_host(s, w) != survey_get_host(s, first))
+            return true;
+        first = w;
+    }
+    return false;
+}
+
+void
+survey_measure(struct survey *s)
+{
+    link_meter_advance(s->co);
+    if (!s->may_measure || s->has_new_roles || link_meter_is_busy(s->co) ||
+        s->co->state.phase >= COORDINATOR_ENDING || !has_several_hosts(s))
+        return;
+    s->may_measure = false;
+    EACH_HOST (a, s) {
+        struct survey_host *b = a->partner ? NULL : choose_partner(s, a);
+
+        if (b)
+            begin_turn(s, a, b);
+    }
+    if (s->n_measuring == 0)
+        log_cables(s);
+}
+
+bool
+survey_is_measuring(const struct coordinator *co)
+{
+    return co->survey && co->survey->n_measuring > 0;
+}
+
+/* ---- the coordinator's own connections ----------------------------------- */
+
+bool
+survey_awaits_echo(const struct worker_slot *w)
+{
+    return survey_may_report(w) &&
+           w->coordinator->survey->worker[w->rank].gauge;
+}
+
+int
+survey_on_echo(struct worker_slot *w, const struct frame_head *h,
+               const void *body, struct err *err)
+{
+    struct survey *s = w->coordinator->survey;
+    struct survey_worker *x = &s->worker[w->rank];
+    const struct msg_path *path;
+
+    (void)body;
+    if (gauge_on_echo(x->gauge, h, err) != 0)
+        return -1;
+    w->sums.bytes_echoed += h->body_len;
+    path = gauge_get_path(x->gauge);
+    if (!path)
+        return 0;
+    w->sums.bytes_probed += gauge_get_sent(x->gauge);
+    survey_end_measurement(s, &s->home, x->host, w->has_link ? NULL : path);
+    mem_free(x->gauge);
+    x->gauge = NULL;
+    survey_proceed(s);
+    return 0;
+}

@@ -1,0 +1,225 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Empty probes show the round trip.  Then a growing window of probes keeps the
+ * link busy, first with full GAUGEs and then with full ECHOs.
+ *
+ * A busy processor can make an answer late, but never early.  So the rate is
+ * the slope of the line that touches the curve of bytes over time from above.
+ * The burst of a traffic shaper only shifts that line. */
+#include "net/io/gauge.h"
+
+#include "base/buf.h"
+#include "base/clock.h"
+#include "base/err.h"
+#include "base/mem.h"
+#include "base/rng.h"
+
+#include <math.h>
+
+#define NS_PER_MS    (NS_PER_S / 1000)
+#define MAX_PINGS    8
+#define PINGS_NS     (100 * NS_PER_MS) /* after which no further one is sent */
+#define MAX_PROBES   256
+#define MIN_PROBE    ((uint32_t)4 << 10)
+#define PROBE_PART   32 /* a probe has this part of the bytes before it */
+#define FIRST_WINDOW ((uint32_t)32 << 10)
+#define MAX_WINDOW   ((uint32_t)3 << 20)
+#define MAX_QUEUE_NS (30 * NS_PER_MS) /* a longer queue may lose packets */
+/* The link is watched for ENOUGH_NS.  A pause between two answers counts as
+ * MAX_GAP_NS at most, because a process may not have run. */
+#define ENOUGH_NS  (60 * NS_PER_MS)
+#define MAX_GAP_NS (4 * NS_PER_MS)
+#define LIMIT_NS   NS_PER_S /* of sending, for each direction */
+
+enum stage { STAGE_PING, STAGE_OUT, STAGE_IN, STAGE_DONE };
+
+struct probe {
+    uint32_t bytes, end; /* end: with all earlier ones of the stage */
+    int64_t sent_ns, answered_ns;
+};
+
+struct train {
+    struct probe probe[MAX_PROBES];
+    uint32_t n_sent, n_answered;
+    uint32_t bytes, in_flight, window;
+    int64_t watched_ns;
+};
+
+struct gauge {
+    struct conn *conn;
+    uint32_t max_bytes;
+    enum stage stage;
+    struct train train; /* the probes of this stage */
+    int64_t round_trip_ns;
+    uint64_t sent;
+    struct msg_path path;
+};
+
+/* The bytes are random, because a tunnel may compress them. */
+static const void *
+get_filling(uint32_t n_bytes)
+{
+    static uint64_t word[WIRE_MAX_FILLING / sizeof(uint64_t)];
+    static size_t n;
+
+    for (; n * sizeof *word < n_bytes; n++)
+        word[n] = rng_hash(n, 0, 0);
+    return word;
+}
+
+int
+gauge_answer(struct conn *c, const struct frame_head *h, const void *body,
+             struct err *err)
+{
+    struct msg_gauge m;
+
+    if (msg_get_gauge(&m, body, h->body_len, err) != 0)
+        return -1;
+    return conn_send(c, MSG_ECHO, get_filling(m.n_wanted), m.n_wanted, NULL, 0,
+                     NULL, NULL, err);
+}
+
+static void
+send_probe(struct gauge *g, uint32_t bytes)
+{
+    struct train *t = &g->train;
+    struct buf body = BUF_INIT(FRAME_MAX_BODY);
+    struct msg_gauge m = {.n_wanted = g->stage == STAGE_IN ? bytes : 0,
+                          .n_filling = g->stage == STAGE_OUT ? bytes : 0};
+
+    m.filling = get_filling(m.n_filling);
+    g->sent += m.n_filling;
+    t->bytes += bytes;
+    t->in_flight += bytes;
+    t->probe[t->n_sent++] = (struct probe){
+        .bytes = bytes, .end = t->bytes, .sent_ns = clock_now_ns()};
+    msg_put_gauge(&body, &m);
+    conn_send_or_close(g->conn, MSG_GAUGE, &body);
+    buf_release(&body);
+}
+
+static void
+fill_window(struct gauge *g)
+{
+    const struct train *t = &g->train;
+
+    while (t->in_flight < t->window && t->bytes < g->max_bytes &&
+           t->n_sent < MAX_PROBES)
+        send_probe(g, MIN_PROBE + t->bytes / PROBE_PART);
+}
+
+/* Returns the slope of the upper convex hull at half of the time.  The first
+ * quarter of the bytes is left out, because the windows were opening. */
+static double
+estimate_rate(const struct train *t)
+{
+    const struct probe *first = t->probe, *last = first + t->n_answered - 1;
+    double rate = WIRE_MAX_RATE;
+    int64_t middle_ns;
+
+    while (first->end < last->end / 4)
+        first++;
+    middle_ns =
+        first->answered_ns + (last->answered_ns - first->answered_ns) / 2;
+    for (const struct probe *a = first; a->answered_ns < middle_ns; a++) {
+        double steepest = WIRE_MIN_RATE;
+
+        for (const struct probe *b = last; b->answered_ns >= middle_ns; b--)
+            steepest =
+                fmax(steepest, (b->end - a->end) * (double)NS_PER_S /
+                                   (double)(b->answered_ns - a->answered_ns));
+        rate = fmin(rate, steepest);
+    }
+    return rate;
+}
+
+static void
+follow_ping(struct gauge *g, const struct probe *p)
+{
+    const struct train *t = &g->train;
+
+    if (p->answered_ns - p->sent_ns < g->round_trip_ns)
+        g->round_trip_ns = p->answered_ns - p->sent_ns;
+    if (t->n_sent < 2 || (t->n_sent < MAX_PINGS &&
+                          p->answered_ns - t->probe[1].sent_ns < PINGS_NS))
+        send_probe(g, 0);
+}
+
+/* The link is full once a probe waits for longer than it travels. */
+static void
+follow_probe(struct gauge *g, const struct probe *p)
+{
+    struct train *t = &g->train;
+    int64_t queue_ns = p->answered_ns - p->sent_ns - 2 * g->round_trip_ns;
+    int64_t gap_ns = p > t->probe ? p->answered_ns - p[-1].answered_ns : 0;
+
+    if (queue_ns > 0)
+        t->watched_ns += gap_ns < MAX_GAP_NS ? gap_ns : MAX_GAP_NS;
+    if (queue_ns < MAX_QUEUE_NS && t->window < MAX_WINDOW)
+        t->window += queue_ns > 0 ? p->bytes / 2 : p->bytes;
+    if (t->watched_ns < ENOUGH_NS &&
+        p->answered_ns - t->probe->sent_ns < LIMIT_NS)
+        fill_window(g);
+}
+
+static void
+end_stage(struct gauge *g)
+{
+    if (g->stage == STAGE_PING)
+        g->path.latency = fmin((double)g->round_trip_ns / 2 / (double)NS_PER_S,
+                               WIRE_MAX_LATENCY);
+    else
+        g->path.rate = fmin(g->path.rate, estimate_rate(&g->train));
+    g->train = (struct train){.window = FIRST_WINDOW};
+    if (++g->stage != STAGE_DONE)
+        fill_window(g);
+}
+
+int
+gauge_on_echo(struct gauge *g, const struct frame_head *h, struct err *err)
+{
+    struct train *t = &g->train;
+    struct probe *p = &t->probe[t->n_answered];
+
+    if (t->n_answered == t->n_sent ||
+        h->body_len != (g->stage == STAGE_IN ? p->bytes : 0))
+        return err_set(err, ERR_PROTO, "ECHO: it answers no GAUGE");
+    p->answered_ns = clock_now_ns();
+    t->n_answered++;
+    t->in_flight -= p->bytes;
+    if (g->stage == STAGE_PING)
+        follow_ping(g, p);
+    else
+        follow_probe(g, p);
+    if (t->n_answered == t->n_sent)
+        end_stage(g);
+    return 0;
+}
+
+struct gauge *
+gauge_start(struct conn *c, uint32_t max_bytes)
+{
+    struct gauge *g = mem_alloc(1, sizeof *g);
+
+    if (!g) {
+        conn_close(c, false);
+        return NULL;
+    }
+    g->conn = c;
+    g->max_bytes = max_bytes;
+    g->round_trip_ns = INT64_MAX;
+    g->path.rate = WIRE_MAX_RATE;
+    send_probe(g, 0);
+    return g;
+}
+
+const struct msg_path *
+gauge_get_path(const struct gauge *g)
+{
+    return g->stage == STAGE_DONE ? &g->path : NULL;
+}
+
+uint64_t
+gauge_get_sent(const struct gauge *g)
+{
+    return g->sent;
+}
