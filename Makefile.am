@@ -59,13 +59,16 @@ EXTRA_DIST += bench/README.md bench/internals.md bench/layers.md \
 	bench/race.py bench/race_heat.py bench/race_hosts.bash bench/race_job.py \
 	bench/race_faults.bash bench/race_faults.py \
 	bench/race_links.py bench/race_scenes.py bench/race_turns.py \
+	bench/race_delay.py bench/race_networks.py \
+	bench/race_routes.bash bench/race_routes.py \
 	bench/cables.bash bench/switch.bash bench/gossip.sh bench/overlap.sh \
 	bench/servers.sh bench/slow-link.sh bench/tunnel.sh bench/wire.sh \
 	bench/pytorch/allreduce.py bench/pytorch/ddp.py bench/pytorch/gpt.py \
 	bench/pytorch/gpt_generate.py \
 	bench/pytorch/nets.py bench/pytorch/processes.py bench/pytorch/step.py \
 	bench/pytorch/race_apart.py bench/pytorch/race_cards.py \
-	bench/pytorch/race_cost.py \
+	bench/pytorch/race_cost.py bench/pytorch/race_cables.py \
+	bench/pytorch/race_sleeper.py bench/pytorch/race_sleeper_numpy.py \
 	bench/pytorch/race_trainer.py bench/pytorch/race_windows.py \
 	bench/pytorch/race_ddp.py bench/pytorch/race_plain.py \
 	bench/pytorch/race_text.py bench/pytorch/race_text_ddp.py \

@@ -10,23 +10,9 @@
 set -euo pipefail
 rate=1gbit
 folder=$PWD
-bench=$(dirname "${BASH_SOURCE[0]}")
 skip() { echo "$*" >&2 && exit 1; }
 # shellcheck source=/dev/null
-source "$bench/switch.bash"
-
-# sshd.bash expects the `within` of the tests, which waits for a condition.
-start_sshds() {
-    local i
-    # shellcheck source=/dev/null
-    source "$bench/../tests/tools/sshd.bash"
-    # shellcheck disable=SC2317 # sshd.bash calls these
-    within() { until "${@:2}"; do sleep 0.01; done; }
-    # shellcheck disable=SC2317
-    is_gone() { [ ! -e "/proc/$1" ]; }
-    need_sshd
-    for i in 2 3 4; do start_sshd --netns "${holders[$i]}" "10.79.0.$i"; done
-}
+source "$(dirname "${BASH_SOURCE[0]}")/switch.bash"
 
 start_ebsp() {
     local EBSP=$1 BATS_TEST_TMPDIR=$PWD

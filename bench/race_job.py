@@ -7,11 +7,12 @@ import os
 import re
 import signal
 import subprocess
+import tempfile
 import time
 from bisect import bisect
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import Callable, NamedTuple
+from typing import Callable, Iterable, Iterator, NamedTuple
 
 PR_SET_CHILD_SUBREAPER = 36
 PATIENCE = 300  # seconds
@@ -136,3 +137,18 @@ class Job:
             with suppress(ChildProcessError):
                 while os.waitpid(-1, os.WNOHANG)[0]:
                     pass
+
+
+@contextmanager
+def temporary_job(words: Iterable[object], env: dict[str, str],
+                  files: dict[str, str]) -> Iterator[Job]:
+    """A job with these further variables, in a new folder with these files."""
+    with tempfile.TemporaryDirectory(prefix="ebsp-race-") as folder:
+        for name, text in files.items():
+            Path(folder, name).write_text(text)
+        job = Job([str(word) for word in words],
+                  {**os.environ, **env, "TMPDIR": folder}, Path(folder))
+        try:
+            yield job
+        finally:
+            job.end()

@@ -34,24 +34,36 @@ Evaluations are not timed. It needs PyTorch 2.4 or later, like race.py.
   --seed N            of model and mini-batches; default 1
   --ebsp PROGRAM      default ./ebsp, with libebsp.so.1 beside it
   --json FILE         the figures, the losses and auto's decisions, as JSON
+
+  bench/race_links.py --scenes NAME,...|all [options] [-- OPTION OF EBSP...]
+
+This form times exact steps on several networks instead, and counts the bytes
+on each cable; see "Exact steps over real links" in bench/README.md. It needs
+PyTorch 2.6 or later. The scenes with DDP are four, pairs, bfloat16, laptop,
+tunnel, poor-kept and poor. Those without are near, far, crowd-8 and crowd-32.
+Besides --ebsp and --json it takes:
+
+  --contenders NAME,...   default ebsp,ddp
+  --repeats N         runs of each contender; default 3, with --quick 1
+  --warm-up N         steps of ebsp that are not timed; default 3 to 12
+  --buckets MIB,...   the rising sizes that DDP tries; default 0.25,1,2,4,25
 """
 from __future__ import annotations
 
 import argparse
 import json
-import os
 import re
 import subprocess
 import sys
-import tempfile
-from contextlib import contextmanager
 from pathlib import Path
 from statistics import mean
-from typing import Any, Iterator, NamedTuple
+from typing import Any, ContextManager, Iterator, NamedTuple
 
+import race_routes
 from own import HERE, TUNED
 from race import names_of
-from race_job import Failure, Job
+from race_job import Failure, Job, temporary_job
+from race_networks import SCENES
 from script import find_python, positive
 
 SAMPLE_SECONDS = 0.0025
@@ -70,28 +82,52 @@ class Point(NamedTuple):
     loss: float
 
 
-def read_rates(text: str) -> list[float]:
+def read_numbers(text: str) -> list[float]:
     return [positive(float)(word) for word in text.split(",")]
+
+
+def read_scenes(text: str) -> list[str]:
+    return list(SCENES) if text == "all" else names_of(SCENES)(text)
+
+
+def add_scene_options(p: argparse.ArgumentParser, is_quick: bool) -> None:
+    everybody = race_routes.CONTENDERS
+    p.add_argument("--contenders", type=names_of(everybody), default=everybody)
+    p.add_argument("--repeats", type=positive(int),
+                   default=1 if is_quick else 3)
+    p.add_argument("--warm-up", type=positive(int))
+    p.add_argument("--buckets", type=read_numbers,
+                   default=race_routes.BUCKETS_MIB)
+    p.add_argument("options", nargs="*")
+    p.set_defaults(benchmark="race_routes", race=race_routes.race)
+
+
+def add_text_options(p: argparse.ArgumentParser, is_quick: bool) -> None:
+    everybody = ["auto", *OPPONENTS]
+    p.add_argument("--text", type=Path)
+    p.add_argument("--rates", type=read_numbers, default=[1000, 100, 20, 5])
+    p.add_argument("--contenders", type=names_of(everybody), default=everybody)
+    p.add_argument("--steps", type=positive(int), default=1500)
+    p.add_argument("--seed", type=int, default=1)
+    p.set_defaults(benchmark="race_links", race=race)
+    if is_quick:
+        p.set_defaults(rates=[1000], contenders=["auto", "fp16"], steps=60,
+                       text=HERE.parent / "HACKING.md")
 
 
 def read_options() -> argparse.Namespace:
     p = argparse.ArgumentParser(
         description=__doc__, usage=argparse.SUPPRESS,
         formatter_class=argparse.RawDescriptionHelpFormatter)
-    everybody = ["auto", *OPPONENTS]
     p.add_argument("--quick", action="store_true")
-    p.add_argument("--text", type=Path)
-    p.add_argument("--rates", type=read_rates, default=[1000, 100, 20, 5])
-    p.add_argument("--contenders", type=names_of(everybody), default=everybody)
-    p.add_argument("--steps", type=positive(int), default=1500)
-    p.add_argument("--seed", type=int, default=1)
+    p.add_argument("--scenes", type=read_scenes)
     p.add_argument("--ebsp", type=Path, default="./ebsp")
     p.add_argument("--json", type=Path)
-    if p.parse_args().quick:
-        p.set_defaults(rates=[1000], contenders=["auto", "fp16"], steps=60,
-                       text=HERE.parent / "HACKING.md")
+    o = p.parse_known_args()[0]
+    add_options = add_scene_options if o.scenes else add_text_options
+    add_options(p, o.quick)
     o = p.parse_args()
-    if o.steps % EPOCHS_ALONE:
+    if not o.scenes and o.steps % EPOCHS_ALONE:
         p.error(f"--steps: expected a multiple of {EPOCHS_ALONE}")
     o.ebsp, o.python = o.ebsp.resolve(), find_python()
     return o
@@ -104,7 +140,7 @@ def find_obstacle(o: argparse.Namespace) -> str:
         return "network namespaces and tc need root"
     if not o.python:
         return "tests/newest-python has not installed PyTorch"
-    if not o.text:
+    if not o.scenes and not o.text:
         folder = subprocess.run([o.ebsp, "data", "where", "tiny-shakespeare"],
                                 text=True, capture_output=True).stdout.strip()
         o.text = Path(folder, "input.txt")
@@ -125,24 +161,15 @@ def shape(mbit: float) -> str:
     return f"{mbit:g}mbit {max(8, round(mbit / 4))}kb"
 
 
-@contextmanager
 def running(o: argparse.Namespace, words: list[Any],
-            sample_seconds: float = SAMPLE_SECONDS) -> Iterator[Job]:
-    with tempfile.TemporaryDirectory(prefix="ebsp-race-") as folder:
-        Path(folder, "plan.json").write_text(json.dumps({
-            "text": str(o.text.resolve()), "seed": o.seed,
+            sample_seconds: float = SAMPLE_SECONDS) -> ContextManager[Job]:
+    plan = {"text": str(o.text.resolve()), "seed": o.seed,
             "epoch_steps": o.steps // EPOCHS_ALONE, "speeds": [[1] * 4],
             "phase_seconds": 1, "sample_seconds": sample_seconds,
-            "pass_seconds": 0, "processors": None}))
-        job = Job([str(word) for word in words],
-                  {**os.environ, **TUNED, "TMPDIR": folder,
-                   "PYTHONPATH": str(HERE.parent / "python"),
-                   "EBSP_LIBRARY": str(o.ebsp.with_name("libebsp.so.1"))},
-                  Path(folder))
-        try:
-            yield job
-        finally:
-            job.end()
+            "pass_seconds": 0, "processors": None}
+    env = {**TUNED, "PYTHONPATH": str(HERE.parent / "python"),
+           "EBSP_LIBRARY": str(o.ebsp.with_name("libebsp.so.1"))}
+    return temporary_job(words, env, {"plan.json": json.dumps(plan)})
 
 
 def on_hosts(mbit: float) -> list[Any]:
@@ -276,13 +303,13 @@ def race(o: argparse.Namespace, result: dict[str, Any]) -> None:
 
 def main() -> None:
     o = read_options()
-    result: dict[str, Any] = {"benchmark": "race_links"}
+    result: dict[str, Any] = {"benchmark": o.benchmark}
     try:
         if obstacle := find_obstacle(o):
             result["skipped"] = obstacle
             print("skipped:", obstacle)
         else:
-            race(o, result)
+            o.race(o, result)
     except (Failure, OSError) as failure:
         sys.exit(f"race_links.py: {failure}")
     if o.json:

@@ -51,8 +51,8 @@ memory policies growth zipline codecs codecs_cached own_data" ]
 @test "every benchmark lists its options and refuses others" {
     local script options=0
     for script in "$bench"/run "$bench"/*.sh "$bench"/*.py; do
-        # The others import these.
-        [[ $script != */@(script|race_job|race_heat|race_scenes|race_turns|pages).py ]] || continue
+        # The others import or start these.
+        [[ $script != */@(script|race_@(delay|heat|job|networks|routes|scenes|turns)|pages).py ]] || continue
         run "$script" --help
         [ "$status" -eq 0 ] || { echo "$script --help: $status" && return 1; }
         # shellcheck disable=SC2154 # set by run
