@@ -150,7 +150,7 @@ verdict "plugins include nothing of src" "$(awk '
 # Only the folder of an engine or of a placement knows its state and functions;
 # the other files of the coordinator go through the two tables.
 mapfile -t common < <(files 'src/live/coordinator/*.c' |
-    matches -vE '^src/live/coordinator/(network|program|lockstep|ddp|central|servers|peers|stages|shared|models)/')
+    matches -vE '^src/live/coordinator/(network|program|lockstep|routes|ddp|central|servers|peers|stages|shared|models)/')
 verdict "the coordinator's common files know no engine and no placement" "$(
     matches -nHE -e '(co|w|coordinator|\])(->|[.])(program|lockstep|peering|servers|stages)\b' \
         -e '\b(network|program|lockstep|ddp|central|servers|param_servers|peering)_\w+\(' \

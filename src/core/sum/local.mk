@@ -1,5 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 libebsp_a_SOURCES += \
+	src/core/sum/node.c src/core/sum/node.h src/core/sum/node_impl.h \
+	src/core/sum/node_add.c \
+	src/core/sum/node_links.c \
+	src/core/sum/node_receive.c \
+	src/core/sum/node_send.c \
 	src/core/sum/packed.c \
 	src/core/sum/plan.c src/core/sum/plan.h src/core/sum/plan_impl.h \
 	src/core/sum/plan_draft.c src/core/sum/plan_fill.c \

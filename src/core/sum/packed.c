@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Compresses the sum on its way back, once for all members.  The sum becomes
- * what they decode, so those who read it from shared memory get the same. */
+/* Compresses the sum on its way back, once for all members. */
 #include "base/err.h"
 #include "base/mem.h"
 #include "core/job/job.h"

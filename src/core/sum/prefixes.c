@@ -42,21 +42,3 @@ prefixes_raise(struct prefixes *p, size_t tensor, uint64_t count)
         end = segtab_get_span(p->t, tensor);
     return (struct range){seg->offset + old, end - old};
 }
-
-struct range
-prefixes_cover(struct prefixes *p, size_t first, size_t count)
-{
-    struct range tensors = {0};
-
-    for (size_t i = 0; i < p->t->n && p->t->seg[i].offset < first + count;
-         i++) {
-        size_t offset = p->t->seg[i].offset;
-
-        if (first <= offset + p->count[i])
-            (void)prefixes_raise(p, i, first + count - offset);
-        if (offset <= first)
-            tensors.first = i;
-        tensors.count = i + 1 - tensors.first;
-    }
-    return tensors;
-}

@@ -21,9 +21,6 @@ void prefixes_clear(struct prefixes *p);
  * fewer.  Returns the floats of the vector that are new, and with the last ones
  * of the tensor the gap behind it. */
 struct range prefixes_raise(struct prefixes *p, size_t tensor, uint64_t count);
-/* Raises each prefix that these floats of the vector continue.  Returns the
- * tensors that the floats lie in. */
-struct range prefixes_cover(struct prefixes *p, size_t first, size_t count);
 
 static inline bool
 prefixes_is_whole(const struct prefixes *p, size_t tensor)

@@ -18,11 +18,13 @@ read_range(struct range_in *in, struct msg_range *m, const struct frame_head *h,
 {
     if (msg_get_range(m, in->range.first + in->range.count, body, h->body_len,
                       err) != 0 ||
-        (m->is_packed && range_codec_choose(in->codec, m->bits, err) != 0))
+        (m->is_packed && in->codec &&
+         range_codec_choose(in->codec, m->bits, err) != 0))
         return -1;
     if (m->first < in->range.first ||
-        (m->is_packed ? !in->codec->codec || h->bulk_len > RANGES_MAX_BULK
-                      : h->bulk_len != m->count * sizeof *in->v))
+        (m->is_packed
+             ? !in->codec || !in->codec->codec || h->bulk_len > RANGES_MAX_BULK
+             : h->bulk_len != m->count * sizeof *in->v))
         return err_set(err, ERR_PROTO, "unexpected RANGE");
     return 0;
 }
@@ -50,7 +52,6 @@ range_in_add(struct range_in *in, const struct frame_head *h, const void *body,
 
     if (read_range(in, &m, h, body, err) != 0)
         return -1;
-    in->last = (struct range){m.first, m.count};
     if (!m.is_packed)
         return 0;
     return codec_decode(in->codec->codec, m.key, m.first, m.count, in->packed,

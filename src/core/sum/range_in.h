@@ -9,11 +9,10 @@
 struct frame_head;
 
 struct range_in {
-    struct range_codec *codec; /* borrowed; connections may share it */
+    struct range_codec *codec; /* borrowed, perhaps by several; or NULL */
     struct range range;        /* of the vector: a frame must lie within it */
     float *v;                  /* the floats of that range; borrowed */
-    void *packed;      /* receives compressed frames; NULL before the first */
-    struct range last; /* the floats of the last whole frame */
+    void *packed; /* receives compressed frames; NULL before the first */
 };
 
 void range_in_release(struct range_in *in);

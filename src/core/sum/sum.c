@@ -12,14 +12,10 @@
 #include "net/io/ranges.h"
 #include "net/wire/msg_lockstep.h"
 
-/* Fewer floats are added up sooner than the threads wake. */
-#define MIN_THREADED ((size_t)1 << 18)
-
 struct pass {
     const struct sum *s;
     const struct sum_term *term, *end;
-    const size_t *upto; /* NULL: all of the tensors that are present */
-    size_t length;      /* floats of a thread's part */
+    size_t length; /* floats of a thread's part */
 };
 
 int
@@ -35,8 +31,6 @@ sum_init(struct sum *s, const struct job *job, struct range range, float *v,
     s->present = mem_alloc(s->t->n, 1);
     if (!s->present)
         return err_nomem(err);
-    if (prefixes_init(&s->done, s->t, err) != 0)
-        return -1;
     if (n_threads > 1 && !(s->pool = thread_pool_new(n_threads, err)))
         return -1;
     return 0;
@@ -49,7 +43,6 @@ sum_release(struct sum *s)
     mem_free(s->packed.piece);
     mem_free(s->packed.bytes);
     thread_pool_free(s->pool);
-    prefixes_release(&s->done);
     mem_free(s->present);
 }
 
@@ -85,9 +78,26 @@ get_divisor(const struct pass *p, size_t tensor)
     return weight;
 }
 
-/* first and end count from the beginning of the sum's range.  The first two
- * pushes are read side by side, because memory delivers them faster that way.
- */
+/* The first two are read side by side, because memory delivers them faster that
+ * way. */
+void
+sum_add_scaled(float *to, const float *const *v, const float *scale, size_t n,
+               size_t n_floats)
+{
+    for (size_t at = 0; at < n_floats; at += VEC_BLOCK) {
+        size_t count = vec_block(at, n_floats);
+
+        if (n == 1)
+            vec_set_scaled(to + at, scale[0], v[0] + at, count);
+        else if (n > 1)
+            vec_set_weighted(to + at, scale[0], v[0] + at, scale[1], v[1] + at,
+                             count);
+        for (size_t k = 2; k < n; k++)
+            vec_axpy(to + at, scale[k], v[k] + at, count);
+    }
+}
+
+/* first and end count from the beginning of the sum's range. */
 static void
 add_floats(const struct pass *p, size_t tensor, size_t first, size_t end)
 {
@@ -101,20 +111,9 @@ add_floats(const struct pass *p, size_t tensor, size_t first, size_t end)
         if (!has(x, tensor))
             continue;
         scale[n_pushes] = (float)((is_level ? x->weight : x->factor) / divisor);
-        push[n_pushes++] = x->push;
+        push[n_pushes++] = x->push + first;
     }
-    for (size_t at = first; at < end; at += VEC_BLOCK) {
-        float *to = p->s->v + at;
-        size_t n = vec_block(at, end);
-
-        if (n_pushes == 1)
-            vec_set_scaled(to, scale[0], push[0] + at, n);
-        else if (n_pushes > 1)
-            vec_set_weighted(to, scale[0], push[0] + at, scale[1], push[1] + at,
-                             n);
-        for (size_t k = 2; k < n_pushes; k++)
-            vec_axpy(to, scale[k], push[k] + at, n);
-    }
+    sum_add_scaled(p->s->v + first, push, scale, n_pushes, end - first);
 }
 
 /* Returns how many floats of the tensor the pass adds up.  They begin at *at of
@@ -122,18 +121,12 @@ add_floats(const struct pass *p, size_t tensor, size_t first, size_t end)
 static size_t
 find_floats(const struct pass *p, size_t tensor, size_t *at)
 {
-    const struct sum *s = p->s;
-    const struct segment *seg = &s->t->seg[tensor];
-    size_t upto = p->upto ? p->upto[tensor] : s->present[tensor] * seg->count;
-    size_t first = seg->offset + s->done.count[tensor];
-    size_t end = seg->offset + upto;
+    const struct range *r = &p->s->range;
+    size_t n =
+        segment_clip(&p->s->t->seg[tensor], r->first, r->first + r->count, at);
 
-    if (first < s->range.first)
-        first = s->range.first;
-    if (end > s->range.first + s->range.count)
-        end = s->range.first + s->range.count;
-    *at = first - s->range.first;
-    return end > first ? end - first : 0;
+    *at -= r->first;
+    return p->s->present[tensor] ? n : 0;
 }
 
 /* The parts divide the floats of the pass, wherever these lie. */
@@ -155,33 +148,20 @@ add_part(void *ctx, unsigned part)
     }
 }
 
-static void
-run_pass(struct pass *p)
+void
+sum_add_up(struct sum *s, const struct sum_term *term, size_t n)
 {
+    struct pass p = {.s = s, .term = term, .end = term + n};
     struct thread_pool *pool;
     size_t at, total = 0;
     unsigned n_parts;
 
-    for (size_t i = 0; i < p->s->t->n; i++)
-        total += find_floats(p, i, &at);
-    pool = total < MIN_THREADED ? NULL : p->s->pool;
+    for (size_t i = 0; i < s->t->n; i++)
+        total += find_floats(&p, i, &at);
+    pool = total < SUM_MIN_THREADED ? NULL : s->pool;
     n_parts = thread_pool_get_size(pool);
-    p->length = (total / n_parts / VEC_BLOCK + 1) * VEC_BLOCK;
-    thread_pool_run(pool, n_parts, add_part, p);
-}
-
-void
-sum_add_up(struct sum *s, const struct sum_term *term, size_t n)
-{
-    run_pass(&(struct pass){.s = s, .term = term, .end = term + n});
-}
-
-void
-sum_add_early(struct sum *s, const struct sum_term *term, size_t n,
-              const size_t *upto)
-{
-    run_pass(
-        &(struct pass){.s = s, .term = term, .end = term + n, .upto = upto});
+    p.length = (total / n_parts / VEC_BLOCK + 1) * VEC_BLOCK;
+    thread_pool_run(pool, n_parts, add_part, &p);
 }
 
 bool
@@ -206,23 +186,17 @@ sum_check_finite(struct sum *s)
 struct range
 sum_get_offered(const struct sum *s, size_t tensor)
 {
-    size_t first = s->t->seg[tensor].offset + s->done.count[tensor];
-    struct range x = range_clip_tensor(s->t, tensor, &s->range);
-
-    if (!s->present[tensor] || prefixes_is_whole(&s->done, tensor) ||
-        first >= x.first + x.count)
-        return (struct range){0};
-    return first > x.first ? (struct range){first, x.first + x.count - first}
-                           : x;
+    return s->present[tensor] ? range_clip_tensor(s->t, tensor, &s->range)
+                              : (struct range){0};
 }
 
 void
-sum_offer(const struct sum *s, size_t offset, struct ranges *to)
+sum_offer(const struct sum *s, struct ranges *to)
 {
     for (size_t i = 0; i < s->t->n; i++) {
         struct range x = sum_get_offered(s, i);
 
         if (x.count > 0)
-            ranges_add(to, offset + x.first, x.count);
+            ranges_add(to, x.first, x.count);
     }
 }

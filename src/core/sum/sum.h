@@ -1,16 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The sum of a collective call in lockstep (ebsp/client.h).  The coordinator
- * computes all of it, or each parameter server one range.  A number goes
- * through the same operations either way. */
+/* The sum of a collective call in lockstep (ebsp/client.h), made at once of
+ * whole pushes: one range of it in a parameter server, or a state in the
+ * coordinator.  node.h makes it in pieces, by the same operations. */
 #ifndef EBSP_CORE_SUM_SUM_H
 #define EBSP_CORE_SUM_SUM_H
 
 #include "core/job/range_codec.h"
-#include "core/sum/prefixes.h"
+#include "nn/range.h"
 
 struct msg_range;
 struct ranges;
 struct thread_pool;
+
+/* Fewer floats are added up sooner than threads wake. */
+#define SUM_MIN_THREADED ((size_t)1 << 18)
 
 /* A member's part, with the fields of its struct ebsp_collective. */
 struct sum_term {
@@ -32,12 +35,15 @@ struct packed_sum {
 struct sum {
     const struct segtab *t;
     struct range range;
-    float *v;             /* the floats of the range; borrowed */
-    uint8_t *present;     /* [tensors], also outside of the range */
-    struct prefixes done; /* by sum_add_early; the caller keeps this count */
+    float *v;         /* the floats of the range; borrowed */
+    uint8_t *present; /* [tensors], also outside of the range */
     struct thread_pool *pool;
     struct packed_sum packed;
 };
+
+/* Adds up n vectors in their order, each times its scale. */
+void sum_add_scaled(float *to, const float *const *v, const float *scale,
+                    size_t n, size_t n_floats);
 
 /* Borrows the job.  Call sum_release also after a failure; it accepts a struct
  * of zeros, too. */
@@ -48,23 +54,17 @@ void sum_release(struct sum *s);
 /* Sets `present` to the tensors that any of the terms has, and returns whether
  * there are some.  All weights are above 0. */
 bool sum_find_present(struct sum *s, const struct sum_term *term, size_t n);
-/* Adds up what is not done of these tensors, in the order of the terms.  There
+/* Adds up these tensors, in the order of the terms.  There
  * are at most WIRE_MAX_MEMBERS terms. */
 void sum_add_up(struct sum *s, const struct sum_term *term, size_t n);
-/* Adds up what is not done of the first upto[i] floats of each tensor i, to the
- * bits that sum_add_up would give. */
-void sum_add_early(struct sum *s, const struct sum_term *term, size_t n,
-                   const size_t *upto);
 /* Returns whether the numbers are finite.  If they are not, a program skips its
  * step, so what compression has left out of them is forgotten. */
 bool sum_check_finite(struct sum *s);
 /* Returns the floats that are sent for a tensor: those of it and of the gap
- * behind it that lie in the range and are not done, or none if it is not
- * present. */
+ * behind it that lie in the range, or none if it is not present. */
 struct range sum_get_offered(const struct sum *s, size_t tensor);
-/* Adds the present tensors to the floats that wait to be sent.  In the vector
- * of `to` they lie so many floats further on. */
-void sum_offer(const struct sum *s, size_t offset, struct ranges *to);
+/* Adds the present tensors to the floats that wait to be sent. */
+void sum_offer(const struct sum *s, struct ranges *to);
 
 /* packed.c */
 /* Compresses the sum if the job's compress_back or a policy's bits ask for

@@ -53,7 +53,6 @@ libebsp_a_SOURCES += \
 	src/live/coordinator/control/read.c \
 	src/live/coordinator/control/status.c \
 	src/live/coordinator/lockstep/calls.c \
-	src/live/coordinator/lockstep/early.c \
 	src/live/coordinator/lockstep/engine.c \
 	src/live/coordinator/lockstep/frames.c \
 	src/live/coordinator/lockstep/gain.c \
@@ -113,3 +112,6 @@ libebsp_a_SOURCES += \
 	src/live/coordinator/stages/blame.c \
 	src/live/coordinator/stages/placement.c src/live/coordinator/stages/stages.h \
 	src/live/coordinator/servers/servers.h
+libebsp_a_SOURCES += \
+	src/live/coordinator/routes/plans.c \
+	src/live/coordinator/routes/rounds.c src/live/coordinator/routes/routes.h

@@ -234,8 +234,9 @@ slot_alloc_push(struct worker_slot *w, struct err *err)
         shm_new_in(&w->shared, w->shared.fd, vector_bytes(w), SHM_PEERS_WRITE,
                    NULL) == 0)
         w->push = (float *)(void *)w->shared.base;
-    if (!w->push)
-        w->push = mem_alloc_aligned(vector_bytes(w));
+    /* In lockstep only the lead's state arrives here. */
+    if (!w->push && (w->push = mem_alloc_aligned(vector_bytes(w))))
+        mem_shed(w->push, vector_bytes(w));
     return w->push ? 0 : shortage_fail(err, "the gradients of a worker");
 }
 

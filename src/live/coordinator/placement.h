@@ -137,9 +137,12 @@ struct placement_ops {
     void (*on_add)(struct worker_slot *w, double weight);
     void (*on_drop)(struct worker_slot *w);
     void (*on_commit)(struct coordinator *co); /* after ledger_commit */
-    /* Only in lockstep.  The members have made a call that is no state: has
-     * their tensors added up, and says so in the result. */
+    /* Optional, only in lockstep.  The members have made a call that is no
+     * state: has their tensors added up, and says so in the result. */
     void (*sum)(struct coordinator *co, struct result *r);
+    /* Optional, only in lockstep.  True: the hosts add them up instead, among
+     * themselves (routes/). */
+    bool (*has_routes)(const struct coordinator *co);
 
     /* ---- gathering the current parameters ---- */
 

@@ -95,7 +95,7 @@ send_sum(struct client *c, struct err *err)
         return 0;
     if (!c->out && !(c->out = ranges_new(c->conn, NULL, &handlers, c)))
         return err_nomem(err);
-    sum_offer(&c->server->sum, 0, c->out);
+    sum_offer(&c->server->sum, c->out);
     ranges_flush(c->out);
     return 0;
 }

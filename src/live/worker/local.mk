@@ -48,3 +48,6 @@ libebsp_a_SOURCES += \
 	src/live/worker/servers/sums.c \
 	src/live/worker/stages/placement.c \
 	src/live/worker/servers/transfer.c
+libebsp_a_SOURCES += \
+	src/live/worker/routes/hosts.c src/live/worker/routes/hosts.h \
+	src/live/worker/routes/route.h

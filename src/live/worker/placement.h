@@ -16,37 +16,10 @@
 struct err;
 struct frame_head;
 struct msg_order;
-struct msg_range;
+struct route;
+struct route_handlers;
 struct worker;
 struct worker_frame;
-
-/* What an agent in lockstep does for a struct sum_route. */
-struct sum_handlers {
-    /* As in io/ranges.h. */
-    size_t (*pack)(void *ctx, struct msg_range *m, void *to);
-    /* The whole push has arrived where it is added up. */
-    void (*on_pushed)(void *ctx);
-    /* Returns whether a sum may come now. */
-    bool (*is_waiting)(void *ctx);
-    /* The whole sum is in w->model->pulled.  is_finite: it is not known to be
-     * otherwise. */
-    int (*on_summed)(void *ctx, bool is_finite, struct err *err);
-};
-
-/* Carries the pushes of a program in lockstep, and their sum, past the
- * coordinator.  A failure closes the coordinator's connection. */
-struct sum_route {
-    /* Comes first, each time the worker has sent READY. */
-    void (*open)(struct worker *w, const struct sum_handlers *h, void *ctx);
-    void (*close)(struct worker *w); /* the handlers are called no more */
-    /* Adds a tensor of w->model->state.push to those that wait. */
-    void (*add)(struct worker *w, size_t tensor);
-    /* Starts to send those that wait. */
-    void (*send)(struct worker *w);
-    /* Like `send`, but completes the push; on_pushed follows.  present:
-     * [tensors], borrowed until then. */
-    void (*flush)(struct worker *w, const uint8_t *present);
-};
 
 struct placement {
     /* The frames of the coordinator that only this placement understands. */
@@ -73,8 +46,10 @@ struct placement {
     /* Returns how long, up to now_ns, some of the contribution was being sent.
      * May be NULL if push_early is. */
     int64_t (*get_sending_ns)(const struct worker *w, int64_t now_ns);
-    /* NULL: in lockstep the coordinator adds up. */
-    const struct sum_route *sums;
+    /* Gives a program in lockstep its route, each time the worker has sent
+     * READY.  NULL: the hosts add up among themselves. */
+    void (*open_route)(struct worker *w, const struct route_handlers *h,
+                       void *ctx, struct route *route);
 
     /* Runs every second.  The coordinator may now be silent for limit_ns, a
      * limit that adapts to the network up to most_ns.  May be NULL. */

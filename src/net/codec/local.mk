@@ -5,6 +5,7 @@ libebsp_a_SOURCES += \
 	src/net/codec/half.c \
 	src/net/codec/impl.h \
 	src/net/codec/integers.c \
+	src/net/codec/precision.c src/net/codec/precision.h \
 	src/net/codec/sign.c \
 	src/net/codec/sparse.c \
 	src/net/codec/spec.c \

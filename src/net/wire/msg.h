@@ -79,14 +79,19 @@ enum msg_type {
     MSG_OUTPUT,
     MSG_ENDED,
     MSG_VALUES, /* in this file */
-    MSG_EARLY,  /* msg_lockstep.h */
+    MSG_PIECES, /* msg_sums.h */
     MSG_SCRIPT, /* from here on: msg_program.h */
     MSG_TRAINER,
     MSG_LINK, /* from here on: msg_links.h */
     MSG_LINKED,
     MSG_GAUGE,
     MSG_ECHO,
-    MSG_LAST = MSG_ECHO
+    MSG_PLAN, /* from here on: msg_sums.h */
+    MSG_REPEAT,
+    MSG_RECEIPT,
+    MSG_MEMORY,
+    MSG_MAPPED,
+    MSG_LAST = MSG_MAPPED
 };
 const char *msg_name(uint16_t type); /* "ORDER"; "?" when unknown */
 

@@ -39,6 +39,8 @@ msg_put_collect(struct buf *b, const struct msg_collect *m)
     buf_i64(b, m->exchange_ns);
     out_times(b, &m->times);
     buf_u32(b, m->slowness);
+    buf_u64(b, m->round);
+    buf_u8(b, m->reads_early);
     buf_u64(b, m->n_note);
     buf_u32(b, m->n_tensors);
     buf_add(b, m->present, m->n_tensors);
@@ -54,6 +56,7 @@ msg_put_result(struct buf *b, const struct msg_result *m)
     buf_u32(b, m->way.steps);
     buf_u32(b, m->way.bits);
     buf_u32(b, m->way.overlap);
+    msg_put_round(b, &m->round);
     buf_u32(b, m->n_members);
     buf_u32(b, m->n_tensors);
 }
@@ -77,21 +80,6 @@ msg_put_range(struct buf *b, const struct msg_range *m)
     buf_u8(b, m->is_packed);
     buf_u32(b, m->bits);
     buf_u64(b, m->key);
-}
-
-void
-msg_put_early(struct buf *b, const struct msg_early *m)
-{
-    buf_f64(b, m->factor);
-    buf_f64(b, m->weight);
-    buf_u32(b, m->n_parts);
-}
-
-void
-msg_put_part(struct buf *b, const struct msg_part *m)
-{
-    buf_u32(b, m->tensor);
-    buf_u64(b, m->count);
 }
 
 void
@@ -128,6 +116,8 @@ msg_get_collect(struct msg_collect *m, const void *p, size_t n, struct err *err)
     m->exchange_ns = in_time(&in, "exchange");
     in_times(&in, &m->times);
     m->slowness = rd_u32(&in.r);
+    m->round = rd_u64(&in.r);
+    m->reads_early = in_range(&in, "early", rd_u8(&in.r), 0, 1);
     m->n_note = in_u64(&in, "note", 0, FRAME_MAX_BULK);
     m->n_tensors = in_u32(&in, "tensors", 1, WIRE_MAX_TENSORS);
     m->present = rd_skip(&in.r, m->n_tensors);
@@ -146,6 +136,7 @@ msg_get_result(struct msg_result *m, const void *p, size_t n, struct err *err)
     m->way.steps = rd_u32(&in.r);
     m->way.bits = in_u32(&in, "bits", 0, 32);
     m->way.overlap = rd_u32(&in.r);
+    m->round = msg_read_round(&in);
     m->n_members = in_u32(&in, "members", 0, WIRE_MAX_MEMBERS);
     m->n_tensors = in_u32(&in, "tensors", 1, WIRE_MAX_TENSORS);
     m->members = in.r;
@@ -190,32 +181,6 @@ msg_get_range(struct msg_range *m, uint64_t n_floats, const void *p, size_t n,
     m->bits = in_u32(&in, "bits", 0, 32);
     m->key = rd_u64(&in.r);
     return in_end(&in);
-}
-
-int
-msg_get_early(struct msg_early *m, size_t n_tensors, const void *p, size_t n,
-              struct err *err)
-{
-    struct in in = in_init(MSG_EARLY, p, n, err);
-
-    m->factor = in_number(&in, "factor", 0, FLT_MAX);
-    m->weight = in_number(&in, "weight", 0, FLT_MAX);
-    m->n_parts = in_u32(&in, "parts", 0, WIRE_MAX_TENSORS);
-    m->parts = in.r;
-    for (uint32_t i = 0; i < m->n_parts && !in.bad; i++)
-        (void)in_range(&in, "tensor", msg_get_part(&in.r).tensor, 0,
-                       n_tensors - 1);
-    return in_end(&in);
-}
-
-struct msg_part
-msg_get_part(struct rd *parts)
-{
-    struct msg_part m;
-
-    m.tensor = rd_u32(parts);
-    m.count = rd_u64(parts);
-    return m;
 }
 
 int

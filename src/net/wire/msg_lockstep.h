@@ -3,24 +3,22 @@
  * joins as in msg_program.h, up to READY, and gets no ORDER.
  *
  *   coordinator                      agent
- *              <------------------  EARLY               during a backward pass
- *              <------------------  RANGE (+ numbers)   unless memory is shared
- *   EARLY or RANGE (+ numbers) -->                      what is added up so far
+ *              <------------------  RANGE (+ a state)   unless memory is shared
  *              <------------------  COLLECT (+ its note)
- *   RANGE (+ numbers) ----------->                      when all have called
+ *   RANGE (+ a state) ----------->                      when all have called
  *   RESULT (+ all notes) -------->                      and so on
  *              <------------------  TELL, REPORT        at any time
  *              <------------------  BYE
+ *
+ * Pushes and their sums travel by msg_sums.h or msg_servers.h.
  *
  * Notes are padded with zeros to a multiple of four bytes.  The arrays of a
  * message that was read stay in its body. */
 #ifndef EBSP_NET_WIRE_MSG_LOCKSTEP_H
 #define EBSP_NET_WIRE_MSG_LOCKSTEP_H
 
-#include "base/rd.h"
-#include "net/wire/msg.h"
+#include "net/wire/msg_sums.h"
 
-#define WIRE_MAX_MEMBERS 1024
 #define WIRE_MAX_TENSORS 8192
 #define WIRE_WHAT_CAP    48
 
@@ -34,6 +32,8 @@ struct msg_collect {
     int64_t exchange_ns;     /* a part of times.compute_ns */
     struct work_times times; /* STEP: since the last one */
     uint32_t slowness;       /* emulated, as `factor` of PUSH */
+    uint64_t round;          /* that has its push; 0: none */
+    bool reads_early;        /* the program may be reading sums of that round */
     uint64_t n_note;
     uint32_t n_tensors;
     const uint8_t *present; /* [n_tensors] */
@@ -45,11 +45,9 @@ struct msg_collect {
 
 /* These flags of RESULT follow those of EBSP_RESULT_*. */
 enum {
-    MSG_RESULT_SHARED = 1u << 16,     /* the sum is in shared memory */
-    MSG_RESULT_NOT_FINITE = 1u << 17, /* told only if pushes are compressed */
-    MSG_RESULT_REFUSED = 1u << 18,    /* the notes are the reason, as text */
-    MSG_RESULT_SERVED = 1u << 19,     /* parameter servers send the sum */
-    MSG_RESULT_SECOND = 1u << 20,     /* the sum is in the second vector */
+    MSG_RESULT_SHARED = 1u << 16,  /* a state is in shared memory */
+    MSG_RESULT_REFUSED = 1u << 18, /* the notes are the reason, as text */
+    MSG_RESULT_ROUTED = 1u << 19,  /* a sum comes by the agent's route */
     MSG_RESULT_FOR_PROGRAM = 0xffff
 };
 
@@ -70,6 +68,7 @@ struct msg_result {
     int64_t held_ns; /* the call has waited for those of others */
     uint64_t n_notes;
     struct msg_way way;
+    struct msg_round round; /* for the next call */
     uint32_t n_members, n_tensors;
     struct rd members;
     const uint8_t *present; /* [n_tensors] */
@@ -81,19 +80,6 @@ struct msg_range {
     bool is_packed;        /* by the codec of these bits, with this key */
     uint32_t bits;
     uint64_t key;
-};
-
-/* The first floats of a tensor. */
-struct msg_part {
-    uint32_t tensor;
-    uint64_t count;
-};
-
-/* Parts in shared memory that are final: of a push, or of the sum. */
-struct msg_early {
-    double factor, weight; /* of the call that the push is for */
-    uint32_t n_parts;
-    struct rd parts;
 };
 
 /* A report of the agent itself: the program's handler is about to get a signal
@@ -113,7 +99,7 @@ msg_pad_note(uint64_t n_bytes)
 }
 
 /* A sum that takes the place of early ones lies in a second vector.  Returns
- * the float at which that begins, in shared memory and in RANGE frames. */
+ * the float at which that begins. */
 uint64_t msg_get_second_vector(uint64_t n_floats);
 
 bool msg_has_tensors(const struct msg_collect *m);
@@ -123,9 +109,6 @@ void msg_put_collect(struct buf *b, const struct msg_collect *m);
 void msg_put_result(struct buf *b, const struct msg_result *m);
 void msg_put_member(struct buf *b, const struct msg_member *m);
 void msg_put_range(struct buf *b, const struct msg_range *m);
-/* The caller appends the parts. */
-void msg_put_early(struct buf *b, const struct msg_early *m);
-void msg_put_part(struct buf *b, const struct msg_part *m);
 void msg_put_report(struct buf *b, const struct msg_report *m);
 
 /* ERR_PROTO. */
@@ -138,11 +121,6 @@ struct msg_member msg_get_member(struct rd *members);
 /* The range must lie in a vector of n_floats. */
 int msg_get_range(struct msg_range *m, uint64_t n_floats, const void *p,
                   size_t n, struct err *err);
-/* Each part must be of one of n_tensors. */
-int msg_get_early(struct msg_early *m, size_t n_tensors, const void *p,
-                  size_t n, struct err *err);
-/* Reads the next of the parts of an EARLY. */
-struct msg_part msg_get_part(struct rd *parts);
 int msg_get_report(struct msg_report *m, const void *p, size_t n,
                    struct err *err);
 

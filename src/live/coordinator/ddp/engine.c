@@ -153,7 +153,6 @@ const struct placement_ops ddp_placement = {
     .on_ready = lockstep_on_ready,
 
     .is_bypassed = true,
-    .sum = lockstep_sum,
 
     .defer = defer,
 };

@@ -250,7 +250,7 @@ complete_sum(struct coordinator *co)
         lockstep_save_before_growth(co);
     }
     if (co->state.phase == COORDINATOR_TRAINING)
-        co->placement->sum(co, &r);
+        lockstep_sum(co, &r);
     if (lockstep_join_notes(co, &r.notes) != 0)
         coordinator_failf(co, ERR_NOMEM, "out of memory");
     if (co->state.phase != COORDINATOR_TRAINING) {
@@ -373,9 +373,11 @@ complete_state(struct coordinator *co)
     struct result r = {.has_members = true};
     struct result state = {.flags = EBSP_RESULT_STATE,
                            .has_members = true,
-                           .has_sum = l->is_lead_told && lockstep_add_up(co),
+                           .has_sum =
+                               l->is_lead_told && lockstep_take_values(co),
                            .notes = notes_ref(lead->note)};
 
+    routes_end_round(co, false);
     l->lacks_saver |=
         is_end && !goes_on && (lead->call.flags & EBSP_COLLECT_UNSAVED);
     if (l->is_lead_told && !is_end &&
@@ -419,7 +421,6 @@ complete(struct coordinator *co)
         complete_state(co);
     else
         complete_sum(co);
-    lockstep_end_early(co);
     if (awaited > 0)
         lockstep_require_room(co, awaited);
 }
@@ -442,10 +443,10 @@ lockstep_advance(struct coordinator *co)
             break;
         lockstep_answer_returns(co);
         lockstep_answer_entries(co);
-        if (settle_differences(co) && !lockstep_awaits_resting(co))
+        if (settle_differences(co) && !lockstep_awaits_resting(co) &&
+            !lockstep_awaits_sum(co))
             complete(co);
     } while (l->has_changed && co->state.phase == COORDINATOR_TRAINING);
-    lockstep_sum_early(co);
     EACH_SLOT (w, co)
         if (w->lockstep.has_called) /* it is not the one that is stuck */
             w->ordered_ns = co->clock.now_ns;

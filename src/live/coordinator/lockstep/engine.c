@@ -44,11 +44,8 @@ lockstep_release_slot(struct worker_slot *w)
     struct slot_lockstep *s = &w->lockstep;
 
     lockstep_clear_slot(w);
-    range_in_release(&s->coming);
-    prefixes_release(&s->early.final);
     mem_free(s->present);
     s->coming = (struct range_in){0};
-    s->early = (struct slot_early){0};
     s->present = NULL;
 }
 
@@ -63,6 +60,7 @@ lockstep_release(struct coordinator *co)
     notes_unref(l->state);
     gain_meter_release(&l->gain.meter);
     lockstep_close_sum(co);
+    routes_release(co);
     shm_release(&l->shared);
     program_close(co);
 }

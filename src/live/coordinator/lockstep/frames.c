@@ -53,9 +53,6 @@ lockstep_on_model(struct worker_slot *w, const struct frame_head *h,
         coordinator_fail(co, err);
         return -1;
     }
-    if (!w->lockstep.early.final.count &&
-        prefixes_init(&w->lockstep.early.final, co->lockstep.sum.t, err) != 0)
-        return -1;
     if (!w->lockstep.present)
         w->lockstep.present = mem_alloc(co->model->t->n, 1);
     if (!w->lockstep.present)
@@ -90,10 +87,7 @@ place_range(struct worker_slot *w, const struct frame_head *h, const void *body,
     struct range_in *in = &w->lockstep.coming;
 
     note_first_frame(w);
-    *in = (struct range_in){.codec = &l->pushed,
-                            .range = l->sum.range,
-                            .v = w->push,
-                            .packed = in->packed};
+    *in = (struct range_in){.range = l->sum.range, .v = w->push};
     return range_in_place(in, h, body, bulk, err);
 }
 
@@ -101,10 +95,7 @@ static int
 on_range(struct worker_slot *w, const struct frame_head *h, const void *body,
          struct err *err)
 {
-    if (range_in_add(&w->lockstep.coming, h, body, err) != 0)
-        return -1;
-    lockstep_note_range(w, w->lockstep.coming.last);
-    return 0;
+    return range_in_add(&w->lockstep.coming, h, body, err);
 }
 
 /* A lead that has lost its connection repeats its call. */
@@ -275,6 +266,8 @@ on_bye(struct worker_slot *w, const struct frame_head *h, const void *body,
 const struct slot_frame lockstep_frames[] = {
     {MSG_COLLECT, lockstep_may_call, lockstep_place_note, lockstep_on_collect},
     {MSG_RANGE, lockstep_may_call, place_range, on_range},
+    {MSG_PIECES, routes_may_send, routes_place_pieces, routes_on_pieces},
+    {MSG_RECEIPT, routes_may_send, NULL, routes_on_receipt},
     {MSG_TELL, program_is_accepted, NULL, program_on_tell},
     {MSG_REPORT, program_is_accepted, NULL, on_report},
     {MSG_SCRIPT, program_is_joined, NULL, program_on_script},

@@ -146,7 +146,8 @@ lockstep_count_gain(struct coordinator *co)
 
     for (struct worker_slot *w = co->slot; w < co->slot + co->n_slots; w++)
         if (w->lockstep.is_member)
-            w->lockstep.behind_ns += now_ns - w->lockstep.called_ns;
+            w->lockstep.behind_ns +=
+                now_ns - w->lockstep.called_ns - w->lockstep.routes.moving_ns;
     if (kind != EBSP_COLLECT_STEP && kind != EBSP_COLLECT_END)
         return;
     count_step(co, now_ns);

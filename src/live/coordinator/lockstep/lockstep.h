@@ -2,7 +2,7 @@
 /* The engine and the placement of programs in lockstep (ebsp/client.h).  Each
  * member has the whole model and its own optimizer, and all make the same
  * collective calls.  The coordinator completes one call after the other: it
- * adds up tensors, passes notes on, and says who the members are and which
+ * has tensors added up, passes notes on, and says who the members are and which
  * shares the policy wants for them.  It knows neither samples nor optimizers.
  *
  * A step goes through these calls.  For each member:
@@ -14,8 +14,8 @@
  *      share it wants, and lockstep_take notes that.  No ORDER is sent.
  *   4. coordinator_settle calls lockstep_advance, as placement_ops.advance.
  * When that finds that the last member has called:
- *   5. placement_ops.sum adds up the tensors, or has parameter servers do it.
- *   6. lockstep_send gives each member the sum and the next shares.
+ *   5. It waits for the sum of routes/, or has parameter servers make one.
+ *   6. lockstep_send gives each member the result and the next shares.
  *
  * Programs join as in program/, whose entries this engine shares.
  *   engine.c     the table of the engine
@@ -30,9 +30,8 @@
  *   shares.c     steps as pushes for the policy; shares and their limits
  *   verdict.c    whether the run trains what its script trains alone
  *   gain.c       what the run gains over its fastest worker alone
- *   sum.c        the weighted sum of the pushes
- *   early.c      the parts of that sum that are made ahead of the calls
- *   hiding.c     whether such parts are worth their cost
+ *   sum.c        who adds up the pushes, and the vector of a state
+ *   hiding.c     whether sums ahead of the calls are worth their cost
  *   trials.c     whose trial of speeds is under way
  *   results.c    sends results
  *   state.c      the lead's state, into and out of checkpoints */
@@ -48,6 +47,7 @@
 #include "live/coordinator/lockstep/hiding.h"
 #include "live/coordinator/lockstep/trials.h"
 #include "live/coordinator/placement.h"
+#include "live/coordinator/routes/routes.h"
 #include "net/wire/msg_lockstep.h"
 
 #include <ebsp/client.h>
@@ -70,22 +70,13 @@ struct notes {
 
 /* A result, as far as it is the same for all who get it. */
 struct result {
-    uint32_t flags;          /* EBSP_RESULT_*, MSG_RESULT_* */
-    bool has_members;        /* else it says nothing about them */
-    bool has_sum, is_packed; /* with MSG_RESULT_SERVED the servers send it */
+    uint32_t flags;   /* EBSP_RESULT_*, MSG_RESULT_* */
+    bool has_members; /* else it says nothing about them */
+    bool has_sum;     /* that is a state, unless it has MSG_RESULT_ROUTED */
     /* Those of the members, and then a state; only a state with
      * EBSP_RESULT_STATE, with EBSP_RESULT_TAKES_LEAD or without members.  NULL:
      * none. */
     struct notes *notes;
-};
-
-/* What a member has announced of its next call. */
-struct slot_early {
-    bool is_announced;
-    double factor, weight;
-    struct prefixes final; /* of its push */
-    bool is_counted;       /* the early sums are made with these two numbers */
-    bool is_shared;        /* it reads them in shared memory */
 };
 
 /* How far the run has come. */
@@ -140,13 +131,12 @@ struct slot_lockstep {
     } signal;           /* the last one that the program's handler has got */
 
     struct slot_state_held held;
-    struct slot_early early;
+    struct slot_routes routes;
     struct hiding_member hiding;
-    struct range_in coming; /* receives pushes */
-    struct ranges *ranges;  /* sends sums; NULL: none so far */
+    struct range_in coming; /* receives states */
+    struct ranges *ranges;  /* sends states; NULL: none so far */
     struct buf result; /* the body of RESULT, while it waits for `ranges` */
     struct notes *result_notes;
-    bool gets_packed;
 
     /* This outlives the rank's process. */
     struct {
@@ -171,12 +161,11 @@ struct run_lockstep {
         uint64_t samples, version;
     } began; /* of the run when this training did; zeros in the first */
 
-    struct shm shared; /* two vectors for `sum`; base NULL: no model is known */
+    struct shm shared; /* two vectors for sums; base NULL: no model is known */
     struct sum sum;
-    uint32_t n_counted; /* members in the early sums; 0: there are none */
+    struct run_routes routes;
     struct hiding hiding;
     struct trials trials;
-    struct range_codec pushed; /* decodes pushes */
     bool has_told_moves;       /* the run has said that steps are local */
     bool has_told_indivisible; /* and that a step cannot be divided */
     bool has_accumulated;      /* several mini-batches for one step, ever */
@@ -401,35 +390,20 @@ void lockstep_log_gain(struct coordinator *co);
 /* sum.c */
 int lockstep_open_sum(struct coordinator *co, struct err *err);
 void lockstep_close_sum(struct coordinator *co); /* but keeps its memory */
-/* Adds up the pushes of the members' call.  Returns whether any has a tensor.
- */
-bool lockstep_add_up(struct coordinator *co);
-/* Only notes which tensors that sum has, and returns the same. */
+/* Notes which tensors the members' call has, and returns whether it has any. */
 bool lockstep_find_present(struct coordinator *co);
-/* placement_ops.sum for a sum that the coordinator computes and compresses. */
+/* The same for a call with a state, whose values it also puts into the sum. */
+bool lockstep_take_values(struct coordinator *co);
+/* All members have called.  True while the hosts are still adding up. */
+bool lockstep_awaits_sum(struct coordinator *co);
+/* Says in the result of a call that is no state what its sum is. */
 void lockstep_sum(struct coordinator *co, struct result *r);
-
-/* early.c */
-extern const struct slot_frame lockstep_early_frames[];
-/* These floats of the worker's push have come over its connection. */
-void lockstep_note_range(struct worker_slot *w, struct range arrived);
-/* Adds up and returns what has become final in the pushes of all members. */
-void lockstep_sum_early(struct coordinator *co);
-/* All members have called.  Points the sum to the vector that it goes into, and
- * leaves as done only what still stands. */
-void lockstep_choose_vector(struct coordinator *co);
 /* All members have made a STEP.  Decides about EBSP_RESULT_FEW_PARTS. */
 void lockstep_plan_hiding(struct coordinator *co);
-/* These forget the early sums, and what a worker has announced. */
-void lockstep_end_early(struct coordinator *co);
-void lockstep_forget_early(struct worker_slot *w);
 
 /* results.c */
 /* Does the worker read sums in shared memory? */
 bool lockstep_shares_sum(const struct worker_slot *w);
-/* Makes the `ranges` of the worker, or closes its connection and returns false.
- */
-bool lockstep_open_ranges(struct worker_slot *w);
 /* Returns n bytes of zeros with one reference, or NULL. */
 struct notes *notes_new(size_t n);
 struct notes *notes_ref(struct notes *x); /* NULL is fine for both */
@@ -459,6 +433,9 @@ int lockstep_save(struct trained_model *m, struct snapshot *snapshot,
 /* The run goes back to where it had used so many samples.  Returns how many are
  * undone. */
 uint64_t lockstep_go_back(struct coordinator *co, uint64_t samples);
+/* A member is lost.  Takes back its samples if the policy has counted them
+ * while their sum was still being made. */
+void lockstep_take_back(const struct worker_slot *w);
 /* Returns the newest checkpoint of the training under way, or NULL. */
 const char *lockstep_find_checkpoint(const struct coordinator *co);
 /* Goes back to the newest checkpoint: fills the sum with its values.  *state is

@@ -39,7 +39,9 @@ remove_member(struct worker_slot *w)
 void
 lockstep_on_cut(struct worker_slot *w)
 {
+    lockstep_take_back(w);
     lockstep_note_cut(w);
+    routes_forget(w);
     program_drop_model(w);
     lockstep_clear_slot(w);
     remove_member(w);

@@ -160,18 +160,17 @@ lockstep_on_ready(struct worker_slot *w)
     conn_set_limits(w->conn, FRAME_MAX_BODY, FRAME_MAX_BULK);
 }
 
-static int
-on_early(struct worker_slot *w, const struct frame_head *h, const void *body,
-         struct err *err)
-{
-    return lockstep_early_frames->handle(w, h, body, err);
-}
-
 static const struct slot_frame frames[] = {
     SURVEY_FRAMES,
-    {MSG_EARLY, lockstep_may_call, NULL, on_early},
     {0},
 };
+
+static bool
+has_routes(const struct coordinator *co)
+{
+    (void)co;
+    return true;
+}
 
 const struct placement_ops programs_placement = {
     SURVEY_OPS,
@@ -184,7 +183,7 @@ const struct placement_ops programs_placement = {
     .frames = frames,
 
     .is_bypassed = true,
-    .sum = lockstep_sum,
+    .has_routes = has_routes,
 
     .defer = lockstep_defer,
     .save = lockstep_save,

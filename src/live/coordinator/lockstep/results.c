@@ -112,29 +112,31 @@ lockstep_shares_sum(const struct worker_slot *w)
     return w->shared.base && !w->has_link;
 }
 
-/* Returns the float of the shared memory at which the sum begins. */
-static size_t
-locate_sum(const struct run_lockstep *l)
+static struct msg_round
+get_round(struct coordinator *co, const struct result *r)
 {
-    return (size_t)((char *)l->sum.v - l->shared.base) / sizeof(float);
+    return r->has_members && !(r->flags & EBSP_RESULT_OVER) &&
+                   ASK_OPTIONAL(co->placement->has_routes, co)
+               ? routes_get_round(co)
+               : (struct msg_round){0};
 }
 
 static void
 put_body(struct worker_slot *w, const struct result *r)
 {
-    const struct coordinator *co = w->coordinator;
+    struct coordinator *co = w->coordinator;
     struct buf *b = &w->lockstep.result;
     struct msg_result m = {
         .flags =
             r->flags | co->lockstep.avoided |
             (lockstep_shares_sum(w) ? MSG_RESULT_SHARED : 0) |
-            (r->has_sum && locate_sum(&co->lockstep) > 0 ? MSG_RESULT_SECOND
-                                                         : 0) |
             (co->lockstep.hiding.wants_few_parts ? EBSP_RESULT_FEW_PARTS : 0),
         .from = co->lockstep.from,
-        .held_ns = clock_now_ns() - w->lockstep.called_ns,
+        .held_ns = clock_now_ns() - w->lockstep.called_ns -
+                   w->lockstep.routes.moving_ns,
         .n_notes = r->notes ? r->notes->n : 0,
         .way = r->has_members ? lockstep_get_way(co) : (struct msg_way){0},
+        .round = get_round(co, r),
         .n_members = r->has_members ? lockstep_count_members(co) : 0,
         .n_tensors = (uint32_t)co->model->t->n};
 
@@ -172,20 +174,10 @@ send_frame(void *ctx)
     }
 }
 
-static size_t
-pack(void *ctx, struct msg_range *m, void *to)
+static bool
+open_ranges(struct worker_slot *w)
 {
-    const struct worker_slot *w = ctx;
-
-    return w->lockstep.gets_packed
-               ? sum_copy_packed(&w->coordinator->lockstep.sum, m, to)
-               : 0;
-}
-
-bool
-lockstep_open_ranges(struct worker_slot *w)
-{
-    static const struct ranges_handlers handlers = {pack, send_frame};
+    static const struct ranges_handlers handlers = {NULL, send_frame};
     struct slot_lockstep *s = &w->lockstep;
 
     if (!s->ranges)
@@ -208,19 +200,13 @@ lockstep_send(struct worker_slot *w, const struct result *r)
     put_body(w, r);
     notes_unref(w->lockstep.result_notes);
     w->lockstep.result_notes = notes_ref(r->notes);
-    w->lockstep.gets_packed = r->is_packed;
-    if (r->has_sum && !lockstep_shares_sum(w) &&
-        !(r->flags & MSG_RESULT_SERVED)) {
-        if (!lockstep_open_ranges(w))
-            return;
-        sum_offer(&co->lockstep.sum, locate_sum(&co->lockstep),
-                  w->lockstep.ranges);
-    }
-    /* Any result follows the early sums that wait to be sent. */
-    if (w->lockstep.ranges)
-        ranges_flush(w->lockstep.ranges);
-    else
+    if (!r->has_sum || lockstep_shares_sum(w) ||
+        (r->flags & MSG_RESULT_ROUTED)) {
         send_frame(w);
+    } else if (open_ranges(w)) {
+        sum_offer(&co->lockstep.sum, w->lockstep.ranges);
+        ranges_flush(w->lockstep.ranges);
+    }
 }
 
 /* ---- the end of a call --------------------------------------------------- */
@@ -238,8 +224,7 @@ lockstep_end_call(struct worker_slot *w)
     else
         s->notes_ns = 0;
     s->has_called = false;
-    s->began_ns = 0;
-    lockstep_forget_early(w);
+    s->began_ns = s->routes.moving_ns = 0;
     notes_unref(s->note);
     s->note = NULL;
 }
@@ -277,7 +262,6 @@ lockstep_clear_slot(struct worker_slot *w)
     notes_unref(s->note);
     notes_unref(s->result_notes);
     buf_release(&s->result);
-    lockstep_forget_early(w);
     *s = (struct slot_lockstep){.is_member = s->is_member,
                                 .entry = s->entry,
                                 .is_newcomer = s->is_newcomer,
@@ -287,7 +271,6 @@ lockstep_clear_slot(struct worker_slot *w)
                                 .held = s->held,
                                 .present = s->present,
                                 .note = arriving,
-                                .early = s->early,
                                 .coming = s->coming,
                                 .rank = s->rank};
 }

@@ -143,14 +143,9 @@ waits_for_more(const struct worker_slot *best)
 static void
 readmit(struct worker_slot *w)
 {
-    struct coordinator *co = w->coordinator;
-
     w->lockstep.held.may_return = false;
     w->lockstep.held.sent = w->lockstep.held.known;
     w->lockstep.is_member = true;
-    /* It may have read early sums, and these do not stand. */
-    if (w->lockstep.call.flags & EBSP_COLLECT_EARLY)
-        co->lockstep.n_counted++;
     slot_become_ready(w);
 }
 

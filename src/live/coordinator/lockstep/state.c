@@ -146,20 +146,43 @@ load_state(const char *path, struct notes **state, struct err *err)
     return r;
 }
 
-uint64_t
-lockstep_go_back(struct coordinator *co, uint64_t samples)
+static uint64_t
+set_samples(struct coordinator *co, uint64_t samples)
 {
     struct ledger *l = &co->model->ledger;
     uint64_t lost = l->samples > samples ? l->samples - samples : 0;
 
-    lockstep_end_early(co);
     l->samples = samples;
     events_begin(co->c.events, co->clock.now_ns, "recover");
     events_uint(co->c.events, "samples", samples);
     events_uint(co->c.events, "undone", lost);
     events_end(co->c.events);
+    return lost;
+}
+
+uint64_t
+lockstep_go_back(struct coordinator *co, uint64_t samples)
+{
+    uint64_t lost = set_samples(co, samples);
+
     gain_meter_undo(&co->lockstep.gain.meter, lost);
     return lost;
+}
+
+/* The policy releases all members with the last STEP. */
+void
+lockstep_take_back(const struct worker_slot *w)
+{
+    struct coordinator *co = w->coordinator;
+    const struct slot_lockstep *s = &w->lockstep;
+    uint64_t samples = co->model->ledger.samples;
+
+    if (s->is_member && s->has_called && s->call.kind == EBSP_COLLECT_STEP &&
+        s->call.samples > 0 && s->call.samples <= samples &&
+        co->state.phase == COORDINATOR_TRAINING &&
+        !co->lockstep.keeps_members &&
+        policy_host_get_state(co->host, w->rank) == POLICY_HOST_RUNNING)
+        (void)set_samples(co, samples - s->call.samples);
 }
 
 static bool
@@ -217,8 +240,7 @@ lockstep_recover(struct coordinator *co, struct notes **state, struct err *err)
     uint64_t samples = co->lockstep.began.samples;
 
     *state = NULL;
-    lockstep_end_early(co);
-    lockstep_choose_vector(co);
+    routes_end_round(co, false);
     if (path && (load_values(co, path, &samples, err) != 0 ||
                  load_state(path, state, err) != 0))
         return err_wrap(err, "resume");

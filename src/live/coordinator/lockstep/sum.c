@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The sum of a call, where the coordinator has the pushes. */
+/* The sum of a call.  Here only that of a state is made, of the lead's push. */
 #include "live/coordinator/coordinator_impl.h"
 
 #include <fcntl.h>
@@ -31,9 +31,9 @@ lockstep_open_sum(struct coordinator *co, struct err *err)
 
     if (l->sum.t)
         return 0;
-    l->pushed = (struct range_codec){.job = co->c.job, .way = CODEC_PUSH};
     if (make_memory(co, (msg_get_second_vector(n) + n) * sizeof(float), err) !=
-        0)
+            0 ||
+        routes_open(co, (void *)l->shared.base, err) != 0)
         return -1;
     return sum_init(&l->sum, co->c.job, (struct range){0, n},
                     (void *)l->shared.base, err);
@@ -44,9 +44,8 @@ lockstep_close_sum(struct coordinator *co)
 {
     struct run_lockstep *l = &co->lockstep;
 
-    range_codec_release(&l->pushed);
+    routes_close(co);
     sum_release(&l->sum);
-    l->pushed = (struct range_codec){0};
     l->sum = (struct sum){0};
 }
 
@@ -78,33 +77,49 @@ lockstep_find_present(struct coordinator *co)
 }
 
 bool
-lockstep_add_up(struct coordinator *co)
+lockstep_take_values(struct coordinator *co)
 {
     struct sum_term term[WIRE_MAX_MEMBERS];
 
     if (!lockstep_find_present(co))
         return false;
-    lockstep_choose_vector(co);
     sum_add_up(&co->lockstep.sum, term, list_terms(co, term));
     return true;
+}
+
+bool
+lockstep_awaits_sum(struct coordinator *co)
+{
+    return ASK_OPTIONAL(co->placement->has_routes, co) &&
+           co->slot[co->lead].lockstep.call.kind < EBSP_COLLECT_STATE &&
+           lockstep_find_present(co) && routes_await_sum(co);
 }
 
 void
 lockstep_sum(struct coordinator *co, struct result *r)
 {
-    struct run_lockstep *l = &co->lockstep;
-    uint32_t flags = co->slot[co->lead].lockstep.call.flags;
-    struct err err = ERR_INIT;
-
-    r->has_sum = lockstep_add_up(co);
-    /* If the policy has asked for fewer bits since the early sums began, that
-     * holds from the next call on. */
-    if (!r->has_sum || l->n_counted > 0)
+    if (!ASK_OPTIONAL(co->placement->has_routes, co)) {
+        CALL_OPTIONAL(co->placement->sum, co, r);
         return;
-    if (sum_pack(&l->sum, lockstep_get_way(co).bits, flags & EBSP_COLLECT_MOVES,
-                 &err) != 0)
-        coordinator_fail(co, &err);
-    r->is_packed = l->sum.packed.n_pieces > 0;
-    if ((r->is_packed || l->pushed.codec) && !sum_check_finite(&l->sum))
-        r->flags |= MSG_RESULT_NOT_FINITE;
+    }
+    r->has_sum = lockstep_find_present(co);
+    r->flags |= r->has_sum ? MSG_RESULT_ROUTED : 0;
+    routes_end_round(co, r->has_sum);
+}
+
+/* A member that shares memory never needs small parts.  Large ones already hide
+ * the adding, and the time to wake a process cannot be hidden. */
+void
+lockstep_plan_hiding(struct coordinator *co)
+{
+    struct hiding *h = &co->lockstep.hiding;
+    bool is_any_long = false;
+
+    EACH_MEMBER (w, co)
+        if (!lockstep_shares_sum(w))
+            is_any_long |= hiding_count_member(h, &w->lockstep.hiding,
+                                               w->push_msg.times.compute_ns,
+                                               lockstep_get_transfer(w));
+    hiding_count_step(h, is_any_long,
+                      trials_allow(&co->lockstep.trials, TRIAL_OF_HIDING));
 }

@@ -20,14 +20,10 @@ sum(struct coordinator *co, struct result *r)
                                         : EBSP_PUSH_GRADIENT,
                             .bits = lockstep_get_way(co).bits};
 
-    if (coordinator_is_past_first_training(co)) { /* whose ranges they have */
-        lockstep_sum(co, r);
-        return;
-    }
     r->has_sum = lockstep_find_present(co);
     if (!r->has_sum)
         return;
-    r->flags |= MSG_RESULT_SERVED;
+    r->flags |= MSG_RESULT_ROUTED;
     for (const struct worker_slot *w = co->slot; w < co->slot + co->n_slots;
          w++) {
         const struct msg_collect *call = &w->lockstep.call;
@@ -76,6 +72,8 @@ const struct placement_ops sums_placement = {
 
     .is_bypassed = true,
     .sum = sum,
+    /* The servers have the ranges of the first training. */
+    .has_routes = coordinator_is_past_first_training,
 
     .defer = lockstep_defer,
     .save = lockstep_save,

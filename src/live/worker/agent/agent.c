@@ -7,6 +7,7 @@
 #include "base/str.h"
 #include "core/job/command/command.h"
 #include "core/job/program_env.h"
+#include "live/worker/routes/hosts.h"
 #include "live/worker/worker_impl.h"
 #include "net/io/gauge.h"
 
@@ -393,6 +394,7 @@ agent_free(struct agent *a)
     close_socket(a->fd);
     agent_forget_model(a);
     mesh_free(a->mesh);
+    hosts_route_free(a->hosts);
     job_release(&a->job);
     emulator_release(&a->emulator);
     msg_order_release(&a->message);
@@ -435,7 +437,9 @@ static const struct worker_frame frames[] = {
     {MSG_ACCEPT, on_accept, NULL},
     {MSG_INITIAL, on_initial, NULL},
     {MSG_RANGE, agent_on_range, agent_place_range},
-    {MSG_EARLY, agent_on_early, NULL},
+    {MSG_PLAN, agent_on_routed, agent_place_routed},
+    {MSG_REPEAT, agent_on_routed, agent_place_routed},
+    {MSG_PIECES, agent_on_routed, agent_place_routed},
     {MSG_RESULT, agent_on_result, agent_place_notes},
     {0},
 };

@@ -114,6 +114,8 @@ struct agent {
 
     struct lockstep *lockstep; /* lockstep.c has its state here */
     struct mesh *mesh;         /* connections to other agents */
+    struct hosts_route *hosts; /* in lockstep, from the first training on */
+    uint64_t token;            /* in the names of `pulled` and `pushed` */
 
     uint64_t n_dealt, n_used;        /* mini-batches */
     struct msg_ask ask;              /* `wants` is set until it is answered */
@@ -209,8 +211,10 @@ int agent_place_range(struct worker *w, const struct frame_head *h,
                       const void *body, void **bulk, struct err *err);
 int agent_on_range(struct worker *w, const struct frame_head *h,
                    const void *body, struct err *err);
-int agent_on_early(struct worker *w, const struct frame_head *h,
-                   const void *body, struct err *err);
+int agent_place_routed(struct worker *w, const struct frame_head *h,
+                       const void *body, void **bulk, struct err *err);
+int agent_on_routed(struct worker *w, const struct frame_head *h,
+                    const void *body, struct err *err);
 int agent_place_notes(struct worker *w, const struct frame_head *h,
                       const void *body, void **bulk, struct err *err);
 int agent_on_result(struct worker *w, const struct frame_head *h,

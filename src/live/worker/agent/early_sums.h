@@ -4,29 +4,20 @@
 #ifndef EBSP_LIVE_WORKER_AGENT_EARLY_SUMS_H
 #define EBSP_LIVE_WORKER_AGENT_EARLY_SUMS_H
 
-#include "core/sum/prefixes.h"
+#include "live/worker/routes/route.h"
 
 struct early_sums {
     int fd; /* of the program; borrowed */
-    struct prefixes arrived, told;
-    uint32_t region; /* PACKET_FD_* of their vector */
+    struct prefixes told;
     bool is_asked;
 };
 
-/* Call early_sums_release also after a failure. */
 int early_sums_init(struct early_sums *e, const struct segtab *t, int fd,
                     struct err *err);
 void early_sums_release(struct early_sums *e);
 /* Their call has ended. */
 void early_sums_clear(struct early_sums *e);
-
-/* Takes the body of the coordinator's EARLY, whose parts are in shared memory.
- */
-int early_sums_add_shared(struct early_sums *e, const void *body, size_t n,
-                          struct err *err);
-/* These floats have come over the connection. */
-void early_sums_add_pulled(struct early_sums *e, size_t first, size_t count);
-/* The program asks for the next parts. */
-void early_sums_ask(struct early_sums *e);
+/* Answers the program if it has asked, and if there are new parts. */
+void early_sums_tell(struct early_sums *e, const struct route_status *s);
 
 #endif

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The agent of a program in lockstep: passes its collective calls to the
- * coordinator and the results back, and sends and receives the tensors unless
- * memory is shared.  With parameter servers, all tensors but a state take the
- * route of the placement.
+ * coordinator and the results back.  Pushes and their sums take a route
+ * (routes/route.h), and a state goes over the connection unless memory is
+ * shared.
  *
  * After a lost connection the program waits in its call, which the agent
  * repeats over the next connection.  So its state stays as the run knows it,
@@ -14,12 +14,15 @@
 #include "live/worker/agent/agent.h"
 #include "live/worker/agent/call_times.h"
 #include "live/worker/agent/early_sums.h"
+#include "live/worker/routes/hosts.h"
+#include "live/worker/routes/mesh.h"
 #include "live/worker/worker_impl.h"
 #include "net/io/ranges.h"
 
 #include <ebsp/client.h>
 
 #include <string.h>
+#include <unistd.h>
 
 /* The first version of the client ABI that reads `offset` in a RESULT. */
 #define MINOR_WITH_OFFSET 4
@@ -45,18 +48,14 @@ struct lockstep {
     bool is_sent;   /* and the coordinator will get the call */
     struct msg_collect call;
     uint8_t present[PACKET_MAX_TENSORS];
-    struct prefixes sent; /* of the push, before the call */
-    bool is_announced;    /* EARLY has told of the call */
+    struct route route;
     struct early_sums early;
     char out[PACKET_MAX_INLINE + 4]; /* the note of the call, if it is short */
     struct long_note *long_out;      /* NULL: it is short */
     struct note in;
-    struct ranges *ranges; /* of this connection; NULL: none so far */
-    struct range_codec pushed, pulled;
-    uint64_t n_packed;
-    struct range_in coming; /* from the coordinator */
-    bool has_sum;           /* from the servers, for this call */
-    struct buf held;        /* the body of a RESULT that waits for that sum */
+    struct ranges *ranges;  /* sends a state; NULL: none over this connection */
+    struct range_in coming; /* receives one */
+    struct buf held;        /* the body of a RESULT that waits for its sum */
     struct call_times times;
 };
 
@@ -66,17 +65,10 @@ get_tensors(const struct lockstep *l)
     return l->agent->order.tensors;
 }
 
-static const struct codec *
-get_codec(const struct lockstep *l)
+static struct route_status
+get_status(const struct lockstep *l)
 {
-    return l->pushed.codec;
-}
-
-/* Parameter servers have the ranges of the first training only. */
-static const struct sum_route *
-get_route(const struct lockstep *l)
-{
-    return l->agent->has_reopened ? NULL : l->agent->w->placement->sums;
+    return l->route.ops->get_status(l->route.self);
 }
 
 static bool
@@ -106,10 +98,7 @@ send_result(struct lockstep *l, struct packet_result *p,
     struct agent *a = l->agent;
 
     p->head = (struct packet_head){PACKET_RESULT, sizeof *p};
-    if (get_codec(l))
-        p->flags |= EBSP_RESULT_FEW_PARTS;
-    else if (is_remote(l))
-        p->flags |= EBSP_RESULT_REMOTE;
+    p->flags |= get_status(l).advice;
     /* Fails only if it has ended. */
     (void)packet_send(a->fd, &p->head, arrays->data, arrays->len, &l->in.shm.fd,
                       p->n_notes > PACKET_MAX_INLINE);
@@ -119,11 +108,9 @@ static void
 end_call(struct lockstep *l)
 {
     l->has_call = l->is_queued = l->is_sent = false;
-    l->has_sum = l->is_announced = false;
     buf_clear(&l->held);
     call_times_end(&l->times, l->call.kind == EBSP_COLLECT_ENTER);
     l->agent->w->push_sent_ns = l->times.answered_ns;
-    prefixes_clear(&l->sent);
     early_sums_clear(&l->early);
     shm_release(&l->in.shm);
     unref_note(l->long_out);
@@ -164,15 +151,15 @@ locate_second(const struct lockstep *l, struct packet_result *p,
 }
 
 static int
-pass_result(struct lockstep *l, struct msg_result *m, struct err *err)
+pass_result(struct lockstep *l, struct msg_result *m,
+            const struct route_status *sum, struct err *err)
 {
     int64_t transfer_ns = call_times_take_result(&l->times, m->held_ns,
                                                  &l->agent->w->total.times);
     struct packet_result p = {.flags = m->flags & MSG_RESULT_FOR_PROGRAM,
                               .n_members = m->n_members,
-                              .region = m->flags & MSG_RESULT_SHARED
-                                            ? PACKET_FD_PUBLISHED
-                                            : PACKET_FD_PULLED,
+                              .region = sum->is_shared ? PACKET_FD_PUBLISHED
+                                                       : PACKET_FD_PULLED,
                               .from = m->from,
                               .n_notes = m->n_notes,
                               .transfer_ns = transfer_ns,
@@ -180,7 +167,7 @@ pass_result(struct lockstep *l, struct msg_result *m, struct err *err)
                               .overlap = m->way.overlap};
     struct buf *arrays = &l->agent->arrays;
 
-    if ((m->flags & MSG_RESULT_SECOND) && locate_second(l, &p, err) != 0)
+    if (sum->is_second && locate_second(l, &p, err) != 0)
         return -1;
     buf_clear(arrays);
     for (uint32_t i = 0; i < m->n_members; i++) {
@@ -214,53 +201,43 @@ begin_answer(struct worker *w)
     return l;
 }
 
-/* Returns the state if parts of a sum may come now, else NULL. */
-static struct lockstep *
-begin_sum(struct worker *w)
-{
-    struct lockstep *l = ((struct agent *)w->model->engine_state)->lockstep;
-
-    return l && l->is_announced && !l->is_sent ? l : begin_answer(w);
-}
-
 int
 agent_place_range(struct worker *w, const struct frame_head *h,
                   const void *body, void **bulk, struct err *err)
 {
-    struct lockstep *l = begin_sum(w);
-    size_t n = worker_vector_floats(w);
-    struct msg_range m;
+    struct lockstep *l = begin_answer(w);
 
-    if (!l)
-        return worker_refuse(h, err);
-    if (msg_get_range(&m, UINT64_MAX, body, h->body_len, err) != 0)
-        return -1;
-    /* A codec knows only the first vector. */
-    l->coming.range.count = m.is_packed ? n : msg_get_second_vector(n) + n;
-    return range_in_place(&l->coming, h, body, bulk, err);
+    return l ? range_in_place(&l->coming, h, body, bulk, err)
+             : worker_refuse(h, err);
 }
 
 int
 agent_on_range(struct worker *w, const struct frame_head *h, const void *body,
                struct err *err)
 {
-    struct lockstep *l = ((struct agent *)w->model->engine_state)->lockstep;
+    struct agent *a = w->model->engine_state;
 
-    if (range_in_add(&l->coming, h, body, err) != 0)
-        return -1;
-    early_sums_add_pulled(&l->early, l->coming.last.first,
-                          l->coming.last.count);
-    return 0;
+    return range_in_add(&a->lockstep->coming, h, body, err);
 }
 
 int
-agent_on_early(struct worker *w, const struct frame_head *h, const void *body,
-               struct err *err)
+agent_place_routed(struct worker *w, const struct frame_head *h,
+                   const void *body, void **bulk, struct err *err)
 {
-    struct lockstep *l = begin_sum(w);
+    struct agent *a = w->model->engine_state;
 
-    return l ? early_sums_add_shared(&l->early, body, h->body_len, err)
-             : worker_refuse(h, err);
+    return a->hosts ? hosts_route_on_body(a->hosts, WIRE_COORDINATOR, h, body,
+                                          bulk, err)
+                    : worker_refuse(h, err);
+}
+
+int
+agent_on_routed(struct worker *w, const struct frame_head *h, const void *body,
+                struct err *err)
+{
+    struct agent *a = w->model->engine_state;
+
+    return hosts_route_on_frame(a->hosts, WIRE_COORDINATOR, h, body, err);
 }
 
 int
@@ -287,29 +264,32 @@ agent_place_notes(struct worker *w, const struct frame_head *h,
     return 0;
 }
 
+/* A result whose sum cannot come is as good as lost with its connection. */
 static int
-take_result(struct lockstep *l, const void *body, size_t n, struct err *err)
+take_result(struct lockstep *l, struct err *err)
 {
     static const struct packet_head refuse = {PACKET_REFUSE, sizeof refuse};
     struct agent *a = l->agent;
+    struct route_status sum = get_status(l);
     struct msg_result m;
 
-    if (msg_get_result(&m, body, n, err) != 0)
+    if (msg_get_result(&m, l->held.data, l->held.len, err) != 0)
         return -1;
-    if ((m.flags & MSG_RESULT_SERVED) && !l->has_sum) {
-        buf_add(&l->held, body, n);
-        return buf_ok(&l->held, err);
+    if (!(m.flags & MSG_RESULT_ROUTED)) {
+        sum = (struct route_status){.is_shared = m.flags & MSG_RESULT_SHARED};
+    } else if (!sum.has_sum) {
+        if (sum.is_cut_off)
+            conn_close(a->w->up.conn, false);
+        return 0;
     }
     a->has_joined = true;
     a->may_reopen = m.flags & EBSP_RESULT_AGAIN;
     if (l->call.kind >= EBSP_COLLECT_STATE && a->signal.awaits_checkpoint)
         agent_pass_signal(a);
-    if (m.flags & (MSG_RESULT_NOT_FINITE | EBSP_RESULT_OUT))
-        range_codec_forget(&l->pushed);
-    if (m.n_members > 0 && range_codec_choose(&l->pushed, m.way.bits, err) != 0)
+    if (l->route.ops->end(l->route.self, &m, err) != 0)
         return -1;
     if (!(m.flags & MSG_RESULT_REFUSED)) {
-        if (pass_result(l, &m, err) != 0)
+        if (pass_result(l, &m, &sum, err) != 0)
             return -1;
     } else {
         (void)packet_send(a->fd, &refuse, l->in.bytes,
@@ -324,62 +304,13 @@ int
 agent_on_result(struct worker *w, const struct frame_head *h, const void *body,
                 struct err *err)
 {
-    struct agent *a = w->model->engine_state;
+    struct lockstep *l = ((struct agent *)w->model->engine_state)->lockstep;
 
-    return take_result(a->lockstep, body, h->body_len, err);
-}
-
-/* ---- from parameter servers ---------------------------------------------- */
-
-static bool
-is_waiting(void *ctx)
-{
-    const struct lockstep *l = ctx;
-
-    return l->is_sent && !l->has_sum;
-}
-
-static int
-on_summed(void *ctx, bool is_finite, struct err *err)
-{
-    struct lockstep *l = ctx;
-
-    l->has_sum = true;
-    if (!is_finite)
-        range_codec_forget(&l->pushed);
-    return l->held.len > 0 ? take_result(l, l->held.data, l->held.len, err) : 0;
+    buf_add(&l->held, body, h->body_len);
+    return buf_ok(&l->held, err) != 0 ? -1 : take_result(l, err);
 }
 
 /* ---- to the coordinator -------------------------------------------------- */
-
-/* A state is never compressed. */
-static bool
-is_packed(const struct lockstep *l)
-{
-    return get_codec(l) && l->has_call && l->call.kind <= EBSP_COLLECT_PLAIN;
-}
-
-/* A tensor that leaves early is copied, because the program may add to it yet.
- */
-static size_t
-pack(void *ctx, struct msg_range *m, void *to)
-{
-    struct lockstep *l = ctx;
-    const struct worker *w = l->agent->w;
-    const float *v = w->model->state.push + m->first;
-
-    m->is_packed = is_packed(l);
-    if (m->is_packed) {
-        m->key = job_codec_key(&l->agent->job, 0, w->join.rank, l->n_packed++);
-        m->bits = l->pushed.bits;
-        return codec_encode(get_codec(l), l->pushed.remainder, m->key, m->first,
-                            m->count, v, to);
-    }
-    if (l->has_call)
-        return 0;
-    memcpy(to, v, m->count * sizeof *v);
-    return m->count * sizeof *v;
-}
 
 static void
 on_note_sent(void *ctx, int status)
@@ -416,73 +347,85 @@ send_collect(void *ctx)
     buf_release(&body);
 }
 
-static bool
-open_ranges(struct lockstep *l)
+static void
+send_state(struct lockstep *l)
 {
-    static const struct ranges_handlers handlers = {pack, send_collect};
+    static const struct ranges_handlers handlers = {NULL, send_collect};
+    const struct segtab *t = get_tensors(l);
     struct worker *w = l->agent->w;
 
     if (!l->ranges)
         l->ranges = ranges_new(w->up.conn, w->model->state.push, &handlers, l);
-    if (!l->ranges)
+    if (!l->ranges) {
         conn_close(w->up.conn, false);
-    return l->ranges != NULL;
-}
-
-/* Queues what is not sent yet of the first floats of a tensor.  Parameter
- * servers take only whole tensors. */
-static void
-add_part(struct lockstep *l, const struct sum_route *route, size_t tensor,
-         uint64_t count)
-{
-    struct range x = prefixes_raise(&l->sent, tensor, count);
-
-    if (x.count > 0 && !route)
-        ranges_add(l->ranges, x.first, x.count);
-    else if (x.count > 0 && prefixes_is_whole(&l->sent, tensor))
-        route->add(l->agent->w, tensor);
-}
-
-static void
-add_rest(struct lockstep *l, const struct sum_route *route)
-{
-    for (size_t i = 0; i < l->call.n_tensors; i++)
+        return;
+    }
+    for (size_t i = 0; i < t->n; i++)
         if (l->present[i])
-            add_part(l, route, i, UINT64_MAX);
+            ranges_add(l->ranges, t->seg[i].offset, segtab_get_span(t, i));
+    ranges_flush(l->ranges);
 }
 
 /* Sends the call, unless it has to wait for a connection. */
 static void
 send_call(struct lockstep *l)
 {
-    struct worker *w = l->agent->w;
-    const struct sum_route *route = get_route(l);
-
     if (!l->has_call || l->is_queued)
         return;
-    if (l->call.flags & EBSP_COLLECT_RESEND)
-        prefixes_clear(&l->sent);
     if (l->agent->job.program.is_ddp && !l->is_in_run &&
         l->call.kind != EBSP_COLLECT_ENTER) {
         answer_out(l);
-        return;
-    }
-    if (!w->ready)
-        return;
-    l->is_in_run = l->is_queued = true;
-    if (!is_remote(l) && !is_packed(l)) {
-        send_collect(l);
-    } else if (route && l->call.kind <= EBSP_COLLECT_PLAIN &&
-               msg_has_tensors(&l->call)) {
-        add_rest(l, route);
-        route->flush(w, l->present); /* the call follows when they have all */
-    } else if (open_ranges(l)) {
-        if (route) /* what was sent has gone to the servers */
-            prefixes_clear(&l->sent);
-        add_rest(l, NULL);
-        ranges_flush(l->ranges);
+    } else if (l->agent->w->ready) {
+        l->is_in_run = l->is_queued = true;
+        l->route.ops->push(l->route.self, &l->call);
     }
 }
+
+/* ---- for the route ------------------------------------------------------- */
+
+static struct conn *
+get_conn(void *ctx, uint32_t rank)
+{
+    const struct agent *a = ctx;
+
+    return rank == WIRE_COORDINATOR ? a->w->up.conn : mesh_get(a->mesh, rank);
+}
+
+static void
+on_pushed(void *ctx)
+{
+    const struct agent *a = ctx;
+    struct lockstep *l = a->lockstep;
+
+    if (!a->w->up.conn)
+        return;
+    if (l->call.kind >= EBSP_COLLECT_STATE && is_remote(l))
+        send_state(l);
+    else
+        send_collect(l);
+}
+
+static void
+on_failure(void *ctx, const struct err *why)
+{
+    uplink_fail(&((struct agent *)ctx)->w->up, why);
+}
+
+static void
+on_progress(void *ctx)
+{
+    struct agent *a = ctx;
+    struct lockstep *l = a->lockstep;
+    struct route_status s = get_status(l);
+    struct err err = ERR_INIT;
+
+    early_sums_tell(&l->early, &s);
+    if (l->held.len > 0 && a->w->up.conn && take_result(l, &err) != 0)
+        on_failure(a, &err);
+}
+
+static const struct route_handlers route_handlers = {get_conn, on_pushed,
+                                                     on_progress, on_failure};
 
 /* ---- from the program ---------------------------------------------------- */
 
@@ -556,9 +499,6 @@ on_collect(struct lockstep *l, size_t n, struct err *err)
     if (take_note(l, m->present + m->n_tensors, err) != 0)
         return -1;
     m->present = memcpy(l->present, m->present, m->n_tensors);
-    if (msg_has_tensors(m) && m->kind <= EBSP_COLLECT_PLAIN &&
-        range_codec_begin(&l->pushed, m->flags & EBSP_COLLECT_MOVES, err) != 0)
-        return -1;
     l->has_call = true;
     l->agent->may_reopen = false;
     l->is_odd = !l->is_odd;
@@ -578,23 +518,6 @@ on_collect(struct lockstep *l, size_t n, struct err *err)
 
 /* ---- ahead of a call ----------------------------------------------------- */
 
-/* A codec compresses the whole push at once. */
-static bool
-may_send_early(struct lockstep *l)
-{
-    return l->is_in_run && !get_codec(l) &&
-           (!is_remote(l) || get_route(l) || open_ranges(l));
-}
-
-static void
-send_queued(struct lockstep *l)
-{
-    if (get_route(l))
-        get_route(l)->send(l->agent->w);
-    else
-        ranges_send(l->ranges);
-}
-
 static void
 on_early(struct lockstep *l, size_t n)
 {
@@ -603,48 +526,35 @@ on_early(struct lockstep *l, size_t n)
         packet_read(&head, sizeof head, l->agent->packet, n);
     uint32_t i;
 
-    if (!is_remote(l) || !may_send_early(l))
-        return;
-    for (size_t at = 0; at + sizeof i <= in.n; at += sizeof i) {
+    for (size_t at = 0; l->is_in_run && at + sizeof i <= in.n; at += sizeof i) {
         memcpy(&i, in.bytes + at, sizeof i);
         if (i < get_tensors(l)->n)
-            add_part(l, get_route(l), i, UINT64_MAX);
+            l->route.ops->add(l->route.self, i, UINT64_MAX, NULL);
     }
-    send_queued(l);
+    l->route.ops->send(l->route.self, NULL);
 }
 
-/* The coordinator is told of parts in shared memory.  Of the others it learns
- * when they arrive. */
 static void
 on_parts(struct lockstep *l, size_t n)
 {
-    const struct sum_route *route = get_route(l);
-    struct buf body = BUF_INIT(FRAME_MAX_BODY);
     struct packet_parts p;
     struct packet_arrays in = packet_read(&p, sizeof p, l->agent->packet, n);
-    uint32_t n_parts = (uint32_t)(in.n / sizeof(struct packet_part));
+    struct sum_weights weights = {.factor = p.factor, .weight = p.weight};
     struct packet_part x;
 
-    if (!may_send_early(l))
-        return;
-    msg_put_early(&body,
-                  &(struct msg_early){.factor = p.factor,
-                                      .weight = p.weight,
-                                      .n_parts = is_remote(l) ? 0 : n_parts});
-    for (uint32_t i = 0; i < n_parts; i++) {
-        memcpy(&x, in.bytes + i * sizeof x, sizeof x);
-        if (!is_remote(l))
-            msg_put_part(&body, &(struct msg_part){x.tensor, x.count});
-        else if (x.tensor < get_tensors(l)->n)
-            add_part(l, route, x.tensor, x.count);
+    for (size_t at = 0; l->is_in_run && at + sizeof x <= in.n; at += sizeof x) {
+        memcpy(&x, in.bytes + at, sizeof x);
+        if (x.tensor < get_tensors(l)->n)
+            l->route.ops->add(l->route.self, x.tensor, x.count, &weights);
     }
-    if (!l->agent->w->placement->sums) { /* such a run has no early sums */
-        l->is_announced = true;
-        agent_send(l->agent, MSG_EARLY, &body);
-    }
-    buf_release(&body);
-    if (is_remote(l))
-        send_queued(l);
+    l->route.ops->send(l->route.self, &weights);
+}
+
+static void
+on_ask(struct lockstep *l)
+{
+    l->early.is_asked = true;
+    on_progress(l->agent);
 }
 
 /* ---- the table ----------------------------------------------------------- */
@@ -659,7 +569,7 @@ on_packet(struct agent *a, uint32_t type, size_t n, struct err *err)
     else if (type == PACKET_PARTS && !a->lockstep->has_call)
         on_parts(a->lockstep, n);
     else if (type == PACKET_ASK_PARTS)
-        early_sums_ask(&a->lockstep->early);
+        on_ask(a->lockstep);
     else
         return agent_fail_unexpected(type, err);
     return 0;
@@ -671,37 +581,59 @@ on_waiting(struct agent *a)
     worker_send_ready(a->w);
 }
 
+/* Parameter servers have the ranges of the first training only. */
 static void
 on_ready(struct agent *a)
 {
-    static const struct sum_handlers handlers = {pack, send_collect, is_waiting,
-                                                 on_summed};
-    struct lockstep *l = a->lockstep;
     struct worker *w = a->w;
 
     conn_set_limits(w->up.conn, FRAME_MAX_BODY, FRAME_MAX_BULK);
-    if (get_route(l))
-        get_route(l)->open(w, &handlers, l);
-    send_call(l);
+    if (w->placement->open_route && !a->has_reopened)
+        w->placement->open_route(w, &route_handlers, a, &a->lockstep->route);
+    send_call(a->lockstep);
+}
+
+static int
+open_hosts_route(struct agent *a, struct err *err)
+{
+    static const struct mesh_handlers handlers = {
+        hosts_route_on_body, hosts_route_on_frame, hosts_route_on_closed};
+    const struct worker *w = a->w;
+    struct sum_vectors v = {.job = &a->job,
+                            .sums = w->model->pulled,
+                            .push = w->model->state.push,
+                            .precision = a->model.precision};
+
+    if (a->pushed.base)
+        v.memory =
+            (struct msg_memory){(uint32_t)getpid(), (uint32_t)a->pushed.fd,
+                                (uint32_t)a->pulled.fd, a->token};
+    if (!a->hosts &&
+        !(a->hosts = hosts_route_new(w->join.rank, &route_handlers, a)))
+        return err_nomem(err);
+    mesh_set_handlers(a->mesh, &handlers, a->hosts);
+    return hosts_route_open(a->hosts, &v, (const void *)w->published.base, err);
 }
 
 static int
 on_accepted(struct agent *a, struct err *err)
 {
-    a->lockstep = mem_alloc(1, sizeof *a->lockstep);
-    if (!a->lockstep)
+    struct lockstep *l = mem_alloc(1, sizeof *l);
+
+    if (!l)
         return err_nomem(err);
-    a->lockstep->agent = a;
-    if (prefixes_init(&a->lockstep->sent, a->order.tensors, err) != 0 ||
-        early_sums_init(&a->lockstep->early, a->order.tensors, a->fd, err) != 0)
+    if (early_sums_init(&l->early, a->order.tensors, a->fd, err) != 0 ||
+        open_hosts_route(a, err) != 0) {
+        early_sums_release(&l->early);
+        mem_free(l);
         return -1;
-    a->lockstep->pushed =
-        (struct range_codec){.job = &a->job, .way = CODEC_PUSH};
-    a->lockstep->pulled =
-        (struct range_codec){.job = &a->job, .way = CODEC_PULL};
-    a->lockstep->coming = (struct range_in){.codec = &a->lockstep->pulled,
-                                            .v = a->w->model->pulled};
-    a->lockstep->held.max = FRAME_MAX_BODY;
+    }
+    l->agent = a;
+    l->route = (struct route){&hosts_route_ops, a->hosts};
+    l->coming = (struct range_in){.range.count = worker_vector_floats(a->w),
+                                  .v = a->w->model->pulled};
+    l->held.max = FRAME_MAX_BODY;
+    a->lockstep = l;
     a->stage = AGENT_WAITING;
     on_waiting(a);
     return 0;
@@ -717,8 +649,7 @@ on_lost(struct agent *a)
     ranges_close(l->ranges);
     l->ranges = NULL;
     l->is_in_run = l->is_queued = l->is_sent = false;
-    l->has_sum = l->is_announced = false;
-    prefixes_clear(&l->sent);
+    (void)l->route.ops->end(l->route.self, NULL, NULL);
     buf_clear(&l->held);
     l->times.first_ns = 0;
     shm_release(&l->in.shm);
@@ -743,13 +674,8 @@ release(struct agent *a)
 
     if (!l)
         return;
-    if (get_route(l))
-        get_route(l)->close(a->w);
+    hosts_route_close(a->hosts);
     ranges_close(l->ranges);
-    range_codec_release(&l->pushed);
-    range_codec_release(&l->pulled);
-    range_in_release(&l->coming);
-    prefixes_release(&l->sent);
     early_sums_release(&l->early);
     buf_release(&l->held);
     shm_release(&l->in.shm);

@@ -4,6 +4,7 @@
  * descendant with the same user gets in.  It passes memory, never the key. */
 #include "base/rng.h"
 #include "base/str.h"
+#include "core/sum/node.h"
 #include "hosts/launch/proc.h"
 #include "live/worker/agent/agent.h"
 #include "live/worker/worker_impl.h"
@@ -86,10 +87,14 @@ make_memory(struct agent *a, bool is_shared, int *fds, struct err *err)
 {
     struct worker *w = a->w;
     size_t n_bytes = worker_vector_bytes(w);
+    struct sum_memory_names names;
 
+    if (rng_secret(&a->token, sizeof a->token) != 0)
+        return err_errno(err, "random numbers");
+    names = sum_name_memory(a->token);
     /* The second vector is the spare one, which most runs never touch. */
-    if (shm_new(&a->pulled, "ebsp-pulled", 2 * shm_stride(n_bytes),
-                SHM_PEERS_READ, err) != 0)
+    if (shm_new(&a->pulled, names.sums, 2 * shm_stride(n_bytes), SHM_PEERS_READ,
+                err) != 0)
         return -1;
     w->model->pulled = (void *)a->pulled.base;
     fds[PACKET_FD_PULLED] = fds[PACKET_FD_PUBLISHED] = a->pulled.fd;
@@ -100,7 +105,7 @@ make_memory(struct agent *a, bool is_shared, int *fds, struct err *err)
             w, fcntl(JOIN_FD_PARAMS, F_DUPFD_CLOEXEC, 0),
             fcntl(JOIN_FD_PUSH, F_DUPFD_CLOEXEC, 0), err);
     }
-    if (shm_new(&a->pushed, "ebsp-push", n_bytes, SHM_PEERS_WRITE, err) != 0)
+    if (shm_new(&a->pushed, names.push, n_bytes, SHM_PEERS_WRITE, err) != 0)
         return -1;
     step_state_lend_push(&w->model->state, a->pushed.base);
     fds[PACKET_FD_PUSH] = a->pushed.fd;

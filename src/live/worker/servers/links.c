@@ -270,7 +270,9 @@ release(struct worker *w)
         copy_receiver_release(&all->link[k].differences);
         range_in_release(&all->link[k].in);
     }
-    range_codec_release(&all->sums.codec);
+    range_codec_release(&all->sums.pushed);
+    range_codec_release(&all->sums.pulled);
+    prefixes_release(&all->sums.sent);
     mem_free(all);
 }
 
@@ -287,7 +289,7 @@ const struct placement worker_servers_placement = {
     .push_early = server_links_push_early,
     .push = server_links_push,
     .get_sending_ns = server_links_get_sending_ns,
-    .sums = &server_links_sums,
+    .open_route = server_links_open_route,
     .on_beat = on_beat,
     .detach = detach,
     .release = release,

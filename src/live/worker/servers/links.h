@@ -8,6 +8,7 @@
 #define EBSP_LIVE_WORKER_SERVERS_LINKS_H
 
 #include "core/sum/range_in.h"
+#include "live/worker/routes/route.h"
 #include "live/worker/worker_impl.h"
 #include "net/io/deliver.h"
 #include "net/wire/msg_servers.h"
@@ -32,7 +33,7 @@ struct server_link {
     struct ranges *out; /* NULL: nothing was pushed over this connection */
     struct range_in in;
     bool owes_have; /* for a push that is complete */
-    bool has_sum;   /* and the other servers have not sent all of theirs */
+    bool has_sum;   /* its range of the call's sum has arrived */
 };
 
 struct server_links {
@@ -43,12 +44,13 @@ struct server_links {
     size_t final;   /* floats at the end of `v` that can be sent */
     bool complete;  /* all of `v` can be sent */
     bool accounted; /* all of `v` is sent and accounted for */
-    struct {
-        const struct sum_handlers *h; /* NULL: the run is not in lockstep */
+    struct served_sums {
+        const struct route_handlers *h; /* NULL: the run is not in lockstep */
         void *ctx;
-        const uint8_t *present; /* of the push that is being completed */
-        struct range_codec codec;
-        bool is_finite;
+        const struct msg_collect *call; /* NULL: it is not made yet */
+        struct prefixes sent;           /* of its push */
+        struct range_codec pushed, pulled;
+        uint64_t n_packed;
     } sums;
     struct server_link link[];
 };
@@ -68,14 +70,15 @@ int server_link_on_open(struct server_link *p, const void *body, size_t n,
 int server_link_on_piece(struct server_link *p, const struct frame_head *h,
                          const void *body, struct err *err);
 
-/* sums.c: the frames of a server in lockstep, and the table. */
+/* sums.c: the frames of a server in lockstep, and the route. */
 int server_link_place_range(struct server_link *p, const struct frame_head *h,
                             const void *body, void **bulk, struct err *err);
 int server_link_on_sum(struct server_link *p, const struct frame_head *h,
                        const void *body, struct err *err);
 int server_link_on_have(struct server_link *p, const struct frame_head *h,
                         struct err *err);
-extern const struct sum_route server_links_sums;
+void server_links_open_route(struct worker *w, const struct route_handlers *h,
+                             void *ctx, struct route *route);
 
 /* transfer.c: entries of struct placement. */
 int server_links_pull(struct worker *w, const struct msg_order *o, size_t *have,

@@ -6,70 +6,66 @@
 #include "base/buf.h"
 #include "net/io/ranges.h"
 
+#include <ebsp/client.h>
+
+#include <string.h>
+
+#define EACH_LINK(p, all)                                                      \
+    for (struct server_link * (p) = (all)->link; (p) < (all)->link + (all)->n; \
+         (p)++)
+
 /* ---- pushes -------------------------------------------------------------- */
 
+/* A tensor that leaves early is copied, because the program may add to it yet.
+ */
 static size_t
 pack(void *ctx, struct msg_range *m, void *to)
 {
-    const struct server_link *p = ctx;
-    const struct server_links *all = server_links_of(p->w);
+    const struct worker *w = ((struct server_link *)ctx)->w;
+    struct served_sums *s = &server_links_of(w)->sums;
+    const float *v = w->model->state.push + m->first;
 
-    return all->sums.h->pack(all->sums.ctx, m, to);
+    if (!s->call) {
+        memcpy(to, v, m->count * sizeof *v);
+        return m->count * sizeof *v;
+    }
+    if (!s->pushed.remainder)
+        return 0;
+    m->is_packed = true;
+    m->key = job_codec_key(s->pushed.job, 0, w->join.rank, s->n_packed++);
+    m->bits = s->pushed.bits;
+    return codec_encode(s->pushed.codec, s->pushed.remainder, m->key, m->first,
+                        m->count, v, to);
 }
 
 static void
 on_queued(void *ctx)
 {
     struct server_link *p = ctx;
+    const struct msg_collect *call = server_links_of(p->w)->sums.call;
     struct buf body = BUF_INIT(FRAME_MAX_BODY);
     struct msg_sent m = {.is_finite = true,
-                         .present = {server_links_of(p->w)->sums.present,
-                                     (uint32_t)p->w->model->order->tensors->n}};
+                         .present = {call->present, call->n_tensors}};
 
     msg_put_sent(&body, &m);
     conn_send_or_close(p->conn, MSG_SENT, &body);
     buf_release(&body);
 }
 
+/* The servers take only whole tensors, and a codec only whole pushes. */
 static void
-open_route(struct worker *w, const struct sum_handlers *h, void *ctx)
+add(void *route, size_t tensor, uint64_t count, const struct sum_weights *w)
 {
-    static const struct ranges_handlers handlers = {pack, on_queued};
-    struct server_links *all = server_links_of(w);
+    struct server_links *all = route;
+    struct prefixes *sent = &all->sums.sent;
 
-    all->sums.h = h;
-    all->sums.ctx = ctx;
-    all->sums.is_finite = true;
-    all->sums.codec.job = w->model->order->job;
-    all->sums.codec.way = CODEC_PULL;
-    for (struct server_link *p = all->link; p < all->link + all->n; p++) {
-        struct range r = {(size_t)p->server.first, (size_t)p->server.count};
-
-        p->in = (struct range_in){.codec = &all->sums.codec,
-                                  .range = r,
-                                  .v = w->model->pulled + r.first,
-                                  .packed = p->in.packed};
-        p->out = ranges_new(p->conn, w->model->state.push, &handlers, p);
-        if (!p->out)
-            conn_close(p->conn, false);
-    }
-}
-
-static void
-close_route(struct worker *w)
-{
-    if (server_links_of(w))
-        server_links_of(w)->sums.h = NULL;
-}
-
-static void
-add(struct worker *w, size_t tensor)
-{
-    struct server_links *all = server_links_of(w);
-
-    for (struct server_link *p = all->link; p < all->link + all->n; p++) {
-        struct range x =
-            range_clip_tensor(w->model->order->tensors, tensor, &p->in.range);
+    (void)w;
+    if ((all->sums.pushed.codec && !all->sums.call) ||
+        prefixes_raise(sent, tensor, count).count == 0 ||
+        !prefixes_is_whole(sent, tensor))
+        return;
+    EACH_LINK (p, all) {
+        struct range x = range_clip_tensor(sent->t, tensor, &p->in.range);
 
         if (p->out && x.count > 0)
             ranges_add(p->out, x.first, x.count);
@@ -77,22 +73,40 @@ add(struct worker *w, size_t tensor)
 }
 
 static void
-send_waiting(struct worker *w)
+send_added(void *route, const struct sum_weights *w)
 {
-    struct server_links *all = server_links_of(w);
+    struct server_links *all = route;
 
-    for (struct server_link *p = all->link; p < all->link + all->n; p++)
+    (void)w;
+    EACH_LINK (p, all)
         if (p->out)
             ranges_send(p->out);
 }
 
+/* The call follows when every server has its part. */
 static void
-flush(struct worker *w, const uint8_t *present)
+push(void *route, struct msg_collect *m)
 {
-    struct server_links *all = server_links_of(w);
+    struct server_links *all = route;
+    struct served_sums *s = &all->sums;
+    struct err err = ERR_INIT;
 
-    all->sums.present = present;
-    for (struct server_link *p = all->link; p < all->link + all->n; p++) {
+    s->call = m;
+    if (m->kind > EBSP_COLLECT_PLAIN || !msg_has_tensors(m)) {
+        s->h->on_pushed(s->ctx);
+        return;
+    }
+    if (range_codec_begin(&s->pushed, m->flags & EBSP_COLLECT_MOVES, &err) !=
+        0) {
+        s->h->on_failure(s->ctx, &err);
+        return;
+    }
+    if (m->flags & EBSP_COLLECT_RESEND)
+        prefixes_clear(&s->sent);
+    for (size_t i = 0; i < m->n_tensors; i++)
+        if (m->present[i])
+            add(all, i, UINT64_MAX, NULL);
+    EACH_LINK (p, all) {
         p->owes_have = true;
         if (p->out)
             ranges_flush(p->out);
@@ -115,20 +129,12 @@ server_link_on_have(struct server_link *p, const struct frame_head *h,
     return 0;
 }
 
-const struct sum_route server_links_sums = {.open = open_route,
-                                            .close = close_route,
-                                            .add = add,
-                                            .send = send_waiting,
-                                            .flush = flush};
-
 /* ---- sums ---------------------------------------------------------------- */
 
 static bool
 may_send_sum(const struct server_link *p)
 {
-    const struct server_links *all = server_links_of(p->w);
-
-    return all->sums.h && all->sums.h->is_waiting(all->sums.ctx) && !p->has_sum;
+    return server_links_of(p->w)->sums.call && !p->owes_have && !p->has_sum;
 }
 
 int
@@ -145,7 +151,6 @@ server_link_on_sum(struct server_link *p, const struct frame_head *h,
 {
     struct server_links *all = server_links_of(p->w);
     struct msg_sent m;
-    bool is_finite;
 
     if (!may_send_sum(p))
         return worker_refuse(h, err);
@@ -154,12 +159,76 @@ server_link_on_sum(struct server_link *p, const struct frame_head *h,
     if (msg_get_sent(&m, body, h->body_len, err) != 0)
         return -1;
     p->has_sum = true;
-    is_finite = all->sums.is_finite &= m.is_finite;
+    if (!m.is_finite)
+        range_codec_forget(&all->sums.pushed);
+    all->sums.h->on_progress(all->sums.ctx);
+    return 0;
+}
+
+static struct route_status
+get_status(const void *route)
+{
+    const struct server_links *all = route;
+    struct route_status s = {.has_sum = true,
+                             .advice = all->sums.pushed.codec
+                                           ? EBSP_RESULT_FEW_PARTS
+                                           : EBSP_RESULT_REMOTE};
+
     for (uint32_t k = 0; k < all->n; k++)
-        if (!all->link[k].has_sum)
-            return 0;
-    for (uint32_t k = 0; k < all->n; k++)
-        all->link[k].has_sum = false;
-    all->sums.is_finite = true;
-    return all->sums.h->on_summed(all->sums.ctx, is_finite, err);
+        s.has_sum &= all->link[k].has_sum;
+    return s;
+}
+
+static int
+end(void *route, const struct msg_result *m, struct err *err)
+{
+    struct server_links *all = route;
+    struct served_sums *s = &all->sums;
+
+    s->call = NULL;
+    prefixes_clear(&s->sent);
+    EACH_LINK (p, all)
+        p->has_sum = false;
+    if (m && (m->flags & EBSP_RESULT_OUT))
+        range_codec_forget(&s->pushed);
+    return m && m->n_members > 0
+               ? range_codec_choose(&s->pushed, m->way.bits, err)
+               : 0;
+}
+
+/* ---- the route ----------------------------------------------------------- */
+
+void
+server_links_open_route(struct worker *w, const struct route_handlers *h,
+                        void *ctx, struct route *route)
+{
+    static const struct route_ops ops = {add, send_added, push, get_status,
+                                         end};
+    static const struct ranges_handlers handlers = {pack, on_queued};
+    struct server_links *all = server_links_of(w);
+    struct served_sums *s = &all->sums;
+    struct err err = ERR_INIT;
+
+    if (!s->sent.count &&
+        prefixes_init(&s->sent, w->model->order->tensors, &err) != 0) {
+        h->on_failure(ctx, &err);
+        return;
+    }
+    s->h = h;
+    s->ctx = ctx;
+    s->pushed.job = s->pulled.job = w->model->order->job;
+    s->pushed.way = CODEC_PUSH;
+    s->pulled.way = CODEC_PULL;
+    EACH_LINK (p, all) {
+        struct range r = {(size_t)p->server.first, (size_t)p->server.count};
+
+        p->in = (struct range_in){.codec = &s->pulled,
+                                  .range = r,
+                                  .v = w->model->pulled + r.first,
+                                  .packed = p->in.packed};
+        p->out = ranges_new(p->conn, w->model->state.push, &handlers, p);
+        if (!p->out)
+            conn_close(p->conn, false);
+    }
+    *route = (struct route){&ops, all};
 }

@@ -1,0 +1,210 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What the files of a node share.
+ *   node.c          its life, its pieces, and rounds
+ *   node_links.c    its neighbours, by a plan, and their shared memory
+ *   node_add.c      terms, and their sums
+ *   node_send.c     frames to a neighbour
+ *   node_receive.c  frames from one */
+#ifndef EBSP_CORE_SUM_NODE_IMPL_H
+#define EBSP_CORE_SUM_NODE_IMPL_H
+
+#include "base/buf.h"
+#include "base/os/shm.h"
+#include "core/job/range_codec.h"
+#include "core/sum/node.h"
+#include "net/codec/precision.h"
+#include "net/io/ranges.h"
+
+_Static_assert(CODEC_FP16 == 1 && CODEC_BF16 == 2, "see struct msg_entry");
+
+/* A frame is used only when it is whole, so it ends with the piece that brings
+ * it to so many bytes. */
+#define NODE_FRAME_BYTES ((size_t)48 << 10)
+#define NODE_MAX_BULK    (NODE_FRAME_BYTES + RANGES_MAX_BULK)
+#define NODE_FLIGHTS     4
+
+/* One piece of the pushes of some members.  It stands for factor times v. */
+struct term {
+    const float *v; /* NULL: none of them has the tensor */
+    double factor, weight;
+    enum codec_kind precision;
+};
+
+struct sum_piece {
+    size_t first, count; /* floats of one tensor */
+    uint32_t tensor, tree;
+
+    struct piece_progress {
+        uint32_t n_terms;
+        bool is_queued, was_sent_ahead, is_summed;
+    } now;
+
+    /* These describe its last sum.  No later round can replace that before all
+     * below have it, because it needs their next terms. */
+    bool is_present;
+    enum codec_kind precision;
+    struct buf packed; /* empty: it has no codec, or is not sent on */
+};
+
+/* Numbers of pieces.  A round adds each at most twice. */
+struct piece_list {
+    uint32_t *piece;
+    uint32_t next, n;
+};
+
+/* A frame's bulk, which a connection may hold for longer than its link lives.
+ */
+struct flight {
+    struct sum_link *link; /* NULL: it is freed when it returns */
+    struct buf bulk;
+    bool is_out;
+};
+
+struct sum_link {
+    struct sum_node *node;
+    struct sum_link *next;
+    struct msg_edge edge; /* has only the rank if the plan lacks it */
+
+    struct received {
+        uint64_t round; /* in which the term has come */
+        struct term term;
+        size_t at; /* its place in `inbox` */
+    } * received;  /* [pieces]; NULL: it is below in no tree */
+    float *inbox;  /* for the pieces that come this way; NULL until one does */
+    int64_t arrival_ns;
+
+    struct piece_list terms, sums; /* that wait to be sent */
+    struct {
+        uint64_t round;
+        const float *v;
+        bool is_shared;
+    } of_sums;
+    struct flight *flight[NODE_FLIGHTS];
+
+    struct buf bulk; /* of the frame that arrives */
+    struct buf kept; /* frames of a later round */
+    uint64_t kept_round;
+
+    struct link_memory {
+        const float *push, *sums; /* the neighbour's; NULL: not mapped */
+        struct shm mapped_push, mapped_sums;
+        bool is_offered, is_read; /* this node's memory, to and by it */
+    } memory;
+};
+
+struct sum_node {
+    uint32_t rank;
+    const struct sum_node_handlers *h;
+    void *ctx;
+    struct sum_link *links;
+    struct buf body;
+    struct thread_pool *pool; /* NULL until it is needed */
+    struct msg_round round;   /* the last one */
+
+    struct node_model {
+        struct sum_vectors v;
+        const struct segtab *t; /* NULL: the node is closed */
+        struct sum_piece *piece;
+        uint32_t n_pieces;
+        uint32_t *first_piece;   /* [tensors + 1] */
+        size_t piece_size;       /* floats, but for the last of a tensor */
+        float *scratch;          /* [piece_size] */
+        struct piece_list ready; /* it is their root, and has their terms */
+        struct prefixes given, summed;
+        struct range_codec pushed, pulled;
+    } model;
+
+    struct node_plan {
+        bool is_set;
+        uint32_t flags, n_links;
+        struct sum_link *link[WIRE_MAX_MEMBERS + 1];
+        struct sum_link *own; /* NULL in the coordinator */
+        struct sum_link *above[WIRE_MAX_TREES];
+        uint32_t n_below[WIRE_MAX_TREES];
+        bool is_leaf; /* in all trees */
+    } plan;
+
+    struct node_progress {
+        bool is_open, has_given, has_moves;
+        bool is_broken, is_cut_off; /* see sum_node_drop_link */
+        bool has_remainder;         /* a codec has kept a part of this round */
+        bool is_infinite;           /* only looked for with a codec */
+        uint32_t n_summed;
+        size_t offset; /* of the round's vector, in floats */
+    } now;
+};
+
+static inline bool
+link_is_below(const struct sum_link *l, const struct sum_piece *p)
+{
+    return l->edge.below >> p->tree & 1;
+}
+
+/* Does the neighbour read this node's vectors where they are? */
+static inline bool
+link_is_shared(const struct sum_link *l)
+{
+    return l->memory.is_read && (l->edge.flags & MSG_EDGE_NEAR);
+}
+
+static inline float *
+node_locate_sum(const struct sum_node *n, const struct sum_piece *p)
+{
+    return n->model.v.sums + n->now.offset + p->first;
+}
+
+static inline void
+piece_list_add(struct piece_list *list, uint32_t piece)
+{
+    list->piece[list->n++] = piece;
+}
+
+static inline void
+piece_list_clear(struct piece_list *list)
+{
+    list->next = list->n = 0;
+}
+
+static inline bool
+piece_list_is_empty(const struct piece_list *list)
+{
+    return list->next == list->n;
+}
+
+/* node.c */
+/* Appends the piece's floats in the codec.  Only a term has a sender. */
+int node_encode(struct sum_node *n, struct range_codec *c,
+                const struct sum_piece *p, const float *v, struct buf *to,
+                struct err *err);
+int node_decode(const struct sum_node *n, const struct range_codec *c,
+                uint32_t sender, const struct sum_piece *p, const void *bytes,
+                size_t n_bytes, float *v, struct err *err);
+
+/* node_links.c */
+/* Makes the link if it is new.  NULL: out of memory. */
+struct sum_link *node_get_link(struct sum_node *n, uint32_t rank);
+/* NULL: it has none that is open. */
+struct conn *link_get_conn(const struct sum_link *l);
+/* Frees what belongs to one training. */
+void link_close(struct sum_link *l);
+void link_offer_memory(struct sum_link *l);
+int link_map_memory(struct sum_link *l, const void *body, size_t n,
+                    struct err *err);
+
+/* node_add.c */
+void node_take_term(struct sum_link *l, uint32_t piece, struct term x);
+/* Makes one term of all that a piece has, perhaps in model.scratch. */
+struct term node_join_terms(const struct sum_node *n, uint32_t piece);
+/* The piece's sum is at v, and is passed on to those below. */
+void node_take_sum(struct sum_node *n, uint32_t piece, const float *v);
+int node_add_ready(struct sum_node *n, struct err *err);
+
+/* node_send.c */
+int link_send(struct sum_link *l, struct err *err);
+void link_drop_flights(struct sum_link *l);
+
+/* node_receive.c */
+/* A round has begun: takes or drops the frames that were kept. */
+void link_take_kept(struct sum_link *l);
+
+#endif

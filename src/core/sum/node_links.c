@@ -1,0 +1,267 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The neighbours of a node. */
+#include "core/sum/node_impl.h"
+
+#include "base/err.h"
+#include "base/mem.h"
+#include "base/str.h"
+#include "net/io/conn.h"
+
+#include <inttypes.h>
+
+/* ---- life ---------------------------------------------------------------- */
+
+static struct sum_link *
+find_link(const struct sum_node *n, uint32_t rank)
+{
+    struct sum_link *l = n->links;
+
+    while (l && l->edge.rank != rank)
+        l = l->next;
+    return l;
+}
+
+struct sum_link *
+node_get_link(struct sum_node *n, uint32_t rank)
+{
+    struct sum_link *l = find_link(n, rank);
+
+    if (l || !(l = mem_alloc(1, sizeof *l)))
+        return l;
+    *l = (struct sum_link){.node = n,
+                           .next = n->links,
+                           .edge.rank = rank,
+                           .bulk = BUF_INIT(NODE_MAX_BULK)};
+    n->links = l;
+    return l;
+}
+
+struct conn *
+link_get_conn(const struct sum_link *l)
+{
+    struct conn *c = l->node->h->get_conn(l->node->ctx, l->edge.rank);
+
+    return c && !conn_is_closing(c) ? c : NULL;
+}
+
+int64_t
+sum_node_get_arrival(const struct sum_node *n, uint32_t rank)
+{
+    const struct sum_link *l = find_link(n, rank);
+
+    return l ? l->arrival_ns : 0;
+}
+
+static void
+forget_connection(struct sum_link *l)
+{
+    link_drop_flights(l);
+    piece_list_clear(&l->sums);
+    buf_release(&l->kept);
+    shm_release(&l->memory.mapped_push);
+    shm_release(&l->memory.mapped_sums);
+    l->memory = (struct link_memory){0};
+}
+
+/* The terms that have come over the link may lie in memory that goes with it.
+ */
+void
+sum_node_drop_link(struct sum_node *n, uint32_t rank)
+{
+    struct sum_link *l = find_link(n, rank);
+
+    if (!l)
+        return;
+    forget_connection(l);
+    if (!l->edge.above && !l->edge.below)
+        return;
+    n->now.is_broken = true;
+    n->now.is_cut_off |= l->edge.above != 0;
+    piece_list_clear(&n->model.ready);
+    for (l = n->links; l; l = l->next)
+        piece_list_clear(&l->terms);
+}
+
+static void
+leave_plan(struct sum_link *l)
+{
+    l->edge = (struct msg_edge){.rank = l->edge.rank};
+    mem_free(l->received);
+    mem_free(l->inbox);
+    l->received = NULL;
+    l->inbox = NULL;
+}
+
+void
+link_close(struct sum_link *l)
+{
+    forget_connection(l);
+    leave_plan(l);
+    mem_free(l->terms.piece);
+    mem_free(l->sums.piece);
+    l->terms = l->sums = (struct piece_list){0};
+}
+
+/* ---- a plan -------------------------------------------------------------- */
+
+/* Each piece goes to the tree that is furthest behind its part.  So any stretch
+ * of the vector keeps all links busy, whichever becomes final first.  All nodes
+ * must choose alike, and therefore use integers. */
+static void
+deal_pieces(struct node_model *m, const struct msg_plan *plan)
+{
+    int64_t owed[WIRE_MAX_TREES] = {0};
+
+    for (struct sum_piece *p = m->piece; p < m->piece + m->n_pieces; p++) {
+        int64_t total = 0;
+
+        p->tree = 0;
+        for (uint32_t k = 0; k < plan->n_trees; k++) {
+            int64_t due = (int64_t)p->count * plan->part[k];
+
+            owed[k] += due;
+            total += due;
+            if (owed[k] > owed[p->tree])
+                p->tree = k;
+        }
+        owed[p->tree] -= total;
+    }
+}
+
+static bool
+make_list(struct piece_list *list, uint32_t n_pieces)
+{
+    if (!list->piece)
+        list->piece = mem_alloc(n_pieces, 2 * sizeof *list->piece);
+    return list->piece != NULL;
+}
+
+static bool
+make_room(struct sum_link *l)
+{
+    const struct node_model *m = &l->node->model;
+
+    if (l->edge.below &&
+        !(l->received = mem_alloc(m->n_pieces, sizeof *l->received)))
+        return false;
+    return make_list(&l->terms, m->n_pieces) &&
+           make_list(&l->sums, m->n_pieces);
+}
+
+static int
+add_edge(struct sum_node *n, const struct msg_edge *e, struct err *err)
+{
+    struct sum_link *l = node_get_link(n, e->rank);
+    struct node_plan *plan = &n->plan;
+
+    if (!l)
+        return err_nomem(err);
+    if (l->edge.above || l->edge.below || (!e->above && !e->below) ||
+        (e->rank == n->rank && e->below != UINT64_MAX))
+        return err_set(err, ERR_PROTO, "PLAN: a wrong edge to %u", e->rank);
+    l->edge = *e;
+    plan->link[plan->n_links++] = l;
+    if (e->rank == n->rank)
+        plan->own = l;
+    else if (e->below)
+        plan->is_leaf = false;
+    for (uint32_t k = 0; k < WIRE_MAX_TREES; k++) {
+        plan->n_below[k] += (uint32_t)(e->below >> k & 1);
+        if (e->above >> k & 1)
+            plan->above[k] = l;
+    }
+    return make_room(l) ? 0 : err_nomem(err);
+}
+
+int
+sum_node_set_plan(struct sum_node *n, const struct msg_plan *m, struct err *err)
+{
+    int r = 0;
+
+    for (struct sum_link *l = n->links; l; l = l->next)
+        leave_plan(l);
+    n->plan = (struct node_plan){.flags = m->flags, .is_leaf = true};
+    deal_pieces(&n->model, m);
+    for (uint32_t i = 0; i < m->n_edges && r == 0; i++)
+        r = add_edge(n, &m->edge[i], err);
+    if (r == 0 && n->model.v.push && !n->plan.own)
+        r = err_set(err, ERR_PROTO, "PLAN: it lacks this worker");
+    n->plan.is_set = r == 0;
+    return r;
+}
+
+/* ---- shared memory ------------------------------------------------------- */
+
+void
+sum_node_inherit(struct sum_node *n, uint32_t rank, const float *push,
+                 const float *sums)
+{
+    struct sum_link *l = find_link(n, rank);
+
+    if (!l)
+        return;
+    l->memory.push = push;
+    l->memory.sums = sums;
+    l->memory.is_offered = l->memory.is_read = true;
+}
+
+struct sum_memory_names
+sum_name_memory(uint64_t token)
+{
+    struct sum_memory_names names;
+
+    str_printf(names.push, sizeof names.push, "ebsp-push-%016" PRIx64, token);
+    str_printf(names.sums, sizeof names.sums, "ebsp-pulled-%016" PRIx64, token);
+    return names;
+}
+
+/* Until the neighbour has answered, and if it cannot map the memory, the same
+ * numbers go over the connection. */
+void
+link_offer_memory(struct sum_link *l)
+{
+    struct sum_node *n = l->node;
+
+    if (!(l->edge.flags & MSG_EDGE_NEAR) || l->memory.is_offered ||
+        !n->model.v.memory.pid || !link_get_conn(l))
+        return;
+    l->memory.is_offered = true;
+    buf_clear(&n->body);
+    msg_put_memory(&n->body, &n->model.v.memory);
+    conn_send_or_close(link_get_conn(l), MSG_MEMORY, &n->body);
+}
+
+static bool
+map(struct shm *to, const struct msg_memory *m, uint32_t fd, const char *name,
+    size_t n_floats)
+{
+    return shm_attach_named(to, m->pid, fd, name) &&
+           to->n_bytes >= n_floats * sizeof(float);
+}
+
+int
+link_map_memory(struct sum_link *l, const void *body, size_t n, struct err *err)
+{
+    size_t n_floats = l->node->model.t->n_floats;
+    struct link_memory *to = &l->memory;
+    struct sum_memory_names names;
+    struct msg_memory m;
+
+    if (msg_get_memory(&m, body, n, err) != 0)
+        return -1;
+    if (to->push || to->sums)
+        return err_set(err, ERR_PROTO, "unexpected MEMORY");
+    names = sum_name_memory(m.token);
+    if (!link_get_conn(l) ||
+        !map(&to->mapped_push, &m, m.push_fd, names.push, n_floats) ||
+        !map(&to->mapped_sums, &m, m.sums_fd, names.sums,
+             msg_get_second_vector(n_floats) + n_floats)) {
+        shm_release(&to->mapped_push);
+        shm_release(&to->mapped_sums);
+        return 0;
+    }
+    to->push = (const void *)to->mapped_push.base;
+    to->sums = (const void *)to->mapped_sums.base;
+    return conn_send(link_get_conn(l), MSG_MAPPED, NULL, 0, NULL, 0, NULL, NULL,
+                     err);
+}

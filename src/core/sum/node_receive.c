@@ -1,0 +1,246 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Takes the frames of a neighbour.  A bulk arrives in a buffer of its link and
+ * not in a vector, because its round may end before it is whole. */
+#include "core/sum/node_impl.h"
+
+#include "base/clock.h"
+#include "base/err.h"
+#include "base/mem.h"
+#include "net/io/conn.h"
+
+#include <string.h>
+
+/* A kept piece needs fewer bytes for its entries and the heads of its frames.
+ */
+#define KEPT_PER_PIECE 256
+
+struct frame_bytes {
+    const void *body, *bulk;
+    uint32_t n_body, n_bulk;
+};
+
+/* ---- entries ------------------------------------------------------------- */
+
+static int
+refuse(const struct msg_entry *e, struct err *err)
+{
+    return err_set(err, ERR_PROTO, "PIECES: piece %u does not fit the round",
+                   e->piece);
+}
+
+static int
+decode(const struct sum_link *l, const struct range_codec *c,
+       const struct msg_entry *e, const void *bytes, float *to, struct err *err)
+{
+    const struct sum_piece *p = &l->node->model.piece[e->piece];
+
+    if (e->form == MSG_FORM_PACKED)
+        return node_decode(l->node, c, l->edge.rank, p, bytes, e->n_bytes, to,
+                           err);
+    if (e->n_bytes != precision_count_bytes(e->precision, p->count))
+        return refuse(e, err);
+    precision_decode(e->precision, bytes, p->count, to);
+    return 0;
+}
+
+static int
+make_inbox(struct sum_link *l, struct err *err)
+{
+    const struct node_model *m = &l->node->model;
+    size_t n_floats = 0;
+
+    for (uint32_t i = 0; i < m->n_pieces; i++) {
+        l->received[i].at = n_floats;
+        if (link_is_below(l, &m->piece[i]))
+            n_floats += m->piece[i].count;
+    }
+    l->inbox = mem_alloc(n_floats, sizeof *l->inbox);
+    return l->inbox ? 0 : err_nomem(err);
+}
+
+static int
+take_term(struct sum_link *l, const struct msg_entry *e, const void *bytes,
+          struct err *err)
+{
+    const struct sum_node *n = l->node;
+    const struct sum_piece *p = &n->model.piece[e->piece];
+    struct term x = {NULL, e->factor, e->weight, e->precision};
+
+    if (n->now.is_broken)
+        return 0;
+    if (!link_is_below(l, p) || l->received[e->piece].round == n->round.id ||
+        (e->form == MSG_FORM_SHARED && !l->memory.push))
+        return refuse(e, err);
+    if (e->form == MSG_FORM_SHARED) {
+        x.v = l->memory.push + p->first;
+    } else if (e->form != MSG_FORM_ABSENT) {
+        float *to;
+
+        if (!l->inbox && make_inbox(l, err) != 0)
+            return -1;
+        x.v = to = l->inbox + l->received[e->piece].at;
+        if (e->form != MSG_FORM_KEPT &&
+            decode(l, &n->model.pushed, e, bytes, to, err) != 0)
+            return -1;
+    }
+    if (e->form != MSG_FORM_AHEAD)
+        node_take_term(l, e->piece, x);
+    return 0;
+}
+
+/* A program has inherited the coordinator's sums, but cannot map those of
+ * another agent. */
+static const float *
+read_shared_sum(const struct sum_link *l, const struct sum_piece *p)
+{
+    const float *v = l->memory.sums + l->node->now.offset + p->first;
+
+    return l->memory.mapped_sums.base
+               ? memcpy(node_locate_sum(l->node, p), v, p->count * sizeof *v)
+               : v;
+}
+
+static int
+take_sum(struct sum_link *l, const struct msg_entry *e, const void *bytes,
+         struct err *err)
+{
+    struct sum_node *n = l->node;
+    struct sum_piece *p = &n->model.piece[e->piece];
+    const float *v = node_locate_sum(n, p);
+
+    if (n->plan.above[p->tree] != l || p->now.is_summed ||
+        p->now.n_terms < n->plan.n_below[p->tree] ||
+        e->form > MSG_FORM_PACKED ||
+        (e->form == MSG_FORM_SHARED && !l->memory.sums))
+        return refuse(e, err);
+    p->is_present = e->form != MSG_FORM_ABSENT;
+    p->precision = e->precision;
+    if (e->form == MSG_FORM_SHARED)
+        v = read_shared_sum(l, p);
+    else if (p->is_present && decode(l, &n->model.pulled, e, bytes,
+                                     node_locate_sum(n, p), err) != 0)
+        return -1;
+    buf_clear(&p->packed);
+    if (e->form == MSG_FORM_PACKED && !n->plan.is_leaf)
+        buf_add(&p->packed, bytes, e->n_bytes);
+    if (buf_ok(&p->packed, err) != 0)
+        return -1;
+    node_take_sum(n, e->piece, v);
+    return 0;
+}
+
+/* ---- frames -------------------------------------------------------------- */
+
+/* Only the frames of the latest round can still be of use. */
+static int
+keep(struct sum_link *l, uint64_t round, const struct frame_bytes *f,
+     struct err *err)
+{
+    const struct node_model *m = &l->node->model;
+
+    if (l->node->rank == WIRE_COORDINATOR)
+        return err_set(err, ERR_PROTO, "PIECES: the round has not begun");
+    if (round != l->kept_round)
+        buf_clear(&l->kept);
+    l->kept_round = round;
+    l->kept.max = m->t->n_floats * (RANGES_MAX_BULK / PIECE_MAX) +
+                  (size_t)m->n_pieces * KEPT_PER_PIECE;
+    buf_u32(&l->kept, f->n_body);
+    buf_u32(&l->kept, f->n_bulk);
+    buf_add(&l->kept, f->body, f->n_body);
+    buf_add(&l->kept, f->bulk, f->n_bulk);
+    return buf_ok(&l->kept, err);
+}
+
+static int
+take_pieces(struct sum_link *l, const struct frame_bytes *f, struct err *err)
+{
+    struct sum_node *n = l->node;
+    struct in in = in_init(MSG_PIECES, f->body, f->n_body, err);
+    struct msg_pieces head = msg_read_pieces(&in);
+    struct msg_entry e = {0};
+    struct rd bulk;
+
+    if (in.bad || in.r.bad)
+        return in_end(&in);
+    if (head.round > n->round.id)
+        return keep(l, head.round, f, err);
+    if (head.round < n->round.id || !n->now.is_open)
+        return 0;
+    if (!head.has_sums) {
+        n->now.has_moves |= head.has_moves;
+        l->arrival_ns = clock_now_ns();
+    }
+    rd_init(&bulk, f->bulk, f->n_bulk);
+    while (msg_read_entry(&in, n->model.n_pieces, &e)) {
+        const void *bytes = rd_skip(&bulk, e.n_bytes);
+
+        if (bulk.bad)
+            return refuse(&e, err);
+        if ((head.has_sums ? take_sum : take_term)(l, &e, bytes, err) != 0)
+            return -1;
+    }
+    if (in_end(&in) != 0)
+        return -1;
+    return rd_done(&bulk) ? 0 : refuse(&e, err);
+}
+
+void
+link_take_kept(struct sum_link *l)
+{
+    struct rd r;
+
+    if (l->kept.len == 0 || l->kept_round > l->node->round.id)
+        return;
+    for (rd_init(&r, l->kept.data, l->kept.len); !rd_done(&r);) {
+        struct frame_bytes f;
+
+        f.n_body = rd_u32(&r);
+        f.n_bulk = rd_u32(&r);
+        f.body = rd_skip(&r, f.n_body);
+        f.bulk = rd_skip(&r, f.n_bulk);
+        if (!r.bad && take_pieces(l, &f, NULL) == 0)
+            continue;
+        if (link_get_conn(l))
+            conn_close(link_get_conn(l), false);
+        break;
+    }
+    buf_release(&l->kept);
+}
+
+int
+sum_node_on_body(struct sum_node *n, uint32_t rank, const struct frame_head *h,
+                 void **bulk, struct err *err)
+{
+    bool is_of_memory = h->type == MSG_MEMORY || h->type == MSG_MAPPED;
+    struct sum_link *l;
+
+    if (rank == n->rank || (h->type != MSG_PIECES && !is_of_memory) ||
+        h->bulk_len > (is_of_memory ? 0 : NODE_MAX_BULK))
+        return err_set(err, ERR_PROTO, "unexpected %s", msg_name(h->type));
+    if (!(l = node_get_link(n, rank)))
+        return err_nomem(err);
+    buf_clear(&l->bulk);
+    *bulk = buf_grow(&l->bulk, h->bulk_len);
+    return buf_ok(&l->bulk, err);
+}
+
+int
+sum_node_on_frame(struct sum_node *n, uint32_t rank, const struct frame_head *h,
+                  const void *body, struct err *err)
+{
+    struct sum_link *l = node_get_link(n, rank);
+    struct frame_bytes f = {body, l->bulk.data, h->body_len,
+                            (uint32_t)l->bulk.len};
+
+    if (!n->model.t)
+        return 0;
+    if (h->type == MSG_MEMORY)
+        return link_map_memory(l, body, h->body_len, err);
+    if (h->type == MSG_MAPPED)
+        l->memory.is_read = l->memory.is_offered;
+    else if (take_pieces(l, &f, err) != 0)
+        return -1;
+    sum_node_advance(n);
+    return 0;
+}

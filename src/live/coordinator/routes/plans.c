@@ -1,0 +1,181 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The planner knows only hosts.  Here the head of each host takes its place in
+ * the trees, and the host's other members come below their head. */
+#include "core/job/codecs.h"
+#include "live/coordinator/coordinator_impl.h"
+
+#include <math.h>
+#include <string.h>
+
+_Static_assert(SUM_MAX_TREES == WIRE_MAX_TREES &&
+                   SURVEY_COORDINATOR == WIRE_COORDINATOR,
+               "a plan goes onto the wire as it is");
+
+/* ---- the edges of a node ------------------------------------------------- */
+
+static bool
+is_head(const struct run_routes *r, uint32_t host, uint32_t rank)
+{
+    return r->map.head[host] == rank;
+}
+
+static void
+add_far_edge(const struct run_routes *r, uint32_t own, uint32_t other,
+             struct msg_plan *m)
+{
+    struct msg_edge e = {.rank = r->map.head[other],
+                         .flags = MSG_EDGE_COMPRESSES};
+
+    for (uint32_t k = 0; k < r->plan.n_trees; k++) {
+        const uint32_t *parent = r->plan.parent + k * r->plan.n_hosts;
+
+        e.below |= (uint64_t)(parent[other] == own) << k;
+        e.above |= (uint64_t)(parent[own] == other) << k;
+    }
+    if (e.below || e.above)
+        m->edge[m->n_edges++] = e;
+}
+
+/* Where the coordinator adds up all pushes, those of its own host go through
+ * the codec, too.  So a run on one machine shows what a codec does. */
+static uint32_t
+get_near_flags(const struct run_routes *r, uint32_t host)
+{
+    return host == 0 && sum_plan_is_central(&r->plan)
+               ? MSG_EDGE_NEAR | MSG_EDGE_COMPRESSES
+               : MSG_EDGE_NEAR;
+}
+
+/* The edges come in the order of the lowest rank on each host.  So where each
+ * host has one member, the bits do not depend on which of them adds up. */
+static void
+list_edges_of_head(const struct coordinator *co, uint32_t host,
+                   struct msg_plan *m)
+{
+    const struct run_routes *r = &co->lockstep.routes;
+    bool is_listed[WIRE_MAX_MEMBERS + 1] = {false};
+
+    EACH_MEMBER (w, co) {
+        uint32_t other = r->map.host_of[w->rank];
+
+        if (other == host)
+            m->edge[m->n_edges++] = (struct msg_edge){
+                w->rank, get_near_flags(r, host), .below = UINT64_MAX};
+        else if (!is_listed[other])
+            add_far_edge(r, host, other, m);
+        is_listed[other] = true;
+    }
+    if (!is_listed[0])
+        add_far_edge(r, host, 0, m);
+}
+
+static void
+describe_node(const struct coordinator *co, uint32_t host, uint32_t rank,
+              struct msg_plan *m)
+{
+    const struct run_routes *r = &co->lockstep.routes;
+
+    m->flags = (r->plan.seconds > 0 ? MSG_PLAN_CROSSES : 0) |
+               (sum_plan_is_central(&r->plan) ? 0 : MSG_PLAN_CONFIRMS);
+    m->n_trees = r->plan.n_trees;
+    memcpy(m->part, r->plan.part, sizeof m->part);
+    m->n_edges = 0;
+    if (is_head(r, host, rank)) {
+        list_edges_of_head(co, host, m);
+        return;
+    }
+    m->edge[m->n_edges++] = (struct msg_edge){rank, .below = UINT64_MAX};
+    m->edge[m->n_edges++] = (struct msg_edge){
+        r->map.head[host], get_near_flags(r, host), .above = UINT64_MAX};
+}
+
+/* ---- a new plan ---------------------------------------------------------- */
+
+static void
+tell_member(struct worker_slot *w)
+{
+    const struct run_routes *r = &w->coordinator->lockstep.routes;
+    struct buf body = BUF_INIT(FRAME_MAX_BODY);
+    struct msg_plan m;
+
+    w->lockstep.routes.plan = r->planned.number;
+    w->lockstep.routes.is_shared = lockstep_shares_sum(w);
+    if (lockstep_shares_sum(w))
+        sum_node_inherit(r->node, w->rank, w->push, NULL);
+    describe_node(w->coordinator, r->map.host_of[w->rank], w->rank, &m);
+    msg_put_plan(&body, &m);
+    if (w->conn)
+        conn_send_or_close(w->conn, MSG_PLAN, &body);
+    buf_release(&body);
+}
+
+/* Of a push or of a sum, whichever has more. */
+static int
+count_bytes(const struct coordinator *co, uint32_t bits, double *n_bytes,
+            struct err *err)
+{
+    size_t n = co->model->t->n_floats;
+
+    *n_bytes = 0;
+    for (enum codec_way way = CODEC_PUSH; way < CODEC_WAYS; way++) {
+        struct range_codec c = {.job = co->c.job, .way = way};
+
+        if (range_codec_choose(&c, bits, err) != 0)
+            return -1;
+        *n_bytes =
+            fmax(*n_bytes, (double)(c.codec ? codec_estimate(c.codec, 0, n)
+                                            : n * sizeof(float)));
+        range_codec_release(&c);
+    }
+    return 0;
+}
+
+bool
+routes_have_members(const struct coordinator *co)
+{
+    const struct run_routes *r = &co->lockstep.routes;
+
+    EACH_MEMBER (w, co)
+        if (w->lockstep.routes.plan != r->planned.number)
+            return false;
+    return lockstep_count_members(co) == r->planned.n_members;
+}
+
+static bool
+does_plan_fit(const struct coordinator *co, uint32_t bits)
+{
+    const struct run_routes *r = &co->lockstep.routes;
+
+    EACH_MEMBER (w, co)
+        if (w->lockstep.routes.is_shared != lockstep_shares_sum(w))
+            return false;
+    return routes_have_members(co) && r->planned.bits == bits &&
+           r->planned.survey_version == survey_get_version(co);
+}
+
+int
+routes_update_plan(struct coordinator *co, uint32_t bits, struct err *err)
+{
+    struct run_routes *r = &co->lockstep.routes;
+    struct msg_plan own;
+    double n_bytes;
+
+    if (does_plan_fit(co, bits))
+        return 0;
+    r->planned.number++;
+    r->planned.survey_version = survey_get_version(co);
+    r->planned.n_members = lockstep_count_members(co);
+    r->planned.bits = bits;
+    survey_map_release(&r->map);
+    sum_plan_release(&r->plan);
+    if (count_bytes(co, bits, &n_bytes, err) != 0 ||
+        survey_describe(co, &r->map, err) != 0 ||
+        sum_plan_make(&r->plan, &r->map.net, n_bytes, err) != 0)
+        return -1;
+    describe_node(co, 0, WIRE_COORDINATOR, &own);
+    if (sum_node_set_plan(r->node, &own, err) != 0)
+        return -1;
+    EACH_MEMBER (w, co)
+        tell_member(w);
+    return 0;
+}

@@ -1,0 +1,215 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "base/clock.h"
+#include "live/coordinator/coordinator_impl.h"
+
+/* ---- life ---------------------------------------------------------------- */
+
+static struct conn *
+get_conn(void *ctx, uint32_t rank)
+{
+    return ((struct coordinator *)ctx)->slot[rank].conn;
+}
+
+static void
+on_failure(void *ctx, const struct err *why)
+{
+    coordinator_fail(ctx, why);
+}
+
+int
+routes_open(struct coordinator *co, float *sums, struct err *err)
+{
+    static const struct sum_node_handlers h = {get_conn, NULL, on_failure};
+    struct run_routes *r = &co->lockstep.routes;
+    struct sum_vectors v = {.job = co->c.job};
+
+    if (!r->node && !(r->node = sum_node_new(WIRE_COORDINATOR, &h, co)))
+        return err_nomem(err);
+    v.sums = sums;
+    return sum_node_open(r->node, &v, err);
+}
+
+void
+routes_close(struct coordinator *co)
+{
+    if (co->lockstep.routes.node)
+        sum_node_close(co->lockstep.routes.node);
+}
+
+void
+routes_release(struct coordinator *co)
+{
+    struct run_routes *r = &co->lockstep.routes;
+
+    sum_node_free(r->node);
+    survey_map_release(&r->map);
+    sum_plan_release(&r->plan);
+}
+
+void
+routes_forget(const struct worker_slot *w)
+{
+    if (w->coordinator->lockstep.routes.node)
+        sum_node_drop_link(w->coordinator->lockstep.routes.node, w->rank);
+}
+
+/* ---- rounds -------------------------------------------------------------- */
+
+static struct sum_status
+get_status(const struct coordinator *co)
+{
+    return sum_node_get_status(co->lockstep.routes.node);
+}
+
+void
+routes_end_round(struct coordinator *co, bool stands)
+{
+    co->lockstep.routes.n_sums += stands;
+    sum_node_end(co->lockstep.routes.node, stands);
+}
+
+static bool
+may_stand(const struct coordinator *co)
+{
+    return get_status(co).is_open && routes_have_members(co) &&
+           co->lockstep.routes.n_breaks == survey_count_breaks(co);
+}
+
+static struct msg_round
+open_round(struct coordinator *co, bool is_second)
+{
+    struct run_routes *r = &co->lockstep.routes;
+    struct msg_round round = {get_status(co).round.id + 1, r->n_sums,
+                              lockstep_get_way(co).bits, is_second};
+    struct err err = ERR_INIT;
+
+    routes_end_round(co, false);
+    if (survey_is_connecting(co))
+        return (struct msg_round){0};
+    r->n_breaks = survey_count_breaks(co);
+    if (routes_update_plan(co, round.bits, &err) == 0 &&
+        sum_node_begin(r->node, &round, &err) == 0)
+        return round;
+    coordinator_fail(co, &err);
+    return (struct msg_round){0};
+}
+
+struct msg_round
+routes_get_round(struct coordinator *co)
+{
+    return may_stand(co) ? get_status(co).round : open_round(co, false);
+}
+
+/* The sum goes into the second vector if a device may be reading the first. */
+static void
+repeat(struct coordinator *co)
+{
+    struct buf body = BUF_INIT(64);
+    struct msg_round round;
+    bool is_second = false;
+
+    EACH_MEMBER (w, co)
+        is_second |= w->lockstep.call.reads_early;
+    round = open_round(co, is_second);
+    if (round.id == 0)
+        return;
+    log_debug(co->c.log, "run", "the %s made again",
+              is_second ? "early sums are" : "sum is");
+    msg_put_round(&body, &round);
+    EACH_MEMBER (w, co) {
+        w->lockstep.call.round = round.id;
+        if (w->conn)
+            conn_send_or_close(w->conn, MSG_REPEAT, &body);
+    }
+    buf_release(&body);
+}
+
+/* If the coordinator adds up alone, a host's link works from the host's last
+ * call until its push has arrived.  In other plans all links work together from
+ * the last call of all. */
+static void
+count_moving(struct coordinator *co, bool is_central)
+{
+    const struct run_routes *r = &co->lockstep.routes;
+    int64_t last_ns[WIRE_MAX_MEMBERS + 1] = {0}, now_ns = clock_now_ns();
+
+    EACH_MEMBER (w, co) {
+        int64_t *ns = &last_ns[is_central ? r->map.host_of[w->rank] : 0];
+
+        if (w->lockstep.called_ns > *ns)
+            *ns = w->lockstep.called_ns;
+    }
+    EACH_MEMBER (w, co) {
+        uint32_t host = is_central ? r->map.host_of[w->rank] : 0;
+        int64_t end_ns = is_central
+                             ? sum_node_get_arrival(r->node, r->map.head[host])
+                             : now_ns;
+
+        w->lockstep.routes.moving_ns =
+            clamp_ns(end_ns - last_ns[host], INT64_MAX);
+    }
+}
+
+/* A sum that the coordinator has made alone needs no confirmation, which would
+ * cost a round trip: each host gets it over the connection of its results. */
+bool
+routes_await_sum(struct coordinator *co)
+{
+    struct sum_status s = get_status(co);
+    bool stands = may_stand(co), is_confirmed = true, is_central;
+
+    EACH_MEMBER (w, co) {
+        stands &= w->lockstep.call.round == s.round.id;
+        is_confirmed &= w->lockstep.routes.confirmed == s.round.id;
+    }
+    if (!stands) {
+        repeat(co);
+        return true;
+    }
+    is_central = sum_plan_is_central(&co->lockstep.routes.plan);
+    if (is_central ? !s.is_whole : !is_confirmed)
+        return true;
+    count_moving(co, is_central);
+    return false;
+}
+
+/* ---- frames -------------------------------------------------------------- */
+
+bool
+routes_may_send(const struct worker_slot *w)
+{
+    return w->has_sent_ready;
+}
+
+int
+routes_place_pieces(struct worker_slot *w, const struct frame_head *h,
+                    const void *body, void **bulk, struct err *err)
+{
+    (void)body;
+    return sum_node_on_body(w->coordinator->lockstep.routes.node, w->rank, h,
+                            bulk, err);
+}
+
+int
+routes_on_pieces(struct worker_slot *w, const struct frame_head *h,
+                 const void *body, struct err *err)
+{
+    struct coordinator *co = w->coordinator;
+
+    if (sum_node_on_frame(co->lockstep.routes.node, w->rank, h, body, err) != 0)
+        return -1;
+    if (w->lockstep.has_called && get_status(co).is_whole)
+        coordinator_settle(co);
+    return 0;
+}
+
+int
+routes_on_receipt(struct worker_slot *w, const struct frame_head *h,
+                  const void *body, struct err *err)
+{
+    if (msg_get_receipt(&w->lockstep.routes.confirmed, body, h->body_len,
+                        err) != 0)
+        return -1;
+    coordinator_settle(w->coordinator);
+    return 0;
+}

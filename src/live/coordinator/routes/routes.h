@@ -1,0 +1,71 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The coordinator's part in the sums that the hosts make among themselves.  It
+ * plans them, opens their rounds, and is the node (sum/node.h) of its own host.
+ *
+ * A round stands if its plan has exactly the members, all have put the push of
+ * their call into it, and no connection between them has broken.  A call is
+ * completed only with the whole sum of such a round.  So a lost member is in
+ * all of a sum or in none of it.
+ *   survey.h  the hosts, their cables, and who reaches whom
+ *   plans.c   from these to the edges of each node
+ *   rounds.c  opens and repeats rounds */
+#ifndef EBSP_LIVE_COORDINATOR_ROUTES_ROUTES_H
+#define EBSP_LIVE_COORDINATOR_ROUTES_ROUTES_H
+
+#include "core/sum/node.h"
+#include "core/sum/plan.h"
+#include "live/coordinator/ops.h"
+#include "live/coordinator/routes/survey.h"
+
+/* This ends with the worker's connection. */
+struct slot_routes {
+    uint64_t plan;      /* the number of the last one that has the worker */
+    uint64_t confirmed; /* the last round of which it has the whole sum */
+    bool is_shared;     /* by that plan it reads the coordinator's memory */
+    int64_t moving_ns;  /* of its call's time, in which links were at work */
+};
+
+struct run_routes {
+    struct sum_node *node; /* NULL before the first model */
+    struct survey_map map;
+    struct sum_plan plan;
+    struct {
+        uint64_t number, survey_version;
+        uint32_t n_members, bits;
+    } planned;
+    uint64_t n_breaks; /* of the survey, when the last round began */
+    uint64_t n_sums;
+};
+
+/* plans.c */
+bool routes_have_members(const struct coordinator *co);
+/* Makes and sends a new plan, unless the last one still fits.  All members wait
+ * in a call, and no round is open. */
+int routes_update_plan(struct coordinator *co, uint32_t bits, struct err *err);
+
+/* rounds.c */
+/* For one training, whose sums go into these two vectors. */
+int routes_open(struct coordinator *co, float *sums, struct err *err);
+void routes_close(struct coordinator *co);
+void routes_release(struct coordinator *co);
+/* The worker's connection or process is gone. */
+void routes_forget(const struct worker_slot *w);
+
+/* Returns the round for a result that all members get, and opens it for the
+ * first of them.  There is none while they connect to each other. */
+struct msg_round routes_get_round(struct coordinator *co);
+/* All members have made a call with tensors.  Returns whether its sum is still
+ * being made, and repeats the round if that cannot stand. */
+bool routes_await_sum(struct coordinator *co);
+void routes_end_round(struct coordinator *co, bool stands);
+
+/* The entries of the frames PIECES and RECEIPT. */
+bool routes_may_send(const struct worker_slot *w);
+int routes_place_pieces(struct worker_slot *w, const struct frame_head *h,
+                        const void *body, void **bulk, struct err *err);
+int routes_on_pieces(struct worker_slot *w, const struct frame_head *h,
+                     const void *body, struct err *err);
+int routes_on_receipt(struct worker_slot *w, const struct frame_head *h,
+                      const void *body, struct err *err);
+
+#endif

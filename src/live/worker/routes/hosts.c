@@ -1,0 +1,383 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A push enters the open round as soon as the program announces its parts.  If
+ * the call then differs from what was announced, the agent leaves the round and
+ * names none in its call.  The coordinator repeats the round when all have
+ * called. */
+#include "live/worker/routes/hosts.h"
+
+#include "base/buf.h"
+#include "base/err.h"
+#include "base/mem.h"
+#include "net/io/conn.h"
+
+#include <ebsp/client.h>
+
+struct hosts_route {
+    const struct route_handlers *h;
+    void *ctx;
+    struct sum_node *node;
+    bool is_open;
+    const float *published;
+
+    struct msg_plan next; /* holds from the next round on, if has_next */
+    bool has_next;
+    uint32_t plan_flags;
+    bool is_shared; /* by the plan it reads `published` */
+    /* A codec loses its remainder with each round that does not stand.  So it
+     * takes no more early parts once the program has wasted some. */
+    bool has_wasted_packed;
+
+    struct route_call {
+        bool is_announced;
+        struct sum_weights weights;
+        struct msg_collect *m; /* NULL: it is not made yet */
+        bool is_sent, is_repeated;
+    } call;
+    uint64_t confirmed; /* the last round */
+};
+
+/* ---- rounds -------------------------------------------------------------- */
+
+static int
+take_plan(struct hosts_route *r, struct err *err)
+{
+    const struct msg_plan *m = &r->next;
+
+    r->has_next = r->is_shared = false;
+    r->plan_flags = m->flags;
+    if (sum_node_set_plan(r->node, m, err) != 0)
+        return -1;
+    for (const struct msg_edge *e = m->edge; e < m->edge + m->n_edges; e++)
+        r->is_shared |=
+            e->rank == WIRE_COORDINATOR && (e->flags & MSG_EDGE_NEAR);
+    if (r->is_shared && !r->published)
+        return err_set(err, ERR_PROTO, "PLAN: this worker shares no memory");
+    if (r->is_shared)
+        sum_node_inherit(r->node, WIRE_COORDINATOR, NULL, r->published);
+    return 0;
+}
+
+static int
+begin_round(struct hosts_route *r, const struct msg_round *round,
+            struct err *err)
+{
+    sum_node_end(r->node, false);
+    if (r->has_next && take_plan(r, err) != 0)
+        return -1;
+    return sum_node_begin(r->node, round, err);
+}
+
+static void
+leave_round(struct hosts_route *r)
+{
+    struct sum_status s = sum_node_get_status(r->node);
+
+    r->has_wasted_packed |= s.is_open && s.has_given && s.compresses;
+    sum_node_end(r->node, false);
+}
+
+static void
+confirm(struct hosts_route *r, uint64_t round)
+{
+    struct conn *c = r->h->get_conn(r->ctx, WIRE_COORDINATOR);
+    struct buf body = BUF_INIT(sizeof round);
+
+    r->confirmed = round;
+    msg_put_receipt(&body, round);
+    if (c)
+        conn_send_or_close(c, MSG_RECEIPT, &body);
+    buf_release(&body);
+}
+
+/* The call of a worker that only sends follows its push, so that the run sees
+ * whose link it waits for. */
+static void
+on_progress(void *ctx)
+{
+    struct hosts_route *r = ctx;
+    struct sum_status s = sum_node_get_status(r->node);
+
+    if (r->call.m && !r->call.is_sent && !s.is_sending) {
+        r->call.is_sent = true;
+        r->h->on_pushed(r->ctx);
+    }
+    if (r->call.is_sent && s.is_whole && r->confirmed != s.round.id &&
+        (r->plan_flags & MSG_PLAN_CONFIRMS))
+        confirm(r, s.round.id);
+    if (r->is_open)
+        r->h->on_progress(r->ctx);
+}
+
+/* ---- the table ----------------------------------------------------------- */
+
+/* Leaves the round if its parts were announced with other weights. */
+static void
+hold_to(struct hosts_route *r, const struct sum_weights *w)
+{
+    const struct sum_weights *old = &r->call.weights;
+
+    if (r->call.is_announced && sum_node_get_status(r->node).has_given &&
+        (w->factor != old->factor || w->weight != old->weight || w->has_moves))
+        leave_round(r);
+    r->call.weights = *w;
+}
+
+/* Returns whether the round takes parts ahead of their call. */
+static bool
+announce(struct hosts_route *r, const struct sum_weights *w)
+{
+    struct sum_status s;
+
+    if (w) {
+        hold_to(r, w);
+        r->call.is_announced = true;
+    }
+    s = sum_node_get_status(r->node);
+    return s.is_open && !(s.compresses && r->has_wasted_packed);
+}
+
+static void
+add(void *route, size_t tensor, uint64_t count, const struct sum_weights *w)
+{
+    struct hosts_route *r = route;
+
+    if (!announce(r, w))
+        return;
+    if (w)
+        sum_node_give(r->node, tensor, count, w);
+    else
+        sum_node_send_ahead(r->node, tensor);
+}
+
+/* Nobody waits for the parts of a push that will not count. */
+static void
+send_added(void *route, const struct sum_weights *w)
+{
+    struct hosts_route *r = route;
+
+    if (announce(r, w) && w && w->weight == 0)
+        (void)sum_node_give_rest(r->node, NULL, w);
+    sum_node_advance(r->node);
+}
+
+static struct sum_weights
+get_weights(const struct msg_collect *m)
+{
+    return (struct sum_weights){m->factor, m->weight,
+                                m->flags & EBSP_COLLECT_MOVES};
+}
+
+/* Most calls without tensors have only notes in all members. */
+static bool
+expects_sum(const struct msg_collect *m)
+{
+    return m->kind == EBSP_COLLECT_STEP ||
+           (m->kind == EBSP_COLLECT_PLAIN &&
+            ((m->flags & EBSP_COLLECT_EARLY) || msg_has_tensors(m)));
+}
+
+/* Returns the round that now has the call's push, or 0.  No round stays open
+ * during a call that may bring a state, because both use the same vector. */
+static uint64_t
+enter_round(struct hosts_route *r, const struct msg_collect *m)
+{
+    struct sum_weights w = get_weights(m);
+    struct sum_status s;
+
+    hold_to(r, &w);
+    s = sum_node_get_status(r->node);
+    if (!s.is_open ||
+        (m->kind == EBSP_COLLECT_PLAIN && !expects_sum(m) && !s.has_given))
+        return 0;
+    if (expects_sum(m) && !(s.has_given && (m->flags & EBSP_COLLECT_RESEND)) &&
+        sum_node_give_rest(r->node, m->present, &w))
+        return s.round.id;
+    leave_round(r);
+    return 0;
+}
+
+static bool
+reads_early(const struct route_call *c)
+{
+    return c->is_announced || (c->m && (c->m->flags & EBSP_COLLECT_EARLY));
+}
+
+static void
+push(void *route, struct msg_collect *m)
+{
+    struct hosts_route *r = route;
+
+    r->call.m = m;
+    m->round = enter_round(r, m);
+    m->reads_early = reads_early(&r->call);
+    sum_node_advance(r->node);
+}
+
+static uint32_t
+get_advice(const struct hosts_route *r, bool compresses)
+{
+    bool crosses = r->plan_flags & MSG_PLAN_CROSSES;
+
+    if (!crosses || (compresses && r->has_wasted_packed))
+        return compresses ? EBSP_RESULT_FEW_PARTS : 0;
+    return r->is_shared ? 0 : EBSP_RESULT_REMOTE;
+}
+
+static struct route_status
+get_status(const void *route)
+{
+    const struct hosts_route *r = route;
+    struct sum_status s = sum_node_get_status(r->node);
+    bool is_early = s.is_open && reads_early(&r->call) && !r->call.is_repeated;
+
+    return (struct route_status){.has_sum = s.is_whole,
+                                 .is_cut_off = s.is_cut_off || !s.is_open,
+                                 .is_shared = r->is_shared,
+                                 .is_second = s.round.is_second,
+                                 .early = is_early ? s.summed : NULL,
+                                 .advice = get_advice(r, s.compresses)};
+}
+
+/* A round outlasts an answer that only this member gets, unless it has the push
+ * of that call.  A lost connection leaves the program in its call, perhaps with
+ * early sums. */
+static int
+end(void *route, const struct msg_result *m, struct err *err)
+{
+    struct hosts_route *r = route;
+
+    if (!m) {
+        r->call = (struct route_call){.is_announced = reads_early(&r->call)};
+        sum_node_end(r->node, false);
+        sum_node_drop_link(r->node, WIRE_COORDINATOR);
+        return 0;
+    }
+    r->call = (struct route_call){0};
+    if (sum_node_get_status(r->node).has_given)
+        sum_node_end(r->node, m->flags & MSG_RESULT_ROUTED);
+    return m->round.id ? begin_round(r, &m->round, err) : 0;
+}
+
+const struct route_ops hosts_route_ops = {.add = add,
+                                          .send = send_added,
+                                          .push = push,
+                                          .get_status = get_status,
+                                          .end = end};
+
+/* ---- frames -------------------------------------------------------------- */
+
+static int
+repeat(struct hosts_route *r, const void *body, size_t n, struct err *err)
+{
+    struct sum_weights w = get_weights(r->call.m);
+    struct msg_round round;
+
+    if (msg_get_repeat(&round, body, n, err) != 0 ||
+        begin_round(r, &round, err) != 0)
+        return -1;
+    r->call.is_repeated = true;
+    (void)sum_node_give_rest(r->node, r->call.m->present, &w);
+    sum_node_advance(r->node);
+    return 0;
+}
+
+static bool
+is_command(uint32_t rank, const struct frame_head *h)
+{
+    return rank == WIRE_COORDINATOR &&
+           (h->type == MSG_PLAN || h->type == MSG_REPEAT);
+}
+
+int
+hosts_route_on_body(void *route, uint32_t rank, const struct frame_head *h,
+                    const void *body, void **bulk, struct err *err)
+{
+    struct hosts_route *r = route;
+
+    (void)body;
+    return is_command(rank, h) ? 0
+                               : sum_node_on_body(r->node, rank, h, bulk, err);
+}
+
+int
+hosts_route_on_frame(void *route, uint32_t rank, const struct frame_head *h,
+                     const void *body, struct err *err)
+{
+    struct hosts_route *r = route;
+
+    if (!is_command(rank, h))
+        return sum_node_on_frame(r->node, rank, h, body, err);
+    if (!r->call.is_sent)
+        return err_set(err, ERR_PROTO, "unexpected %s", msg_name(h->type));
+    if (h->type == MSG_REPEAT)
+        return repeat(r, body, h->body_len, err);
+    r->has_next = msg_get_plan(&r->next, body, h->body_len, err) == 0;
+    return r->has_next ? 0 : -1;
+}
+
+void
+hosts_route_on_closed(void *route, uint32_t rank)
+{
+    struct hosts_route *r = route;
+
+    sum_node_drop_link(r->node, rank);
+    on_progress(r);
+}
+
+/* ---- life ---------------------------------------------------------------- */
+
+static struct conn *
+get_conn(void *ctx, uint32_t rank)
+{
+    const struct hosts_route *r = ctx;
+
+    return r->h->get_conn(r->ctx, rank);
+}
+
+static void
+on_failure(void *ctx, const struct err *why)
+{
+    const struct hosts_route *r = ctx;
+
+    r->h->on_failure(r->ctx, why);
+}
+
+struct hosts_route *
+hosts_route_new(uint32_t rank, const struct route_handlers *h, void *ctx)
+{
+    static const struct sum_node_handlers own = {get_conn, on_progress,
+                                                 on_failure};
+    struct hosts_route *r = mem_alloc(1, sizeof *r);
+
+    if (r && (r->node = sum_node_new(rank, &own, r))) {
+        r->h = h;
+        r->ctx = ctx;
+        return r;
+    }
+    mem_free(r);
+    return NULL;
+}
+
+void
+hosts_route_free(struct hosts_route *r)
+{
+    if (r)
+        sum_node_free(r->node);
+    mem_free(r);
+}
+
+int
+hosts_route_open(struct hosts_route *r, const struct sum_vectors *v,
+                 const float *published, struct err *err)
+{
+    r->published = published;
+    r->is_open = sum_node_open(r->node, v, err) == 0;
+    return r->is_open ? 0 : -1;
+}
+
+void
+hosts_route_close(struct hosts_route *r)
+{
+    sum_node_close(r->node);
+    *r = (struct hosts_route){.h = r->h, .ctx = r->ctx, .node = r->node};
+}
