@@ -60,6 +60,7 @@
 #include "live/coordinator/slot_state.h"
 #include "live/coordinator/stalls.h"
 #include "live/coordinator/trained_model.h"
+#include "net/io/link.h"
 #include "net/wire/pieces.h"
 
 /* What the policy is told of a worker when a MIX no longer waits. */
@@ -422,9 +423,10 @@ void coordinator_fail_diverged(struct coordinator *co,
 /* Decides about rejected pushes whose decision is pending. */
 void coordinator_judge_parked(struct coordinator *co);
 
-/* emulation.c: does the rank emulate a link?  False when that cannot be
- * determined. */
-bool coordinator_has_link(const struct coordinator *co, uint32_t rank);
+/* emulation.c: gets the link that the rank emulates.  False if it has none, or
+ * if that cannot be determined. */
+bool coordinator_get_link(const struct coordinator *co, uint32_t rank,
+                          struct link_spec *to);
 /* Sends the worker the emulation settings if they have changed since the last
  * time. */
 void coordinator_send_emulation(struct worker_slot *w);

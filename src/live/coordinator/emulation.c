@@ -11,21 +11,20 @@
 #include <string.h>
 
 static bool
-is_link(const char *net)
+is_link(const char *net, struct link_spec *l)
 {
-    struct link_spec l;
-
-    return net && link_parse(&l, net, NULL) == 0 && !link_is_none(&l);
+    return net && link_parse(l, net, NULL) == 0 && !link_is_none(l);
 }
 
 bool
-coordinator_has_link(const struct coordinator *co, uint32_t rank)
+coordinator_get_link(const struct coordinator *co, uint32_t rank,
+                     struct link_spec *to)
 {
     char *slow = NULL, *net = NULL;
     bool has = false;
 
     if (emulation_get(co->c.emulation, rank, &slow, &net, NULL) == 0) {
-        has = is_link(net);
+        has = is_link(net, to);
         mem_free(slow);
         mem_free(net);
     }
@@ -49,7 +48,7 @@ send_settings(struct worker_slot *w, struct err *err)
     m.slow_len = slow ? (uint32_t)strlen(slow) : 0;
     m.net = net;
     m.net_len = net ? (uint32_t)strlen(net) : 0;
-    w->has_link = is_link(net);
+    w->has_link = is_link(net, &(struct link_spec){0});
     w->n_emulations = w->coordinator->n_emulations;
     msg_put_emulate(&body, &m);
     r = buf_ok(&body, err);

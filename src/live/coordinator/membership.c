@@ -524,7 +524,7 @@ coordinator_worker_start(struct coordinator *co, struct worker_slot *w)
     w->since_ns = clock_now_ns();
     w->used = w->has_process = true;
     w->outage.iterations = w->sums.iterations;
-    w->has_link = coordinator_has_link(co, w->rank);
+    w->has_link = coordinator_get_link(co, w->rank, &(struct link_spec){0});
     w->n_emulations = co->n_emulations;
     events_begin(co->c.events, w->since_ns, "spawn");
     events_uint(co->c.events, "rank", w->rank);

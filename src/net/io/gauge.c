@@ -24,8 +24,10 @@
 #define FIRST_WINDOW ((uint32_t)32 << 10)
 #define MAX_WINDOW   ((uint32_t)3 << 20)
 #define MAX_QUEUE_NS (30 * NS_PER_MS) /* a longer queue may lose packets */
+/* A slow link may let so many bytes pass at once. */
+#define MAX_BURST ((uint32_t)256 << 10)
 /* The link is watched for ENOUGH_NS.  A pause between two answers counts as
- * MAX_GAP_NS at most, because a process may not have run. */
+ * at most MAX_GAP_NS more than the last, because a process may not have run. */
 #define ENOUGH_NS  (60 * NS_PER_MS)
 #define MAX_GAP_NS (4 * NS_PER_MS)
 #define LIMIT_NS   NS_PER_S /* of sending, for each direction */
@@ -42,6 +44,7 @@ struct train {
     uint32_t n_sent, n_answered;
     uint32_t bytes, in_flight, window;
     int64_t watched_ns;
+    int64_t gap_ns; /* between the last two answers */
 };
 
 struct gauge {
@@ -151,11 +154,14 @@ follow_probe(struct gauge *g, const struct probe *p)
     struct train *t = &g->train;
     int64_t queue_ns = p->answered_ns - p->sent_ns - 2 * g->round_trip_ns;
     int64_t gap_ns = p > t->probe ? p->answered_ns - p[-1].answered_ns : 0;
+    int64_t most_ns = t->gap_ns + MAX_GAP_NS;
 
     if (queue_ns > 0)
-        t->watched_ns += gap_ns < MAX_GAP_NS ? gap_ns : MAX_GAP_NS;
+        t->watched_ns += gap_ns < most_ns ? gap_ns : most_ns;
+    t->gap_ns = gap_ns;
     if (queue_ns < MAX_QUEUE_NS && t->window < MAX_WINDOW)
-        t->window += queue_ns > 0 ? p->bytes / 2 : p->bytes;
+        t->window +=
+            queue_ns > 0 && p->end < MAX_BURST ? p->bytes / 2 : p->bytes;
     if (t->watched_ns < ENOUGH_NS &&
         p->answered_ns - t->probe->sent_ns < LIMIT_NS)
         fill_window(g);

@@ -119,7 +119,7 @@ survey_proceed(struct survey *s)
 bool
 survey_is_connecting(struct coordinator *co)
 {
-    if (!co->survey)
+    if (!co->survey || co->state.phase >= COORDINATOR_ENDING)
         return false;
     survey_refresh(co->survey);
     return co->survey->n_awaited > 0;
@@ -191,10 +191,12 @@ survey_delays_start(struct coordinator *co)
 
     if (!s)
         return false;
+    if (s->delayed_ns == 0) {
+        s->delayed_ns = clock_now_ns();
+        s->may_measure = true;
+    }
     survey_refresh(s);
     survey_measure(s);
-    if (s->delayed_ns == 0)
-        s->delayed_ns = clock_now_ns();
     return (s->n_awaited > 0 || s->n_measuring > 0) &&
            clock_now_ns() - s->delayed_ns < MAX_DELAY_NS;
 }

@@ -33,6 +33,8 @@ struct survey_host {
     struct worker_slot *head;
 
     double rate; /* the best with any partner; 0: not known */
+    double second_rate;
+    uint32_t n_repeats; /* measurements that were to confirm the best rate */
     struct survey_sample sample[SURVEY_MAX_SAMPLES]; /* the first ones */
     uint32_t n_samples;
     struct survey_host *partner; /* with which it measures now, or NULL */
@@ -125,6 +127,7 @@ void survey_end_measurement(struct survey *s, struct survey_host *a,
 void survey_check_measurements(struct survey *s, int64_t now_ns);
 /* Is the first rate higher by more than the error of a measurement? */
 bool survey_is_faster(double rate, double other);
+double survey_get_rate(const struct survey *s, const struct survey_host *h);
 double survey_get_latency(const struct survey_host *h);
 
 #endif

@@ -42,6 +42,26 @@ place_member(struct survey_map *m, const struct worker_slot *w)
     return m->net.n++;
 }
 
+/* What is known of a worker's connection without the survey.  Its emulation may
+ * have changed since it was probed. */
+static struct sum_host
+describe_link(const struct worker_slot *w)
+{
+    struct sum_host h = {.is_trusted = !w->seat};
+    struct link_spec emulated;
+
+    if (w->meter.state == LINK_METER_DONE) {
+        h.rate = w->meter.rate;
+        h.latency = (double)w->meter.round_trip_ns / 2 / (double)NS_PER_S;
+    }
+    if (w->has_link &&
+        coordinator_get_link(w->coordinator, w->rank, &emulated)) {
+        h.rate = emulated.bytes_per_s > 0 ? emulated.bytes_per_s : h.rate;
+        h.latency = (double)emulated.delay_ns / (double)NS_PER_S;
+    }
+    return h;
+}
+
 /* The rate stays 0 if it is not known. */
 static struct sum_host
 describe_host(const struct coordinator *co, uint32_t head)
@@ -50,17 +70,11 @@ describe_host(const struct coordinator *co, uint32_t head)
     struct sum_host h = {.is_trusted = true};
 
     if (head != SURVEY_COORDINATOR) {
-        const struct worker_slot *w = &co->slot[head];
-
         known = find_host(co, head);
-        h.is_trusted = !w->seat;
-        if (w->meter.state == LINK_METER_DONE) {
-            h.rate = w->meter.rate;
-            h.latency = (double)w->meter.round_trip_ns / 2 / (double)NS_PER_S;
-        }
+        h = describe_link(&co->slot[head]);
     }
     if (known && known->rate > 0) {
-        h.rate = known->rate;
+        h.rate = survey_get_rate(co->survey, known);
         h.latency = survey_get_latency(known);
     }
     return h;

@@ -11,9 +11,14 @@
 
 #define N_PARTNERS 3 /* that a host tries while none of them is faster */
 #define N_FASTER   2 /* measurements with faster partners confirm a limit */
+/* Disturbed measurements seldom agree.  A host whose best two differ by more
+ * than this factor repeats them when the programs have finished starting. */
+#define AGREEMENT       1.02
+#define N_REPEATS       3
+#define MAX_DISTURBANCE 1.5
 /* A measurement that takes longer no longer holds up others. */
 #define TURN_NS (5 * NS_PER_S)
-/* These are enough where all sums have to pass the coordinator. */
+/* These are enough to name the slowest link. */
 #define FEW_BYTES ((uint32_t)1 << 20)
 
 bool
@@ -23,6 +28,26 @@ survey_is_faster(double rate, double other)
 }
 
 /* ---- results ------------------------------------------------------------- */
+
+static bool
+is_confirmed(const struct survey_host *h)
+{
+    return h->rate <= h->second_rate * AGREEMENT ||
+           h->rate > GAUGE_PRECISE_RATE;
+}
+
+/* A host that was always disturbed is probably like the others. */
+double
+survey_get_rate(const struct survey *s, const struct survey_host *h)
+{
+    double rate = h->rate;
+
+    if (h->n_repeats > 0 && !is_confirmed(h))
+        for (const struct survey_host *x = &s->home; x; x = x->next)
+            if (x->rate < MAX_DISTURBANCE * h->rate)
+                rate = fmax(rate, x->rate);
+    return rate;
+}
 
 static double
 get_nearest(const struct survey_host *h)
@@ -52,8 +77,10 @@ static void
 add_sample(struct survey_host *h, const struct survey_host *partner,
            const struct msg_path *path)
 {
-    if (path)
+    if (path) {
+        h->second_rate = fmax(h->second_rate, fmin(h->rate, path->rate));
         h->rate = fmax(h->rate, path->rate);
+    }
     if (h->n_samples < SURVEY_MAX_SAMPLES)
         h->sample[h->n_samples++] =
             (struct survey_sample){partner, path ? path->latency : HUGE_VAL};
@@ -97,12 +124,15 @@ static void
 log_cables(struct survey *s)
 {
     EACH_HOST (h, s) {
-        if (!survey_is_faster(h->rate, h->logged_rate))
+        double rate = survey_get_rate(s, h);
+
+        if (!survey_is_faster(rate, h->logged_rate) &&
+            !survey_is_faster(h->logged_rate, rate))
             continue;
-        h->logged_rate = h->rate;
+        h->logged_rate = rate;
         log_info(s->co->c.log, "links",
                  "cable host=%s rate=%.1fMbit/s latency=%.3fms", h->name,
-                 h->rate * 8 / 1e6, survey_get_latency(h) * 1e3);
+                 rate * 8 / 1e6, survey_get_latency(h) * 1e3);
     }
 }
 
@@ -128,11 +158,12 @@ count_faster(const struct survey_host *h)
     return n;
 }
 
-/* Can the way of the sums depend on the rates? */
+/* Can the way of the sums, or a decision of the policy, depend on the rates? */
 static bool
 has_choice(const struct survey *s)
 {
-    return s->n_listeners > 0 && s->home.next->next;
+    return (s->n_listeners > 0 && s->home.next->next) ||
+           link_meter_is_wanted(s->co);
 }
 
 /* Could a measurement with b show that a is faster than it has seemed? */
@@ -148,6 +179,17 @@ can_learn(const struct survey *s, const struct survey_host *a,
         return count_faster(a) < N_FASTER;
     return a->n_samples < N_PARTNERS && !has_sample(a, b) &&
            count_faster(a) == 0 && count_faster(b) == 0;
+}
+
+static bool
+can_confirm(const struct survey *s, const struct survey_host *a,
+            const struct survey_host *b)
+{
+    bool has_started =
+        s->delayed_ns || s->co->state.phase != COORDINATOR_STARTING;
+
+    return has_started && has_choice(s) && !is_confirmed(a) &&
+           a->n_repeats < N_REPEATS && b->rate * MAX_DISTURBANCE > a->rate;
 }
 
 static bool
@@ -173,7 +215,7 @@ is_better_partner(const struct survey_host *h, const struct survey_host *than)
         (survey_is_faster(h->rate, than->rate) ||
          survey_is_faster(than->rate, h->rate)))
         return h->rate > than->rate;
-    return h->n_samples < than->n_samples;
+    return h->n_samples <= than->n_samples;
 }
 
 static struct survey_host *
@@ -182,17 +224,24 @@ choose_partner(struct survey *s, const struct survey_host *a)
     struct survey_host *best = NULL;
 
     EACH_HOST (b, s)
-        if (can_measure(s, a, b) && can_learn(s, a, b) &&
+        if (can_measure(s, a, b) &&
+            (can_learn(s, a, b) || can_confirm(s, a, b)) &&
             (!best || is_better_partner(b, best)))
             best = b;
     return best;
 }
 
 static void
-begin_turn(struct survey *s, struct survey_host *a, struct survey_host *b)
+offer_turn(struct survey *s, struct survey_host *a)
 {
-    const struct worker_slot *head = a->head ? a->head : b->head;
+    struct survey_host *b = a->partner ? NULL : choose_partner(s, a);
+    const struct worker_slot *head;
 
+    if (!b)
+        return;
+    head = a->head ? a->head : b->head;
+    a->n_repeats += can_confirm(s, a, b);
+    b->n_repeats += can_confirm(s, b, a);
     a->partner = b;
     b->partner = a;
     a->since_ns = b->since_ns = clock_now_ns();
@@ -228,12 +277,10 @@ survey_measure(struct survey *s)
         s->co->state.phase >= COORDINATOR_ENDING || !has_several_hosts(s))
         return;
     s->may_measure = false;
-    EACH_HOST (a, s) {
-        struct survey_host *b = a->partner ? NULL : choose_partner(s, a);
-
-        if (b)
-            begin_turn(s, a, b);
-    }
+    /* The coordinator comes last, because it is the likeliest to be slow. */
+    for (struct survey_host *h = s->home.next; h; h = h->next)
+        offer_turn(s, h);
+    offer_turn(s, &s->home);
     if (s->n_measuring == 0)
         log_cables(s);
 }

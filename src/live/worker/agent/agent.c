@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "base/os/limits.h"
 #include "base/os/test_hooks.h"
 #include "base/str.h"
 #include "core/job/command/command.h"
@@ -324,6 +325,8 @@ open_handles(struct worker *w)
     struct agent *a = w->model->engine_state;
     uv_loop_t *loop = &w->up.loop;
 
+    /* Each member may connect.  The program keeps the limit that it has. */
+    (void)limits_raise_files(0, 2 * WIRE_MAX_MEMBERS, NULL);
     a->guard_poll.data = a->listen_poll.data = a->timer.data = a;
     a->linger.data = a;
     uv_timer_init(loop, &a->linger);
