@@ -229,6 +229,15 @@ EXTRA_DIST += tests/bats/join.bash
 UNIT_TESTS += tests/unit/test_servers tests/unit/test_param_server
 UNIT_TESTS += tests/unit/test_ranges tests/unit/test_sum tests/unit/test_hiding
 UNIT_TESTS += tests/unit/test_slot_state tests/unit/test_plan
+UNIT_TESTS += tests/unit/test_gauge tests/unit/test_mesh tests/unit/test_survey
+tests_unit_test_gauge_LDFLAGS = $(AM_LDFLAGS) \
+	-Wl,--wrap=clock_now_ns,--wrap=conn_send_or_close
+tests_unit_test_mesh_LDFLAGS = $(AM_LDFLAGS) \
+	-Wl,--wrap=conn_get_own_host,--wrap=conn_send_or_close
+tests_unit_test_survey_LDFLAGS = $(AM_LDFLAGS) \
+	-Wl,--wrap=clock_now_ns,--wrap=conn_send_or_close \
+	-Wl,--wrap=conn_get_peer,--wrap=coordinator_settle
+BATS_TESTS += tests/bats/survey.bats
 UNIT_TESTS += tests/unit/test_members
 tests_unit_test_members_SOURCES = tests/unit/test_members.c \
 	tests/unit/members/agent.c tests/unit/members/disk.c \

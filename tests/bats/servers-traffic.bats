@@ -14,25 +14,9 @@ hosts=4
 numbers=240000 # in a vector, but for a few
 
 setup() {
-    local i
     ebsp_setup
     need_netns
-    make_netns $hosts
-    in_netns c sysctl -qw net.ipv4.ip_forward=1
-    names=local
-    for ((i = 0; i < hosts; i++)); do
-        in_netns "$i" ip route add 10.77.0.0/16 via "$netns_listen"
-        ln -s "/proc/$(netns_pid "$i")/ns/net" "$(netns_address "$i")"
-        ((i == 0)) || names+=,$(netns_address "$i")
-    done
-    cat >ssh <<EOF
-#!/bin/sh
-while [ "\${1#10.77.}" = "\$1" ]; do shift; done
-host=$PWD/\$1
-shift
-[ \$# -eq 0 ] || exec nsenter --net="\$host" sh -c "\$*"
-EOF
-    chmod +x ssh
+    make_routed_hosts $hosts
 }
 
 # Prints the bytes that each host has received and sent so far.

@@ -86,3 +86,25 @@ netns_tc() { # I|c DEVICE VERB ROOT...
 
 netns_down() { in_netns "$1" ip link set cable down; }
 netns_up() { in_netns "$1" ip link set cable up; }
+
+# make_routed_hosts N: these machines reach each other through c, and ./ssh leads
+# to them.  $names lists them for the --hosts of a run on machine 0.
+make_routed_hosts() {
+    local i
+    make_netns "$1"
+    in_netns c sysctl -qw net.ipv4.ip_forward=1
+    names=local
+    for ((i = 0; i < $1; i++)); do
+        in_netns "$i" ip route add 10.77.0.0/16 via "$netns_listen"
+        ln -s "/proc/$(netns_pid "$i")/ns/net" "$(netns_address "$i")"
+        ((i == 0)) || names+=,$(netns_address "$i")
+    done
+    cat >ssh <<EOF
+#!/bin/sh
+while [ "\${1#10.77.}" = "\$1" ]; do shift; done
+host=$PWD/\$1
+shift
+[ \$# -eq 0 ] || exec nsenter --net="\$host" sh -c "\$*"
+EOF
+    chmod +x ssh
+}

@@ -1,0 +1,265 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The survey of a coordinator that has nothing else, with scripted agents. */
+#include "base/clock.h"
+#include "base/mem.h"
+#include "base/str.h"
+#include "live/coordinator/routes/survey_impl.h"
+#include "tap.h"
+
+#include <math.h>
+
+#define N         6
+#define HOME_RATE 2e6
+
+/* A slot's address also stands for its connection. */
+static struct worker_slot slot[N];
+static struct coordinator co;
+static const char hosts[N + 1] = "aabbct"; /* t is behind a tunnel */
+static const double rate[N] = {100e6, 100e6, 100e6, 100e6, 10e6, 98e6};
+static unsigned deaf, mute; /* bits of ranks: no call gets in; no report out */
+static int64_t now_ns = NS_PER_S;
+static uint64_t last_id[N][N];
+static unsigned n_dials;
+static struct mail {
+    struct worker_slot *to;
+    uint16_t type;
+    struct msg_link link;
+    struct msg_gauge gauge;
+} mail[1024];
+static size_t n_sent, n_read;
+
+int64_t __wrap_clock_now_ns(void);
+void __wrap_coordinator_settle(struct coordinator *c);
+const char *__wrap_conn_get_peer(const struct worker_slot *w);
+void __wrap_conn_send_or_close(struct worker_slot *w, uint16_t type,
+                               const struct buf *body);
+
+int64_t
+__wrap_clock_now_ns(void)
+{
+    return now_ns;
+}
+
+void
+__wrap_coordinator_settle(struct coordinator *c)
+{
+    (void)survey_is_connecting(c);
+}
+
+const char *
+__wrap_conn_get_peer(const struct worker_slot *w)
+{
+    return *w->host == 't' ? "127.0.0.1:1" : "192.0.2.1:1";
+}
+
+void
+__wrap_conn_send_or_close(struct worker_slot *w, uint16_t type,
+                          const struct buf *body)
+{
+    struct mail *m = &mail[n_sent++ % ARRAY_LEN(mail)];
+
+    *m = (struct mail){.to = w, .type = type};
+    if (type == MSG_LINK
+            ? msg_get_link(&m->link, body->data, body->len, NULL)
+            : msg_get_gauge(&m->gauge, body->data, body->len, NULL))
+        abort();
+}
+
+static int
+report(uint32_t from, uint32_t about, uint64_t id, uint32_t state)
+{
+    struct msg_linked m = {.state = state,
+                           .id = id,
+                           .rank = about,
+                           .port = 1,
+                           .path.rate = fmin(rate[from], rate[about % N])};
+    struct buf body = BUF_INIT(256);
+    int r = 0;
+
+    msg_put_linked(&body, &m);
+    if (!(mute >> from & 1))
+        r = survey_on_linked(
+            &slot[from], &(struct frame_head){.body_len = (uint32_t)body.len},
+            body.data, NULL);
+    buf_release(&body);
+    return r;
+}
+
+static int
+obey(uint32_t rank, const struct msg_link *o)
+{
+    last_id[rank][o->rank] = o->id;
+    n_dials += o->verb == MSG_LINK_DIAL;
+    if (o->verb == MSG_LINK_CLOSE)
+        return 0;
+    if (o->verb == MSG_LINK_ACCEPT)
+        return hosts[rank] == 't' ||
+               report(rank, o->rank, o->id, MSG_LINKED_WAITING);
+    if (o->verb == MSG_LINK_MEASURE)
+        return report(rank, o->rank, o->id, MSG_LINKED_MEASURED);
+    if (deaf >> o->rank & 1)
+        return report(rank, o->rank, o->id, MSG_LINKED_CLOSED);
+    return report(rank, o->rank, o->id, MSG_LINKED_OPEN) ||
+           report(o->rank, rank, o->id, MSG_LINKED_OPEN);
+}
+
+static void
+deliver(void)
+{
+    while (n_read < n_sent) {
+        struct mail m = mail[n_read++ % ARRAY_LEN(mail)];
+        struct frame_head echo = {.body_len = m.gauge.n_wanted};
+
+        now_ns +=
+            (int64_t)((m.gauge.n_wanted + m.gauge.n_filling) / HOME_RATE * 1e9);
+        if (m.type == MSG_LINK ? obey(m.to->rank, &m.link)
+                               : survey_on_echo(m.to, &echo, NULL, NULL))
+            abort();
+    }
+}
+
+static void
+pass(int seconds)
+{
+    while (seconds-- > 0) {
+        survey_on_tick(&co, now_ns += NS_PER_S);
+        deliver();
+    }
+}
+
+static bool
+is_here(void *ctx, uint32_t rank)
+{
+    (void)ctx, (void)rank;
+    return false;
+}
+
+static void
+begin(unsigned deaf_ranks, unsigned mute_ranks)
+{
+    static const struct coordinator_starter starter = {.is_here = is_here};
+    static struct policy_lib policy;
+    static struct emulation emulation;
+
+    survey_release(&co);
+    memset(slot, 0, sizeof slot);
+    co = (struct coordinator){.c = {.starter = &starter,
+                                    .policy = &policy,
+                                    .emulation = &emulation,
+                                    .host = WIRE_LOOPBACK},
+                              .placement = &programs_placement,
+                              .slot = slot,
+                              .n_slots = N,
+                              .state.phase = COORDINATOR_TRAINING};
+    deaf = deaf_ranks;
+    mute = mute_ranks;
+    for (uint32_t i = 0; i < N; i++) {
+        slot[i].coordinator = &co;
+        slot[i].rank = i;
+        *slot[i].host = hosts[i];
+    }
+    EACH_SLOT (w, &co) {
+        w->conn = (struct conn *)w;
+        w->lockstep.is_member = true;
+        survey_on_attach(w);
+    }
+    deliver();
+}
+
+/* For each host but 0: its members, MB/s, and the earlier heads that it
+ * reaches. */
+static void
+map_is(const char *want, const char *what)
+{
+    struct buf text = BUF_INIT(256);
+    struct survey_map m;
+
+    if (survey_describe(&co, &m, NULL) != 0)
+        abort();
+    for (uint32_t k = 1; k < m.net.n; k++) {
+        buf_addf(&text, " ");
+        EACH_MEMBER (w, &co)
+            if (m.host_of[w->rank] == k)
+                buf_addf(&text, "%u", w->rank);
+        buf_addf(&text, "@%.0f%s", m.net.host[k].rate / 1e6,
+                 m.is_measured[k] ? "" : "?");
+        for (uint32_t j = 1; j < k; j++)
+            if (m.net.reaches[k * m.net.n + j])
+                buf_addf(&text, "-%u", m.head[j]);
+    }
+    is_str(text.data + 1, want, what);
+    buf_release(&text);
+    survey_map_release(&m);
+}
+
+static void
+test_changes(void)
+{
+    const char *all = "01@100 23@100-0 4@10-0-2 5@100-0-2-4";
+    uint64_t version;
+
+    begin(0, 0);
+    map_is(all, "a slow partner makes no host look slow");
+    version = survey_get_version(&co);
+    report(2, 0, last_id[2][0], MSG_LINKED_CLOSED);
+    report(0, 2, last_id[2][0], MSG_LINKED_CLOSED);
+    map_is("01@100 23@100 4@10-0-2 5@100-0-2-4", "two hosts lose each other");
+    ok(survey_count_breaks(&co) == 1 && survey_get_version(&co) > version &&
+           !survey_is_connecting(&co),
+       "that is one break, and nobody waits");
+    pass(3);
+    map_is(all, "they connect again");
+    slot[0].lockstep.is_member = false;
+    ok(survey_is_connecting(&co), "the sums wait for a new head");
+    deliver();
+    map_is("1@100 23@100-1 4@10-1-2 5@100-1-2-4", "it has its host's rate");
+    slot[0].lockstep.is_member = true;
+    ok(!survey_is_connecting(&co), "a head that returns has its connections");
+    slot[2].has_link = true;
+    pass(1);
+    map_is("01@100 2@2? 3@100-0 4@10-0-3 5@100-0-3-4",
+           "an emulated link sets a worker apart");
+}
+
+static void
+test_firewalls(void)
+{
+    begin(1 << 0 | 1 << 1 | 1 << 4, 0);
+    map_is("0@100 1@100 23@100-0 4@10-2 5@100-2", "one direction is enough");
+    n_dials = 0;
+    pass(1000);
+    ok(n_dials >= 5 && n_dials <= 5 * 9, "the pauses grow: %u tries", n_dials);
+    slot[0].conn = NULL;
+    slot[0].lockstep.is_member = slot[2].lockstep.is_member =
+        slot[3].lockstep.is_member = false;
+    ok(!survey_is_connecting(&co), "a new head waits at no known firewall");
+    deliver();
+}
+
+static void
+test_bad_reports(void)
+{
+    begin(0, 1 << 5);
+    ok(survey_is_connecting(&co) && !survey_find_open(co.survey, 0, 5),
+       "the word of one end opens no connection");
+    pass(7);
+    ok(!survey_is_connecting(&co), "the wait for the other one ends");
+    ok(report(0, N, 1, MSG_LINKED_OPEN) != 0, "an unknown rank is refused");
+    ok(report(2, 0, last_id[2][0], MSG_LINKED_MEASURED) != 0,
+       "so is a rate that was not asked for");
+    report(4, 0, last_id[2][0], MSG_LINKED_CLOSED);
+    report(0, 0, last_id[2][0], MSG_LINKED_CLOSED);
+    is_int(survey_count_breaks(&co), 0, "no report closes another connection");
+}
+
+int
+main(void)
+{
+    test_changes();
+    test_firewalls();
+    test_bad_reports();
+    survey_release(&co);
+    map_is("0@125? 1@125? 2@125? 3@125? 4@125? 5@125?",
+           "without a survey each member is a host");
+    return done();
+}
