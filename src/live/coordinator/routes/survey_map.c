@@ -14,8 +14,9 @@ find_host(const struct coordinator *co, uint32_t rank)
 {
     const struct worker_slot *w = &co->slot[rank];
 
-    return survey_get_role(w) == SURVEY_APART ? NULL
-                                              : survey_get_host(co->survey, w);
+    if (!co->survey || survey_get_role(w) == SURVEY_APART)
+        return NULL;
+    return survey_get_host(co->survey, w);
 }
 
 static bool
