@@ -18,6 +18,7 @@
 #include "live/coordinator/control/control.h"
 #include "live/coordinator/coordinator.h"
 #include "live/run/files.h"
+#include "live/run/flusher.h"
 #include "live/run/invite.h"
 #include "live/run/models.h"
 #include "live/run/output.h"
@@ -37,7 +38,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#define FLUSH_MS       5 /* shortest time between two flushes of events */
 #define TICK_MS        200
 #define START_LIMIT_MS 120000
 #define MAX_NOTES      4
@@ -54,9 +54,7 @@ struct running {
     struct buf earlier_job; /* see stored_job_replace */
     uv_loop_t loop;
     uv_timer_t tick;
-    uv_prepare_t flush; /* flushes events before the loop sleeps */
-    uv_timer_t later;   /* wakes the loop for a flush that came too early */
-    uint64_t flushed_ms;
+    struct flusher flusher;
     uv_signal_t signal[ARRAY_LEN(stopping)];
     int64_t signalled_ns; /* when the first of them came */
     bool scheduled;       /* under Slurm, or a scheduler has sent a signal */
@@ -279,30 +277,6 @@ on_tick(uv_timer_t *t)
     progress_tick(&r->progress, &st);
 }
 
-/* Only wakes the loop: on_flush runs before it sleeps again. */
-static void
-on_later(uv_timer_t *t)
-{
-    (void)t;
-}
-
-/* Flushes events before the loop waits, so that readers of the stream are up to
- * date and a crash loses few events; but at most every FLUSH_MS, because pushes
- * may take microseconds and each flush is a system call. */
-static void
-on_flush(uv_prepare_t *h)
-{
-    struct running *r = h->data;
-    uint64_t now = uv_now(&r->loop);
-
-    if (now - r->flushed_ms >= FLUSH_MS) {
-        r->flushed_ms = now;
-        events_flush(r->events);
-    } else if (!uv_is_active((uv_handle_t *)&r->later)) {
-        uv_timer_start(&r->later, on_later, FLUSH_MS, 0);
-    }
-}
-
 static void
 interrupt(struct running *r, int signum, const char *by)
 {
@@ -377,7 +351,7 @@ open_run(struct running *r, bool resumed, struct err *err)
     if (!log || !events)
         err_nomem(err);
     else
-        r->events = events_open(events, resumed, now, err);
+        r->flusher.events = r->events = events_open(events, resumed, now, err);
     if (r->events) {
         r->log_file = fopen(log, "ae");
         if (!r->log_file)
@@ -603,8 +577,7 @@ close_all(struct running *r)
 {
     r->waiters = control_close(r->control);
     uv_close((uv_handle_t *)&r->tick, NULL);
-    uv_close((uv_handle_t *)&r->flush, NULL);
-    uv_close((uv_handle_t *)&r->later, NULL);
+    flusher_close(&r->flusher);
     for (size_t i = 0; i < ARRAY_LEN(r->signal); i++)
         uv_close((uv_handle_t *)&r->signal[i], NULL);
     if (r->coordinator)
@@ -760,11 +733,9 @@ train_run(struct train *t, struct err *err)
     } else if (uv_loop_init(&r->loop) != 0) {
         err_set(err, ERR_SYS, "no event loop");
     } else {
-        r->tick.data = r->flush.data = r;
+        r->tick.data = r;
         uv_timer_init(&r->loop, &r->tick);
-        uv_timer_init(&r->loop, &r->later);
-        uv_prepare_init(&r->loop, &r->flush);
-        uv_prepare_start(&r->flush, on_flush);
+        flusher_open(&r->flusher, &r->loop);
         for (size_t i = 0; i < ARRAY_LEN(r->signal); i++) {
             uv_signal_init(&r->loop, &r->signal[i]);
             r->signal[i].data = r;
