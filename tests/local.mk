@@ -250,6 +250,7 @@ tests_unit_test_members_LDFLAGS = $(AM_LDFLAGS) \
 	-Wl,--wrap=snapshot_lend_program_state,--wrap=checkpoint_write \
 	-Wl,--wrap=checkpoint_load,--wrap=checkpoint_read_program_state
 BATS_TESTS += tests/bats/servers.bats tests/bats/servers-program.bats \
+	tests/bats/servers-loss.bats \
 	tests/bats/servers-lockstep.bats tests/bats/servers-traffic.bats
 UNIT_TESTS += tests/unit/test_emulation tests/unit/test_worker \
 	tests/unit/test_spin

@@ -47,17 +47,17 @@ near() {
     near 1e-5 "$(grep -c '"event":"commit".*"samples":64[,}]' run/events.jsonl)"
 }
 
-@test "a killed server ends the run, which goes on from its checkpoint" {
+@test "after a killed server the run goes on from its checkpoint" {
     hold 20
     bg log ebsp run -r run -n 2 -p balance --servers 2 \
         --set checkpoint_every=0.01 "$shares" 200 100
     wait_for run/events.jsonl '"event":"checkpoint"'
     kill -KILL "$(sed -n 's/.* server=1 host=.* pid=\([0-9]*\) .*/\1/p' run/log)"
-    finish "${pids[0]}"
-    [ "$status" -eq 5 ]
+    wait_for log 'the run goes on from run/checkpoint'
     grep -q "parameter server 1 .*killed by signal 9" log
     release
-    expect 0 run --resume run
+    finish "${pids[0]}"
+    [ "$status" -eq 0 ]
     near 1e-5 200
 }
 

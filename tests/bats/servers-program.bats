@@ -70,13 +70,14 @@ same_bits() {
     json_true run/summary.json '.updates == 4 and .test_accuracy > 0'
 }
 
-@test "a killed server ends the run, and the last checkpoint goes on" {
+@test "after a killed server the run goes on from its checkpoint, with the same bits" {
     start_held -n 2 --servers 2 --set checkpoint_every=1 ./client hold@1=18
     wait_for run/events.jsonl '"event":"checkpoint"'
     kill -KILL "$(sed -n 's/.* server=1 host=.* pid=\([0-9]*\) .*/\1/p' run/log)"
-    ends_with 5
+    wait_for log 'the run goes on from run/checkpoint'
     touch go
-    expect 0 run --resume run
+    ends_with 0
+    once run
     expect 0 run -r whole -n 2 ./client
     [ "$(hash_of run)" = "$(hash_of whole)" ]
 }

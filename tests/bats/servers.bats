@@ -97,7 +97,7 @@ same_bits() {
     make_ssh
     blobs_job job.json
     run_ebsp train job.json -r run -n 1 --hosts local,127.0.0.2 --servers 2 \
-        --ssh "$PWD/ssh" --remote-path "$PWD/absent"
+        --ssh "$PWD/ssh" --remote-path "$PWD/absent" --on-worker-loss abort
     [ "$status" -ne 0 ]
     stderr_has "parameter server 1"
     [[ $stderr != *'is gone'* ]]
@@ -105,9 +105,9 @@ same_bits() {
     [[ $output == *$'\n  | '* ]]
 }
 
-@test "a killed server ends the run, which reports the cause" {
+@test "under abort a killed server ends the run, which reports the cause" {
     blobs_job job.json '.epochs = 1000000 | .checkpoint_every = 1'
-    bg log ebsp train job.json -r run --servers 2 --pace 5
+    bg log ebsp train job.json -r run --servers 2 --pace 5 --on-worker-loss abort
     train=$!
     wait_for run/events.jsonl '"event":"checkpoint"'
     kill -KILL "$(server_pid 1)"

@@ -133,6 +133,7 @@ cluster_set_run(const struct cluster *c, const char *run, bool is_resumed,
     struct remotes *all = c->remotes;
 
     all->begun_ns = is_resumed ? fs_get_birth_ns(run, "log") : clock_real_ns();
+    mem_free(all->run);
     all->run = mem_strdup(run);
     for (struct remote *r = all->first; r; r = r->next) {
         mem_free(r->program_env);

@@ -97,7 +97,7 @@ struct coordinator_config {
     const struct policy_lib *policy;
     const char *run;      /* run directory */
     const char *resume;   /* checkpoint folder, or NULL */
-    bool is_restarted;    /* by --supervise: it has reached its hosts before */
+    bool is_restarted;    /* by ebsp: it has reached its hosts before */
     bool is_policy_open;  /* the user has chosen none, so a script may */
     bool is_second_start; /* a script has done so, and the run begins again */
     const char *host;     /* loopback address for workers on this machine */
@@ -153,6 +153,10 @@ int coordinator_add_worker(struct coordinator *co, const char *host,
 /* Stops a worker at once; its mini-batch returns to the queue. */
 int coordinator_remove_worker(struct coordinator *co, uint32_t rank,
                               struct err *err);
+/* Which of these two requests was the last one for the rank. */
+enum rank_request { RANK_UNCHANGED, RANK_ADDED, RANK_REMOVED };
+enum rank_request coordinator_get_request(const struct coordinator *co,
+                                          uint32_t rank);
 /* Closes a worker's connection, as a network failure would. */
 int coordinator_cut_worker(struct coordinator *co, uint32_t rank,
                            struct err *err);
@@ -188,6 +192,17 @@ void coordinator_fail(struct coordinator *co, const struct err *why);
 bool coordinator_is_over(const struct coordinator *co);
 /* ERR_OK when the run was completed or stopped. */
 const struct err *coordinator_get_failure(const struct coordinator *co);
+/* The loss behind that failure, if a new session can make up for it. */
+struct coordinator_setback {
+    enum {
+        SETBACK_NONE,
+        SETBACK_SERVER, /* a parameter server */
+        SETBACK_SAVER   /* the lead, before it has saved the final model */
+    } kind;
+    uint32_t server;
+};
+struct coordinator_setback
+coordinator_get_setback(const struct coordinator *co);
 /* Tells the joiners that the run is over; they wait for an interrupted one to
  * be resumed.  Each sends the last output of its workers, and then goes. */
 void coordinator_release_joiners(struct coordinator *co, bool is_interrupted);

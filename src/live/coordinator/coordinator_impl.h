@@ -89,6 +89,7 @@ struct worker_slot {
     bool has_process;  /* a process runs: its end was not reported */
     struct seat *seat; /* of that process at a joiner; NULL: the starter's */
     bool is_vacant;    /* EXPECTED: it waits for a joiner */
+    enum rank_request request;
 
     bool has_link; /* it emulates a link: everything goes over its connection */
     unsigned n_fetches;  /* requests for the data set or the teacher */
@@ -211,6 +212,7 @@ struct coordinator {
     struct run_outage outage;
 
     struct training_state state;
+    struct coordinator_setback setback;
     struct err first_loss; /* why the first worker was lost */
     struct run_error error;
     uint32_t n_lost;
@@ -493,6 +495,9 @@ void coordinator_check_over(struct coordinator *co);
 /* Keeps the first failure: the run ends with it. */
 void coordinator_remember_failure(struct coordinator *co,
                                   const struct err *why);
+/* Call it before the failure that this loss causes. */
+void coordinator_note_setback(struct coordinator *co,
+                              struct coordinator_setback s);
 void coordinator_notify(struct coordinator *co);
 
 /* checkpointing.c */

@@ -60,6 +60,24 @@ coordinator_remember_failure(struct coordinator *co, const struct err *why)
 }
 
 void
+coordinator_note_setback(struct coordinator *co, struct coordinator_setback s)
+{
+    if (co->state.failure.code == ERR_OK)
+        co->setback = s;
+}
+
+/* No session follows if the user has asked for the end, or if no checkpoint can
+ * be resumed. */
+struct coordinator_setback
+coordinator_get_setback(const struct coordinator *co)
+{
+    if (co->clock.stop_asked_ns || coordinator_is_past_first_training(co) ||
+        (co->setback.kind == SETBACK_SAVER && !coordinator_lacks_saver(co)))
+        return (struct coordinator_setback){.kind = SETBACK_NONE};
+    return co->setback;
+}
+
+void
 coordinator_give_up(struct coordinator *co, const struct err *why)
 {
     CALL_OPTIONAL(co->placement->on_failure, co, why);

@@ -39,12 +39,29 @@ count_left_behind(const struct coordinator *co)
     return has_waited && is_fetching && link_meter_is_wanted(co) ? n : 0;
 }
 
+/* The start does not wait for hosts that are tried again.  With several of them
+ * one try or another may always be under way. */
+static uint32_t
+count_spared(const struct coordinator *co)
+{
+    uint32_t n = 0;
+
+    if (coordinator_count_in(co, SLOT_READY) <
+        coordinator_faults(co)->min_workers)
+        return 0;
+    for (uint32_t i = 0; i < co->n_slots; i++)
+        n += co->slot[i].state == SLOT_EXPECTED &&
+             outage_is_away(&co->slot[i].outage);
+    return n;
+}
+
 void
 coordinator_begin_if_complete(struct coordinator *co)
 {
     if (co->state.phase != COORDINATOR_STARTING ||
         coordinator_count_in(co, SLOT_READY) == 0 ||
-        coordinator_count(co, SLOT_ARRIVING) > count_left_behind(co) ||
+        coordinator_count(co, SLOT_ARRIVING) >
+            count_left_behind(co) + count_spared(co) ||
         coordinator_count_in(co, SLOT_CUT) > 0)
         return;
     if (!ASK_OPTIONAL(co->engine->delays_start, co) &&
@@ -365,7 +382,8 @@ coordinator_worker_lost(struct coordinator *co, struct worker_slot *w,
         return;
     }
     if (f->on_loss == ON_LOSS_ABORT || w->is_hopeless ||
-        (f->on_loss == ON_LOSS_REPLACE && is_hopeless(co, w, code))) {
+        (f->on_loss == ON_LOSS_REPLACE && !is_outage &&
+         is_hopeless(co, w, code))) {
         lost_event(co, w, why, "abort");
         slot_set_state(w, SLOT_ABSENT);
         err_set(&err, code, "%s", text);

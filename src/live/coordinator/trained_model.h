@@ -77,6 +77,8 @@ struct trained_model {
         enum { SAVE_NOT_ASKED, SAVE_TIMED, SAVE_ASKED } pending;
         int64_t prepared_ns; /* for which workers have stood still for it */
         bool is_late;        /* the log has said that it is overdue */
+        /* From then on servers have time for a checkpoint that is not due. */
+        int64_t affordable_ns;
         /* The last snapshot, and the last one that is written; or zeros. */
         struct {
             uint64_t version, samples;

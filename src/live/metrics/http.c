@@ -81,6 +81,14 @@ http_url(int fd, char *to, size_t cap)
     (void)str_printf(to, cap, "http://%s" PATH, name);
 }
 
+uint16_t
+http_get_port(int fd)
+{
+    struct sockaddr_storage a = get_address(fd);
+
+    return addr_port(&a);
+}
+
 bool
 http_is_local(int fd)
 {

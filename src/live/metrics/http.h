@@ -28,6 +28,7 @@ struct http;
 int http_listen(const char *address, uint16_t port, struct err *err);
 /* Writes the URL of such a socket: "http://127.0.0.1:9100/metrics". */
 void http_url(int fd, char *to, size_t cap);
+uint16_t http_get_port(int fd);
 
 /* Returns whether only this machine can reach the socket: it is on the
  * loopback. */

@@ -11,6 +11,7 @@ libebsp_a_SOURCES += \
 	src/live/run/prepare.c src/live/run/prepare.h \
 	src/live/run/progress.c src/live/run/progress.h \
 	src/live/run/ranks.c src/live/run/ranks.h \
+	src/live/run/recovery.c src/live/run/recovery.h \
 	src/live/run/requeue.c src/live/run/requeue.h \
 	src/live/run/script_seeds.c src/live/run/script_seeds.h \
 	src/live/run/second_signal.c src/live/run/second_signal.h \

@@ -10,6 +10,7 @@
 #include "nn/range.h"
 
 #include <stdbool.h>
+#include <string.h>
 
 static bool
 has_other_hosts(const struct cluster *c)
@@ -129,6 +130,76 @@ servers_print_obstacle(FILE *to, const char *before, const struct cluster *c,
     return true;
 }
 
+/* ---- hosts that fail ----------------------------------------------------- */
+
+static size_t
+get_index(const struct cluster *c, uint32_t k)
+{
+    return c->n_serving > 0 ? c->serving[k % c->n_serving] : k % c->hosts.n;
+}
+
+static bool
+is_down(const struct cluster *c, const char *host)
+{
+    const struct remote *r = remotes_find(c->remotes, host);
+
+    return r && r->is_unreachable;
+}
+
+/* The number of servers for the hosts in c->serving. */
+static uint32_t
+count_again(const struct cluster *c, const struct job *j)
+{
+    if (j->servers == JOB_AUTO) /* one would be a more distant coordinator */
+        return c->n_serving < 2 ? 0 : (uint32_t)c->n_serving;
+    if (j->servers == JOB_PER_HOST || c->n_serving == 0)
+        return (uint32_t)c->n_serving;
+    return (uint32_t)j->servers;
+}
+
+int
+servers_leave_out(struct cluster *c, struct job *j, const char *lost,
+                  uint32_t *n, struct err *err)
+{
+    size_t n_hosts = c->n_serving > 0 ? c->n_serving : c->hosts.n, n_kept = 0;
+    size_t *kept = mem_alloc(*n, sizeof *kept);
+
+    if (!kept)
+        return err_nomem(err);
+    for (uint32_t k = 0; k < *n && k < n_hosts; k++) {
+        const char *host = servers_get_host(c, k);
+
+        if (strcmp(host, lost) != 0 && !is_down(c, host))
+            kept[n_kept++] = get_index(c, k);
+    }
+    mem_free(c->serving);
+    c->serving = kept;
+    c->n_serving = n_kept;
+    j->n_servers = *n = count_again(c, j);
+    if (*n == 0)
+        c->remotes->links_for = NULL;
+    return 0;
+}
+
+static int
+leave_out_down(struct cluster *c, struct job *j, uint32_t *n,
+               char note[SERVERS_CAP_NOTE], struct err *err)
+{
+    size_t len = strlen(note);
+
+    for (uint32_t k = 0; k < *n; k++) {
+        const char *host = servers_get_host(c, k);
+
+        if (!is_down(c, host))
+            continue;
+        (void)str_printf(note + len, SERVERS_CAP_NOTE - len,
+                         "%snone on %.100s, which does not answer",
+                         len ? "; " : "", host);
+        return servers_leave_out(c, j, host, n, err);
+    }
+    return 0;
+}
+
 /* ---- links --------------------------------------------------------------- */
 
 static void
@@ -142,8 +213,8 @@ describe_closed(const struct cluster *c, const struct reach_host *to,
 
 /* Restricts servers to hosts that all workers can reach. */
 static int
-leave_out_closed(struct cluster *c, const struct reach *r, uint32_t *n,
-                 struct err *err)
+leave_out_closed(struct cluster *c, const struct job *j, const struct reach *r,
+                 uint32_t *n, struct err *err)
 {
     c->serving = mem_alloc(r->n, sizeof *c->serving);
     if (!c->serving)
@@ -151,8 +222,7 @@ leave_out_closed(struct cluster *c, const struct reach *r, uint32_t *n,
     for (size_t k = 0; k < r->n; k++)
         if (r->v[k].n_closed == 0)
             c->serving[c->n_serving++] = r->v[k].host;
-    /* A single server would only be a more distant coordinator. */
-    *n = c->n_serving < 2 ? 0 : (uint32_t)c->n_serving;
+    *n = count_again(c, j);
     return 0;
 }
 
@@ -192,10 +262,12 @@ servers_try_links(struct cluster *c, struct job *j, uint32_t *n,
                         "each other on all TCP ports, or leave the parameters "
                         "with the coordinator: --servers 0",
                         *n, why);
-        else if ((r = leave_out_closed(c, &reach, n, err)) == 0)
+        else if ((r = leave_out_closed(c, j, &reach, n, err)) == 0)
             (void)str_printf(note, SERVERS_CAP_NOTE, "%zu of %zu hosts: %s",
                              *n ? c->n_serving : 0, reach.n, why);
     }
+    if (r == 0)
+        r = leave_out_down(c, j, n, note, err);
     if (r == 0 && *n > 0)
         r = give_way_to_tunnel(c, j, n, note, err);
     j->n_servers = *n;
@@ -204,12 +276,6 @@ servers_try_links(struct cluster *c, struct job *j, uint32_t *n,
 }
 
 /* ---- where --------------------------------------------------------------- */
-
-static size_t
-get_index(const struct cluster *c, uint32_t k)
-{
-    return c->n_serving > 0 ? c->serving[k % c->n_serving] : k % c->hosts.n;
-}
 
 const char *
 servers_get_host(const struct cluster *c, uint32_t k)

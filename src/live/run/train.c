@@ -24,6 +24,7 @@
 #include "live/run/output.h"
 #include "live/run/prepare.h"
 #include "live/run/progress.h"
+#include "live/run/recovery.h"
 #include "live/run/script_seeds.h"
 #include "live/run/second_signal.h"
 #include "live/run/stored_job.h"
@@ -47,9 +48,10 @@ static const int stopping[] = {JOIN_STOPPING};
 
 struct running {
     struct train *t;
+    struct recovery *recovery;
     char *run;        /* run directory */
     char *checkpoint; /* checkpoint to resume from, or NULL */
-    bool reported;    /* on_begin was called */
+    bool reported;    /* the training has begun */
     bool is_model_saved;
     struct buf earlier_job; /* see stored_job_replace */
     uv_loop_t loop;
@@ -245,8 +247,10 @@ on_news(void *ctx)
         if (cluster_write_known(&r->t->cluster, r->run, &why) != 0)
             log_warn(&r->log, "run", "%s", why.text);
         progress_clear(&r->progress);
-        if (o->handlers->on_begin)
+        if (o->handlers->on_begin && !r->recovery->has_begun)
             o->handlers->on_begin(o->ctx, r->t, r->run);
+        recovery_note_begin(r->recovery, r->coordinator, r->checkpoint,
+                            &r->log);
         r->reported = true;
     }
     run_files_watch_lead(r->files);
@@ -377,7 +381,7 @@ find_checkpoint(struct running *r, struct err *err)
         return 0;
     if (checkpoint_find(r->run, &r->log, &r->checkpoint, err) != 0)
         return err_wrap(err, "resume");
-    if (!r->checkpoint)
+    if (!r->checkpoint && !r->recovery->run)
         log_warn(&r->log, "run",
                  "%s: there is no checkpoint yet: begins from the start",
                  r->run);
@@ -594,9 +598,10 @@ run_loop(struct running *r)
     while (!coordinator_is_over(r->coordinator))
         uv_run(&r->loop, UV_RUN_DEFAULT);
     launcher_close_stdin(r->launcher);
-    coordinator_release_joiners(r->coordinator,
-                                r->t->signal ||
-                                    coordinator_wants_lockstep(r->coordinator));
+    coordinator_release_joiners(
+        r->coordinator,
+        r->t->signal || recovery_is_wanted(r->recovery, r->t, r->coordinator) ||
+            coordinator_wants_lockstep(r->coordinator));
     r->stdin_closed_ns = over_ns = clock_now_ns();
     while (launcher_get_running(r->launcher) > 0 ||
            (coordinator_has_joiners(r->coordinator) &&
@@ -688,19 +693,26 @@ run_all(struct running *r, struct err *err)
     on_news(r);
     open_control(r);
     coordinator_start_workers(r->coordinator);
+    recovery_restore_workers(r->recovery, r->coordinator, &r->log);
     run_loop(r);
     progress_clear(&r->progress);
     if (coordinator_wants_lockstep(r->coordinator) && !r->t->signal) {
         r->t->unstarted = mem_strdup(r->run);
         return r->t->unstarted ? 0 : err_nomem(err);
     }
+    if (recovery_is_wanted(r->recovery, r->t, r->coordinator)) {
+        if (!r->reported) /* the next session may fail at its start, too */
+            (void)stored_job_restore(r->run, &r->earlier_job);
+        return recovery_plan(r->recovery, r->t, r->run, r->coordinator,
+                             r->workers, &r->log, err);
+    }
     x = finish(r, err);
     bring_files_home(r);
     return x;
 }
 
-int
-train_run(struct train *t, struct err *err)
+static int
+run_session(struct train *t, struct recovery *recovery, struct err *err)
 {
     const struct run_options *o = t->options;
     struct running *r = mem_alloc(1, sizeof *r);
@@ -709,6 +721,7 @@ train_run(struct train *t, struct err *err)
     if (!r)
         return err_nomem(err);
     r->t = t;
+    r->recovery = recovery;
     r->earlier_job = (struct buf)BUF_INIT(JSON_MAX_BYTES);
     r->scheduled = slurm_is_here(getenv);
     r->log = (struct log){.file_level = LOG_DEBUG,
@@ -764,5 +777,21 @@ train_run(struct train *t, struct err *err)
     mem_free(r->checkpoint);
     mem_free(r->run);
     mem_free(r);
+    return x;
+}
+
+int
+train_run(struct train *t, struct err *err)
+{
+    const struct run_options *given = t->options;
+    struct recovery recovery = {0};
+    int x = run_session(t, &recovery, err);
+
+    while (recovery.is_due)
+        x = recovery_prepare(&recovery, t, err) == 0
+                ? run_session(t, &recovery, err)
+                : -1;
+    t->options = given;
+    recovery_release(&recovery);
     return x;
 }

@@ -40,7 +40,7 @@ struct run_options {
     bool owns_stdout;      /* programs print on stderr instead */
     const char *run_dir;   /* of a new run; NULL: job and time name it */
     const char *resume;    /* run directory to resume, or NULL */
-    bool is_restarted;     /* --supervise resumes it */
+    bool is_restarted;     /* --supervise or recovery.h resumes it */
     bool is_policy_open;   /* the user has chosen none, so a script may */
     const char *unstarted; /* run directory in which a script has done so */
     const char *invite;    /* file for an invitation, or NULL */

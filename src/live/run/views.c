@@ -20,7 +20,10 @@ views_listen(struct views *v, const struct views_options *o, struct err *err)
     if (!o->metrics)
         return 0;
     v->fd = http_listen(address ? address : "127.0.0.1", o->metrics_port, err);
-    return v->fd >= 0 ? 0 : err_wrap(err, "metrics");
+    if (v->fd < 0)
+        return err_wrap(err, "metrics");
+    v->port = http_get_port(v->fd);
+    return 0;
 }
 
 static void

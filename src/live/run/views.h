@@ -19,7 +19,8 @@ struct views_options {
 };
 
 struct views {
-    int fd; /* listening socket for metrics; -1: none, or http owns it */
+    int fd;        /* listening socket for metrics; -1: none, or http owns it */
+    uint16_t port; /* of that socket */
     struct http *http;
     struct metrics_thread *viewer;
     struct tensorboard *board;

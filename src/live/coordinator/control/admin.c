@@ -27,6 +27,7 @@ coordinator_add_worker(struct coordinator *co, const char *host, uint32_t *rank,
         (co->engine->on_added && co->engine->on_added(w, max_batch, err) != 0))
         return -1;
     coordinator_expect(w);
+    w->request = RANK_ADDED;
     *rank = w->rank;
     coordinator_worker_start(co, w);
     return 0;
@@ -43,6 +44,7 @@ coordinator_remove_worker(struct coordinator *co, uint32_t rank,
         return err_set(err, ERR_FAIL, "the run is ending");
     if (w && w->state == SLOT_ABSENT && outage_is_away(&w->outage)) {
         w->outage = (struct slot_outage){0}; /* its host is tried no more */
+        w->request = RANK_REMOVED;
         return 0;
     }
     if (!w || !slot_is(w, SLOT_IN_RUN))
@@ -51,9 +53,16 @@ coordinator_remove_worker(struct coordinator *co, uint32_t rank,
         return err_set(err, ERR_USAGE,
                        "worker %u is needed: the run wants at least %u", rank,
                        min);
+    w->request = RANK_REMOVED;
     coordinator_worker_dismiss(co, w, "ebsp ctl has asked for it");
     coordinator_settle(co);
     return 0;
+}
+
+enum rank_request
+coordinator_get_request(const struct coordinator *co, uint32_t rank)
+{
+    return co->slot[rank].request;
 }
 
 int

@@ -178,6 +178,17 @@ program_check_finishing(struct worker_slot *w, int64_t now)
     }
 }
 
+/* Can the loss of a host have ended this worker?  That may be its own host, or
+ * one with a parameter server. */
+static bool
+may_have_lost_host(const struct worker_slot *w, enum err_code code)
+{
+    const struct coordinator_config *c = &w->coordinator->c;
+
+    return (code == ERR_WORKERS || code == ERR_SYS) && !w->seat &&
+           (c->servers > 0 || !c->starter->is_here(c->starter_ctx, w->rank));
+}
+
 /* A program that fails after the training may not have saved its model. */
 void
 program_on_exit(struct worker_slot *w, enum err_code code, const char *how)
@@ -188,6 +199,10 @@ program_on_exit(struct worker_slot *w, enum err_code code, const char *how)
     if (!w->may_finish || w->has_bye)
         return;
     co->program.lacks_saver |= w->rank == co->lead;
+    if (w->rank == co->lead && !co->program.lead_has_ended &&
+        may_have_lost_host(w, code))
+        coordinator_note_setback(
+            co, (struct coordinator_setback){.kind = SETBACK_SAVER});
     slot_describe(w, how, err.text, sizeof err.text);
     if (code == ERR_FAIL || w->rank == co->lead)
         coordinator_remember_failure(co, &err);

@@ -8,6 +8,10 @@
 #include "live/coordinator/central/central.h"
 #include "live/coordinator/coordinator_impl.h"
 
+/* A checkpoint that is not due waits so many times as long as the last one took
+ * to gather, because gathering takes the links from the training. */
+#define PAUSE_PER_GATHER 50
+
 /* Numbers being gathered for an evaluation or a checkpoint. */
 struct gathering {
     struct coordinator *coordinator;
@@ -71,8 +75,11 @@ static void
 on_checkpoint(void *ctx, bool arrived)
 {
     struct gathering x = *(struct gathering *)ctx;
+    int64_t now = clock_now_ns();
 
     mem_free(ctx);
+    x.coordinator->model->saved.affordable_ns =
+        now + PAUSE_PER_GATHER * (now - x.taken_ns);
     if (arrived && x.coordinator->state.phase != COORDINATOR_OVER)
         checkpoint_writer_submit(x.coordinator->model->writer, x.snapshot,
                                  false);
@@ -84,7 +91,9 @@ int
 servers_save(struct trained_model *m, struct snapshot *snapshot, bool is_final,
              struct err *err)
 {
-    struct gathering x = {.coordinator = m->coordinator, .snapshot = snapshot};
+    struct gathering x = {.coordinator = m->coordinator,
+                          .taken_ns = clock_now_ns(),
+                          .snapshot = snapshot};
     float *v[PARAM_SERVERS_VECTORS];
     uint32_t n = 0;
 
@@ -94,7 +103,10 @@ servers_save(struct trained_model *m, struct snapshot *snapshot, bool is_final,
            (v[n] = snapshot_get_vector(snapshot, (int)n));
          n++)
         ;
-    return gather(m->coordinator, &x, v, n, on_checkpoint, err);
+    if (gather(m->coordinator, &x, v, n, on_checkpoint, err) != 0)
+        return -1;
+    m->saved.affordable_ns = INT64_MAX;
+    return 0;
 }
 
 /* Programs pull the final parameters after the end of the training. */

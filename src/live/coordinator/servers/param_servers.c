@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/os/test_hooks.h"
 #include "base/str.h"
 #include "core/job/job.h"
 
@@ -196,7 +197,7 @@ param_servers_tick(struct param_servers *f, int64_t now_ns, int64_t excused_ns,
             param_servers_lose(m, ERR_SYS, m->cut.text);
             continue;
         }
-        if (silence > silence_ns)
+        if (test_lapse_scale(TEST_SILENT, m->pid, silence) > silence_ns)
             str_printf(why, sizeof why, "no sign of life for %.0f s",
                        (double)silence / (double)NS_PER_S);
         else if (m->state < f->due &&

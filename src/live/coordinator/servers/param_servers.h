@@ -3,7 +3,7 @@
  * coordinator: each holds a range of the parameters and of the optimizer's
  * planes.  All get the same commands in the same order, and return their ranges
  * on request.  The range of a lost server is lost, too, so that ends the
- * run. */
+ * session (run/recovery.h). */
 #ifndef EBSP_LIVE_COORDINATOR_SERVERS_PARAM_SERVERS_H
 #define EBSP_LIVE_COORDINATOR_SERVERS_PARAM_SERVERS_H
 

@@ -139,7 +139,7 @@ on_lost(void *ctx, uint32_t k, const struct err *why)
     const struct coordinator *co = ctx;
     struct err err = *why;
 
-    if (co->state.phase != COORDINATOR_STARTING)
+    if (co->state.phase != COORDINATOR_STARTING && !co->state.concluded)
         err_wrap(&err, "a part of the parameters is gone");
     servers_on_lost(ctx, k, &err);
 }

@@ -88,14 +88,31 @@ servers_assign(struct coordinator *co, struct err *err)
                                 err);
 }
 
+/* The coordinator has the final parameters, and no lead is left that could
+ * still test or save them. */
+static bool
+is_work_done(const struct coordinator *co)
+{
+    const struct worker_slot *lead = &co->slot[co->lead];
+
+    return co->state.concluded && (!lead->may_finish || lead->has_bye);
+}
+
 void
 servers_on_lost(void *ctx, uint32_t k, const struct err *why)
 {
     struct coordinator *co = ctx;
 
-    (void)k;
-    if (co->state.phase != COORDINATOR_OVER)
-        coordinator_fail(co, why);
+    if (co->state.phase == COORDINATOR_OVER)
+        return;
+    co->c.starter->kill(co->c.starter_ctx, WIRE_SERVER_RANK + k);
+    if (is_work_done(co)) {
+        log_warn(co->c.log, "servers", "after the training: %s", why->text);
+        return;
+    }
+    coordinator_note_setback(co,
+                             (struct coordinator_setback){SETBACK_SERVER, k});
+    coordinator_fail(co, why);
 }
 
 static int
@@ -122,6 +139,10 @@ check(struct coordinator *co, int64_t now_ns)
     param_servers_tick(co->servers, now_ns, co->clock.excused_ns,
                        coordinator_faults(co)->silence.most_ns,
                        co->c.start_timeout_ms * (NS_PER_S / 1000));
+    /* The loss of any server takes the run back to its last checkpoint. */
+    if (co->state.phase == COORDINATOR_TRAINING &&
+        now_ns >= co->model->saved.affordable_ns)
+        trained_model_save_early(co->model);
 }
 
 static void

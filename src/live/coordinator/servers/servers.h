@@ -18,7 +18,7 @@ int servers_open(struct coordinator *co, const struct param_servers_handlers *h,
                  struct err *err);
 /* Tells the connected workers where the servers are, once these are ready. */
 void servers_announce_all(struct coordinator *co);
-/* An entry of struct param_servers_handlers: ends the run. */
+/* An entry of struct param_servers_handlers: ends the session. */
 void servers_on_lost(void *ctx, uint32_t k, const struct err *why);
 /* Divides the tensors among the servers. */
 int servers_assign(struct coordinator *co, struct err *err);
