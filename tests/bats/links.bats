@@ -59,6 +59,52 @@ servers_are() { # N: of run/
     servers_are 2
 }
 
+# bats test_tags=slow
+@test "a run and its resume go on when the cable of a host with a server is pulled" {
+    machines 3
+    join_netns 0 1
+    join_netns 0 2
+    join_netns 1 2
+    bg log in_netns c "$EBSP" train j.json -r run --hosts "$hosts" \
+        --ssh "$sshd_client" --epochs 100000 --pace 200
+    train=$!
+    wait_for run/events.jsonl '"event":"commit"' 60
+    netns_down 1
+    wait_for log 'the run goes on from' 120
+    expect 0 ctl run stop --wait
+    finish "$train"
+    [ "$status" -eq 0 ]
+    json_true run/summary.json '(.servers | length) == 2'
+    in_netns c "$EBSP" train --resume run --ssh "$sshd_client" --max-seconds 1
+    json_true run/summary.json '(.servers | length) == 2'
+    netns_up 1
+    within 180 no_leftovers
+}
+
+# bats test_tags=slow
+@test "peers begin without a host that is lost just before their links are tried" {
+    machines 2
+    join_netns 0 1
+    cat >late <<END
+#!/bin/sh
+case "\$*" in *$(netns_address 0)*)
+    while [ -e run ] && [ ! -e go ]; do sleep 0.05; done ;;
+esac
+exec $sshd_client "\$@"
+END
+    chmod +x late
+    bg log in_netns c "$EBSP" train j.json -r run --hosts "$hosts" --ssh ./late -p gossip
+    train=$!
+    wait_for run/events.jsonl '"event":"ready","rank":1' 60
+    netns_down 1
+    kill -KILL "$(sed -n 's/.* ready rank=1 .* pid=\([0-9]*\) .*/\1/p' run/log)"
+    touch go
+    within 120 test -e run/summary.json
+    finish "$train"
+    cat log
+    [ "$status" -eq 0 ]
+}
+
 @test "a firewall between two hosts: auto uses no servers, and reports it" {
     machines 2
     coordinator check

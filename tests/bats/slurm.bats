@@ -76,6 +76,16 @@ stopped() {
     done
 }
 
+# bats test_tags=extra
+@test "a run goes on after the loss of a node's parameter server" {
+    batch_run "--servers hosts" -N2 -n2
+    kill -KILL "$(sed -n 's/.* server=1 host=.* pid=\([0-9]*\) .*/\1/p' run/log)"
+    wait_for run/log 'the run goes on from' 60
+    expect 0 ctl run stop --wait
+    within 40 job_ended "$job"
+    json_true run/summary.json '(.servers | length) == 1'
+}
+
 @test "signals that come before the end of the time reach the run through its steps" {
     # As sbatch --signal=TERM@60 sends them: to the steps, not to the script.
     for signal in TERM USR1; do

@@ -116,7 +116,7 @@ peering_try_hosts(struct coordinator *co)
         send_trials(co);
     co->peering.has_tried = true;
     for (uint32_t i = 0; i < co->n_slots; i++)
-        if (co->slot[i].peering.owes_answer)
+        if (co->slot[i].peering.owes_answer || co->slot[i].peering.unreached_ns)
             return true;
     return false;
 }
@@ -130,10 +130,24 @@ on_tried(struct worker_slot *w, const struct msg_summed *m)
     if (m->broken == MSG_NO_RANK || co->slot[m->broken].state != SLOT_READY)
         coordinator_begin_if_complete(co);
     else
-        coordinator_failf(co, ERR_SYS,
-                          "%s; under policy \"%s\" hosts have to reach each "
-                          "other, see `ebsp check`",
-                          co->peering.broken, policy_host_get_policy(co->host));
+        co->slot[m->broken].peering.unreached_ns = clock_now_ns();
+}
+
+/* Only a later sign of life tells a closed link from a lost host.  The margin
+ * is for frames that were already on their way. */
+bool
+peering_fail_unreached(const struct worker_slot *w)
+{
+    struct coordinator *co = w->coordinator;
+
+    if (!w->peering.unreached_ns ||
+        conn_get_last_heard(w->conn) - w->peering.unreached_ns < NS_PER_S / 2)
+        return false;
+    coordinator_failf(co, ERR_SYS,
+                      "%s; under policy \"%s\" hosts have to reach each "
+                      "other, see `ebsp check`",
+                      co->peering.broken, policy_host_get_policy(co->host));
+    return true;
 }
 
 /* ---- frames ---- */

@@ -18,8 +18,9 @@ struct slot_peering {
     struct exchange *exchange;  /* under way, or NULL */
     bool owes_answer; /* to the exchange, or to the trial before the start */
     int64_t asked_ns;
-    double square;       /* squared distance that its mix moves the model */
-    bool is_in_snapshot; /* `push` has its model from the last snapshot */
+    int64_t unreached_ns; /* when a trial has failed to reach it; 0: never */
+    double square;        /* squared distance that its mix moves the model */
+    bool is_in_snapshot;  /* `push` has its model from the last snapshot */
     char broken[2 * WIRE_TEXT_CAP]; /* the last broken link it reported */
 };
 
@@ -44,6 +45,9 @@ void peering_invite(struct worker_slot *w);
 /* Has the workers try to reach the other hosts. Returns true while the training
  * has to wait for that. */
 bool peering_try_hosts(struct coordinator *co);
+/* Fails the run if a trial has not reached this worker although it is alive.
+ * Returns whether it did. */
+bool peering_fail_unreached(const struct worker_slot *w);
 /* Tells the worker the weight of its order's work. */
 void peering_settle_order(struct worker_slot *w, double weight);
 

@@ -69,7 +69,7 @@ is_mixing(const struct worker_slot *w)
 }
 
 /* Gives up a worker that sends heartbeats but does not answer in an exchange.
- * Returns whether it did. */
+ * Returns whether it did, or has ended the run. */
 static bool
 is_overdue(struct worker_slot *w, int64_t now_ns)
 {
@@ -77,6 +77,8 @@ is_overdue(struct worker_slot *w, int64_t now_ns)
     int64_t took_ns = deadline_get_elapsed(co, w->peering.asked_ns, now_ns);
     char why[96];
 
+    if (peering_fail_unreached(w))
+        return true;
     if (!w->peering.owes_answer ||
         took_ns <= coordinator_faults(co)->iteration.most_ns)
         return false;
