@@ -85,7 +85,8 @@ is_recurring(const struct worker_slot *w, enum err_code code, const char *why)
     const struct coordinator *co = w->coordinator;
     const struct slot_error *e = &w->error;
 
-    if (e->entered_ns == 0 || e->is_out_of_memory || !is_own_fault(code, why))
+    if (e->entered_ns == 0 || e->is_out_of_memory || w->is_too_far ||
+        !is_own_fault(code, why))
         return false;
     return record(w, *e->text ? e->text : why) && !w->seat &&
            e->entered_ns > co->error.first_ns && !has_survivor(co);
