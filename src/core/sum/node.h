@@ -83,6 +83,10 @@ void sum_node_end(struct sum_node *n, bool stands);
 /* The connection to that rank is gone.  If the plan has it, the node adds up
  * nothing more in this round. */
 void sum_node_drop_link(struct sum_node *n, uint32_t rank);
+/* The coordinator has made the sum of round r alone, and sends it once more, to
+ * a member that is cut off.  That must not have begun a later round. */
+int sum_node_send_again(struct sum_node *n, uint32_t rank,
+                        const struct msg_round *r, struct err *err);
 /* When the last term of that rank has come, by clock_now_ns; 0: none has. */
 int64_t sum_node_get_arrival(const struct sum_node *n, uint32_t rank);
 

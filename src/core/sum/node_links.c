@@ -190,6 +190,25 @@ sum_node_set_plan(struct sum_node *n, const struct msg_plan *m, struct err *err)
     return r;
 }
 
+int
+sum_node_send_again(struct sum_node *n, uint32_t rank,
+                    const struct msg_round *r, struct err *err)
+{
+    const struct node_model *m = &n->model;
+    struct sum_link *l = node_get_link(n, rank);
+
+    if (!l || !make_list(&l->sums, m->n_pieces))
+        return err_nomem(err);
+    l->of_sums.round = r->id;
+    l->of_sums.v =
+        m->v.sums + (r->is_second ? msg_get_second_vector(m->t->n_floats) : 0);
+    l->of_sums.is_shared = false;
+    piece_list_clear(&l->sums);
+    for (uint32_t i = 0; i < m->n_pieces; i++)
+        piece_list_add(&l->sums, i);
+    return link_send(l, err);
+}
+
 /* ---- shared memory ------------------------------------------------------- */
 
 void

@@ -108,8 +108,11 @@ take_sum(struct sum_link *l, const struct msg_entry *e, const void *bytes,
     struct sum_piece *p = &n->model.piece[e->piece];
     const float *v = node_locate_sum(n, p);
 
-    if (n->plan.above[p->tree] != l || p->now.is_summed ||
-        p->now.n_terms < n->plan.n_below[p->tree] ||
+    if (n->now.is_cut_off && /* see sum_node_send_again */
+        (l->edge.rank != WIRE_COORDINATOR || p->now.is_summed))
+        return 0;
+    if ((n->plan.above[p->tree] != l && !n->now.is_cut_off) ||
+        p->now.is_summed || p->now.n_terms < n->plan.n_below[p->tree] ||
         e->form > MSG_FORM_PACKED ||
         (e->form == MSG_FORM_SHARED && !l->memory.sums))
         return refuse(e, err);

@@ -7,6 +7,7 @@
  *              <------------------  COLLECT
  *   REPEAT ----------------------->          if that round cannot stand
  *              <------------------  RECEIPT  if the plan asks for it
+ *              <------------------  REPEAT   or else, if its head is lost
  *
  *   between the two ends of an edge, each way
  *   MEMORY, answered by MAPPED               within a host

@@ -268,6 +268,7 @@ const struct slot_frame lockstep_frames[] = {
     {MSG_RANGE, lockstep_may_call, place_range, on_range},
     {MSG_PIECES, routes_may_send, routes_place_pieces, routes_on_pieces},
     {MSG_RECEIPT, routes_may_send, NULL, routes_on_receipt},
+    {MSG_REPEAT, routes_may_send, NULL, routes_on_repeat},
     {MSG_TELL, program_is_accepted, NULL, program_on_tell},
     {MSG_REPORT, program_is_accepted, NULL, on_report},
     {MSG_SCRIPT, program_is_joined, NULL, program_on_script},

@@ -65,6 +65,8 @@ void
 routes_end_round(struct coordinator *co, bool stands)
 {
     co->lockstep.routes.n_sums += stands;
+    if (stands)
+        co->lockstep.routes.stood = get_status(co).round;
     sum_node_end(co->lockstep.routes.node, stands);
 }
 
@@ -151,7 +153,7 @@ count_moving(struct coordinator *co, bool is_central)
 }
 
 /* A sum that the coordinator has made alone needs no confirmation, which would
- * cost a round trip: each host gets it over the connection of its results. */
+ * cost a round trip: it stays here until every member has used it. */
 bool
 routes_await_sum(struct coordinator *co)
 {
@@ -212,4 +214,23 @@ routes_on_receipt(struct worker_slot *w, const struct frame_head *h,
         return -1;
     coordinator_settle(w->coordinator);
     return 0;
+}
+
+/* A member has lost its head before it had the whole sum.  It has reported that
+ * loss first, so a round that has not stood by now is repeated anyway. */
+int
+routes_on_repeat(struct worker_slot *w, const struct frame_head *h,
+                 const void *body, struct err *err)
+{
+    const struct run_routes *r = &w->coordinator->lockstep.routes;
+    struct slot_lockstep *s = &w->lockstep;
+    struct msg_round round;
+
+    if (msg_get_repeat(&round, body, h->body_len, err) != 0)
+        return -1;
+    if (!s->is_member || s->has_called || round.id != r->stood.id ||
+        round.id <= s->routes.confirmed)
+        return 0;
+    s->routes.confirmed = round.id;
+    return sum_node_send_again(r->node, w->rank, &r->stood, err);
 }

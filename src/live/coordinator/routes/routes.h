@@ -35,6 +35,7 @@ struct run_routes {
     } planned;
     uint64_t n_breaks; /* of the survey, when the last round began */
     uint64_t n_sums;
+    struct msg_round stood; /* the round of the last of these */
 };
 
 /* plans.c */
@@ -59,7 +60,7 @@ struct msg_round routes_get_round(struct coordinator *co);
 bool routes_await_sum(struct coordinator *co);
 void routes_end_round(struct coordinator *co, bool stands);
 
-/* The entries of the frames PIECES and RECEIPT. */
+/* The entries of the frames PIECES, RECEIPT and REPEAT. */
 bool routes_may_send(const struct worker_slot *w);
 int routes_place_pieces(struct worker_slot *w, const struct frame_head *h,
                         const void *body, void **bulk, struct err *err);
@@ -67,5 +68,7 @@ int routes_on_pieces(struct worker_slot *w, const struct frame_head *h,
                      const void *body, struct err *err);
 int routes_on_receipt(struct worker_slot *w, const struct frame_head *h,
                       const void *body, struct err *err);
+int routes_on_repeat(struct worker_slot *w, const struct frame_head *h,
+                     const void *body, struct err *err);
 
 #endif

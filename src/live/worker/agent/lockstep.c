@@ -264,7 +264,7 @@ agent_place_notes(struct worker *w, const struct frame_head *h,
     return 0;
 }
 
-/* A result whose sum cannot come is as good as lost with its connection. */
+/* A result is held until the route has brought its sum. */
 static int
 take_result(struct lockstep *l, struct err *err)
 {
@@ -275,13 +275,10 @@ take_result(struct lockstep *l, struct err *err)
 
     if (msg_get_result(&m, l->held.data, l->held.len, err) != 0)
         return -1;
-    if (!(m.flags & MSG_RESULT_ROUTED)) {
+    if (!(m.flags & MSG_RESULT_ROUTED))
         sum = (struct route_status){.is_shared = m.flags & MSG_RESULT_SHARED};
-    } else if (!sum.has_sum) {
-        if (sum.is_cut_off)
-            conn_close(a->w->up.conn, false);
+    else if (!sum.has_sum)
         return 0;
-    }
     a->has_joined = true;
     a->may_reopen = m.flags & EBSP_RESULT_AGAIN;
     if (l->call.kind >= EBSP_COLLECT_STATE && a->signal.awaits_checkpoint)

@@ -33,7 +33,7 @@ struct hosts_route {
         struct msg_collect *m; /* NULL: it is not made yet */
         bool is_sent, is_repeated;
     } call;
-    uint64_t confirmed; /* the last round */
+    uint64_t reported; /* the last round */
 };
 
 /* ---- rounds -------------------------------------------------------------- */
@@ -76,16 +76,23 @@ leave_round(struct hosts_route *r)
     sum_node_end(r->node, false);
 }
 
+/* A round without receipts may stand before this member has its sum.  If the
+ * head is lost then, the coordinator has to send that sum itself. */
 static void
-confirm(struct hosts_route *r, uint64_t round)
+report_sum(struct hosts_route *r, const struct sum_status *s)
 {
     struct conn *c = r->h->get_conn(r->ctx, WIRE_COORDINATOR);
-    struct buf body = BUF_INIT(sizeof round);
+    bool confirms = r->plan_flags & MSG_PLAN_CONFIRMS;
+    struct buf body = BUF_INIT(64);
 
-    r->confirmed = round;
-    msg_put_receipt(&body, round);
-    if (c)
-        conn_send_or_close(c, MSG_RECEIPT, &body);
+    if (!c || !(confirms ? s->is_whole : s->is_cut_off && !s->is_whole))
+        return;
+    r->reported = s->round.id;
+    if (confirms)
+        msg_put_receipt(&body, s->round.id);
+    else
+        msg_put_round(&body, &s->round);
+    conn_send_or_close(c, confirms ? MSG_RECEIPT : MSG_REPEAT, &body);
     buf_release(&body);
 }
 
@@ -101,9 +108,8 @@ on_progress(void *ctx)
         r->call.is_sent = true;
         r->h->on_pushed(r->ctx);
     }
-    if (r->call.is_sent && s.is_whole && r->confirmed != s.round.id &&
-        (r->plan_flags & MSG_PLAN_CONFIRMS))
-        confirm(r, s.round.id);
+    if (r->call.is_sent && s.is_open && r->reported != s.round.id)
+        report_sum(r, &s);
     if (r->is_open)
         r->h->on_progress(r->ctx);
 }
@@ -231,7 +237,6 @@ get_status(const void *route)
     bool is_early = s.is_open && reads_early(&r->call) && !r->call.is_repeated;
 
     return (struct route_status){.has_sum = s.is_whole,
-                                 .is_cut_off = s.is_cut_off || !s.is_open,
                                  .is_shared = r->is_shared,
                                  .is_second = s.round.is_second,
                                  .early = is_early ? s.summed : NULL,

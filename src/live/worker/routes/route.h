@@ -22,9 +22,8 @@ struct route_handlers {
 
 struct route_status {
     bool has_sum;
-    bool is_cut_off; /* the rest of this sum cannot come any more */
-    bool is_shared;  /* it lies in the coordinator's memory */
-    bool is_second;  /* and in the second vector */
+    bool is_shared; /* it lies in the coordinator's memory */
+    bool is_second; /* and in the second vector */
     /* The parts that the program may read before its result; NULL: none. */
     const struct prefixes *early;
     uint32_t advice; /* EBSP_RESULT_REMOTE or EBSP_RESULT_FEW_PARTS, or 0 */
