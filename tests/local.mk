@@ -241,12 +241,13 @@ BATS_TESTS += tests/bats/survey.bats
 UNIT_TESTS += tests/unit/test_members
 tests_unit_test_members_SOURCES = tests/unit/test_members.c \
 	tests/unit/members/agent.c tests/unit/members/disk.c \
-	tests/unit/members/faults.c tests/unit/members/net.c \
+	tests/unit/members/faults.c tests/unit/members/hosts.c \
+	tests/unit/members/net.c \
 	tests/unit/members/referee.c tests/unit/members/rig.h \
 	tests/unit/members/run.c tests/unit/members/script.c
 tests_unit_test_members_LDFLAGS = $(AM_LDFLAGS) \
 	-Wl,--wrap=clock_now_ns,--wrap=clock_boot_ns,--wrap=uv_queue_work \
-	-Wl,--wrap=survey_on_attach \
+	-Wl,--wrap=shm_attach_named,--wrap=shm_release \
 	-Wl,--wrap=snapshot_lend_program_state,--wrap=checkpoint_write \
 	-Wl,--wrap=checkpoint_load,--wrap=checkpoint_read_program_state
 BATS_TESTS += tests/bats/servers.bats tests/bats/servers-program.bats \

@@ -11,14 +11,41 @@
 #define N_MIXED 200 /* runs of each setup with several faults */
 
 static const struct setup setups[] = {
-    {"buckets, over links and in shared memory", 3, 3, .local = 0x12,
+    {"buckets, over links and in shared memory", 3, 3, .hosts = "10340",
      .has_buckets = true},
-    {"two workers over links", 2, 8, .local = 0},
-    {"one worker", 1, 6, .local = 0x1f},
-    {"four workers with buckets", 4, 9, .local = 0x05, .has_buckets = true},
-    {"a slow lead", 3, 20, .local = 0x06, .slow = 0x01},
-    {"three trainings", 3, 6, .local = 0x05, .training = 2},
-    {"two trainings with a slow worker", 2, 36, .slow = 0x02, .training = 18},
+    {"two workers over links", 2, 8, .hosts = "12345"},
+    {"one worker", 1, 6, .hosts = "00000"},
+    {"four workers with buckets", 4, 9, .hosts = "02045", .has_buckets = true},
+    {"a slow lead", 3, 20, .hosts = "10045", .slow = 0x01},
+    {"three trainings", 3, 6, .hosts = "02045", .training = 2},
+    {"two trainings with a slow worker", 2, 36, .hosts = "12345", .slow = 0x02,
+     .training = 18},
+    {"fickle scripts below a fast coordinator", 4, 6, .hosts = "11022",
+     .has_buckets = true, .is_fickle = true},
+    {"fickle scripts on hosts that sum", 4, 6, .hosts = "12313",
+     .rate = {5, 40, 40, 20}, .has_buckets = true, .is_fickle = true},
+    {"a slow head", 3, 20, .hosts = "11223", .rate = {5, 40, 40, 40},
+     .slow = 0x01},
+    {"three trainings on two hosts", 4, 3, .hosts = "11220", .training = 1},
+};
+
+/* Each of these has the sight without any fault. */
+static const struct scene {
+    enum sight sight;
+    struct setup setup;
+} scenes[] = {
+    {SAW_CENTRAL_PLAN,
+     {"two hosts below a fast coordinator", 4, 2, .hosts = "11223",
+      .has_buckets = true}},
+    {SAW_SEVERAL_ROOTS,
+     {"three equal hosts", 4, 2, .hosts = "10212", .rate = {20, 20, 20},
+      .has_buckets = true}},
+    {SAW_RELAY,
+     {"hosts that do not all reach each other", 4, 2, .hosts = "12344",
+      .rate = {20, 40, 40, 40, 40}, .walled = 0x0e, .has_buckets = true}},
+    {SAW_NO_COORDINATOR,
+     {"all members on another host", 3, 2, .hosts = "11112",
+      .has_buckets = true}},
 };
 
 static struct rng rng;
@@ -92,10 +119,11 @@ find_fault(const char *words)
 static struct plan
 draw_transfer(void)
 {
-    static const struct setup setup = {"a transfer", 2, 3, .local = 0};
+    static const struct setup setup = {"a transfer", 2, 3, .hosts = "12345"};
     struct plan plan = draw_order(&setup);
 
-    plan.incident[0] = (struct incident){find_fault("newcomer"), .point = 12};
+    plan.incident[0] = (struct incident){
+        find_fault("newcomer"), .point = rig_run(&plan).start_point + 1};
     for (int i = 0; i < 100 && !rig_run(&plan).saw[SAW_NEWCOMER]; i++)
         plan.seed = rng_u64(&rng);
     return plan;
@@ -121,7 +149,7 @@ test_every_point(const struct fault *fault)
 static void
 test_next_training(const struct fault *fault)
 {
-    static const struct setup setup = {"two trainings", 2, 2, .local = 0x01,
+    static const struct setup setup = {"two trainings", 2, 2, .hosts = "02345",
                                        .training = 1};
     bool is_good = true;
 
@@ -143,19 +171,38 @@ test_together(const struct setup *setup)
     ok(is_good, "several faults together: %s", setup->name);
 }
 
+/* The faults of single processes take turns at the points of the training. */
+static void
+test_scene(const struct scene *scene)
+{
+    struct plan plan = draw_order(&scene->setup);
+    struct outcome calm = rig_run(&plan);
+    bool is_good = true;
+
+    ok(calm.saw[scene->sight], "the plan fits: %s", scene->setup.name);
+    for (unsigned i = calm.start_point; i < calm.n_points; i++)
+        for (size_t k = 0; is_good && k < rig_n_faults; k++) {
+            plan.incident[0] = (struct incident){
+                &rig_faults[k], rng_below(&rng, 2) ? THE_LEAD : ANOTHER, i};
+            if (rig_faults[k].needs_hosts || (i + k) % 3 == 0)
+                is_good = holds(plan);
+        }
+    ok(is_good, "faults at every point: %s", scene->setup.name);
+    test_together(&scene->setup);
+}
+
 /* A worker may return with its last call, and be sent out.  If the lead goes
  * before that worker has ended, nobody is left to give the final state. */
 static void
 test_last_calls(void)
 {
-    static const struct setup setup = {"one step", 2, 1, .local = 0x03};
+    static const struct setup setup = {"one step", 2, 1, .hosts = "00345"};
     unsigned n_before = n_seen[SAW_DESERTION];
     bool is_good = true;
 
     for (unsigned i = 0; is_good && i < 96; i++) {
         struct plan plan = draw_order(&setup);
-        /* Nine events of each worker complete the step. */
-        unsigned point = 18 + i % 3;
+        unsigned point = rig_run(&plan).step_point + 1 + i % 5;
 
         plan.incident[0] =
             (struct incident){find_fault("hangs"), THE_LEAD, point};
@@ -210,7 +257,8 @@ draw_probe(struct plan *plan)
 static void
 test_trials(void)
 {
-    struct setup setup = {"slow links", 2, MAX_STEPS, .congested = 110};
+    struct setup setup = {"slow links", 2, MAX_STEPS, .hosts = "12345",
+                          .congested = 110};
     struct plan plan = draw_order(&setup);
     unsigned probe = draw_probe(&plan), n_in_probe = 0, n_on_time = 0;
     bool is_good = true;
@@ -263,6 +311,15 @@ test_reach(void)
         [SAW_HANDOVER] = "the lead has handed over",
         [SAW_NEXT_TRAINING] = "a further training has begun",
         [SAW_DESERTION] = "the last worker has ended without a state",
+        [SAW_CENTRAL_PLAN] = "the coordinator has added up for other hosts",
+        [SAW_SEVERAL_ROOTS] = "several hosts have made a sum",
+        [SAW_RELAY] = "a host has passed on the terms of another",
+        [SAW_NO_COORDINATOR] = "a sum was made without the coordinator",
+        [SAW_MAPPING] = "agents have shared their memory",
+        [SAW_RESEND] = "a push was sent again",
+        [SAW_HELD_RESULT] = "a result has waited for its sum",
+        [SAW_LOST_SUM] =
+            "a member with a result has lost its head, and asked for the sum",
     };
 
     for (int i = 0; i < N_SIGHTS; i++)
@@ -281,11 +338,15 @@ main(void)
     test_last_calls();
     test_trials();
     for (size_t i = 0; i < rig_n_faults; i++) {
+        if (rig_faults[i].needs_hosts)
+            continue;
         test_every_point(&rig_faults[i]);
         test_next_training(&rig_faults[i]);
     }
     for (size_t i = 0; i < ARRAY_LEN(setups); i++)
         test_together(&setups[i]);
+    for (size_t i = 0; i < ARRAY_LEN(scenes); i++)
+        test_scene(&scenes[i]);
     test_reach();
     return done();
 }

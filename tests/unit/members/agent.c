@@ -1,11 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Turns a script's calls into frames, and repeats a call over a new connection.
  */
+#include "live/worker/routes/hosts.h"
+#include "live/worker/routes/mesh.h"
+#include "net/io/gauge.h"
 #include "rig.h"
 
 #include <math.h>
 #include <string.h>
 
+#define VECTOR_BYTES (N_FLOATS * sizeof(float))
+
+static const struct route_ops *const route = &hosts_route_ops;
 static struct buf out = BUF_INIT(FRAME_MAX_BODY); /* the next frame's body */
 
 /* ---- to the coordinator -------------------------------------------------- */
@@ -14,7 +20,8 @@ static void
 send_out(const struct process *p, uint16_t type, const void *bulk, size_t n)
 {
     if (p->agent.conn)
-        net_send(p->agent.conn, type, &out, bulk, n);
+        (void)conn_send(p->agent.conn, type, out.data, out.len, bulk, n, NULL,
+                        NULL, NULL);
     buf_clear(&out);
 }
 
@@ -42,37 +49,24 @@ send_ready(const struct process *p)
 }
 
 static void
-send_floats(struct process *p, size_t end)
+write_push(struct process *p, size_t n_floats)
 {
-    struct msg_range m = {.first = p->agent.n_sent,
-                          .count = end - p->agent.n_sent};
-    const float *v = p->script.push + m.first;
+    float *to = p->agent.is_shared ? rig.co->slot[p->rank].push : p->agent.push;
 
-    p->agent.n_sent = end;
-    if (p->agent.is_shared) {
-        memcpy(rig.co->slot[p->rank].push + m.first, v, m.count * sizeof *v);
-    } else if (m.count > 0) {
-        msg_put_range(&out, &m);
-        send_out(p, MSG_RANGE, v, m.count * sizeof *v);
-    }
+    memcpy(to, p->script.push, n_floats * sizeof *to);
 }
 
 void
-agent_send_bucket(struct process *p, double weight)
+agent_send_bucket(struct process *p, const struct sum_weights *w)
 {
-    size_t n = p->script.n_final;
-    struct msg_early m = {.factor = weight, .weight = weight};
+    struct agent *a = &p->agent;
+    size_t n = w ? p->script.n_final : p->script.n_final / TENSOR * TENSOR;
 
-    if (!p->agent.is_in_run)
-        return;
-    if (p->agent.is_shared)
-        m.n_parts = (uint32_t)(n + TENSOR - 1) / TENSOR;
-    msg_put_early(&out, &m);
-    for (uint32_t i = 0; i < m.n_parts; i++)
-        msg_put_part(&out, &(struct msg_part){
-                               i, i + 1 < m.n_parts ? TENSOR : n - i * TENSOR});
-    send_out(p, MSG_EARLY, NULL, 0);
-    send_floats(p, n);
+    if (a->is_in_run)
+        write_push(p, n);
+    for (size_t i = 0; a->is_in_run && i * TENSOR < n; i++)
+        route->add(a->route, i, n - i * TENSOR, w);
+    route->send(a->route, w);
 }
 
 static void
@@ -84,7 +78,24 @@ send_call(struct process *p)
         return;
     a->is_in_run = true;
     if (msg_has_tensors(&a->call))
-        send_floats(p, N_FLOATS);
+        write_push(p, N_FLOATS);
+    route->push(a->route, &a->call);
+}
+
+static void
+on_pushed(void *process)
+{
+    struct process *p = process;
+    struct agent *a = &p->agent;
+
+    if (!a->conn || a->has_ended)
+        return;
+    if (a->call.kind >= EBSP_COLLECT_STATE && !a->is_shared &&
+        msg_has_tensors(&a->call)) {
+        msg_put_range(&out, &(struct msg_range){.count = N_FLOATS});
+        send_out(p, MSG_RANGE, a->push, VECTOR_BYTES);
+    }
+    a->is_sent = true;
     msg_put_collect(&out, &a->call);
     send_out(p, MSG_COLLECT, a->note, a->call.n_note);
 }
@@ -93,7 +104,7 @@ send_call(struct process *p)
 void
 agent_call(struct process *p, const struct msg_collect *m, const void *note)
 {
-    static const uint8_t all[N_TENSORS] = {1, 1}, none[N_TENSORS];
+    static const uint8_t all[N_TENSORS] = {1, 1, 1, 1}, none[N_TENSORS];
     struct agent *a = &p->agent;
 
     a->has_call = true;
@@ -110,6 +121,7 @@ void
 agent_reopen(struct process *p)
 {
     p->agent.is_accepted = p->agent.is_in_run = p->agent.is_odd = false;
+    hosts_route_close(p->agent.route);
     send_model(p);
 }
 
@@ -120,6 +132,7 @@ agent_say_bye(struct process *p)
     p->agent.has_ended = true;
     msg_put_bye(&out, &(struct msg_bye){0});
     send_out(p, MSG_BYE, NULL, 0);
+    mesh_close_all(p->agent.mesh, true);
 }
 
 static void
@@ -136,20 +149,257 @@ agent_exit_too_far(struct process *p)
     rig_after(100 * MS, exit_failed, p);
 }
 
-/* ---- the connection ------------------------------------------------------ */
+/* ---- sums and results ---------------------------------------------------- */
 
-void
-agent_connect(void *process)
+static const float *
+get_published(void)
 {
+    return (void *)rig.co->lockstep.shared.base;
+}
+
+static const float *
+get_sum(const struct agent *a, bool is_shared, bool is_second)
+{
+    return (is_shared ? get_published() : a->pulled) +
+           is_second * msg_get_second_vector(N_FLOATS);
+}
+
+/* A script reads each early sum only once, even if the connection is lost. */
+static void
+read_early(struct agent *a, const struct route_status *s)
+{
+    if (!s->early || (a->has_call && !(a->call.flags & EBSP_COLLECT_EARLY)))
+        return;
+    for (size_t i = 0; i < N_FLOATS; i++)
+        if (i % TENSOR < s->early->count[i / TENSOR] && isnan(a->early[i])) {
+            a->early[i] = get_sum(a, s->is_shared, false)[i];
+            rig.outcome.saw[SAW_EARLY_SUM] |= !a->has_call;
+        }
+}
+
+static void
+end_call(struct agent *a)
+{
+    a->has_call = a->is_sent = a->is_repeated = a->holds_result = false;
+    for (size_t i = 0; i < N_FLOATS; i++)
+        a->early[i] = a->push[i] = NAN;
+}
+
+static void
+on_failure(void *process, const struct err *why)
+{
+    must(false, "worker %u fails: %s", ((struct process *)process)->rank,
+         why->text);
+}
+
+static void
+take_result(struct process *p)
+{
+    struct agent *a = &p->agent;
+    struct answer *x = &a->result;
+    struct route_status s = route->get_status(a->route);
+    struct err err = ERR_INIT;
+    const float *sum;
+
+    if (!(x->m.flags & MSG_RESULT_ROUTED)) {
+        s = (struct route_status){.is_shared = x->m.flags & MSG_RESULT_SHARED};
+    } else if (!s.has_sum) {
+        rig.outcome.saw[SAW_HELD_RESULT] = true;
+        return;
+    }
+    if (route->end(a->route, &x->m, &err) != 0)
+        on_failure(p, &err);
+    x->is_second = s.is_second;
+    sum = get_sum(a, s.is_shared, s.is_second);
+    for (size_t i = 0; i < N_FLOATS; i++)
+        if (x->m.present[i / TENSOR])
+            x->sum[i] =
+                s.is_second || isnan(a->early[i]) ? sum[i] : a->early[i];
+    referee_check_answer(p, x);
+    end_call(a);
+    if (!rig.outcome.broken.code)
+        script_take(p, x);
+}
+
+static void
+on_progress(void *process)
+{
+    struct process *p = process;
+    struct agent *a = &p->agent;
+    struct route_status s = route->get_status(a->route);
+
+    if (p->is_dead || p->is_hung || a->has_ended)
+        return;
+    read_early(a, &s);
+    if (a->holds_result)
+        take_result(p);
+}
+
+/* ---- from the coordinator ------------------------------------------------ */
+
+static bool
+awaits_answer(const struct agent *a)
+{
+    return a->is_sent && !a->holds_result;
+}
+
+static int
+on_range(struct agent *a, const void *body, size_t n, const void *bulk)
+{
+    struct msg_range m;
+
+    if (!awaits_answer(a) || msg_get_range(&m, N_FLOATS, body, n, NULL) != 0)
+        return -1;
+    memcpy(a->pulled + m.first, bulk, m.count * sizeof(float));
+    return 0;
+}
+
+static int
+on_result(struct process *p, const void *body, size_t n, const void *bulk)
+{
+    struct agent *a = &p->agent;
+    struct answer *x = &a->result;
+
+    *x = (struct answer){.occasion = net_get_occasion(a->conn)};
+    if (!awaits_answer(a) || msg_get_result(&x->m, body, n, NULL) != 0 ||
+        x->m.n_members > MAX_RANKS || x->m.n_notes > sizeof x->notes)
+        return -1;
+    for (uint32_t i = 0; i < x->m.n_members; i++)
+        x->member[i] = msg_get_member(&x->m.members);
+    if (x->m.n_notes > 0)
+        memcpy(&x->notes, bulk, x->m.n_notes);
+    a->holds_result = true;
+    take_result(p);
+    return 0;
+}
+
+/* The coordinator frees its table of tensors after each training. */
+static const struct job *
+get_job(void)
+{
+    static struct segment segments[N_TENSORS];
+    static struct job job;
+    struct segtab *t;
+
+    job = *rig.co->c.job;
+    t = &job.program.model.t;
+    t->seg = memcpy(segments, t->seg, sizeof segments);
+    return &job;
+}
+
+static int
+on_accept(struct process *p, const uint8_t *body, struct err *err)
+{
+    static const struct mesh_handlers handlers = {
+        hosts_route_on_body, hosts_route_on_frame, hosts_route_on_closed};
+    struct agent *a = &p->agent;
+    struct sum_vectors v = {.job = get_job()};
+
+    a->is_accepted = true;
+    a->is_shared = *body;
+    v.push = a->push = rig_alloc(VECTOR_BYTES);
+    v.sums = a->pulled = rig_alloc(
+        msg_get_second_vector(N_FLOATS) * sizeof(float) + VECTOR_BYTES);
+    if (!a->is_shared)
+        v.memory = (struct msg_memory){p->pid, PUSH_FD, SUMS_FD, 0};
+    mesh_set_handlers(a->mesh, &handlers, a->route);
+    if (hosts_route_open(a->route, &v, a->is_shared ? get_published() : NULL,
+                         err) != 0)
+        return -1;
+    end_call(a);
+    send_ready(p);
+    script_begin(p);
+    return 0;
+}
+
+static int
+on_body(void *process, struct conn *c, const struct frame_head *h,
+        const void *body, void **bulk, struct err *err)
+{
+    const struct process *p = process;
+
+    (void)c;
+    if (h->type == MSG_PIECES)
+        return hosts_route_on_body(p->agent.route, WIRE_COORDINATOR, h, body,
+                                   bulk, err);
+    *bulk = rig_alloc(h->bulk_len);
+    return 0;
+}
+
+static int
+on_frame(void *process, struct conn *c, const struct frame_head *h,
+         const void *body, void *bulk, struct err *err)
+{
+    struct process *p = process;
+    struct agent *a = &p->agent;
+
+    if (a->has_ended)
+        return 0;
+    switch (h->type) {
+    case MSG_ACCEPT:
+        return on_accept(p, body, err);
+    case MSG_LINK:
+        return mesh_on_order(a->mesh, c, h, body, err);
+    case MSG_GAUGE:
+        return gauge_answer(c, h, body, err);
+    case MSG_PLAN:
+    case MSG_REPEAT:
+    case MSG_PIECES:
+        return hosts_route_on_frame(a->route, WIRE_COORDINATOR, h, body, err);
+    case MSG_RANGE:
+        return on_range(a, body, h->body_len, bulk);
+    case MSG_RESULT:
+        return on_result(p, body, h->body_len, bulk);
+    case MSG_STOP:
+        agent_say_bye(p);
+        return 0;
+    default:
+        return -1;
+    }
+}
+
+/* ---- connections --------------------------------------------------------- */
+
+static void try_connect(void *process);
+
+static void
+on_closed(void *process, struct conn *c, const struct err *why)
+{
+    struct process *p = process;
+    struct agent *a = &p->agent;
+
+    (void)c, (void)why;
+    a->conn = NULL;
+    mesh_close_all(a->mesh, false);
+    a->is_in_run = a->is_sent = a->holds_result = false;
+    a->is_repeated = true;
+    if (a->is_accepted)
+        (void)route->end(a->route, NULL, NULL);
+    rig_after(a->away_ns > rig.now_ns ? a->away_ns - rig.now_ns
+                                      : rig_draw(50 * MS),
+              try_connect, p);
+}
+
+static void
+try_connect(void *process)
+{
+    static const struct conn_handlers handlers = {on_body, on_frame, on_closed};
     struct process *p = process;
     struct agent *a = &p->agent;
 
     if (p->is_dead || p->is_hung)
         return;
+    if (hosts_are_apart(p->host, 0)) {
+        rig_after(rig_draw(2 * NS_PER_S), try_connect, p);
+        return;
+    }
     a->conn = net_connect(p);
     if (!a->conn) {
         rig_end_process(p, ERR_SYS);
-    } else if (a->has_ended) {
+        return;
+    }
+    conn_set_handlers(a->conn, &handlers, p);
+    if (a->has_ended) {
         agent_say_bye(p);
     } else if (!a->is_accepted) {
         send_model(p);
@@ -159,145 +409,54 @@ agent_connect(void *process)
     }
 }
 
-void
-agent_reconnect(struct process *p, int64_t after_ns)
+static struct conn *
+get_conn(void *process, uint32_t rank)
 {
-    struct agent *a = &p->agent;
+    const struct agent *a = &((struct process *)process)->agent;
 
-    a->conn = NULL;
-    a->is_in_run = false;
-    a->is_repeated = true;
-    a->n_sent = 0;
-    rig_after(after_ns, agent_connect, p);
-}
-
-/* ---- from the coordinator ------------------------------------------------ */
-
-static const float *
-get_sum(const struct agent *a, bool is_second)
-{
-    const float *shared = (void *)rig.co->lockstep.shared.base;
-
-    return a->is_shared ? shared + is_second * msg_get_second_vector(N_FLOATS)
-                        : a->pulled[is_second];
-}
-
-/* A script reads each early sum only once, even if the connection is lost. */
-static void
-read_early(struct agent *a, size_t first, size_t count)
-{
-    if (a->has_call && !(a->call.flags & EBSP_COLLECT_EARLY))
-        return;
-    rig.outcome.saw[SAW_EARLY_SUM] |= !a->has_call;
-    for (size_t i = first; i < first + count; i++)
-        if (isnan(a->early[i]))
-            a->early[i] = get_sum(a, false)[i];
-}
-
-static int
-on_early(struct agent *a, const void *body, size_t n)
-{
-    struct msg_early m;
-
-    if (msg_get_early(&m, N_TENSORS, body, n, NULL) != 0)
-        return -1;
-    for (uint32_t i = 0; i < m.n_parts; i++) {
-        struct msg_part x = msg_get_part(&m.parts);
-
-        read_early(a, x.tensor * TENSOR, x.count);
-    }
-    return 0;
-}
-
-static int
-on_range(struct agent *a, const void *body, size_t n, const void *bulk)
-{
-    uint64_t second = msg_get_second_vector(N_FLOATS);
-    struct msg_range m;
-
-    if (msg_get_range(&m, second + N_FLOATS, body, n, NULL) != 0 ||
-        m.first % second + m.count > N_FLOATS)
-        return -1;
-    memcpy(&a->pulled[m.first / second][m.first % second], bulk,
-           m.count * sizeof(float));
-    if (m.first < second)
-        read_early(a, m.first, m.count);
-    return 0;
-}
-
-static void
-end_call(struct agent *a)
-{
-    a->has_call = a->is_repeated = false;
-    a->n_sent = 0;
-    for (size_t i = 0; i < N_FLOATS; i++)
-        a->early[i] = a->pulled[0][i] = a->pulled[1][i] = NAN;
-}
-
-static int
-on_result(struct process *p, const void *body, size_t n, const void *bulk,
-          uint64_t occasion)
-{
-    struct agent *a = &p->agent;
-    struct answer x = {.occasion = occasion};
-    bool is_second;
-
-    if (msg_get_result(&x.m, body, n, NULL) != 0 || x.m.n_members > MAX_RANKS ||
-        x.m.n_notes > sizeof x.notes)
-        return -1;
-    for (uint32_t i = 0; i < x.m.n_members; i++)
-        x.member[i] = msg_get_member(&x.m.members);
-    if (x.m.n_notes > 0)
-        memcpy(&x.notes, bulk, x.m.n_notes);
-    is_second = x.m.flags & MSG_RESULT_SECOND;
-    for (size_t i = 0; i < N_FLOATS; i++)
-        if (x.m.present[i / TENSOR])
-            x.sum[i] = is_second || isnan(a->early[i])
-                           ? get_sum(a, is_second)[i]
-                           : a->early[i];
-    referee_check_answer(p, &x);
-    end_call(a);
-    if (!rig.outcome.broken.code)
-        script_take(p, &x);
-    return 0;
-}
-
-static void
-on_accept(struct process *p, const uint8_t *body)
-{
-    p->agent.is_accepted = true;
-    p->agent.is_shared = *body;
-    end_call(&p->agent);
-    send_ready(p);
-    script_begin(p);
+    if (a->has_ended)
+        return NULL;
+    return rank == WIRE_COORDINATOR ? a->conn : mesh_get(a->mesh, rank);
 }
 
 void
-agent_receive(struct process *p, const struct frame_head *h, const void *body,
-              const void *bulk, uint64_t occasion)
+agent_start(struct process *p)
 {
-    int r = 0;
+    static const struct route_handlers handlers = {get_conn, on_pushed,
+                                                   on_progress, on_failure};
+    struct agent *a = &p->agent;
 
-    if (p->agent.has_ended)
+    a->join.rank = p->rank;
+    a->join.life = p->life;
+    a->mesh = mesh_new((void *)p, &a->join);
+    a->route = hosts_route_new(p->rank, &handlers, p);
+    a->silence_ns = 3 * NS_PER_S + rig_draw(2 * NS_PER_S);
+    rig_after(rig_draw(50 * MS), try_connect, p);
+}
+
+void
+agent_tick(struct process *p)
+{
+    struct agent *a = &p->agent;
+
+    if (p->is_dead || p->is_hung || !a->conn)
         return;
-    switch (h->type) {
-    case MSG_ACCEPT:
-        on_accept(p, body);
-        break;
-    case MSG_EARLY:
-        r = on_early(&p->agent, body, h->body_len);
-        break;
-    case MSG_RANGE:
-        r = on_range(&p->agent, body, h->body_len, bulk);
-        break;
-    case MSG_RESULT:
-        r = on_result(p, body, h->body_len, bulk, occasion);
-        break;
-    case MSG_STOP:
-        agent_say_bye(p);
-        break;
-    default:
-        r = -1;
-    }
-    must(r == 0, "worker %u cannot read %s", p->rank, msg_name(h->type));
+    mesh_tick(a->mesh, rig.now_ns - a->silence_ns);
+    if (conn_get_last_heard(a->conn) < rig.now_ns - a->silence_ns)
+        conn_close(a->conn, false);
+}
+
+void
+agent_hang_up(struct process *p, bool flush)
+{
+    if (p->agent.conn)
+        conn_close(p->agent.conn, flush);
+    mesh_close_all(p->agent.mesh, flush);
+}
+
+void
+agent_release(struct process *p)
+{
+    mesh_free(p->agent.mesh);
+    hosts_route_free(p->agent.route);
 }

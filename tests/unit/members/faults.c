@@ -1,7 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What can happen to a run.  Each row of the table is tried at every point, and
  * together with the others. */
+#include "live/worker/routes/mesh.h"
 #include "rig.h"
+
+#define FOR_GOOD_NS (3600 * NS_PER_S)
+
+/* ---- processes ----------------------------------------------------------- */
+
+static void
+touch(struct process *p)
+{
+    rig.hit_ranks |= 1u << p->rank;
+    rig.is_end_hit |= p->script.state.place.step + 1 >= rig.plan->setup->steps;
+}
 
 static void
 kill_process(struct process *p)
@@ -20,24 +32,20 @@ static void
 hang(struct process *p)
 {
     p->is_hung = true;
-    if (p->agent.conn)
-        net_break(p->agent.conn);
+    net_break_unreachable();
 }
 
 static void
 disconnect(struct process *p, int64_t ns)
 {
-    if (!p->agent.conn)
-        return;
-    net_break(p->agent.conn);
-    agent_reconnect(p, ns);
+    p->agent.away_ns = rig.now_ns + ns;
+    if (p->agent.conn)
+        conn_close(p->agent.conn, false);
 }
 
 static void
 reset_connection(struct process *p)
 {
-    if (p->agent.conn)
-        net_hang_up(p->agent.conn);
     disconnect(p, rig_draw(100 * MS));
 }
 
@@ -45,8 +53,108 @@ reset_connection(struct process *p)
 static void
 lose_network(struct process *p)
 {
+    if (p->agent.conn)
+        net_break(p->agent.conn);
     disconnect(p, rig_draw(20 * NS_PER_S));
 }
+
+/* ---- hosts --------------------------------------------------------------- */
+
+static void
+hit_host(unsigned host, void (*hit)(struct process *p))
+{
+    for (struct process *p = rig.newest; p; p = p->older)
+        if (p->host == host && !p->is_dead)
+            hit(p);
+}
+
+static void
+kill_host(struct process *p)
+{
+    hit_host(p->host, touch);
+    hit_host(p->host, kill_for_good);
+}
+
+static void
+part_hosts(unsigned a, unsigned b, int64_t ns)
+{
+    if (rig.apart_until_ns[a][b] < rig.now_ns + ns)
+        rig.apart_until_ns[a][b] = rig.now_ns + ns;
+    net_break_unreachable();
+}
+
+static void
+cut_host_off(struct process *p)
+{
+    int64_t ns = rig_draw(10 * NS_PER_S);
+
+    if (p->host == 0)
+        return;
+    hit_host(p->host, touch);
+    for (unsigned other = 0; other < MAX_HOSTS; other++)
+        part_hosts(p->host, other, ns);
+}
+
+/* ---- direct connections, whose faults touch no member -------------------- */
+
+struct direct {
+    struct conn *conn; /* NULL: there is none */
+    unsigned host, other;
+};
+
+static struct direct
+draw_direct(bool crosses)
+{
+    struct direct drawn = {0};
+    unsigned n = 0;
+
+    for (const struct process *p = rig.newest; p; p = p->older)
+        for (uint32_t rank = 0; rank < MAX_RANKS; rank++) {
+            struct direct d = {mesh_get(p->agent.mesh, rank), p->host,
+                               hosts_find(rank)};
+
+            if (d.conn && (!crosses || d.host != d.other) &&
+                rng_below(&rig.rng, ++n) == 0)
+                drawn = d;
+        }
+    return drawn;
+}
+
+static void
+part_two_hosts(void)
+{
+    struct direct d = draw_direct(true);
+
+    part_hosts(d.host, d.other, rig_draw(10 * NS_PER_S));
+}
+
+static void
+part_two_for_good(void)
+{
+    struct direct d = draw_direct(true);
+
+    part_hosts(d.host, d.other, FOR_GOOD_NS);
+}
+
+static void
+reset_direct(void)
+{
+    struct conn *c = draw_direct(false).conn;
+
+    if (c)
+        conn_close(c, false);
+}
+
+static void
+stall_direct(void)
+{
+    struct conn *c = draw_direct(false).conn;
+
+    if (c)
+        net_stall(c, rig_draw(NS_PER_S));
+}
+
+/* ---- requests ------------------------------------------------------------ */
 
 /* The coordinator may refuse the requests of ebsp-ctl(1) that follow. */
 static void
@@ -75,17 +183,29 @@ stop(void)
     coordinator_stop(rig.co, "the user has asked for it");
 }
 
+/* ---- the table ----------------------------------------------------------- */
+
 const struct fault rig_faults[] = {
-    {"a process is killed and replaced", kill_process, NULL, COSTS_STATE},
+    {"a process is killed and replaced", kill_process, NULL, COSTS_STATE,
+     false},
     {"a process is lost for good", kill_for_good, NULL,
-     COSTS_STATE | COSTS_RANK},
-    {"a process hangs", hang, NULL, COSTS_STATE},
-    {"a connection is reset", reset_connection, NULL, 0},
-    {"the network is silent for a while", lose_network, NULL, COSTS_STATE},
-    {"a worker is removed", remove_worker, NULL, COSTS_STATE | COSTS_RANK},
-    {"a newcomer arrives", NULL, add_worker, 0},
-    {"a checkpoint is asked for", NULL, ask_checkpoint, 0},
-    {"the run is stopped", NULL, stop, COSTS_REST},
+     COSTS_STATE | COSTS_RANK, false},
+    {"a process hangs", hang, NULL, COSTS_STATE, false},
+    {"a connection is reset", reset_connection, NULL, 0, false},
+    {"the network is silent for a while", lose_network, NULL, COSTS_STATE,
+     false},
+    {"a worker is removed", remove_worker, NULL, COSTS_STATE | COSTS_RANK,
+     false},
+    {"a newcomer arrives", NULL, add_worker, 0, false},
+    {"a checkpoint is asked for", NULL, ask_checkpoint, 0, false},
+    {"the run is stopped", NULL, stop, COSTS_REST, false},
+    {"a host is lost for good", kill_host, NULL, COSTS_STATE | COSTS_RANK,
+     true},
+    {"a host is cut off", cut_host_off, NULL, COSTS_STATE, true},
+    {"two hosts lose each other for a while", NULL, part_two_hosts, 0, true},
+    {"two hosts lose each other for good", NULL, part_two_for_good, 0, true},
+    {"a direct connection is closed", NULL, reset_direct, 0, true},
+    {"a direct connection stalls", NULL, stall_direct, 0, true},
 };
 const size_t rig_n_faults = ARRAY_LEN(rig_faults);
 
@@ -110,9 +230,7 @@ faults_inflict(const struct incident *x)
             continue;
         log_info(&rig.log, "fault", "rank=%u %s", p->rank, x->fault->name);
         rig.costs |= x->fault->costs;
-        rig.hit_ranks |= 1u << p->rank;
-        rig.is_end_hit |=
-            p->script.state.place.step + 1 >= rig.plan->setup->steps;
+        touch(p);
         x->fault->hit_process(p);
         if (x->victim == ANOTHER)
             return;

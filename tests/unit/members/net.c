@@ -1,46 +1,113 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The functions of io/conn.h that the coordinator calls.  Because they are
- * defined here, the linker takes none of the real ones from the library. */
+/* The functions of io/conn.h that coordinator and agents call.  Because they
+ * are defined here, the linker takes none of the real ones from the library. */
+#include "base/str.h"
 #include "rig.h"
 
 #include <string.h>
 
-#define LATENCY_NS (3 * MS)
+#define LATENCY_NS       (3 * MS)
+#define COORDINATOR_PORT 1
 
+/* One end of a connection. */
 struct conn {
-    struct process *peer;
+    struct conn *next, *other;
+    struct process *owner; /* NULL: the coordinator */
     const struct conn_handlers *h;
     void *ctx;
+    char peer[16];
     bool is_closing;
+    bool drops;        /* the frames that it has sent arrive no more */
     int64_t broken_ns; /* 0: it works */
-    struct direction {
-        int64_t last_ns; /* when its last event is due */
-        uint64_t n_bytes;
-    } up, down;
+    int64_t last_ns;   /* when the last event that it has sent is due */
+    uint64_t n_sent, occasion;
+    struct flying *first, *last; /* the frames that have not had their `done` */
 };
 
 struct flying {
-    struct conn *c;
+    struct flying *next;
+    struct conn *from;
     struct frame_head h;
     const void *body, *bulk;
-    void *place; /* that the coordinator has given for the bulk */
+    void *place; /* that the receiver has given for the bulk */
     conn_sent_fn *done;
     void *ctx;
     uint64_t occasion;
 };
 
-static struct listener {
+struct listener {
+    struct listener *next;
+    struct process *owner;
+    uint16_t port;
     const struct listener_handlers *h; /* NULL: it is closed */
     void *ctx;
-} listener;
+};
+
+static unsigned
+get_host(const struct process *p)
+{
+    return p ? p->host : 0;
+}
+
+static int
+get_rank(const struct conn *c)
+{
+    return c->owner ? (int)c->owner->rank : -1;
+}
+
+static bool
+can_reach(const struct process *a, const struct process *b)
+{
+    return !(a && a->is_hung) && !(b && b->is_hung) &&
+           !hosts_are_apart(get_host(a), get_host(b));
+}
+
+double
+net_get_rate(const struct conn *c)
+{
+    return hosts_get_rate(get_host(c->owner), get_host(c->other->owner));
+}
+
+uint64_t
+net_get_occasion(const struct conn *c)
+{
+    return c->occasion;
+}
+
+/* ---- faults -------------------------------------------------------------- */
+
+void
+net_break(struct conn *c)
+{
+    if (!c->broken_ns)
+        c->broken_ns = c->other->broken_ns = rig.now_ns;
+}
+
+void
+net_break_unreachable(void)
+{
+    for (struct conn *c = rig.conns; c; c = c->next)
+        if (!can_reach(c->owner, c->other->owner))
+            net_break(c);
+}
+
+void
+net_stall(struct conn *c, int64_t ns)
+{
+    if (c->other->last_ns < rig.now_ns + ns)
+        c->other->last_ns = rig.now_ns + ns;
+}
+
+/* ---- frames -------------------------------------------------------------- */
 
 static void
-enqueue(struct direction *d, void (*fn)(void *), void *ctx)
+enqueue(struct conn *from, void (*fn)(void *), void *ctx)
 {
     int64_t at_ns = rig.now_ns + rig_draw(LATENCY_NS);
 
-    d->last_ns = at_ns > d->last_ns ? at_ns : d->last_ns + rig_draw(MS);
-    rig_after(d->last_ns - rig.now_ns, fn, ctx);
+    from->last_ns =
+        at_ns > from->last_ns ? at_ns : from->last_ns + rig_draw(MS);
+    rig_after(from->last_ns - rig.now_ns, fn, ctx);
 }
 
 static const void *
@@ -49,132 +116,74 @@ copy(const void *p, size_t n)
     return n > 0 ? memcpy(rig_alloc(n), p, n) : "";
 }
 
-static struct flying *
-make_frame(struct conn *c, uint16_t type, const void *body, size_t n_body,
-           const void *bulk, size_t n_bulk)
-{
-    struct flying *f = rig_alloc(sizeof *f);
-
-    *f = (struct flying){
-        .c = c,
-        .h = {.type = type, .body_len = (uint32_t)n_body, .bulk_len = n_bulk},
-        .body = copy(body, n_body),
-        .bulk = bulk};
-    return f;
-}
-
 static void
-trace(const struct flying *f, const char *direction)
+trace(const struct flying *f)
 {
+    rig.outcome.saw[SAW_LOST_SUM] |= f->h.type == MSG_REPEAT &&
+                                     f->from->owner &&
+                                     f->from->owner->agent.holds_result;
     rig.outcome.trace = rng_hash(rig.outcome.trace, (uint64_t)rig.now_ns,
                                  wire_hash(f->body, f->h.body_len));
-    log_debug(rig.co->c.log, "net", "%s %s %u", msg_name(f->h.type), direction,
-              f->c->peer->rank);
+    log_debug(rig.co->c.log, "net", "%s from %d to %d", msg_name(f->h.type),
+              get_rank(f->from), get_rank(f->from->other));
 }
 
 static bool
-carries(const struct conn *c)
+carries(const struct conn *from)
 {
-    return !c->is_closing && !c->broken_ns;
+    return !from->drops && !from->broken_ns && !from->other->is_closing;
 }
 
-/* ---- the worker's end ---------------------------------------------------- */
-
-struct conn *
-net_connect(struct process *p)
+static void
+finish_first(struct conn *c)
 {
-    struct msg_hello hello = {.rank = p->rank, .life = p->life, .host = "host"};
-    struct conn *c = rig_alloc(sizeof *c);
+    const struct flying *f = c->first;
 
-    c->peer = p;
-    return listener.h && listener.h->on_peer(listener.ctx, c, &hello, NULL) == 0
-               ? c
-               : NULL;
+    c->first = f->next;
+    if (f->done)
+        f->done(f->ctx, c->is_closing ? -1 : 0);
 }
 
+/* A broken connection keeps its bulks until it is closed. */
 static void
 deliver_bulk(void *ctx)
 {
     const struct flying *f = ctx;
+    struct conn *c = f->from->other;
     struct err err = ERR_INIT;
 
-    if (!carries(f->c))
+    if (!carries(f->from))
         return;
-    if (f->place)
+    if (f->h.bulk_len > 0)
         memcpy(f->place, f->bulk, f->h.bulk_len);
-    trace(f, "from");
-    must(f->c->h->on_frame(f->c->ctx, f->c, &f->h, f->body, f->place, &err) ==
-             0,
-         "a frame fails: %s", err.text);
+    trace(f);
+    c->occasion = f->occasion;
+    must(c->h->on_frame(c->ctx, c, &f->h, f->body, f->place, &err) == 0,
+         "%s to %d fails: %s", msg_name(f->h.type), get_rank(c), err.text);
+    if (f->from->first == f)
+        finish_first(f->from);
 }
 
 static void
 deliver_body(void *ctx)
 {
     struct flying *f = ctx;
+    struct conn *c = f->from->other;
     struct err err = ERR_INIT;
 
-    if (!carries(f->c))
+    if (!carries(f->from))
         return;
-    if (f->c->h->on_body(f->c->ctx, f->c, &f->h, f->body, &f->place, &err) !=
-        0) {
-        must(f->c->peer->is_removed, "a frame is refused: %s", err.text);
-        conn_close(f->c, false);
-    } else if (f->h.bulk_len == 0) {
+    if (c->h->on_body(c->ctx, c, &f->h, f->body, &f->place, &err) != 0) {
+        must(!c->owner && f->from->owner->is_removed, "a frame is refused: %s",
+             err.text);
+        conn_close(c, false);
+    } else if (f->h.bulk_len == 0 || !f->from->owner) {
         deliver_bulk(f);
     }
 }
 
-/* A bulk is an event of its own, so a fault can come in the middle of a frame.
- */
-void
-net_send(struct conn *c, uint16_t type, const struct buf *body,
-         const void *bulk, size_t n_bulk)
-{
-    struct flying *f =
-        make_frame(c, type, body->data, body->len, copy(bulk, n_bulk), n_bulk);
-
-    c->up.n_bytes += body->len + n_bulk;
-    enqueue(&c->up, deliver_body, f);
-    if (n_bulk > 0)
-        enqueue(&c->up, deliver_bulk, f);
-}
-
-static void
-deliver_end(void *ctx)
-{
-    conn_close(ctx, false);
-}
-
-void
-net_hang_up(struct conn *c)
-{
-    enqueue(&c->up, deliver_end, c);
-}
-
-void
-net_break(struct conn *c)
-{
-    if (!c->broken_ns)
-        c->broken_ns = rig.now_ns;
-}
-
-/* ---- the coordinator's end ----------------------------------------------- */
-
-/* A borrowed bulk is read as late as it may be. */
-static void
-deliver_down(void *ctx)
-{
-    const struct flying *f = ctx;
-
-    if (carries(f->c) && f->c->peer->agent.conn == f->c) {
-        trace(f, "to");
-        agent_receive(f->c->peer, &f->h, f->body, f->bulk, f->occasion);
-    }
-    if (f->done)
-        f->done(f->ctx, f->c->is_closing ? -1 : 0);
-}
-
+/* A bulk of the coordinator is read as late as it may be.  That of an agent is
+ * an event of its own, so a fault can come in the middle of a frame. */
 int
 conn_send(struct conn *c, uint16_t type, const void *body, size_t body_len,
           const void *bulk, size_t bulk_len, conn_sent_fn *done, void *ctx,
@@ -184,12 +193,22 @@ conn_send(struct conn *c, uint16_t type, const void *body, size_t body_len,
 
     if (c->is_closing)
         return err_set(err, ERR_SYS, "the connection is closed");
-    f = make_frame(c, type, body, body_len, bulk, bulk_len);
-    f->done = done;
-    f->ctx = ctx;
-    f->occasion = referee_get_occasion();
-    c->down.n_bytes += body_len + bulk_len;
-    enqueue(&c->down, deliver_down, f);
+    f = rig_alloc(sizeof *f);
+    *f = (struct flying){.from = c,
+                         .h = {.type = type,
+                               .body_len = (uint32_t)body_len,
+                               .bulk_len = bulk_len},
+                         .body = copy(body, body_len),
+                         .bulk = c->owner ? copy(bulk, bulk_len) : bulk,
+                         .done = done,
+                         .ctx = ctx,
+                         .occasion = referee_get_occasion()};
+    *(c->first ? &c->last->next : &c->first) = f;
+    c->last = f;
+    c->n_sent += body_len + bulk_len;
+    enqueue(c, deliver_body, f);
+    if (bulk_len > 0 && c->owner)
+        enqueue(c, deliver_bulk, f);
     return 0;
 }
 
@@ -225,27 +244,42 @@ conn_send_or_close(struct conn *c, uint16_t type, const struct buf *body)
 void
 conn_send_error(struct conn *c, const struct err *why)
 {
-    must(false, "worker %u gets an error: %s", c->peer->rank, why->text);
+    must(false, "worker %d gets an error: %s", get_rank(c->other), why->text);
 }
+
+/* ---- the state of a connection ------------------------------------------- */
 
 static void
 report_closed(void *ctx)
 {
     struct conn *c = ctx;
 
+    while (c->first)
+        finish_first(c);
     if (c->h)
         c->h->on_closed(c->ctx, c, &(struct err)ERR_INIT);
-    if (c->peer->agent.conn == c)
-        agent_reconnect(c->peer, rig_draw(50 * MS));
 }
 
+static void
+deliver_end(void *ctx)
+{
+    struct conn *c = ctx;
+
+    if (!c->broken_ns)
+        conn_close(c, false);
+}
+
+/* The kernel may have taken an agent's frames already, and still sends them. */
 void
 conn_close(struct conn *c, bool flush)
 {
-    (void)flush;
-    if (!c->is_closing)
-        enqueue(&c->down, report_closed, c);
+    if (c->is_closing)
+        return;
     c->is_closing = true;
+    c->drops = !c->owner || (!flush && rng_below(&rig.rng, 2));
+    rig_after(c->owner ? 0 : rig_draw(LATENCY_NS), report_closed, c);
+    if (!c->other->is_closing)
+        enqueue(c, deliver_end, c->other);
 }
 
 bool
@@ -283,13 +317,13 @@ conn_set_limits(struct conn *c, uint32_t max_body, uint64_t max_bulk)
 uint64_t
 conn_get_received(const struct conn *c)
 {
-    return c->up.n_bytes;
+    return c->other->n_sent;
 }
 
 uint64_t
 conn_get_sent(const struct conn *c)
 {
-    return c->down.n_bytes;
+    return c->n_sent;
 }
 
 size_t
@@ -302,8 +336,13 @@ conn_get_queued(const struct conn *c)
 const char *
 conn_get_peer(const struct conn *c)
 {
-    (void)c;
-    return "host:1";
+    return c->peer;
+}
+
+void
+conn_get_own_host(const struct conn *c, char to[CONN_CAP_HOST])
+{
+    str_printf(to, CONN_CAP_HOST, "%s", hosts_get_name(get_host(c->owner)));
 }
 
 bool
@@ -313,21 +352,36 @@ conn_has_sums(const struct conn *c)
     return false;
 }
 
+/* ---- connecting ---------------------------------------------------------- */
+
+/* The coordinator is the first to listen. */
 struct listener *
 listener_new(uv_loop_t *loop, const char *host, uint16_t port,
              const uint8_t key[IO_KEY_BYTES], struct io_security how,
              const struct listener_handlers *h, void *ctx, struct err *err)
 {
-    (void)loop, (void)host, (void)port, (void)key, (void)how, (void)err;
-    listener = (struct listener){h, ctx};
-    return &listener;
+    struct listener *l = rig_alloc(sizeof *l);
+
+    (void)host, (void)port, (void)key, (void)how, (void)err;
+    *l = (struct listener){rig.listeners, NULL, COORDINATOR_PORT, h, ctx};
+    if (l->next) {
+        l->owner = (void *)loop;
+        l->port = (uint16_t)(l->next->port + 1);
+    }
+    return rig.listeners = l;
+}
+
+const char *
+listener_choose_host(const char *host, const char *own)
+{
+    (void)own;
+    return host;
 }
 
 uint16_t
 listener_get_port(const struct listener *l)
 {
-    (void)l;
-    return 1;
+    return l->port;
 }
 
 void
@@ -336,11 +390,76 @@ listener_close(struct listener *l)
     l->h = NULL;
 }
 
-/* This network has no direct connections, so no worker enters the survey. */
-void __wrap_survey_on_attach(struct worker_slot *w);
-
-void
-__wrap_survey_on_attach(struct worker_slot *w)
+static const struct listener *
+find_listener(uint16_t port)
 {
-    (void)w;
+    const struct listener *l = rig.listeners;
+
+    while (l->port != port)
+        l = l->next;
+    return l;
+}
+
+static struct conn *
+make_end(struct process *owner, const struct process *peer)
+{
+    struct conn *c = rig_alloc(sizeof *c);
+
+    *c = (struct conn){.next = rig.conns, .owner = owner};
+    str_printf(c->peer, sizeof c->peer, "%s:1", hosts_get_name(get_host(peer)));
+    return rig.conns = c;
+}
+
+static struct conn *
+connect_to(struct process *p, const struct listener *l)
+{
+    struct msg_hello hello = {.rank = p->rank, .life = p->life};
+    struct conn *c = make_end(p, l->owner);
+
+    str_printf(hello.host, sizeof hello.host, "%s", hosts_get_name(p->host));
+    c->other = make_end(l->owner, p);
+    c->other->other = c;
+    return l->h && l->h->on_peer(l->ctx, c->other, &hello, NULL) == 0 ? c
+                                                                      : NULL;
+}
+
+struct conn *
+net_connect(struct process *p)
+{
+    return connect_to(p, find_listener(COORDINATOR_PORT));
+}
+
+struct dial {
+    struct process *from;
+    const struct listener *to;
+    connect_fn *on_ready;
+    void *ctx;
+};
+
+static void
+end_dial(void *ctx)
+{
+    const struct dial *d = ctx;
+    struct err err = ERR_INIT;
+    struct conn *c = NULL;
+
+    if (!d->from->is_dead && can_reach(d->from, d->to->owner))
+        c = connect_to(d->from, d->to);
+    if (!c)
+        err_set(&err, ERR_SYS, "no answer");
+    d->on_ready(d->ctx, c, &err);
+}
+
+int
+conn_connect(uv_loop_t *loop, const struct conn_request *to,
+             connect_fn *on_ready, void *ctx, struct err *err)
+{
+    struct dial *d = rig_alloc(sizeof *d);
+
+    (void)err;
+    *d = (struct dial){(void *)loop, find_listener(to->port), on_ready, ctx};
+    rig_after(can_reach(d->from, d->to->owner) ? rig_draw(3 * LATENCY_NS)
+                                               : to->timeout_ms * MS,
+              end_dial, d);
+    return 0;
 }

@@ -8,17 +8,24 @@
 /* What the first member that got a result was told, by occasion. */
 static struct told {
     uint64_t hash; /* 0: no member has got it */
-    uint64_t step;
+    uint64_t step, sum_hash;
     unsigned ranks; /* bits of those that have got it */
 } told[512];
 
 static uint64_t n_steps; /* the most that a script has taken */
+
+/* The plan and the count of sums after the last event. */
+static struct watched {
+    uint64_t plan, n_sums;
+    bool is[N_SIGHTS];
+} watched;
 
 void
 referee_begin(void)
 {
     memset(told, 0, sizeof told);
     n_steps = 0;
+    watched = (struct watched){0};
 }
 
 uint64_t
@@ -71,6 +78,8 @@ check_same_for_all(const struct process *p, const struct answer *a)
                         ? get_entry_step(p, a)
                         : p->script.state.place.step;
     uint64_t hash = a->m.from;
+    uint64_t sum_hash =
+        a->m.flags & MSG_RESULT_ROUTED ? wire_hash(a->sum, sizeof a->sum) : 0;
     struct told *t;
 
     if (!must(a->occasion < ARRAY_LEN(told), "the calls do not end"))
@@ -80,10 +89,11 @@ check_same_for_all(const struct process *p, const struct answer *a)
         hash = rng_hash(hash, m->rank << 8 | m->flags, m->share);
     t = &told[a->occasion];
     if (!t->hash)
-        *t = (struct told){hash, step, 0};
+        *t = (struct told){hash, step, sum_hash, 0};
     must(t->hash == hash, "worker %u is told of other members or shares",
          p->rank);
     must(t->step == step, "worker %u is at another step", p->rank);
+    must(t->sum_hash == sum_hash, "worker %u gets other bits", p->rank);
     must(!(t->ranks >> p->rank & 1), "worker %u gets a result twice", p->rank);
     t->ranks |= 1u << p->rank;
 }
@@ -116,7 +126,7 @@ check_step(const struct process *p, const struct answer *a)
              "worker %u gets a sum that is not that of the members", p->rank);
     if (own->place.step >= n_steps)
         n_steps = own->place.step + 1;
-    rig.outcome.saw[SAW_SECOND_SUM] |= (a->m.flags & MSG_RESULT_SECOND) != 0;
+    rig.outcome.saw[SAW_SECOND_SUM] |= a->is_second;
     rig.outcome.saw[SAW_RETURN] |= p->agent.is_repeated;
 }
 
@@ -216,6 +226,40 @@ referee_check_members(void)
              "a newcomer leads although worker %u was there from the start",
              w->rank);
     }
+}
+
+static void
+classify_plan(const struct sum_plan *p, bool is[N_SIGHTS])
+{
+    unsigned roots = 0;
+
+    is[SAW_CENTRAL_PLAN] = sum_plan_is_central(p) && p->n_hosts > 1;
+    is[SAW_NO_COORDINATOR] = sum_plan_get_load(p, 0) == 0 && p->n_hosts > 1;
+    for (size_t k = 0; k < p->n_trees; k++) {
+        const uint32_t *parent = p->parent + k * p->n_hosts;
+
+        for (uint32_t h = 0; h < p->n_hosts; h++) {
+            roots |= parent[h] == SUM_ROOT ? 1u << h : 0;
+            is[SAW_RELAY] |=
+                parent[h] < p->n_hosts && parent[parent[h]] != SUM_ROOT;
+        }
+    }
+    is[SAW_SEVERAL_ROOTS] = roots & (roots - 1);
+}
+
+/* A plan counts as seen when a sum of it stands. */
+void
+referee_watch_plans(void)
+{
+    const struct run_routes *r = &rig.co->lockstep.routes;
+
+    for (int i = 0; r->n_sums > watched.n_sums && i < N_SIGHTS; i++)
+        rig.outcome.saw[i] |= watched.is[i];
+    if (r->planned.number != watched.plan) {
+        watched = (struct watched){.plan = r->planned.number};
+        classify_plan(&r->plan, watched.is);
+    }
+    watched.n_sums = r->n_sums;
 }
 
 void

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Whole runs in lockstep, in one thread and in virtual time.  The coordinator,
- * the policy host and the plugin are the real ones.  The linker replaces what
- * lies below them, and a seed draws every delay, and so the order of events.
+ * the policy host, the plugin and the agents' worker/routes/ are the real ones.
+ * The linker replaces what lies below them, and a seed draws every delay, and
+ * so the order of events.
  * The runs have no joiners, servers, compression, local steps or --ddp.
  *   run.c      the clock, the events, and the starter of processes
  *   net.c      connections, in place of io/conn.h
+ *   hosts.c    cables, their measurement, and the memory of a host
  *   disk.c     checkpoints, which stay in memory
  *   agent.c    a model of worker/agent/lockstep.c
  *   script.c   a model of a script with python/ebsp/_lockstep/
@@ -17,21 +19,25 @@
 #include "base/mem.h"
 #include "base/rng.h"
 #include "live/coordinator/coordinator_impl.h"
+#include "net/wire/join.h"
 
 #define MS (NS_PER_S / 1000)
 
 enum {
     MAX_RANKS = 5,
+    MAX_HOSTS = MAX_RANKS + 1,
     MAX_STEPS = 320,
     PLANNED = 40, /* mini-batches whose shares a script keeps */
     MAX_INCIDENTS = 6,
-    BATCH = 24, /* samples */
-    EPOCH = 3,  /* mini-batches */
-    N_TENSORS = 2,
-    TENSOR = 16, /* floats */
-    BUCKET = 12, /* floats */
+    BATCH = 24,    /* samples */
+    EPOCH = 3,     /* mini-batches */
+    N_TENSORS = 4, /* each is one piece of a sum */
+    TENSOR = 16,   /* floats */
+    BUCKET = 24,   /* floats */
     N_FLOATS = N_TENSORS * TENSOR
 };
+
+enum { PUSH_FD, SUMS_FD }; /* of struct msg_memory */
 
 /* Declares the two names that `ld --wrap` gives to a function. */
 #define WRAPPED(name) __typeof__(name) __wrap_##name, __real_##name
@@ -41,8 +47,12 @@ enum {
 struct setup {
     const char *name;
     uint32_t workers, steps;
-    unsigned local, slow; /* bits of ranks; the local ones share memory */
+    const char *hosts; /* a digit for each rank; 0 is the coordinator's host */
+    unsigned rate[MAX_HOSTS]; /* in vectors per second; zeros: all are fast */
+    unsigned walled; /* bits of the hosts that never reach each other */
+    unsigned slow;   /* bits of ranks */
     bool has_buckets;
+    bool is_fickle; /* a script may change its push or its weight in a step */
     uint32_t training;  /* steps after which another one begins; 0: never */
     uint32_t congested; /* the step from which exchanges are long; 0: none */
 };
@@ -57,6 +67,7 @@ struct fault {
     void (*hit_process)(struct process *p); /* one of these two is NULL */
     void (*hit_run)(void);
     unsigned costs;
+    bool needs_hosts; /* it is of interest only with direct connections */
 };
 extern const struct fault rig_faults[];
 extern const size_t rig_n_faults;
@@ -85,6 +96,14 @@ enum sight {
     SAW_HANDOVER,
     SAW_NEXT_TRAINING,
     SAW_DESERTION,
+    SAW_CENTRAL_PLAN,
+    SAW_SEVERAL_ROOTS,
+    SAW_RELAY,
+    SAW_NO_COORDINATOR,
+    SAW_MAPPING,
+    SAW_RESEND,
+    SAW_HELD_RESULT,
+    SAW_LOST_SUM,
     N_SIGHTS
 };
 
@@ -92,6 +111,8 @@ struct outcome {
     struct err broken; /* the first rule that did not hold */
     uint64_t trace;    /* a hash of all frames and their times */
     unsigned n_points;
+    /* The last points before the training, and before its first result. */
+    unsigned start_point, step_point;
     bool saw[N_SIGHTS];
     struct {
         uint8_t samples;
@@ -130,20 +151,29 @@ struct answer {
         struct step_note step[MAX_RANKS];
     } notes;
     float sum[N_FLOATS];
+    bool is_second;
     uint64_t occasion; /* see referee_get_occasion */
 };
 
 struct process {
-    uint32_t rank, life;
+    struct process *older;
+    uint32_t rank, life, pid;
+    unsigned host;
     bool is_dead, is_hung, is_removed;
     struct agent {
         struct conn *conn; /* NULL: it has none */
+        struct join join;
+        struct mesh *mesh;
+        struct hosts_route *route;
+        int64_t silence_ns; /* after which it gives a connection up */
+        int64_t away_ns;    /* it does not connect again before this time */
         bool is_accepted, is_shared, is_in_run, has_ended;
-        bool has_call, is_odd, is_repeated;
+        bool has_call, is_sent, is_odd, is_repeated;
         struct msg_collect call;
         const void *note;
-        size_t n_sent; /* floats of the push */
-        float pulled[2][N_FLOATS];
+        bool holds_result; /* which waits for its sum */
+        struct answer result;
+        float *push, *pulled;  /* the second has two vectors */
         float early[N_FLOATS]; /* sums that the script has read, or NaN */
     } agent;
     struct script {
@@ -154,6 +184,7 @@ struct process {
         uint64_t first_step; /* of its training */
         size_t n_final;      /* floats of the push */
         int64_t compute_ns;
+        enum whim { STEADY, CHANGES_PUSH, CHANGES_WEIGHT, LACKS_WEIGHT } whim;
         bool leads;
     } script;
 };
@@ -171,6 +202,10 @@ extern struct rig {
     struct rng rng;
     int64_t now_ns;
     struct process *process[MAX_RANKS]; /* the last one of each rank, or NULL */
+    struct process *newest;
+    struct conn *conns;
+    struct listener *listeners;
+    int64_t apart_until_ns[MAX_HOSTS][MAX_HOSTS];
     bool cannot_start[MAX_RANKS];
     unsigned costs;     /* of the faults so far */
     unsigned hit_ranks; /* bits of those whose process a fault has hit */
@@ -191,23 +226,33 @@ int64_t rig_draw(int64_t usual_ns);
 void rig_after(int64_t ns, void (*fn)(void *), void *ctx);
 void rig_end_process(struct process *p, enum err_code code);
 
-/* net.c: the worker's end of a connection */
+/* net.c; an agent passes its process where io/conn.h wants a loop. */
 /* Returns NULL if the coordinator refuses the process. */
 struct conn *net_connect(struct process *p);
-void net_send(struct conn *c, uint16_t type, const struct buf *body,
-              const void *bulk, size_t n_bulk);
-/* The coordinator sees the end after the frames that are on their way. */
-void net_hang_up(struct conn *c);
+/* Returns the occasion at which the frame that arrives was sent. */
+uint64_t net_get_occasion(const struct conn *c);
+double net_get_rate(const struct conn *c);
 /* The frames that are on their way are lost, and neither end is told. */
 void net_break(struct conn *c);
+/* Breaks the connections of hung processes, and between hosts that are apart.
+ */
+void net_break_unreachable(void);
+/* The next frames that come to this end are late by so much. */
+void net_stall(struct conn *c, int64_t ns);
+
+/* hosts.c */
+unsigned hosts_find(uint32_t rank);
+const char *hosts_get_name(unsigned host);
+bool hosts_are_apart(unsigned a, unsigned b);
+double hosts_get_rate(unsigned a, unsigned b); /* in bytes per second */
 
 /* agent.c */
-void agent_connect(void *process);
-void agent_reconnect(struct process *p, int64_t after_ns);
-void agent_receive(struct process *p, const struct frame_head *h,
-                   const void *body, const void *bulk, uint64_t occasion);
-/* More floats of the script's push have become final. */
-void agent_send_bucket(struct process *p, double weight);
+void agent_start(struct process *p);
+void agent_tick(struct process *p);
+void agent_hang_up(struct process *p, bool flush); /* all its connections */
+void agent_release(struct process *p);
+/* More floats of the script's push have become final.  w may be NULL. */
+void agent_send_bucket(struct process *p, const struct sum_weights *w);
 void agent_call(struct process *p, const struct msg_collect *m,
                 const void *note);
 void agent_reopen(struct process *p); /* for the next training */
@@ -232,6 +277,7 @@ void referee_check_saved(void);
 bool referee_is_deserted(void);
 /* Is called after each event. */
 void referee_check_members(void);
+void referee_watch_plans(void); /* likewise */
 void referee_check_end(void);
 
 #endif

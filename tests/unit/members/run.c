@@ -106,6 +106,8 @@ tick(void *ctx)
     if (rig.co->state.phase == COORDINATOR_OVER)
         return;
     coordinator_on_tick(&rig.co->tick);
+    for (struct process *p = rig.newest; p; p = p->older)
+        agent_tick(p);
     rig_after(TICK_NS, tick, ctx);
 }
 
@@ -134,9 +136,7 @@ rig_end_process(struct process *p, enum err_code code)
     if (p->is_dead)
         return;
     p->is_dead = true;
-    if (p->agent.conn)
-        net_hang_up(p->agent.conn);
-    p->agent.conn = NULL;
+    agent_hang_up(p, code != ERR_WORKERS);
     x = rig_alloc(sizeof *x);
     *x = (struct ended){p->rank, p->life, code};
     rig_after(rig_draw(10 * MS), report_exit, x);
@@ -155,7 +155,11 @@ start(void *ctx, uint32_t rank, uint32_t life, const int shared[JOIN_FDS],
     p = rig.process[rank] = rig_alloc(sizeof *p);
     p->rank = rank;
     p->life = life;
-    rig_after(rig_draw(50 * MS), agent_connect, p);
+    p->host = hosts_find(rank);
+    p->older = rig.newest;
+    p->pid = p->older ? p->older->pid + 1 : 1;
+    rig.newest = p;
+    agent_start(p);
     return 0;
 }
 
@@ -170,13 +174,14 @@ static bool
 is_here(void *ctx, uint32_t rank)
 {
     (void)ctx;
-    return rig.plan->setup->local >> rank & 1;
+    return hosts_find(rank) == 0;
 }
 
 static const char *
 get_host(void *ctx, uint32_t rank)
 {
-    return is_here(ctx, rank) ? "here" : "there";
+    (void)ctx;
+    return hosts_get_name(hosts_find(rank));
 }
 
 static bool
@@ -243,15 +248,16 @@ static void
 open_coordinator(uv_loop_t *loop, struct job *job)
 {
     static struct policy_lib policy;
-    struct coordinator_config c = {.job = job,
-                                   .policy = &policy,
-                                   .run = "run",
-                                   .host = "here",
-                                   .starter = &starter,
-                                   .emulation = &job->emulation,
-                                   .log = rig.log.file ? &rig.log : NULL,
-                                   .share = rig.plan->setup->local != 0,
-                                   .start_timeout_ms = 60000};
+    struct coordinator_config c = {
+        .job = job,
+        .policy = &policy,
+        .run = "run",
+        .host = hosts_get_name(0),
+        .starter = &starter,
+        .emulation = &job->emulation,
+        .log = rig.log.file ? &rig.log : NULL,
+        .share = strchr(rig.plan->setup->hosts, '0') != NULL,
+        .start_timeout_ms = 60000};
     struct err err = ERR_INIT;
     char text[320];
 
@@ -277,6 +283,10 @@ pass_point(void)
             faults_inflict(x);
     }
     rig.outcome.saw[SAW_DESERTION] |= referee_is_deserted();
+    if (rig.co->state.phase == COORDINATOR_STARTING)
+        rig.outcome.start_point = rig.outcome.n_points;
+    if (rig.co->lockstep.n_calls == 0)
+        rig.outcome.step_point = rig.outcome.n_points;
     rig.outcome.n_points++;
 }
 
@@ -292,6 +302,7 @@ train(void)
             pass_point();
         take_event();
         referee_check_members();
+        referee_watch_plans();
     }
     referee_check_end();
 }
@@ -314,8 +325,14 @@ rig_run(const struct plan *plan)
     open_coordinator(loop, &job);
     train();
     coordinator_close(rig.co);
+    for (struct process *p = rig.newest; p; p = p->older) {
+        p->is_dead = true;
+        agent_hang_up(p, false);
+    }
     while (agenda)
         take_event();
+    for (struct process *p = rig.newest; p; p = p->older)
+        agent_release(p);
     uv_run(loop, UV_RUN_NOWAIT); /* only takes the coordinator's uv_stop */
     uv_run(loop, UV_RUN_DEFAULT);
     coordinator_free(rig.co);

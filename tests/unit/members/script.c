@@ -74,6 +74,26 @@ cut(const uint8_t *share, uint32_t *count)
 }
 
 static void
+fill_push(struct script *s, float error)
+{
+    for (size_t i = 0; i < N_FLOATS; i++)
+        s->push[i] = script_get_gradient(&s->note, i) + error;
+}
+
+/* Returns the flags of the call. */
+static uint32_t
+finish_push(struct script *s)
+{
+    if (!rig.plan->setup->has_buckets || s->whim == LACKS_WEIGHT)
+        return 0;
+    if (s->whim != CHANGES_PUSH)
+        return EBSP_COLLECT_EARLY;
+    fill_push(s, 0);
+    rig.outcome.saw[SAW_RESEND] = true;
+    return EBSP_COLLECT_EARLY | EBSP_COLLECT_RESEND;
+}
+
+static void
 compute(void *process)
 {
     struct process *p = process;
@@ -86,13 +106,16 @@ compute(void *process)
         return;
     s->n_final += BUCKET;
     if (has_buckets && s->n_final < N_FLOATS) {
-        agent_send_bucket(p, n);
+        double weight = n + (s->whim == CHANGES_WEIGHT);
+        struct sum_weights w = {.factor = weight, .weight = weight};
+
+        agent_send_bucket(p, s->whim == LACKS_WEIGHT ? NULL : &w);
         rig_after(rig_draw(20 * MS), compute, p);
         return;
     }
     call(p,
          (struct msg_collect){.kind = EBSP_COLLECT_STEP,
-                              .flags = has_buckets ? EBSP_COLLECT_EARLY : 0,
+                              .flags = finish_push(s),
                               .samples = n,
                               .total = BATCH,
                               .factor = n,
@@ -112,8 +135,10 @@ begin_step(struct process *p)
     s->uncut = step + 1 + (p->rank + rig.plan->seed) % 3;
     s->note = (struct step_note){.place = s->state.place, .rank = p->rank};
     cut(s->state.shares[0], s->note.cut);
-    for (size_t i = 0; i < N_FLOATS; i++)
-        s->push[i] = script_get_gradient(&s->note, i);
+    s->whim = STEADY;
+    if (rig.plan->setup->is_fickle && rng_below(&rig.rng, 3) == 0)
+        s->whim = (enum whim)rng_below(&rig.rng, LACKS_WEIGHT + 1);
+    fill_push(s, s->whim == CHANGES_PUSH ? 100 : 0);
     s->n_final = 0;
     s->compute_ns = s->note.cut[p->rank] * SAMPLE_NS + rig_draw(5 * MS) +
                     (rig.plan->setup->slow >> p->rank & 1) * SLOW_NS;
