@@ -101,22 +101,41 @@ try_range(const uint8_t *data, size_t size, struct buf *b, struct err *err)
     return 0;
 }
 
+/* A sender may repeat weights, so the same entries have several encodings. */
 static int
-try_early(const uint8_t *data, size_t size, struct buf *b, struct err *err)
+try_pieces(const uint8_t *data, size_t size, struct buf *b, struct err *err)
 {
-    const size_t n_tensors = 1000;
-    struct msg_early m;
+    const uint32_t n_pieces = 1000;
+    struct in in = in_init(MSG_PIECES, data, size, err);
+    struct msg_pieces head = msg_read_pieces(&in);
+    struct msg_entry e = {0};
 
-    if (msg_get_early(&m, n_tensors, data, size, err) != 0)
-        return -1;
-    msg_put_early(b, &m);
-    for (uint32_t i = 0; i < m.n_parts; i++) {
-        struct msg_part x = msg_get_part(&m.parts);
-
-        if (x.tensor >= n_tensors)
+    while (msg_read_entry(&in, n_pieces, &e))
+        if (e.piece >= n_pieces || e.form > MSG_FORM_KEPT || e.precision > 2 ||
+            !(e.factor >= 0 && e.weight >= 0))
             abort();
-        msg_put_part(b, &x);
+    if (in_end(&in) != 0)
+        return -1;
+    msg_put_pieces(b, &head);
+    buf_add(b, data + b->len, size - b->len);
+    return 0;
+}
+
+static int
+try_round(uint16_t type, const uint8_t *data, size_t size, struct buf *b,
+          struct err *err)
+{
+    struct msg_round m;
+
+    if (type == MSG_RECEIPT) {
+        if (msg_get_receipt(&m.id, data, size, err) != 0)
+            return -1;
+        msg_put_receipt(b, m.id);
+        return 0;
     }
+    if (msg_get_repeat(&m, data, size, err) != 0)
+        return -1;
+    msg_put_round(b, &m);
     return 0;
 }
 
@@ -221,8 +240,18 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     case MSG_RANGE:
         rc = try_range(data, size, &b, &err);
         break;
-    case MSG_EARLY:
-        rc = try_early(data, size, &b, &err);
+    case MSG_PIECES:
+        rc = try_pieces(data, size, &b, &err);
+        break;
+    case MSG_PLAN:
+        TRY(plan);
+        break;
+    case MSG_REPEAT:
+    case MSG_RECEIPT:
+        rc = try_round(type, data, size, &b, &err);
+        break;
+    case MSG_MEMORY:
+        TRY(memory);
         break;
     case MSG_REPORT:
         TRY(report);

@@ -181,73 +181,6 @@ sums_follow_their_formula(struct rng *rng)
     is_int(n_different, 0, "parameter servers get the same bits by ranges");
 }
 
-/* ---- early sums ---- */
-
-/* Floats arrive in order, in pieces of any length.  After each piece what has
- * arrived is added up, except for the level, which waits for the calls. Returns
- * whether each piece has named the tensors that it has continued. */
-static bool
-add_up_early(struct call *c, struct rng *rng, size_t end)
-{
-    struct prefixes arrived;
-    size_t upto[N_TENSORS] = {0};
-    bool names_all = true;
-
-    if (prefixes_init(&arrived, c->t, NULL) != 0)
-        abort();
-    for (size_t at = 0, n; at < end; at += n) {
-        struct range x;
-
-        n = 1 + rng_below(rng, rng_below(rng, 2) ? 100 : PIECE_MAX);
-        x = prefixes_cover(&arrived, at, n);
-        for (size_t i = x.first; i < x.first + x.count; i++)
-            if (c->sum.present[i] && !c->t->seg[i].is_level)
-                upto[i] = arrived.count[i];
-        sum_add_early(&c->sum, c->term, N_TERMS, upto);
-        for (size_t i = 0; i < N_TENSORS; i++) {
-            (void)prefixes_raise(&c->sum.done, i, upto[i]);
-            names_all &= !c->sum.present[i] || c->t->seg[i].is_level ||
-                         upto[i] == arrived.count[i];
-        }
-    }
-    prefixes_release(&arrived);
-    return names_all;
-}
-
-/* A sum that read these floats of a push again would be spoiled. */
-static void
-spoil_done(struct call *c)
-{
-    for (size_t i = 0; i < N_TENSORS; i++)
-        for (size_t at = 0; at < c->sum.done.count[i]; at++)
-            for (int k = 0; k < N_TERMS; k++)
-                c->push[k][c->t->seg[i].offset + at] = NAN;
-}
-
-static void
-early_sums_have_the_same_bits(struct rng *rng)
-{
-    int n_unnamed = 0, n_different = 0;
-
-    for (int i = 0; i < 20; i++) {
-        struct call c;
-        float *at_once;
-
-        call_init(&c, rng, "");
-        at_once = c.sum.v;
-        c.sum.v = new_vector(&c, UNTOUCHED);
-        n_unnamed += !add_up_early(&c, rng, 1 + rng_below(rng, c.t->n_floats));
-        spoil_done(&c);
-        add_up(&c);
-        n_different += !is_same(&c, at_once, c.sum.v);
-        mem_free(at_once);
-        call_release(&c);
-    }
-    is_int(n_different, 0,
-           "a sum in early parts and a rest has the bits of one made at once");
-    is_int(n_unnamed, 0, "floats that arrive name the tensors they continue");
-}
-
 /* ---- compressing ---- */
 
 /* Compresses the same sum twice, and returns whether the result is the same.
@@ -367,7 +300,7 @@ send_back(struct way_back *b, struct call *c)
         !(ranges = ranges_new(b->w.client.c, c->sum.v, &sending, b)))
         abort();
     conn_set_handlers(b->w.server.c, &receiving, b);
-    sum_offer(&c->sum, 0, ranges);
+    sum_offer(&c->sum, ranges);
     ranges_flush(ranges);
     return ranges;
 }
@@ -496,7 +429,6 @@ main(void)
     signal(SIGPIPE, SIG_IGN);
     rng_init(&rng, tap_seed(1));
     sums_follow_their_formula(&rng);
-    early_sums_have_the_same_bits(&rng);
     compression_has_feedback(&rng);
     members_get_the_sum(&rng);
     a_member_is_lost(&rng);
