@@ -406,7 +406,7 @@ struct ebsp_member {
 /* Since 1.5.  With WANTS_STATE: only a checkpoint needs the state. */
 #define EBSP_RESULT_ONLY_SAVES 512u
 /* Since 1.7.  Small parts for ebsp_sum_early would cost the next step more than
- * they hide, because the exchange is short or the push is compressed. */
+ * they hide, because the exchange is short or the run takes no early parts. */
 #define EBSP_RESULT_FEW_PARTS 1024u
 /* Since 1.9.  In the empty result of an optional call: the lead's program has
  * come to its end. */
