@@ -39,23 +39,33 @@ node_take_term(struct sum_link *l, uint32_t piece, struct term x)
         piece_list_add(&n->model.ready, piece);
 }
 
+enum codec_kind
+node_find_precision(const struct sum_node *n, const struct sum_piece *p)
+{
+    const struct sum_vectors *own = &n->model.v;
+
+    if (own->precision && (n->plan.flags & MSG_PLAN_CROSSES) &&
+        precision_holds(own->precision[p->tensor], own->push + p->first,
+                        p->count))
+        return own->precision[p->tensor];
+    return CODEC_NONE;
+}
+
 /* A level is the mean of the pushes that have it.  A push of weight 0 is not
  * read, so it may hold NaN. */
 static struct term
 describe_own(const struct sum_node *n, const struct sum_piece *p,
              const struct sum_weights *w, bool is_present)
 {
-    const struct sum_vectors *own = &n->model.v;
     bool is_level = n->model.t->seg[p->tensor].is_level;
     struct term x = {.factor = is_level ? w->weight : w->factor,
                      .weight = is_level && !is_present ? 0 : w->weight};
 
     if (!is_present || w->weight == 0)
         return x;
-    x.v = own->push + p->first;
-    if (own->precision && (n->plan.flags & MSG_PLAN_CROSSES) && !w->has_moves &&
-        precision_holds(own->precision[p->tensor], x.v, p->count))
-        x.precision = own->precision[p->tensor];
+    x.v = n->model.v.push + p->first;
+    if (!w->has_moves)
+        x.precision = node_find_precision(n, p);
     return x;
 }
 

@@ -192,6 +192,9 @@ int link_map_memory(struct sum_link *l, const void *body, size_t n,
                     struct err *err);
 
 /* node_add.c */
+/* Returns the type in which a piece of the own push travels without loss. */
+enum codec_kind node_find_precision(const struct sum_node *n,
+                                    const struct sum_piece *p);
 void node_take_term(struct sum_link *l, uint32_t piece, struct term x);
 /* Makes one term of all that a piece has, perhaps in model.scratch. */
 struct term node_join_terms(const struct sum_node *n, uint32_t piece);

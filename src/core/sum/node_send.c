@@ -32,7 +32,8 @@ put_term(struct sum_link *l, struct msg_entry *e, struct buf *bulk,
     if (p->now.n_terms == 0) {
         p->now.was_sent_ahead = true;
         e->form = MSG_FORM_AHEAD;
-        put_plain(bulk, CODEC_NONE, n->model.v.push + p->first, p->count);
+        e->precision = (uint8_t)node_find_precision(n, p);
+        put_plain(bulk, e->precision, n->model.v.push + p->first, p->count);
         return 0;
     }
     x = node_join_terms(n, e->piece);
