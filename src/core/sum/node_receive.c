@@ -148,6 +148,9 @@ keep(struct sum_link *l, uint64_t round, const struct frame_bytes *f,
     l->kept_round = round;
     l->kept.max = m->t->n_floats * (RANGES_MAX_BULK / PIECE_MAX) +
                   (size_t)m->n_pieces * KEPT_PER_PIECE;
+    if (2 * sizeof(uint32_t) + f->n_body + f->n_bulk >
+        l->kept.max - l->kept.len)
+        return err_set(err, ERR_PROTO, "PIECES: more than a round can have");
     buf_u32(&l->kept, f->n_body);
     buf_u32(&l->kept, f->n_bulk);
     buf_add(&l->kept, f->body, f->n_body);
