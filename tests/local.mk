@@ -250,6 +250,17 @@ tests_unit_test_members_LDFLAGS = $(AM_LDFLAGS) \
 	-Wl,--wrap=shm_attach_named,--wrap=shm_release \
 	-Wl,--wrap=snapshot_lend_program_state,--wrap=checkpoint_write \
 	-Wl,--wrap=checkpoint_load,--wrap=checkpoint_read_program_state
+UNIT_TESTS += tests/unit/test_node
+FUZZERS += tests/fuzz/fuzz_node
+NODES_NET = tests/unit/nodes/net.c tests/unit/nodes/net.h
+tests_unit_test_node_SOURCES = tests/unit/test_node.c $(NODES_NET) \
+	tests/unit/nodes/rig.c tests/unit/nodes/rig.h tests/unit/nodes/rounds.c
+tests_unit_test_node_LDFLAGS = $(AM_LDFLAGS) \
+	-Wl,--wrap=conn_send,--wrap=conn_send_or_close \
+	-Wl,--wrap=conn_is_closing,--wrap=conn_close
+tests_fuzz_fuzz_node_SOURCES = tests/fuzz/fuzz_node.c $(NODES_NET)
+tests_fuzz_fuzz_node_LDFLAGS = $(tests_unit_test_node_LDFLAGS)
+BATS_TESTS += tests/bats/routes.bats
 BATS_TESTS += tests/bats/servers.bats tests/bats/servers-program.bats \
 	tests/bats/servers-loss.bats \
 	tests/bats/servers-lockstep.bats tests/bats/servers-traffic.bats

@@ -1,7 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* shares [STEPS [PAD]]: fits a line by gradient descent, alone or in lockstep
- * under "ebsp run".  Both ways print the same line, but for rounding.  PAD
- * zeros make the tensor longer. */
+/* shares [OPTION...] [STEPS [PAD]]: fits a line by gradient descent, alone or
+ * in lockstep under "ebsp run".  Both ways print the same line, but for
+ * rounding. PAD zeros make the tensor longer.
+ *
+ *   -c       The pad has copies of the gradient, and a step takes their mean.
+ *            Each member prints the bits of its line.
+ *   -b       Gradients are of bfloat16.
+ *   -t       Another training comes first, and has one step.
+ *   -w STEP  In that step half of the tensor is added up early.  When some of
+ *            its sum has come, the program waits for the file "go". */
 #include <ebsp/client.h>
 
 #include <err.h>
@@ -10,6 +17,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #define BATCH        64
 #define RATE         0.02f
@@ -20,6 +28,13 @@ static struct ebsp_memory memory = {.struct_size = sizeof memory};
 static struct ebsp_result result = {.struct_size = sizeof result};
 static float line[2]; /* slope and intercept */
 static uint64_t steps;
+
+static struct {
+    bool has_copies, is_twice;
+    uint8_t precision;
+    uint64_t n_steps, waits_in;
+    int64_t length;
+} options;
 
 static int32_t
 check(int32_t status)
@@ -75,12 +90,13 @@ call(struct ebsp_collective c)
 }
 
 static void
-give_state(uint32_t kind)
+give_state(uint32_t kind, uint32_t flags)
 {
     /* NOLINTNEXTLINE(*.NonNullParamChecker): ebsp_open has filled `memory`. */
     memcpy(memory.push, line, sizeof line);
     call((struct ebsp_collective){
         .kind = kind,
+        .flags = flags,
         .factor = 1,
         .weight = 1,
         .present = &(uint8_t){1},
@@ -128,12 +144,60 @@ count_summed(void)
     return sum;
 }
 
+static uint64_t
+count_copies(void)
+{
+    return options.has_copies ? (uint64_t)options.length / 2 : 1;
+}
+
+static void
+fill_push(void)
+{
+    for (int i = 0; options.precision && i < 2; i++)
+        memset(&memory.push[i], 0, sizeof(uint16_t));
+    for (uint64_t i = 1; i < count_copies(); i++)
+        memcpy(memory.push + 2 * i, memory.push, sizeof line);
+}
+
+static float
+average_copies(const float *first)
+{
+    double sum = 0;
+
+    for (uint64_t i = 0; i < count_copies(); i++)
+        sum += (double)first[2 * i];
+    return (float)(sum / (double)count_copies());
+}
+
+/* Returns the flags that the call needs afterwards. */
+static uint32_t
+wait_halfway(double weight)
+{
+    struct ebsp_part half = {.count = (uint64_t)options.length / 2};
+    struct ebsp_parts parts = {.struct_size = sizeof parts,
+                               .part_stride = sizeof half,
+                               .part = &half,
+                               .n_parts = 1,
+                               .factor = weight,
+                               .weight = weight};
+
+    if (steps + 1 != options.waits_in || access("go", F_OK) == 0)
+        return 0;
+    check(ebsp_sum_early(run, &parts));
+    while (check(ebsp_early_result(run, &parts, -1)) == EBSP_AGAIN)
+        continue;
+    fputs("waiting for go\n", stderr);
+    while (access("go", F_OK) != 0)
+        usleep(10000);
+    return EBSP_COLLECT_EARLY;
+}
+
 /* If a member is lost with its share, the others repeat the step. */
 static void
 step(void)
 {
     uint64_t count[MOST_MEMBERS], first = 0;
-    uint32_t self = find_self();
+    uint32_t self = find_self(), flags;
     double loss;
 
     if (result.n_members > MOST_MEMBERS ||
@@ -143,9 +207,11 @@ step(void)
     for (uint32_t i = 0; i < self; i++)
         first += count[i];
     loss = compute(memory.push, first, count[self]);
+    fill_push();
+    flags = wait_halfway((double)count[self]);
     call((struct ebsp_collective){
         .kind = EBSP_COLLECT_STEP,
-        .flags = steps == 0 ? EBSP_COLLECT_UNTIMED : 0,
+        .flags = flags | (steps == 0 ? EBSP_COLLECT_UNTIMED : 0),
         .samples = count[self],
         .total = BATCH,
         .factor = (double)count[self],
@@ -155,32 +221,31 @@ step(void)
         .note = &(struct ebsp_bytes){&count[self], sizeof *count},
         .n_parts = 1});
     if (count_summed() == BATCH)
-        descend(result.sum);
+        descend((float[]){average_copies(result.sum),
+                          average_copies(result.sum + 1)});
 }
 
 static void
-train_in_lockstep(uint64_t n_steps)
+train_in_lockstep(uint64_t n_steps, uint32_t end_flags)
 {
     call((struct ebsp_collective){.kind = EBSP_COLLECT_ENTER});
     while (steps < n_steps && !(result.flags & EBSP_RESULT_OVER)) {
         if ((result.flags & EBSP_RESULT_OUT) || !has_share())
             call((struct ebsp_collective){.kind = EBSP_COLLECT_ENTER});
         else if (result.flags & EBSP_RESULT_WANTS_STATE)
-            give_state(EBSP_COLLECT_STATE);
+            give_state(EBSP_COLLECT_STATE, 0);
         else
             step();
     }
     while (!(result.flags & EBSP_RESULT_OVER))
-        give_state(EBSP_COLLECT_END);
+        give_state(EBSP_COLLECT_END, end_flags);
 }
 
-int
-main(int argc, char **argv)
+static void
+train(uint64_t n_steps, uint32_t end_flags)
 {
-    int64_t length = 2 + (argc > 2 ? strtoll(argv[2], NULL, 10) : 0);
     const struct ebsp_tensor tensor = {
-        .name = "line", .dim = &length, .n_dims = 1};
-    uint64_t n_steps = argc > 1 ? strtoull(argv[1], NULL, 10) : 40;
+        .name = "line", .dim = &options.length, .n_dims = 1};
     struct ebsp_start start = {.struct_size = sizeof start,
                                .tensor_stride = sizeof tensor,
                                .tensor = &tensor,
@@ -188,15 +253,49 @@ main(int argc, char **argv)
                                .epochs = 1,
                                .samples = n_steps * BATCH,
                                .lockstep = 1,
-                               .batch = BATCH};
+                               .batch = BATCH,
+                               .precision = &options.precision};
     float gradient[2];
 
+    steps = 0;
     if (check(ebsp_open(&run, &start, &memory)) == EBSP_OK)
-        train_in_lockstep(n_steps);
+        train_in_lockstep(n_steps, end_flags);
     while (!run && steps < n_steps) {
         (void)compute(gradient, 0, BATCH);
         descend(gradient);
     }
+}
+
+static void
+read_options(int argc, char **argv)
+{
+    for (int c; (c = getopt(argc, argv, "cbtw:")) != -1;) {
+        if (c == 'c')
+            options.has_copies = true;
+        else if (c == 'b')
+            options.precision = EBSP_PRECISION_BFLOAT16;
+        else if (c == 't')
+            options.is_twice = true;
+        else if (c == 'w')
+            options.waits_in = strtoull(optarg, NULL, 10);
+        else
+            errx(2, "usage: shares [-cbt] [-w STEP] [STEPS [PAD]]");
+    }
+    options.n_steps = optind < argc ? strtoull(argv[optind++], NULL, 10) : 40;
+    options.length = 2 + (optind < argc ? strtoll(argv[optind], NULL, 10) : 0);
+}
+
+int
+main(int argc, char **argv)
+{
+    read_options(argc, argv);
+    if (options.is_twice) {
+        train(1, EBSP_COLLECT_AGAIN);
+        ebsp_close(run);
+    }
+    train(options.n_steps, 0);
+    if (run && options.has_copies && steps == options.n_steps)
+        printf("bits %a %a\n", (double)line[0], (double)line[1]);
     if (!run || leads())
         printf("line %.6f %.6f\n", (double)line[0], (double)line[1]);
     ebsp_close(run);

@@ -1,0 +1,363 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The sums that nodes make among themselves.  In each round that stands, the
+ * rig demands that all members have the same bits, early and at the end. */
+#include "nodes/rig.h"
+#include "tap.h"
+
+#include "base/mem.h"
+#include "base/vec.h"
+#include "core/sum/sum.h"
+#include "net/codec/precision.h"
+
+#include <math.h>
+
+#define PIECES   5000 /* a size of tensors with two or three pieces */
+#define TINY     300
+#define ROUNDING 1e-6 /* of a few additions of floats below 1 */
+
+static const uint32_t star[MOST_NODES] = {NO_PARENT};
+static const uint32_t chain[MOST_NODES] = {NO_PARENT, 0, 1, 2, 3, 4, 5};
+
+static struct rng rng;
+static struct rig rig;
+
+/* Returns whether all has held since the last call. */
+static bool
+has_held(void)
+{
+    unsigned n = rig_n_wrong;
+
+    rig_n_wrong = 0;
+    return n == 0;
+}
+
+static void
+draw_rig(size_t size, const char *keys)
+{
+    rig_init(&rig, &rng, 2 + (uint32_t)rng_below(&rng, MOST_NODES - 1), size,
+             keys);
+}
+
+static size_t
+count_vector(enum codec_kind precision)
+{
+    size_t n = 0;
+
+    for (size_t i = 0; i < N_TENSORS; i++)
+        n += precision == CODEC_NONE ? 4 * rig.t->seg[i].count
+                                     : (rig.t->seg[i].count + 1) / 2 * 4;
+    return n;
+}
+
+static void
+set_precision(enum codec_kind precision)
+{
+    for (uint32_t i = 1; i < rig.n; i++)
+        memset(rig.node[i].precision, (int)precision, N_TENSORS);
+}
+
+/* ---- any trees, in any order ---- */
+
+/* Returns how many rounds have not stood. */
+static unsigned
+train(enum fault fault, bool has_bits)
+{
+    static const uint32_t bits[] = {0, 0, 4, 8, 16, 32};
+    unsigned n_lost = 0;
+
+    for (int i = 0; i < 6; i++) {
+        if (rig_draw(&rig, 3) == 0)
+            rig_draw_trees(&rig);
+        if (has_bits && rig_draw(&rig, 2))
+            rig.bits = bits[rig_draw(&rig, ARRAY_LEN(bits))];
+        rig_draw_pushes(&rig, false);
+        n_lost += !rig_run(&rig, rig_draw(&rig, 2) ? fault : FAULT_NONE);
+    }
+    (void)rig_sum(&rig);
+    return n_lost;
+}
+
+/* A third of the runs has codecs, and a third has 16 bits in most tensors. */
+static void
+sums_are_right(enum fault fault, const char *when)
+{
+    unsigned n_lost = 0;
+
+    for (int i = 0; i < 60; i++) {
+        bool has_codec = i % 3 == 1;
+
+        draw_rig(i % 4 ? TINY : PIECES,
+                 has_codec ? "\"compress\": \"topk:0.3\", "
+                             "\"compress_back\": \"randomk:0.3\","
+                           : "");
+        rig.tolerance = has_codec ? 0 : ROUNDING;
+        if (i % 3 == 2) {
+            rig.tolerance = MOST_NODES * 0x1p-9;
+            set_precision(rig_draw(&rig, 2) ? CODEC_FP16 : CODEC_BF16);
+            rig.node[1].precision[0] = (uint8_t)rig_draw(&rig, 3);
+        }
+        n_lost += train(fault, has_codec);
+        rig_reopen(&rig, true);
+        n_lost += train(fault, has_codec);
+        (void)rig_run(&rig, FAULT_GIVE_UP);
+        rig_release(&rig);
+    }
+    ok(has_held() && (n_lost > 0) == (fault != FAULT_NONE),
+       "sums follow their formula %s", when);
+    printf("# %u rounds have not stood\n", n_lost);
+}
+
+static bool
+has_bits_of_one_pass(const void *got)
+{
+    void *v = mem_alloc(rig.t->n_floats, sizeof(float));
+    struct sum_term term[MOST_NODES];
+    size_t n = 0;
+    struct sum s;
+    bool is_same;
+
+    for (const struct push *p = rig.push + 1; p < rig.push + rig.n; p++)
+        if (p->w.weight > 0)
+            term[n++] =
+                (struct sum_term){p->v, p->present, p->w.factor, p->w.weight};
+    if (!v || sum_init(&s, &rig.job, (struct range){0, rig.t->n_floats}, v,
+                       NULL) != 0)
+        abort();
+    (void)sum_find_present(&s, term, n);
+    sum_add_up(&s, term, n);
+    is_same = memcmp(v, got, rig.t->n_floats * sizeof(float)) == 0;
+    sum_release(&s);
+    mem_free(v);
+    return is_same;
+}
+
+static void
+stars_have_the_bits_of_one_pass(void)
+{
+    for (int i = 0; i < 20; i++) {
+        uint32_t parent[MOST_NODES], root;
+
+        draw_rig(i == 0 ? SUM_MIN_THREADED : PIECES, "");
+        root = rig_draw(&rig, rig.n);
+        for (uint32_t k = 0; k < MOST_NODES; k++)
+            parent[k] = k == root || k == 0 ? NO_PARENT : root;
+        rig_set_tree(&rig, parent);
+        rig_draw_pushes(&rig, i == 0);
+        rig_demand(has_bits_of_one_pass(rig_sum(&rig)), "other bits");
+        rig_release(&rig);
+    }
+    ok(has_held(), "a star has the bits of sum_add_up, whoever is its root");
+}
+
+/* ---- bytes ---- */
+
+static size_t
+count_round(void)
+{
+    (void)rig_take_bytes(&rig);
+    rig_draw_pushes(&rig, true);
+    (void)rig_sum(&rig);
+    return rig_take_bytes(&rig);
+}
+
+static void
+hosts_share_memory(void)
+{
+    rig_init(&rig, &rng, 5, PIECES, "");
+    rig_set_tree(&rig, (uint32_t[]){NO_PARENT, 0, 0, 2, 2});
+    rig.trees.is_near[1] = rig.trees.is_near[3] = rig.trees.is_near[4] = true;
+    rig.tolerance = ROUNDING;
+    rig_reopen(&rig, true);
+    (void)count_round();
+    is_int(count_round(), 2 * count_vector(CODEC_NONE),
+           "only the edge between two hosts carries a vector each way");
+    rig_reopen(&rig, false);
+    (void)count_round();
+    is_int(count_round(), 6 * count_vector(CODEC_NONE),
+           "members that cannot map their memory use the connection");
+    ok(has_held(), "both get the sum");
+    rig_release(&rig);
+}
+
+static void
+trees_get_their_parts(void)
+{
+    double part;
+
+    rig_init(&rig, &rng, 3, (size_t)20 * PIECES, "");
+    rig_set_tree(&rig, star);
+    rig.trees.n = 2;
+    rig.trees.part[1] = 3;
+    rig.trees.parent[1][0] = rig.trees.parent[1][1] = NO_PARENT;
+    rig.trees.parent[1][2] = 1;
+    rig_draw_pushes(&rig, true);
+    (void)rig_sum(&rig);
+    part = (double)rig.node[2].to[1].n_bulk / (double)count_vector(CODEC_NONE);
+    ok(has_held() && fabs(part - 0.75) < 0.02,
+       "a tree gets its part of the vector");
+    rig_release(&rig);
+}
+
+/* ---- 16 bits ---- */
+
+/* Returns the sum of the first numbers of three members. */
+static float
+add_three(float a, float b, float c)
+{
+    const float first[] = {a, b, c};
+
+    for (uint32_t i = 1; i <= 3; i++) {
+        rig.push[i].v[0] = first[i - 1];
+        rig.push[i].w.factor = 3;
+        rig.push[i].w.weight = 1;
+    }
+    return rig_sum(&rig)[0];
+}
+
+/* ulp: the distance from 1 to the next number of the type. */
+static void
+halves_travel(enum codec_kind type, float ulp)
+{
+    const char *name = codec_names[type];
+
+    rig_init(&rig, &rng, 4, PIECES, "");
+    set_precision(type);
+    rig_set_tree(&rig, chain);
+    for (int i = 0; i < 20; i++)
+        rig_demand(count_round() == 6 * count_vector(type), "other bytes");
+    ok(has_held(), "%s takes half the bytes, also ahead of its weights", name);
+    ok(signbit(add_three(-0.0f, -0.0f, -0.0f)) &&
+           add_three(1, 1, -INFINITY) == -INFINITY &&
+           isnan(add_three(1, INFINITY, -INFINITY)) &&
+           isnan(add_three(1, 1, NAN)),
+       "it keeps -0, infinity and NaN");
+    ok(add_three(49152, 49152, 49152) == 3 * 49152,
+       "a sum beyond the largest float16 is not cut");
+    rig_set_tree(&rig, star);
+    ok(add_three(1, ulp / 2, ulp / 2) == 1 + ulp &&
+           add_three(1, ulp / 4, 0) == 1,
+       "it is added in float32, and rounded once");
+    ok(add_three(1 + ulp / 4, 0, 0) == 1 + ulp / 4,
+       "a number that is not of the declared type is not rounded");
+    rig.node[3].precision[0] = type == CODEC_FP16 ? CODEC_BF16 : CODEC_FP16;
+    rig_draw_pushes(&rig, true);
+    ok(add_three(1, ulp / 4, 0) == 1 + ulp / 4, "nor is a sum of mixed types");
+    set_precision(type);
+    rig_draw_pushes(&rig, true);
+    rig.push[1].w.has_moves = true;
+    ok(add_three(1, ulp / 4, 0) == 1 + ulp / 4, "nor one of moves");
+    rig.push[1].w.has_moves = false;
+    rig_set_tree(&rig, star);
+    rig.trees.flags = 0;
+    ok(add_three(1, ulp / 4, 0) == 1 + ulp / 4 && has_held(),
+       "nor one that stays on its host");
+    rig_release(&rig);
+}
+
+/* ---- codecs ---- */
+
+/* Sums the same pushes n times.  Returns the relative error of the mean. */
+static double
+measure_error(int n)
+{
+    double *mean = mem_alloc(rig.t->n_floats, sizeof *mean);
+    double error = 0, square = 0;
+
+    if (!mean)
+        abort();
+    for (int i = 0; i < n; i++) {
+        const float *sum = rig_sum(&rig);
+
+        for (size_t at = 0; at < rig.t->n_floats; at++)
+            mean[at] += (double)sum[at] / n;
+    }
+    for (size_t i = 0; i < N_TENSORS; i++) {
+        const struct segment *s = &rig.t->seg[i];
+
+        for (size_t at = s->offset; at < s->offset + s->count; at++) {
+            double x = rig_get_expected(&rig, rig.round, i, at);
+
+            error += (mean[at] - x) * (mean[at] - x);
+            square += x * x;
+        }
+    }
+    mem_free(mean);
+    return sqrt(error / square);
+}
+
+/* The bound of a codec with feedback lies below its error in a single round. */
+static const struct codec_case {
+    const char *name;
+    int n_rounds;
+    double error, bytes; /* at most, and relative to float32 */
+} codecs[] = {
+    {"fp16", 1, 0.001, 0.51},    {"bf16", 1, 0.008, 0.51},
+    {"int8", 1, 0.02, 0.27},     {"int4", 12, 0.03, 0.14},
+    {"topk:0.5", 24, 0.1, 0.64}, {"randomk:0.5", 48, 0.2, 0.51},
+    {"sign", 48, 0.3, 0.05},
+};
+
+/* A remainder that kept the infinity would spoil all later sums. */
+static void
+spoil_a_round(enum fault fault)
+{
+    float *first = &rig.push[1 + rig_draw(&rig, rig.n - 1)].v[0], old = *first;
+
+    *first = INFINITY;
+    if (fault == FAULT_NONE)
+        rig_demand(!vec_all_finite(rig_sum(&rig), rig.t->n_floats),
+                   "an overflow is hidden");
+    else
+        (void)rig_run(&rig, fault);
+    *first = old;
+}
+
+static void
+try_codec(const struct codec_case *c, bool up, bool down)
+{
+    char keys[100];
+    double bytes = (up ? c->bytes : 1) + (down ? c->bytes : 1);
+
+    snprintf(keys, sizeof keys,
+             "\"compress\": \"%s\", \"compress_back\": \"%s\",",
+             up ? c->name : "none", down ? c->name : "none");
+    rig_init(&rig, &rng, 4, PIECES, keys);
+    rig_set_tree(&rig, chain);
+    rig_demand((double)count_round() <
+                   3 * bytes * (double)count_vector(CODEC_NONE),
+               "too many bytes");
+    rig_draw_trees(&rig);
+    spoil_a_round(FAULT_NONE);
+    spoil_a_round(FAULT_GIVE_UP);
+    rig_demand(measure_error(c->n_rounds) < c->error, "too large an error");
+    rig_release(&rig);
+}
+
+static void
+codecs_work_both_ways(void)
+{
+    for (size_t i = 0; i < ARRAY_LEN(codecs); i++) {
+        try_codec(&codecs[i], true, false);
+        try_codec(&codecs[i], false, true);
+        try_codec(&codecs[i], true, true);
+        ok(has_held(), "%s carries terms and sums, and outlives an overflow",
+           codecs[i].name);
+    }
+}
+
+int
+main(void)
+{
+    rng_init(&rng, tap_seed(1));
+    sums_are_right(FAULT_NONE, "in any trees and any order");
+    sums_are_right(FAULT_GIVE_UP, "after rounds that are given up");
+    sums_are_right(FAULT_CUT, "when connections are lost");
+    sums_are_right(FAULT_MEMORY, "when allocations fail");
+    stars_have_the_bits_of_one_pass();
+    hosts_share_memory();
+    trees_get_their_parts();
+    halves_travel(CODEC_FP16, 0x1p-10f);
+    halves_travel(CODEC_BF16, 0x1p-7f);
+    codecs_work_both_ways();
+    return done();
+}
