@@ -130,6 +130,16 @@ struct ebsp_event {
     /* ---- end of ABI 1.2 ---- */
     int64_t data_ns; /* PUSH in lockstep: the program has waited for data */
     /* ---- end of ABI 1.4 ---- */
+    /* PUSH in lockstep, where machines add up among themselves; else all are 0.
+     * The machines are numbered from 1 on, the best link first.  sum_rate and
+     * detour_ns are for a sum among the machines up to the worker's. */
+    uint32_t machine;
+    uint32_t reserved3;
+    uint64_t sum_rate;     /* bytes of a vector in a second; 0: any number */
+    int64_t detour_ns;     /* latency, beyond that of the calls */
+    int64_t round_trip_ns; /* of this worker's calls */
+    uint64_t sum_bytes;    /* of a vector as it travels now */
+    uint64_t exact_bytes;  /* of a gradient when `bits` of RELEASE is 0 */
 };
 
 /* PUSH: its time says nothing about later ones, as with a first step. */
@@ -148,6 +158,10 @@ struct ebsp_event {
  * policy should put off its own trials and rests.  The last push of a round
  * tells this for the whole round. */
 #define EBSP_SHARE_TRIAL (UINT32_C(1) << 5)
+/* JOIN, since ABI 1.5, for a policy that needs EBSP_CAN_BITS: sums need not
+ * take the link that this event describes.  The pushes will tell what they
+ * cost. */
+#define EBSP_SHARE_ROUTED (UINT32_C(1) << 6)
 
 /* ---- actions: what is to be done ---------------------------------------- */
 

@@ -92,7 +92,8 @@ told() {
         run "$EBSP" train -q -r "run-$((++n))" "${args[@]}"
     done <runs
     ebsp run -q -r run-program -- "$EBSP_BUILDDIR/tests/tools/client" accumulate=4
-    ebsp run -q -r run-lockstep -n 2 -p balance -- "$EBSP_BUILDDIR/tests/tools/shares"
+    ebsp run -q -r run-lockstep -n 2 -p auto --transport tcp -- \
+        "$EBSP_BUILDDIR/tests/tools/shares"
     script_times 0+1
     ebsp train -q -r run-scripted j.json -p swarm --set pipeline.stages=2
     ebsp train -q -r run-scripted-bsp j.json

@@ -51,6 +51,14 @@ AT(ebsp_event, spread, 224);
 ENDS(spread, ebsp_event, 232);
 AT(ebsp_event, data_ns, 232);
 ENDS(data_ns, ebsp_event, 240);
+AT(ebsp_event, machine, 240);
+AT(ebsp_event, reserved3, 244);
+AT(ebsp_event, sum_rate, 248);
+AT(ebsp_event, detour_ns, 256);
+AT(ebsp_event, round_trip_ns, 264);
+AT(ebsp_event, sum_bytes, 272);
+AT(ebsp_event, exact_bytes, 280);
+ENDS(exact_bytes, ebsp_event, 288);
 
 AT(ebsp_edge, to, 0);
 AT(ebsp_edge, from, 4);

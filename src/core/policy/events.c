@@ -192,6 +192,7 @@ policy_host_join_over(struct policy_host *h, int64_t now_ns, uint32_t worker,
         e->latency_ns = link->latency_ns;
         e->values = link->values;
         e->bytes = link->bytes;
+        e->flags = link->is_routed ? EBSP_SHARE_ROUTED : 0;
         present = h->stats.held + h->stats.running;
         if (dispatch(h) == 0 && present > h->most) {
             h->most = present;
@@ -255,6 +256,12 @@ prepare_answer(struct policy_host *h, uint32_t kind, uint32_t worker,
     e->most = push->share.most;
     e->flags = push->share.flags;
     e->data_ns = push->share.data_ns;
+    e->machine = push->share.route.machine;
+    e->sum_rate = push->share.route.sum_rate;
+    e->detour_ns = push->share.route.detour_ns;
+    e->round_trip_ns = push->share.route.round_trip_ns;
+    e->sum_bytes = push->share.route.sum_bytes;
+    e->exact_bytes = push->share.route.exact_bytes;
     e->bytes = push->bytes;
     e->transfer_ns = push->transfer_ns;
     e->task = w->task;

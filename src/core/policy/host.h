@@ -94,6 +94,15 @@ struct policy_host_link {
     uint64_t values; /* numbers in a push */
     uint64_t bytes;  /* of an order and its push with the job's codecs; 0: the
                         job has none */
+    bool is_routed;
+};
+
+/* What a sum among machines costs; as in struct ebsp_event. */
+struct policy_host_route {
+    uint32_t machine;
+    uint64_t sum_rate;
+    int64_t detour_ns, round_trip_ns;
+    uint64_t sum_bytes, exact_bytes;
 };
 
 /* What a push in lockstep tells besides; as in struct ebsp_event. */
@@ -101,6 +110,7 @@ struct policy_host_share {
     uint64_t total; /* 0: the worker is not in lockstep */
     uint32_t least, most, flags;
     int64_t data_ns;
+    struct policy_host_route route;
 };
 
 /* A worker carries the LOCAL pushes that were added to its model, until that

@@ -128,6 +128,7 @@ read_join(struct event *e, struct err *err)
 {
     struct event_join *v = &e->join;
 
+    v->is_routed = jcur_has(&e->at, "routed");
     return get_count(e, "rate", &v->rate, err) != 0 ||
            get_seconds(e, "latency", &v->latency_s, err) != 0 ||
            get_count(e, "values", &v->values, err) != 0 ||
@@ -171,6 +172,27 @@ const struct event_flag event_share_flags[] = {
 };
 
 static int
+read_route(const struct event *e, struct policy_host_route *v, struct err *err)
+{
+    int64_t rate = 0, bytes = 0, exact = 0;
+    double detour_s = 0, round_trip_s = 0;
+
+    if (get_u32(e, "machine", 1, JOB_MAX_WORKERS, &v->machine, err) != 0 ||
+        get_count(e, "sum_rate", &rate, err) != 0 ||
+        get_seconds(e, "detour", &detour_s, err) != 0 ||
+        get_seconds(e, "round_trip", &round_trip_s, err) != 0 ||
+        get_count(e, "sum_bytes", &bytes, err) != 0 ||
+        get_count(e, "exact_bytes", &exact, err) != 0)
+        return -1;
+    v->sum_rate = (uint64_t)rate;
+    v->detour_ns = llround(detour_s * 1e9);
+    v->round_trip_ns = llround(round_trip_s * 1e9);
+    v->sum_bytes = (uint64_t)bytes;
+    v->exact_bytes = (uint64_t)exact;
+    return 0;
+}
+
+static int
 read_share(struct event *e, struct err *err)
 {
     struct event_push *v = &e->push;
@@ -180,7 +202,8 @@ read_share(struct event *e, struct err *err)
         v->share_flags |= jcur_has(&e->at, f->key) ? f->bit : 0;
     return get_u32(e, "total", 1, INT32_MAX, &v->total, err) != 0 ||
            get_u32(e, "least", 0, INT32_MAX, &v->least, err) != 0 ||
-           get_u32(e, "most", 0, UINT32_MAX, &v->most, err) != 0;
+           get_u32(e, "most", 0, UINT32_MAX, &v->most, err) != 0 ||
+           read_route(e, &v->route, err) != 0;
 }
 
 static int

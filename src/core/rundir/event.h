@@ -113,6 +113,7 @@ struct event_start {
 struct event_join { /* the worker's link, as in struct ebsp_event */
     int64_t rate, values, bytes;
     double latency_s;
+    bool is_routed;
 };
 
 struct event_release {
@@ -141,6 +142,7 @@ struct event_push {
     double transfer_s; /* what they cost the worker */
     /* In lockstep, as in struct ebsp_event; else all are 0. */
     uint32_t total, least, most, share_flags;
+    struct policy_host_route route;
 };
 
 /* The keys of a push that stand for EBSP_SHARE_*.  The last one is NULL. */

@@ -69,6 +69,8 @@ cut_tensors(struct node_model *m)
                 .packed = BUF_INIT(NODE_MAX_BULK)};
         }
         m->first_piece[i + 1] = m->n_pieces;
+        if (m->v.precision && m->v.precision[i] != CODEC_NONE)
+            m->n_narrow += s->count;
     }
 }
 

@@ -87,8 +87,8 @@ void sum_node_drop_link(struct sum_node *n, uint32_t rank);
  * a member that is cut off.  That must not have begun a later round. */
 int sum_node_send_again(struct sum_node *n, uint32_t rank,
                         const struct msg_round *r, struct err *err);
-/* When the last term of that rank has come, by clock_now_ns; 0: none has. */
-int64_t sum_node_get_arrival(const struct sum_node *n, uint32_t rank);
+/* Returns the bytes since this was last called. */
+struct msg_traffic sum_node_take_traffic(struct sum_node *n);
 
 /* These three put a member's push into the open round, and sum_node_advance
  * follows them.  The first floats of a tensor are final. */

@@ -71,7 +71,6 @@ struct sum_link {
         size_t at; /* its place in `inbox` */
     } * received;  /* [pieces]; NULL: it is below in no tree */
     float *inbox;  /* for the pieces that come this way; NULL until one does */
-    int64_t arrival_ns;
 
     struct piece_list terms, sums; /* that wait to be sent */
     struct {
@@ -98,14 +97,16 @@ struct sum_node {
     void *ctx;
     struct sum_link *links;
     struct buf body;
-    struct thread_pool *pool; /* NULL until it is needed */
-    struct msg_round round;   /* the last one */
+    struct thread_pool *pool;    /* NULL until it is needed */
+    struct msg_round round;      /* the last one */
+    uint64_t n_pushed, n_pulled; /* as in struct msg_traffic */
 
     struct node_model {
         struct sum_vectors v;
         const struct segtab *t; /* NULL: the node is closed */
         struct sum_piece *piece;
         uint32_t n_pieces;
+        uint64_t n_narrow;       /* as in struct msg_traffic */
         uint32_t *first_piece;   /* [tensors + 1] */
         size_t piece_size;       /* floats, but for the last of a tensor */
         float *scratch;          /* [piece_size] */

@@ -44,12 +44,13 @@ link_get_conn(const struct sum_link *l)
     return c && !conn_is_closing(c) ? c : NULL;
 }
 
-int64_t
-sum_node_get_arrival(const struct sum_node *n, uint32_t rank)
+struct msg_traffic
+sum_node_take_traffic(struct sum_node *n)
 {
-    const struct sum_link *l = find_link(n, rank);
+    struct msg_traffic t = {n->n_pushed, n->n_pulled, n->model.n_narrow};
 
-    return l ? l->arrival_ns : 0;
+    n->n_pushed = n->n_pulled = 0;
+    return t;
 }
 
 static void

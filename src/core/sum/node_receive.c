@@ -3,7 +3,6 @@
  * not in a vector, because its round may end before it is whole. */
 #include "core/sum/node_impl.h"
 
-#include "base/clock.h"
 #include "base/err.h"
 #include "base/mem.h"
 #include "net/io/conn.h"
@@ -173,10 +172,10 @@ take_pieces(struct sum_link *l, const struct frame_bytes *f, struct err *err)
         return keep(l, head.round, f, err);
     if (head.round < n->round.id || !n->now.is_open)
         return 0;
-    if (!head.has_sums) {
+    if (!head.has_sums)
         n->now.has_moves |= head.has_moves;
-        l->arrival_ns = clock_now_ns();
-    }
+    else if (l->edge.rank != WIRE_COORDINATOR)
+        n->n_pulled += f->n_body + f->n_bulk;
     rd_init(&bulk, f->bulk, f->n_bulk);
     while (msg_read_entry(&in, n->model.n_pieces, &e)) {
         const void *bytes = rd_skip(&bulk, e.n_bytes);

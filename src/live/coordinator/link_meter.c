@@ -176,6 +176,7 @@ link_meter_get(const struct worker_slot *w, struct policy_host_link *link,
         return 0;
     link->rate = (uint64_t)w->meter.rate;
     link->latency_ns = w->meter.round_trip_ns / 2;
+    link->is_routed = ASK_OPTIONAL(co->placement->has_routes, co);
     link->values = co->model->t->n_floats;
     return job_count_codec_bytes(co->c.job, &link->bytes, err);
 }

@@ -113,5 +113,9 @@ libebsp_a_SOURCES += \
 	src/live/coordinator/stages/placement.c src/live/coordinator/stages/stages.h \
 	src/live/coordinator/servers/servers.h
 libebsp_a_SOURCES += \
+	src/live/coordinator/routes/costs.h \
+	src/live/coordinator/routes/forecast.c \
+	src/live/coordinator/routes/report.c \
+	src/live/coordinator/routes/times.c \
 	src/live/coordinator/routes/plans.c \
 	src/live/coordinator/routes/rounds.c src/live/coordinator/routes/routes.h

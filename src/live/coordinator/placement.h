@@ -143,6 +143,8 @@ struct placement_ops {
     /* Optional, only in lockstep.  True: the hosts add them up instead, among
      * themselves (routes/). */
     bool (*has_routes)(const struct coordinator *co);
+    /* Optional.  The value of "routes" in summary.json, borrowed; or NULL. */
+    json_t *(*get_routes)(const struct coordinator *co);
 
     /* ---- gathering the current parameters ---- */
 

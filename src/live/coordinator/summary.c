@@ -397,6 +397,8 @@ put_traffic(json_t *v, const struct summary *s)
 {
     const struct coordinator *co = s->run;
     const struct checkpoint_state *sums = &s->sums;
+    json_t *routes =
+        co->placement->get_routes ? co->placement->get_routes(co) : NULL;
     int r = 0;
 
     PUT("max_staleness", INT(sums->max_staleness));
@@ -416,6 +418,8 @@ put_traffic(json_t *v, const struct summary *s)
     PUT("bytes_pushed", INT(sums->bytes_pushed));
     PUT("bytes_pulled", INT(sums->bytes_pulled));
     PUT("bytes_exchanged", INT(sums->bytes_exchanged));
+    if (routes)
+        PUT("routes", json_incref(routes));
     PUT("cut_edges", INT(co->n_cut_edges));
     PUT("servers", co->placement->servers ? co->placement->servers->describe(co)
                                           : json_null());

@@ -21,6 +21,8 @@ join_event(struct coordinator *co, const struct worker_slot *w,
         events_uint(e, "values", link->values);
     if (link->bytes > 0)
         events_uint(e, "bytes", link->bytes);
+    if (link->is_routed)
+        events_int(e, "routed", 1);
     events_end(e);
 }
 

@@ -9,6 +9,8 @@
 
 #include <float.h>
 
+#define MAX_TRAFFIC ((uint64_t)1 << 42) /* bytes between two calls */
+
 #define MEMBER_BYTES 28
 
 uint64_t
@@ -41,6 +43,9 @@ msg_put_collect(struct buf *b, const struct msg_collect *m)
     buf_u32(b, m->slowness);
     buf_u64(b, m->round);
     buf_u8(b, m->reads_early);
+    buf_u64(b, m->traffic.n_pushed);
+    buf_u64(b, m->traffic.n_pulled);
+    buf_u64(b, m->traffic.n_narrow);
     buf_u64(b, m->n_note);
     buf_u32(b, m->n_tensors);
     buf_add(b, m->present, m->n_tensors);
@@ -118,6 +123,9 @@ msg_get_collect(struct msg_collect *m, const void *p, size_t n, struct err *err)
     m->slowness = rd_u32(&in.r);
     m->round = rd_u64(&in.r);
     m->reads_early = in_range(&in, "early", rd_u8(&in.r), 0, 1);
+    m->traffic.n_pushed = in_u64(&in, "pushed", 0, MAX_TRAFFIC);
+    m->traffic.n_pulled = in_u64(&in, "pulled", 0, MAX_TRAFFIC);
+    m->traffic.n_narrow = in_u64(&in, "narrow", 0, MAX_TRAFFIC);
     m->n_note = in_u64(&in, "note", 0, FRAME_MAX_BULK);
     m->n_tensors = in_u32(&in, "tensors", 1, WIRE_MAX_TENSORS);
     m->present = rd_skip(&in.r, m->n_tensors);

@@ -34,6 +34,7 @@ struct msg_collect {
     uint32_t slowness;       /* emulated, as `factor` of PUSH */
     uint64_t round;          /* that has its push; 0: none */
     bool reads_early;        /* the program may be reading sums of that round */
+    struct msg_traffic traffic;
     uint64_t n_note;
     uint32_t n_tensors;
     const uint8_t *present; /* [n_tensors] */

@@ -77,6 +77,14 @@ struct msg_entry {
     double factor, weight; /* of a term */
 };
 
+/* What an agent tells of its sums with each call. */
+struct msg_traffic {
+    /* The bytes of the terms that it has sent, and of the sums that it has got,
+     * over direct connections since its last call. */
+    uint64_t n_pushed, n_pulled;
+    uint64_t n_narrow; /* numbers of its push that are declared as 16 bits */
+};
+
 /* Where an agent has its push and its sums.  The token is a part of their
  * names, and only those who are told it know it. */
 struct msg_memory {

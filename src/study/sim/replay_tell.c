@@ -55,7 +55,8 @@ replay_on_join(struct replay *p, struct err *err)
                                           .latency_ns =
                                               llround(v->latency_s * 1e9),
                                           .values = (uint64_t)v->values,
-                                          .bytes = (uint64_t)v->bytes};
+                                          .bytes = (uint64_t)v->bytes,
+                                          .is_routed = v->is_routed};
     uint32_t rank;
 
     if (take_rank(p, POLICY_HOST_ABSENT, &rank, err) != 0)
@@ -115,6 +116,7 @@ push_of_program(struct replay *p, uint32_t rank, struct err *err)
                   .least = v->least,
                   .most = v->most,
                   .flags = v->share_flags,
+                  .route = v->route,
                   .data_ns = v->total > 0 ? llround(v->data_s * 1e9) : 0}};
 
     if (!p->host)

@@ -474,6 +474,7 @@ lockstep_take_call(struct worker_slot *w)
     s->called_ns = clock_now_ns();
     lockstep_note_call(w);
     lockstep_count_times(w);
+    routes_count_traffic(w);
     lockstep_watch_lead(w);
     if (w->state == SLOT_STOPPING || co->state.phase >= COORDINATOR_ENDING)
         lockstep_answer(w, EBSP_RESULT_OVER);

@@ -38,6 +38,12 @@ hiding_count_member(const struct hiding *h, struct hiding_member *m,
     return m->patience == 0;
 }
 
+bool
+hiding_is_surely_long(int64_t compute_ns, int64_t expected_ns)
+{
+    return (double)expected_ns > 2 * LONG_SHARE * (double)compute_ns;
+}
+
 void
 hiding_count_step(struct hiding *h, bool is_any_long, bool may_try)
 {

@@ -27,6 +27,8 @@ struct hiding_member {
  * those of a newcomer do. */
 bool hiding_count_member(const struct hiding *h, struct hiding_member *m,
                          int64_t compute_ns, int64_t transfer_ns);
+/* Does the expected time of an exchange leave no doubt that it is long? */
+bool hiding_is_surely_long(int64_t compute_ns, int64_t expected_ns);
 /* Call it when all members are counted.  A trial that is due waits for a step
  * with `may_try`. */
 void hiding_count_step(struct hiding *h, bool is_any_long, bool may_try);

@@ -121,7 +121,7 @@ struct slot_lockstep {
     int64_t link_ns;
     int64_t notes_ns;            /* the part of the calls that had only notes */
     bool has_only_notes;         /* its last call was one of these */
-    uint64_t n_received, n_sent; /* by its connection, up to its last STEP */
+    uint64_t n_received, n_sent; /* from and to it, up to its last STEP */
     uint64_t n_pushed;           /* bytes of that STEP */
     uint64_t n_moved;            /* and of the STEP before, with its result */
 

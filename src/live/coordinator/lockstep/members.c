@@ -3,6 +3,7 @@
  * ones wait until the members give their state (calls.c), or get that of a
  * checkpoint if no member is left and none comes back (returns.c). */
 #include "base/clock.h"
+#include "base/str.h"
 #include "live/coordinator/coordinator_impl.h"
 
 #include <math.h>
@@ -71,13 +72,20 @@ get_first_rest(const struct worker_slot *w)
 }
 
 static const char *
-explain_rest(const struct worker_slot *w)
+explain_rest(const struct worker_slot *w, char *to, size_t cap)
 {
     const struct run_lockstep *l = &w->coordinator->lockstep;
     uint32_t most = w->lockstep.rank.most;
+    char link[64];
 
     if (l->is_whole && most > 0 && most < l->total)
         return "has no room for a whole mini-batch";
+    if (routes_blame_link(w, link, sizeof link) &&
+        str_printf(to, cap,
+                   "does not seem to make the run faster over its link (%s), "
+                   "but might with -p auto or with more samples in a step",
+                   link))
+        return to;
     if (l->has_accumulated)
         return "does not seem to make the run faster";
     if (l->is_whole)
@@ -94,6 +102,7 @@ begin_rest(struct worker_slot *w)
 {
     int64_t last_ns = w->lockstep.rank.pause_ns;
     int64_t pause_ns = last_ns == 0 ? get_first_rest(w) : 2 * last_ns;
+    char why[WIRE_TEXT_CAP];
 
     if (pause_ns < w->lockstep.least_pause_ns)
         pause_ns = clamp_ns(w->lockstep.least_pause_ns, MOST_REST_NS - 1);
@@ -101,7 +110,7 @@ begin_rest(struct worker_slot *w)
     w->lockstep.rank.rest_end_ns = clock_now_ns() + w->lockstep.rank.pause_ns;
     log_line(w->coordinator->c.log, last_ns == 0 ? LOG_WARN : LOG_INFO, "run",
              "worker %u (%s) %s: it rests, and is tried again now and then",
-             w->rank, w->host, explain_rest(w));
+             w->rank, w->host, explain_rest(w, why, sizeof why));
     w->lockstep.has_rested = true;
     w->lockstep.rests = false; /* the policy decides anew when it returns */
     lockstep_dismiss(w, "it rests");

@@ -184,6 +184,7 @@ const struct placement_ops programs_placement = {
 
     .is_bypassed = true,
     .has_routes = has_routes,
+    .get_routes = routes_get_summary,
 
     .defer = lockstep_defer,
     .save = lockstep_save,

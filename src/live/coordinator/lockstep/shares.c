@@ -90,6 +90,7 @@ lockstep_amend_push(const struct worker_slot *w, struct policy_host_push *push)
                                    .most = w->lockstep.rank.most,
                                    .flags = get_flags(w),
                                    .data_ns = w->push_msg.times.data_ns};
+    push->share.route = routes_get_forecast(w);
 }
 
 void
@@ -109,6 +110,7 @@ lockstep_describe_push(const struct worker_slot *w, struct events *e)
     for (const struct event_flag *f = event_share_flags; f->key; f++)
         if (push.share.flags & f->bit)
             events_int(e, f->key, 1);
+    routes_describe_forecast(&push.share.route, e);
 }
 
 double
@@ -125,15 +127,16 @@ static void
 count_bytes(struct worker_slot *w)
 {
     struct slot_lockstep *s = &w->lockstep;
-    uint64_t n_received = conn_get_received(w->conn);
-    uint64_t n_sent = conn_get_sent(w->conn);
+    uint64_t n_received = w->sums.bytes_pushed + conn_get_received(w->conn);
+    uint64_t n_sent = w->sums.bytes_pulled + conn_get_sent(w->conn);
     /* The coordinator does not see what goes to parameter servers. */
     bool is_known =
         (!w->shared.base || w->has_link) && w->coordinator->c.servers == 0;
 
     s->n_moved =
         is_known && s->n_sent > 0 ? s->n_pushed + (n_sent - s->n_sent) : 0;
-    s->n_pushed = n_received - s->n_received;
+    s->n_pushed =
+        s->n_sent > 0 ? n_received - s->n_received : conn_get_received(w->conn);
     s->n_received = n_received;
     s->n_sent = n_sent;
 }

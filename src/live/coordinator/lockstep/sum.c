@@ -107,19 +107,29 @@ lockstep_sum(struct coordinator *co, struct result *r)
     routes_end_round(co, r->has_sum);
 }
 
-/* A member that shares memory never needs small parts.  Large ones already hide
- * the adding, and the time to wake a process cannot be hidden. */
+/* Small parts hide only the time of cables.  Large ones already hide the
+ * adding, and neither a round trip nor the time to wake a process can be
+ * hidden.  A cable that is measured to be slow needs no trial. */
 void
 lockstep_plan_hiding(struct coordinator *co)
 {
-    struct hiding *h = &co->lockstep.hiding;
+    struct run_lockstep *l = &co->lockstep;
+    bool has_plan = routes_have_members(co);
+    bool crosses = !has_plan || l->routes.plan.seconds > 0;
+    int64_t delay_ns = has_plan ? routes_get_delay(co) : 0;
+    int64_t cable_ns = has_plan ? routes_get_cable_time(co) : 0;
     bool is_any_long = false;
+    bool may_try = trials_allow(&l->trials, TRIAL_OF_HIDING);
 
-    EACH_MEMBER (w, co)
-        if (!lockstep_shares_sum(w))
-            is_any_long |= hiding_count_member(h, &w->lockstep.hiding,
-                                               w->push_msg.times.compute_ns,
-                                               lockstep_get_transfer(w));
-    hiding_count_step(h, is_any_long,
-                      trials_allow(&co->lockstep.trials, TRIAL_OF_HIDING));
+    EACH_MEMBER (w, co) {
+        int64_t compute_ns = w->push_msg.times.compute_ns;
+
+        if (!crosses || lockstep_shares_sum(w))
+            continue;
+        is_any_long |=
+            hiding_count_member(&l->hiding, &w->lockstep.hiding, compute_ns,
+                                lockstep_get_transfer(w) - delay_ns);
+        may_try &= !hiding_is_surely_long(compute_ns, cable_ns);
+    }
+    hiding_count_step(&l->hiding, is_any_long, may_try);
 }

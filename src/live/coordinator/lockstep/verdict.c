@@ -86,4 +86,5 @@ lockstep_conclude(struct coordinator *co)
         verdict_add(&co->verdict, VERDICT_UNCHECKED,
                     "no program has examined its loss");
     lockstep_log_gain(co);
+    routes_conclude(co);
 }

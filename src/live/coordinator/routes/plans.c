@@ -1,10 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The planner knows only hosts.  Here the head of each host takes its place in
  * the trees, and the host's other members come below their head. */
-#include "core/job/codecs.h"
 #include "live/coordinator/coordinator_impl.h"
 
-#include <math.h>
 #include <string.h>
 
 _Static_assert(SUM_MAX_TREES == WIRE_MAX_TREES &&
@@ -109,27 +107,6 @@ tell_member(struct worker_slot *w)
     buf_release(&body);
 }
 
-/* Of a push or of a sum, whichever has more. */
-static int
-count_bytes(const struct coordinator *co, uint32_t bits, double *n_bytes,
-            struct err *err)
-{
-    size_t n = co->model->t->n_floats;
-
-    *n_bytes = 0;
-    for (enum codec_way way = CODEC_PUSH; way < CODEC_WAYS; way++) {
-        struct range_codec c = {.job = co->c.job, .way = way};
-
-        if (range_codec_choose(&c, bits, err) != 0)
-            return -1;
-        *n_bytes =
-            fmax(*n_bytes, (double)(c.codec ? codec_estimate(c.codec, 0, n)
-                                            : n * sizeof(float)));
-        range_codec_release(&c);
-    }
-    return 0;
-}
-
 bool
 routes_have_members(const struct coordinator *co)
 {
@@ -150,6 +127,7 @@ does_plan_fit(const struct coordinator *co, uint32_t bits)
         if (w->lockstep.routes.is_shared != lockstep_shares_sum(w))
             return false;
     return routes_have_members(co) && r->planned.bits == bits &&
+           r->planned.has_moves == (lockstep_get_way(co).steps > 1) &&
            r->planned.survey_version == survey_get_version(co);
 }
 
@@ -158,7 +136,6 @@ routes_update_plan(struct coordinator *co, uint32_t bits, struct err *err)
 {
     struct run_routes *r = &co->lockstep.routes;
     struct msg_plan own;
-    double n_bytes;
 
     if (does_plan_fit(co, bits))
         return 0;
@@ -166,16 +143,18 @@ routes_update_plan(struct coordinator *co, uint32_t bits, struct err *err)
     r->planned.survey_version = survey_get_version(co);
     r->planned.n_members = lockstep_count_members(co);
     r->planned.bits = bits;
+    r->planned.has_moves = lockstep_get_way(co).steps > 1;
     survey_map_release(&r->map);
     sum_plan_release(&r->plan);
-    if (count_bytes(co, bits, &n_bytes, err) != 0 ||
+    if (routes_count_bytes(co, bits, err) != 0 ||
         survey_describe(co, &r->map, err) != 0 ||
-        sum_plan_make(&r->plan, &r->map.net, n_bytes, err) != 0)
+        sum_plan_make(&r->plan, &r->map.net, r->costs.sum_bytes, err) != 0)
         return -1;
     describe_node(co, 0, WIRE_COORDINATOR, &own);
     if (sum_node_set_plan(r->node, &own, err) != 0)
         return -1;
     EACH_MEMBER (w, co)
         tell_member(w);
+    routes_report_plan(co);
     return 0;
 }

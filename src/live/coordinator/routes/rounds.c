@@ -1,5 +1,4 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "base/clock.h"
 #include "live/coordinator/coordinator_impl.h"
 
 /* ---- life ---------------------------------------------------------------- */
@@ -42,6 +41,7 @@ routes_release(struct coordinator *co)
     struct run_routes *r = &co->lockstep.routes;
 
     sum_node_free(r->node);
+    routes_release_report(co);
     survey_map_release(&r->map);
     sum_plan_release(&r->plan);
 }
@@ -90,6 +90,7 @@ open_round(struct coordinator *co, bool is_second)
         return (struct msg_round){0};
     r->n_breaks = survey_count_breaks(co);
     if (routes_update_plan(co, round.bits, &err) == 0 &&
+        routes_update_forecast(co, &err) == 0 &&
         sum_node_begin(r->node, &round, &err) == 0)
         return round;
     coordinator_fail(co, &err);
@@ -126,32 +127,6 @@ repeat(struct coordinator *co)
     buf_release(&body);
 }
 
-/* If the coordinator adds up alone, a host's link works from the host's last
- * call until its push has arrived.  In other plans all links work together from
- * the last call of all. */
-static void
-count_moving(struct coordinator *co, bool is_central)
-{
-    const struct run_routes *r = &co->lockstep.routes;
-    int64_t last_ns[WIRE_MAX_MEMBERS + 1] = {0}, now_ns = clock_now_ns();
-
-    EACH_MEMBER (w, co) {
-        int64_t *ns = &last_ns[is_central ? r->map.host_of[w->rank] : 0];
-
-        if (w->lockstep.called_ns > *ns)
-            *ns = w->lockstep.called_ns;
-    }
-    EACH_MEMBER (w, co) {
-        uint32_t host = is_central ? r->map.host_of[w->rank] : 0;
-        int64_t end_ns = is_central
-                             ? sum_node_get_arrival(r->node, r->map.head[host])
-                             : now_ns;
-
-        w->lockstep.routes.moving_ns =
-            clamp_ns(end_ns - last_ns[host], INT64_MAX);
-    }
-}
-
 /* A sum that the coordinator has made alone needs no confirmation, which would
  * cost a round trip: it stays here until every member has used it. */
 bool
@@ -171,7 +146,9 @@ routes_await_sum(struct coordinator *co)
     is_central = sum_plan_is_central(&co->lockstep.routes.plan);
     if (is_central ? !s.is_whole : !is_confirmed)
         return true;
-    count_moving(co, is_central);
+    routes_count_moving(co);
+    if (co->slot[co->lead].lockstep.call.kind == EBSP_COLLECT_STEP)
+        routes_report_step(co);
     return false;
 }
 

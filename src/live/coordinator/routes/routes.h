@@ -7,6 +7,7 @@
  * completed only with the whole sum of such a round.  So a lost member is in
  * all of a sum or in none of it.
  *   survey.h  the hosts, their cables, and who reaches whom
+ *   costs.h   what the sums cost, for the policy and the user
  *   plans.c   from these to the edges of each node
  *   rounds.c  opens and repeats rounds */
 #ifndef EBSP_LIVE_COORDINATOR_ROUTES_ROUTES_H
@@ -15,6 +16,7 @@
 #include "core/sum/node.h"
 #include "core/sum/plan.h"
 #include "live/coordinator/ops.h"
+#include "live/coordinator/routes/costs.h"
 #include "live/coordinator/routes/survey.h"
 
 /* This ends with the worker's connection. */
@@ -22,7 +24,10 @@ struct slot_routes {
     uint64_t plan;      /* the number of the last one that has the worker */
     uint64_t confirmed; /* the last round of which it has the whole sum */
     bool is_shared;     /* by that plan it reads the coordinator's memory */
-    int64_t moving_ns;  /* of its call's time, in which links were at work */
+    /* The time of its call in the coordinator, less its wait for the others.
+     * That is below 0 if the call was long on its way. */
+    int64_t moving_ns;
+    struct slot_costs costs;
 };
 
 struct run_routes {
@@ -32,9 +37,11 @@ struct run_routes {
     struct {
         uint64_t number, survey_version;
         uint32_t n_members, bits;
+        bool has_moves;
     } planned;
     uint64_t n_breaks; /* of the survey, when the last round began */
     uint64_t n_sums;
+    struct run_costs costs;
     struct msg_round stood; /* the round of the last of these */
 };
 

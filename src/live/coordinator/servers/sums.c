@@ -74,6 +74,7 @@ const struct placement_ops sums_placement = {
     .sum = sum,
     /* The servers have the ranges of the first training. */
     .has_routes = coordinator_is_past_first_training,
+    .get_routes = routes_get_summary,
 
     .defer = lockstep_defer,
     .save = lockstep_save,

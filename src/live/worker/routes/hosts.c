@@ -106,6 +106,7 @@ on_progress(void *ctx)
 
     if (r->call.m && !r->call.is_sent && !s.is_sending) {
         r->call.is_sent = true;
+        r->call.m->traffic = sum_node_take_traffic(r->node);
         r->h->on_pushed(r->ctx);
     }
     if (r->call.is_sent && s.is_open && r->reported != s.round.id)
