@@ -10,6 +10,7 @@
 #include <math.h>
 
 #define FLOAT16_MAX 65504.0f
+#define N_BATCHES   8
 
 /* ---- terms --------------------------------------------------------------- */
 
@@ -255,12 +256,9 @@ overflows(const struct term *total, const float *v, size_t count)
     return has_any;
 }
 
-/* Runs on any thread. */
 static void
-add_at_root(void *ctx, unsigned k)
+add_at_root(const struct sum_node *n, uint32_t piece)
 {
-    const struct sum_node *n = ctx;
-    uint32_t piece = n->model.ready.piece[k];
     struct sum_piece *p = &n->model.piece[piece];
     float *v = node_locate_sum(n, p);
     struct addends a;
@@ -271,6 +269,18 @@ add_at_root(void *ctx, unsigned k)
     p->precision =
         overflows(&a.total, v, p->count) ? CODEC_NONE : a.total.precision;
     precision_round(p->precision, v, p->count);
+}
+
+/* A thread takes neighbouring pieces, which memory delivers faster. */
+static void
+add_batch(void *ctx, unsigned batch)
+{
+    const struct sum_node *n = ctx;
+    const struct piece_list *ready = &n->model.ready;
+
+    for (uint32_t k = ready->n * batch / N_BATCHES;
+         k < ready->n * (batch + 1) / N_BATCHES; k++)
+        add_at_root(n, ready->piece[k]);
 }
 
 /* The sum becomes what the others will decode. */
@@ -309,7 +319,7 @@ node_add_ready(struct sum_node *n, struct err *err)
 {
     struct piece_list *ready = &n->model.ready;
 
-    thread_pool_run(choose_pool(n), ready->n, add_at_root, n);
+    thread_pool_run(choose_pool(n), N_BATCHES, add_batch, n);
     for (uint32_t k = 0; k < ready->n; k++) {
         struct sum_piece *p = &n->model.piece[ready->piece[k]];
 
