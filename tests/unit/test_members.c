@@ -2,13 +2,15 @@
 /* The coordinator of a run in lockstep, with a fault at every point, and with
  * several together.  members/rig.h says how that works without processes, and
  * members/referee.c what must hold.  A run that fails is repeated with its log
- * on standard error. */
+ * on standard error.  An argument asks for so many times as many runs with
+ * several faults. */
 #include "members/rig.h"
 #include "tap.h"
 
 #include <malloc.h>
 
-#define N_MIXED 200 /* runs of each setup with several faults */
+#define N_MIXED  200 /* runs of each setup with several faults */
+#define N_ROUTED 80  /* the same where the setup is about routes */
 
 static const struct setup setups[] = {
     {"buckets, over links and in shared memory", 3, 3, .hosts = "10340",
@@ -20,13 +22,22 @@ static const struct setup setups[] = {
     {"three trainings", 3, 6, .hosts = "02045", .training = 2},
     {"two trainings with a slow worker", 2, 36, .hosts = "12345", .slow = 0x02,
      .training = 18},
+};
+
+static const struct setup routed_setups[] = {
     {"fickle scripts below a fast coordinator", 4, 6, .hosts = "11022",
-     .has_buckets = true, .is_fickle = true},
+     .lags = true, .has_buckets = true, .is_fickle = true},
     {"fickle scripts on hosts that sum", 4, 6, .hosts = "12313",
      .rate = {5, 40, 40, 20}, .has_buckets = true, .is_fickle = true},
+    {"small buckets with a codec", 4, 4, .hosts = "11220", .has_buckets = true,
+     .has_small_buckets = true, .compresses = true, .is_fickle = true},
+    {"plain calls and a poor link", 4, 4, .hosts = "01232",
+     .rate = {40, 40, 40, 5}, .has_buckets = true, .has_small_buckets = true,
+     .has_plain_calls = true},
     {"a slow head", 3, 20, .hosts = "11223", .rate = {5, 40, 40, 40},
      .slow = 0x01},
-    {"three trainings on two hosts", 4, 3, .hosts = "11220", .training = 1},
+    {"three trainings on two hosts", 4, 3, .hosts = "11220", .lags = true,
+     .training = 1},
 };
 
 /* Each of these has the sight without any fault. */
@@ -36,12 +47,12 @@ static const struct scene {
 } scenes[] = {
     {SAW_CENTRAL_PLAN,
      {"two hosts below a fast coordinator", 4, 2, .hosts = "11223",
-      .has_buckets = true}},
+      .lags = true, .has_buckets = true}},
     {SAW_SEVERAL_ROOTS,
      {"three equal hosts", 4, 2, .hosts = "10212", .rate = {20, 20, 20},
       .has_buckets = true}},
     {SAW_RELAY,
-     {"hosts that do not all reach each other", 4, 2, .hosts = "12344",
+     {"hosts that do not all reach each other", 3, 2, .hosts = "12434",
       .rate = {20, 40, 40, 40, 40}, .walled = 0x0e, .has_buckets = true}},
     {SAW_NO_COORDINATOR,
      {"all members on another host", 3, 2, .hosts = "11112",
@@ -160,20 +171,21 @@ test_next_training(const struct fault *fault)
 }
 
 static void
-test_together(const struct setup *setup)
+test_together(const struct setup *setup, long n)
 {
     struct plan calm = draw_order(setup);
     unsigned n_points = rig_run(&calm).n_points;
     bool is_good = holds(calm);
 
-    for (int i = 0; is_good && i < N_MIXED; i++)
+    for (long i = 0; is_good && i < n; i++)
         is_good = holds(draw_faults(setup, n_points));
     ok(is_good, "several faults together: %s", setup->name);
 }
 
-/* The faults of single processes take turns at the points of the training. */
+/* Each fault of the hosts comes at every point of the training.  The others
+ * take turns, unless the search is long. */
 static void
-test_scene(const struct scene *scene)
+test_scene(const struct scene *scene, bool is_long)
 {
     struct plan plan = draw_order(&scene->setup);
     struct outcome calm = rig_run(&plan);
@@ -184,11 +196,10 @@ test_scene(const struct scene *scene)
         for (size_t k = 0; is_good && k < rig_n_faults; k++) {
             plan.incident[0] = (struct incident){
                 &rig_faults[k], rng_below(&rng, 2) ? THE_LEAD : ANOTHER, i};
-            if (rig_faults[k].needs_hosts || (i + k) % 3 == 0)
+            if (rig_faults[k].needs_hosts || is_long || (i + k) % 7 == 0)
                 is_good = holds(plan);
         }
     ok(is_good, "faults at every point: %s", scene->setup.name);
-    test_together(&scene->setup);
 }
 
 /* A worker may return with its last call, and be sent out.  If the lead goes
@@ -317,6 +328,7 @@ test_reach(void)
         [SAW_NO_COORDINATOR] = "a sum was made without the coordinator",
         [SAW_MAPPING] = "agents have shared their memory",
         [SAW_RESEND] = "a push was sent again",
+        [SAW_LATE_CALL] = "a call has waited behind its push",
         [SAW_HELD_RESULT] = "a result has waited for its sum",
         [SAW_LOST_SUM] =
             "a member with a result has lost its head, and asked for the sum",
@@ -327,10 +339,13 @@ test_reach(void)
 }
 
 int
-main(void)
+main(int argc, char **argv)
 {
+    long effort = argc > 1 ? strtol(argv[1], NULL, 10) : 1;
+
     /* Otherwise calloc clears megabytes of buffers for each connection. */
     mallopt(M_MMAP_THRESHOLD, 1 << 20);
+    mallopt(M_TRIM_THRESHOLD, 64 << 20);
     setenv("EBSP_TEST_STRICT", "1", 1);
     unsetenv("EBSP_TEST_SECOND");
     rng_init(&rng, tap_seed(1));
@@ -344,9 +359,13 @@ main(void)
         test_next_training(&rig_faults[i]);
     }
     for (size_t i = 0; i < ARRAY_LEN(setups); i++)
-        test_together(&setups[i]);
-    for (size_t i = 0; i < ARRAY_LEN(scenes); i++)
-        test_scene(&scenes[i]);
+        test_together(&setups[i], effort * N_MIXED);
+    for (size_t i = 0; i < ARRAY_LEN(routed_setups); i++)
+        test_together(&routed_setups[i], effort * N_ROUTED);
+    for (size_t i = 0; i < ARRAY_LEN(scenes); i++) {
+        test_scene(&scenes[i], effort > 1);
+        test_together(&scenes[i].setup, effort * N_ROUTED);
+    }
     test_reach();
     return done();
 }

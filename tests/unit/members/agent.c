@@ -51,9 +51,11 @@ send_ready(const struct process *p)
 static void
 write_push(struct process *p, size_t n_floats)
 {
-    float *to = p->agent.is_shared ? rig.co->slot[p->rank].push : p->agent.push;
+    size_t n_bytes = n_floats * sizeof(float);
 
-    memcpy(to, p->script.push, n_floats * sizeof *to);
+    memcpy(p->agent.push, p->script.push, n_bytes);
+    if (p->agent.is_shared)
+        memcpy(rig.co->slot[p->rank].push, p->script.push, n_bytes);
 }
 
 void
@@ -80,6 +82,7 @@ send_call(struct process *p)
     if (msg_has_tensors(&a->call))
         write_push(p, N_FLOATS);
     route->push(a->route, &a->call);
+    rig.outcome.saw[SAW_LATE_CALL] |= !a->is_sent;
 }
 
 static void
@@ -104,7 +107,7 @@ on_pushed(void *process)
 void
 agent_call(struct process *p, const struct msg_collect *m, const void *note)
 {
-    static const uint8_t all[N_TENSORS] = {1, 1, 1, 1}, none[N_TENSORS];
+    static const uint8_t all[N_TENSORS] = {1, 1, 1, 1, 1, 1}, none[N_TENSORS];
     struct agent *a = &p->agent;
 
     a->has_call = true;

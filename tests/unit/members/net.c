@@ -7,6 +7,7 @@
 #include <string.h>
 
 #define LATENCY_NS       (3 * MS)
+#define LAG_NS           (20 * MS)
 #define COORDINATOR_PORT 1
 
 /* One end of a connection. */
@@ -29,7 +30,8 @@ struct flying {
     struct conn *from;
     struct frame_head h;
     const void *body, *bulk;
-    void *place; /* that the receiver has given for the bulk */
+    void *place;   /* that the receiver has given for the bulk */
+    bool is_split; /* its bulk is an event of its own */
     conn_sent_fn *done;
     void *ctx;
     uint64_t occasion;
@@ -103,7 +105,8 @@ net_stall(struct conn *c, int64_t ns)
 static void
 enqueue(struct conn *from, void (*fn)(void *), void *ctx)
 {
-    int64_t at_ns = rig.now_ns + rig_draw(LATENCY_NS);
+    bool lags = rig.plan->setup->lags && from->owner && from->other->owner;
+    int64_t at_ns = rig.now_ns + rig_draw(LATENCY_NS) + lags * LAG_NS;
 
     from->last_ns =
         at_ns > from->last_ns ? at_ns : from->last_ns + rig_draw(MS);
@@ -177,13 +180,13 @@ deliver_body(void *ctx)
         must(!c->owner && f->from->owner->is_removed, "a frame is refused: %s",
              err.text);
         conn_close(c, false);
-    } else if (f->h.bulk_len == 0 || !f->from->owner) {
+    } else if (!f->is_split) {
         deliver_bulk(f);
     }
 }
 
-/* A bulk of the coordinator is read as late as it may be.  That of an agent is
- * an event of its own, so a fault can come in the middle of a frame. */
+/* A bulk of the coordinator is read as late as it may be.  That of an agent
+ * may arrive after its body, so a fault can come in the middle of a frame. */
 int
 conn_send(struct conn *c, uint16_t type, const void *body, size_t body_len,
           const void *bulk, size_t bulk_len, conn_sent_fn *done, void *ctx,
@@ -207,7 +210,9 @@ conn_send(struct conn *c, uint16_t type, const void *body, size_t body_len,
     c->last = f;
     c->n_sent += body_len + bulk_len;
     enqueue(c, deliver_body, f);
-    if (bulk_len > 0 && c->owner)
+    f->is_split = bulk_len > 0 && c->owner &&
+                  (type != MSG_PIECES || rng_below(&rig.rng, 4) == 0);
+    if (f->is_split)
         enqueue(c, deliver_bulk, f);
     return 0;
 }

@@ -98,17 +98,38 @@ check_same_for_all(const struct process *p, const struct answer *a)
     t->ranks |= 1u << p->rank;
 }
 
+/* The notes are those of the members that have given tensors. */
+static void
+check_sum(const struct process *p, const struct answer *a)
+{
+    double sum[N_FLOATS] = {0}, weight = 0;
+    double tolerance = rig.plan->setup->compresses ? 2 : 1e-3;
+    bool is_right = true;
+
+    for (size_t k = 0; k < a->m.n_notes / sizeof *a->notes.step; k++) {
+        const struct step_note *x = &a->notes.step[k];
+        double samples = x->cut[x->rank];
+
+        weight += samples;
+        for (size_t i = 0; i < N_FLOATS; i++)
+            sum[i] += samples * script_get_gradient(x, i);
+    }
+    weight = fmax(weight, 1);
+    for (size_t i = 0; i < N_FLOATS; i++)
+        is_right &= fabs(a->sum[i] - sum[i] / weight) < tolerance;
+    must(is_right, "worker %u gets a sum that is not that of the members",
+         p->rank);
+}
+
 static void
 check_step(const struct process *p, const struct answer *a)
 {
     const struct step_note *own = &p->script.note;
-    double sum[N_FLOATS] = {0}, weight = 0;
     bool is_listed = false;
 
     must(a->m.n_notes == a->m.n_members * sizeof *own, "a note is missing");
     for (uint32_t k = 0; k < a->m.n_members; k++) {
         const struct step_note *x = &a->notes.step[k];
-        double samples = x->cut[a->member[k].rank];
 
         must(x->rank == a->member[k].rank, "a note is that of another member");
         must(!memcmp(&x->place, &own->place, sizeof x->place),
@@ -116,14 +137,8 @@ check_step(const struct process *p, const struct answer *a)
         must(!memcmp(x->cut, own->cut, sizeof x->cut),
              "workers %u and %u have cut differently", p->rank, x->rank);
         is_listed |= x->rank == p->rank;
-        weight += samples;
-        for (size_t i = 0; i < N_FLOATS; i++)
-            sum[i] += samples * script_get_gradient(x, i);
     }
     must(is_listed, "worker %u has no part in its own step", p->rank);
-    for (size_t i = 0; i < N_FLOATS; i++)
-        must(fabs(a->sum[i] - sum[i] / fmax(weight, 1)) < 1e-3,
-             "worker %u gets a sum that is not that of the members", p->rank);
     if (own->place.step >= n_steps)
         n_steps = own->place.step + 1;
     rig.outcome.saw[SAW_SECOND_SUM] |= a->is_second;
@@ -162,6 +177,9 @@ referee_check_answer(const struct process *p, const struct answer *a)
     must(p->agent.has_call, "worker %u gets a result without a call", p->rank);
     must(!(a->m.flags & (MSG_RESULT_REFUSED | EBSP_RESULT_ASTRAY)),
          "worker %u has made another call than the lead", p->rank);
+    must(call->kind != EBSP_COLLECT_STEP || !(a->m.flags & EBSP_RESULT_OUT) ||
+             (rig.hit_ranks >> p->rank & 1),
+         "worker %u is sent out for the fault of another", p->rank);
     /* The next sum does not wait until a removed worker has read this one. */
     if (a->m.n_members == 0 || p->is_removed)
         return;
@@ -174,6 +192,8 @@ referee_check_answer(const struct process *p, const struct answer *a)
              "worker %u gets shares for a mini-batch that it has cut", p->rank);
     if (call->kind == EBSP_COLLECT_STEP)
         check_step(p, a);
+    if (call->kind == EBSP_COLLECT_STEP || call->kind == EBSP_COLLECT_PLAIN)
+        check_sum(p, a);
     if (a->m.flags & EBSP_RESULT_TAKES_LEAD) {
         must(is_state_of(&a->notes.state, p->script.values),
              "worker %u takes over without the lead's state", p->rank);

@@ -3,7 +3,7 @@
  * the policy host, the plugin and the agents' worker/routes/ are the real ones.
  * The linker replaces what lies below them, and a seed draws every delay, and
  * so the order of events.
- * The runs have no joiners, servers, compression, local steps or --ddp.
+ * The runs have no joiners, servers, local steps or --ddp.
  *   run.c      the clock, the events, and the starter of processes
  *   net.c      connections, in place of io/conn.h
  *   hosts.c    cables, their measurement, and the memory of a host
@@ -31,9 +31,9 @@ enum {
     MAX_INCIDENTS = 6,
     BATCH = 24,    /* samples */
     EPOCH = 3,     /* mini-batches */
-    N_TENSORS = 4, /* each is one piece of a sum */
+    N_TENSORS = 6, /* each is one piece of a sum */
     TENSOR = 16,   /* floats */
-    BUCKET = 24,   /* floats */
+    BUCKET = 40,   /* floats */
     N_FLOATS = N_TENSORS * TENSOR
 };
 
@@ -51,7 +51,12 @@ struct setup {
     unsigned rate[MAX_HOSTS]; /* in vectors per second; zeros: all are fast */
     unsigned walled; /* bits of the hosts that never reach each other */
     unsigned slow;   /* bits of ranks */
+    bool lags; /* direct connections are later than those of the coordinator */
     bool has_buckets;
+    bool has_small_buckets; /* more than a connection takes at once */
+    bool has_plain_calls; /* one in each step, with the tensors of some members
+                           */
+    bool compresses;
     bool is_fickle; /* a script may change its push or its weight in a step */
     uint32_t training;  /* steps after which another one begins; 0: never */
     uint32_t congested; /* the step from which exchanges are long; 0: none */
@@ -102,6 +107,7 @@ enum sight {
     SAW_NO_COORDINATOR,
     SAW_MAPPING,
     SAW_RESEND,
+    SAW_LATE_CALL,
     SAW_HELD_RESULT,
     SAW_LOST_SUM,
     N_SIGHTS

@@ -8,6 +8,7 @@
 #define START_NS NS_PER_S /* the coordinator takes a time of 0 for none */
 #define TICK_NS  (250 * MS)
 #define LIMIT_NS (900 * NS_PER_S)
+#define CODECS   "\"compress\": \"fp16\", \"compress_back\": \"fp16\", "
 
 struct rig rig;
 
@@ -263,9 +264,10 @@ open_coordinator(uv_loop_t *loop, struct job *job)
 
     str_printf(text, sizeof text,
                "{\"command\": [\"script\"], \"policy\": \"balance\", "
-               "\"lockstep\": true, "
+               "\"lockstep\": true, %s"
                "\"workers\": %u, \"join_limit\": 60, \"faults\": "
                "{\"max_workers\": %d, \"max_restarts\": %d}}",
+               rig.plan->setup->compresses ? CODECS : "",
                rig.plan->setup->workers, MAX_RANKS, MAX_INCIDENTS);
     if ((!policy.spec && plugin_open(&policy, "balance", &err) != 0) ||
         job_parse_any(job, "job", ".", text, strlen(text), &err) != 0 ||

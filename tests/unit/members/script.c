@@ -12,7 +12,10 @@
 float
 script_get_gradient(const struct step_note *note, size_t i)
 {
-    return (float)(rng_hash(note->place.values_hash, note->rank, i) % 1000);
+    uint64_t x =
+        (note->place.values_hash + i + 1) * UINT64_C(0x9e3779b97f4a7c15);
+
+    return (float)(x >> (10 * note->rank + 14) & 1023);
 }
 
 static void
@@ -99,18 +102,19 @@ compute(void *process)
     struct process *p = process;
     struct script *s = &p->script;
     bool has_buckets = rig.plan->setup->has_buckets;
+    bool is_small = rig.plan->setup->has_small_buckets;
     uint32_t n = s->note.cut[p->rank], from = rig.plan->setup->congested;
     bool is_congested = from > 0 && s->state.place.step >= from;
 
     if (p->is_dead || p->is_hung || p->agent.has_ended)
         return;
-    s->n_final += BUCKET;
+    s->n_final += is_small ? TENSOR : BUCKET;
     if (has_buckets && s->n_final < N_FLOATS) {
         double weight = n + (s->whim == CHANGES_WEIGHT);
         struct sum_weights w = {.factor = weight, .weight = weight};
 
         agent_send_bucket(p, s->whim == LACKS_WEIGHT ? NULL : &w);
-        rig_after(rig_draw(20 * MS), compute, p);
+        rig_after(rig_draw((is_small ? 2 : 20) * MS), compute, p);
         return;
     }
     call(p,
@@ -127,14 +131,10 @@ compute(void *process)
 }
 
 static void
-begin_step(struct process *p)
+begin_pass(struct process *p)
 {
     struct script *s = &p->script;
-    uint64_t step = s->state.place.step;
 
-    s->uncut = step + 1 + (p->rank + rig.plan->seed) % 3;
-    s->note = (struct step_note){.place = s->state.place, .rank = p->rank};
-    cut(s->state.shares[0], s->note.cut);
     s->whim = STEADY;
     if (rig.plan->setup->is_fickle && rng_below(&rig.rng, 3) == 0)
         s->whim = (enum whim)rng_below(&rig.rng, LACKS_WEIGHT + 1);
@@ -143,6 +143,34 @@ begin_step(struct process *p)
     s->compute_ns = s->note.cut[p->rank] * SAMPLE_NS + rig_draw(5 * MS) +
                     (rig.plan->setup->slow >> p->rank & 1) * SLOW_NS;
     rig_after(s->compute_ns, compute, p);
+}
+
+static void
+call_plain(struct process *p)
+{
+    struct script *s = &p->script;
+    struct msg_collect m = {.kind = EBSP_COLLECT_PLAIN};
+
+    if (rng_below(&rig.rng, 2)) {
+        fill_push(s, 0);
+        m.factor = m.weight = s->note.cut[p->rank];
+        m.n_note = sizeof s->note;
+    }
+    call(p, m, &s->note);
+}
+
+static void
+begin_step(struct process *p)
+{
+    struct script *s = &p->script;
+
+    s->uncut = s->state.place.step + 1 + (p->rank + rig.plan->seed) % 3;
+    s->note = (struct step_note){.place = s->state.place, .rank = p->rank};
+    cut(s->state.shares[0], s->note.cut);
+    if (rig.plan->setup->has_plain_calls)
+        call_plain(p);
+    else
+        begin_pass(p);
 }
 
 static void
@@ -270,6 +298,9 @@ script_take(struct process *p, const struct answer *a)
         begin_step(p);
     } else if (kind == EBSP_COLLECT_ENTER && !take_state(s, a)) {
         agent_exit_too_far(p);
+    } else if (kind == EBSP_COLLECT_PLAIN) {
+        take_members(p, a);
+        begin_pass(p);
     } else {
         if (kind == EBSP_COLLECT_STEP)
             end_step(s, a);
