@@ -15,6 +15,8 @@ SPLIT_SOURCES = \
 BALANCE_SOURCES = \
 	plugins/balance/balance.h plugins/balance/legacy.c \
 	plugins/balance/lockstep.c plugins/balance/lockstep.h \
+	plugins/balance/machines.c plugins/balance/machines.h \
+	plugins/common/exposure.h \
 	plugins/balance/options.h plugins/balance/probe.c \
 	plugins/balance/rest.c plugins/balance/rounds.c \
 	plugins/balance/share.c plugins/balance/sizes.c \

@@ -113,6 +113,7 @@ auto_create(const struct ebsp_host *host)
         !c->is_version_1_0 && (host->can & EBSP_CAN_OVERLAP);
     c->problem.is_quiet_alone = !c->is_version_1_0;
     c->problem.least_exchange_ns = c->b.is_eager ? PLAN_LEAST_EXCHANGE_NS : 0;
+    c->problem.exposure = (struct exposure){1, EXPOSURE_MOST_HIDDEN, 0};
     c->plan = plan_exact(&c->problem);
     c->batches = 1;
     c->patience = FIRST_PATIENCE;
@@ -202,8 +203,16 @@ take_plan(struct chooser *c, struct plan plan)
     tell(c);
 }
 
+/* The local steps of an only worker are those of the script. */
+static bool
+is_exact(const struct plan *plan)
+{
+    return plan->bits == PLAN_EXACT_BITS && (plan->steps == 1 || plan->n == 1);
+}
+
 /* In lockstep a worker that is left out still takes part in some exchanges.
- * These get the fewest bits if that saves more than a step each time. */
+ * These get the fewest bits if that saves more than a step each time, and if
+ * the run is not exact over routes. */
 static bool
 needs_fewest_bits(const struct chooser *c, const struct plan_machine *m)
 {
@@ -211,6 +220,8 @@ needs_fewest_bits(const struct chooser *c, const struct plan_machine *m)
     double saved_ns = plan_get_exchange(p, &m->link, c->plan.bits, 1) -
                       plan_get_exchange(p, &m->link, p->fewest_bits, 1);
 
+    if (c->awaits_routes && is_exact(&c->plan))
+        return false;
     return p->is_lockstep && (!c->keeps_bits || saved_ns > c->plan.step_ns);
 }
 
@@ -243,11 +254,31 @@ follow_plan(struct chooser *c)
 
 /* ---- when to change it --------------------------------------------------- */
 
+/* The exact sum of the two workers that are best connected, beyond the time of
+ * an untimed step.  The others could rest. */
+static double
+time_best_pair(const struct chooser *c)
+{
+    const struct plan_problem *p = &c->problem;
+    double least = INFINITY, second = INFINITY, most = 0, busy_ns = 0;
+
+    for (const struct plan_machine *m = p->machine; m < p->machine + p->n;
+         m++) {
+        second = fmin(second, fmax(least, m->route.byte_ns));
+        least = fmin(least, m->route.byte_ns);
+        most = fmax(most, m->route.byte_ns);
+        busy_ns = fmax(busy_ns, c->b.workers[m->worker].lockstep.route.busy_ns);
+    }
+    return p->exact_bytes * (c->b.leaves_out ? fmin(second, most) : most) -
+           busy_ns;
+}
+
 static void
 guess(struct chooser *c, struct plan now)
 {
     const struct plan_problem *p = &c->problem;
-    double exchange_ns = plan_predict(p, now).exchange_ns;
+    double exchange_ns =
+        p->has_routes ? time_best_pair(c) : plan_predict(p, now).exchange_ns;
 
     if (c->has_told || p->codec_bytes > 0 || p->fewest_bits == now.bits ||
         exchange_ns < fmax(HOPELESS_NS, HOPELESS_VALUE_NS * p->values))
@@ -302,13 +333,38 @@ prolong_stay(struct chooser *c, int64_t now_ns)
     c->changed_ns = now_ns;
 }
 
+/* Returns false to wait: the best plan is exact, but it is too early to leave
+ * its workers out.  Any other plan has to keep such workers. */
+static bool
+find_best(struct chooser *c, struct plan *best)
+{
+    struct plan_problem *p = &c->problem;
+    bool is_early = false;
+
+    *best = plan_choose(p);
+    for (uint32_t i = 0; p->has_routes && i < p->n; i++) {
+        struct plan_machine *m = &p->machine[i];
+
+        if (!m->is_out && measure_is_unsure(c, m->worker)) {
+            m->must_stay = true;
+            is_early |= i >= best->n;
+        }
+    }
+    if (is_early && is_exact(best))
+        return false;
+    if (is_early)
+        *best = plan_choose(p);
+    return true;
+}
+
 static void
 reconsider(struct chooser *c, struct plan now, int64_t now_ns)
 {
     struct plan best;
 
     now = plan_predict(&c->problem, now);
-    best = plan_choose(&c->problem);
+    if (!find_best(c, &best))
+        return;
     if (is_same(c, &best, &now)) {
         c->n_wanted = 0;
     } else if (is_change_due(c, &now, &best, now_ns)) {
@@ -327,13 +383,23 @@ reconsider(struct chooser *c, struct plan now, int64_t now_ns)
     }
 }
 
+/* The links to the coordinator say nothing about sums that take other ways. */
+static bool
+lacks_routes(const struct chooser *c)
+{
+    struct plan all = plan_exact(&c->problem);
+
+    return c->awaits_routes && !c->problem.has_routes &&
+           plan_count_links(&c->problem, &all) > 0;
+}
+
 static void
 choose(struct chooser *c, int64_t now_ns)
 {
     struct plan now = c->plan;
 
     now.n = measure_fill_problem(c);
-    if (c->problem.n == 0)
+    if (c->problem.n == 0 || lacks_routes(c))
         return;
     if (!(c->problem.samples > 0))
         guess(c, now);

@@ -39,6 +39,7 @@ struct chooser {
     bool keeps_bits; /* see needs_fewest_bits */
     bool has_had_local_steps;
     bool has_told;
+    bool awaits_routes; /* a JOIN has had EBSP_SHARE_ROUTED */
     uint32_t n_young;   /* rounds left in which a change needs no patience */
     uint32_t n_wanted;  /* rounds in a row that another plan was better */
     uint32_t patience;  /* so many are needed for a change */
@@ -55,6 +56,8 @@ struct plan_link measure_get_link(const struct chooser *c, uint32_t worker);
 /* Fills c->problem, with the workers that the plan in force uses first, and
  * returns their number.  Its `samples` are 0 while no speed is known. */
 uint32_t measure_fill_problem(struct chooser *c);
+/* Is it too early to leave the worker out? */
+bool measure_is_unsure(const struct chooser *c, uint32_t worker);
 /* Returns c->problem with the workers that rest behind its own.  The policy
  * sees them as absent, but a new run would start them. */
 struct plan_problem measure_add_resting(struct chooser *c);

@@ -58,6 +58,11 @@ add_reason(struct text *t, const struct plan_problem *p)
     }
     add(t, " and a step ");
     add_time(t, samples / speed);
+    if (exact.hidden_ns > p->gain * exact.exchange_ns) {
+        add(t, ", which hides ");
+        add_time(t, exact.hidden_ns);
+        add(t, " of it");
+    }
 }
 
 /* Names the workers that are left out, in the order of their numbers. */

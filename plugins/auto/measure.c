@@ -3,10 +3,14 @@
  *
  * The probes tell each link by itself, and the fastest of them is taken for the
  * coordinator's link, which all share.  Each exchange then shows by what factor
- * that expectation is wrong for its worker. */
+ * that expectation is wrong for its worker.
+ *
+ * Where hosts add up among themselves, the pushes tell what to expect instead,
+ * and the rounds show how much of that is hidden. */
 #include "auto/auto.h"
 
 #include <math.h>
+#include <string.h>
 
 /* A link that no probe has measured is first taken for 1 Gbit/s. */
 #define UNKNOWN_BYTE_NS 8.0
@@ -16,6 +20,8 @@
 /* A link with a limited rate may let an exchange of so many bytes pass at once.
  */
 #define BURST_BYTES 65536
+/* The time of a codec is a guess, and must not explain a whole exchange. */
+#define LEAST_STRETCH 0.1
 
 static void
 set_link(struct chooser *c, struct measured *m, double byte_ns)
@@ -32,6 +38,7 @@ measure_join(struct chooser *c, const struct ebsp_event *e)
 
     c->problem.values = (double)e->values;
     c->problem.codec_bytes = (double)e->bytes;
+    c->awaits_routes |= e->flags & EBSP_SHARE_ROUTED;
     if (m->will_return)
         return;
     *m = (struct measured){.latency_ns = (double)e->latency_ns};
@@ -98,7 +105,8 @@ measure_push(struct chooser *c, const struct ebsp_event *e)
 
     /* A first order also brings the whole model, and may have been left behind
      * by its round. */
-    if (e->bytes > 0 && e->transfer_ns > 0 && m->has_pushed && !is_quiet)
+    if (e->bytes > 0 && e->transfer_ns > 0 && m->has_pushed && !is_quiet &&
+        !machines_are_told(e))
         measure_exchange(c, e);
     m->has_pushed = true;
     if (e->total > 0)
@@ -108,22 +116,14 @@ measure_push(struct chooser *c, const struct ebsp_event *e)
                      get_busy(c, e) / (int64_t)e->steps);
 }
 
-/* Returns the median, and of two middle values the smaller one. */
 static double
 get_stretch(const struct measured *m)
 {
     uint64_t n = m->n_exchanges < LINK_MEMORY ? m->n_exchanges : LINK_MEMORY;
-    double median = n > 0 ? INFINITY : 1;
+    double v[LINK_MEMORY];
 
-    for (uint64_t i = 0; i < n; i++) {
-        uint64_t n_up_to = 0;
-
-        for (uint64_t k = 0; k < n; k++)
-            n_up_to += m->stretch[k] <= m->stretch[i];
-        if (2 * n_up_to >= n)
-            median = fmin(median, m->stretch[i]);
-    }
-    return median;
+    memcpy(v, m->stretch, sizeof v);
+    return n > 0 ? cost_get_median(v, n) : 1;
 }
 
 struct plan_link
@@ -177,14 +177,32 @@ get_usual(const struct chooser *c)
     return n > 0 ? (struct cost_line){sum.fixed / n, sum.each / n, 0} : sum;
 }
 
+/* In lockstep a worker that is left out is not timed again for long, and its
+ * first steps are slow. */
+bool
+measure_is_unsure(const struct chooser *c, uint32_t worker)
+{
+    return (c->b.total > 0 && !cost_is_known(&c->measured[worker].computing)) ||
+           lockstep_puts_off_rests(&c->b);
+}
+
+/* With routes, keep_lead and auto.c decide about the rest. */
+static bool
+must_stay(const struct chooser *c, uint32_t i)
+{
+    if (!c->b.leaves_out)
+        return true;
+    if (c->problem.has_routes)
+        return lockstep_is_frozen(&c->b);
+    return (c->b.workers[i].lockstep.flags & EBSP_SHARE_LEADS) ||
+           measure_is_unsure(c, i);
+}
+
 static struct plan_machine
 get_machine(const struct chooser *c, uint32_t i, struct cost_line line)
 {
     const struct worker *w = &c->b.workers[i];
-    /* In lockstep a worker that is left out is not timed again for long, and
-     * its first steps are slow. */
-    bool is_untried =
-        c->b.total > 0 && !cost_is_known(&c->measured[i].computing);
+    const struct route *r = &w->lockstep.route;
     uint32_t most = c->b.total > 0 ? w->lockstep.most : c->b.most;
 
     if (c->measured[i].computing.n > 0)
@@ -195,10 +213,51 @@ get_machine(const struct chooser *c, uint32_t i, struct cost_line line)
         .each_ns = line.each > 0 ? line.each : 1,
         .link = measure_get_link(c, i),
         .most = c->b.lockstep.window > 0 ? 0 : most,
-        .must_stay = !c->b.leaves_out ||
-                     (w->lockstep.flags & EBSP_SHARE_LEADS) || is_untried ||
-                     lockstep_puts_off_rests(&c->b),
+        .route = {r->machine, r->round_trip_ns, r->byte_ns, r->detour_ns},
+        .must_stay = must_stay(c, i),
         .is_out = c->measured[i].is_out};
+}
+
+/* Of the lead and its possible successors, the one with the best link stays. */
+static void
+keep_lead(struct chooser *c)
+{
+    struct plan_problem *p = &c->problem;
+    struct plan_machine *best = NULL;
+
+    for (struct plan_machine *m = p->machine; m < p->machine + p->n; m++)
+        if ((c->b.workers[m->worker].lockstep.flags &
+             (EBSP_SHARE_LEADS | EBSP_SHARE_MAY_LEAD)) &&
+            (!best || m->route.host < best->route.host))
+            best = m;
+    if (best)
+        best->must_stay = true;
+}
+
+/* Only exact steps show how much the backward pass hides: a shorter exchange
+ * may need less than that, and local steps hide nothing. */
+static void
+fit_exposure(struct chooser *c)
+{
+    const struct machines *m = &c->b.lockstep.machines;
+    struct exposure *x = &c->problem.exposure;
+    double busy_ns = machines_get_usual(m, ROUND_BUSY);
+    double lost_ns =
+        fdim(machines_get_usual(m, ROUND_TRANSFER),
+             m->kind.detour_ns + plan_get_coding(&c->problem, c->plan.bits));
+
+    if (m->n_timed < 2 || !(m->kind.cable_ns > 0))
+        return;
+    if (c->plan.bits == PLAN_EXACT_BITS && c->plan.steps == 1) {
+        *x = exposure_fit(m->kind.cable_ns, busy_ns, lost_ns,
+                          EXPOSURE_MOST_HIDDEN);
+        return;
+    }
+    x->stretch = exposure_fit(m->kind.cable_ns, busy_ns, lost_ns,
+                              c->plan.steps > 1 ? 0 : x->hidden)
+                     .stretch;
+    x->stretch =
+        fmax(x->stretch, m->sum_bytes < BURST_BYTES ? 1 : LEAST_STRETCH);
 }
 
 uint32_t
@@ -211,6 +270,8 @@ measure_fill_problem(struct chooser *c)
 
     p->n = b->n_present;
     p->is_lockstep = b->total > 0;
+    p->has_routes = b->lockstep.machines.kind.n_machines > 0;
+    p->exact_bytes = b->lockstep.machines.exact_bytes;
     p->samples =
         (double)(p->is_lockstep ? b->total : b->batch * b->n_most_present);
     if (b->lockstep.window > 0)
@@ -221,6 +282,10 @@ measure_fill_problem(struct chooser *c)
         if (b->workers[i].state != ABSENT)
             p->machine[c->measured[i].is_out ? --first_out : n_in++] =
                 get_machine(c, i, usual);
+    if (p->has_routes) {
+        keep_lead(c);
+        fit_exposure(c);
+    }
     return n_in;
 }
 

@@ -66,6 +66,12 @@ plan_get_exchange(const struct plan_problem *p, const struct plan_link *l,
            bytes * fmax(l->own_ns, k * l->shared_ns);
 }
 
+double
+plan_get_coding(const struct plan_problem *p, uint32_t bits)
+{
+    return plan_get_overhead(&(struct plan_link){0}, p->values, bits, 1);
+}
+
 uint32_t
 plan_count_links(const struct plan_problem *p, const struct plan *plan)
 {
@@ -126,6 +132,68 @@ count_equals(const struct plan_problem *p, const struct plan *plan, uint32_t k,
     return squares > 0 && isfinite(squares) ? sum * sum / squares : 1;
 }
 
+static void
+time_links(const struct plan_problem *p, struct plan *plan, uint32_t k)
+{
+    for (uint32_t i = 0; i < plan->n; i++)
+        plan->exchange_ns =
+            fmax(plan->exchange_ns,
+                 plan_get_exchange(p, &p->machine[i].link, plan->bits, k));
+    if (p->is_lockstep && p->is_quiet_alone && plan->n == 1)
+        plan->exchange_ns = 2 * p->machine[0].link.latency_ns;
+}
+
+static bool
+has_one_host(const struct plan_problem *p, const struct plan *plan)
+{
+    for (uint32_t i = 1; i < plan->n; i++)
+        if (p->machine[i].route.host != p->machine[0].route.host)
+            return false;
+    return true;
+}
+
+/* Gradients may have 16 bits of their own, but the moves of local steps not. */
+static double
+count_bytes(const struct plan_problem *p, const struct plan *plan)
+{
+    if (p->codec_bytes > 0 ||
+        (plan->bits == PLAN_EXACT_BITS && plan->steps == 1))
+        return p->exact_bytes;
+    return p->values * get_width(plan->bits)->bytes;
+}
+
+static void
+time_routes(const struct plan_problem *p, struct plan *plan, double busy_ns)
+{
+    double cable_ns = 0, detour_ns = 0, all_ns;
+
+    for (uint32_t i = 0; i < plan->n; i++) {
+        const struct plan_route *r = &p->machine[i].route;
+
+        plan->exchange_ns = fmax(plan->exchange_ns, r->round_trip_ns);
+        cable_ns = fmax(cable_ns, r->byte_ns * count_bytes(p, plan));
+        detour_ns = fmax(detour_ns, r->detour_ns);
+    }
+    if (has_one_host(p, plan))
+        return;
+    all_ns = p->exposure.stretch * cable_ns;
+    plan->exchange_ns += detour_ns + plan_get_coding(p, plan->bits) + all_ns;
+    if (plan->steps == 1)
+        plan->hidden_ns =
+            all_ns - exposure_predict(&p->exposure, cable_ns, busy_ns);
+}
+
+/* Local steps that would only save a round trip count as saving nothing.  So
+ * the devices of one host train the same model from wherever they are started,
+ * unless the way to the coordinator takes longer than their computing. */
+static bool
+is_needlessly_local(const struct plan_problem *p, const struct plan *plan,
+                    double busy_ns)
+{
+    return p->has_routes && plan->steps > 1 && plan->n > 1 &&
+           plan->exchange_ns < busy_ns && has_one_host(p, plan);
+}
+
 struct plan
 plan_predict(const struct plan_problem *p, struct plan plan)
 {
@@ -136,17 +204,18 @@ plan_predict(const struct plan_problem *p, struct plan plan)
      * that age is half of the steps on average. */
     double local = plan.steps - 1 + 2.0 * plan.overlap;
 
-    plan.exchange_ns = 0;
-    for (uint32_t i = 0; i < plan.n; i++)
-        plan.exchange_ns =
-            fmax(plan.exchange_ns,
-                 plan_get_exchange(p, &p->machine[i].link, plan.bits, k));
-    if (p->is_lockstep && p->is_quiet_alone && plan.n == 1)
-        plan.exchange_ns = 2 * p->machine[0].link.latency_ns;
+    plan.exchange_ns = plan.hidden_ns = 0;
+    if (p->has_routes)
+        time_routes(p, &plan, ns);
+    else
+        time_links(p, &plan, k);
     plan.step_ns = ns;
     if (p->is_lockstep)
         plan.step_ns +=
-            fmax(0, plan.exchange_ns - plan.overlap * ns) / plan.steps;
+            fmax(0, plan.exchange_ns - plan.hidden_ns - plan.overlap * ns) /
+            plan.steps;
+    if (is_needlessly_local(p, &plan, ns))
+        plan.step_ns = ns + plan.exchange_ns;
     plan.more_steps = get_width(plan.bits)->more_steps *
                       (1 + apart * local / (local + HALF_APART));
     return plan;
@@ -194,6 +263,36 @@ sort_machines(struct plan_problem *p)
     return n_staying;
 }
 
+/* Sorts by the hosts, but first come those with a worker that must stay: the
+ * others there add nothing to the exchange.  Returns how many these have. */
+static uint32_t
+sort_hosts(struct plan_problem *p)
+{
+    struct plan_machine *end = p->machine + p->n;
+    uint32_t n_staying = 0;
+
+    for (struct plan_machine *m = p->machine; m < end; m++)
+        m->rank = m->route.host;
+    for (const struct plan_machine *s = p->machine; s < end; s++) {
+        if (!s->must_stay || s->rank == 0)
+            continue;
+        for (struct plan_machine *m = p->machine; m < end; m++)
+            if (m->route.host == s->route.host) {
+                m->rank = 0;
+                n_staying++;
+            }
+    }
+    qsort(p->machine, p->n, sizeof *p->machine, compare_ranks);
+    return n_staying;
+}
+
+static bool
+divides_host(const struct plan_problem *p, uint32_t n)
+{
+    return p->has_routes &&
+           p->machine[n - 1].route.host == p->machine[n].route.host;
+}
+
 /* Moves on to the next plan in the order of plan_is_more_exact; false after the
  * last one.  Large numbers of steps and of machines are tried sparsely. */
 static bool
@@ -204,6 +303,8 @@ advance(const struct plan_problem *p, uint32_t fewest, struct plan *plan)
 
     if (plan->n > fewest) {
         plan->n = plan->n - fewest > stride ? plan->n - stride : fewest;
+        while (plan->n > fewest && divides_host(p, plan->n))
+            plan->n--;
         return true;
     }
     plan->n = p->n;
@@ -261,9 +362,9 @@ struct plan
 plan_choose(struct plan_problem *p)
 {
     struct plan exact = plan_predict(p, plan_exact(p)), fastest;
-    uint32_t fewest = sort_machines(p);
+    uint32_t fewest = p->has_routes ? sort_hosts(p) : sort_machines(p);
 
-    if (exact.exchange_ns <=
+    if (exact.exchange_ns - exact.hidden_ns <=
         fmax(p->gain * exact.step_ns, p->least_exchange_ns))
         return exact;
     fewest += fewest == 0;

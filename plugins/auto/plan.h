@@ -10,6 +10,8 @@
 #ifndef EBSP_AUTO_PLAN_H
 #define EBSP_AUTO_PLAN_H
 
+#include "common/exposure.h"
+
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -26,10 +28,20 @@ struct plan_link {
     double own_ns, shared_ns;
 };
 
+/* A worker's place where hosts add up among themselves.  They are numbered from
+ * the best link on, and the last two are for a sum among those up to its own.
+ */
+struct plan_route {
+    uint32_t host;
+    double round_trip_ns;
+    double byte_ns, detour_ns;
+};
+
 struct plan_machine {
     uint32_t worker;
     double fixed_ns, each_ns; /* a step computes for fixed + each * samples */
     struct plan_link link;
+    struct plan_route route;
     uint32_t most; /* samples that it can compute in a step; 0: any number */
     bool must_stay;
     bool is_out; /* it replaces another one only if it is clearly better */
@@ -50,6 +62,11 @@ struct plan_problem {
     uint32_t fewest_bits, most_steps;
     double gain; /* exactness is kept where it costs less than this share */
     double least_exchange_ns; /* or where an exchange takes less than this */
+
+    /* True: in lockstep the routes count, and not the links. */
+    bool has_routes;
+    double exact_bytes; /* of a gradient, with the user's codecs if any */
+    struct exposure exposure;
 };
 
 struct plan {
@@ -60,6 +77,7 @@ struct plan {
     /* plan_predict fills the rest. */
     double step_ns;     /* with its part of the exchange that is not hidden */
     double exchange_ns; /* of the slowest machine */
+    double hidden_ns;   /* the part of that behind the backward pass */
     double more_steps;  /* times the steps that exact training needs */
 };
 
@@ -90,6 +108,8 @@ double plan_get_overhead(const struct plan_link *l, double values,
 /* The whole exchange of one machine. */
 double plan_get_exchange(const struct plan_problem *p,
                          const struct plan_link *l, uint32_t bits, uint32_t k);
+/* What a codec adds to an exchange over routes. */
+double plan_get_coding(const struct plan_problem *p, uint32_t bits);
 /* Returns how many of the plan's machines have links. */
 uint32_t plan_count_links(const struct plan_problem *p,
                           const struct plan *plan);

@@ -101,15 +101,20 @@ balance_get_busy(const struct ebsp_event *e)
 {
     int64_t ns = e->interval_ns - e->transfer_ns;
 
+    if (machines_are_told(e))
+        return e->compute_ns + e->data_ns;
     return ns > e->compute_ns ? ns : e->compute_ns;
 }
 
 /* The time of a push that the shares have to make equal.  A smaller share makes
- * up for a slow link, unless an overlap does. */
+ * up for a slow link, unless an overlap does.  See also machines.h. */
 static inline int64_t
 balance_get_time(const struct balance *b, const struct ebsp_event *e)
 {
-    return b->overlap > 0 ? balance_get_busy(e) : e->interval_ns;
+    if (b->overlap > 0)
+        return balance_get_busy(e);
+    return machines_are_told(e) ? balance_get_busy(e) + e->round_trip_ns
+                                : e->interval_ns;
 }
 
 /* share.c: chooses the sizes of the next round, for the workers that wait. */

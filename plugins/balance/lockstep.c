@@ -186,6 +186,7 @@ lockstep_observe(struct balance *b, const struct ebsp_event *e)
     uint32_t window = get_window(b, e);
     uint64_t at_once = e->samples / e->steps;
 
+    machines_observe(b, e);
     if (work.share > 0 || b->total == 0)
         b->total = e->total;
     if (b->is_eager) {
@@ -218,7 +219,7 @@ lockstep_get_last_round(const struct balance *b)
     for (uint32_t i = 0; i < b->n_workers; i++)
         if (lockstep_takes_part(&b->workers[i]))
             ns = fmax(ns, b->workers[i].lockstep.last_ns);
-    return ns;
+    return ns > 0 ? ns + machines_get_last_loss(b) : 0;
 }
 
 /* ---- limits -------------------------------------------------------------- */

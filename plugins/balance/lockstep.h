@@ -11,11 +11,13 @@
  * lockstep.c  times the workers, and knows the limits of their shares
  * sizes.c     chooses the shares
  * rest.c      chooses the workers that rest
+ * machines.c  knows what the exchange costs, also with fewer machines
  * probe.c     changes the shares for a moment, to learn how the times follow
  * legacy.c    has the rules of earlier versions, so that their runs replay */
 #ifndef EBSP_BALANCE_LOCKSTEP_H
 #define EBSP_BALANCE_LOCKSTEP_H
 
+#include "balance/machines.h"
 #include "common/cost.h"
 #include "common/split.h"
 
@@ -47,6 +49,7 @@ struct member {
     struct cost alone;    /* as the only member */
     uint32_t planned;     /* its share in force, even if that is an equal one */
     uint32_t kept[KEPT_SPLITS]; /* its shares in the last splits; a ring */
+    struct route route;
 
     int rests;        /* it was told to */
     int64_t pause_ns; /* the shortest rest that pays for trying it again */
@@ -101,6 +104,7 @@ struct lockstep {
     int recalls;         /* the next release calls the resting workers back */
     int has_other_trial; /* the last push had EBSP_SHARE_TRIAL */
     int is_probing;      /* the shares in force are those of a probe */
+    struct machines machines;
 
     /* sizes.c */
     uint32_t n_splits;  /* that were different, for this kind of share */
@@ -115,6 +119,7 @@ struct lockstep {
     double together_ns; /* before the last rest; 0: nothing is to be compared */
     double saved_ns;    /* by the last rest; below 0 it has cost time */
     uint32_t n_mistakes; /* rests that have turned out to cost time */
+    uint32_t n_staying;  /* workers, if whole machines rest; else 0 */
     int has_told_of_lead;
 
     /* probe.c */
@@ -142,7 +147,7 @@ struct work lockstep_get_work(const struct balance *b,
  * `total`. */
 void lockstep_observe(struct balance *b, const struct ebsp_event *e);
 void lockstep_choose(struct balance *b);
-/* The time of its slowest share; 0: the round was not timed. */
+/* The time of its slowest share with the exchange; 0: it was not timed. */
 double lockstep_get_last_round(const struct balance *b);
 /* The times of all workers no longer hold. */
 void lockstep_forget_times(struct balance *b);

@@ -45,7 +45,8 @@ count_round(struct balance *b, const struct part *largest, double round_ns)
     double best_ns = fmax(cost_time(&busy, largest->order) - HIDDEN_NS, 0);
 
     round_ns =
-        fmin(round_ns, PAUSE * cost_time(&largest->cost, largest->order));
+        fmin(round_ns, PAUSE * (cost_time(&largest->cost, largest->order) +
+                                machines_get_usual_loss(b)));
     probe->n_counted++;
     probe->spent_ns += round_ns;
     probe->at_stake_ns += round_ns - best_ns;

@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Lets workers rest when the run is steadily faster without them.
  *
- * Two choices are compared with all workers together: leaving out those whose
- * smallest share takes longer than a step, and the fastest worker alone.  Alone
- * it no longer copies gradients from and to its device, and loads data while
- * the device computes.  No event tells how much that saves, so its time is only
+ * Three choices are compared with all workers together: leaving out those whose
+ * smallest share takes longer than a step, leaving out machines whose links
+ * cost more than they compute, and the fastest worker alone.  Alone it no
+ * longer copies gradients from and to its device, and loads data while the
+ * device computes.  No event tells how much that saves, so its time is only
  * known to lie between two bounds.  If that leaves the choice open, the worker
  * is tried alone, as soon as the time that may have been lost equals the most
- * that a short trial can cost.  When a worker has lost time alone, the others
+ * that a short trial can cost.  When those that stay have lost time, the others
  * are called back.
  *
  * A script leaves only after the others have computed a step without it, so it
@@ -18,11 +19,13 @@
 #include <stdio.h>
 
 #define MARGIN 0.03 /* a choice has to be so much faster */
+/* The time of fewer machines is only predicted, so it counts as longer. */
+#define DOUBT 0.07
 
 /* On a busy machine short rounds lose time by chance, and a rest and a return
  * cost more than they have.  So a loss counts when it adds up to NOISY_NS, or
  * to STEADY_NS with only the smallest loss of any of its rounds.  The same two
- * times decide when a rest is taken back; see has_lost_alone. */
+ * times decide when a rest is taken back; see has_lost_time. */
 #define STEADY_NS   3e8
 #define FEW_ROUNDS  3 /* of a steady loss that is certain */
 #define MANY_ROUNDS 8 /* of any other */
@@ -60,9 +63,11 @@ struct choice {
     double least_ns, most_ns;
     struct worker *only; /* NULL: all stay that are not `is_needless` */
     int may_try;         /* that worker, if the bounds leave the choice open */
+    int has_fewer_machines;
 };
 
-static const struct choice no_choice = {INFINITY, INFINITY, NULL, 0};
+static const struct choice no_choice = {.least_ns = INFINITY,
+                                        .most_ns = INFINITY};
 
 /* The best split, once the shares have grown.  Returns its time, and in *n the
  * number of b->parts. */
@@ -114,7 +119,7 @@ get_time_together(struct balance *b, uint32_t *n)
         if (sizes_have_settled(b))
             ns = fmax(ns, cost_time(&p->cost,
                                     b->workers[p->worker].lockstep.planned));
-    return ns + get_short_loss(b);
+    return ns + get_short_loss(b) + machines_get_usual_loss(b);
 }
 
 /* Marks the workers that the best split gives nothing.  Among them a lead stays
@@ -142,7 +147,25 @@ leave_slow_out(struct balance *b, int is_lead_free)
             n_needless++;
         }
     }
-    return n_needless > 0 ? (struct choice){ns, ns, NULL, 0} : no_choice;
+    ns += machines_get_usual_loss(b);
+    return n_needless > 0 ? (struct choice){.least_ns = ns, .most_ns = ns}
+                          : no_choice;
+}
+
+/* Marks the slow workers or whole machines, whichever saves more. */
+static struct choice
+leave_some_out(struct balance *b, int is_lead_free)
+{
+    struct machine_range r = machines_choose(b, is_lead_free);
+    struct choice fast = leave_slow_out(b, is_lead_free);
+    double ns = (1 + DOUBT) * r.ns;
+
+    if (ns >= fast.most_ns)
+        return fast;
+    EACH_TAKING_PART (w, b)
+        w->lockstep.is_needless = !machine_range_has(&r, &w->lockstep.route);
+    return (struct choice){
+        .least_ns = ns, .most_ns = ns, .has_fewer_machines = 1};
 }
 
 static double
@@ -161,8 +184,12 @@ leave_alone(const struct balance *b, struct worker *w)
     const struct member *m = &w->lockstep;
     struct cost_line busy = cost_get(&m->busy);
     double total = (double)lockstep_get_total(b);
-    struct choice c = {busy.each * total * fmax(m->loading, 1 - m->loading),
-                       cost_time(&busy, total), w, 0};
+    double lag_ns = machines_get_lag(b, w);
+    struct choice c = {.least_ns =
+                           lag_ns +
+                           busy.each * total * fmax(m->loading, 1 - m->loading),
+                       .most_ns = lag_ns + cost_time(&busy, total),
+                       .only = w};
 
     if (cost_is_known(&m->alone))
         c.least_ns = c.most_ns = fmin(c.most_ns, get_time_alone(b, w));
@@ -175,7 +202,8 @@ static double
 get_rank(const struct balance *b, const struct worker *w)
 {
     struct cost_line busy = cost_get(&w->lockstep.busy);
-    double ns = cost_time(&busy, (double)lockstep_get_total(b) / b->n_present);
+    double ns = cost_time(&busy, (double)lockstep_get_total(b) / b->n_present) +
+                machines_get_lag(b, w);
 
     return has_flag(w, EBSP_SHARE_LEADS) ? ns : (1 + MARGIN) * ns;
 }
@@ -216,7 +244,7 @@ static struct choice
 find_choice(struct balance *b, double together_ns, int is_lead_free)
 {
     struct choice alone = leave_fastest_alone(b, is_lead_free);
-    struct choice fewer = leave_slow_out(b, is_lead_free);
+    struct choice fewer = leave_some_out(b, is_lead_free);
 
     return fewer.most_ns < alone.most_ns &&
                    is_faster(fewer.most_ns, together_ns)
@@ -280,13 +308,15 @@ has_slack(const struct member *m, const struct cost *cost, double together_ns)
 /* A worker that waits for the others, and has not shown how its time grows, may
  * need no longer alone than for its share.  Else this is infinite. */
 static double
-get_flat_time(const struct worker *w, double together_ns)
+get_flat_time(const struct balance *b, const struct worker *w,
+              double together_ns)
 {
     const struct member *m = &w->lockstep;
     struct cost_line busy = cost_get(&m->busy);
 
-    return has_slack(m, &w->cost, together_ns) ? cost_time(&busy, m->planned)
-                                               : INFINITY;
+    return has_slack(m, &w->cost, together_ns - machines_get_usual_loss(b))
+               ? cost_time(&busy, m->planned) + machines_get_lag(b, w)
+               : INFINITY;
 }
 
 /* Counts the last round, and returns whether the loss is steady.  If `is_open`,
@@ -302,7 +332,7 @@ count_round(struct balance *b, struct loss *l, const struct choice *c,
                       RETURN_ROUNDS * together_ns;
 
     if (c->may_try)
-        hope_ns = fmin(hope_ns, get_flat_time(c->only, together_ns));
+        hope_ns = fmin(hope_ns, get_flat_time(b, c->only, together_ns));
     if (is_faster(hope_ns, together_ns))
         add_loss(b, l, together_ns - hope_ns, get_last_round(b) - hope_ns);
     else if (is_open && has_slack(&c->only->lockstep, &c->only->lockstep.busy,
@@ -391,7 +421,10 @@ take_choice(struct balance *b, const struct choice *c, double together_ns)
 {
     struct probe *probe = &b->lockstep.probe;
 
+    b->lockstep.n_staying = 0;
     EACH_TAKING_PART (w, b) {
+        b->lockstep.n_staying +=
+            c->has_fewer_machines && !w->lockstep.is_needless;
         if (w->lockstep.is_needless)
             send_to_rest(b, w, fmax(0, together_ns - c->least_ns));
         else
@@ -468,15 +501,15 @@ rest_recall(struct balance *b)
     l->together_ns = 0;
 }
 
-/* Counts a round of the only worker, at its usual time.  Its first steps alone
+/* Counts a round of those that stay, at its usual time.  Their first steps
  * are slow, and so are all steps while the machine is busy.  So a loss first
  * uses up what the latest rest has saved, of which at most NOISY_NS are kept.
  */
 static int
-has_lost_alone(struct balance *b, const struct worker *w)
+has_lost_time(struct balance *b, double usual_ns)
 {
     struct lockstep *l = &b->lockstep;
-    double saved_ns = l->together_ns - get_time_alone(b, w);
+    double saved_ns = l->together_ns - usual_ns;
 
     if (!b->recalls_late)
         return saved_ns < 0;
@@ -484,24 +517,40 @@ has_lost_alone(struct balance *b, const struct worker *w)
     return l->saved_ns <= -STEADY_NS;
 }
 
-/* Takes back rests that no longer hold: the lead has found no successor, or the
- * only worker is slower than all were together. */
+/* The step of the only worker, or of the machines that have stayed; 0 until it
+ * is known. */
+static double
+get_time_of_staying(struct balance *b)
+{
+    const struct machines *m = &b->lockstep.machines;
+    uint32_t n;
+
+    EACH_TAKING_PART (w, b)
+        if (b->n_present == 1 && cost_is_known(&w->lockstep.alone))
+            return get_time_alone(b, w);
+    if (b->n_present != b->lockstep.n_staying ||
+        (m->kind.n_machines > 0 && m->n_timed < MACHINES_MEMORY))
+        return 0;
+    return get_time_together(b, &n);
+}
+
+/* Takes back rests that no longer hold: the lead has found no successor, or
+ * those that stay are slower than all were together. */
 static void
 check_rests(struct balance *b)
 {
     struct lockstep *l = &b->lockstep;
+    double staying_ns = l->together_ns > 0 ? get_time_of_staying(b) : 0;
     int lead_rests = 0, has_successor = 0;
 
     for (struct worker *w = b->workers; w < b->workers + b->n_workers; w++)
         lead_rests |= w->state == WAITING && w->lockstep.rests &&
                       has_flag(w, EBSP_SHARE_LEADS);
-    EACH_TAKING_PART (w, b) {
+    EACH_TAKING_PART (w, b)
         has_successor |= has_flag(w, EBSP_SHARE_MAY_LEAD);
-        if (b->n_present == 1 && l->together_ns > 0 &&
-            cost_is_known(&w->lockstep.alone) && has_lost_alone(b, w)) {
-            l->n_mistakes += l->n_mistakes < MOST_MISTAKES;
-            rest_recall(b);
-        }
+    if (staying_ns > 0 && has_lost_time(b, staying_ns)) {
+        l->n_mistakes += l->n_mistakes < MOST_MISTAKES;
+        rest_recall(b);
     }
     if (lead_rests && !has_successor)
         rest_recall(b);

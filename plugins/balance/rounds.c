@@ -158,6 +158,22 @@ balance_go_on_without(struct balance *b, uint32_t i)
     b->n_running--;
 }
 
+/* A lead that is barred rests only if machines are told, and another one has a
+ * successor. */
+static int
+may_rest(const struct balance *b, const struct member *m)
+{
+    if (!(m->flags & EBSP_SHARE_LEADS))
+        return 1;
+    for (const struct worker *w = b->workers; w < b->workers + b->n_workers;
+         w++)
+        if (w->state != ABSENT && !w->is_barred &&
+            (w->lockstep.flags & EBSP_SHARE_MAY_LEAD) &&
+            w->lockstep.route.machine != m->route.machine)
+            return 1;
+    return 0;
+}
+
 void
 balance_bar(struct balance *b, uint32_t i, int is_barred)
 {
@@ -167,7 +183,7 @@ balance_bar(struct balance *b, uint32_t i, int is_barred)
         w->rest = w->pause = 0;
     w->is_barred = is_barred;
     if (is_barred && b->total > 0)
-        w->lockstep.rests = !(w->lockstep.flags & EBSP_SHARE_LEADS);
+        w->lockstep.rests = may_rest(b, &w->lockstep);
 }
 
 /* ---- events -------------------------------------------------------------- */
@@ -252,8 +268,8 @@ forget(struct balance *b, uint32_t i)
         rest_recall(b);
 }
 
-int32_t
-balance_take_event(struct balance *b, const struct ebsp_event *e)
+static int32_t
+take_event(struct balance *b, const struct ebsp_event *e)
 {
     switch (e->kind) {
     case EBSP_EVENT_START:
@@ -271,6 +287,16 @@ balance_take_event(struct balance *b, const struct ebsp_event *e)
     default:
         return 0;
     }
+}
+
+int32_t
+balance_take_event(struct balance *b, const struct ebsp_event *e)
+{
+    if (take_event(b, e) != 0)
+        return -1;
+    if (b->total > 0 && b->n_pushed > 0 && balance_is_round_over(b, e))
+        machines_count_round(b);
+    return 0;
 }
 
 void

@@ -23,10 +23,8 @@ get_recent(const struct cost *c, uint64_t back)
     return &c->recent[(c->n - 1 - back) % COST_MEMORY];
 }
 
-/* Sorts n numbers and returns their median. Of two middle ones it takes the
- * smaller, because the first iteration with a new size is slow. */
-static double
-get_median(double *v, uint64_t n)
+double
+cost_get_median(double *v, uint64_t n)
 {
     for (uint64_t i = 1; i < n; i++) {
         double x = v[i];
@@ -60,13 +58,13 @@ get_level(const struct cost *c, uint64_t skip, uint64_t n, double start)
 
         v[i] = p->ns / (start + p->samples);
     }
-    l.median = get_median(v, l.n);
+    l.median = cost_get_median(v, l.n);
     for (uint64_t i = 0; i < l.n; i++)
         v[i] = fabs(v[i] - l.median);
     /* For normally distributed numbers the median deviation is 0.67 times the
      * standard deviation. With few numbers it is unreliable, and the second
      * largest deviation is on the safe side. */
-    (void)get_median(v, l.n);
+    (void)cost_get_median(v, l.n);
     l.spread =
         (l.n < MANY ? v[l.n - 1 - (l.n > COST_FEW)] : v[(l.n - 1) / 2] / 0.67) /
         l.median;

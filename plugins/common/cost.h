@@ -48,6 +48,10 @@ void cost_observe_robustly(struct cost *c, uint64_t samples, int64_t ns);
  * must have been observed. */
 void cost_add_fixed(struct cost *c, double ns);
 
+/* Sorts n numbers and returns their median.  Of two middle ones it takes the
+ * smaller, because the first iteration with a new size is slow. */
+double cost_get_median(double *v, uint64_t n);
+
 /* In nanoseconds: fixed + each * samples. */
 struct cost_line {
     double fixed, each;

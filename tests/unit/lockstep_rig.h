@@ -13,10 +13,11 @@
 
 #include <math.h>
 
-#define N             4
+#define N             5
 #define MS            1e6
 #define FIRST_REST_NS 30000000000
 #define MOST_SIZE     129
+#define VALUES        3000000
 
 /* Times are in milliseconds. */
 struct device {
@@ -24,6 +25,8 @@ struct device {
     double copying;     /* of gradients, unless it is alone */
     double loading;     /* of a sample; alone that goes on during the pass */
     uint32_t most;
+    uint32_t machine; /* as in a push; 0: none is told */
+    double round_trip;
 };
 
 struct seat {
@@ -44,6 +47,11 @@ struct world {
     double noise;            /* times vary by up to this share */
     uint32_t flags;          /* of all pushes */
     bool keeps_lead;
+    /* The cables' time for an exact sum among the machines up to this one, as
+     * it is told, and as it is if that differs. */
+    double cable[N + 1], real_cable[N + 1];
+    double hidden;  /* the share of the computing that hides it */
+    bool is_narrow; /* gradients have 16 bits */
 
     struct policy_lib lib;
     struct policy_host *host;
@@ -53,6 +61,8 @@ struct world {
     uint32_t n, lead, n_steps, n_rests;
     uint32_t n_on_trial; /* releases of worker 0 */
     double largest_growth;
+    uint32_t n_inexact; /* releases with fewer bits or local steps */
+    int64_t lost_ns;    /* in the cables, after the last step */
     int64_t now_ns;
 };
 
@@ -65,9 +75,23 @@ on_release(void *ctx, uint32_t i, const struct policy_host_release *how,
     (void)finished, (void)err;
     s->seat[i].how = *how;
     s->n_on_trial += i == 0 && how->is_trial;
+    s->n_inexact += how->bits > 0 || how->steps > 1;
     for (uint32_t k = 0; how->recalls && k < s->n; k++)
         s->seat[k].back_ns = 0;
     return 0;
+}
+
+/* The coordinator's own link is poor, but no sum needs it. */
+static inline void
+join(struct world *s, uint32_t i)
+{
+    struct policy_host_link link = {0};
+
+    if (s->device[i].machine > 0)
+        link = (struct policy_host_link){
+            .rate = 1000000, .values = VALUES, .is_routed = true};
+    s->seat[i].is_member = true;
+    policy_host_join_over(s->host, s->now_ns, i, &link, &s->err);
 }
 
 static inline void
@@ -82,10 +106,8 @@ begin(struct world *s, const char *spec)
     if (plugin_open(&s->lib, spec, &s->err) != 0 ||
         !(s->host = policy_host_new(&config, &s->err)))
         return;
-    for (; s->n < N && s->device[s->n].each > 0; s->n++) {
-        s->seat[s->n].is_member = true;
-        policy_host_join(s->host, 0, s->n, &s->err);
-    }
+    for (; s->n < N && s->device[s->n].each > 0; s->n++)
+        join(s, s->n);
     policy_host_start(s->host, 0, &s->err);
 }
 
@@ -123,8 +145,7 @@ change_members(struct world *s)
             s->n_rests++;
             policy_host_leave(s->host, s->now_ns, i, &s->err);
         } else if (!w->is_member && s->now_ns >= w->back_ns) {
-            w->is_member = true;
-            policy_host_join(s->host, s->now_ns, i, &s->err);
+            join(s, i);
         }
     }
 }
@@ -187,7 +208,57 @@ compute(struct world *s, uint32_t i, uint32_t length, uint64_t count)
 static inline int64_t
 get_busy(const struct policy_host_push *push)
 {
-    return push->compute_ns + push->share.data_ns;
+    return push->compute_ns + push->share.data_ns +
+           push->share.route.round_trip_ns;
+}
+
+static inline struct policy_host_route
+get_route(const struct world *s, uint32_t i, uint32_t first)
+{
+    const struct device *d = &s->device[i];
+    uint64_t exact = s->is_narrow ? 2 * VALUES : 4 * VALUES;
+    uint64_t bits = s->seat[i].how.bits;
+    double rate =
+        d->machine > first ? 1e3 * (double)exact / s->cable[d->machine] : 0;
+
+    return (struct policy_host_route){
+        .machine = d->machine,
+        .sum_rate = (uint64_t)rate,
+        .round_trip_ns = llround(d->round_trip * MS),
+        .sum_bytes = bits ? bits * VALUES / 8 : exact,
+        .exact_bytes = exact};
+}
+
+/* Adds the routes to the pushes, and times their sum. */
+static inline void
+route_pushes(struct world *s, struct policy_host_push *push)
+{
+    struct policy_host_route last = {0};
+    uint32_t first = N;
+    double busy_ns = 0, own_ns = 0, ms;
+
+    for (uint32_t i = 0; i < s->n; i++)
+        if (s->seat[i].is_member && s->device[i].machine < first)
+            first = s->device[i].machine;
+    if (first == 0)
+        return;
+    for (uint32_t i = 0; i < s->n; i++) {
+        if (!s->seat[i].is_member)
+            continue;
+        push[i].share.route = get_route(s, i, first);
+        if (s->device[i].machine > last.machine)
+            last = push[i].share.route;
+        busy_ns = fmax(busy_ns, (double)push[i].compute_ns);
+        own_ns = fmax(own_ns, (double)get_busy(&push[i]));
+    }
+    for (uint32_t i = 0; i < s->n; i++)
+        push[i].transfer_ns = s->lost_ns + llround(own_ns - busy_ns);
+    ms = last.sum_rate == 0                ? 0
+         : s->real_cable[last.machine] > 0 ? s->real_cable[last.machine]
+                                           : s->cable[last.machine];
+    ms *= (double)last.sum_bytes / (double)last.exact_bytes *
+          (1 + s->noise * rng_unit(&s->rng));
+    s->lost_ns = llround(fdim(ms * MS, s->hidden * busy_ns));
 }
 
 /* length: the whole mini-batches of the step; 0: it cuts one. */
@@ -205,6 +276,8 @@ step(struct world *s, uint32_t length)
     for (uint32_t i = 0; i < s->n; i++)
         if ((is_running[i] = s->seat[i].is_member))
             push[i] = compute(s, i, length, count[i]);
+    began_ns += s->lost_ns;
+    route_pushes(s, push);
     for (uint32_t left = count_members(s); left > 0; left--) {
         uint32_t next = 0;
 

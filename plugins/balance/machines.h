@@ -1,0 +1,75 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Machines that add up among themselves.  All workers then wait for the same
+ * sum, and no smaller share makes up for a slow link.  So a worker's time is
+ * that of its computing and its round trip, and the exchange is a cost of the
+ * whole round.  It falls only when all workers of a machine rest. */
+#ifndef EBSP_BALANCE_MACHINES_H
+#define EBSP_BALANCE_MACHINES_H
+
+#include <ebsp/policy.h>
+
+#define MACHINES_MEMORY 5 /* rounds */
+
+struct balance;
+struct worker;
+
+/* What a worker's last push has told; see struct ebsp_event. */
+struct route {
+    uint32_t machine; /* 0: nothing, and then all is 0 */
+    double byte_ns, detour_ns, round_trip_ns;
+    double busy_ns, interval_ns, transfer_ns;
+};
+
+enum round_time {
+    ROUND_BUSY,     /* of the slowest worker */
+    ROUND_TRANSFER, /* of the exchange, beyond the workers' round trips */
+    ROUND_LOST,     /* the part of that by which the round was longer */
+    ROUND_TIMES
+};
+
+struct machines {
+    double sum_bytes, exact_bytes;
+    /* The last round's exchange, as the host has expected it. */
+    struct exchange_kind {
+        uint32_t n_machines; /* 0: some push has not told its machine */
+        uint32_t steps, overlap;
+        double cable_ns, detour_ns;
+    } kind;
+    uint64_t n_timed; /* rounds of that kind */
+    double recent[ROUND_TIMES][MACHINES_MEMORY];
+};
+
+static inline int
+machines_are_told(const struct ebsp_event *e)
+{
+    return EBSP_HAS(e, struct ebsp_event, exact_bytes) && e->machine > 0;
+}
+
+void machines_observe(struct balance *b, const struct ebsp_event *e);
+/* All workers have pushed. */
+void machines_count_round(struct balance *b);
+/* The median of the recent rounds; 0 if none is timed. */
+double machines_get_usual(const struct machines *m, enum round_time what);
+
+/* The times below are those for one share, and 0 where no machines are told. */
+double machines_get_usual_loss(const struct balance *b);
+double machines_get_last_loss(const struct balance *b);
+/* The part of the worker's time that is its round trip. */
+double machines_get_lag(const struct balance *b, const struct worker *w);
+
+/* Some machines go on without the others. */
+struct machine_range {
+    uint32_t first, last;
+    double ns; /* of their step; infinite: there are no such machines */
+};
+/* Returns the fastest of the first few machines together, and of each by
+ * itself.  Unless `is_lead_free` they have the lead or a successor. */
+struct machine_range machines_choose(struct balance *b, int is_lead_free);
+
+static inline int
+machine_range_has(const struct machine_range *r, const struct route *route)
+{
+    return route->machine >= r->first && route->machine <= r->last;
+}
+
+#endif

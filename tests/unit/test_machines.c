@@ -1,0 +1,182 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* balance and auto where machines add up among themselves, in virtual time.
+ * One device takes 2.4 s for a step, and a cable 0.5 s for a vector. */
+#include "lockstep_rig.h"
+
+#define EXACT_AUTO "auto:fewest_bits=32,most_steps=1"
+
+/* machines: a digit for each worker. */
+static struct world
+make_world(const char *machines)
+{
+    struct world s = {.total = 96,
+                      .cable = {0, 0, 500, 667, 750},
+                      .hidden = 0.6,
+                      .noise = 0.03};
+
+    for (size_t i = 0; machines[i]; i++)
+        s.device[i] = (struct device){.each = 25,
+                                      .machine = (uint32_t)(machines[i] - '0')};
+    return s;
+}
+
+static struct world
+make_poor(const char *machines)
+{
+    struct world s = make_world(machines);
+
+    s.cable[4] = 2000;
+    return s;
+}
+
+static bool
+has_only_up_to(const struct world *s, uint32_t machine)
+{
+    for (uint32_t i = 0; i < s->n; i++)
+        if (s->seat[i].is_member != (s->device[i].machine <= machine))
+            return false;
+    return true;
+}
+
+static void
+test_poor_link(const char *spec, const char *machines)
+{
+    struct world early = run(spec, make_poor(machines), 8);
+    struct world late = run(spec, make_poor(machines), 25);
+
+    ok(has_only_up_to(&early, 3) && has_only_up_to(&late, 3) &&
+           late.n_rests == early.n_rests,
+       "%s, machines %s: the one with a poor link rests after 8 steps", spec,
+       machines);
+}
+
+static void
+test_no_rest(const char *spec, const char *machines)
+{
+    unsigned n_rests = 0;
+
+    for (int i = 0; i < 6; i++) {
+        struct world s = make_world(machines);
+
+        s.hidden = i % 2 ? 0.6 : 0;
+        s.noise = 0.03 * i;
+        n_rests += run(spec, s, 200).n_rests;
+    }
+    ok(n_rests == 0, "%s, machines %s: equal links rest nobody", spec,
+       machines);
+}
+
+static void
+test_far_coordinator(const char *spec)
+{
+    struct world s = make_world("11");
+
+    for (int i = 0; i < 2; i++) {
+        s.device[i].each = 2.5;
+        s.device[i].round_trip = 100;
+    }
+    s = run(spec, s, 200);
+    ok(s.n_rests == 0 && s.n_inexact == 0,
+       "%s: a far coordinator changes nothing for two devices of one machine",
+       spec);
+}
+
+static void
+test_limits(void)
+{
+    struct world s = run("balance:leave_out=0", make_poor("1234"), 60);
+
+    ok(s.n_rests == 0 && s.seat[3].share == 24,
+       "a smaller share does not make up for a low rate");
+    s = make_world("12");
+    s.device[1].round_trip = 400;
+    s = run("balance", s, 60);
+    ok(s.seat[1].share >= 38 && s.seat[1].share <= 42, "but for a round trip");
+
+    s = make_poor("1234");
+    s.device[0].most = s.device[1].most = s.device[2].most = 30;
+    s.device[3].most = 30;
+    ok(run("balance", s, 30).n_rests == 0,
+       "a machine stays if the others lack room");
+    s = make_poor("44123");
+    s.keeps_lead = true;
+    s = run("balance", s, 20);
+    ok(count_members(&s) == 2 && s.seat[1].is_member,
+       "the machine of a lead that has to stay goes on by itself");
+    s = make_poor("1234");
+    s.window = 12;
+    s.total = 8;
+    s = run("balance", s, 12);
+    ok(has_only_up_to(&s, 3), "a machine also rests with whole mini-batches");
+    s = make_world("11");
+    s.device[0].each = s.device[1].each = 1;
+    s.device[0].round_trip = s.device[1].round_trip = 100;
+    ok(run("balance", s, 200).n_rests == 0,
+       "a worker alone would pay the round trip, too");
+}
+
+static void
+test_wrong_forecast(void)
+{
+    struct world s = make_poor("1234");
+
+    s.real_cable[4] = 300;
+    ok(run("balance", s, 60).n_rests == 0 && run("auto", s, 60).n_inexact == 0,
+       "a link that was measured too low costs neither a worker nor bits");
+    s = make_poor("1234");
+    s.real_cable[3] = 2100;
+    for (int i = 0; i < 4; i++)
+        s.device[i].most = 40;
+    s = run("balance", s, 17);
+    ok(s.n_rests == 1 && s.seat[3].back_ns == 0,
+       "a machine is called back if the others are slower without it");
+}
+
+static void
+test_exactness(void)
+{
+    struct world s = make_world("12");
+
+    ok(run("auto", s, 60).n_inexact == 0,
+       "auto keeps exact steps that hide their exchange");
+    s.hidden = 0;
+    ok(run("auto:most_steps=1", s, 60).seat[0].how.bits > 0,
+       "but not those that wait for it");
+    s.is_narrow = true;
+    ok(run("auto:most_steps=1,fewest_bits=16", s, 60).n_inexact == 0,
+       "16 bits save nothing if the gradients have no more");
+
+    for (int i = 0; i < 2; i++) {
+        s = make_world(i ? "31122" : "11223");
+        s.cable[2] = 100;
+        s.cable[3] = 30000;
+        s = run("auto", s, 200);
+        ok(s.n_rests > 1 && s.n_inexact == 0,
+           "auto stays exact by resting worker %d, also when it tries it again",
+           i ? 0 : 4);
+    }
+    s = make_world("12");
+    s.cable[2] = 10000;
+    ok(run("auto", s, 1).seat[0].how.bits == 4,
+       "a hopeless link gets few bits after one exchange");
+}
+
+int
+main(void)
+{
+    for (int i = 0; i < 2; i++) {
+        const char *spec = i ? EXACT_AUTO : "balance";
+
+        test_poor_link(spec, "1234");
+        test_poor_link(spec, "4123");
+        test_poor_link(spec, "12344");
+        test_poor_link(spec, "41234");
+        test_no_rest(spec, "1234");
+        test_no_rest(spec, "1212");
+        test_far_coordinator(i ? "auto" : "balance");
+    }
+    test_limits();
+    test_wrong_forecast();
+    test_exactness();
+    return done();
+}
