@@ -26,6 +26,19 @@ make_disk() {
     grep -q 'status 0' disk.log || skip "no tmpfs can be mounted here"
 }
 
+# make_shortcut: the host and the laptop get a cable of their own.  Those of the
+# desktop become slow, so the host makes the sums.
+make_shortcut() {
+    local i
+    in_netns 0 ip link add shortcut type veth peer name shortcut netns "$(netns_pid 1)"
+    for i in 0 1; do
+        in_netns $i ip address add "$(netns_address $i)" \
+            peer "$(netns_address $((1 - i)))" dev shortcut
+        in_netns $i ip link set shortcut up
+        netns_rate $i 20mbit
+    done
+}
+
 # soak OPTION...
 soak() {
     needs torch
@@ -33,6 +46,7 @@ soak() {
     need_netns
     need_sshd
     make_netns 2
+    make_shortcut
     start_sshd --netns "$(netns_pid 0)" "$(netns_address 0)"
     make_disk
     EBSP_TEST_SECOND=300 "$python" -u "$programs/soak.py" \
@@ -46,6 +60,11 @@ soak() {
 # bats test_tags=extra
 @test "a run on three machines outlives a kill, an outage and a crash" {
     soak --kinds kill outage crash
+}
+
+# bats test_tags=slow
+@test "a run on three machines outlives faults in the middle of sums" {
+    EBSP_TEST_SEED=${EBSP_TEST_SEED:-3} soak --kinds sum sum sum # each of the three
 }
 
 # bats test_tags=slow

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The faults of soak.py. Each lasts until the run has noticed it, and then
 does what a user would do: it puts the cable back, or resumes the run."""
+import contextlib
 import errno
 import json
 from pathlib import Path
@@ -82,10 +83,10 @@ def suspend(world, machines):
 def pull_cables(machines, until, meanwhile=lambda: None):
     with until:
         for machine in machines:
-            machine.set_cable("down")
+            machine.set_cables("down")
         meanwhile()
     for machine in machines:
-        machine.set_cable("up")
+        machine.set_cables("up")
 
 
 def unplug_briefly(world, machines):
@@ -105,6 +106,39 @@ def unplug_and_kill(world, machines):
     away = [world.host, world.laptop]
     pull_cables(away, until_cut(world, away),
                 lambda: kill_programs(world, [world.desktop]))
+
+
+# ---- sums ----
+
+@contextlib.contextmanager
+def amid_sum(world):
+    """A context that begins while the laptop's gradient crawls to the host."""
+    world.await_steps(world.machines, 2)
+    world.laptop.shape_shortcut("tbf rate 400kbit burst 4kb limit 1mb")
+    wait_until(lambda: world.laptop.count_backlog() > 2000,
+               "a gradient on the shortcut")
+    yield
+    world.laptop.shape_shortcut("noqueue")
+
+
+def kill_amid_sum(world, machines):
+    with amid_sum(world):
+        kill_workers(world, machines)
+
+
+def unplug_amid_sum(world, machines):
+    with amid_sum(world):
+        unplug_briefly(world, machines)
+
+
+def separate_amid_sum(world, machines):
+    """The two lose only each other, and both go on through the desktop."""
+    with amid_sum(world), until_written(world.log, "links: .* has lost"):
+        programs = [x.program for x in machines]
+        world.host.set_cables("down", ["shortcut"])
+    world.await_steps(machines, 2)
+    assert [x.program for x in machines] == programs, "a new process"
+    world.host.set_cables("up")
 
 
 # ---- the coordinator ----
@@ -170,6 +204,8 @@ KINDS = {
     "stop": {stop_program: ONE, stop_workers_briefly: [*ONE, ALL],
              stop_workers: [*ONE, ALL], suspend: ONE},
     "outage": {unplug_briefly: LINKS, unplug: LINKS, unplug_and_kill: [ALL]},
+    "sum": {kill_amid_sum: ["host"], unplug_amid_sum: ["host"],
+            separate_amid_sum: ["host laptop"]},
     "signal": {shut_down: ["desktop", ALL], hang_up: ["desktop"]},
     "crash": {kill_coordinator: ["desktop"]},
     "disk": {fill_disk: ["desktop"]},

@@ -18,6 +18,7 @@ from torch.utils.data import DataLoader, TensorDataset
 import ebsp.torch as ebsp
 
 SAMPLES, BATCH, WINDOW = 192, 24, 3
+WIDTH = 180  # gives enough parameters to keep the desktop's cables busy
 STEP_SECONDS = 0.25
 CALM, EPOCHS = Path("../calm"), Path("../epochs")
 
@@ -25,7 +26,9 @@ CALM, EPOCHS = Path("../calm"), Path("../epochs")
 class Model(nn.Module):
     def __init__(self):
         super().__init__()
-        self.net = nn.Sequential(nn.Linear(4, 8), nn.Tanh(), nn.Linear(8, 1))
+        self.net = nn.Sequential(nn.Linear(4, WIDTH), nn.Tanh(),
+                                 nn.Linear(WIDTH, WIDTH), nn.Tanh(),
+                                 nn.Linear(WIDTH, 1))
         self.tally = nn.Parameter(torch.zeros(SAMPLES))
 
     def forward(self, numbers, x, y):

@@ -64,9 +64,21 @@ class Machine:
                     found.append(pid)
         return [pid for pid in found if pid not in self._services]
 
-    def set_cable(self, state):
-        subprocess.run([*self.enter, "ip", "link", "set", "cable", state],
-                       check=True)
+    def _run(self, *command):
+        return subprocess.check_output([*self.enter, *command])
+
+    def set_cables(self, state, names=("cable", "shortcut")):
+        for name in names:
+            self._run("ip", "link", "set", name, state)
+
+    def shape_shortcut(self, qdisc):
+        self._run("tc", "qdisc", "replace", "dev", "shortcut", "root",
+                  *qdisc.split())
+
+    def count_backlog(self):
+        """The bytes that wait to go over the shortcut."""
+        shown = self._run("tc", "-s", "-j", "qdisc", "show", "dev", "shortcut")
+        return json.loads(shown)[0]["backlog"]
 
     def _list_steps(self):
         return read(f"{self.name}.steps").splitlines()
