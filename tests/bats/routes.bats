@@ -4,6 +4,7 @@
 # Where the sums of a run in lockstep travel, by the bytes that the kernel counts on
 # the cables of its hosts.  The coordinator is on machine 0.
 # shellcheck disable=SC2154,SC2034 # variables of the loaded files
+# shellcheck disable=SC2030,SC2031 # each case has its own $program
 load ebsp
 load jobs
 load program
@@ -97,7 +98,8 @@ count_bytes() {
 # settles CONDITION...: makes single steps until the bytes of one meet all conditions.
 # The first steps may share the cables with measurements, and have another plan.
 settles() {
-    local step ranks
+    local step ranks all
+    all=$(printf '(%s) && ' "$@")1
     mapfile -t ranks < <(seq 0 $((n_workers - 1)))
     held "${ranks[@]}"
     count_bytes
@@ -106,7 +108,7 @@ settles() {
         held "${ranks[@]}"
         count_bytes
         echo "step $step: sent ${sent[*]}, got ${got[*]}, inside ${inside[*]}"
-        if (($(printf '(%s) && ' "$@") 1)); then return 0; fi
+        if ((all)); then return 0; fi
     done
     cat run/log
     return 1
@@ -135,7 +137,10 @@ ends_well() {
     expect 0 chaos --check run
 }
 
-has_lost_nobody() { ! grep -E '"event":"lost"|cut rank=' run/events.jsonl run/log; }
+has_lost_nobody() {
+    run ! grep '"event":"lost"' run/events.jsonl
+    run ! grep 'cut rank=' run/log
+}
 
 # ---- hosts ----
 
@@ -259,7 +264,7 @@ stop_halfway() {
     agents_on 1
 }
 
-# bats test_tags=sanitized
+# bats test_tags=sanitized,extra
 @test "a summing host is killed in the middle of a bucket" {
     stop_halfway
     kill -KILL "${agents[@]}"

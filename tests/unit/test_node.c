@@ -297,18 +297,14 @@ static const struct codec_case {
     {"sign", 48, 0.3, 0.05},
 };
 
-/* A remainder that kept the infinity would spoil all later sums. */
 static void
-spoil_a_round(enum fault fault)
+overflow_once(void)
 {
     float *first = &rig.push[1 + rig_draw(&rig, rig.n - 1)].v[0], old = *first;
 
     *first = INFINITY;
-    if (fault == FAULT_NONE)
-        rig_demand(!vec_all_finite(rig_sum(&rig), rig.t->n_floats),
-                   "an overflow is hidden");
-    else
-        (void)rig_run(&rig, fault);
+    rig_demand(!vec_all_finite(rig_sum(&rig), rig.t->n_floats),
+               "an overflow is hidden");
     *first = old;
 }
 
@@ -327,8 +323,7 @@ try_codec(const struct codec_case *c, bool up, bool down)
                    3 * bytes * (double)count_vector(CODEC_NONE),
                "too many bytes");
     rig_draw_trees(&rig);
-    spoil_a_round(FAULT_NONE);
-    spoil_a_round(FAULT_GIVE_UP);
+    overflow_once();
     rig_demand(measure_error(c->n_rounds) < c->error, "too large an error");
     rig_release(&rig);
 }
@@ -345,6 +340,29 @@ codecs_work_both_ways(void)
     }
 }
 
+/* Without a remainder int4 makes the same error each time. */
+static void
+unused_sums_leave_no_remainder(void)
+{
+    double first;
+
+    rig_init(&rig, &rng, 4, TINY, "");
+    rig_set_tree(&rig, chain);
+    rig_draw_pushes(&rig, true);
+    rig.bits = 4;
+    first = measure_error(1);
+    ok(measure_error(1) != first, "a remainder goes into the next sum");
+    overflow_once();
+    ok(measure_error(1) == first, "but not that of a sum that is not finite");
+    for (int i = 0; i < 20; i++) {
+        overflow_once();
+        if (!rig_run(&rig, FAULT_GIVE_UP))
+            rig_demand(measure_error(1) == first, "a remainder has stayed");
+    }
+    ok(has_held(), "nor that of a round that is given up");
+    rig_release(&rig);
+}
+
 int
 main(void)
 {
@@ -359,5 +377,6 @@ main(void)
     halves_travel(CODEC_FP16, 0x1p-10f);
     halves_travel(CODEC_BF16, 0x1p-7f);
     codecs_work_both_ways();
+    unused_sums_leave_no_remainder();
     return done();
 }
