@@ -111,10 +111,13 @@ balance_get_busy(const struct ebsp_event *e)
 static inline int64_t
 balance_get_time(const struct balance *b, const struct ebsp_event *e)
 {
+    int64_t busy_ns = balance_get_busy(e);
+
     if (b->overlap > 0)
-        return balance_get_busy(e);
-    return machines_are_told(e) ? balance_get_busy(e) + e->round_trip_ns
-                                : e->interval_ns;
+        return busy_ns;
+    if (!machines_are_told(e))
+        return e->interval_ns;
+    return busy_ns + machines_find_lag(e);
 }
 
 /* share.c: chooses the sizes of the next round, for the workers that wait. */

@@ -19,6 +19,7 @@ machines_observe(struct balance *b, const struct ebsp_event *e)
                         .detour_ns = (double)e->detour_ns,
                         .round_trip_ns = (double)e->round_trip_ns,
                         .busy_ns = (double)balance_get_busy(e),
+                        .lag_ns = (double)machines_find_lag(e),
                         .interval_ns = (double)e->interval_ns,
                         .transfer_ns = (double)e->transfer_ns};
     b->lockstep.machines.sum_bytes = (double)e->sum_bytes;
@@ -72,8 +73,7 @@ time_round(struct balance *b)
     }
     m->recent[ROUND_BUSY][k] = busy_ns;
     m->recent[ROUND_TRANSFER][k] = fdim(busy_ns + transfer_ns, own_ns);
-    m->recent[ROUND_LOST][k] =
-        fmin(m->recent[ROUND_TRANSFER][k], fdim(round_ns, own_ns));
+    m->recent[ROUND_LOST][k] = fdim(round_ns, own_ns);
 }
 
 /* A push has the time of the exchange before it, so the first round of a kind
@@ -127,8 +127,7 @@ machines_get_last_loss(const struct balance *b)
 double
 machines_get_lag(const struct balance *b, const struct worker *w)
 {
-    return b->overlap > 0 ? 0
-                          : w->lockstep.route.round_trip_ns / count_shares(b);
+    return b->overlap > 0 ? 0 : w->lockstep.route.lag_ns / count_shares(b);
 }
 
 /* ---- what it would cost fewer machines ----------------------------------- */

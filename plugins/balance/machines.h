@@ -17,13 +17,13 @@ struct worker;
 struct route {
     uint32_t machine; /* 0: nothing, and then all is 0 */
     double byte_ns, detour_ns, round_trip_ns;
-    double busy_ns, interval_ns, transfer_ns;
+    double busy_ns, lag_ns, interval_ns, transfer_ns;
 };
 
 enum round_time {
     ROUND_BUSY,     /* of the slowest worker */
     ROUND_TRANSFER, /* of the exchange, beyond the workers' round trips */
-    ROUND_LOST,     /* the part of that by which the round was longer */
+    ROUND_LOST,     /* the same with all other calls, less an overlap */
     ROUND_TIMES
 };
 
@@ -43,6 +43,15 @@ static inline int
 machines_are_told(const struct ebsp_event *e)
 {
     return EBSP_HAS(e, struct ebsp_event, exact_bytes) && e->machine > 0;
+}
+
+/* The round trip, as far as the push has shown it. */
+static inline int64_t
+machines_find_lag(const struct ebsp_event *e)
+{
+    int64_t ns = e->interval_ns - e->compute_ns - e->data_ns;
+
+    return ns < 0 ? 0 : ns < e->round_trip_ns ? ns : e->round_trip_ns;
 }
 
 void machines_observe(struct balance *b, const struct ebsp_event *e);

@@ -116,6 +116,20 @@ test_limits(void)
 }
 
 static void
+test_scripted_times(void)
+{
+    struct world s = make_poor("1234");
+
+    s.device[3].round_trip = 1000;
+    begin(&s, "balance");
+    policy_host_script_times(s.host);
+    play(&s, 40);
+    end(&s);
+    ok(s.n_rests == 0 && s.seat[3].share == 24,
+       "a link that no interval shows changes no share");
+}
+
+static void
 test_wrong_forecast(void)
 {
     struct world s = make_poor("1234");
@@ -176,6 +190,7 @@ main(void)
         test_far_coordinator(i ? "auto" : "balance");
     }
     test_limits();
+    test_scripted_times();
     test_wrong_forecast();
     test_exactness();
     return done();
