@@ -229,6 +229,22 @@ test_last_calls(void)
        n_seen[SAW_DESERTION] - n_before);
 }
 
+/* The lead is lost after the last step, so the others end while the run goes
+ * on.  All ranks have been used by then. */
+static void
+test_rank_after_end(void)
+{
+    static const struct setup setup = {"no spare rank", MAX_RANKS, 1,
+                                       .hosts = "00000"};
+    struct plan plan = draw_order(&setup);
+    unsigned point = rig_run(&plan).step_point + 1;
+
+    plan.incident[0] =
+        (struct incident){find_fault("process is lost"), THE_LEAD, point};
+    ok(holds_from(plan, point, find_fault("newcomer"), THE_LEAD),
+       "a newcomer may take the rank of a program that has ended");
+}
+
 /* Equal workers get so unequal shares only in a probe of balance. */
 static bool
 is_probe(const struct outcome *o, unsigned step)
@@ -351,6 +367,7 @@ main(int argc, char **argv)
     rng_init(&rng, tap_seed(1));
     test_seeds();
     test_last_calls();
+    test_rank_after_end();
     test_trials();
     for (size_t i = 0; i < rig_n_faults; i++) {
         if (rig_faults[i].needs_hosts)

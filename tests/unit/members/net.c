@@ -157,7 +157,8 @@ deliver_bulk(void *ctx)
 
     if (!carries(f->from))
         return;
-    if (f->h.bulk_len > 0)
+    must(f->place || f->h.bulk_len == 0, "a bulk has no place");
+    if (f->place)
         memcpy(f->place, f->bulk, f->h.bulk_len);
     trace(f);
     c->occasion = f->occasion;

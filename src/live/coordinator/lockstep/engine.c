@@ -20,6 +20,14 @@ set_limit(struct worker_slot *w, uint32_t max_batch, struct err *err)
     return 0;
 }
 
+/* The rank's last program may have ended without being lost. */
+static int
+on_added(struct worker_slot *w, uint32_t max_batch, struct err *err)
+{
+    program_forget(w);
+    return set_limit(w, max_batch, err);
+}
+
 int
 lockstep_open(struct coordinator *co, struct err *err)
 {
@@ -157,7 +165,7 @@ const struct engine_ops lockstep_engine = {
     .frames = lockstep_frames,
     .is_idle_until_ready = true,
     .check_finishing = program_check_finishing,
-    .on_added = set_limit,
+    .on_added = on_added,
     .get_rejoin_limit = lockstep_get_rejoin_limit,
     .on_exit = program_on_exit,
 };
