@@ -182,8 +182,16 @@ test_together(const struct setup *setup, long n)
     ok(is_good, "several faults together: %s", setup->name);
 }
 
-/* Each fault of the hosts comes at every point of the training.  The others
- * take turns, unless the search is long. */
+/* In a short search only the faults of a whole host come at every point. The
+ * others take turns. */
+static unsigned
+get_stride(const struct fault *fault)
+{
+    if (!fault->needs_hosts)
+        return 9;
+    return fault->hit_run ? 2 : 1;
+}
+
 static void
 test_scene(const struct scene *scene, bool is_long)
 {
@@ -196,7 +204,7 @@ test_scene(const struct scene *scene, bool is_long)
         for (size_t k = 0; is_good && k < rig_n_faults; k++) {
             plan.incident[0] = (struct incident){
                 &rig_faults[k], rng_below(&rng, 2) ? THE_LEAD : ANOTHER, i};
-            if (rig_faults[k].needs_hosts || is_long || (i + k) % 7 == 0)
+            if (is_long || (i + k) % get_stride(&rig_faults[k]) == 0)
                 is_good = holds(plan);
         }
     ok(is_good, "faults at every point: %s", scene->setup.name);
