@@ -88,6 +88,11 @@ setup() {
     replays
 }
 
+@test "the workers of a script share memory under auto, too" {
+    expect 0 run -r run -n 2 -p auto -- "$EBSP_BUILDDIR/tests/tools/shares" 5 100000
+    json_true run/summary.json '.routes.hosts == 1 and .bytes_pushed < 400000'
+}
+
 @test "other policies measure no link" {
     expect 0 train j.json -r run -p balance --epochs 1 --transport tcp
     events_of join 'all(has("rate") or has("values") | not)'

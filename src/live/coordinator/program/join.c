@@ -112,15 +112,18 @@ coordinator_is_past_first_training(const struct coordinator *co)
     return co->model->earlier_trainings > 0;
 }
 
-/* During an overlap a program writes its memory for pushes while the last one
- * still counts, so the coordinator cannot read them there.  Nor can a snapshot
- * of a replica go there, because it does not wait for the program. */
+/* During an overlap a program with orders writes its memory for pushes while
+ * the last one still counts, so the coordinator cannot read them there.  Nor
+ * can a snapshot of a replica go there, because it does not wait for the
+ * program. */
 static int
 alloc_push(struct worker_slot *w, struct err *err)
 {
     const struct coordinator *co = w->coordinator;
+    bool writes_ahead =
+        policy_host_overlaps(co->host) && !co->engine->sends_no_orders;
 
-    return policy_host_overlaps(co->host) || co->model->ledger.has_peers
+    return writes_ahead || co->model->ledger.has_peers
                ? vec_need(&w->push, co->model->t->n_floats, err)
                : slot_alloc_push(w, err);
 }

@@ -102,9 +102,10 @@ level_rates(struct sum_network *net)
 }
 
 /* An unknown host is taken for as slow as the slowest, so that little depends
- * on it.  The coordinator has kept up with all that it has probed. */
+ * on it.  The coordinator has kept up with all that it has probed, and a worker
+ * of its machine has the loopback. */
 static void
-guess_rates(struct survey_map *m)
+guess_rates(const struct coordinator *co, struct survey_map *m)
 {
     double least = INFINITY, most = 0;
 
@@ -117,7 +118,9 @@ guess_rates(struct survey_map *m)
     for (uint32_t k = 0; k < m->net.n; k++)
         if (!m->is_measured[k])
             m->net.host[k].rate =
-                k > 0 && most > 0 ? least : fmax(most, USUAL_RATE);
+                k > 0 && most > 0 && survey_may_report(&co->slot[m->head[k]])
+                    ? least
+                    : fmax(most, USUAL_RATE);
 }
 
 static int
@@ -147,7 +150,7 @@ fill_map(const struct coordinator *co, struct survey_map *m)
     EACH_MEMBER (w, co)
         m->net.host[m->host_of[w->rank]].has_members = true;
     level_rates(&m->net);
-    guess_rates(m);
+    guess_rates(co, m);
     return 0;
 }
 
