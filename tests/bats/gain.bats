@@ -50,3 +50,11 @@ train() {
     json_true run/summary.json "$waited > 0 and .gain.waiting > 0 and
         .waiting_share * ([.per_worker[].present_seconds] | add) > $waited - 1e-4"
 }
+
+# bats test_tags=alone
+@test "the time of a link is the exchange of all workers, and no waiting" {
+    real_times
+    # A step computes for 0.2 s, and then its vector takes 0.2 s.
+    passes 2 "sleeping.py 8" -p balance:leave_out=0 --net 1:rate=8mbit
+    json_true run/summary.json '.gain | .exchange > 0.4 and .waiting < 0.1'
+}

@@ -133,14 +133,20 @@ most_bytes() {
 
 @test "one worker with a slow link makes all hide the exchange in buckets" {
     needs torch
-    passes 2 "lockstep_buckets.py hidden" -p balance --net 1:delay=20
+    passes 2 "lockstep_buckets.py hidden" -p balance --net 1:rate=4mbit
 }
 
 # bats test_tags=extra
-@test "an exchange that is compressed, or short beside a step, gets no buckets" {
+@test "a compressed exchange gets buckets, too" {
     needs torch
-    passes 2 "lockstep_buckets.py plain" -p balance:bits=8 \
-        --net 1:delay=20
+    passes 2 "lockstep_buckets.py hidden" -p balance:bits=8 --net 1:rate=1mbit
+}
+
+# bats test_tags=extra
+@test "a round trip, or an exchange that is short beside a step, gets no buckets" {
+    needs torch
+    script_times 0+100
+    passes 2 "lockstep_buckets.py plain" -p balance --net 1:delay=20
     script_times 0+1000 0+1500
     passes 2 "lockstep_buckets.py plain" -p balance --transport tcp
 }

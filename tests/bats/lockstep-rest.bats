@@ -88,3 +88,24 @@ last_pusher() { jq -s 'map(select(.event == "push"))[-1].rank' run/events.jsonl;
     [[ $stderr != *"waits for its link"* ]]
     all_equal_alone --steps 60
 }
+
+# bats test_tags=alone
+@test "a worker with a poor link rests, and the run names that link" {
+    real_times
+    passes 3 "sleeping.py 14" -p balance --net 2:rate=4mbit
+    stderr_has "worker 2 ($(hostname)) does not seem to make the run faster over its link (4 Mbit/s)"
+    grep -F 'on local; the steps wait for the link of worker 2 (4 Mbit/s)' run/log
+    json_true run/summary.json '.routes == {hosts: 1, roots: [{host: "local", part: 1}],
+        busiest: null, rate: null, seconds: null, limit: null}'
+    [ "$(grep -c 'it rests, and' run/log)" -eq 1 ]
+    expect 0 replay run
+}
+
+# bats test_tags=alone
+@test "auto stays exact by resting a slow worker with a poor link" {
+    real_times
+    passes 3 "sleeping.py 14" -p auto --net 2:rate=1mbit --slow 2:4
+    stderr_has "so auto uses exact numbers at every step, without worker 2"
+    run ! grep '"event":"release".*"bits"' run/events.jsonl
+    expect 0 replay run
+}

@@ -159,6 +159,9 @@ has_lost_nobody() {
     start
     settles "$(carries 1 0)" 'inside[1] < 10'
     ends_well 3
+    grep "note: the sums are made on $(netns_address 1)" log
+    json_true run/summary.json '.routes | .hosts == 1 and .busiest == null and
+        .roots == [{host: "'"$(netns_address 1)"'", part: 1}]'
 }
 
 @test "a joiner sends one vector for its workers, and sums for no other host" {
@@ -191,6 +194,8 @@ has_lost_nobody() {
     start
     settles "$(carries 0 100)"
     ends_well 3
+    json_true run/summary.json '.routes | .busiest == "local" and .rate < 2e6 and
+        all(.roots[]; .host != "local")'
 }
 
 @test "two hosts that do not reach each other go through a third" {
@@ -211,6 +216,9 @@ has_lost_nobody() {
     start
     settles "$(carries 0 0)" "$(carries 1 50)" "$(carries 2 50)"
     ends_well 3 0.01
+    json_true run/summary.json "[.bytes_pushed, .bytes_pulled] |
+        min >= $STEPS * 2 * $FLOATS"
+    grep -q "\"exact_bytes\":$((2 * FLOATS))[,}]" run/events.jsonl
 }
 
 @test "codecs work between hosts, in both directions" {
