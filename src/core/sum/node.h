@@ -87,6 +87,8 @@ void sum_node_drop_link(struct sum_node *n, uint32_t rank);
  * a member that is cut off.  That must not have begun a later round. */
 int sum_node_send_again(struct sum_node *n, uint32_t rank,
                         const struct msg_round *r, struct err *err);
+/* True if the round still lacks a term of that rank. */
+bool sum_node_awaits(const struct sum_node *n, uint32_t rank);
 /* Returns the bytes since this was last called. */
 struct msg_traffic sum_node_take_traffic(struct sum_node *n);
 

@@ -44,6 +44,18 @@ link_get_conn(const struct sum_link *l)
     return c && !conn_is_closing(c) ? c : NULL;
 }
 
+bool
+sum_node_awaits(const struct sum_node *n, uint32_t rank)
+{
+    const struct sum_link *l = find_link(n, rank);
+
+    for (uint32_t i = 0; l && i < n->model.n_pieces; i++)
+        if (link_is_below(l, &n->model.piece[i]) &&
+            l->received[i].round != n->round.id)
+            return true;
+    return false;
+}
+
 struct msg_traffic
 sum_node_take_traffic(struct sum_node *n)
 {

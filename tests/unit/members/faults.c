@@ -75,6 +75,14 @@ kill_host(struct process *p)
     hit_host(p->host, kill_for_good);
 }
 
+/* The other members of its host depend on it. */
+static void
+withhold(struct process *p)
+{
+    hit_host(p->host, touch);
+    p->withholds = true;
+}
+
 static void
 part_hosts(unsigned a, unsigned b, int64_t ns)
 {
@@ -200,6 +208,8 @@ const struct fault rig_faults[] = {
     {"a checkpoint is asked for", NULL, ask_checkpoint, 0, false},
     {"the run is stopped", NULL, stop, COSTS_REST, false},
     {"a host is lost for good", kill_host, NULL, COSTS_STATE | COSTS_RANK,
+     true},
+    {"a member withholds its part of the sums", withhold, NULL, COSTS_STATE,
      true},
     {"a host is cut off", cut_host_off, NULL, COSTS_STATE, true},
     {"two hosts lose each other for a while", NULL, part_two_hosts, 0, true},

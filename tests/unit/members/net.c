@@ -197,6 +197,11 @@ conn_send(struct conn *c, uint16_t type, const void *body, size_t body_len,
 
     if (c->is_closing)
         return err_set(err, ERR_SYS, "the connection is closed");
+    if (c->owner && c->owner->withholds &&
+        (type == MSG_PIECES || type == MSG_RECEIPT)) {
+        type = MSG_BEAT;
+        body_len = bulk_len = 0;
+    }
     f = rig_alloc(sizeof *f);
     *f = (struct flying){.from = c,
                          .h = {.type = type,

@@ -166,6 +166,7 @@ struct process {
     uint32_t rank, life, pid;
     unsigned host;
     bool is_dead, is_hung, is_removed;
+    bool withholds; /* it sends heartbeats in place of pieces and receipts */
     struct agent {
         struct conn *conn; /* NULL: it has none */
         struct join join;

@@ -266,7 +266,8 @@ open_coordinator(uv_loop_t *loop, struct job *job)
                "{\"command\": [\"script\"], \"policy\": \"balance\", "
                "\"lockstep\": true, %s"
                "\"workers\": %u, \"join_limit\": 60, \"faults\": "
-               "{\"max_workers\": %d, \"max_restarts\": %d}}",
+               "{\"max_iteration\": 60, "
+               "\"max_workers\": %d, \"max_restarts\": %d}}",
                rig.plan->setup->compresses ? CODECS : "",
                rig.plan->setup->workers, MAX_RANKS, MAX_INCIDENTS);
     if ((!policy.spec && plugin_open(&policy, "balance", &err) != 0) ||

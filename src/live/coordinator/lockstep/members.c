@@ -32,8 +32,8 @@ static void
 remove_member(struct worker_slot *w)
 {
     w->lockstep.is_member = false;
-    w->lockstep.routes.plan =
-        0; /* its direct connections are not watched now */
+    /* The survey counts no breaks of its connections from now on. */
+    w->lockstep.routes.plan = 0;
     w->coordinator->lockstep.has_changed = true;
     if (w->coordinator->state.phase == COORDINATOR_TRAINING)
         lockstep_choose_lead(w->coordinator);

@@ -128,6 +128,7 @@ does_plan_fit(const struct coordinator *co, uint32_t bits)
             return false;
     return routes_have_members(co) && r->planned.bits == bits &&
            r->planned.has_moves == (lockstep_get_way(co).steps > 1) &&
+           r->planned.trusts_none == r->wait.trusts_none &&
            r->planned.survey_version == survey_get_version(co);
 }
 
@@ -144,11 +145,15 @@ routes_update_plan(struct coordinator *co, uint32_t bits, struct err *err)
     r->planned.n_members = lockstep_count_members(co);
     r->planned.bits = bits;
     r->planned.has_moves = lockstep_get_way(co).steps > 1;
+    r->planned.trusts_none = r->wait.trusts_none;
     survey_map_release(&r->map);
     sum_plan_release(&r->plan);
     if (routes_count_bytes(co, bits, err) != 0 ||
-        survey_describe(co, &r->map, err) != 0 ||
-        sum_plan_make(&r->plan, &r->map.net, r->costs.sum_bytes, err) != 0)
+        survey_describe(co, &r->map, err) != 0)
+        return -1;
+    for (uint32_t k = 1; k < r->map.net.n; k++)
+        r->map.net.host[k].is_trusted &= !r->wait.trusts_none;
+    if (sum_plan_make(&r->plan, &r->map.net, r->costs.sum_bytes, err) != 0)
         return -1;
     describe_node(co, 0, WIRE_COORDINATOR, &own);
     if (sum_node_set_plan(r->node, &own, err) != 0)

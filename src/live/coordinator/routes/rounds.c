@@ -144,8 +144,12 @@ routes_await_sum(struct coordinator *co)
         return true;
     }
     is_central = sum_plan_is_central(&co->lockstep.routes.plan);
-    if (is_central ? !s.is_whole : !is_confirmed)
+    if (is_central ? !s.is_whole : !is_confirmed) {
+        if (routes_check_wait(co, s.round.id))
+            repeat(co);
         return true;
+    }
+    routes_end_wait(co);
     routes_count_moving(co);
     if (co->slot[co->lead].lockstep.call.kind == EBSP_COLLECT_STEP)
         routes_report_step(co);

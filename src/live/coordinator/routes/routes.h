@@ -6,13 +6,15 @@
  * their call into it, and no connection between them has broken.  A call is
  * completed only with the whole sum of such a round.  So a lost member is in
  * all of a sum or in none of it.
- *   survey.h  the hosts, their cables, and who reaches whom
- *   costs.h   what the sums cost, for the policy and the user
- *   plans.c   from these to the edges of each node
- *   rounds.c  opens and repeats rounds */
+ *   survey.h   the hosts, their cables, and who reaches whom
+ *   plans.c    from these to the edges of each node
+ *   rounds.c   opens and repeats rounds
+ *   overdue.c  a sum that does not come
+ *   costs.h    what the sums cost, for the policy and the user */
 #ifndef EBSP_LIVE_COORDINATOR_ROUTES_ROUTES_H
 #define EBSP_LIVE_COORDINATOR_ROUTES_ROUTES_H
 
+#include "base/adaptive_timeout.h"
 #include "core/sum/node.h"
 #include "core/sum/plan.h"
 #include "live/coordinator/ops.h"
@@ -37,12 +39,18 @@ struct run_routes {
     struct {
         uint64_t number, survey_version;
         uint32_t n_members, bits;
-        bool has_moves;
+        bool has_moves, trusts_none;
     } planned;
     uint64_t n_breaks; /* of the survey, when the last round began */
     uint64_t n_sums;
-    struct run_costs costs;
     struct msg_round stood; /* the round of the last of these */
+    struct routes_wait {
+        uint64_t round;   /* for whose sum the members wait; 0: none */
+        int64_t round_ns; /* since then */
+        bool trusts_none; /* it was overdue, so no host sums for another */
+    } wait;
+    struct adaptive_timeout waits;
+    struct run_costs costs;
 };
 
 /* plans.c */
@@ -50,6 +58,11 @@ bool routes_have_members(const struct coordinator *co);
 /* Makes and sends a new plan, unless the last one still fits.  All members wait
  * in a call, and no round is open. */
 int routes_update_plan(struct coordinator *co, uint32_t bits, struct err *err);
+
+/* overdue.c */
+/* All members wait for this round.  True: it is to be repeated. */
+bool routes_check_wait(struct coordinator *co, uint64_t round);
+void routes_end_wait(struct coordinator *co);
 
 /* rounds.c */
 /* For one training, whose sums go into these two vectors. */

@@ -96,15 +96,16 @@ report_sum(struct hosts_route *r, const struct sum_status *s)
     buf_release(&body);
 }
 
-/* The call of a worker that only sends follows its push, so that the run sees
- * whose link it waits for. */
+/* A call follows the push only where the coordinator sees that arrive.
+ * Elsewhere it would take a worker with a slow link for one that hangs. */
 static void
 on_progress(void *ctx)
 {
     struct hosts_route *r = ctx;
     struct sum_status s = sum_node_get_status(r->node);
 
-    if (r->call.m && !r->call.is_sent && !s.is_sending) {
+    if (r->call.m && !r->call.is_sent &&
+        (!s.is_sending || (r->plan_flags & MSG_PLAN_CONFIRMS))) {
         r->call.is_sent = true;
         r->call.m->traffic = sum_node_take_traffic(r->node);
         r->h->on_pushed(r->ctx);

@@ -1,0 +1,69 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A member may make its call and send heartbeats, but withhold its part of the
+ * sum.  Only the root sees whose part is missing, so the coordinator makes an
+ * overdue sum again by itself.  If that is overdue too, it knows the member. */
+#include "base/clock.h"
+#include "live/coordinator/coordinator_impl.h"
+
+/* A sum is never overdue before so many times the time of its plan. */
+#define SLACK 10
+
+static bool
+is_overdue(const struct coordinator *co)
+{
+    const struct run_routes *r = &co->lockstep.routes;
+    int64_t ns = deadline_get_elapsed(co, r->wait.round_ns, clock_now_ns());
+
+    return ns / SLACK > routes_get_cable_time(co) &&
+           ns > adaptive_timeout_limit_ns(&r->waits,
+                                          &coordinator_faults(co)->iteration);
+}
+
+/* A host that has all members remains the root, so there the receipts tell. */
+static struct worker_slot *
+find_late(const struct coordinator *co, uint64_t round)
+{
+    const struct run_routes *r = &co->lockstep.routes;
+    bool is_central = sum_plan_is_central(&r->plan);
+
+    EACH_MEMBER (w, co)
+        if (is_central ? sum_node_awaits(r->node, w->rank)
+                       : w->lockstep.routes.confirmed != round)
+            return w;
+    return NULL;
+}
+
+bool
+routes_check_wait(struct coordinator *co, uint64_t round)
+{
+    struct run_routes *r = &co->lockstep.routes;
+    struct worker_slot *late;
+
+    if (r->wait.round != round) {
+        r->wait.round = round;
+        r->wait.round_ns = clock_now_ns();
+    }
+    if (!is_overdue(co))
+        return false;
+    if (!r->wait.trusts_none && !sum_plan_is_central(&r->plan)) {
+        log_warn(co->c.log, "run",
+                 "the hosts have not finished a sum in time, so it is made "
+                 "again");
+        r->wait.trusts_none = true;
+        return true;
+    }
+    if ((late = find_late(co, round)))
+        coordinator_worker_lost(co, late, ERR_WORKERS,
+                                "its part of a sum has not come in time");
+    return false;
+}
+
+void
+routes_end_wait(struct coordinator *co)
+{
+    struct run_routes *r = &co->lockstep.routes;
+
+    adaptive_timeout_add(&r->waits,
+                         r->wait.round ? clock_now_ns() - r->wait.round_ns : 0);
+    r->wait = (struct routes_wait){0};
+}
