@@ -218,7 +218,7 @@ get_machine(const struct chooser *c, uint32_t i, struct cost_line line)
         .is_out = c->measured[i].is_out};
 }
 
-/* Of the lead and its possible successors, the one with the best link stays. */
+/* The lead or one of its possible successors stays: that with the best link. */
 static void
 keep_lead(struct chooser *c)
 {

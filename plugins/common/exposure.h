@@ -8,10 +8,10 @@
 
 #include <math.h>
 
-#define EXPOSURE_MOST_HIDDEN                                                   \
-    0.67                        /* the backward pass, as a share of a step     \
-                                 */
-#define EXPOSURE_MOST_TAIL 0.08 /* the last bucket, as a share of a vector */
+/* The backward pass takes this share of a step. */
+#define EXPOSURE_MOST_HIDDEN 0.67
+/* The last bucket has this share of a vector. */
+#define EXPOSURE_MOST_TAIL 0.08
 /* A rate may be so far off.  So a very long exchange is no proof that nothing
  * of it is hidden. */
 #define EXPOSURE_ERROR 0.1

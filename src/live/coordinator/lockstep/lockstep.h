@@ -392,7 +392,7 @@ int lockstep_open_sum(struct coordinator *co, struct err *err);
 void lockstep_close_sum(struct coordinator *co); /* but keeps its memory */
 /* Notes which tensors the members' call has, and returns whether it has any. */
 bool lockstep_find_present(struct coordinator *co);
-/* The same for a call with a state, whose values it also puts into the sum. */
+/* Puts the values of a state into the sum, and returns whether it has any. */
 bool lockstep_take_values(struct coordinator *co);
 /* All members have called.  True while the hosts are still adding up. */
 bool lockstep_awaits_sum(struct coordinator *co);

@@ -10,6 +10,8 @@
 #include "core/policy/host.h"
 #include "live/coordinator/ops.h"
 
+struct events;
+
 struct slot_costs {
     struct policy_host_route forecast; /* only `machine`, rate and detour */
     uint64_t share;                    /* for which that was made */

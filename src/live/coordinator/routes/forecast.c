@@ -19,7 +19,7 @@
 
 /* ---- bytes --------------------------------------------------------------- */
 
-/* Of a push or of a sum, whichever has more. */
+/* Counts those of a push or of a sum, whichever has more. */
 static int
 count_bytes(const struct coordinator *co, uint32_t bits, uint64_t n_narrow,
             double *n_bytes, struct err *err)
