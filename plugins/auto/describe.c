@@ -7,6 +7,8 @@
 #include <stdio.h>
 
 #define MOST_NAMED 8 /* workers */
+/* A smaller share of an exchange or of a step may be an error of the fit. */
+#define LEAST_HIDDEN (2 * EXPOSURE_ERROR)
 
 /* A text that is cut off when its room is used up. */
 struct text {
@@ -58,7 +60,8 @@ add_reason(struct text *t, const struct plan_problem *p)
     }
     add(t, " and a step ");
     add_time(t, samples / speed);
-    if (exact.hidden_ns > p->gain * exact.exchange_ns) {
+    if (exact.hidden_ns >
+        LEAST_HIDDEN * fmax(exact.exchange_ns, samples / speed)) {
         add(t, ", which hides ");
         add_time(t, exact.hidden_ns);
         add(t, " of it");

@@ -186,7 +186,7 @@ measure_is_unsure(const struct chooser *c, uint32_t worker)
            lockstep_puts_off_rests(&c->b);
 }
 
-/* With routes, keep_lead and auto.c decide about the rest. */
+/* With routes, keep_lead sees to the lead, and auto.c to the unsure workers. */
 static bool
 must_stay(const struct chooser *c, uint32_t i)
 {

@@ -158,8 +158,7 @@ balance_go_on_without(struct balance *b, uint32_t i)
     b->n_running--;
 }
 
-/* A lead that is barred rests only if machines are told, and another one has a
- * successor. */
+/* A lead that is barred rests only if it has a successor on another machine. */
 static int
 may_rest(const struct balance *b, const struct member *m)
 {

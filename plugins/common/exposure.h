@@ -8,8 +8,8 @@
 
 #include <math.h>
 
-/* The backward pass takes this share of a step. */
-#define EXPOSURE_MOST_HIDDEN 0.67
+/* The backward pass after its first bucket, as a share of a step. */
+#define EXPOSURE_MOST_HIDDEN 0.6
 /* The last bucket has this share of a vector. */
 #define EXPOSURE_MOST_TAIL 0.08
 /* A rate may be so far off.  So a very long exchange is no proof that nothing
