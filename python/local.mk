@@ -73,6 +73,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_lockstep/collectives.py \
 	python/ebsp/_lockstep/cuts.py \
 	python/ebsp/_lockstep/datasets.py \
+	python/ebsp/_lockstep/digests.py \
 	python/ebsp/_lockstep/draws.py \
 	python/ebsp/_lockstep/drift.py \
 	python/ebsp/_lockstep/ending.py \

@@ -524,6 +524,10 @@ enum {
     EBSP_REPORT_OTHER_CHOICE = 16
 };
 
+/* Since 1.10, a flag in `samples` of UNCHECKED and WATCHED.  "ebsp check"
+ * cannot settle this finding, so the run does not offer that command. */
+#define EBSP_FINDING_NO_CHECK 1u
+
 /* Since 1.2 a program that is dealt mini-batches may call it, too. */
 int32_t ebsp_report(struct ebsp_run *run, uint32_t kind, const char *text,
                     uint64_t samples);

@@ -27,6 +27,8 @@ UNCOUPLE = ("this trainer cannot take whole mini-batches, so set "
 GATHER = ("with manual optimization, L-BFGS or a loader without a length, "
           "Lightning cannot take whole mini-batches, so compute the loss on "
           "`self.all_gather(x)`, and use SyncBatchNorm in place of BatchNorm")
+SYNCHRONIZE = ("write `model = torch.nn.SyncBatchNorm.convert_sync_batchnorm("
+               "model)`")
 EQUAL_SHARES = "use -p bsp, under which the ranks keep equal shares"
 
 

@@ -6,6 +6,7 @@ An object may compute its attributes, even its class, so only `type` is asked.
 from __future__ import annotations
 
 import contextlib
+import dis
 import functools
 import itertools
 import pickle
@@ -108,6 +109,16 @@ def read_frames(reads_all: bool = False) -> Parts:
                 if type(own) is dict:
                     own.clear()
     return found
+
+
+def is_called_by_hand() -> bool:
+    """Whether only calls in the script have led here, as of next(). A `for`
+    may count where no variable shows it, as in enumerate or islice."""
+    return all(
+        "CALL" in [x.opname for x in dis.get_instructions(frame.f_code)
+                   if x.offset <= frame.f_lasti][-1]
+        for frame, _ in traceback.walk_stack(sys._getframe())
+        if is_of_script(get_module(frame)))
 
 
 def is_own(x: Any) -> bool:

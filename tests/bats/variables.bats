@@ -63,3 +63,37 @@ END
     expect 0 run -n 2 -p balance -- "$python" shuffle.py order
     [[ $output != *'different values'* ]]
 }
+
+@test "a count that begins after iter() is named, or confirmed if no for hides another" {
+    cat >count.py <<'END'
+import sys, numpy as np, ebsp
+w = np.ones(3)
+batches = iter(ebsp.join({"w": w}, 800, batch=8))
+step = 0 if "zero" in sys.argv else ebsp.steps()
+while step < 16:
+    if "for" in sys.argv:
+        for _ in batches:
+            break
+    else:
+        next(batches)
+    w += 1
+    ebsp.step()
+    step += 1
+END
+    hold 7
+    bg log ebsp run -r zero -n 1 -p balance -- "$python" count.py
+    held 0
+    expect 0 ctl zero stop
+    finish "${pids[-1]}"
+    release
+    cp -r zero steps
+    cp -r zero hidden
+    expect 0 run --resume zero -- "$python" count.py zero
+    stderr_has 'old values of "step"'
+    stderr_has 'begin a count of steps at'
+    json_true zero/summary.json '.verdict | .result == "not_checked" and .beyond_check'
+    expect 0 run --resume steps
+    json_true steps/summary.json '.verdict.result == "same"'
+    expect 0 run --resume hidden -- "$python" count.py for
+    stdout_has 'has entered an epoch in its middle'
+}

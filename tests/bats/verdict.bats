@@ -321,3 +321,81 @@ END
     expect 0 run -n 2 -p balance -- "$python" two.py shares
     stdout_has 'result: no difference found'
 }
+
+# bats test_tags=extra
+@test "streams are compared after their first mini-batch, and may draw noise" {
+    needs torch
+    cat >stream.py <<'END'
+import os, sys, torch, ebsp.torch as ebsp
+class Stream(torch.utils.data.IterableDataset):
+    def __iter__(self):
+        for i in range(32):
+            yield torch.randn(2) + (i == int(sys.argv[1])) * int(os.environ["EBSP_RANK"])
+model = torch.nn.Sequential(torch.nn.Linear(2, 3), torch.nn.Dropout())
+opt = torch.optim.SGD(model.parameters(), 0.1)
+for x in ebsp.join(model, opt, torch.utils.data.DataLoader(Stream(), 8)):
+    model(x).mean().backward()
+    opt.step()
+END
+    expect 0 run -n 2 -p balance -- "$python" stream.py 31
+    stdout_has 'because the workers read different streams'
+    expect 0 run -n 2 -p balance -- "$python" stream.py -1
+    stdout_has 'result: no difference found'
+}
+
+# bats test_tags=extra
+@test "SyncBatchNorm raises no doubt, and excuses no loss" {
+    needs torch
+    local script=(-p balance -- "$python" "$programs/verdict.py")
+    judges same 'no difference found' "${script[@]}" mean sync
+    pastes
+    [[ $output != *'leaves out batch'* ]]
+    judges different 'compares the samples' "${script[@]}" contrastive sync
+}
+
+# bats test_tags=extra
+@test "without shares, only unequal losses make a difference certain" {
+    needs torch
+    cat >full.py <<'END'
+import sys, torch, ebsp.torch as ebsp
+model = torch.nn.Linear(2, 1)
+opt = torch.optim.LBFGS(model.parameters(), max_iter=2)
+ebsp.join(model, opt)
+def closure():
+    opt.zero_grad()
+    loss = model(getattr(torch, sys.argv[1])(8, 2)).square().mean()
+    loss.backward()
+    return loss
+for _ in range(3):
+    opt.step(closure)
+END
+    expect 0 run -n 2 -p balance -- "$python" full.py ones
+    stdout_has 'result: not checked, because the script has joined no loader'
+    stderr_has 'the workers have the same loss'
+    expect 0 run -n 2 -p balance -- "$python" full.py randn
+    stdout_has 'result: different'
+}
+
+# bats test_tags=extra
+@test "a loop that takes a step's mini-batches at once is offered no check" {
+    need_newest_python
+    cat >burst.py <<'END'
+import torch, accelerate
+own, model = accelerate.Accelerator(cpu=True), torch.nn.Linear(2, 1)
+model, opt, loader = own.prepare(
+    model, torch.optim.SGD(model.parameters(), 0.1),
+    torch.utils.data.DataLoader(torch.randn(96, 2), 8))
+batches = iter(loader)
+for _ in range(3):
+    taken = [next(batches) for _ in range(4)]
+    n = own.gather(torch.tensor(sum(map(len, taken)))).sum().item()
+    for x in taken:
+        own.backward(loss := model(x).sum() / n * own.num_processes)
+    opt.step()
+    print(own.gather(loss.detach()).sum() / own.num_processes)
+END
+    expect 0 run -r run -n 2 -p balance -- "$python" burst.py
+    stderr_has 'the number of processes is 1 after the step'
+    [[ $output != *'to compare the gradients'* ]]
+    json_true run/summary.json .verdict.beyond_check
+}

@@ -53,10 +53,10 @@ class Group:
     def warn(self, text):
         self.warnings.append(text)
 
-    def differ(self, cause, advice=""):
+    def differ(self, cause, advice="", can_check=True):
         self.warn(f"{cause}: {advice}")
 
     doubt = differ
 
-    def judge(self, kind, reason=""):
+    def judge(self, kind, reason="", can_check=True):
         """No summary is kept."""

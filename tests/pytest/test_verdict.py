@@ -73,6 +73,7 @@ def test_only_a_trainer_with_windows_is_told_to_accumulate(
     verdict.blame(Cause.BATCH_NORM)
     assert list_reports(group) == DIFFERENT
     assert remedy in group.client.report.call_args.args[1]
+    assert "itself: write `model = " in group.client.report.call_args.args[1]
 
 
 def check_drift(group, monkeypatch, fingerprint=1, machine="own", norm=1.0):

@@ -15,6 +15,8 @@ torch.manual_seed(0)
 data = [{"x": torch.randn(4), "y": i % 3} for i in range(32)]
 model = nn.Sequential(nn.Linear(4, 5), nn.Dropout(0.5 * (habit == "plain")),
                       nn.LayerNorm(5), nn.Linear(5, 3))
+if "sync" in sys.argv:
+    model[2] = nn.SyncBatchNorm(5)
 model.register_buffer("seen", torch.tensor(0))
 
 

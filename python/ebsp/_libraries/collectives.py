@@ -62,8 +62,10 @@ def _replace_rank(gathers: Gathers, kind: Any, name: str) -> None:
 
 def _replace_workers(gathers: Gathers, kind: Any, name: str) -> None:
     def make(n: int) -> int:
-        has_gathered = gathers.collectives.has_gathered()
-        return Workers(n, gathers.count_like_shares) if has_gathered else n
+        if gathers.collectives.has_gathered():
+            return Workers(n, gathers.count_like_shares)
+        gathers.check_late_factor()
+        return n
 
     _replace_number(kind, name, make)
 

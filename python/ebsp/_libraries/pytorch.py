@@ -566,7 +566,8 @@ def holding_noise(whole: Module, on_noise: Callable[[Hashable, Tensor], None]
 
 def stop_statistics(on_batch_norm: Callable[[], None]) -> None:
     """Batch normalization takes its running statistics from now on. The
-    function is called where those of the mini-batch were asked for."""
+    function is called where those of the mini-batch were asked for, but not
+    for SyncBatchNorm, which gets them in a run."""
     own = functional.batch_norm
 
     def batch_norm(input: Tensor, running_mean: Any, running_var: Any,
@@ -581,3 +582,5 @@ def stop_statistics(on_batch_norm: Callable[[], None]) -> None:
         return own(input, running_mean, running_var, weight, bias, eps=eps)
 
     functional.batch_norm = batch_norm
+    replace_sync_batch_norm(lambda m, x: batch_norm(
+        x, m.running_mean, m.running_var, m.weight, m.bias, eps=m.eps))

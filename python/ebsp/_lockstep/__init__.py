@@ -49,6 +49,7 @@ part itself writes its attributes.
     stopwatch.py   the times that a step reports
     choices.py     workers that have chosen another training than the lead
     group.py       the collective calls
+    digests.py     compares streams and losses through the notes of pushes
     cuts.py        who computes which samples
 
 All workers must make the same collective calls in the same order. So whatever

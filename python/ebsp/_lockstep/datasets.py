@@ -73,7 +73,8 @@ class Datasets:
             self._group.doubt(
                 "the script changes data that its loader has copied",
                 "persistent processes miss such changes, but the new ones of "
-                "this run have them; set persistent_workers=False")
+                "this run have them; set persistent_workers=False",
+                can_check=False)
 
     # ---- comparisons ----
 
@@ -101,7 +102,8 @@ class Datasets:
         if not any(stored) and self._epochs.current > 0:
             self._group.judge(
                 _abi.REPORT_UNCHECKED, "the script changes its data between "
-                "epochs, and may not have repeated that when it was resumed")
+                "epochs, and may not have repeated that when it was resumed",
+                can_check=False)
         elif self._group.leads and not are_alike(stored, self._sketch):
             self._group.differ(
                 "the resumed script has other data in this epoch than it had "

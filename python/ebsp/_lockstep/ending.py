@@ -92,7 +92,8 @@ class Ending:
             membership.enter()
         if group.leads and membership.state:
             group.judge(_abi.REPORT_UNCHECKED, "the script has gone on from "
-                        "the checkpoint of a finished training to another one")
+                        "the checkpoint of a finished training to another one",
+                        can_check=False)
         self._count_samples()
         if group.is_active:
             membership.end({**self._broadcasts.save(),

@@ -21,6 +21,9 @@ from .loading import CommonNumbers
 # that reads ahead.
 _KEPT_LISTS = 256
 _KEPT_STATES = 8  # of the loader's generators, for the same purpose
+# The bytes of a stream that are hashed for each mini-batch, on average. To
+# pack an array takes about as long as to hash _ARRAY_BYTES.
+_HASHED_BYTES, _ARRAY_BYTES = 256 << 10, 2 << 10
 _NOTHING = object()
 _SINGLES = Plan(1, is_whole=False)
 
@@ -366,6 +369,8 @@ class StreamFeed:
         self._last: list[Cut] = []  # with own rows
         self._seeds: States | None = None  # at the start of the stream
         self._digest: int | None = None  # of the members' first mini-batch
+        self._stride = 1  # between two later ones that are compared
+        group.digests.call_on_comparing(self._judge)
 
     def take_stream(self, stream: Iterable[Any],
                     collator: Collator | None) -> None:
@@ -414,6 +419,7 @@ class StreamFeed:
             with self._numbers.drawing():
                 self._next = next(self._batches, _NOTHING)
             self._numbers.part()
+            self._digest_next()
         if self._next is _NOTHING:
             self._numbers.merge()
         return self._next is not _NOTHING
@@ -487,17 +493,33 @@ class StreamFeed:
         self._digest = self._seeds.pop("digest", None) if self._seeds else None
 
     def _compare(self, first: Any, is_new: bool) -> None:
-        own = digest(part.read() for part in _tree.pack(first))
+        parts = _tree.pack(first)
+        own = digest(part.read() for part in parts)
+        cost = sum(part.size + _ARRAY_BYTES for part in parts)
+        self._stride = 1 + cost // _HASHED_BYTES
         found = {own, self._digest or own}
         if is_new:
             self._digest = own
             found = set(self._group.gather("the first mini-batch",
                                            own).values())
-        if len(found) > 1 and self._group.size > 1:
+        self._judge(len(found) == 1)
+
+    def _digest_next(self) -> None:
+        """With a stride, each iteration takes other positions."""
+        if (self._next is not _NOTHING and self._group.size > 1
+                and (self._position + self._iteration) % self._stride == 0):
+            self._group.digests.add(
+                make_key(self._iteration, self._position),
+                digest(part.read() for part in _tree.pack(self._next)))
+
+    def _judge(self, are_equal: bool) -> None:
+        if not are_equal and self._group.size > 1:
             self._group.differ(
                 "the workers read different streams, and each trains on a "
                 "part of its own, so samples are lost or repeated", "seed the "
-                "stream alike in all of them, and do not divide it by rank")
+                "stream alike in all of them, and do not divide it by rank; "
+                "if the steps fill it, as a replay buffer, let them draw from "
+                "a generator of their own, such as `random.Random(0)`")
 
 
 def is_rows(x: Any) -> bool:

@@ -12,6 +12,7 @@ from .. import _abi, _advice, _process, _tree
 from .._client import TIMEOUT_MS, Client
 from .._error import Error, exit_now
 from .cuts import Cutter, Shares
+from .digests import Digests
 
 _AVOIDED = _abi.RESULT_NO_SINGLES | _abi.RESULT_NO_SLICES | _abi.RESULT_NO_CUTS
 
@@ -86,6 +87,7 @@ class Group:
         self.client = client
         self.rank: int = client.memory.rank
         self.cutter = Cutter(self.rank, client.start.least, client.cut)
+        self.digests = Digests()
         self._locate = locate
         self._result = _abi.Result(ctypes.sizeof(_abi.Result))
         self._pending: tuple[int, Callable[[Result], None]] | None = None
@@ -317,10 +319,10 @@ class Group:
         self.warn("the result differs from the script alone, because "
                   f"{cause}{': ' if advice else ''}{advice}")
 
-    def doubt(self, reason: str, advice: str) -> None:
+    def doubt(self, reason: str, advice: str, can_check: bool = True) -> None:
         """As `differ`, where the run cannot tell whether the model suffers.
-        If the reason begins with "the script", it offers no `ebsp check`."""
-        self.judge(_abi.REPORT_UNCHECKED, reason)
+        See `judge` for `can_check`."""
+        self.judge(_abi.REPORT_UNCHECKED, reason, can_check)
         self.warn(f"{reason}: {advice}")
 
     def count_compared(self) -> None:
@@ -332,12 +334,16 @@ class Group:
         at best "no difference found"."""
         self.client.report(_abi.REPORT_WATCHED)
 
-    def judge(self, kind: int, reason: str = "") -> None:
+    def judge(self, kind: int, reason: str = "",
+              can_check: bool = True) -> None:
         """Adds a finding to the verdict in the summary, without a warning.
-        `kind` is REPORT_SAME, REPORT_UNCHECKED or REPORT_DIFFERENT."""
+        `kind` is REPORT_SAME, REPORT_UNCHECKED or REPORT_DIFFERENT. Without
+        `can_check` the run offers no `ebsp check`, which compares only the
+        gradients of single passes."""
         if (kind, reason) not in self._findings:
             self._findings.add((kind, reason))
-            self.client.report(kind, reason)
+            self.client.report(kind, reason,
+                               0 if can_check else _abi.FINDING_NO_CHECK)
 
     def withdraw(self, difference: str) -> NoReturn:
         """This worker has chosen another training than the lead. The run says

@@ -11,6 +11,7 @@ from typing import Any, Iterable, Iterator, Protocol
 
 from .. import _abi
 from .._error import PACKAGE, Error, Lost
+from .._objects import is_called_by_hand
 from .epochs import Epochs
 from .feeds import Feed
 from .files import check_open_files
@@ -78,6 +79,9 @@ class Loop:
         self._steps_before: list[int] = []  # likewise, of each optimizer
         self._is_entered_late = False  # this iteration, after its start
         self._has_asked_position = False
+        # In an iteration that was entered late: the script calls next(), and
+        # has begun its counts where the lead's were.
+        self._calls_next = self._counts_on = False
         self.has_trainer = False
         self.is_closed = False  # the script has begun another training
         self._n_late = 0  # iterations since the run has ended
@@ -123,6 +127,7 @@ class Loop:
             self._ahead.forget_lag()
             self._group.cutter.abandon()
         self._is_entered_late = self._ahead.n_computed > 0
+        self._counts_on = False
         self._ahead.skip(skip)
         self._n_earlier_passes = passes.n_begun
         self._n_taken_before, self._has_stepped_last = 1, False
@@ -190,14 +195,18 @@ class Loop:
 
     def _note_end(self) -> None:
         ahead = self._ahead
-        if self._is_entered_late and not (ahead.is_exhausted
-                                          or self._has_asked_position):
+        if self._is_entered_late and not (
+                ahead.is_exhausted or self._has_asked_position
+                or self._counts_on):
             outcome = ("ebsp has ended it where the script left the one before"
                        if self._has_enough() else "it has left it early, but "
                        "if it counts its mini-batches, it has taken too many")
-            self._group.doubt(
-                "the script has entered an epoch in its middle",
-                f"{outcome}; write `enumerate(loader, ebsp.position())`")
+            advice = ("begin a count of steps at `ebsp.steps()`, and one "
+                      "within the epoch at `ebsp.position()`"
+                      if self._calls_next
+                      else "write `enumerate(loader, ebsp.position())`")
+            self._group.doubt("the script has entered an epoch in its middle",
+                              f"{outcome}; {advice}", can_check=False)
         self._check_own_count()
         self._epochs.note_end(0 if ahead.is_exhausted else ahead.n_computed)
 
@@ -211,13 +220,24 @@ class Loop:
                 "the lead's script has missed steps of the run",
                 "if it counts steps to end the training or to name its "
                 "checkpoints, it trains too long and replaces older ones; "
-                "begin that count at `ebsp.steps()`")
+                "begin that count at `ebsp.steps()`", can_check=False)
 
     # ---- mini-batches ----
+
+    def _begin_reading(self) -> None:
+        """Only in the first epoch does a state have all counts: later it lacks
+        those that each epoch begins anew."""
+        variables = self._membership.variables
+        variables.begin_reading()
+        if self._is_entered_late and not self._has_asked_position:
+            self._calls_next = is_called_by_hand()
+            self._counts_on = (self._calls_next and self._epochs.current == 0
+                               and variables.counts_like_lead())
 
     def _deliver(self, turn: object) -> Iterator[Any]:
         membership = self._membership
         try:
+            self._begin_reading()
             if self._turn is turn and not membership.is_live:
                 self._return()
             while self._turn is turn and membership.is_live:
@@ -375,7 +395,7 @@ class Loop:
 
     def _return(self) -> None:
         """A worker that has ceased to be a member waits inside its loader."""
-        epochs = self._epochs
+        epochs, self._counts_on = self._epochs, False
         self._membership.note_astray()
         with epochs.repeating():
             self._enter()

@@ -51,11 +51,13 @@ class Notes:
     def write(self, figures: Any) -> list[_tree.Part]:
         """Any member may be the lead by the time that its note is read."""
         leads, scale = self._group.leads, self._replica.get_scale()
+        digests = self._group.digests.write()
         if not (leads or figures or scale):
             return []
         progress = self._epochs.describe(max(self._replica.steps))
         note = [self._replica.get_rates() if leads else None, progress.save(),
-                figures, scale, self._kept.write() if leads else None]
+                figures, scale, digests if leads else [],
+                self._kept.write() if leads else None]
         return [_tree.Part.of(_encode(note).encode())]
 
     def read(self, result: Result) -> None:
@@ -104,10 +106,13 @@ class Notes:
                               "depend on the lead's own samples")
 
     def _read_lead_note(self, note: Any) -> Any:
-        """Takes the kept numbers of a parsed note, and returns its rates."""
+        """Takes the digests and kept numbers of a parsed note, and returns its
+        rates. The note of an older package has no digests."""
         if not note:
             return None
         rates, *_, numbers = note
+        if len(note) > 5:
+            self._group.digests.read(note[4])
         if numbers:
             self._kept.read(numbers)
         return rates

@@ -83,6 +83,7 @@ class LockstepRun:
         self._joined: tuple[Any, ReadWindows] | None = None
         self._batches: Batches = self.loop or Rows(group, replica, passes,
                                                    membership, local, totals)
+        self.rows = self._batches if isinstance(self._batches, Rows) else None
         self.collectives = Collectives(group, replica, epochs, passes,
                                        membership, local, bool(feed))
         self.stepping = Steps(group, replica, passes, membership,

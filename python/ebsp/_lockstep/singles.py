@@ -77,7 +77,8 @@ class Singles:
                 "the script goes on stepping after the joined loader has "
                 "ended", "shares no longer change and are right only in "
                 "their first order; loop over the loader again, in place of "
-                "itertools.cycle or a list of its mini-batches")
+                "itertools.cycle or a list of its mini-batches",
+                can_check=False)
 
     def _watch_accumulation(self, cut: Cut, n_new: int) -> None:
         """Notices a loop that would be faster with whole mini-batches: it

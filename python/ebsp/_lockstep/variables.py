@@ -67,6 +67,9 @@ class Variables:
         # before the final state is given.
         self._changed: dict[str, Any] = {}
         self._lost = "", ""  # the names of copies, and of figures
+        self._has_read = False  # a mini-batch, since `_first` was made
+        self._stored: list[Any] = []  # the figures of the last state
+        self._is_final = False  # that state
         group.call_on_taking_lead(self._judge)
 
     def watch(self, owners: Iterable[object]) -> None:
@@ -109,6 +112,7 @@ class Variables:
         again here, as a running loss has, is no state."""
         if epoch == 0 or not self._early:
             found = dict(self._walk(list_named))
+            self._has_read = False
             self._early = {path[:2] for path in found}
             self._first = {path: mark(x) for path, x in found.items()
                            if _is_figure(x)}
@@ -120,6 +124,25 @@ class Variables:
                 path for path, x in self._read_figures().items()
                 if x != self._first[path])}
             self.save()
+
+    def begin_reading(self) -> None:
+        """A script may create figures between iter() and its first next()."""
+        if self._has_read:
+            return
+        self._has_read = True
+        late = {path: mark(x) for path, x in self._walk(list_named)
+                if path not in self._first and _is_figure(x)}
+        self._first.update(late)
+        if any(path in late for path, _ in self._stored):
+            self._lost = self._lost[0], self._name_old_figures()
+            self._judge()
+
+    def counts_like_lead(self) -> bool:
+        """Whether the lead's script had changed whole numbers when it gave the
+        last state, and this script has the same values in all of them."""
+        now = self._read_figures()
+        return {now.get(path) == x for path, (_, x) in self._stored
+                if type(x) is int} == {True}
 
     def save(self) -> list[Any]:
         changed: Any = {x: ({}, {}) for x in ("", *_objects.read_frames())}
@@ -136,19 +159,24 @@ class Variables:
     def compare(self, state: dict[str, Any], has_trained: bool) -> None:
         """A variable that only the body of the loop creates is no state. Nor
         is a figure that has begun otherwise in this script, such as a time."""
-        own, now = self._find_copies(), self._read_figures()
+        own = self._find_copies()
         held = set() if has_trained else set(own.values())
         stored = state.get("variables", ())
+        self._stored = [x for _, figures in stored for x in figures.items()]
+        self._is_final = state["final"]
         self._lost = _join_names(
             path[1] for copies, _ in stored
             for x, (path, is_early) in copies.items()
             if x not in own and (is_early or path in held)
-        ), _join_names(
-            ".".join(map(str, path[1:])) for _, figures in stored
-            for path, (first, x) in figures.items()
-            if now.get(path, x) != x and self._first[path] == first
-            and (now[path] == first or not state["final"]))
+        ), self._name_old_figures()
         self._judge()
+
+    def _name_old_figures(self) -> str:
+        now = self._read_figures()
+        return _join_names(
+            ".".join(map(str, path[1:])) for path, (first, x) in self._stored
+            if now.get(path, x) != x and self._first[path] == first
+            and (now[path] == first or not self._is_final))
 
     def _judge(self) -> None:
         """The lead saves its copies. Anything else may do no harm."""
@@ -156,7 +184,8 @@ class Variables:
         if copies and group.leads:
             group.doubt(f"the lead's script has missed changes of {copies}",
                         "if it saves or uses such a copy of the weights, that "
-                        f"result is wrong; for a new run, {keep()}")
+                        f"result is wrong; for a new run, {keep()}",
+                        can_check=False)
         if names := figures if group.leads else copies:
             group.count_watched()
             group.judge(_abi.REPORT_SAME, f"missed changes of {names}")

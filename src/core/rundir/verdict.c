@@ -48,6 +48,7 @@ verdict_merge(struct verdict *v, const struct verdict *other)
     verdict_add(v, other->kind, "");
     for (unsigned i = 0; i < other->n_reasons; i++)
         verdict_add(v, other->kind, other->reason[i]);
+    v->is_beyond_check |= other->is_beyond_check;
     v->steps.cut += other->steps.cut;
     v->steps.compared += other->steps.compared;
     v->steps.watched += other->steps.watched;
@@ -64,10 +65,11 @@ verdict_to_json(const struct verdict *v)
             return NULL;
         }
     return json_pack(
-        "{s:s, s:o, s:I, s:{s:I, s:I, s:I}}", "result", kinds[v->kind].key,
+        "{s:s, s:o, s:I, s:{s:I, s:I, s:I}, s:b}", "result", kinds[v->kind].key,
         "reasons", reasons, "untrained_samples", (json_int_t)v->untrained,
         "steps", "cut", (json_int_t)v->steps.cut, "compared",
-        (json_int_t)v->steps.compared, "watched", (json_int_t)v->steps.watched);
+        (json_int_t)v->steps.compared, "watched", (json_int_t)v->steps.watched,
+        "beyond_check", v->is_beyond_check);
 }
 
 static uint64_t
@@ -89,6 +91,7 @@ verdict_from_json(const json_t *object)
                                   .compared = get_count(steps, "compared"),
                                   .watched = get_count(steps, "watched")}};
 
+    v.is_beyond_check = json_is_true(json_object_get(object, "beyond_check"));
     for (int k = VERDICT_SAME; result && k <= VERDICT_DIFFERENT; k++)
         if (strcmp(result, kinds[k].key) == 0)
             v.kind = (enum verdict_kind)k;
@@ -105,19 +108,6 @@ is_uncompared(const struct verdict_steps *steps)
     return steps->watched > 0 || (steps->cut > 0 && steps->compared == 0);
 }
 
-/* "ebsp check" compares the gradients of single passes.  It cannot settle what
- * a script does between them, and such reasons have the script as subject. */
-static bool
-can_check_settle(const struct verdict *v)
-{
-    static const char subject[] = "the script ";
-
-    for (unsigned i = 0; i < v->n_reasons; i++)
-        if (strncmp(v->reason[i], subject, sizeof subject - 1) == 0)
-            return false;
-    return v->steps.cut > 0;
-}
-
 struct verdict_text
 verdict_describe(const json_t *summary)
 {
@@ -128,8 +118,9 @@ verdict_describe(const json_t *summary)
 
     if (v.kind == VERDICT_NONE)
         return t;
-    t.needs_check = is_only_watched ||
-                    (v.kind == VERDICT_UNCHECKED && can_check_settle(&v));
+    t.needs_check =
+        !v.is_beyond_check &&
+        (is_only_watched || (v.kind == VERDICT_UNCHECKED && v.steps.cut > 0));
     (void)str_printf(t.line[t.n++], VERDICT_CAP_LINE, "result: %s",
                      is_only_watched ? "no difference found"
                                      : kinds[v.kind].words);

@@ -36,6 +36,7 @@ struct verdict {
     unsigned n_reasons;
     uint64_t untrained; /* samples that the script has drawn in vain */
     struct verdict_steps steps;
+    bool is_beyond_check; /* "ebsp check" cannot settle what is open */
 };
 
 /* Takes a finding, unless a worse one is known.  The reason may be empty, and

@@ -11,6 +11,7 @@ from typing import Any
 import torch
 from torch import Tensor
 
+from . import graph
 from .gathers import Gathers
 
 
@@ -21,8 +22,9 @@ def normalize(gathers: Gathers, module: Any, x: Tensor) -> Tensor | None:
     wide = x.to(torch.promote_types(x.dtype, torch.float32))
     variance, mean = torch.var_mean(wide, [0, *range(2, x.dim())],
                                     unbiased=False)
+    graph.mark_synchronized(mean)
     count = torch.full_like(mean, x.numel() // len(mean))
-    counts, means, variances = gathers.gather(
+    counts, means, variances = gathers.gather_exactly(
         torch.stack([count, mean, variance])[None], "SyncBatchNorm").unbind(1)
     n = counts.sum(0)
     mean = (counts * means).sum(0) / n

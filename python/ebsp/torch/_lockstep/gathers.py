@@ -55,6 +55,7 @@ class Gathers:
         self._factor: tuple[int, type] = -1, int
         self._on_unlike: Callable[[], None] | None = None
         self._is_watching = False
+        self._is_exact = False  # see gather_exactly
 
     # ---- what scripts and libraries call ----
 
@@ -74,6 +75,15 @@ class Gathers:
                   for i, t in enumerate(own)}
         return _nested.convert(x, lambda t: wholes.get(id(t), t),
                                keeps_mappings=True)
+
+    def gather_exactly(self, x: Tensor, what: str) -> Any:
+        """For a layer of ebsp's own that is right with any loss. This gather
+        neither raises a doubt about the loss nor excuses a fault in it."""
+        self._is_exact = True
+        try:
+            return self.gather(x, what)
+        finally:
+            self._is_exact = False
 
     def gather_objects(self, items: Any, what: str) -> Any:
         """Joins the members' lists. An item that is neither a number, a text
@@ -147,6 +157,15 @@ class Gathers:
         self.collectives.count_use()
         return 1 / cut.fraction
 
+    def check_late_factor(self) -> None:
+        """The script reads the number of workers where that is a plain 1."""
+        cut = self.collectives.find_cut()
+        if cut and cut.key == self._factor[0]:
+            self._group.warn(
+                "the number of processes is 1 after the step, so a gathered "
+                "sum of losses that is divided by it is too large: log "
+                "`gather(loss).mean()`; the gradient is not affected")
+
     def _is_of_whole(self, x: Any) -> bool:
         """Whether it is a loss on gathered rows only, which needs no factor.
         """
@@ -219,9 +238,10 @@ class Gathers:
             return self._track(own, whole, place, lambda gradient, rows:
                                gradient[rows] / fraction)
         name = f"the gradient of gather {len(self._tracked) + 1}"
+        compares = not self._is_exact
         self._tracked.append(self._track(
             own, whole, place, lambda gradient, rows: self._add_up(
-                name, gradient, rows, fraction, ranks)))
+                name, gradient, rows, fraction, ranks, compares)))
         self._watch_passes()
         return self._tracked[-1]
 
@@ -243,7 +263,8 @@ class Gathers:
     def _track(self, own: Tensor, whole: Tensor, place: slice | None,
                find: Callable[[Tensor, slice], Tensor]) -> Tensor:
         shape = own.shape
-        self.collectives.count_use()
+        if not self._is_exact:
+            self.collectives.count_use()
 
         def find_own(gradient: Tensor) -> Tensor:
             found = find(gradient, place or slice(0))
@@ -253,7 +274,7 @@ class Gathers:
         return rows
 
     def _add_up(self, what: str, gradient: Tensor, rows: slice,
-                fraction: float, ranks: list[int]) -> Tensor:
+                fraction: float, ranks: list[int], compares: bool) -> Tensor:
         """`ranks` are those whose rows were gathered."""
         factor = self._gradients.get_pass_factor()
         weight = fraction if factor is None else factor
@@ -261,7 +282,8 @@ class Gathers:
             what, [weight, gradient if weight else None])
         if not found.keys() >= set(ranks):
             self._note_gap()
-        self._compare(gradient, [x for _, x in found.values()])
+        if compares:
+            self._compare(gradient, [x for _, x in found.values()])
         total = torch.zeros_like(gradient[rows], dtype=torch.promote_types(
             gradient.dtype, torch.float32))
         if fraction and not weight:

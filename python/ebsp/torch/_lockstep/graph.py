@@ -31,6 +31,7 @@ _FIRST_LATE_PASS = 8
 _REDUCTIONS = {"Sum", "Mean", "Var", "Std", "VarMean", "StdMean", "Logsumexp"}
 _PRODUCTS = {"Mm", "Cdist", "EuclideanDist"}
 _CORRECTED = "ebsp corrects the divisor"  # a key in the metadata of a node
+_SYNCHRONIZED = "ebsp gathers the statistic"  # likewise
 _CLOSE = 1e-2  # which allows for numbers of 16 bits
 
 
@@ -72,6 +73,13 @@ def mark_corrected(loss: Tensor, is_so: Callable[[], bool] = lambda: True
     if loss.grad_fn:
         node: Node = loss.grad_fn
         node.metadata[_CORRECTED] = is_so
+
+
+def mark_synchronized(statistic: Tensor) -> None:
+    """It only serves to compute that of the whole mini-batch."""
+    if statistic.grad_fn:
+        node: Node = statistic.grad_fn
+        node.metadata[_SYNCHRONIZED] = True
 
 
 def has_own_samples(x: Tensor) -> bool:
@@ -134,6 +142,9 @@ class Watch:
         for node in order:
             if get_name(node) in nodes.OPAQUE:
                 report(Cause.OPAQUE)
+            elif _SYNCHRONIZED in node.metadata:
+                if node not in self._activations:
+                    report(Cause.UNCLEAR)
             elif node in self._activations and (look := self._choose(node)):
                 self._hook(node, look)
 

@@ -120,7 +120,8 @@ class Optimizers:
         """L-BFGS decides by the loss how often it calls the closure. In local
         steps each worker decides for itself, by the loss of its gradient."""
         def agreed() -> Any:
-            loss = float(closure())
+            loss = closure()
+            loss = float(loss.detach() if hasattr(loss, "detach") else loss)
             cut = self._passes.current.cut
             weight = cut.fraction if cut else 1.0
             if self._steps.are_local:

@@ -124,7 +124,7 @@ class PartialGradients:
                 "until the step each worker has only its own; change them "
                 "only before the step (under Lightning in "
                 "on_before_optimizer_step), and train without accumulation if "
-                "a second pass depends on them")
+                "a second pass depends on them", can_check=False)
 
     def _note_read(self, reader: FrameType, parameter: Tensor) -> None:
         if is_of_script(get_module(reader)):

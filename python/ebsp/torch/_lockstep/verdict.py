@@ -52,6 +52,8 @@ class Verdict:
         self._carried = Carried(lambda: describe_carried(
             run.membership.variables.owners, not self._has_trainer))
         self._is_last = False  # the step ends an epoch or the training
+        if run.rows:
+            run.rows.expect_losses()
 
     def _can_examine(self) -> bool:
         cut = self._run.passes.current.cut
@@ -72,6 +74,13 @@ class Verdict:
             self.give_up(cause.value)
 
     def _advise(self, cause: Cause) -> str:
+        advice = self._find_remedy(cause)
+        if cause is not Cause.BATCH_NORM:
+            return advice
+        return _advice.SYNCHRONIZE + (
+            "" if advice == _advice.GATHER else f"; or {advice}")
+
+    def _find_remedy(self, cause: Cause) -> str:
         if not self._run.has_trainer:
             return REMEDIES[cause].for_loop
         advice = REMEDIES[cause].for_trainer
@@ -102,8 +111,16 @@ class Verdict:
         if self._scalers.has_backed_off and self._has_cut:
             self._group.judge(_abi.REPORT_SAME,
                               "the steps that its GradScaler leaves out")
+        if self._run.rows:
+            self._run.rows.note_losses(
+                float(x.detach().abs().sum()) for x in as_list(losses)
+                if isinstance(x, Tensor))
         n_uses, self._n_uses = self._n_uses, self._run.collectives.n_uses
         self._gathers.expect_common_loss(None)
+        # `ebsp check` needs a pass after each mini-batch that the loop takes.
+        if (self._run.loop and self._has_cut and not self._has_trainer
+                and self._run.passes.current.n_new > 1):
+            self._group.judge(_abi.REPORT_WATCHED, can_check=False)
         cut = self._run.passes.current.cut
         if cut and self._is_watched(cut):
             self._watch(losses, cut, gathers=n_uses < self._n_uses)

@@ -20,6 +20,8 @@ lockstep_judge_report(struct coordinator *co, const struct msg_report *m)
         count_step(&v->steps.compared, &co->lockstep.next_step.is_compared);
     if (m->kind == EBSP_REPORT_WATCHED)
         count_step(&v->steps.watched, &co->lockstep.next_step.is_watched);
+    if (m->kind == EBSP_REPORT_UNCHECKED || m->kind == EBSP_REPORT_WATCHED)
+        v->is_beyond_check |= (m->samples & EBSP_FINDING_NO_CHECK) != 0;
     if (m->kind == EBSP_REPORT_SAME || m->kind == EBSP_REPORT_COMPARED ||
         m->kind == EBSP_REPORT_WATCHED)
         verdict_add(v, VERDICT_SAME, m->text);
