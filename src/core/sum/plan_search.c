@@ -193,8 +193,8 @@ balance(struct search *s, struct plan_tree *cheapest, uint32_t step)
         has_moved |=
             move_part(s, &d->tree[(i + 1 + step % (n - 1)) % n], &d->tree[i]);
     for (uint32_t i = n; i-- > 0;)
-        if (d->tree[i].part == 0 && i < --d->n_trees)
-            d->tree[i] = d->tree[d->n_trees];
+        if (d->tree[i].part == 0)
+            memmove(&d->tree[i], &d->tree[--d->n_trees], sizeof *d->tree);
     return has_moved;
 }
 
