@@ -12,6 +12,8 @@
 
 #include <ebsp/client.h>
 
+#define MOST_PAUSE 1023 /* sums */
+
 struct hosts_route {
     const struct route_handlers *h;
     void *ctx;
@@ -23,9 +25,10 @@ struct hosts_route {
     bool has_next;
     uint32_t plan_flags;
     bool is_shared; /* by the plan it reads `published` */
-    /* A codec loses its remainder with each round that does not stand.  So it
-     * takes no more early parts once the program has wasted some. */
-    bool has_wasted_packed;
+    /* Parts that leave in vain take the link, and cost a codec its remainder.
+     * So if that recurs, none leave early for ever more sums. */
+    uint32_t n_paused, next_pause;
+    bool has_wasted; /* since the last sum */
 
     struct route_call {
         bool is_announced;
@@ -72,7 +75,12 @@ leave_round(struct hosts_route *r)
 {
     struct sum_status s = sum_node_get_status(r->node);
 
-    r->has_wasted_packed |= s.is_open && s.has_given && s.compresses;
+    if (s.is_open && s.has_given) {
+        r->n_paused = r->next_pause;
+        if (r->next_pause < MOST_PAUSE)
+            r->next_pause = 2 * r->next_pause + 1;
+        r->has_wasted = true;
+    }
     sum_node_end(r->node, false);
 }
 
@@ -134,14 +142,11 @@ hold_to(struct hosts_route *r, const struct sum_weights *w)
 static bool
 announce(struct hosts_route *r, const struct sum_weights *w)
 {
-    struct sum_status s;
-
     if (w) {
         hold_to(r, w);
         r->call.is_announced = true;
     }
-    s = sum_node_get_status(r->node);
-    return s.is_open && !(s.compresses && r->has_wasted_packed);
+    return sum_node_get_status(r->node).is_open && r->n_paused == 0;
 }
 
 static void
@@ -224,10 +229,10 @@ push(void *route, struct msg_collect *m)
 static uint32_t
 get_advice(const struct hosts_route *r, bool compresses)
 {
-    bool crosses = r->plan_flags & MSG_PLAN_CROSSES;
-
-    if (!crosses || (compresses && r->has_wasted_packed))
+    if (!(r->plan_flags & MSG_PLAN_CROSSES))
         return compresses ? EBSP_RESULT_FEW_PARTS : 0;
+    if (r->n_paused > 0)
+        return EBSP_RESULT_FEW_PARTS;
     return r->is_shared ? 0 : EBSP_RESULT_REMOTE;
 }
 
@@ -245,6 +250,17 @@ get_status(const void *route)
                                  .advice = get_advice(r, s.compresses)};
 }
 
+static void
+count_sum(struct hosts_route *r)
+{
+    if (r->has_wasted)
+        r->has_wasted = false;
+    else if (r->n_paused > 0)
+        r->n_paused--;
+    else if (r->call.is_announced && !sum_node_get_status(r->node).compresses)
+        r->next_pause = 0;
+}
+
 /* A round outlasts an answer that only this member gets, unless it has the push
  * of that call.  A lost connection leaves the program in its call, perhaps with
  * early sums. */
@@ -259,6 +275,8 @@ end(void *route, const struct msg_result *m, struct err *err)
         sum_node_drop_link(r->node, WIRE_COORDINATOR);
         return 0;
     }
+    if (m->flags & MSG_RESULT_ROUTED)
+        count_sum(r);
     r->call = (struct route_call){0};
     if (sum_node_get_status(r->node).has_given)
         sum_node_end(r->node, m->flags & MSG_RESULT_ROUTED);
