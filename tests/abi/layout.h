@@ -36,5 +36,6 @@ extern const struct layout client_added_1_5[], client_added_1_5_now[];
 extern const struct layout client_added_1_6[], client_added_1_6_now[];
 extern const struct layout client_added_1_7[], client_added_1_7_now[];
 extern const struct layout client_added_1_9[], client_added_1_9_now[];
+extern const struct layout client_added_1_10[], client_added_1_10_now[];
 
 #endif

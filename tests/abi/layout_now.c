@@ -46,3 +46,6 @@
 
 #define CLIENT_ADDED_1_9 client_added_1_9_now
 #include "client_added_1_9.inc"
+
+#define CLIENT_ADDED_1_10 client_added_1_10_now
+#include "client_added_1_10.inc"

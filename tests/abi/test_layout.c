@@ -34,5 +34,6 @@ main(void)
     compare("1.6", client_added_1_6, client_added_1_6_now);
     compare("1.7", client_added_1_7, client_added_1_7_now);
     compare("1.9", client_added_1_9, client_added_1_9_now);
+    compare("1.10", client_added_1_10, client_added_1_10_now);
     return done();
 }
