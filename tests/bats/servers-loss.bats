@@ -86,6 +86,16 @@ has_servers() { json_true run/summary.json "(.servers | length) == $1"; }
     replays_exactly run
 }
 
+# The server is given up after 5 s, and a late worker would be named after 3 s.
+@test "a silent server is named, and no worker that waits for it" {
+    EBSP_TEST_SECOND=100 start -n 2 --servers 2 --set faults.max_silence=500
+    freeze "$(server_pid 1)"
+    completes
+    sed -n '/server 1 .* does not answer/,/no sign of life/p' log >meanwhile
+    grep 'the run waits for it for another [0-9]* s' meanwhile
+    run ! grep 'worker [01]' meanwhile
+}
+
 # bats test_tags=extra
 @test "a host falls silent" {
     start "${hosts[@]}" --servers hosts -p asp
@@ -143,7 +153,7 @@ has_servers() { json_true run/summary.json "(.servers | length) == $1"; }
 @test "timed checkpoints come early" {
     start --servers 2 --checkpoint-minutes 1
     wait_for run/events.jsonl '"event":"checkpoint"'
-    events_true 'map(select(.of == "checkpoint"))[0].t < 60'
+    events_true 'any(.of == "checkpoint" and .t < 60)'
     completes
 }
 

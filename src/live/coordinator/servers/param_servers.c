@@ -188,6 +188,7 @@ param_servers_tick(struct param_servers *f, int64_t now_ns, int64_t excused_ns,
                                                 excused_ns, now_ns)
                                   : 0;
 
+        m->silence_ns = test_lapse_scale(TEST_SILENT, m->pid, silence);
         /* Two ticks: between them the loop has reported all processes that had
          * ended by the first one, however late that was. */
         if (m->cut.code != ERR_OK &&
@@ -197,7 +198,7 @@ param_servers_tick(struct param_servers *f, int64_t now_ns, int64_t excused_ns,
             param_servers_lose(m, ERR_SYS, m->cut.text);
             continue;
         }
-        if (test_lapse_scale(TEST_SILENT, m->pid, silence) > silence_ns)
+        if (m->silence_ns > silence_ns)
             str_printf(why, sizeof why, "no sign of life for %.0f s",
                        (double)silence / (double)NS_PER_S);
         else if (m->state < f->due &&

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Shared by param_servers.c (life, commands, gathering) and
- * param_servers_receive.c (connections). */
+/* Shared by param_servers.c (life, commands, gathering),
+ * param_servers_receive.c (connections) and processes.c (silence). */
 #ifndef EBSP_LIVE_COORDINATOR_SERVERS_PARAM_SERVERS_IMPL_H
 #define EBSP_LIVE_COORDINATOR_SERVERS_PARAM_SERVERS_IMPL_H
 
@@ -34,6 +34,8 @@ struct member {
     int64_t cut_ns;     /* when its connection was lost */
     struct err cut;     /* why it was lost; ERR_OK: it is not */
     unsigned cut_ticks; /* ticks since then */
+    int64_t silence_ns; /* at the last tick */
+    bool is_missed;     /* the run has said that it waits for this server */
 };
 
 struct gather {

@@ -6,6 +6,11 @@
 #include "base/str.h"
 #include "live/coordinator/central/central.h"
 #include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/servers/param_servers_impl.h"
+
+/* A server is missed after three heartbeats, which is before deadlines.c and
+ * stalls.c name any worker. */
+#define MISSED_NS (3 * NS_PER_S)
 
 /* ---- workers and servers ------------------------------------------------- */
 
@@ -69,6 +74,35 @@ forget(const struct worker_slot *w)
         .command = SERVER_FORGET, .rank = w->rank, .life = w->life};
 
     param_servers_command(w->coordinator->servers, &m);
+}
+
+/* ---- a silent server ----------------------------------------------------- */
+
+/* Every step needs all servers, so no worker is late while one is silent. */
+static void
+excuse_workers(struct coordinator *co, int64_t now_ns)
+{
+    for (struct worker_slot *w = co->slot; w < co->slot + co->n_slots; w++)
+        if (w->waited_until_ns < now_ns)
+            w->waited_until_ns = now_ns;
+    co->clock.logged_ns = now_ns;
+}
+
+static void
+check_silence(struct coordinator *co, struct member *m, int64_t now_ns)
+{
+    int64_t left_ns = coordinator_faults(co)->silence.most_ns - m->silence_ns;
+    bool was_missed = m->is_missed;
+
+    m->is_missed = m->silence_ns > MISSED_NS;
+    if (m->is_missed)
+        excuse_workers(co, now_ns);
+    if (m->is_missed && !was_missed)
+        log_warn(co->c.log, "servers",
+                 "parameter server %u (%s) does not answer, and all workers "
+                 "need it\nthe run waits for it for another %.0f s "
+                 "(faults.max_silence)",
+                 m->k, m->host, (double)left_ns / (double)NS_PER_S);
 }
 
 /* ---- the processes ------------------------------------------------------- */
@@ -139,6 +173,8 @@ check(struct coordinator *co, int64_t now_ns)
     param_servers_tick(co->servers, now_ns, co->clock.excused_ns,
                        coordinator_faults(co)->silence.most_ns,
                        co->c.start_timeout_ms * (NS_PER_S / 1000));
+    for (uint32_t k = 0; k < co->servers->n && !co->servers->over; k++)
+        check_silence(co, &co->servers->member[k], now_ns);
     /* The loss of any server takes the run back to its last checkpoint. */
     if (co->state.phase == COORDINATOR_TRAINING &&
         now_ns >= co->model->saved.affordable_ns)
