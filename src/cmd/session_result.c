@@ -256,9 +256,12 @@ print(const struct train *t, const char *run, const struct json_doc *doc,
                    ? " since the resume"
                    : "");
     printf("max staleness %.0f\n", json_get_number(summary, "max_staleness"));
-    if (lost > 0)
-        printf("%.0f worker%s lost on the way, see %s/log\n", lost,
-               lost == 1 ? " was" : "s were", str_show(shown, run));
+    if (lost == 1)
+        printf("1 worker was lost on the way, see %s/log\n",
+               str_show(shown, run));
+    else if (lost > 1) /* it may have been the same rank each time */
+        printf("%.0f times a worker was lost or could not start, see %s/log\n",
+               lost, str_show(shown, run));
     for (unsigned i = 0; i < gain.n; i++)
         printf("%s\n", gain.line[i]);
     print_bsp_cost(t, run, s);

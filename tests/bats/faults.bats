@@ -73,6 +73,7 @@ good() {
         good 1920
         json_true run/summary.json '.workers_lost == 3'
         [ "$(grep -c 'killed by signal 9' log)" -eq 3 ]
+        grep -q '^3 times a worker was lost' log
     done
 }
 
