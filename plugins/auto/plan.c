@@ -152,7 +152,7 @@ has_one_host(const struct plan_problem *p, const struct plan *plan)
     return true;
 }
 
-/* Gradients may have 16 bits of their own, but the moves of local steps not. */
+/* Exact gradients may have 16 bits, but exact moves of local steps have 32. */
 static double
 count_bytes(const struct plan_problem *p, const struct plan *plan)
 {
@@ -264,7 +264,8 @@ sort_machines(struct plan_problem *p)
 }
 
 /* Sorts by the hosts, but first come those with a worker that must stay: the
- * others there add nothing to the exchange.  Returns how many these have. */
+ * others there add nothing to the exchange.  Returns the number of workers on
+ * those hosts. */
 static uint32_t
 sort_hosts(struct plan_problem *p)
 {

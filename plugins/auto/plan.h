@@ -28,13 +28,11 @@ struct plan_link {
     double own_ns, shared_ns;
 };
 
-/* A worker's place where hosts add up among themselves.  They are numbered from
- * the best link on, and the last two are for a sum among those up to its own.
- */
+/* What a sum costs a worker where hosts add up among themselves. */
 struct plan_route {
-    uint32_t host;
+    uint32_t host; /* from 1 on, the best link first */
     double round_trip_ns;
-    double byte_ns, detour_ns;
+    double byte_ns, detour_ns; /* of a sum among the hosts 1 to `host` */
 };
 
 struct plan_machine {

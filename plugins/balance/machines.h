@@ -15,7 +15,7 @@ struct worker;
 
 /* What a worker's last push has told; see struct ebsp_event. */
 struct route {
-    uint32_t machine; /* 0: nothing, and then all is 0 */
+    uint32_t machine; /* 0: it has told no route, and all fields are 0 */
     double byte_ns, detour_ns, round_trip_ns;
     double busy_ns, lag_ns, interval_ns, transfer_ns;
 };
@@ -29,7 +29,7 @@ enum round_time {
 
 struct machines {
     double sum_bytes, exact_bytes;
-    /* The last round's exchange, as the host has expected it. */
+    /* The last round's exchange, as its pushes have predicted it. */
     struct exchange_kind {
         uint32_t n_machines; /* 0: some push has not told its machine */
         uint32_t steps, overlap;
@@ -60,7 +60,8 @@ void machines_count_round(struct balance *b);
 /* The median of the recent rounds; 0 if none is timed. */
 double machines_get_usual(const struct machines *m, enum round_time what);
 
-/* The times below are those for one share, and 0 where no machines are told. */
+/* The next three return times for one share, or 0 if the pushes name no
+ * machines.  A loss is the time ROUND_LOST. */
 double machines_get_usual_loss(const struct balance *b);
 double machines_get_last_loss(const struct balance *b);
 /* The part of the worker's time that is its round trip. */
@@ -71,8 +72,8 @@ struct machine_range {
     uint32_t first, last;
     double ns; /* of their step; infinite: there are no such machines */
 };
-/* Returns the fastest of the first few machines together, and of each by
- * itself.  Unless `is_lead_free` they have the lead or a successor. */
+/* Tries the machines 1 to k together, and each by itself, and returns the
+ * fastest choice.  Unless `is_lead_free`, it has the lead or a successor. */
 struct machine_range machines_choose(struct balance *b, int is_lead_free);
 
 static inline int
