@@ -71,6 +71,9 @@ pid_of() {
     grep "\"event\":\"hello\",\"rank\":$1," run/events.jsonl | tail -n 1 | quick_jq .pid
 }
 
+# server_pid K: prints the id of the newest process of this parameter server.
+server_pid() { sed -n "s/.* server=$1 host=.* pid=\([0-9]*\) .*/\1/p" run/log | tail -n 1; }
+
 # disturb ARG...: a run in run/ goes through the faults of the file "schedule", and
 # passes the checks of ebsp chaos, whose words are in $output.  The lines have the
 # form "worker:RANK computing STEP ACTION", with different ranks and rising steps.

@@ -52,7 +52,7 @@ near() {
     bg log ebsp run -r run -n 2 -p balance --servers 2 \
         --set checkpoint_every=0.01 "$shares" 200 100
     wait_for run/events.jsonl '"event":"checkpoint"'
-    kill -KILL "$(sed -n 's/.* server=1 host=.* pid=\([0-9]*\) .*/\1/p' run/log)"
+    kill -KILL "$(server_pid 1)"
     wait_for log 'the run goes on from run/checkpoint'
     grep -q "parameter server 1 .*killed by signal 9" log
     release

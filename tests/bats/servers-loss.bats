@@ -48,7 +48,6 @@ lose() {
 }
 kill_all() { kill -KILL "$@" || true; } # the run may end the last ones first
 
-server_pid() { sed -n "s/.* server=$1 host=.* pid=\([0-9]*\) .*/\1/p" run/log | tail -n 1; }
 has_servers() { json_true run/summary.json "(.servers | length) == $1"; }
 
 @test "hosts are lost one after the other, before a checkpoint and in a gather" {

@@ -73,7 +73,7 @@ same_bits() {
 @test "after a killed server the run goes on from its checkpoint, with the same bits" {
     start_held -n 2 --servers 2 --set checkpoint_every=1 ./client hold@1=18
     wait_for run/events.jsonl '"event":"checkpoint"'
-    kill -KILL "$(sed -n 's/.* server=1 host=.* pid=\([0-9]*\) .*/\1/p' run/log)"
+    kill -KILL "$(server_pid 1)"
     wait_for log 'the run goes on from run/checkpoint'
     touch go
     ends_with 0

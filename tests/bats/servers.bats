@@ -13,9 +13,7 @@ wide_job() {
         .batch = 10 | .epochs = 2 | .eval_every = 0'
 }
 
-# server_pid K, worker_pid RANK: of the processes of run/.
-server_pid() { sed -n "s/.* server=$1 host=.* pid=\([0-9]*\) .*/\1/p" run/log; }
-has_other_server() { [ "$(server_pid 1 | tail -n 1)" != "$1" ]; }
+has_other_server() { [ "$(server_pid 1)" != "$1" ]; }
 worker_pid() {
     jq -r --argjson rank "$1" \
         'select(.event == "hello" and .rank == $rank) | .pid' \
@@ -116,11 +114,11 @@ same_bits() {
     grep -q "a part of the parameters is gone: parameter server 1 .*killed by signal 9 (Killed)" log
     grep -q "to go on: ebsp train --resume run" log
     # the next loss finds the checkpoint that this one has left
-    before=$(server_pid 1 | tail -n 1)
+    before=$(server_pid 1)
     bg log ebsp train --resume run --servers 2 --set checkpoint_every=0
     train=$!
     within 30 has_other_server "$before"
-    kill -KILL "$(server_pid 1 | tail -n 1)"
+    kill -KILL "$(server_pid 1)"
     finish "$train"
     [ "$status" -eq 5 ]
     grep -q "to go on: ebsp train --resume run" log

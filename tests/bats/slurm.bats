@@ -79,7 +79,7 @@ stopped() {
 # bats test_tags=extra
 @test "a run goes on after the loss of a node's parameter server" {
     batch_run "--servers hosts" -N2 -n2
-    kill -KILL "$(sed -n 's/.* server=1 host=.* pid=\([0-9]*\) .*/\1/p' run/log)"
+    kill -KILL "$(server_pid 1)"
     wait_for run/log 'the run goes on from' 60
     expect 0 ctl run stop --wait
     within 40 job_ended "$job"

@@ -150,6 +150,7 @@ count_copies(void)
     return options.has_copies ? (uint64_t)options.length / 2 : 1;
 }
 
+/* A bfloat16 is a float whose lower two bytes are zero. */
 static void
 fill_push(void)
 {

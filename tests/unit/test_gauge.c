@@ -52,7 +52,7 @@ __wrap_conn_send_or_close(struct conn *c, uint16_t type, const struct buf *body)
     struct msg_gauge m;
 
     (void)c;
-    if (type != MSG_GAUGE ||
+    if (type != MSG_GAUGE || n_echoes == ARRAY_LEN(echo) ||
         msg_get_gauge(&m, body->data, body->len, NULL) != 0)
         abort();
     echo[n_echoes].at = carry(&in_empty, scene->in_mbit, at, m.n_wanted);

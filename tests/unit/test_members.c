@@ -40,7 +40,7 @@ static const struct setup routed_setups[] = {
      .training = 1},
 };
 
-/* Each of these has the sight without any fault. */
+/* A run of the setup without faults must reach the situation `sight`. */
 static const struct scene {
     enum sight sight;
     struct setup setup;

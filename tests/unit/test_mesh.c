@@ -141,7 +141,7 @@ test_connection(void)
     conn_send_type(mesh_get(b.mesh, 0), MSG_GAUGE);
     await(&a, MSG_LINKED_CLOSED);
     await(&b, MSG_LINKED_CLOSED);
-    is_str(a.news.why, "unexpected GAUGE", "who has dialled cannot measure");
+    is_str(a.news.why, "unexpected GAUGE", "the dialling end cannot measure");
 }
 
 static void
@@ -153,6 +153,8 @@ test_joiner(void)
     ok(order(&b, m) != 0, "a joiner listens at no other address");
     m.address = (struct msg_address){.host = WIRE_LOOPBACK};
     ok(order(&b, m) != 0, "nor without TLS");
+    m.address.tls = true;
+    ok(order(&b, m) == 0, "but on the loopback with TLS");
     b.join.is_joiner = false;
 }
 

@@ -344,6 +344,7 @@ codecs_work_both_ways(void)
 static void
 unused_sums_leave_no_remainder(void)
 {
+    unsigned n_given_up = 0;
     double first;
 
     rig_init(&rig, &rng, 4, TINY, "");
@@ -356,10 +357,12 @@ unused_sums_leave_no_remainder(void)
     ok(measure_error(1) == first, "but not that of a sum that is not finite");
     for (int i = 0; i < 20; i++) {
         overflow_once();
-        if (!rig_run(&rig, FAULT_GIVE_UP))
-            rig_demand(measure_error(1) == first, "a remainder has stayed");
+        if (rig_run(&rig, FAULT_GIVE_UP))
+            continue;
+        n_given_up++;
+        rig_demand(measure_error(1) == first, "a remainder has stayed");
     }
-    ok(has_held(), "nor that of a round that is given up");
+    ok(has_held() && n_given_up > 0, "nor that of a round that is given up");
     rig_release(&rig);
 }
 

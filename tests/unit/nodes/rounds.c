@@ -189,7 +189,7 @@ give_some(struct node *x)
     sum_node_advance(x->node);
 }
 
-/* This and the next two return whether they could do something. */
+/* Returns whether it could do something, as move_frame and move do. */
 static bool
 move_node(struct rig *r, uint32_t i)
 {
