@@ -248,3 +248,11 @@ most_bytes() {
     { "$shares" && grep '^line ' log; } |
         awk '{ d = $2 - last; last = $2 } END { exit !(NR == 2 && d * d < 1e-8) }'
 }
+
+@test "parts that keep leaving in vain are held back for ever longer" {
+    local shares=$EBSP_BUILDDIR/tests/tools/shares
+    expect 0 run -r run -n 1 -p balance -- "$shares" -r 40 20000
+    stdout_has "$("$shares" 40)"
+    # They leave in the steps 1, 2, 4, 8, 16 and 32.
+    [ "$(grep -c 'made again' run/log)" -eq 6 ]
+}

@@ -6,6 +6,7 @@
  *   -c       The pad has copies of the gradient, and a step takes their mean.
  *            Each member prints the bits of its line.
  *   -b       Gradients are of bfloat16.
+ *   -r       Each push leaves early, and is then declared to have changed.
  *   -t       Another training comes first, and has one step.
  *   -w STEP  In that step half of the tensor is added up early.  When some of
  *            its sum has come, the program waits for the file "go". */
@@ -30,7 +31,7 @@ static float line[2]; /* slope and intercept */
 static uint64_t steps;
 
 static struct {
-    bool has_copies, is_twice;
+    bool has_copies, is_twice, resends;
     uint8_t precision;
     uint64_t n_steps, waits_in;
     int64_t length;
@@ -172,7 +173,7 @@ average_copies(const float *first)
 
 /* Returns the flags that the call needs afterwards. */
 static uint32_t
-wait_halfway(double weight)
+send_half(double weight)
 {
     struct ebsp_part half = {.count = (uint64_t)options.length / 2};
     struct ebsp_parts parts = {.struct_size = sizeof parts,
@@ -182,6 +183,10 @@ wait_halfway(double weight)
                                .factor = weight,
                                .weight = weight};
 
+    if (options.resends) {
+        check(ebsp_sum_early(run, &parts));
+        return EBSP_COLLECT_RESEND;
+    }
     if (steps + 1 != options.waits_in || access("go", F_OK) == 0)
         return 0;
     check(ebsp_sum_early(run, &parts));
@@ -209,7 +214,7 @@ step(void)
         first += count[i];
     loss = compute(memory.push, first, count[self]);
     fill_push();
-    flags = wait_halfway((double)count[self]);
+    flags = send_half((double)count[self]);
     call((struct ebsp_collective){
         .kind = EBSP_COLLECT_STEP,
         .flags = flags | (steps == 0 ? EBSP_COLLECT_UNTIMED : 0),
@@ -270,17 +275,19 @@ train(uint64_t n_steps, uint32_t end_flags)
 static void
 read_options(int argc, char **argv)
 {
-    for (int c; (c = getopt(argc, argv, "cbtw:")) != -1;) {
+    for (int c; (c = getopt(argc, argv, "cbrtw:")) != -1;) {
         if (c == 'c')
             options.has_copies = true;
         else if (c == 'b')
             options.precision = EBSP_PRECISION_BFLOAT16;
+        else if (c == 'r')
+            options.resends = true;
         else if (c == 't')
             options.is_twice = true;
         else if (c == 'w')
             options.waits_in = strtoull(optarg, NULL, 10);
         else
-            errx(2, "usage: shares [-cbt] [-w STEP] [STEPS [PAD]]");
+            errx(2, "usage: shares [-cbrt] [-w STEP] [STEPS [PAD]]");
     }
     options.n_steps = optind < argc ? strtoull(argv[optind++], NULL, 10) : 40;
     options.length = 2 + (optind < argc ? strtoll(argv[optind], NULL, 10) : 0);
