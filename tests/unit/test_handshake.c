@@ -30,8 +30,8 @@ test_proofs(void)
     }
     is_int(auth_prove_hello(key, &talk, proof, NULL), 0, "a proof for HELLO");
     is_str(hex(proof),
-           "da35a4ed70c2dc29c26fcf14d0081c21"
-           "7154075ffafb5a13dab443ccf57c5dfd",
+           "165777b7b383572a0bd7c2814c17d771"
+           "ce306ea5245fc6e6a6722d8c3577145b",
            "is the value in the manual");
     is_int(auth_prove_welcome(key, &talk, proof, NULL), 0, "one for WELCOME");
     is_str(hex(proof),
@@ -465,7 +465,7 @@ test_impostors(void)
            "frame: bulk of 4 bytes, expected at most 0", "bulk for a stranger");
     frame[4] = 99;
     is_str(impostor(frame, sizeof frame, false, false),
-           "peer speaks protocol 99, this is 8", "another version");
+           "peer speaks protocol 99, this is 9", "another version");
 }
 
 static void
@@ -499,7 +499,7 @@ test_busy_worker(void)
     WAIT(&f.w, f.w.client.n_ready);
     uv_close((uv_handle_t *)&timer, NULL);
     bare_close(&other);
-    is_str(fake_end(&f), "peer speaks protocol 99, this is 8",
+    is_str(fake_end(&f), "peer speaks protocol 99, this is 9",
            "what came in time is read before it is late");
 
     fake_init(&f, 200);
