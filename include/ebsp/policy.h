@@ -154,9 +154,9 @@ struct ebsp_event {
 #define EBSP_SHARE_MAY_LEAD (UINT32_C(1) << 3)
 /* PUSH, since ABI 1.4: no worker of this run can leave it to rest. */
 #define EBSP_SHARE_STAYS (UINT32_C(1) << 4)
-/* PUSH, since ABI 1.5: the program's trial of speeds is under way, so the
- * policy should put off its own trials and rests.  The last push of a round
- * tells this for the whole round. */
+/* PUSH, since ABI 1.5: the program's trial of speeds is under way, or the rates
+ * of the links are in doubt.  So the policy should put off its own trials and
+ * rests.  The last push of a round tells this for the whole round. */
 #define EBSP_SHARE_TRIAL (UINT32_C(1) << 5)
 /* JOIN, since ABI 1.5, for a policy that needs EBSP_CAN_BITS: sums need not
  * take the link that this event describes.  The pushes will tell what they

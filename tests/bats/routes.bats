@@ -207,6 +207,55 @@ has_lost_nobody() {
     has_lost_nobody
 }
 
+# narrow RATE A:B...: the router passes at most that from machine A to machine B.
+narrow() {
+    local pair to
+    for pair in "${@:2}"; do
+        to=to${pair#*:}
+        if ! in_netns c tc qdisc show dev "$to" | grep -q htb; then
+            netns_tc c "$to" replace root handle 1: htb
+            in_netns c tc class add dev "$to" parent 1: classid 1:1 htb rate "$1"
+        fi
+        in_netns c tc filter add dev "$to" parent 1: protocol ip u32 \
+            match ip src "$(netns_address "${pair%:*}")" flowid 1:1 || skip "needs: tc-u32"
+    done
+}
+
+# bats test_tags=extra
+@test "two hosts with a narrow path between them go through a third" {
+    machines 1 1 1
+    rates 100mbit
+    narrow 10mbit 1:2 2:1
+    start
+    settles "$(carries 0 200)" "$(carries 1 100)" "$(carries 2 100)"
+    ends_well 3
+}
+
+# bats test_tags=extra
+@test "one vector travels between two sites" {
+    machines 1 1 1 1
+    rates 100mbit
+    narrow 10mbit {0,1}:{2,3} {2,3}:{0,1}
+    start
+    settles "$(carries 0 200)" "$(carries 1 100)" 'sent[2] + sent[3] < 340'
+    ends_well 4
+    json_true run/summary.json '.routes.rate < 2e6'
+}
+
+# bats test_tags=extra
+@test "a link that becomes slower is measured again, and sums no more" {
+    real_times
+    machines 1 1 1
+    rates 100mbit
+    start
+    settles "${ALL_SUM[@]}"
+    netns_rate 2 10mbit
+    settles "$(carries 2 100)"
+    grep 'links: measuring again' run/log
+    ends_well 3
+    has_lost_nobody
+}
+
 # ---- fewer bits ----
 
 @test "gradients of 16 bits take half the bytes" {

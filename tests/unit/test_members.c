@@ -36,6 +36,8 @@ static const struct setup routed_setups[] = {
      .has_plain_calls = true},
     {"a slow head", 3, 20, .hosts = "11223", .rate = {5, 40, 40, 40},
      .slow = 0x01},
+    {"links that are measured again", 3, 18, .hosts = "01223",
+     .rate = {200, 200, 200, 200}, .congested = 1},
     {"three trainings on two hosts", 4, 3, .hosts = "11220", .lags = true,
      .training = 1},
 };
@@ -351,6 +353,7 @@ test_reach(void)
         [SAW_RELAY] = "a host has passed on the terms of another",
         [SAW_NO_COORDINATOR] = "a sum was made without the coordinator",
         [SAW_MAPPING] = "agents have shared their memory",
+        [SAW_RENEWAL] = "the sums have paused for measurements",
         [SAW_RESEND] = "a push was sent again",
         [SAW_LATE_CALL] = "a call has waited behind its push",
         [SAW_HELD_RESULT] = "a result has waited for its sum",

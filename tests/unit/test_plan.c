@@ -17,7 +17,7 @@
 
 static struct sum_host host[MAX_HOSTS];
 static bool reaches[MAX_HOSTS * MAX_HOSTS];
-static struct sum_network net = {0, host, reaches};
+static struct sum_network net = {0, host, reaches, NULL};
 static struct sum_plan plan;
 static struct rng rng;
 static uint32_t depth; /* of the plan */
@@ -111,6 +111,8 @@ is_valid(double n_bytes)
     }
     for (uint32_t h = 0; h < net.n; h++)
         longest = fmax(longest, load[h] * n_bytes / host[h].rate);
+    if (plan.far_end != plan.busiest)
+        return whole == SUM_PARTS && plan.seconds >= longest;
     return whole == SUM_PARTS &&
            fabs(plan.seconds - longest) <= 1e-9 * longest &&
            plan.seconds == sum_plan_get_load(&plan, plan.busiest) * n_bytes /
@@ -336,6 +338,52 @@ test_rates(void)
        "nothing leaves the only host with members");
 }
 
+/* Makes a plan for hosts in these sites, between which the paths have a tenth
+ * of the rate.  Returns the vectors that cross them.  A dot is in all sites. */
+static double
+plan_sites(const char *site)
+{
+    static double narrow[MAX_SMALL * MAX_SMALL];
+    double crossing = 0;
+
+    for (uint32_t i = 0; i < net.n * net.n; i++) {
+        char a = site[i / net.n], b = site[i % net.n];
+
+        narrow[i] = a == b || a == '.' || b == '.' ? 0 : GIGABIT / 10;
+    }
+    net.narrow = narrow;
+    make(GIGABIT);
+    for (uint32_t i = 0; i < plan.n_trees * net.n; i++)
+        if (plan.parent[i] < net.n &&
+            sum_get_narrow(&net, i % net.n, plan.parent[i]) > 0)
+            crossing += plan.part[i / net.n];
+    net.narrow = NULL;
+    return crossing / SUM_PARTS;
+}
+
+static void
+test_narrow_paths(void)
+{
+    connect_all(3);
+    ok(plan_sites(".ab") == 0 && plan.seconds == 2, "a narrow path is avoided");
+    ok(plan_sites("a.b") == 0 && plan.seconds == 2, "also one of host 0");
+    host[1].is_trusted = false;
+    ok(plan_sites("a.b") == 1, "but not through a host that is not trusted");
+    connect_all(6);
+    ok(plan_sites("ababab") == 1 && fabs(plan.seconds - 10) < 1e-9 &&
+           plan.busiest % 2 != plan.far_end % 2,
+       "one vector crosses the line between two sites, and decides the time");
+    ok(plan_sites("aabbcc") == 2, "three sites need two");
+    host[0].has_members = false;
+    host[0].rate /= 50;
+    ok(plan_sites(".aabbb") > 0.8 && plan.seconds <= 10,
+       "a slower relay does not replace the line");
+    connect_all(4);
+    host[2].is_trusted = host[3].is_trusted = false;
+    ok(plan_sites("aabb") == 2 && fabs(plan.seconds - 20) < 1e-9,
+       "the times of a host's narrow paths add up");
+}
+
 static void
 test_latencies(void)
 {
@@ -414,6 +462,7 @@ main(void)
 {
     rng_init(&rng, tap_seed(1));
     test_rates();
+    test_narrow_paths();
     test_latencies();
     for (size_t i = 0; i < ARRAY_LEN(families); i++)
         test_family(&families[i]);

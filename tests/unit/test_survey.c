@@ -10,13 +10,16 @@
 
 #define N         6
 #define HOME_RATE 2e6
+#define LINE_RATE 8e6 /* between sites */
 
 /* A slot's address also stands for its connection. */
 static struct worker_slot slot[N];
 static struct coordinator co;
-static const char hosts[N + 1] = "aabbct"; /* t is behind a tunnel */
-static const double rate[N] = {100e6, 100e6, 100e6, 100e6, 10e6, 98e6};
-static unsigned deaf, mute; /* bits of ranks: no call gets in; no report out */
+static const char *hosts = "aabbct"; /* t is behind a tunnel */
+static double rate[N] = {100e6, 100e6, 100e6, 100e6, 10e6, 98e6};
+static const char *sites = "......"; /* a dot is in all of them */
+static unsigned n_disturbed; /* further measurements that find LINE_RATE */
+static unsigned deaf, mute;  /* bits of ranks: no call gets in; no report out */
 static int64_t now_ns = NS_PER_S;
 static uint64_t last_id[N][N];
 static unsigned n_dials;
@@ -65,6 +68,12 @@ __wrap_conn_send_or_close(struct worker_slot *w, uint16_t type,
         abort();
 }
 
+static bool
+are_apart(uint32_t a, uint32_t b)
+{
+    return sites[a] != sites[b] && sites[a] != '.' && sites[b] != '.';
+}
+
 static int
 report(uint32_t from, uint32_t about, uint64_t id, uint32_t state)
 {
@@ -76,6 +85,11 @@ report(uint32_t from, uint32_t about, uint64_t id, uint32_t state)
     struct buf body = BUF_INIT(256);
     int r = 0;
 
+    if (state == MSG_LINKED_MEASURED &&
+        (n_disturbed > 0 || are_apart(from, about))) {
+        m.path.rate = LINE_RATE;
+        n_disturbed -= n_disturbed > 0;
+    }
     msg_put_linked(&body, &m);
     if (!(mute >> from & 1))
         r = survey_on_linked(
@@ -252,12 +266,126 @@ test_bad_reports(void)
     is_int(survey_count_breaks(&co), 0, "no report closes another connection");
 }
 
+/* True if the map has all cables, and exactly the paths between the sites are
+ * narrow.  Each member has to be a host. */
+static bool
+is_map_right(void)
+{
+    struct survey_map m;
+    bool is_right = survey_describe(&co, &m, NULL) == 0;
+
+    for (uint32_t a = 0; is_right && a < N; a++) {
+        is_right = m.net.host[a + 1].rate == rate[a];
+        for (uint32_t b = 0; b < a; b++)
+            is_right &= sum_get_narrow(&m.net, a + 1, b + 1) ==
+                        (are_apart(a, b) ? LINE_RATE : 0);
+    }
+    survey_map_release(&m);
+    return is_right;
+}
+
+static void
+test_sites(void)
+{
+    static const char *const layouts[] = {"aaabbb", "ababab", "abbbba",
+                                          "aabbbb", "aaaabb", "abbaab",
+                                          "aabbcc", "abcabc"};
+
+    hosts = "abcdef";
+    rate[4] = rate[5] = rate[0];
+    for (size_t i = 0; i < ARRAY_LEN(layouts); i++) {
+        sites = layouts[i];
+        begin(0, 0);
+        ok(is_map_right(), "the sites %s are found", sites);
+    }
+    sites = "......";
+    n_disturbed = 4;
+    begin(0, 0);
+    ok(is_map_right(), "disturbed measurements make no path narrow");
+}
+
+static void
+renew(enum survey_scope scope)
+{
+    if (!survey_renew(&co, scope) || !survey_is_renewing(&co))
+        abort();
+    deliver();
+}
+
+static void
+test_renewal(void)
+{
+    begin(0, 0);
+    rate[2] = 20e6;
+    sites = ".a..b.";
+    renew(SURVEY_ALL);
+    ok(is_map_right() && !survey_is_renewing(&co),
+       "a cable and a path have become slower");
+    slot[2].lockstep.is_member = false;
+    slot[2].lockstep.has_rested = true;
+    pass(1);
+    ok(!survey_renew(&co, SURVEY_BACK_FROM_REST),
+       "a resting host is left alone");
+    slot[2].lockstep.is_member = true;
+    slot[2].lockstep.has_rested = false;
+    rate[2] = rate[0];
+    pass(1);
+    renew(SURVEY_BACK_FROM_REST);
+    ok(is_map_right() && !survey_renew(&co, SURVEY_BACK_FROM_REST),
+       "it is measured once when it returns");
+    sites = "......";
+    rate[2] *= 0.8;
+    renew(SURVEY_ALL);
+    rate[2] = rate[0];
+    ok(is_map_right(), "a path recovers, and a disturbance lowers no rate");
+    mute = ~0u;
+    renew(SURVEY_ALL);
+    pass(11);
+    ok(!survey_is_renewing(&co), "silent agents do not prolong the pause");
+}
+
+/* Returns how many of these steps get the verdict. */
+static int
+count_verdicts(struct drift *d, int n_steps, double lost, double forecast,
+               enum drift_verdict verdict)
+{
+    struct drift_step step = {2e8, lost * 1e9, forecast * 1e9};
+    int n = 0;
+
+    while (n_steps-- > 0)
+        n += drift_count_step(d, &step) == verdict;
+    return n;
+}
+
+static void
+test_drift(void)
+{
+    struct drift d = {0};
+
+    is_int(count_verdicts(&d, 2, 9, 0.1, DRIFT_SUSPECTED), 2,
+           "two slow sums cause no measurement");
+    is_int(count_verdicts(&d, 99, 0.15, 0.1, DRIFT_NONE), 99,
+           "nor do those near their forecast");
+    is_int(count_verdicts(&d, 3, 1.5, 0.1, DRIFT_MEASURE), 1, "three do");
+    is_int(count_verdicts(&d, 10000, 1.5, 0.1, DRIFT_NONE), 10000 - 6,
+           "if that changes nothing, it becomes rare, and no policy waits");
+    is_int(count_verdicts(&d, 1, 0.1, 0.1, DRIFT_NONE), 1,
+           "a fast sum ends the row");
+    is_int(count_verdicts(&d, 15, 9, 0.1, DRIFT_MEASURE), 1,
+           "a new loss is measured sooner");
+    is_int(count_verdicts(&d, 3, 9, 1, DRIFT_MEASURE), 1,
+           "a measurement that finds a change restores the first patience");
+}
+
 int
 main(void)
 {
     test_changes();
     test_firewalls();
     test_bad_reports();
+    test_sites();
+    test_renewal();
+    test_drift();
     survey_release(&co);
     map_is("0@125? 1@125? 2@125? 3@125? 4@125? 5@125?",
            "without a survey each member is a host");

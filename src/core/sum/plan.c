@@ -27,22 +27,18 @@ struct planner {
     double best_seconds; /* with the latency of its trees */
 };
 
-static uint32_t
-find_busiest(const struct plan_draft *d)
+static struct plan_bottleneck
+find_bottleneck(const struct plan_draft *d, double n_bytes)
 {
-    const struct sum_host *host = d->net->host;
-    uint32_t busiest = 0;
+    struct plan_bottleneck worst = plan_time_narrow(d, n_bytes);
 
-    for (uint32_t h = 1; h < d->net->n; h++)
-        if (d->load[h] / host[h].rate > d->load[busiest] / host[busiest].rate)
-            busiest = h;
-    return busiest;
-}
+    for (uint32_t h = 0; h < d->net->n; h++) {
+        double seconds = d->load[h] * n_bytes / d->net->host[h].rate;
 
-static double
-time_cable(const struct planner *pl, uint32_t host)
-{
-    return pl->draft.load[host] * pl->n_bytes / pl->draft.net->host[host].rate;
+        if (seconds > worst.seconds)
+            worst = (struct plan_bottleneck){h, h, seconds};
+    }
+    return worst;
 }
 
 /* The longest round trip between a host and its root. */
@@ -66,7 +62,7 @@ time_round_trip(const struct plan_draft *d)
 static double
 time_draft(const struct planner *pl)
 {
-    return time_cable(pl, find_busiest(&pl->draft)) +
+    return find_bottleneck(&pl->draft, pl->n_bytes).seconds +
            time_round_trip(&pl->draft);
 }
 
@@ -75,11 +71,13 @@ keep_draft(struct planner *pl)
 {
     const struct plan_draft *d = &pl->draft;
     struct sum_plan *p = pl->best;
+    struct plan_bottleneck worst = find_bottleneck(d, pl->n_bytes);
 
     pl->best_seconds = time_draft(pl);
     p->n_trees = d->n_trees;
-    p->busiest = find_busiest(d);
-    p->seconds = time_cable(pl, p->busiest);
+    p->busiest = worst.host;
+    p->far_end = worst.far_end;
+    p->seconds = worst.seconds;
     memset(p->part, 0, sizeof p->part);
     for (size_t i = 0; i < d->n_trees; i++) {
         p->part[i] = d->tree[i].part;
@@ -188,6 +186,7 @@ choose_plan(struct planner *pl)
         keep_draft(pl);
         return;
     }
+    plan_find_widest(d);
     find_best(pl);
     plan_clear(d);
     plan_add_star(d, 0, SUM_PARTS);

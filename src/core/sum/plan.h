@@ -8,6 +8,7 @@
 #define EBSP_CORE_SUM_PLAN_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 struct err;
@@ -27,7 +28,16 @@ struct sum_network {
     uint32_t n;            /* up to 1025 */
     struct sum_host *host; /* [n] */
     bool *reaches;         /* [n * n], symmetric */
+    /* Likewise, or NULL: the rate of a path that is far slower than both of its
+     * cables, and else 0.  A plan has as few of these paths as it can. */
+    double *narrow;
 };
+
+static inline double
+sum_get_narrow(const struct sum_network *net, uint32_t a, uint32_t b)
+{
+    return net->narrow ? net->narrow[(size_t)a * net->n + b] : 0;
+}
 
 #define SUM_ROOT   UINT32_MAX       /* as a parent: the host is the root */
 #define SUM_ABSENT (UINT32_MAX - 1) /* the tree does without the host */
@@ -38,6 +48,9 @@ struct sum_plan {
     uint32_t *parent;             /* [tree * n_hosts + host] */
     uint32_t busiest; /* the host whose cable is busy for the longest time */
     double seconds;   /* that time; 0: no vector leaves its host */
+    /* If this is another host than `busiest`, the time is that of the narrow
+     * path between the two. */
+    uint32_t far_end;
 };
 
 /* Looks for the plan that takes the least time: that of the busiest cable plus

@@ -20,7 +20,8 @@ struct plan_tree {
 struct plan_draft {
     const struct sum_network *net;
     uint32_t n_terminals;
-    bool may_sum[PLAN_MAX_HOSTS]; /* the host may have children */
+    bool may_sum[PLAN_MAX_HOSTS];    /* the host may have children */
+    uint32_t widest[PLAN_MAX_HOSTS]; /* parents in a widest spanning tree */
     uint32_t n_trees;
     struct plan_tree tree[SUM_MAX_TREES];
     double load[PLAN_MAX_HOSTS]; /* in vectors */
@@ -29,7 +30,9 @@ struct plan_draft {
 static inline bool
 plan_reaches(const struct plan_draft *d, uint32_t a, uint32_t b)
 {
-    return d->net->reaches[(size_t)a * d->net->n + b];
+    return d->net->reaches[(size_t)a * d->net->n + b] &&
+           (!(sum_get_narrow(d->net, a, b) > 0) || d->widest[a] == b ||
+            d->widest[b] == a);
 }
 
 /* ---- plan_draft.c -------------------------------------------------------- */
@@ -52,6 +55,18 @@ bool plan_is_hub(const struct plan_draft *d, uint32_t host);
  * sum in each tree, so that few trees can use the cables of many hosts. */
 void plan_fill_stars(struct plan_draft *d);
 void plan_fill_shared(struct plan_draft *d);
+
+/* ---- plan_narrow.c ------------------------------------------------------- */
+
+struct plan_bottleneck {
+    uint32_t host, far_end; /* the same for a cable */
+    double seconds;
+};
+
+void plan_find_widest(struct plan_draft *d);
+/* Finds the host whose narrow paths take the longest time together. */
+struct plan_bottleneck plan_time_narrow(const struct plan_draft *d,
+                                        double n_bytes);
 
 /* ---- plan_search.c ------------------------------------------------------- */
 

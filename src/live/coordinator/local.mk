@@ -90,6 +90,7 @@ libebsp_a_SOURCES += \
 	src/live/coordinator/routes/survey_impl.h \
 	src/live/coordinator/routes/survey_links.c \
 	src/live/coordinator/routes/survey_map.c \
+	src/live/coordinator/routes/survey_paths.c \
 	src/live/coordinator/routes/survey_rates.c \
 	src/live/coordinator/program/compare.c \
 	src/live/coordinator/program/ending.c \
@@ -114,6 +115,7 @@ libebsp_a_SOURCES += \
 	src/live/coordinator/servers/servers.h
 libebsp_a_SOURCES += \
 	src/live/coordinator/routes/costs.h \
+	src/live/coordinator/routes/drift.c src/live/coordinator/routes/drift.h \
 	src/live/coordinator/routes/forecast.c \
 	src/live/coordinator/routes/report.c \
 	src/live/coordinator/routes/times.c \

@@ -286,6 +286,7 @@ pass_point(void)
             faults_inflict(x);
     }
     rig.outcome.saw[SAW_DESERTION] |= referee_is_deserted();
+    rig.outcome.saw[SAW_RENEWAL] |= survey_is_renewing(rig.co);
     if (rig.co->state.phase == COORDINATOR_STARTING)
         rig.outcome.start_point = rig.outcome.n_points;
     if (rig.co->lockstep.n_calls == 0)

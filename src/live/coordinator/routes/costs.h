@@ -2,6 +2,7 @@
 /* What the sums among hosts cost, and who is told.
  *   times.c     tells the exchange from the waiting for other members
  *   forecast.c  what a sum would take with fewer hosts, for the policy
+ *   drift.h     tells when that forecast no longer holds
  *   report.c    says where the sums are made, and what holds them back */
 #ifndef EBSP_LIVE_COORDINATOR_ROUTES_COSTS_H
 #define EBSP_LIVE_COORDINATOR_ROUTES_COSTS_H
@@ -9,6 +10,7 @@
 #include "base/json.h"
 #include "core/policy/host.h"
 #include "live/coordinator/ops.h"
+#include "live/coordinator/routes/drift.h"
 
 struct events;
 
@@ -25,6 +27,8 @@ enum routes_limit { LIMIT_NONE, LIMIT_RATE, LIMIT_LATENCY };
 struct run_costs {
     double sum_bytes, exact_bytes; /* of one vector on the wire */
     uint64_t forecast_plan;        /* the number of the plan that has one */
+    struct drift drift;
+    uint32_t n_unchecked; /* further steps whose times have a measurement */
     struct routes_report {
         json_t *last; /* as the last event has it; NULL: there was none */
         json_t *told; /* likewise for the last line */
@@ -50,12 +54,16 @@ const struct worker_slot *routes_find_farthest(const struct coordinator *co);
 int64_t routes_get_delay(const struct coordinator *co);
 /* The time of the busiest cable in a sum; 0 unless its rate is measured. */
 int64_t routes_get_cable_time(const struct coordinator *co);
+/* The times that the STEPs of all members tell. */
+struct drift_step routes_time_step(const struct coordinator *co);
 
 /* forecast.c */
 /* Sets sum_bytes and exact_bytes. */
 int routes_count_bytes(struct coordinator *co, uint32_t bits, struct err *err);
 /* Follows the plan and the shares; it is cheap if neither has changed. */
 int routes_update_forecast(struct coordinator *co, struct err *err);
+/* The sum of a STEP is whole.  Has the links measured again if that is due. */
+void routes_check_forecast(struct coordinator *co);
 /* Zeros if the plan lacks the worker, or has only the coordinator's host. */
 struct policy_host_route routes_get_forecast(const struct worker_slot *w);
 void routes_describe_forecast(const struct policy_host_route *r,

@@ -6,6 +6,7 @@
 #include "core/job/codecs.h"
 #include "core/job/range_codec.h"
 #include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/scripted.h"
 
 #include <math.h>
 #include <stdlib.h>
@@ -16,6 +17,10 @@
 #define N_CROSSINGS 4
 /* Beyond so many hosts from either end of the order, only some get a plan. */
 #define FEW_HOSTS 4
+/* The times of so many steps include the pause for a measurement. */
+#define N_PAUSED 2
+/* A policy sees so many steps of the new plan before it lets workers rest. */
+#define N_SETTLING 4
 
 /* ---- bytes --------------------------------------------------------------- */
 
@@ -103,6 +108,14 @@ sort_hosts(const struct coordinator *co, struct place *place)
         p->has_lead |= w->rank == co->lead;
     }
     qsort(place, r->map.net.n, sizeof *place, compare_places);
+    /* Hosts of other sites than the best host's are the first to go. */
+    for (struct place *p = place + 1; p < place + n; p++) {
+        double rate = sum_get_narrow(&r->map.net, place->host, p->host);
+
+        if (rate > 0)
+            p->seconds += r->costs.exact_bytes / rate;
+    }
+    qsort(place, n, sizeof *place, compare_places);
     return n;
 }
 
@@ -204,6 +217,43 @@ routes_update_forecast(struct coordinator *co, struct err *err)
     mem_free(place);
     mem_free(net.host);
     return r;
+}
+
+/* ---- whether it holds ---------------------------------------------------- */
+
+static void
+measure_again(struct coordinator *co, enum survey_scope scope)
+{
+    if (!survey_renew(co, scope))
+        return;
+    co->lockstep.routes.costs.n_unchecked = N_PAUSED;
+    trials_claim(&co->lockstep.trials, TRIAL_OF_LINKS, N_SETTLING);
+}
+
+/* A run with scripted times must not depend on the real ones. */
+void
+routes_check_forecast(struct coordinator *co)
+{
+    struct run_costs *c = &co->lockstep.routes.costs;
+    struct drift_step step;
+    enum drift_verdict verdict;
+
+    if (!co->survey || survey_is_measuring(co) ||
+        scripted_get_share_seconds(&co->slot[co->lead]) > 0 ||
+        routes_get_cable_time(co) == 0)
+        return;
+    if (c->n_unchecked > 0) {
+        c->n_unchecked--;
+        return;
+    }
+    step = routes_time_step(co);
+    verdict = drift_count_step(&c->drift, &step);
+    if (verdict == DRIFT_SUSPECTED)
+        trials_claim(&co->lockstep.trials, TRIAL_OF_LINKS, 1);
+    if (verdict == DRIFT_MEASURE)
+        measure_again(co, SURVEY_ALL);
+    else if (drift_matters(&step, (double)routes_get_cable_time(co)))
+        measure_again(co, SURVEY_BACK_FROM_REST);
 }
 
 /* ---- for the policy ------------------------------------------------------ */

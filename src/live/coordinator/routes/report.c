@@ -60,6 +60,15 @@ is_busiest(const struct run_routes *r, uint32_t host)
                EQUALLY_BUSY * r->plan.seconds * r->map.net.host[host].rate;
 }
 
+/* That of the cable or the narrow path which takes the longest time. */
+static double
+get_busiest_rate(const struct run_routes *r)
+{
+    return r->plan.far_end == r->plan.busiest
+               ? r->map.net.host[r->plan.busiest].rate
+               : sum_get_narrow(&r->map.net, r->plan.busiest, r->plan.far_end);
+}
+
 static const char *
 show_rate(char to[NAME_CAP], double rate)
 {
@@ -119,6 +128,18 @@ add_busiest(struct buf *b, const struct coordinator *co)
 }
 
 static void
+add_narrow_path(struct buf *b, const struct coordinator *co)
+{
+    const struct run_routes *r = &co->lockstep.routes;
+    char one[NAME_CAP], other[NAME_CAP], rate[NAME_CAP];
+
+    buf_addf(b, "the link between %s and %s (%s)",
+             name_host(co, r->plan.busiest, one),
+             name_host(co, r->plan.far_end, other),
+             show_rate(rate, get_busiest_rate(r)));
+}
+
+static void
 write_line(struct coordinator *co)
 {
     struct run_routes *r = &co->lockstep.routes;
@@ -130,7 +151,9 @@ write_line(struct coordinator *co)
     add_roots(&b, json_object_get(x->last, "roots"));
     if (x->limit != LIMIT_NONE)
         buf_adds(&b, "; the steps wait for ");
-    if (x->limit == LIMIT_RATE)
+    if (x->limit == LIMIT_RATE && r->plan.far_end != r->plan.busiest)
+        add_narrow_path(&b, co);
+    else if (x->limit == LIMIT_RATE)
         add_busiest(&b, co);
     else if (x->limit == LIMIT_LATENCY)
         buf_addf(&b, "the round trip to %s (%.3g ms)",
@@ -203,9 +226,7 @@ make_record(const struct coordinator *co)
         "{s:i, s:o, s:o?, s:o?, s:o?, s:s?}", "hosts", n_hosts, "roots", roots,
         "busiest",
         is_known ? json_text(name_host(co, r->plan.busiest, name)) : NULL,
-        "rate",
-        is_known ? json_real(ceil(r->map.net.host[r->plan.busiest].rate))
-                 : NULL,
+        "rate", is_known ? json_real(ceil(get_busiest_rate(r))) : NULL,
         "seconds", is_known ? json_real(r->plan.seconds) : NULL, "limit",
         limit_names[r->costs.report.limit]);
 }
@@ -247,7 +268,8 @@ set_limit(struct coordinator *co, enum routes_limit limit)
 
 /* ---- the limit ----------------------------------------------------------- */
 
-/* What the steps have shown holds as long as the plan looks the same. */
+/* What the steps have shown holds as long as the plan looks the same.  A member
+ * that is left alone makes no sums for which the line could wait. */
 void
 routes_report_plan(struct coordinator *co)
 {
@@ -259,6 +281,8 @@ routes_report_plan(struct coordinator *co)
         x->is_settled = false;
         set_limit(co, LIMIT_NONE);
     }
+    if (x->told && co->lockstep.routes.planned.n_members == 1)
+        tell(co);
     json_decref(record);
 }
 
@@ -268,22 +292,14 @@ find_limit(const struct coordinator *co)
     const struct run_routes *r = &co->lockstep.routes;
     double share = LONG_SHARE / (r->costs.report.limit == LIMIT_NONE ? 1 : 2);
     double delay_ns = (double)routes_get_delay(co);
-    double busy_ns = 0, lost_ns = 0;
+    struct drift_step s = routes_time_step(co);
 
-    EACH_MEMBER (w, co) {
-        const struct work_times *t = &w->lockstep.call.times;
-
-        busy_ns = fmax(busy_ns, (double)t->data_ns + (double)t->compute_ns);
-        lost_ns += fmin((double)t->push_ns + (double)t->pull_ns,
-                        (double)lockstep_get_transfer(w)) /
-                   r->planned.n_members;
-    }
-    if (lost_ns <= share * (busy_ns + lost_ns))
+    if (s.lost_ns <= share * (s.busy_ns + s.lost_ns))
         return LIMIT_NONE;
-    if (2 * delay_ns > lost_ns)
+    if (2 * delay_ns > s.lost_ns)
         return LIMIT_LATENCY;
-    return 2 * (double)routes_get_cable_time(co) > lost_ns ? LIMIT_RATE
-                                                           : LIMIT_NONE;
+    return 2 * (double)routes_get_cable_time(co) > s.lost_ns ? LIMIT_RATE
+                                                             : LIMIT_NONE;
 }
 
 /* The first STEP under a plan has the times of an exchange before it. */
@@ -346,6 +362,9 @@ routes_blame_link(const struct worker_slot *w, char *to, size_t cap)
     if (limit == LIMIT_RATE && is_busiest(r, host))
         return str_printf(to, cap, "%s",
                           show_rate(rate, r->map.net.host[host].rate));
+    if (limit == LIMIT_RATE && r->plan.far_end != r->plan.busiest &&
+        sum_get_narrow(&r->map.net, host, r->map.host_of[co->lead]) > 0)
+        return str_printf(to, cap, "%s", show_rate(rate, get_busiest_rate(r)));
     return limit == LIMIT_LATENCY &&
            2 * routes_get_round_trip(w) >
                routes_get_round_trip(routes_find_farthest(co)) &&

@@ -86,7 +86,7 @@ open_round(struct coordinator *co, bool is_second)
     struct err err = ERR_INIT;
 
     routes_end_round(co, false);
-    if (survey_is_connecting(co))
+    if (survey_is_connecting(co) || survey_is_renewing(co))
         return (struct msg_round){0};
     r->n_breaks = survey_count_breaks(co);
     if (routes_update_plan(co, round.bits, &err) == 0 &&
@@ -151,8 +151,10 @@ routes_await_sum(struct coordinator *co)
     }
     routes_end_wait(co);
     routes_count_moving(co);
-    if (co->slot[co->lead].lockstep.call.kind == EBSP_COLLECT_STEP)
+    if (co->slot[co->lead].lockstep.call.kind == EBSP_COLLECT_STEP) {
         routes_report_step(co);
+        routes_check_forecast(co);
+    }
     return false;
 }
 

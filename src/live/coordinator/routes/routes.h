@@ -73,7 +73,8 @@ void routes_release(struct coordinator *co);
 void routes_forget(const struct worker_slot *w);
 
 /* Returns the round for a result that all members get, and opens it for the
- * first of them.  There is none while they connect to each other. */
+ * first of them.  There is none while they connect to each other, or
+ * measure their links again. */
 struct msg_round routes_get_round(struct coordinator *co);
 /* All members have made a call with tensors.  Returns whether its sum is still
  * being made, and repeats the round if that cannot stand. */

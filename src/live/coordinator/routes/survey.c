@@ -53,6 +53,8 @@ choose_heads(struct survey *s)
             (!x->host->head || x->role > s->worker[x->host->head->rank].role))
             x->host->head = w;
     }
+    EACH_HOST (h, s)
+        h->has_rested |= h->head && h->head->lockstep.has_rested;
 }
 
 static void

@@ -3,6 +3,7 @@
  *   survey.c        hosts and their heads; the entries of the placement
  *   survey_links.c  direct connections: orders, reports and further tries
  *   survey_rates.c  which hosts measure with each other, and what follows
+ *   survey_paths.c  paths that are far slower than their cables
  *   survey_map.c    the network of the present members */
 #ifndef EBSP_LIVE_COORDINATOR_ROUTES_SURVEY_IMPL_H
 #define EBSP_LIVE_COORDINATOR_ROUTES_SURVEY_IMPL_H
@@ -13,6 +14,8 @@
 
 #define SURVEY_MAX_LISTENERS 64
 #define SURVEY_MAX_SAMPLES   8
+#define SURVEY_MAX_PATHS     16
+#define SURVEY_MAX_LINES     16
 
 #define EACH_HOST(h, s)                                                        \
     for (struct survey_host * (h) = &(s)->home; (h); (h) = (h)->next)
@@ -20,6 +23,13 @@
 struct survey_sample {
     const struct survey_host *partner;
     double latency; /* of the path; INFINITY: the measurement has failed */
+};
+
+/* Two hosts that have measured with each other.  Only `from` keeps it. */
+struct survey_path {
+    struct survey_host *from, *to;
+    double rate, second_rate; /* the best two; 0: there is none */
+    uint32_t n_checks;        /* measurements beside which no other was made */
 };
 
 /* What is known of a host.  It outlives the host's workers. */
@@ -34,12 +44,20 @@ struct survey_host {
 
     double rate; /* the best with any partner; 0: not known */
     double second_rate;
+    double former_rate; /* before it was measured again; or 0 */
+    bool has_rested;    /* all its workers have, since it was measured */
     uint32_t n_repeats; /* measurements that were to confirm the best rate */
     struct survey_sample sample[SURVEY_MAX_SAMPLES]; /* the first ones */
     uint32_t n_samples;
     struct survey_host *partner; /* with which it measures now, or NULL */
     int64_t since_ns;            /* of that measurement */
+    bool is_checking;            /* that measurement counts in n_checks */
     double logged_rate;
+
+    struct survey_path path[SURVEY_MAX_PATHS];
+    uint32_t n_paths;
+    /* For each line, the host at its end in this one's site; or NULL. */
+    const struct survey_host *site[SURVEY_MAX_LINES];
 };
 
 enum survey_link_state {
@@ -92,12 +110,22 @@ struct survey {
     bool may_measure;     /* a further measurement may be due */
     uint64_t last_id, version, n_breaks;
     int64_t delayed_ns; /* since when the start waits; 0: it has not asked */
+    int64_t paused_ns;  /* since when the sums wait for measurements; or 0 */
+    bool is_thorough;   /* each host measures with as many others as it can */
+    double line_rate[SURVEY_MAX_LINES]; /* of the lines between sites */
+    uint32_t n_lines;
 };
 
 static inline struct survey_host *
 survey_get_host(const struct survey *s, const struct worker_slot *w)
 {
     return s->worker[w->rank].host;
+}
+
+static inline bool
+survey_has_started(const struct survey *s)
+{
+    return s->delayed_ns || s->co->state.phase != COORDINATOR_STARTING;
 }
 
 /* survey.c */
@@ -129,5 +157,22 @@ void survey_check_measurements(struct survey *s, int64_t now_ns);
 bool survey_is_faster(double rate, double other);
 double survey_get_rate(const struct survey *s, const struct survey_host *h);
 double survey_get_latency(const struct survey_host *h);
+
+/* survey_paths.c */
+/* rate: 0 if the measurement has failed. */
+void survey_add_path(struct survey *s, struct survey_host *a,
+                     struct survey_host *b, double rate);
+void survey_forget_paths(struct survey *s, struct survey_host *gone);
+/* Should a measure with b, to tell a narrow path from a slow cable? */
+bool survey_lacks_path(const struct survey *s, const struct survey_host *a,
+                       const struct survey_host *b);
+/* False if the path seems too narrow to tell anything about the two cables. */
+bool survey_shows_cables(const struct survey *s, const struct survey_host *a,
+                         const struct survey_host *b);
+/* Should the path be measured while no other one is? */
+bool survey_needs_check(const struct survey *s, const struct survey_path *p);
+/* The rate of the path if it is narrow, and else 0. */
+double survey_get_narrow(const struct survey *s, const struct survey_host *a,
+                         const struct survey_host *b);
 
 #endif

@@ -74,7 +74,7 @@ describe_host(const struct coordinator *co, uint32_t head)
         known = find_host(co, head);
         h = describe_link(&co->slot[head]);
     }
-    if (known && known->rate > 0) {
+    if (known && survey_get_rate(co->survey, known) > 0) {
         h.rate = survey_get_rate(co->survey, known);
         h.latency = survey_get_latency(known);
     }
@@ -124,6 +124,30 @@ guess_rates(const struct coordinator *co, struct survey_map *m)
 }
 
 static int
+add_narrow_paths(const struct coordinator *co, struct survey_map *m)
+{
+    size_t n = m->net.n;
+
+    for (size_t a = 1; a < n; a++) {
+        const struct survey_host *x = find_host(co, m->head[a]);
+
+        for (size_t b = 0; x && b < a; b++) {
+            const struct survey_host *y =
+                b == 0 ? &co->survey->home : find_host(co, m->head[b]);
+            double rate = y ? survey_get_narrow(co->survey, x, y) : 0;
+
+            if (rate <= 0)
+                continue;
+            if (!m->net.narrow &&
+                !(m->net.narrow = mem_alloc(n * n, sizeof *m->net.narrow)))
+                return -1;
+            m->net.narrow[a * n + b] = m->net.narrow[b * n + a] = rate;
+        }
+    }
+    return 0;
+}
+
+static int
 fill_map(const struct coordinator *co, struct survey_map *m)
 {
     size_t n;
@@ -151,7 +175,7 @@ fill_map(const struct coordinator *co, struct survey_map *m)
         m->net.host[m->host_of[w->rank]].has_members = true;
     level_rates(&m->net);
     guess_rates(co, m);
-    return 0;
+    return add_narrow_paths(co, m);
 }
 
 int
@@ -170,6 +194,7 @@ survey_map_release(struct survey_map *m)
 {
     mem_free(m->net.host);
     mem_free(m->net.reaches);
+    mem_free(m->net.narrow);
     mem_free(m->head);
     mem_free(m->host_of);
     mem_free(m->is_measured);

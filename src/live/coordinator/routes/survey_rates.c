@@ -17,7 +17,8 @@
 #define N_REPEATS       3
 #define MAX_DISTURBANCE 1.5
 /* A measurement that takes longer no longer holds up others. */
-#define TURN_NS (5 * NS_PER_S)
+#define TURN_NS      (5 * NS_PER_S)
+#define MAX_PAUSE_NS (10 * NS_PER_S) /* of the sums */
 /* These are enough to name the slowest link. */
 #define FEW_BYTES ((uint32_t)1 << 20)
 
@@ -36,7 +37,8 @@ is_confirmed(const struct survey_host *h)
            h->rate > GAUGE_PRECISE_RATE;
 }
 
-/* A host that was always disturbed is probably like the others. */
+/* A host that was always disturbed is probably like the others.  A former
+ * rate holds as long as a disturbance can explain the new one. */
 double
 survey_get_rate(const struct survey *s, const struct survey_host *h)
 {
@@ -46,6 +48,9 @@ survey_get_rate(const struct survey *s, const struct survey_host *h)
         for (const struct survey_host *x = &s->home; x; x = x->next)
             if (x->rate < MAX_DISTURBANCE * h->rate)
                 rate = fmax(rate, x->rate);
+    if (rate <= 0 || rate > GAUGE_PRECISE_RATE ||
+        rate * MAX_DISTURBANCE > h->former_rate)
+        return fmax(rate, h->former_rate);
     return rate;
 }
 
@@ -103,6 +108,7 @@ survey_end_measurement(struct survey *s, struct survey_host *a,
         end_turn(s, a);
     add_sample(a, b, path);
     add_sample(b, a, path);
+    survey_add_path(s, a, b, path ? path->rate : 0);
     s->may_measure = true;
     if (!path)
         return;
@@ -148,6 +154,21 @@ has_sample(const struct survey_host *h, const struct survey_host *partner)
 }
 
 static uint32_t
+count_partners(const struct survey_host *h)
+{
+    uint32_t n = 0;
+
+    for (uint32_t i = 0; i < h->n_samples; i++) {
+        uint32_t first = 0;
+
+        while (h->sample[first].partner != h->sample[i].partner)
+            first++;
+        n += first == i;
+    }
+    return n;
+}
+
+static uint32_t
 count_faster(const struct survey_host *h)
 {
     uint32_t n = 0;
@@ -171,13 +192,15 @@ static bool
 can_learn(const struct survey *s, const struct survey_host *a,
           const struct survey_host *b)
 {
-    if (a->n_samples == SURVEY_MAX_SAMPLES)
+    if (has_choice(s) && survey_lacks_path(s, a, b))
+        return true;
+    if (a->n_samples == SURVEY_MAX_SAMPLES || !survey_shows_cables(s, a, b))
         return false;
     if (a->rate <= 0 || !has_choice(s))
         return a->rate <= 0;
     if (survey_is_faster(b->rate, a->rate))
         return count_faster(a) < N_FASTER;
-    return a->n_samples < N_PARTNERS && !has_sample(a, b) &&
+    return count_partners(a) < N_PARTNERS && !has_sample(a, b) &&
            count_faster(a) == 0 && count_faster(b) == 0;
 }
 
@@ -185,11 +208,9 @@ static bool
 can_confirm(const struct survey *s, const struct survey_host *a,
             const struct survey_host *b)
 {
-    bool has_started =
-        s->delayed_ns || s->co->state.phase != COORDINATOR_STARTING;
-
-    return has_started && has_choice(s) && !is_confirmed(a) &&
-           a->n_repeats < N_REPEATS && b->rate * MAX_DISTURBANCE > a->rate;
+    return survey_has_started(s) && has_choice(s) && !is_confirmed(a) &&
+           a->n_repeats < N_REPEATS && b->rate * MAX_DISTURBANCE > a->rate &&
+           survey_shows_cables(s, a, b);
 }
 
 static bool
@@ -232,16 +253,10 @@ choose_partner(struct survey *s, const struct survey_host *a)
 }
 
 static void
-offer_turn(struct survey *s, struct survey_host *a)
+begin_turn(struct survey *s, struct survey_host *a, struct survey_host *b)
 {
-    struct survey_host *b = a->partner ? NULL : choose_partner(s, a);
-    const struct worker_slot *head;
+    const struct worker_slot *head = a->head ? a->head : b->head;
 
-    if (!b)
-        return;
-    head = a->head ? a->head : b->head;
-    a->n_repeats += can_confirm(s, a, b);
-    b->n_repeats += can_confirm(s, b, a);
     a->partner = b;
     b->partner = a;
     a->since_ns = b->since_ns = clock_now_ns();
@@ -251,6 +266,30 @@ offer_turn(struct survey *s, struct survey_host *a)
     else
         s->worker[head->rank].gauge = gauge_start(
             head->conn, has_choice(s) ? GAUGE_MAX_BYTES : FEW_BYTES);
+}
+
+static void
+offer_turn(struct survey *s, struct survey_host *a)
+{
+    struct survey_host *b = a->partner ? NULL : choose_partner(s, a);
+
+    if (!b)
+        return;
+    a->n_repeats += can_confirm(s, a, b);
+    b->n_repeats += can_confirm(s, b, a);
+    begin_turn(s, a, b);
+}
+
+static void
+offer_check(struct survey *s)
+{
+    EACH_HOST (h, s)
+        for (uint32_t i = 0; i < h->n_paths && s->n_measuring == 0; i++)
+            if (survey_needs_check(s, &h->path[i]) &&
+                can_measure(s, h, h->path[i].to)) {
+                h->is_checking = true;
+                begin_turn(s, h, h->path[i].to);
+            }
 }
 
 /* No vector leaves a host that has all the workers. */
@@ -281,14 +320,64 @@ survey_measure(struct survey *s)
     for (struct survey_host *h = s->home.next; h; h = h->next)
         offer_turn(s, h);
     offer_turn(s, &s->home);
-    if (s->n_measuring == 0)
-        log_cables(s);
+    offer_check(s);
+    if (s->n_measuring > 0)
+        return;
+    s->paused_ns = 0;
+    s->is_thorough = false;
+    log_cables(s);
 }
 
 bool
 survey_is_measuring(const struct coordinator *co)
 {
     return co->survey && co->survey->n_measuring > 0;
+}
+
+/* ---- measuring again ----------------------------------------------------- */
+
+static bool
+is_in_scope(const struct survey_host *h, enum survey_scope scope)
+{
+    return scope == SURVEY_ALL ||
+           (h->has_rested && h->head && h->head->lockstep.is_member);
+}
+
+bool
+survey_renew(struct coordinator *co, enum survey_scope scope)
+{
+    struct survey *s = co->survey;
+    bool has_any = false;
+
+    if (!s)
+        return false;
+    EACH_HOST (h, s) {
+        if (!is_in_scope(h, scope))
+            continue;
+        h->former_rate = survey_get_rate(s, h);
+        h->rate = h->second_rate = 0;
+        h->n_samples = h->n_repeats = 0;
+        h->has_rested &= !is_in_scope(h, SURVEY_BACK_FROM_REST);
+        survey_forget_paths(s, h);
+        has_any = true;
+    }
+    if (!has_any)
+        return false;
+    log_info(co->c.log, "links", "measuring again, because %s",
+             scope == SURVEY_ALL ? "the sums take longer than expected"
+                                 : "a host is back from a rest");
+    s->paused_ns = clock_now_ns();
+    s->is_thorough = scope == SURVEY_ALL;
+    s->may_measure = true;
+    survey_measure(s);
+    return true;
+}
+
+bool
+survey_is_renewing(const struct coordinator *co)
+{
+    return survey_is_measuring(co) && co->survey->paused_ns &&
+           clock_now_ns() - co->survey->paused_ns < MAX_PAUSE_NS;
 }
 
 /* ---- the coordinator's own connections ----------------------------------- */

@@ -111,3 +111,20 @@ routes_get_cable_time(const struct coordinator *co)
                ? llround(fmin(r->plan.seconds, 1e9) * 1e9)
                : 0;
 }
+
+struct drift_step
+routes_time_step(const struct coordinator *co)
+{
+    struct drift_step s = {.forecast_ns = (double)routes_get_cable_time(co) +
+                                          (double)routes_get_delay(co)};
+
+    EACH_MEMBER (w, co) {
+        const struct work_times *t = &w->lockstep.call.times;
+
+        s.busy_ns = fmax(s.busy_ns, (double)t->data_ns + (double)t->compute_ns);
+        s.lost_ns += fmin((double)t->push_ns + (double)t->pull_ns,
+                          (double)lockstep_get_transfer(w)) /
+                     co->lockstep.routes.planned.n_members;
+    }
+    return s;
+}
