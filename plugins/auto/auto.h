@@ -32,9 +32,10 @@ struct chooser {
     struct measured *measured;   /* by number */
     struct plan_problem problem; /* of the workers that are present */
     struct plan plan;            /* in force */
-    double least_byte_ns;        /* of the fastest link; 0: there is none */
-    uint32_t n_sharing;          /* links in use in this round */
-    double batches;              /* in an optimizer step of a program */
+    double sum_byte_ns;   /* of the forecast that problem.exposure corrects */
+    double least_byte_ns; /* of the fastest link; 0: there is none */
+    uint32_t n_sharing;   /* links in use in this round */
+    double batches;       /* in an optimizer step of a program */
     bool is_version_1_0;
     bool keeps_bits; /* see needs_fewest_bits */
     bool has_had_local_steps;

@@ -234,6 +234,22 @@ keep_lead(struct chooser *c)
         best->must_stay = true;
 }
 
+/* A forecast that has grown explains the sums that were slower than the old
+ * one, so their delay must not count twice. */
+static void
+follow_forecast(struct chooser *c)
+{
+    const struct machines *m = &c->b.lockstep.machines;
+    struct exposure *x = &c->problem.exposure;
+    double byte_ns = m->kind.cable_ns / m->sum_bytes;
+
+    if (!(byte_ns > 0))
+        return;
+    if (x->stretch > 1 && byte_ns > c->sum_byte_ns)
+        x->stretch = fmax(1, x->stretch * c->sum_byte_ns / byte_ns);
+    c->sum_byte_ns = byte_ns;
+}
+
 /* Only exact steps show how much the backward pass hides: a shorter exchange
  * may need less than that, and local steps hide nothing. */
 static void
@@ -284,6 +300,7 @@ measure_fill_problem(struct chooser *c)
                 get_machine(c, i, usual);
     if (p->has_routes) {
         keep_lead(c);
+        follow_forecast(c);
         fit_exposure(c);
     }
     return n_in;

@@ -344,7 +344,7 @@ static double
 plan_sites(const char *site)
 {
     static double narrow[MAX_SMALL * MAX_SMALL];
-    double crossing = 0;
+    uint32_t crossing = 0;
 
     for (uint32_t i = 0; i < net.n * net.n; i++) {
         char a = site[i / net.n], b = site[i % net.n];
@@ -358,7 +358,7 @@ plan_sites(const char *site)
             sum_get_narrow(&net, i % net.n, plan.parent[i]) > 0)
             crossing += plan.part[i / net.n];
     net.narrow = NULL;
-    return crossing / SUM_PARTS;
+    return (double)crossing / SUM_PARTS;
 }
 
 static void
