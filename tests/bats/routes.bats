@@ -114,7 +114,8 @@ settles() {
     return 1
 }
 
-# carries I PERCENT: the condition that a cable has that each way, and its headers.
+# carries I PERCENT: the condition that a cable has PERCENT of a vector each way,
+# plus headers.
 carries() {
     local most=$(($2 * 112 / 100 + 3))
     echo "sent[$1] >= $2 && sent[$1] <= $most && got[$1] >= $2 && got[$1] <= $most"
@@ -123,8 +124,8 @@ carries() {
 # Of three equal hosts each carries 4/3 of a vector.  One that sums alone has two.
 ALL_SUM=('sent[0] < 180' 'sent[1] > 115' 'sent[2] > 115')
 
-# ends_well MEMBERS [TOLERANCE]: so many end with the same bits, and with the line of
-# the program alone.
+# ends_well MEMBERS [TOLERANCE]: so many end with the same bits, and with the line that
+# the program fits alone.
 ends_well() {
     rates none
     release
@@ -169,8 +170,10 @@ has_lost_nobody() {
     rates 50mbit
     netns_rate 2 none
     start_with_joiner 2
-    settles "$(carries 2 100)" 'inside[2] < 10' 'sent[1] > 115'
+    settles "$(carries 2 100)" 'inside[2] < 10'
     ends_well 4
+    jq_true -s '[.[] | select(.event == "routes" and .hosts > 1) | .roots[].host]
+        | length > 0 and all(startswith("joiner") | not)' run/events.jsonl
 }
 
 # bats test_tags=extra

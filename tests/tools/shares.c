@@ -6,7 +6,7 @@
  *   -c       The pad has copies of the gradient, and a step takes their mean.
  *            Each member prints the bits of its line.
  *   -b       Gradients are of bfloat16.
- *   -r       Each push leaves early, and is then declared to have changed.
+ *   -r       Half of each push leaves early, and is then said to have changed.
  *   -t       Another training comes first, and has one step.
  *   -w STEP  In that step half of the tensor is added up early.  When some of
  *            its sum has come, the program waits for the file "go". */

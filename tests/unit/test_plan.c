@@ -111,7 +111,7 @@ is_valid(double n_bytes)
     }
     for (uint32_t h = 0; h < net.n; h++)
         longest = fmax(longest, load[h] * n_bytes / host[h].rate);
-    if (plan.far_end != plan.busiest)
+    if (sum_get_narrow(&net, plan.busiest, plan.far_end) > 0)
         return whole == SUM_PARTS && plan.seconds >= longest;
     return whole == SUM_PARTS &&
            fabs(plan.seconds - longest) <= 1e-9 * longest &&

@@ -366,15 +366,21 @@ test_drift(void)
            "two slow sums cause no measurement");
     is_int(count_verdicts(&d, 99, 0.15, 0.1, DRIFT_NONE), 99,
            "nor do those near their forecast");
-    is_int(count_verdicts(&d, 3, 1.5, 0.1, DRIFT_MEASURE), 1, "three do");
+    is_int(count_verdicts(&d, 3, 1.5, 0.1, DRIFT_MEASURE), 1,
+           "three slow ones cause one");
     is_int(count_verdicts(&d, 10000, 1.5, 0.1, DRIFT_NONE), 10000 - 6,
            "if that changes nothing, it becomes rare, and no policy waits");
     is_int(count_verdicts(&d, 1, 0.1, 0.1, DRIFT_NONE), 1,
-           "a fast sum ends the row");
+           "a fast sum raises no doubt");
     is_int(count_verdicts(&d, 15, 9, 0.1, DRIFT_MEASURE), 1,
            "a new loss is measured sooner");
     is_int(count_verdicts(&d, 3, 9, 1, DRIFT_MEASURE), 1,
            "a measurement that finds a change restores the first patience");
+    d = (struct drift){0};
+    (void)count_verdicts(&d, 2, 9, 0.1, DRIFT_NONE);
+    (void)count_verdicts(&d, 1, 0.1, 0.1, DRIFT_NONE);
+    is_int(count_verdicts(&d, 2, 9, 0.1, DRIFT_MEASURE), 0,
+           "a fast sum ends a row of slow ones");
 }
 
 int

@@ -180,6 +180,19 @@ read_early(struct agent *a, const struct route_status *s)
         }
 }
 
+/* No later result may use these numbers.  But the other members of a host may
+ * still have to read those of their head. */
+static void
+spoil_sums(const struct process *p)
+{
+    for (const struct process *x = rig.newest; x; x = x->older)
+        if (x->rank != p->rank && x->host == p->host)
+            return;
+    for (size_t i = 0; i < N_FLOATS; i++)
+        p->agent.pulled[i] =
+            p->agent.pulled[msg_get_second_vector(N_FLOATS) + i] = NAN;
+}
+
 static void
 end_call(struct agent *a)
 {
@@ -220,6 +233,7 @@ take_result(struct process *p)
                 s.is_second || isnan(a->early[i]) ? sum[i] : a->early[i];
     referee_check_answer(p, x);
     end_call(a);
+    spoil_sums(p);
     if (!rig.outcome.broken.code)
         script_take(p, x);
 }

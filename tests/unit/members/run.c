@@ -262,6 +262,7 @@ open_coordinator(uv_loop_t *loop, struct job *job)
     struct err err = ERR_INIT;
     char text[320];
 
+    /* With the default max_iteration a withheld sum would outlast LIMIT_NS. */
     str_printf(text, sizeof text,
                "{\"command\": [\"script\"], \"policy\": \"balance\", "
                "\"lockstep\": true, %s"

@@ -26,7 +26,7 @@ struct hosts_route {
     uint32_t plan_flags;
     bool is_shared; /* by the plan it reads `published` */
     /* Parts that leave in vain take the link, and cost a codec its remainder.
-     * So if that recurs, none leave early for ever more sums. */
+     * So if that recurs, they are held back for a growing number of sums. */
     uint32_t n_paused, next_pause;
     bool has_wasted; /* since the last sum */
 
