@@ -19,6 +19,7 @@ from torch import Tensor, nn
 from torch.nn import Module
 from torch.optim import Optimizer, lr_scheduler
 
+from .._error import PACKAGE
 from . import names
 from .names import Names, later, optional, present, wrap
 
@@ -221,12 +222,15 @@ def watch_differentiation(
 
 
 def wrap_hooks_once(leaf: Tensor, wrapper: _Function) -> None:
-    """At the next call of each hook, the wrapper gets it and its argument."""
+    """At the next call of each hook, the wrapper gets it and its argument.
+    The hooks of this package stay as they are."""
     for hooks in (leaf._backward_hooks or {},
                   getattr(leaf, "_post_accumulate_grad_hooks", None) or {}):
         for key, own in list(hooks.items()):
-            hooks[key] = functools.partial(_call_once, hooks, key, own,
-                                           wrapper)
+            module = getattr(own, "__module__", None) or ""
+            if not module.startswith(f"{PACKAGE}."):
+                hooks[key] = functools.partial(_call_once, hooks, key, own,
+                                               wrapper)
 
 
 def _call_once(hooks: Any, key: int, own: _Function, wrapper: _Function,
