@@ -201,6 +201,7 @@ EXTRA_DIST += tests/abi/layout.h tests/abi/layout.inc \
 	tests/abi/added_1_2.inc tests/abi/policy-1.2.h \
 	tests/abi/added_1_3.inc tests/abi/policy-1.3.h \
 	tests/abi/added_1_4.inc tests/abi/policy-1.4.h \
+	tests/abi/added_1_5.inc tests/abi/policy-1.5.h \
 	tests/abi/policy-1.0.h tests/abi/plugin.c
 BATS_TESTS += tests/abi/client.bats
 EXTRA_DIST += tests/abi/client_layout.inc tests/abi/client-1.0.h \

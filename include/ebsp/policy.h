@@ -30,7 +30,7 @@ extern "C" {
 
 #define EBSP_POLICY_MAGIC     UINT32_C(0x50534245) /* "EBSP", little endian */
 #define EBSP_POLICY_ABI_MAJOR 1
-#define EBSP_POLICY_ABI_MINOR 5
+#define EBSP_POLICY_ABI_MINOR 6
 
 /* True if the struct that p points to is large enough to hold the field. */
 #define EBSP_HAS(p, type, field)                                               \
@@ -129,7 +129,7 @@ struct ebsp_event {
                     * its model disagree; 0: not known yet */
     /* ---- end of ABI 1.2 ---- */
     int64_t data_ns; /* PUSH in lockstep: the program has waited for data */
-    /* ---- end of ABI 1.4 ---- */
+    /* ---- end of ABI 1.4 and 1.5 ---- */
     /* PUSH in lockstep, where machines add up among themselves; else all are 0.
      * The machines are numbered from 1 on, the best link first.  sum_rate and
      * detour_ns are for a sum among the machines up to the worker's. */
@@ -140,6 +140,7 @@ struct ebsp_event {
     int64_t round_trip_ns; /* of this worker's calls */
     uint64_t sum_bytes;    /* of a vector as it travels now */
     uint64_t exact_bytes;  /* of a gradient when `bits` of RELEASE is 0 */
+    /* ---- end of ABI 1.6 ---- */
 };
 
 /* PUSH: its time says nothing about later ones, as with a first step. */
@@ -158,7 +159,7 @@ struct ebsp_event {
  * of the links are in doubt.  So the policy should put off its own trials and
  * rests.  The last push of a round tells this for the whole round. */
 #define EBSP_SHARE_TRIAL (UINT32_C(1) << 5)
-/* JOIN, since ABI 1.5, for a policy that needs EBSP_CAN_BITS: sums need not
+/* JOIN, since ABI 1.6, for a policy that needs EBSP_CAN_BITS: sums need not
  * take the link that this event describes.  The pushes will tell what they
  * cost. */
 #define EBSP_SHARE_ROUTED (UINT32_C(1) << 6)

@@ -35,13 +35,15 @@ refuses() {
     stdout_has "here 5"
 }
 
-@test "a plugin of ABI 1.0 gives the bits of one that is built today" {
+@test "a plugin of ABI 1.0 gives the bits of one of 1.5, and of today" {
     blobs_job j.json
     build old.so policy-1.0.h
-    build new.so ebsp/policy.h
     expect 0 train j.json -q -r run -p ./old.so
-    expect 0 replay run --json --policy ./new.so
-    jq_true '.identical and .actions > 99' <<<"$output"
+    for header in policy-1.5.h ebsp/policy.h; do
+        build new.so $header
+        expect 0 replay run --json --policy ./new.so
+        jq_true '.identical and .actions > 99' <<<"$output"
+    done
 }
 
 @test "a plugin builds as C99 and C11 without a warning" {
@@ -83,7 +85,7 @@ refuses() {
 }
 
 @test "a plugin of another ABI is refused" {
-    refuses MAJOR 'built for policy ABI 2.0, this ebsp has 1.5'
+    refuses MAJOR 'built for policy ABI 2.0, this ebsp has 1.6'
     refuses TRUNCATED 'struct_size 40, expected'
     refuses HUGE 'struct_size 100000, expected'
     refuses NEEDS 'needs what this ebsp cannot do (bits 0x10000000000)'

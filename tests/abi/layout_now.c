@@ -20,6 +20,9 @@
 #define ADDED_1_4 added_1_4_now
 #include "added_1_4.inc"
 
+#define ADDED_1_5 added_1_5_now
+#include "added_1_5.inc"
+
 #define CLIENT_LAYOUT client_layout_now
 #include "client_layout.inc"
 

@@ -25,6 +25,7 @@ main(void)
     compare("1.2", added_1_2, added_1_2_now);
     compare("1.3", added_1_3, added_1_3_now);
     compare("1.4", added_1_4, added_1_4_now);
+    compare("1.5", added_1_5, added_1_5_now);
     compare("1.0", client_layout_1_0, client_layout_now);
     compare("1.1", client_added_1_1, client_added_1_1_now);
     compare("1.2", client_added_1_2, client_added_1_2_now);

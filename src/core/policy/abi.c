@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The layout of ABI 1.5, checked at compile time: moving a field breaks the
+/* The layout of ABI 1.6, checked at compile time: moving a field breaks the
  * build.  (64-bit machines; pointers differ elsewhere.) */
 #include "core/policy/abi.h"
 

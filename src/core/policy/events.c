@@ -26,6 +26,8 @@ tell_progress(const struct policy_host *h, struct ebsp_event *e)
     e->batches = joins ? p.batches : 0;
 }
 
+/* From ABI 1.4 on a plugin gets the whole event.  One that names 1.5 may have
+ * been built against a header that had the fields of 1.6 already. */
 static struct ebsp_event *
 prepare(struct policy_host *h, uint32_t kind, uint32_t worker)
 {
