@@ -19,7 +19,7 @@ from ._lockstep import arrays as _lockstep
 from ._lockstep.datasets import Datasets
 from ._proof import arrays as _proof
 from ._proof import finding
-from ._script import is_library
+from ._script import find_caller
 
 Arrays = Mapping[str, NDArray[Any]]
 
@@ -59,9 +59,7 @@ class _Variables:
     those of its arrays at the call of join that have a row for each."""
 
     def __init__(self, model: Arrays, samples: int) -> None:
-        frame = sys._getframe()
-        while frame.f_back and is_library(frame):
-            frame = frame.f_back
+        frame = find_caller(sys._getframe())
         self._frame, self._samples = frame, samples
         self._probes = _sketch.spread(samples, _PROBES)
         self._names = [*frame.f_globals, *frame.f_locals]

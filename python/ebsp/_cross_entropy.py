@@ -10,10 +10,10 @@ from __future__ import annotations
 
 import sys
 from collections import defaultdict, deque
-from types import FrameType
 from typing import Any, Iterable, NamedTuple, Protocol
 
 from ._lockstep.group import Group
+from ._script import find_caller
 
 _FIRST_PASSES = 8
 _USUAL_IGNORED = -100
@@ -54,11 +54,8 @@ class Labels(NamedTuple):
 
 def find_site() -> str:
     """Names the line that has asked PyTorch for a loss, alike on all hosts."""
-    frame: FrameType | None = sys._getframe(1)
-    own = "torch", __name__.partition(".")[0]
-    while frame and str(frame.f_globals.get("__name__")).split(".")[0] in own:
-        frame = frame.f_back
-    return f"{frame.f_code.co_name}:{frame.f_lineno}" if frame else ""
+    frame = find_caller(sys._getframe(1))
+    return f"{frame.f_code.co_name}:{frame.f_lineno}"
 
 
 def match(told: list[tuple[int, list[Any]]]) -> dict[tuple[str, int], Any]:

@@ -53,6 +53,13 @@ def is_library(frame: FrameType) -> bool:
     return get_module(frame).partition(".")[0] in LIBRARIES
 
 
+def find_caller(frame: FrameType) -> FrameType:
+    """The first frame from this one outwards that is not a library's."""
+    while frame.f_back and is_library(frame):
+        frame = frame.f_back
+    return frame
+
+
 def is_installed(frame: FrameType) -> bool:
     """Whether the code belongs to another installed package, such as a tool.
     """

@@ -9,7 +9,7 @@ from types import FrameType
 from typing import Sized
 
 from .._error import warn
-from .._script import find_use, is_library
+from .._script import find_caller, find_use
 
 # An epoch that ends with so many mini-batches before the first step has not
 # just begun to accumulate.
@@ -29,8 +29,7 @@ def _warn_of_length(place: str) -> None:
 def check_divisions(caller: FrameType, dataset: Sized) -> None:
     """For one of several workers whose script begins a loop. Its data set is
     the script's own object, so only the text shows a division by its size."""
-    while is_library(caller) and caller.f_back:
-        caller = caller.f_back
+    caller = find_caller(caller)
     file, first = caller.f_code.co_filename, caller.f_lineno
     names = {**caller.f_globals, **caller.f_locals}
     own = {number for _, number in dis.findlinestarts(caller.f_code)}

@@ -8,7 +8,6 @@ return their argument. A member that is lost is left out of the result.
 from __future__ import annotations
 
 import contextlib
-import math
 import sys
 from typing import Any, Callable, Iterator, Mapping, NamedTuple
 
@@ -172,11 +171,6 @@ class Collectives:
         return [Share(rank, len(rows), found[rank])
                 for rank, rows in cut.parts.items()
                 if rows and rank in found] or own
-
-    def sum(self, what: str, value: float) -> float:
-        """The sum over the shares. A stand-in adds nothing, but gets it too.
-        """
-        return math.fsum(x.value for x in self.gather(what, value))
 
     def meet(self, what: str) -> None:
         """Waits for all members. A part that only the lead has run may have

@@ -7,7 +7,7 @@ from typing import Any, Iterator, Sequence
 
 import torch
 
-from .._digest import digest
+from .._digest import derive_seed, digest
 from .._generators import Generators
 from . import _memory
 from ._table import fingerprint
@@ -58,4 +58,4 @@ class TorchGenerators(Generators):
     def diverge(self, *numbers: int) -> None:
         """A script may have seeded only PyTorch, and then is repeatable."""
         state = torch.default_generator.get_state()
-        self.seed(digest([fingerprint(state), *numbers]) >> 32)
+        self.seed(derive_seed(fingerprint(state), *numbers))

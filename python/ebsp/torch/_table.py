@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from typing import Any, NamedTuple, NoReturn, Sequence
+from typing import Any, Iterator, NamedTuple, NoReturn, Sequence
 
 import torch
 from torch import Tensor, nn
@@ -54,6 +54,15 @@ def can_travel(tensor: Tensor) -> bool:
             and tensor.layout == torch.strided and tensor.numel() > 0
             and not (tensor.is_complex() or tensor.is_quantized
                      or tensor.is_meta))
+
+
+def list_buffers(whole: nn.Module
+                 ) -> Iterator[tuple[str, Tensor, nn.Module, str]]:
+    """Yields the name of each, the tensor, its module and its key there."""
+    modules = dict(whole.named_modules())  # scripted ones, too
+    for name, tensor in whole.named_buffers():
+        path, _, key = name.rpartition(".")
+        yield plain_name(name), tensor, modules[path], key
 
 
 class Place(NamedTuple):
@@ -143,17 +152,13 @@ class Table:
                    for group in opt.param_groups)
 
     def _add_buffers(self) -> None:
-        modules = dict(self.whole.named_modules())  # scripted ones, too
-        for name, tensor in self.whole.named_buffers():
-            path, _, key = name.rpartition(".")
-            module = modules[path]
+        for name, tensor, module, key in list_buffers(self.whole):
             if _is_lazy(tensor):
-                raise Error(f'buffer "{plain_name(name)}" has no shape yet: '
+                raise Error(f'buffer "{name}" has no shape yet: '
                             "call the model once before ebsp.join")
             if (tensor.is_floating_point() and can_travel(tensor)
                     and pytorch.is_persistent(module, key)):
-                self._add_level(Place(plain_name(name),
-                                      pytorch.get_buffers(module), key,
+                self._add_level(Place(name, pytorch.get_buffers(module), key,
                                       module))
 
     def _add_level(self, place: Place) -> None:

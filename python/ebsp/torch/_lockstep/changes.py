@@ -17,13 +17,14 @@ from torch.utils.data import Dataset
 
 from ... import _nested
 from ..._digest import digest
+from ..._error import PACKAGE
 from ..._libraries.pytorch import get_version
 from ..._objects import Path, is_array, walk
 
 # The objects of these packages keep no results of the script.
 _PACKAGES = {"accelerate", "datasets", "lightning", "lightning_fabric",
              "logging", "peft", "pytorch_lightning", "threading", "tokenizers",
-             "torch", "transformers", __name__.partition(".")[0]}
+             "torch", "transformers", PACKAGE}
 _MOST_ITEMS = 1000  # of a container whose items are looked at
 _MOST_NUMBERS = 1 << 20  # of an array that is hashed
 _SCALARS = type(None), numbers.Number, str, bytes

@@ -85,14 +85,15 @@ def _remember(x: Any) -> Callable[[], None] | None:
     if kind is torch.Generator or numpy and kind is numpy.random.RandomState:
         return functools.partial(x.set_state, x.get_state())
     if numpy and kind is numpy.random.Generator:
-        return functools.partial(_restore_state, x.bit_generator,
+        return functools.partial(setattr, x.bit_generator, "state",
                                  x.bit_generator.state)
     if numpy and kind is numpy.ndarray:
         if x.size <= _MOST_ITEMS and x.flags.writeable:
             return functools.partial(numpy.copyto, x, x.copy())
     elif kind is CellType:
         with contextlib.suppress(ValueError):
-            return functools.partial(_restore_cell, x, x.cell_contents)
+            return functools.partial(setattr, x, "cell_contents",
+                                     x.cell_contents)
     elif issubclass(kind, dict) and len(x) <= _MOST_ITEMS:
         return functools.partial(_restore_dict, x, dict(dict.items(x)))
     elif kind in (list, deque, set) and len(x) <= _MOST_ITEMS:
@@ -153,14 +154,6 @@ class _Tensors(TorchFunctionMode):  # type: ignore[misc]
                 data.copy_(saved)
         if x.grad_fn and x in self._leaves and not pytorch.is_view(x):
             x.detach_()  # as after `total += loss`
-
-
-def _restore_state(generator: Any, saved: Any) -> None:
-    generator.state = saved
-
-
-def _restore_cell(cell: Any, saved: Any) -> None:
-    cell.cell_contents = saved
 
 
 def _restore_dict(x: dict[Any, Any], saved: dict[Any, Any]) -> None:

@@ -10,7 +10,7 @@ from torch import Tensor
 from torch.nn import Parameter
 
 from ..._libraries import pytorch
-from .._table import can_travel
+from .._table import can_travel, list_buffers
 from .tensors import Tensors
 
 _MOST_NUMBERS = 1 << 20  # a larger tensor is taken for a frozen weight
@@ -39,9 +39,7 @@ class Untrained:
 
     def _list(self) -> Iterator[tuple[str, Tensor]]:
         yield from self._tensors.frozen.items()
-        modules = dict(self._tensors.whole.named_modules())
-        for name, tensor in self._tensors.whole.named_buffers():
-            path, _, key = name.rpartition(".")
-            if (pytorch.is_persistent(modules[path], key)
-                    and not pytorch.has_running_statistics(modules[path])):
-                yield pytorch.plain_name(name), tensor
+        for name, tensor, module, key in list_buffers(self._tensors.whole):
+            if (pytorch.is_persistent(module, key)
+                    and not pytorch.has_running_statistics(module)):
+                yield name, tensor
