@@ -87,6 +87,32 @@ for _ in ebsp.join({"w": w}, 32, batch=8): ebsp.step()'
     diff -r --no-dereference alone out
 }
 
+@test "folds that save, load and delete a file keep all workers" {
+    cat >train.py <<'END'
+import os, shutil, numpy as np, ebsp
+def remove(path): os.remove(path)
+def rename(path): os.replace(path, "out/kept.npy")
+def remove_folder(path): shutil.rmtree("out/best")
+for fold, delete in enumerate([remove_folder, rename, remove] * 2):
+    w = np.full(1, 100.0 * fold)
+    batches = ebsp.join({"w": w}, 32, batch=8)
+    for epoch in range(2):
+        for _ in batches:
+            w += 1
+            ebsp.step()
+        if epoch == 0: os.makedirs("out/best", exist_ok=True)
+        if epoch == fold % 2 and (fold > 2 or ebsp.evaluates()):
+            np.save("out/best/w.npy", w)
+    assert np.load("out/best/w.npy") == 100 * fold + 4 + fold % 2 * 4
+    delete("out/best/w.npy")
+END
+    "$python" train.py
+    mv out alone
+    trains 0 --on-worker-loss abort
+    diff -r alone out
+    [[ $stderr != *Error* ]]
+}
+
 @test "a worker lets the lead go first before it renames what it has written" {
     script '' 'pathlib.Path("new-" + me).write_text(me)' \
         'if epoch == 2: os.replace("new-" + me, "model")' ''
@@ -145,7 +171,7 @@ print("end", me, file=log)'
     stderr_has 'FileExistsError at train.py:3: all workers run this line'
     stderr_has "File exists: 'out'"
     stderr_has 'exist_ok=True'
-    script 'os.makedirs("out", exist_ok=True)' '' 'if epoch == 0: os.remove("old")' ''
+    script 'os.makedirs("out", exist_ok=True)' '' 'if epoch == 0: open("log", "w"), os.stat("old"), os.remove("old")' ''
     touch old
     trains 0 --on-worker-loss drop
     stderr_has 'FileNotFoundError at train.py:10: all workers run this line'
