@@ -311,15 +311,20 @@ model = torch.nn.Linear(3, 1)
 opt = torch.optim.SGD(model.parameters(), 0.1)
 first, second = (torch.utils.data.DataLoader(torch.randn(32, 3), 8) for _ in range(2))
 second = iter(second)
+if "stream" in sys.argv:
+    first = (x for x in first)
 for x, y in zip(ebsp.join(model, opt, first), second):
-    y = ebsp.share(y) if sys.argv[1:] else y[:ebsp.share(8)]
+    y = ebsp.share(y) if "shares" in sys.argv else y[:ebsp.share(8)]
     model(x + y).square().mean().backward()
     opt.step()
 END
-    expect 0 run -n 2 -p balance -- "$python" two.py
-    stdout_has 'result: not checked, because the steps also read a loader'
-    expect 0 run -n 2 -p balance -- "$python" two.py shares
-    stdout_has 'result: no difference found'
+    local kind
+    for kind in loader stream; do
+        expect 0 run -n 2 -p balance -- "$python" two.py "$kind"
+        stdout_has 'result: not checked, because the steps also read a loader'
+        expect 0 run -n 2 -p balance -- "$python" two.py "$kind" shares
+        stdout_has 'result: no difference found'
+    done
 }
 
 # bats test_tags=extra

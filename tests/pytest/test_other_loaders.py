@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """A second loader that feeds the steps is named, unless its rows are cut."""
+from itertools import cycle, islice
 from types import SimpleNamespace
 from typing import Any, Iterator
 from unittest.mock import Mock
@@ -22,7 +23,7 @@ def run() -> Iterator[Any]:
     run = Mock(early=iter(SECOND), group=Mock(size=2),
                loop=Mock(has_trainer=False))
     run.passes.find_in_hand.return_value = SimpleNamespace(is_whole=False)
-    run.others = OtherLoaders(run, None, Mock())
+    run.others = OtherLoaders(run, None, Mock(), lambda: run.is_training)
     with names.for_training():
         run.others.watch()
     yield run
@@ -74,7 +75,32 @@ def test_zip_may_drop_a_mini_batch_in_each_epoch(run: Any) -> None:
         assert not is_doubted(run, (x for x, _ in zip(run.early, range(3))))
 
 
+def make_loader(n_batches: int) -> Any:
+    return torch.utils.data.DataLoader(SECOND.dataset[:4 * n_batches], 4)
+
+
+@pytest.mark.parametrize("shares", [False, True])
+@pytest.mark.parametrize("read", [
+    lambda: (next(iter(SECOND)) for _ in range(6)),
+    lambda: (next(iter(make_loader(3))) for _ in range(6)),
+    lambda: (torch.no_grad()(lambda: next(iter(SECOND)))() for _ in range(6)),
+    lambda: (x for _ in range(6) for x in make_loader(1)),
+    lambda: (x for _ in range(3) for _, x in zip(range(2), SECOND)),
+    lambda: islice(cycle(make_loader(1)), 6),
+    lambda: islice(cycle(make_loader(2)), 6)])
+def test_its_iterators_may_be_short_lived(run: Any, read: Any,
+                                          shares: bool) -> None:
+    assert is_doubted(run, read(), lambda x: x * shares) != shares
+
+
+def test_a_look_between_the_epochs_feeds_no_step(run: Any) -> None:
+    run.loop.has_trainer, run.epochs.is_inside = True, False
+    assert not is_doubted(run, (next(iter(SECOND)) for _ in range(6)),
+                          lambda x: [])
+
+
 def test_an_evaluation_feeds_no_step(run: Any) -> None:
+    run.is_training = False
     for _ in range(4):
         list(SECOND)
         with torch.no_grad():

@@ -54,7 +54,7 @@ def list_names() -> list[Names]:
         present(torch, "_foreach_norm"),
         optional("_foreach_copy_ _orig_mod _iterator "
                  "_saved_reduction _C _storage_Use_Count _cdata "
-                 "_post_accumulate_grad_hooks"),
+                 "_post_accumulate_grad_hooks _sequence_nr"),
         # These tell schedulers and gradient scalers about an optimizer.
         optional("_with_counter _wrapped_by_lr_sched _step_count _opt_called "
                  "_step_supports_amp_scaling")]
@@ -189,10 +189,8 @@ def wrap_iteration(wrapper: _Function) -> None:
     wrap(torch.utils.data.DataLoader, "__iter__", wrapper)
 
 
-def watch_batches(after: Callable[[Any, Any], None]) -> None:
-    """Reports the iterator of any DataLoader with each of its mini-batches."""
-    names.watch(torch.utils.data.dataloader._BaseDataLoaderIter, "__next__",
-                after)
+def wrap_next_batch(wrapper: _Function) -> None:
+    wrap(torch.utils.data.dataloader._BaseDataLoaderIter, "__next__", wrapper)
 
 
 # ---- backward passes and files ----
@@ -206,19 +204,27 @@ def wrap_backward(wrapper: _Function) -> None:
 
 
 def watch_differentiation(
-        before: Callable[[FrameType, Any, Any], None]) -> None:
-    """Reports the caller, outputs and inputs of torch.autograd.grad."""
-    own, before = torch.autograd.grad, uncompiled(before)
+        after: Callable[[FrameType, Any, Any, Any], None]) -> None:
+    """Reports caller, outputs, inputs and result of torch.autograd.grad."""
+    own, after = torch.autograd.grad, uncompiled(after)
 
     @functools.wraps(own)
     def grad(outputs: Any, inputs: Any, *args: Any, **options: Any) -> Any:
         outputs, inputs = (tuple(x) if isinstance(x, Iterator) else x
                            for x in (outputs, inputs))
-        before(sys._getframe(1), outputs, inputs)
-        return own(outputs, inputs, *args, **options)
+        gradients = own(outputs, inputs, *args, **options)
+        after(sys._getframe(1), outputs, inputs, gradients)
+        return gradients
 
     for module in names.list_holders(torch.autograd, "grad"):
         names.assign(module, "grad", grad)
+
+
+def is_older(x: Any, other: Tensor) -> bool:
+    """Whether it is certain that this thread has computed it first."""
+    first, second = (getattr(getattr(y, "grad_fn", None), "_sequence_nr", None)
+                     for y in (x, other))
+    return bool(first and second and first() < second())
 
 
 def wrap_hooks_once(leaf: Tensor, wrapper: _Function) -> None:
@@ -227,7 +233,8 @@ def wrap_hooks_once(leaf: Tensor, wrapper: _Function) -> None:
     for hooks in (leaf._backward_hooks or {},
                   getattr(leaf, "_post_accumulate_grad_hooks", None) or {}):
         for key, own in list(hooks.items()):
-            module = getattr(own, "__module__", None) or ""
+            function = own.func if isinstance(own, functools.partial) else own
+            module = getattr(function, "__module__", None) or ""
             if not module.startswith(f"{PACKAGE}."):
                 hooks[key] = functools.partial(_call_once, hooks, key, own,
                                                wrapper)

@@ -98,7 +98,8 @@ class TorchRun(LockstepRun):
         _loader.watch_data(self.membership.datasets, loader,
                            client.start.sketch)
         self._forward = ForwardWatch(tensors.models, self.passes)
-        self._others = others = OtherLoaders(self, loader, self.sources)
+        self._others = others = OtherLoaders(self, loader, self.sources,
+                                             tensors.is_training)
         others.watch()
         self._strangers = StrangerWatch(self.group, tensors.trained)
         self.divisors = Divisors(self.group, self.collectives, self.stepping)

@@ -4,18 +4,23 @@ joined loader, as accelerate's skip_first_batches makes it, is cut in its
 place. Any other is named if the script trains on it."""
 from __future__ import annotations
 
+import contextlib
 import itertools
+import sys
+import threading
+import traceback
 import weakref
 from collections import deque
-from typing import Any, Iterator
+from typing import Any, Callable, Iterator
 
 import torch
 from torch.utils.data import DataLoader
 
-from ... import _nested
+from ... import _lockstep, _nested
 from ..._libraries import accelerate, pytorch
 from ..._lockstep.run import LockstepRun
 from ..._objects import is_array, mark
+from ..._script import get_module
 from ..._stand_in import StandIn
 from ..._whereabouts import name_line
 from .._loaders import clone
@@ -53,6 +58,7 @@ class _Reading:
         self._whole: deque[list[Any]] = deque(maxlen=_KEPT_BATCHES)
         self._n_read = self._n_shared = 0  # since the last pass that counted
         self._n_fed = 0  # passes in a row that had more read than shared
+        self.was_shared = False  # any of its mini-batches
 
     def add(self, batch: Any) -> None:
         self._whole.append(list(_nested.find(batch, is_array)) or [batch])
@@ -66,6 +72,7 @@ class _Reading:
                         x.shape == rows.shape and mark(x) == mark(rows)):
                     del tensors[i]
                     self._n_shared += not tensors
+                    self.was_shared |= not tensors
                     return True
         return False
 
@@ -79,28 +86,41 @@ class _Reading:
 
 
 class OtherLoaders:
-    def __init__(self, run: LockstepRun, loader: Any,
-                 sources: Sources | None) -> None:
+    def __init__(self, run: LockstepRun, loader: Any, sources: Sources | None,
+                 is_training: Callable[[], bool]) -> None:
         """`sources` is None if the samples of `loader` have no numbers."""
         self._run, self._loader, self._sources = run, loader, sources
         self._readings: weakref.WeakKeyDictionary[Any, _Reading] = (
             weakref.WeakKeyDictionary())  # by their iterators
+        self._is_training = is_training  # the mode of the model
+        # Those that the joined loop has read since the last pass, and one that
+        # shares nothing for each earlier pass. They outlive their iterators.
+        self._new: deque[_Reading] = deque(maxlen=_KEPT_BATCHES)
+        self._fed: list[_Reading] = []
+        self._has_fed_all = self._is_doubted = False
 
     def watch(self) -> None:
         if self._run.loop:
             pytorch.wrap_iteration(self._iterate)
-        if self._sources:  # a joined stream may itself read several loaders
-            pytorch.watch_batches(self._note_batch)
+            pytorch.wrap_next_batch(self._read)
 
     def check_pass(self) -> None:
         """A backward pass of a live member begins."""
-        if not self._readings or self._run.group.size < 2:
+        if not (self._readings or self._new or self._fed) or (
+                self._run.group.size < 2):
             return
+        self._fed = [x for x in self._fed[-_FEEDING_PASSES:]
+                     if not x.was_shared]
+        self._fed += [x for x in list(self._new) if not x.was_shared][-1:]
+        self._new.clear()
         if self._find_unjoined():
             self._run.group.differ(
                 "every worker computes a whole mini-batch of its own",
                 self.explain_pass() or "")
-        elif any(x.count_pass() for x in self._list_readings()):
+        elif not self._is_doubted and (
+                self._has_fed_all or len(self._fed) >= _FEEDING_PASSES
+                or any(x.count_pass() for x in self._list_readings())):
+            self._is_doubted = True
             self._run.group.doubt(
                 "the steps also read a loader that is not joined",
                 "each worker has whole mini-batches of it, in an order of its "
@@ -110,8 +130,11 @@ class OtherLoaders:
     def note_share(self, rows: Any) -> None:
         """Beside a whole mini-batch ebsp.share cuts nothing."""
         cut = self._run.passes.find_in_hand()
-        if not (cut and cut.is_whole):
-            any(x.strike(rows) for x in self._list_readings())
+        if cut and cut.is_whole:
+            return
+        for reading in *self._new, *self._list_readings(), *self._fed:
+            if reading.strike(rows):
+                return
 
     def explain_pass(self) -> str | None:
         """Says so if the last backward pass was outside of the joined loop."""
@@ -135,22 +158,42 @@ class OtherLoaders:
         return "" if self._run.epochs.is_inside else next(
             (x.place for x in self._list_readings() if x.place), "")
 
-    def _may_train(self, batch_sampler: Any) -> bool:
-        """Whether the script may be about to train on an unjoined loader."""
-        return torch.is_grad_enabled() and not isinstance(batch_sampler, Lists)
+    def _is_joined(self, iterator: Any) -> bool:
+        """A joined stream may read several loaders, also in a thread."""
+        if self._sources:
+            return isinstance(pytorch.get_batch_sampler(iterator), Lists)
+        return threading.current_thread() != threading.main_thread() or any(
+            get_module(frame).startswith(_lockstep.__name__)
+            for frame, _ in traceback.walk_stack(sys._getframe()))
 
-    def _note_batch(self, iterator: Any, batch: Any) -> None:
+    def _read(self, own: Any, iterator: Any) -> Any:
         """The iterator may be older than the join, or a trainer's step may
-        read it."""
-        if iterator in self._readings or self._may_train(
-                pytorch.get_batch_sampler(iterator)):
-            self._readings.setdefault(iterator, _Reading()).add(batch)
+        read it. A teacher may label the samples without a gradient."""
+        if self._is_joined(iterator) or not (
+                iterator in self._readings or torch.is_grad_enabled()
+                or self._run.epochs.is_inside and self._is_training()):
+            return own(iterator)
+        reading = self._readings.setdefault(iterator, _Reading())
+        with contextlib.suppress(ValueError):
+            self._new.remove(reading)
+        try:
+            reading.add(batch := own(iterator))
+        except StopIteration:
+            # An evaluation ends without a pass. A loader that has fed passes
+            # up to its end may be repeated unseen, as by itertools.cycle.
+            self._has_fed_all |= (reading in self._fed
+                                  and not reading.was_shared)
+            raise
+        if self._run.epochs.is_inside:
+            self._new.append(reading)
+        return batch
 
     def _iterate(self, own: Any, loader: Any) -> Any:
         """A loader that is begun inside the joined loop stays whole."""
         loop = self._run.loop
         assert loop
-        if loop.has_trainer or not self._may_train(loader.batch_sampler):
+        if loop.has_trainer or not torch.is_grad_enabled() or isinstance(
+                loader.batch_sampler, Lists):
             if (iterator := own(loader)) in self._readings:
                 del self._readings[iterator]  # a persistent one begins anew
             return iterator

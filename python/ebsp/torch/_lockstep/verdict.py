@@ -40,7 +40,7 @@ class Verdict:
         self._run, self._group, self._model = run, run.group, model
         self._loader, self._noise = loader, Noise(generators)
         self._gathers, self._scalers = gathers, scalers
-        self._shares = ShareGradients(run.group, run.passes)
+        self._shares = ShareGradients(run)
         # The run plans the shares and estimates its gain from that pass.
         self._schedule = Schedule(spared=UNTIMED_STEPS + 1)
         self._has_trainer = False  # which tests the cut before its passes
@@ -169,7 +169,7 @@ class Verdict:
         """A loss on gathered rows is that of the script alone if all members
         have the same, and if each row depends only on its own sample."""
         self._needs_watch = False
-        self._shares.examine(cut, self._model.parameters())
+        self._shares.examine(cut, losses, self._model.parameters())
         Watch([x for x in as_list(losses) if isinstance(x, Tensor)], cut.count,
               cut.n_rows,
               lambda cause: self._take(cause, gathers or self._has_trainer),
