@@ -113,6 +113,29 @@ END
     [[ $stderr != *Error* ]]
 }
 
+# bats test_tags=extra
+@test "a worker that rests does not bring back a file that the folds delete" {
+    need_newest_python
+    cat >train.py <<'END'
+import os, torch, ebsp.torch as ebsp
+for fold in range(2):
+    model = torch.nn.Linear(3, 1)
+    opt = torch.optim.SGD(model.parameters(), 0.1)
+    loader = ebsp.join(model, opt, torch.utils.data.DataLoader(torch.ones(32, 3), 8))
+    for epoch in range(3):
+        for x in loader:
+            model(x).mean().backward()
+            opt.step()
+        torch.save(model.state_dict(), "best.pt")
+    model.load_state_dict(torch.load("best.pt"))
+    os.remove("best.pt")
+END
+    trains 0 -n 2 --on-worker-loss abort \
+        -p "$EBSP_BUILDDIR/tests/tools/restless.so:rest=4,who=1"
+    stderr_has 'it rests'
+    [ ! -e best.pt ]
+}
+
 @test "a worker lets the lead go first before it renames what it has written" {
     script '' 'pathlib.Path("new-" + me).write_text(me)' \
         'if epoch == 2: os.replace("new-" + me, "model")' ''

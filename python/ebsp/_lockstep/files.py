@@ -81,6 +81,7 @@ class Files:
         self._earlier: EarlierModels | None = None
         self._touched: set[str] = set()  # by this worker
         self._saved: dict[str, tuple[int, ...]] = {}  # by `write_whole`
+        self._created_late: set[str] = set()  # after the training
         self.claims = Claims()
         self.deleted = DeletedFiles(group.count_steps)
         self._is_writing = False
@@ -103,9 +104,11 @@ class Files:
         The files of a worker that has handed over are its successor's."""
         return not self._has_led and self._saved.get(path) == _identify(path)
 
-    def list_outdated(self) -> list[str]:
-        """What this worker has saved, and the lead has deleted already."""
-        return list(filter(self.deleted.find, self._saved))
+    def list_outdated(self, has_rested: bool) -> list[str]:
+        """What this worker has saved, and the lead has deleted already. One
+        that has rested beside the lead may come after the lead's process."""
+        return [x for x in self._saved if self.deleted.find(x)
+                or has_rested and x in self._created_late]
 
     @contextlib.contextmanager
     def saving(self, path: str) -> Iterator[None]:
@@ -196,6 +199,8 @@ class Files:
             self.claims.claim(path, tag)
         elif self.claims.is_claimed(path, tag) and os.path.exists(path):
             return
+        if self._group.is_over and not os.path.exists(path):
+            self._created_late.add(path)
         self._saved[path] = _identify(new)
         shutil.move(new, path)
 

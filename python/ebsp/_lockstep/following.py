@@ -162,7 +162,8 @@ class Following:
     def _give_way(self, moved: str = "") -> None:
         """With a line and a folder of its own, a worker saves its copy."""
         def clean_up() -> None:
-            for path in moved, *self._files.list_outdated():
+            for path in moved, *self._files.list_outdated(
+                    bool(self._membership.state) and self._is_beside_lead()):
                 self._discard(path, path)
 
         if self.await_lead() and (PACKAGE != "ebsp" or self._is_beside_lead()):
