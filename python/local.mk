@@ -60,7 +60,6 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_libraries/safetensors.py \
 	python/ebsp/_libraries/sentence_transformers.py \
 	python/ebsp/_libraries/signatures.py \
-	python/ebsp/_libraries/taint.py \
 	python/ebsp/_libraries/trackers.py \
 	python/ebsp/_libraries/trl.py \
 	python/ebsp/_libraries/transformers.py \
@@ -74,7 +73,6 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_lockstep/collectives.py \
 	python/ebsp/_lockstep/cuts.py \
 	python/ebsp/_lockstep/datasets.py \
-	python/ebsp/_lockstep/deleted.py \
 	python/ebsp/_lockstep/digests.py \
 	python/ebsp/_lockstep/draws.py \
 	python/ebsp/_lockstep/drift.py \

@@ -87,55 +87,6 @@ for _ in ebsp.join({"w": w}, 32, batch=8): ebsp.step()'
     diff -r --no-dereference alone out
 }
 
-@test "folds that save, load and delete a file keep all workers" {
-    cat >train.py <<'END'
-import os, shutil, numpy as np, ebsp
-def remove(path): os.remove(path)
-def rename(path): os.replace(path, "out/kept.npy")
-def remove_folder(path): shutil.rmtree("out/best")
-for fold, delete in enumerate([remove_folder, rename, remove] * 2):
-    w = np.full(1, 100.0 * fold)
-    batches = ebsp.join({"w": w}, 32, batch=8)
-    for epoch in range(2):
-        for _ in batches:
-            w += 1
-            ebsp.step()
-        if epoch == 0: os.makedirs("out/best", exist_ok=True)
-        if epoch == fold % 2 and (fold > 2 or ebsp.evaluates()):
-            np.save("out/best/w.npy", w)
-    assert np.load("out/best/w.npy") == 100 * fold + 4 + fold % 2 * 4
-    delete("out/best/w.npy")
-END
-    "$python" train.py
-    mv out alone
-    trains 0 --on-worker-loss abort
-    diff -r alone out
-    [[ $stderr != *Error* ]]
-}
-
-# bats test_tags=extra
-@test "a worker that rests does not bring back a file that the folds delete" {
-    need_newest_python
-    cat >train.py <<'END'
-import os, torch, ebsp.torch as ebsp
-for fold in range(2):
-    model = torch.nn.Linear(3, 1)
-    opt = torch.optim.SGD(model.parameters(), 0.1)
-    loader = ebsp.join(model, opt, torch.utils.data.DataLoader(torch.ones(32, 3), 8))
-    for epoch in range(3):
-        for x in loader:
-            model(x).mean().backward()
-            opt.step()
-        torch.save(model.state_dict(), "best.pt")
-    model.load_state_dict(torch.load("best.pt"))
-    os.remove("best.pt")
-END
-    trains 0 -n 2 --on-worker-loss abort \
-        -p "$EBSP_BUILDDIR/tests/tools/restless.so:rest=4,who=1"
-    stderr_has 'it rests'
-    [ ! -e best.pt ]
-}
-
 @test "a worker lets the lead go first before it renames what it has written" {
     script '' 'pathlib.Path("new-" + me).write_text(me)' \
         'if epoch == 2: os.replace("new-" + me, "model")' ''
@@ -194,7 +145,7 @@ print("end", me, file=log)'
     stderr_has 'FileExistsError at train.py:3: all workers run this line'
     stderr_has "File exists: 'out'"
     stderr_has 'exist_ok=True'
-    script 'os.makedirs("out", exist_ok=True)' '' 'if epoch == 0: open("log", "w"), os.stat("old"), os.remove("old")' ''
+    script 'os.makedirs("out", exist_ok=True)' '' 'if epoch == 0: os.remove("old")' ''
     touch old
     trains 0 --on-worker-loss drop
     stderr_has 'FileNotFoundError at train.py:10: all workers run this line'

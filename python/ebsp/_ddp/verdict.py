@@ -18,7 +18,7 @@ from .._comparison import CERTAIN, Cause
 from .._libraries import names
 from .._lockstep.group import Group
 from ..torch._generators import TorchGenerators
-from ..torch._lockstep.exact import find_batch_norm
+from ..torch._lockstep.exact import has_batch_norm
 from ..torch._lockstep.graph import Schedule, Watch
 from ..torch._noise import Noise
 from .reading import Batch, Reading
@@ -100,7 +100,7 @@ class Verdict:
         if not self._has_examined_cut:
             self._group.judge(_abi.REPORT_UNCHECKED, "ebsp cannot find the "
                               "samples of a share in the inputs of the model")
-        if any(map(find_batch_norm, self._models)):
+        if any(map(has_batch_norm, self._models)):
             self._blame(Cause.BATCH_NORM)
 
     def _blame(self, cause: Cause) -> None:

@@ -14,7 +14,6 @@ it uses. The rest of the package uses only their public interfaces.
     trl.py           the groups and figures of TRL's trainers
     sentence_transformers.py  the losses that compare samples with each other
     safetensors.py   the saving of its files
-    taint.py         what a script computes from some tensors
     trackers.py      the trackers, which only the lead opens
     python.py        the audit hook, tracing, the exit, and the heap
     names.py         the tested versions, and the check of names

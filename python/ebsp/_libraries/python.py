@@ -7,7 +7,6 @@ import functools
 import gc
 import io
 import os
-import shutil
 import sys
 import traceback
 import weakref
@@ -21,8 +20,7 @@ _Listener = Callable[[str, Tuple[Any, ...]], None]
 # With more classes, a search for their referrers is slower than a plain one.
 _FEW_CLASSES = 32
 _FINALIZERS, _CHILDREN = "_exitfunc", "_run_finalizers"
-_CHANGERS = {"open": io, "rmtree": shutil, **dict.fromkeys(
-    "remove unlink rmdir mkdir rename replace symlink link".split(), os)}
+_CHANGERS = "open remove unlink rmdir mkdir rename replace symlink link"
 _listeners: dict[str, list[_Listener]] = {}  # by event
 
 
@@ -89,19 +87,17 @@ def _attempt(own: Callable[..., Any], /, *args: Any, **options: Any) -> Any:
 def allow_vetoes() -> None:
     """An audit hook can only make a call fail. So the functions that change
     files get a wrapper, which like them does not become a method."""
-    for name, owner in _CHANGERS.items():
-        for module in list_holders(owner, name):
+    for name in _CHANGERS.split():
+        for module in list_holders(io if name == "open" else os, name):
             own = getattr(module, name)
             assign(module, name, functools.update_wrapper(
                 functools.partial(_attempt, own), own))
 
 
-def veto(instead: Callable[[Callable[..., Any]], Any], depth: int = 0) -> None:
+def veto(instead: Callable[[Callable[..., Any]], Any]) -> None:
     """With this a listener itself cancels the call of its event. `instead`
-    gets that call, and gives its result. Returns if there is no wrapper.
-    `depth` is 1 for a function that is written in Python."""
-    caller = sys._getframe(2 + depth).f_back
-    if caller and caller.f_code is _attempt.__code__:
+    gets that call, and gives its result. Returns if there is no wrapper."""
+    if sys._getframe(3).f_code is _attempt.__code__:
         raise _Veto(instead)
 
 

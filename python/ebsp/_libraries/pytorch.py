@@ -54,7 +54,7 @@ def list_names() -> list[Names]:
         present(torch, "_foreach_norm"),
         optional("_foreach_copy_ _orig_mod _iterator "
                  "_saved_reduction _C _storage_Use_Count _cdata "
-                 "_post_accumulate_grad_hooks _sequence_nr"),
+                 "_post_accumulate_grad_hooks"),
         # These tell schedulers and gradient scalers about an optimizer.
         optional("_with_counter _wrapped_by_lr_sched _step_count _opt_called "
                  "_step_supports_amp_scaling")]
@@ -204,27 +204,19 @@ def wrap_backward(wrapper: _Function) -> None:
 
 
 def watch_differentiation(
-        after: Callable[[FrameType, Any, Any, Any], None]) -> None:
-    """Reports caller, outputs, inputs and result of torch.autograd.grad."""
-    own, after = torch.autograd.grad, uncompiled(after)
+        before: Callable[[FrameType, Any, Any], None]) -> None:
+    """Reports the caller, outputs and inputs of torch.autograd.grad."""
+    own, before = torch.autograd.grad, uncompiled(before)
 
     @functools.wraps(own)
     def grad(outputs: Any, inputs: Any, *args: Any, **options: Any) -> Any:
         outputs, inputs = (tuple(x) if isinstance(x, Iterator) else x
                            for x in (outputs, inputs))
-        gradients = own(outputs, inputs, *args, **options)
-        after(sys._getframe(1), outputs, inputs, gradients)
-        return gradients
+        before(sys._getframe(1), outputs, inputs)
+        return own(outputs, inputs, *args, **options)
 
     for module in names.list_holders(torch.autograd, "grad"):
         names.assign(module, "grad", grad)
-
-
-def is_older(x: Any, other: Tensor) -> bool:
-    """Whether it is certain that this thread has computed it first."""
-    first, second = (getattr(getattr(y, "grad_fn", None), "_sequence_nr", None)
-                     for y in (x, other))
-    return bool(first and second and first() < second())
 
 
 def wrap_hooks_once(leaf: Tensor, wrapper: _Function) -> None:

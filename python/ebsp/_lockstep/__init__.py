@@ -40,7 +40,6 @@ part itself writes its attributes.
     stored.py      mini-batches that the script computes again
     files.py       files that several workers write
     sinks.py       open files whose output is dropped
-    deleted.py     files that the lead has read and deleted, for the others
     claims.py      which files the living workers of this machine write
     feeds.py       the same mini-batches in all workers
     collation.py   whether a share is sliced from the whole, or loaded apart

@@ -19,7 +19,6 @@ from .._libraries import python
 from .._script import is_users, tells_workers_apart
 from .._whereabouts import name_line, name_place
 from .claims import Claims
-from .deleted import DeletedFiles
 from .group import Group
 from .sinks import list_outputs
 
@@ -81,9 +80,7 @@ class Files:
         self._earlier: EarlierModels | None = None
         self._touched: set[str] = set()  # by this worker
         self._saved: dict[str, tuple[int, ...]] = {}  # by `write_whole`
-        self._created_late: set[str] = set()  # after the training
         self.claims = Claims()
-        self.deleted = DeletedFiles(group.count_steps)
         self._is_writing = False
         self._skips_as_lead: Callable[[], bool] = lambda: False
 
@@ -103,22 +100,6 @@ class Files:
         """Whether the file is still the one from this worker's `write_whole`.
         The files of a worker that has handed over are its successor's."""
         return not self._has_led and self._saved.get(path) == _identify(path)
-
-    def list_outdated(self, has_rested: bool) -> list[str]:
-        """What this worker has saved, and the lead has deleted already. One
-        that has rested beside the lead may come after the lead's process."""
-        return [x for x in self._saved if self.deleted.find(x)
-                or has_rested and x in self._created_late]
-
-    @contextlib.contextmanager
-    def saving(self, path: str) -> Iterator[None]:
-        """It may fail if the lead has deleted the file with its folder."""
-        try:
-            with self.unwatched():
-                yield
-        except (FileNotFoundError, RuntimeError):  # torch.save raises both
-            if not self.deleted.find(path):
-                raise
 
     def is_of_another(self, path: str) -> bool:
         """For a path that this worker has not changed: whether another has."""
@@ -181,7 +162,7 @@ class Files:
         self._note_write()
         self._copy_if_earlier(path)
         self._touched.add(path)
-        with self.saving(path):
+        with self.unwatched():
             if (os.path.exists(path) and not (changed_ns and os.access(
                     path, os.W_OK)) or not os.access(folder, os.W_OK)):
                 write(os.fspath(name))  # a device, or it fails as alone
@@ -199,8 +180,6 @@ class Files:
             self.claims.claim(path, tag)
         elif self.claims.is_claimed(path, tag) and os.path.exists(path):
             return
-        if self._group.is_over and not os.path.exists(path):
-            self._created_late.add(path)
         self._saved[path] = _identify(new)
         shutil.move(new, path)
 

@@ -9,7 +9,6 @@ from __future__ import annotations
 import contextlib
 import os
 import shutil
-import tempfile
 import threading
 from types import CodeType
 from typing import Any, Callable
@@ -80,7 +79,6 @@ class Following:
             python.allow_vetoes()
             python.watch_events(_CHANGES, self._on_change)
             python.watch_events({"open"}, self._on_open)
-            python.watch_events({"open"}, self._on_read)
             python.watch_events({"tempfile.mkdtemp", "shutil.rmtree"},
                                 self._on_tree)
             safetensors.watch_saves(lambda x: self._leaves_out(self._find(x)))
@@ -94,7 +92,6 @@ class Following:
         """
         python.unwatch_lines()
         self._is_beside_lead()
-        self._files.deleted.expire()
         if self._loop and not self._loop.has_trainer:
             if begins:
                 self._loops, self._left_at = find_loops(), -1
@@ -161,13 +158,8 @@ class Following:
 
     def _give_way(self, moved: str = "") -> None:
         """With a line and a folder of its own, a worker saves its copy."""
-        def clean_up() -> None:
-            for path in moved, *self._files.list_outdated(
-                    bool(self._membership.state) and self._is_beside_lead()):
-                self._discard(path, path)
-
         if self.await_lead() and (PACKAGE != "ebsp" or self._is_beside_lead()):
-            self._ending.leave_to_lead(clean_up)
+            self._ending.leave_to_lead(lambda: self._discard(moved, moved))
 
     # ---- a change to a file of the lead is left out ----
 
@@ -178,10 +170,7 @@ class Following:
     def _find(self, name: Any, folder: int | None = None) -> str:
         """The path, if that may be the lead's. With the descriptor of a
         folder, or -1, it follows no link at the end."""
-        return self._resolve(name, folder) if self._follows() else ""
-
-    def _resolve(self, name: Any, folder: int | None = None) -> str:
-        if isinstance(name, int) or not self._files.is_watching():
+        if not self._follows() or isinstance(name, int):
             return ""
         name, link = os.fsdecode(name), ""
         if folder not in (None, -1):
@@ -230,59 +219,28 @@ class Following:
     def _on_open(self, event: str, args: tuple[Any, ...]) -> None:
         """Without a mode it is os.open, which makes locks and temporary files.
         """
-        def write(call: Callable[..., Any]) -> Any:
-            with self._files.saving(path):
-                if leaves_out:
-                    return call(opener=lambda *_: open_sink(path))
-                return call()
+        def drop(call: Callable[..., Any]) -> Any:
             with self._files.unwatched():
-                return call(opener=lambda *_: open_sink(
-                    os.path.join(tempfile.gettempdir(), "")))
+                return call(opener=lambda *_: open_sink(path))
 
         name, mode, flags = args
         if not (flags & os.O_CREAT and (path := self._find(name))):
             return
         if not mode and flags & os.O_EXCL:
             self._private.add(path)
-        elif mode and (os.path.isfile(path) or not os.path.exists(path)):
-            leaves_out = self._leaves_out(path)
-            if leaves_out or self._files.deleted.find(path):
-                python.veto(write)
-                self._files.warn_of_clash()
-
-    def _on_read(self, event: str, args: tuple[Any, ...]) -> None:
-        def read(call: Callable[..., Any]) -> Any:
-            with self._files.unwatched():
-                return call(opener=lambda _, flags: os.open(kept, flags))
-
-        if args[1] != "r" or self._epochs.is_inside:
-            return
-        if self._group.leads:
-            if path := self._resolve(args[0]):
-                self._files.deleted.note_read(path)
-        elif kept := (path := self._find(args[0])) and (
-                self._files.deleted.find(path)):
-            python.veto(read)
+        elif mode and (os.path.isfile(path) or not os.path.exists(path)
+                       ) and self._leaves_out(path):
+            python.veto(drop)
+            self._files.warn_of_clash()
 
     def _on_change(self, event: str, args: tuple[Any, ...]) -> None:
-        def delete(call: Callable[[], None]) -> None:
-            """The lead or a third worker may have been here before."""
-            with self._files.unwatched(), contextlib.suppress(
-                    FileNotFoundError):
-                call()
-
         *moved, path = (self._find(args[name], args[folder])
                         for name, folder in _CHANGES[event])
         source = "".join(moved)
         if event == "os.mkdir" and os.path.isdir(path):
             if self._is_leads(path):
                 python.veto(lambda _: None)
-            return
-        leaves_out = self._leaves_out(path, source)
-        if event in ("os.remove", "os.rename") and (
-                gone := self._resolve(*(args[i] for i in _CHANGES[event][0]))):
-            self._files.deleted.note_deletion(gone)
-        if leaves_out:
+        elif self._leaves_out(path, source):
             self._own.discard(os.path.dirname(path))  # which is not empty
             python.veto(lambda _: self._discard(source, args[0]) if moved
                         else None)
@@ -292,8 +250,6 @@ class Following:
             for top, folders, files in os.walk(source):
                 self._own.update(f"{path}{top[len(source):]}/{name}"
                                  for name in folders + files)
-            if path and not moved and self._follows():
-                python.veto(delete)
 
     def _discard(self, path: str, name: Any) -> None:
         """Deletes this worker's copy of what the lead has moved."""
@@ -307,10 +263,5 @@ class Following:
         path = self._find(args[0])
         if event == "tempfile.mkdtemp":
             self._private.add(path)
-            return
-        if not self._is_own(path):
+        elif not self._is_own(path):
             self._give_way()
-        if path and self._follows():
-            self._files.deleted.note_deletion(path)
-            if not os.path.lexists(path):
-                python.veto(lambda _: None, depth=1)

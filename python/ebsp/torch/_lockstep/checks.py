@@ -91,7 +91,7 @@ class Checks:
     def allows_cutting(self, window: Window, own: exact.Task) -> bool:
         """For way.py: whether a cut is exact, and costs no round trip."""
         own.begin()
-        if exact.find_batch_norm(own.model):
+        if exact.has_batch_norm(own.model):
             return False
         outcome = self._compare(window, own)
         if (cause := outcome.cause) is Cause.CARRIED_STATE:

@@ -78,12 +78,11 @@ class _NotFinite(Exception):
     pass
 
 
-def find_batch_norm(model: Module) -> str | None:
-    """The name of a layer that normalizes by the samples of its share."""
-    return next((pytorch.plain_name(name) for name, x in model.named_modules()
-                 if pytorch.is_batch_norm(x)
-                 and not isinstance(x, SyncBatchNorm)
-                 and (x.training or x.running_mean is None)), None)
+def has_batch_norm(model: Module) -> bool:
+    """Whether a layer normalizes by the samples of its share."""
+    return any(pytorch.is_batch_norm(x) and not isinstance(x, SyncBatchNorm)
+               and (x.training or x.running_mean is None)
+               for x in model.modules())
 
 
 class CutTest:

@@ -40,7 +40,7 @@ class Verdict:
         self._run, self._group, self._model = run, run.group, model
         self._loader, self._noise = loader, Noise(generators)
         self._gathers, self._scalers = gathers, scalers
-        self._shares = ShareGradients(run)
+        self._shares = ShareGradients(run.group, run.passes)
         # The run plans the shares and estimates its gain from that pass.
         self._schedule = Schedule(spared=UNTIMED_STEPS + 1)
         self._has_trainer = False  # which tests the cut before its passes
@@ -149,7 +149,7 @@ class Verdict:
 
     def _name_exceptions(self) -> None:
         """What is as with another seed draws no warning."""
-        if exact.find_batch_norm(self._model):
+        if exact.has_batch_norm(self._model):
             self._group.judge(_abi.REPORT_SAME,
                               "the running statistics of BatchNorm")
         self._noise.look([self._model], self._loader, self._run.epochs.current)
@@ -162,14 +162,14 @@ class Verdict:
         if cut and max(map(len, cut.parts.values())) <= unit and (
                 self._needs_watch or not self._has_trainer):
             self.give_up("each share has only one sample or group")
-        if cut and exact.find_batch_norm(self._model):
+        if cut and exact.has_batch_norm(self._model):
             self.blame(Cause.BATCH_NORM)
 
     def _watch(self, losses: Any, cut: Cut, gathers: bool) -> None:
         """A loss on gathered rows is that of the script alone if all members
         have the same, and if each row depends only on its own sample."""
         self._needs_watch = False
-        self._shares.examine(cut, losses, self._model.parameters())
+        self._shares.examine(cut, self._model.parameters())
         Watch([x for x in as_list(losses) if isinstance(x, Tensor)], cut.count,
               cut.n_rows,
               lambda cause: self._take(cause, gathers or self._has_trainer),
