@@ -8,12 +8,13 @@
 
 #include <math.h>
 
-#define N         6
+#define N         20
 #define HOME_RATE 2e6
 #define LINE_RATE 8e6 /* between sites */
 
 /* A slot's address also stands for its connection. */
 static struct worker_slot slot[N];
+static uint32_t n_slots = 6;
 static struct coordinator co;
 static const char *hosts = "aabbct"; /* t is behind a tunnel */
 static double rate[N] = {100e6, 100e6, 100e6, 100e6, 10e6, 98e6};
@@ -22,13 +23,13 @@ static unsigned n_disturbed; /* further measurements that find LINE_RATE */
 static unsigned deaf, mute;  /* bits of ranks: no call gets in; no report out */
 static int64_t now_ns = NS_PER_S;
 static uint64_t last_id[N][N];
-static unsigned n_dials;
+static unsigned n_dials, n_checks, n_checks_in_pause;
 static struct mail {
     struct worker_slot *to;
     uint16_t type;
     struct msg_link link;
     struct msg_gauge gauge;
-} mail[1024];
+} mail[4096];
 static size_t n_sent, n_read;
 
 int64_t __wrap_clock_now_ns(void);
@@ -104,6 +105,10 @@ obey(uint32_t rank, const struct msg_link *o)
 {
     last_id[rank][o->rank] = o->id;
     n_dials += o->verb == MSG_LINK_DIAL;
+    EACH_HOST (h, co.survey) {
+        n_checks += h->is_checking;
+        n_checks_in_pause += h->is_checking && survey_is_renewing(&co);
+    }
     if (o->verb == MSG_LINK_CLOSE)
         return 0;
     if (o->verb == MSG_LINK_ACCEPT)
@@ -163,11 +168,11 @@ begin(unsigned deaf_ranks, unsigned mute_ranks)
                                     .host = WIRE_LOOPBACK},
                               .placement = &programs_placement,
                               .slot = slot,
-                              .n_slots = N,
+                              .n_slots = n_slots,
                               .state.phase = COORDINATOR_TRAINING};
     deaf = deaf_ranks;
     mute = mute_ranks;
-    for (uint32_t i = 0; i < N; i++) {
+    for (uint32_t i = 0; i < n_slots; i++) {
         slot[i].coordinator = &co;
         slot[i].rank = i;
         *slot[i].host = hosts[i];
@@ -258,7 +263,8 @@ test_bad_reports(void)
        "the word of one end opens no connection");
     pass(7);
     ok(!survey_is_connecting(&co), "the wait for the other one ends");
-    ok(report(0, N, 1, MSG_LINKED_OPEN) != 0, "an unknown rank is refused");
+    ok(report(0, n_slots, 1, MSG_LINKED_OPEN) != 0,
+       "an unknown rank is refused");
     ok(report(2, 0, last_id[2][0], MSG_LINKED_MEASURED) != 0,
        "so is a rate that was not asked for");
     report(4, 0, last_id[2][0], MSG_LINKED_CLOSED);
@@ -274,7 +280,7 @@ is_map_right(void)
     struct survey_map m;
     bool is_right = survey_describe(&co, &m, NULL) == 0;
 
-    for (uint32_t a = 0; is_right && a < N; a++) {
+    for (uint32_t a = 0; is_right && a < n_slots; a++) {
         is_right = m.net.host[a + 1].rate == rate[a];
         for (uint32_t b = 0; b < a; b++)
             is_right &= sum_get_narrow(&m.net, a + 1, b + 1) ==
@@ -300,8 +306,12 @@ test_sites(void)
     }
     sites = "......";
     n_disturbed = 4;
+    n_checks = n_checks_in_pause = 0;
     begin(0, 0);
     ok(is_map_right(), "disturbed measurements make no path narrow");
+    ok(n_checks > 0 && n_checks_in_pause == n_checks &&
+           !survey_is_renewing(&co),
+       "the sums pause while such paths are checked");
 }
 
 static void
@@ -344,6 +354,34 @@ test_renewal(void)
     ok(!survey_is_renewing(&co), "silent agents do not prolong the pause");
 }
 
+static void
+test_many_hosts(void)
+{
+    static char layout[N];
+    int n_missed = 0, n_left = 0;
+
+    n_slots = N;
+    hosts = "ABCDEFGHIJKLMNOPQRST";
+    sites = layout;
+    for (int i = 0; i < N; i++)
+        rate[i] = rate[0];
+    for (int i = 0; i < N; i++) {
+        memset(layout, '.', N);
+        layout[i] = 'a';
+        layout[(3 * i + 1) % N] = 'b';
+        begin(0, 0);
+        n_missed += !is_map_right();
+        renew(SURVEY_ALL);
+        n_left += !is_map_right();
+    }
+    ok(n_missed > 0, "among many hosts the first survey misses narrow paths");
+    is_int(n_left, 0, "after slow sums it finds each");
+    sites = "aaaaaaaaaabbbbbbbbbb";
+    renew(SURVEY_ALL);
+    ok(is_map_right(), "and the line between two sites");
+    survey_release(&co);
+}
+
 /* Returns how many of these steps get the verdict. */
 static int
 count_verdicts(struct drift *d, int n_steps, double lost, double forecast,
@@ -381,6 +419,13 @@ test_drift(void)
     (void)count_verdicts(&d, 1, 0.1, 0.1, DRIFT_NONE);
     is_int(count_verdicts(&d, 2, 9, 0.1, DRIFT_MEASURE), 0,
            "a fast sum ends a row of slow ones");
+    d = (struct drift){0};
+    (void)count_verdicts(&d, 20, 0.01, 0.1, DRIFT_NONE);
+    is_int(count_verdicts(&d, 8, 0.15, 0.1, DRIFT_MEASURE), 1,
+           "the part of a sum that the steps hide counts, too");
+    (void)count_verdicts(&d, 20, 0.01, 0.1, DRIFT_NONE);
+    is_int(count_verdicts(&d, 15, 0.15, 0.1, DRIFT_MEASURE), 1,
+           "a loss that a new plan has ended does not become usual");
 }
 
 int
@@ -395,5 +440,6 @@ main(void)
     survey_release(&co);
     map_is("0@125? 1@125? 2@125? 3@125? 4@125? 5@125?",
            "without a survey each member is a host");
+    test_many_hosts();
     return done();
 }

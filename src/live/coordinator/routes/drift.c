@@ -10,6 +10,7 @@
 #define N_SLOW         3
 #define PRICE_NS       1e9  /* about what a measurement takes */
 #define USUAL_WEIGHT   0.01 /* of a loss that the links have not explained */
+#define NEW_WEIGHT     0.25 /* of a step, in the mean of the hidden time */
 
 bool
 drift_matters(const struct drift_step *s, double ns)
@@ -27,19 +28,22 @@ judge_measurement(struct drift *d, const struct drift_step *s)
         *d = (struct drift){0};
     else
         *d = (struct drift){.n_vain = d->n_vain + 1,
-                            .usual_ns = d->cause.lost_ns};
+                            .usual_ns = fmin(d->cause.lost_ns, s->lost_ns)};
 }
 
 enum drift_verdict
 drift_count_step(struct drift *d, const struct drift_step *s)
 {
-    double excess_ns = s->lost_ns - s->forecast_ns;
+    double sum_ns, excess_ns;
     bool is_usual;
 
     if (d->cause.lost_ns > 0)
         judge_measurement(d, s);
-    if (s->lost_ns < FAR_LONGER * s->forecast_ns ||
-        !drift_matters(s, excess_ns)) {
+    sum_ns = s->lost_ns + fmin(d->hidden_ns, fmin(s->forecast_ns, s->busy_ns));
+    excess_ns = sum_ns - s->forecast_ns;
+    if (sum_ns < FAR_LONGER * s->forecast_ns || !drift_matters(s, excess_ns)) {
+        d->hidden_ns +=
+            NEW_WEIGHT * (fdim(s->forecast_ns, s->lost_ns) - d->hidden_ns);
         d->n_slow = 0;
         d->excess_ns = 0;
         return DRIFT_NONE;

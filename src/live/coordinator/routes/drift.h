@@ -16,11 +16,12 @@ struct drift_step {
 
 /* It begins as zeros. */
 struct drift {
-    uint32_t n_slow;         /* steps in a row */
-    double excess_ns;        /* that these have lost beyond their forecast */
+    double hidden_ns; /* of the forecast, by the steps that were not slow */
+    uint32_t n_slow;  /* steps in a row */
+    double excess_ns; /* that these have lost beyond their forecast */
     struct drift_step cause; /* of a measurement that is yet to be judged */
     uint32_t n_vain;         /* measurements in a row that changed nothing */
-    double usual_ns;         /* the loss that has caused the last of them */
+    double usual_ns;         /* the loss that the last of them has left */
 };
 
 enum drift_verdict {

@@ -33,8 +33,9 @@ bool survey_is_connecting(struct coordinator *co);
 /* Measures hosts again, and replaces their results.  False: there are none. */
 enum survey_scope { SURVEY_ALL, SURVEY_BACK_FROM_REST };
 bool survey_renew(struct coordinator *co, enum survey_scope scope);
-/* True while the sums should leave the links to these measurements.  That also
- * ends within seconds, and coordinator_settle follows. */
+/* True while the sums should leave the links to these measurements, or to those
+ * of a path that seems narrow.  That also ends within seconds, and
+ * coordinator_settle follows. */
 bool survey_is_renewing(const struct coordinator *co);
 /* Grows whenever the map of the same members may have changed. */
 uint64_t survey_get_version(const struct coordinator *co);

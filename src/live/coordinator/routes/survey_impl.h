@@ -14,7 +14,7 @@
 
 #define SURVEY_MAX_LISTENERS 64
 #define SURVEY_MAX_SAMPLES   8
-#define SURVEY_MAX_PATHS     16
+#define SURVEY_MAX_PATHS     SURVEY_MAX_LISTENERS
 #define SURVEY_MAX_LINES     16
 
 #define EACH_HOST(h, s)                                                        \
@@ -98,6 +98,14 @@ struct survey_worker {
     struct gauge *gauge;       /* NULL: its connection is not being measured */
 };
 
+/* With which others each host measures.  After slow sums the survey takes some
+ * before all, so that it knows the lines between sites and can spare them. */
+enum survey_breadth {
+    SURVEY_FEW_PATHS,  /* enough to know its cable */
+    SURVEY_SOME_PATHS, /* up to SURVEY_MAX_SAMPLES */
+    SURVEY_EVERY_PATH  /* all of its site */
+};
+
 struct survey {
     struct coordinator *co;
     struct survey_host home;      /* the coordinator's; the others follow */
@@ -111,7 +119,7 @@ struct survey {
     uint64_t last_id, version, n_breaks;
     int64_t delayed_ns; /* since when the start waits; 0: it has not asked */
     int64_t paused_ns;  /* since when the sums wait for measurements; or 0 */
-    bool is_thorough;   /* each host measures with as many others as it can */
+    enum survey_breadth breadth;
     double line_rate[SURVEY_MAX_LINES]; /* of the lines between sites */
     uint32_t n_lines;
 };

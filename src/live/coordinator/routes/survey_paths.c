@@ -186,8 +186,10 @@ survey_lacks_path(const struct survey *s, const struct survey_host *a,
     for (uint32_t i = 0; i < s->n_lines; i++)
         if (!a->site[i] && b->site[i] == b)
             return true;
+    if (s->breadth == SURVEY_EVERY_PATH && !(get_line_rate(s, a, b) > 0))
+        return true;
     return a->n_samples < SURVEY_MAX_SAMPLES &&
-           (s->is_thorough ||
+           (s->breadth == SURVEY_SOME_PATHS ||
             (seems_slow(a) && !has_two_partners(a, seems_slow(b))));
 }
 

@@ -280,6 +280,7 @@ offer_turn(struct survey *s, struct survey_host *a)
     begin_turn(s, a, b);
 }
 
+/* The sums pause, because beside them a good path would seem narrow again. */
 static void
 offer_check(struct survey *s)
 {
@@ -287,9 +288,21 @@ offer_check(struct survey *s)
         for (uint32_t i = 0; i < h->n_paths && s->n_measuring == 0; i++)
             if (survey_needs_check(s, &h->path[i]) &&
                 can_measure(s, h, h->path[i].to)) {
+                if (!s->paused_ns && survey_has_started(s))
+                    s->paused_ns = clock_now_ns();
                 h->is_checking = true;
                 begin_turn(s, h, h->path[i].to);
             }
+}
+
+static void
+offer_turns(struct survey *s)
+{
+    /* The coordinator comes last, because it is the likeliest to be slow. */
+    for (struct survey_host *h = s->home.next; h; h = h->next)
+        offer_turn(s, h);
+    offer_turn(s, &s->home);
+    offer_check(s);
 }
 
 /* No vector leaves a host that has all the workers. */
@@ -316,15 +329,15 @@ survey_measure(struct survey *s)
         s->co->state.phase >= COORDINATOR_ENDING || !has_several_hosts(s))
         return;
     s->may_measure = false;
-    /* The coordinator comes last, because it is the likeliest to be slow. */
-    for (struct survey_host *h = s->home.next; h; h = h->next)
-        offer_turn(s, h);
-    offer_turn(s, &s->home);
-    offer_check(s);
+    offer_turns(s);
+    if (s->n_measuring == 0 && s->breadth == SURVEY_SOME_PATHS) {
+        s->breadth = SURVEY_EVERY_PATH;
+        offer_turns(s);
+    }
     if (s->n_measuring > 0)
         return;
     s->paused_ns = 0;
-    s->is_thorough = false;
+    s->breadth = SURVEY_FEW_PATHS;
     log_cables(s);
 }
 
@@ -367,7 +380,7 @@ survey_renew(struct coordinator *co, enum survey_scope scope)
              scope == SURVEY_ALL ? "the sums take longer than expected"
                                  : "a host is back from a rest");
     s->paused_ns = clock_now_ns();
-    s->is_thorough = scope == SURVEY_ALL;
+    s->breadth = scope == SURVEY_ALL ? SURVEY_SOME_PATHS : SURVEY_FEW_PATHS;
     s->may_measure = true;
     survey_measure(s);
     return true;
