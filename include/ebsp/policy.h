@@ -163,6 +163,10 @@ struct ebsp_event {
  * take the link that this event describes.  The pushes will tell what they
  * cost. */
 #define EBSP_SHARE_ROUTED (UINT32_C(1) << 6)
+/* PUSH, since ABI 1.6, with EBSP_SHARE_TRIAL: the links are in doubt or have
+ * just been measured, so neither times nor sum_rate show what sums will cost.
+ */
+#define EBSP_SHARE_UNSETTLED (UINT32_C(1) << 7)
 
 /* ---- actions: what is to be done ---------------------------------------- */
 

@@ -22,8 +22,9 @@
  * the computing.  Up to 1.1 a plan has no least time to stay, and no exchange
  * is too short to be avoided; see also balance/legacy.c.  Versions 1.2 to 1.6
  * have the shares and rests of balance 1.4 to 1.8.  Up to 1.5 a script's worker
- * that is left out always makes its last exchanges with the fewest bits. */
-#define AUTO_VERSION "1.7"
+ * that is left out always makes its last exchanges with the fewest bits.  Up
+ * to 1.7 a plan may change while the routes are unsettled. */
+#define AUTO_VERSION "1.8"
 
 #define YOUNG_ROUNDS   5   /* after a worker has joined */
 #define MUCH_FASTER    1.5 /* such a plan needs no patience */
@@ -65,7 +66,7 @@ static const struct ebsp_option options[] = {
         .words = "4|8|16|32",
         .type = EBSP_OPTION_WORD,
     },
-    VERSION_OPTION(AUTO_VERSION, "1.0|1.1|1.2|1.3|1.4|1.5|1.6|1.7"),
+    VERSION_OPTION(AUTO_VERSION, "1.0|1.1|1.2|1.3|1.4|1.5|1.6|1.7|1.8"),
 };
 
 static void
@@ -108,6 +109,7 @@ auto_create(const struct ebsp_host *host)
     c->b.is_robust = c->b.recalls_late && !version_is(host, "1.4");
     c->b.probes = c->b.is_robust && !version_is(host, "1.5");
     c->b.knows_trials = c->b.probes && !version_is(host, "1.6");
+    c->awaits_settling = c->b.knows_trials && !version_is(host, "1.7");
     c->keeps_bits = c->b.probes;
     c->b.may_overlap = c->problem.may_overlap =
         !c->is_version_1_0 && (host->can & EBSP_CAN_OVERLAP);
@@ -249,7 +251,8 @@ follow_plan(struct chooser *c)
             c->n_sharing += plan_has_link(&m->link);
     }
     c->b.lockstep.holds_rests =
-        c->n_sharing > 0 && (c->n_young > 0 || c->n_wanted > 0);
+        c->n_sharing > 0 &&
+        (c->n_young > 0 || c->n_wanted > 0 || !measure_knows_exchange(c));
 }
 
 /* ---- when to change it --------------------------------------------------- */
@@ -280,7 +283,8 @@ guess(struct chooser *c, struct plan now)
     double exchange_ns =
         p->has_routes ? time_best_pair(c) : plan_predict(p, now).exchange_ns;
 
-    if (c->has_told || p->codec_bytes > 0 || p->fewest_bits == now.bits ||
+    if (c->has_told || c->is_unsettled || p->codec_bytes > 0 ||
+        p->fewest_bits == now.bits ||
         exchange_ns < fmax(HOPELESS_NS, HOPELESS_VALUE_NS * p->values))
         return;
     now.bits = p->fewest_bits;
@@ -333,6 +337,20 @@ prolong_stay(struct chooser *c, int64_t now_ns)
     c->changed_ns = now_ns;
 }
 
+/* Workers that are about to rest must not cost more exactness than the best
+ * plan without them. */
+static struct plan
+choose_interim(const struct chooser *c, const struct plan *best)
+{
+    struct plan_problem p = c->problem;
+
+    if (c->awaits_settling && best->steps == 1) {
+        p.most_steps = 1;
+        p.fewest_bits = best->bits;
+    }
+    return plan_choose(&p);
+}
+
 /* Returns false to wait: the best plan is exact, but it is too early to leave
  * its workers out.  Any other plan has to keep such workers. */
 static bool
@@ -353,7 +371,7 @@ find_best(struct chooser *c, struct plan *best)
     if (is_early && is_exact(best))
         return false;
     if (is_early)
-        *best = plan_choose(p);
+        *best = choose_interim(c, best);
     return true;
 }
 
@@ -405,7 +423,7 @@ choose(struct chooser *c, int64_t now_ns)
         guess(c, now);
     else if (now.n == 0) /* only workers that were left out are still there */
         take_plan(c, plan_choose(&c->problem));
-    else
+    else if (measure_knows_exchange(c))
         reconsider(c, now, now_ns);
     follow_plan(c);
 }

@@ -27,6 +27,13 @@ struct measured {
     bool is_resting;  /* it has left because it was told to */
 };
 
+/* The last rounds with the present exchange that were not unsettled. */
+struct settled {
+    double transfer_ns[MACHINES_MEMORY]; /* a ring */
+    uint64_t n;
+    uint64_t last; /* machines.n_timed, when it was last looked at */
+};
+
 struct chooser {
     struct balance b;            /* first, for balance_bounds */
     struct measured *measured;   /* by number */
@@ -37,7 +44,10 @@ struct chooser {
     uint32_t n_sharing;   /* links in use in this round */
     double batches;       /* in an optimizer step of a program */
     bool is_version_1_0;
-    bool keeps_bits; /* see needs_fewest_bits */
+    bool keeps_bits;      /* see needs_fewest_bits */
+    bool awaits_settling; /* false up to version 1.7 */
+    bool is_unsettled;    /* the last push has had EBSP_SHARE_UNSETTLED */
+    struct settled settled;
     bool has_had_local_steps;
     bool has_told;
     bool awaits_routes; /* a JOIN has had EBSP_SHARE_ROUTED */
@@ -57,6 +67,8 @@ struct plan_link measure_get_link(const struct chooser *c, uint32_t worker);
 /* Fills c->problem, with the workers that the plan in force uses first, and
  * returns their number.  Its `samples` are 0 while no speed is known. */
 uint32_t measure_fill_problem(struct chooser *c);
+/* Have rounds under the routes in force shown what the exchange costs? */
+bool measure_knows_exchange(const struct chooser *c);
 /* Is it too early to leave the worker out? */
 bool measure_is_unsure(const struct chooser *c, uint32_t worker);
 /* Returns c->problem with the workers that rest behind its own.  The policy

@@ -22,6 +22,8 @@
 #define BURST_BYTES 65536
 /* The time of a codec is a guess, and must not explain a whole exchange. */
 #define LEAST_STRETCH 0.1
+/* The first time of an exchange may still be that of a disturbance. */
+#define LEAST_ROUNDS 2
 
 static void
 set_link(struct chooser *c, struct measured *m, double byte_ns)
@@ -109,6 +111,7 @@ measure_push(struct chooser *c, const struct ebsp_event *e)
         !machines_are_told(e))
         measure_exchange(c, e);
     m->has_pushed = true;
+    c->is_unsettled = c->awaits_settling && (e->flags & EBSP_SHARE_UNSETTLED);
     if (e->total > 0)
         measure_share(c, e);
     else if (e->samples >= e->steps)
@@ -250,6 +253,45 @@ follow_forecast(struct chooser *c)
     c->sum_byte_ns = byte_ns;
 }
 
+static void
+count_round(struct chooser *c)
+{
+    const struct machines *m = &c->b.lockstep.machines;
+    struct settled *s = &c->settled;
+
+    if (m->n_timed == 0)
+        s->n = 0;
+    else if (m->n_timed != s->last && !c->is_unsettled)
+        s->transfer_ns[s->n++ % MACHINES_MEMORY] =
+            m->recent[ROUND_TRANSFER][(m->n_timed - 1) % MACHINES_MEMORY];
+    s->last = m->n_timed;
+}
+
+bool
+measure_knows_exchange(const struct chooser *c)
+{
+    if (!c->awaits_settling || !(c->b.lockstep.machines.kind.cable_ns > 0))
+        return true;
+    return !c->is_unsettled && c->settled.n >= LEAST_ROUNDS;
+}
+
+/* Times that scatter around the limit for exact steps would pass it sooner or
+ * later.  So the shortest one counts, if it is at most doubt_ns below the
+ * median. */
+static double
+get_transfer(const struct chooser *c, double doubt_ns)
+{
+    struct settled sorted = c->settled;
+    double median_ns;
+
+    if (!c->awaits_settling)
+        return machines_get_usual(&c->b.lockstep.machines, ROUND_TRANSFER);
+    median_ns = cost_get_median(sorted.transfer_ns, sorted.n < MACHINES_MEMORY
+                                                        ? sorted.n
+                                                        : MACHINES_MEMORY);
+    return fmax(sorted.transfer_ns[0], median_ns - doubt_ns);
+}
+
 /* Only exact steps show how much the backward pass hides: a shorter exchange
  * may need less than that, and local steps hide nothing. */
 static void
@@ -258,13 +300,16 @@ fit_exposure(struct chooser *c)
     const struct machines *m = &c->b.lockstep.machines;
     struct exposure *x = &c->problem.exposure;
     double busy_ns = machines_get_usual(m, ROUND_BUSY);
-    double lost_ns =
-        fdim(machines_get_usual(m, ROUND_TRANSFER),
-             m->kind.detour_ns + plan_get_coding(&c->problem, c->plan.bits));
+    bool is_exact = c->plan.bits == PLAN_EXACT_BITS && c->plan.steps == 1;
+    double lost_ns;
 
-    if (m->n_timed < 2 || !(m->kind.cable_ns > 0))
+    if (m->n_timed < LEAST_ROUNDS || !(m->kind.cable_ns > 0) ||
+        !measure_knows_exchange(c))
         return;
-    if (c->plan.bits == PLAN_EXACT_BITS && c->plan.steps == 1) {
+    lost_ns =
+        fdim(get_transfer(c, is_exact ? c->b.gain * busy_ns : 0),
+             m->kind.detour_ns + plan_get_coding(&c->problem, c->plan.bits));
+    if (is_exact) {
         *x = exposure_fit(m->kind.cable_ns, busy_ns, lost_ns,
                           EXPOSURE_MOST_HIDDEN);
         return;
@@ -298,6 +343,7 @@ measure_fill_problem(struct chooser *c)
         if (b->workers[i].state != ABSENT)
             p->machine[c->measured[i].is_out ? --first_out : n_in++] =
                 get_machine(c, i, usual);
+    count_round(c);
     if (p->has_routes) {
         keep_lead(c);
         follow_forecast(c);

@@ -175,6 +175,111 @@ test_exactness(void)
        "a hopeless link gets few bits after one exchange");
 }
 
+#define UNSETTLED (EBSP_SHARE_TRIAL | EBSP_SHARE_UNSETTLED)
+
+/* The sum of four machines becomes slow.  The coordinator doubts the links, and
+ * then finds a plan that takes new_ms. */
+static struct world
+slow_down(const char *spec, int n_before, double new_ms)
+{
+    struct world s = make_world("1234");
+
+    s.cable[2] = s.cable[3] = s.cable[4] = 300;
+    begin(&s, spec);
+    play(&s, n_before);
+    s.real_cable[4] = 9000;
+    play(&s, 2);
+    s.flags = UNSETTLED;
+    play(&s, 6);
+    s.cable[4] = s.real_cable[4] = new_ms;
+    play(&s, 4);
+    s.flags = 0;
+    play(&s, 15);
+    end(&s);
+    return s;
+}
+
+static void
+test_settling(void)
+{
+    struct world s;
+
+    for (int n = 0; n <= 20; n += 20) {
+        s = slow_down("auto", n, 310);
+        ok(s.n_inexact == 0 && s.n_rests == 0,
+           "a path that is slow after %d steps gets a new route first", n);
+        s = slow_down("auto:fewest_bits=16", n, 9000);
+        ok(s.n_inexact == 0 && has_only_up_to(&s, 3),
+           "if there is none, its machine rests");
+    }
+    s = slow_down("auto", 20, 2500);
+    ok(s.n_rests == 0 && s.seat[0].how.bits > 0 && s.seat[0].how.steps == 1,
+       "but not before auto has weighed that against fewer bits");
+    ok(slow_down("auto:leave_out=0", 20, 9000).n_inexact > 0,
+       "if it must stay, auto gives up exactness");
+    ok(slow_down("auto:version=1.7", 20, 310).n_inexact > 0,
+       "version 1.7 does not wait");
+
+    s = make_world("12");
+    s.cable[2] = 10000;
+    s.flags = UNSETTLED;
+    ok(run("auto", s, 9).n_inexact == 0,
+       "no link is hopeless before it is measured");
+    s.flags = EBSP_SHARE_TRIAL;
+    ok(run("auto", s, 1).n_inexact > 0,
+       "a program's trial does not put that off");
+    s = make_world("1234");
+    s.cable[4] = 60000;
+    s.flags = EBSP_SHARE_TRIAL;
+    ok(run("auto", s, 12).seat[0].how.steps == 1,
+       "a machine that cannot rest yet causes no local steps");
+}
+
+/* An exact step loses 3 to 8 % of its time. */
+static uint32_t
+count_inexact_near_limit(const char *spec)
+{
+    struct world s = make_world("12");
+
+    s.noise = 0;
+    s.cable[2] = 800;
+    begin(&s, spec);
+    for (int i = 0; i < 100; i++) {
+        s.real_cable[2] = i % 5 ? 830 : 760;
+        play(&s, 1);
+    }
+    end(&s);
+    return s.n_inexact;
+}
+
+/* The sums have always taken 40 times their forecast, which then catches up.
+ * Returns whether that changes the plan. */
+static bool
+counts_delay_twice(const char *spec)
+{
+    struct world s = make_world("12");
+
+    s.hidden = 0;
+    s.real_cable[2] = 40;
+    s.cable[2] = 1;
+    begin(&s, spec);
+    play(&s, 4);
+    s.cable[2] = s.real_cable[2];
+    play(&s, 9);
+    end(&s);
+    return s.n_inexact > 0;
+}
+
+static void
+test_small_losses(void)
+{
+    ok(count_inexact_near_limit("auto") == 0 &&
+           count_inexact_near_limit("auto:version=1.7") > 0,
+       "times that scatter around the limit cost no bits since version 1.8");
+    ok(!counts_delay_twice("auto") && !counts_delay_twice("auto:version=1.7"),
+       "a delay that a new forecast explains counts once");
+}
+
 int
 main(void)
 {
@@ -193,5 +298,7 @@ main(void)
     test_scripted_times();
     test_wrong_forecast();
     test_exactness();
+    test_settling();
+    test_small_losses();
     return done();
 }

@@ -162,13 +162,10 @@ read_release(struct event *e, struct err *err)
 }
 
 const struct event_flag event_share_flags[] = {
-    {"untimed", EBSP_SHARE_UNTIMED},
-    {"leads", EBSP_SHARE_LEADS},
-    {"whole", EBSP_SHARE_WHOLE},
-    {"may_lead", EBSP_SHARE_MAY_LEAD},
-    {"stays", EBSP_SHARE_STAYS},
-    {"trial", EBSP_SHARE_TRIAL},
-    {NULL, 0},
+    {"untimed", EBSP_SHARE_UNTIMED},     {"leads", EBSP_SHARE_LEADS},
+    {"whole", EBSP_SHARE_WHOLE},         {"may_lead", EBSP_SHARE_MAY_LEAD},
+    {"stays", EBSP_SHARE_STAYS},         {"trial", EBSP_SHARE_TRIAL},
+    {"unsettled", EBSP_SHARE_UNSETTLED}, {NULL, 0},
 };
 
 static int

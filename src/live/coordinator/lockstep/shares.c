@@ -33,6 +33,8 @@ get_flags(const struct worker_slot *w)
            (is_whole(w) ? EBSP_SHARE_WHOLE : 0) |
            (lockstep_may_take_lead(w) ? EBSP_SHARE_MAY_LEAD : 0) |
            (l->keeps_members ? EBSP_SHARE_STAYS : 0) |
+           (trials_is_claimed(&l->trials, TRIAL_OF_LINKS) ? EBSP_SHARE_UNSETTLED
+                                                          : 0) |
            (trials_allow(&l->trials, TRIAL_OF_POLICY) ? 0 : EBSP_SHARE_TRIAL);
 }
 

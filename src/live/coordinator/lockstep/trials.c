@@ -9,6 +9,12 @@ trials_claim(struct trials *t, enum trial_owner owner, uint32_t delay)
 }
 
 bool
+trials_is_claimed(const struct trials *t, enum trial_owner owner)
+{
+    return t->n_claimed[owner] > 0;
+}
+
+bool
 trials_allow(const struct trials *t, enum trial_owner owner)
 {
     for (unsigned before = 0; before < owner; before++)

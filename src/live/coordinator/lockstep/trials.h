@@ -27,6 +27,7 @@ struct trials {
 
 /* The owner's trial needs the next step, or one that is up to `delay` later. */
 void trials_claim(struct trials *t, enum trial_owner owner, uint32_t delay);
+bool trials_is_claimed(const struct trials *t, enum trial_owner owner);
 /* True if the owner may use the next step for a trial. */
 bool trials_allow(const struct trials *t, enum trial_owner owner);
 /* Call it when all owners have planned the next step. */

@@ -62,6 +62,8 @@ struct drift_step routes_time_step(const struct coordinator *co);
 int routes_count_bytes(struct coordinator *co, uint32_t bits, struct err *err);
 /* Follows the plan and the shares; it is cheap if neither has changed. */
 int routes_update_forecast(struct coordinator *co, struct err *err);
+/* A round begins.  Its step is unsettled if the links are being measured. */
+void routes_heed_survey(struct coordinator *co);
 /* The sum of a STEP is whole.  Has the links measured again if that is due. */
 void routes_check_forecast(struct coordinator *co);
 /* Zeros if the plan lacks the worker, or has only the coordinator's host. */

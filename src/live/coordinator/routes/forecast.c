@@ -231,6 +231,19 @@ measure_again(struct coordinator *co, enum survey_scope scope)
 }
 
 /* A run with scripted times must not depend on the real ones. */
+static bool
+has_real_times(const struct coordinator *co)
+{
+    return !(scripted_get_share_seconds(&co->slot[co->lead]) > 0);
+}
+
+void
+routes_heed_survey(struct coordinator *co)
+{
+    if (survey_is_measuring(co) && has_real_times(co))
+        trials_claim(&co->lockstep.trials, TRIAL_OF_LINKS, 0);
+}
+
 void
 routes_check_forecast(struct coordinator *co)
 {
@@ -238,8 +251,7 @@ routes_check_forecast(struct coordinator *co)
     struct drift_step step;
     enum drift_verdict verdict;
 
-    if (!co->survey || survey_is_measuring(co) ||
-        scripted_get_share_seconds(&co->slot[co->lead]) > 0 ||
+    if (!co->survey || survey_is_measuring(co) || !has_real_times(co) ||
         routes_get_cable_time(co) == 0)
         return;
     if (c->n_unchecked > 0) {

@@ -86,6 +86,7 @@ open_round(struct coordinator *co, bool is_second)
     struct err err = ERR_INIT;
 
     routes_end_round(co, false);
+    routes_heed_survey(co);
     if (survey_is_connecting(co) || survey_is_renewing(co))
         return (struct msg_round){0};
     r->n_breaks = survey_count_breaks(co);
