@@ -79,6 +79,22 @@ END
     [[ $output == *balance* && $output == *asp* && $output != *balance=1* ]]
 }
 
+# Two hosts have two workers each, and worker 2 sends for worker 3.  A step computes
+# for 0.5 s, which hide all but 0.01 s of its exchange.
+@test "advise follows the routes of a run in lockstep" {
+    expect 0 run -r run -n 1 -p balance "$EBSP_BUILDDIR/tests/tools/shares" 2 249998
+    jq -nc 'range(12) as $step | range(4) | {t: $step, event: "push", rank: .,
+        iteration: ($step + 1), base: $step, samples: 16, total: 64, data: 0,
+        compute: 0.5, push: 0.01, machine: 1, sum_bytes: 1000000, exact_bytes: 1000000}
+        + if . < 2 then {} else {machine: 2, sum_rate: 4000000, transfer: 0.01,
+            bytes: (if . == 2 then 2000000 else 9000 end)} end' >pairs.jsonl
+    expect 0 advise run/job.json --trace pairs.jsonl --json
+    jq_true '.recommended == "balance" and
+        (.auto | .bits == 32 and .steps == 1 and .workers == 4) and
+        (.candidates[] | select(.policy == "balance").samples_per_second - 64 / 0.51
+            | fabs < 1)' <<<"$output"
+}
+
 @test "the page of such a run has its figures" {
     requires command -v gnuplot
     expect 0 run -r run -n 2 ./client

@@ -29,8 +29,16 @@ static const char unknown_foreign[] =
 static const char unknown_emulation[] =
     "what the job emulates: machines are measured as they are (--trace takes "
     "the times of a run that emulates)";
+static const char unknown_routes[] =
+    "what balance and auto save where hosts add up among themselves: all "
+    "gradients are taken to go to the coordinator (--trace of a run with -p "
+    "balance has its routes)";
+static const char unknown_own_link[] =
+    "the rate of the coordinator's link, which all policies but balance and "
+    "auto "
+    "depend on (--trace of a run with -p bsp has it)";
 
-#define N_UNKNOWN 5
+#define N_UNKNOWN 6
 
 /* Returns item i of `unknown`, or NULL if the figures do cover it. */
 static const char *
@@ -46,6 +54,10 @@ get_unknown(const struct advise *a, size_t i)
         return a->foreign ? unknown_foreign : NULL;
     case 3:
         return !a->source && a->crowded ? unknown_crowd : NULL;
+    case 4:
+        if (a->profile.routes.route)
+            return unknown_own_link;
+        return job_is_program(&a->job) ? unknown_routes : NULL;
     default:
         return !a->source && json_object_get(a->job.doc.root, "emulate")
                    ? unknown_emulation

@@ -277,7 +277,8 @@ judge_link(const struct check *c, const struct check_link *l)
         judge_link_to_here(c, l);
     else if (!l->measured)
         warn(&c->node[l->from], "network",
-             "only decentralized policies and parameter servers need that",
+             "decentralized policies and parameter servers need that; the sums "
+             "of a script go through another host, which may be slower",
              "no connection to %s: %s", c->node[l->to].name, l->error);
 }
 

@@ -280,9 +280,11 @@ divide_batch(struct sim_config *c)
     c->batch = share;
 }
 
+/* The simulator knows no routes.  With them it shows only the computing of a
+ * policy in lockstep, and routed_rate limits the result. */
 static int
 simulate(struct candidate *c, const struct job *j, struct profile *p,
-         struct err *err)
+         double routed_rate, struct err *err)
 {
     struct policy_lib lib;
     struct sim_config config = {.n = p->n,
@@ -296,20 +298,26 @@ simulate(struct candidate *c, const struct job *j, struct profile *p,
                                 .job = j,
                                 .fixed = p->fixed,
                                 .seed = SEED};
+    double most_rate = INFINITY;
     int r;
 
     config.net.push_bytes = config.net.pull_bytes = count_bytes(j);
     if (policy_lib_open(&lib, c->spec, err) != 0)
         return -1;
-    if (job_is_program(j) && (lib.p.offers & EBSP_OFFERS_SHARES))
+    if (job_is_program(j) && (lib.p.offers & EBSP_OFFERS_SHARES)) {
         divide_batch(&config);
+        if (routed_rate > 0) {
+            config.path = NULL;
+            most_rate = routed_rate;
+        }
+    }
     speeds_rewind(&p->speeds, SEED);
     r = sim_run(&config, &c->r, err);
     policy_lib_close(&lib);
     if (r != 0)
         return err_wrap(err, "%s", c->spec);
     if (c->r.seconds > 0)
-        c->rate = (double)c->r.samples / c->r.seconds;
+        c->rate = fmin((double)c->r.samples / c->r.seconds, most_rate);
     if (c->r.updates > 0)
         c->pushes = (double)c->r.samples / j->batch / fmax(c->steps, 1) /
                     (double)c->r.updates;
@@ -470,7 +478,7 @@ advice_make(struct advice *a, const struct job *j, const struct profile *p,
         c->spec = ladder[i];
         c->steps = count_steps(c->spec);
         c->is_scaled = j->lr_scaling == LR_SCALING_LINEAR;
-        if (simulate(c, j, &mine, err) != 0) {
+        if (simulate(c, j, &mine, a->routed_rate, err) != 0) {
             advice_release(a);
             return -1;
         }

@@ -17,6 +17,13 @@ struct check;
 struct err;
 struct scenario;
 
+/* The sums of a run in lockstep whose hosts have added up among themselves. */
+struct profile_routes {
+    struct plan_route *route; /* of each worker; NULL: there are none */
+    double exact_bytes;
+    struct exposure exposure;
+};
+
 /* Measured properties of the machines. */
 struct profile {
     uint32_t n; /* workers */
@@ -26,6 +33,7 @@ struct profile {
     struct sim_net net;    /* without bytes */
     struct sim_path *path; /* [n]; NULL: transfers take no time */
     bool is_measured; /* on hosts, so the coordinator's link is not known */
+    struct profile_routes routes;
 };
 void profile_release(struct profile *p);
 /* Reads the iteration times of a run, and its transfers that were not hidden,
@@ -90,6 +98,8 @@ struct advice {
     size_t n, best;
     struct alternative alternative[ADVICE_MAX_ALTERNATIVES];
     size_t n_alternatives;
+    double
+        routed_rate;  /* samples/s of exact steps over routes; 0: it has none */
     struct plan plan; /* what the policy auto would choose */
     char plan_text[400];
 };

@@ -46,6 +46,34 @@ get_machine(const struct job *j, const struct profile *p, uint32_t i)
         .must_stay = job_is_program(j) && i == 0};
 }
 
+/* The run may have had other codecs than the job.  Without any, a gradient has
+ * at least 16 bits.  The lead can move to the host with the best link. */
+static void
+add_routes(struct plan_problem *problem, const struct profile_routes *r)
+{
+    problem->has_routes = true;
+    problem->exposure = r->exposure;
+    problem->exact_bytes = r->exact_bytes;
+    if (problem->codec_bytes > 0)
+        problem->exact_bytes = problem->codec_bytes / 2;
+    else if (r->exact_bytes < 2 * problem->values)
+        problem->exact_bytes = sizeof(float) * problem->values;
+    for (uint32_t i = 0; i < problem->n; i++) {
+        problem->machine[i].route = r->route[i];
+        problem->machine[i].must_stay = r->route[i].host == 1;
+    }
+}
+
+/* As balance does, this lets hosts rest whose links cost more than they bring.
+ */
+static double
+time_exact_step(struct plan_problem problem)
+{
+    problem.fewest_bits = PLAN_EXACT_BITS;
+    problem.most_steps = 1;
+    return plan_choose(&problem).step_ns;
+}
+
 int
 advice_make_plan(struct advice *a, const struct job *j, const struct profile *p,
                  struct err *err)
@@ -76,6 +104,10 @@ advice_make_plan(struct advice *a, const struct job *j, const struct profile *p,
         problem.machine[i] = get_machine(j, p, i);
         if (plan_has_link(&problem.machine[i].link))
             problem.machine[i].link.shared_ns = shared_ns;
+    }
+    if (problem.is_lockstep && p->routes.route) {
+        add_routes(&problem, &p->routes);
+        a->routed_rate = 1e9 * problem.samples / time_exact_step(problem);
     }
     a->plan = plan_choose(&problem);
     plan_describe(&problem, &a->plan, "", a->plan_text, sizeof a->plan_text);

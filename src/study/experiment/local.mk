@@ -13,6 +13,7 @@ libebsp_a_SOURCES += \
 	src/study/experiment/pool.c src/study/experiment/pool.h \
 	src/study/experiment/profile.c \
 	src/study/experiment/profile_check.c \
+	src/study/experiment/profile_routes.c src/study/experiment/profile_routes.h \
 	src/study/experiment/profile_scenario.c \
 	src/study/experiment/result.c \
 	src/study/experiment/scenario.c src/study/experiment/scenario.h \

@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "study/experiment/advice.h"
+#include "study/experiment/profile_routes.h"
 #include "study/sim/trace.h"
 
 #include <math.h>
@@ -23,6 +24,7 @@ struct transfers {
 struct ranks {
     struct transfers *v;
     size_t n, cap;
+    struct route_trace *routes;
 };
 
 static int
@@ -47,6 +49,7 @@ take_push(void *arg, const struct event *e, struct err *err)
     to->v[rank].seconds += seen > 0 ? seen : 0;
     to->v[rank].bytes += (double)v->bytes;
     to->v[rank].n++;
+    route_trace_add(to->routes, e);
     return 0;
 }
 
@@ -75,17 +78,22 @@ make_path(struct profile *p, const struct ranks *ranks, struct err *err)
 int
 profile_load(struct profile *p, uint32_t n, const char *path, struct err *err)
 {
-    struct ranks ranks = {NULL, 0, 0};
+    struct ranks ranks = {.routes = mem_alloc(1, sizeof *ranks.routes)};
     const struct trace_listener listener = {take_push, &ranks};
     int r;
 
     *p = (struct profile){.unit_ns = 1e6, .fixed = SPEED_FIXED};
+    if (!ranks.routes)
+        return err_nomem(err);
     r = speeds_load_trace(&p->speeds, n, path, &listener, err);
     p->n = p->speeds.n;
     if (r == 0)
         r = make_path(p, &ranks, err);
+    if (r == 0)
+        r = profile_take_routes(p, ranks.routes, ranks.n, err);
     if (r != 0)
         profile_release(p);
+    mem_free(ranks.routes);
     mem_free(ranks.v);
     return r;
 }
@@ -95,6 +103,7 @@ profile_release(struct profile *p)
 {
     speeds_release(&p->speeds);
     mem_free(p->path);
+    mem_free(p->routes.route);
     memset(p, 0, sizeof *p);
 }
 
