@@ -16,7 +16,7 @@ from race_networks import SCENES, Scene, Setting, find_best_seconds
 
 CONTENDERS = ["ebsp", "ddp"]
 TIMED_STEPS = 6
-MOST_EXTRA_STEPS = 30  # while workers come and go
+MOST_EXTRA_STEPS = 30  # while workers come and go, or hosts measure
 DDP_WARM_UP, DDP_TIMED_STEPS = 2, 3  # DDP makes its buckets in the second step
 BUCKETS_MIB = [0.25, 1, 2, 4, 25]    # With the first, each tensor is a bucket.
 HOPELESS = 1.1  # times as slow as the best size: larger ones are not tried
@@ -87,15 +87,27 @@ def read_coordinator_mb(job: Job) -> float:
     return int(re.findall(r"VmHWM:\s+(\d+)", status)[0]) * 1024 / 1e6
 
 
+def count_measurements(job: Job) -> int:
+    """Those of the links, which put bytes of their own on the cables."""
+    return sum(len(re.findall(rb"links: (?:path|measuring)", log.read_bytes()))
+               for log in job.find("run/log"))
+
+
 def run_ebsp(o: argparse.Namespace, scene: Scene) -> Run:
     steps = (o.warm_up or scene.warm_up) + TIMED_STEPS
     env = [*TUNING, f"PYTHONPATH={o.ebsp.with_name('python')}",
            f"EBSP_LIBRARY={o.ebsp.with_name('libebsp.so.1')}"]
+    first_steps: dict[int, int] = {}  # with each count of measurements
+
+    def is_steady(window: Window) -> bool:
+        now = window.steps_so_far
+        since = first_steps.setdefault(count_measurements(job), now)
+        return now > since + TIMED_STEPS + 1 and window.is_steady()
 
     def is_enough() -> bool:
         window = Window(job, "ebsp", TIMED_STEPS)
         extra = window.steps_so_far - steps
-        return extra >= MOST_EXTRA_STEPS or extra >= 0 and window.is_steady()
+        return is_steady(window) and extra >= 0 or extra >= MOST_EXTRA_STEPS
 
     with running(o, scene.setting,
                  [scene.start, o.ebsp, "-p", scene.policy,
@@ -103,7 +115,9 @@ def run_ebsp(o: argparse.Namespace, scene: Scene) -> Run:
                   *o.options, "--"]) as job:
         job.wait_for(is_enough)
         said = (job.folder / "output").read_text(errors="replace")
-        return {**Window(job, "ebsp", TIMED_STEPS).measure(scene.setting),
+        window = Window(job, "ebsp", TIMED_STEPS)
+        return {**window.measure(scene.setting),
+                "is_steady": is_steady(window),
                 "coordinator_mb": read_coordinator_mb(job),
                 "said": re.findall(r"(?:note|warning): (.*)", said)}
 
