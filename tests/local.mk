@@ -240,6 +240,7 @@ tests_unit_test_survey_LDFLAGS = $(AM_LDFLAGS) \
 	-Wl,--wrap=clock_now_ns,--wrap=conn_send_or_close \
 	-Wl,--wrap=conn_get_peer,--wrap=coordinator_settle
 BATS_TESTS += tests/bats/survey.bats
+EXTRA_DIST += tests/bats/routes.bash
 UNIT_TESTS += tests/unit/test_members
 tests_unit_test_members_SOURCES = tests/unit/test_members.c \
 	tests/unit/members/agent.c tests/unit/members/disk.c \

@@ -8,6 +8,7 @@
 load ebsp
 load jobs
 load program
+load routes
 load ../tools/netns
 load ../tools/sshd
 
@@ -22,35 +23,10 @@ setup() {
 }
 teardown() { sshd_teardown; }
 
-# machines WORKERS...: makes one for each number.  Those with 0 are not in --hosts.
-machines() {
-    local i=0 n
-    make_routed_hosts $#
-    n_machines=$# n_workers=0 names=
-    for n; do
-        ((n == 0)) || names+=,$(netns_address $i):$n
-        n_workers=$((n_workers + n)) i=$((i + 1))
-    done
-    names=${names#,}
-    names=${names/#"$(netns_address 0)"/local}
-}
-
 # rates RATE: of all cables.  On slow ones the hosts gain by sharing the sums.
 rates() {
     local i
     for ((i = 0; i < n_machines; i++)); do netns_rate $i "$1"; done
-}
-
-launch() {
-    bg log nsenter --net="$(netns_address 0)" "$EBSP" run --listen "$(netns_address 0)" \
-        --ssh "$PWD/ssh" --remote-path "$EBSP" "$@"
-    run=$!
-}
-
-# start OPTION...: a run that is held in its second step.
-start() {
-    hold 2
-    launch -r run -p balance:leave_out=0 --hosts "$names" "$@" -- "${program[@]}"
 }
 
 # start_with_joiner WORKERS: these join from the last machine.
@@ -72,12 +48,6 @@ agents_on() {
     done
 }
 
-# rule add|delete A B: the router drops what machine A sends to machine B.
-rule() {
-    in_netns c ip rule "$1" from "$(netns_address "$2")" to "$(netns_address "$3")" \
-        blackhole || skip "needs: rules for routes"
-}
-
 # count_bytes: sets sent[I], got[I] and inside[I] to what machine I has moved since
 # the last call, in percent of a vector.  The last is that of its loopback.
 count_bytes() {
@@ -95,10 +65,11 @@ count_bytes() {
     done
 }
 
-# settles CONDITION...: makes single steps until the bytes of one meet all conditions.
-# The first steps may share the cables with measurements, and have another plan.
+# settles CONDITION...: makes single steps until the bytes of three in a row meet all
+# conditions.  The first steps may share the cables with measurements, and have
+# another plan.
 settles() {
-    local step ranks all
+    local step ranks all n_met=0
     all=$(printf '(%s) && ' "$@")1
     mapfile -t ranks < <(seq 0 $((n_workers - 1)))
     held "${ranks[@]}"
@@ -108,7 +79,8 @@ settles() {
         held "${ranks[@]}"
         count_bytes
         echo "step $step: sent ${sent[*]}, got ${got[*]}, inside ${inside[*]}"
-        if ((all)); then return 0; fi
+        n_met=$((all ? n_met + 1 : 0))
+        if ((n_met == 3)); then return 0; fi
     done
     cat run/log
     return 1

@@ -7,17 +7,10 @@ load ebsp
 load jobs
 load program
 load join
+load routes
 load ../tools/netns
 
 program=("$EBSP_BUILDDIR/tests/tools/shares" 6)
-
-# start ARG...: a run on the hosts of make_routed_hosts.
-start() {
-    bg log in_netns 0 "$EBSP" run -r run -p balance:leave_out=0 --hosts "$names" \
-        --listen "$(netns_address 0)" --ssh "$PWD/ssh" --remote-path "$EBSP" \
-        "$@" -- "${program[@]}"
-    run=$!
-}
 
 # logs VERB A B: waits for that line about the two ranks, in either order.
 logs() { wait_for run/log "links: worker [$2$3] ([^ ]*) $1 worker [$2$3] " 60; }
@@ -31,9 +24,7 @@ has_no_port() { [ -z "$(in_netns "$1" ss -Hltn)" ]; }
 
 @test "joiners connect their own workers and dial hosts, but not each other" {
     need_netns
-    make_routed_hosts 3
-    names=$(netns_address 1):1
-    hold 3
+    machines 0 1 0
     start -n 4 --invite invitation
     wait_for log 'on a machine with a copy'
     bg one.log in_netns 2 "$EBSP" join invitation -n 2 -- "${program[@]}"
@@ -50,9 +41,7 @@ has_no_port() { [ -z "$(in_netns "$1" ss -Hltn)" ]; }
 # bats test_tags=extra
 @test "the next member takes the place of a lost head, and no port stays open" {
     need_netns
-    make_routed_hosts 3
-    names=local:1,$(netns_address 1):2,$(netns_address 2):1
-    hold 3
+    machines 1 2 1
     start --on-worker-loss drop
     held 0 1 2 3
     kill -KILL "$(pid_of 1)"
@@ -65,17 +54,15 @@ has_no_port() { [ -z "$(in_netns "$1" ss -Hltn)" ]; }
 
 # bats test_tags=extra
 @test "hosts train behind a firewall, connect when it opens, and notice silence" {
-    local rule=(from "$(netns_address 1)" to "$(netns_address 2)" blackhole)
     need_netns
-    make_routed_hosts 3
-    in_netns c ip rule add "${rule[@]}" || skip "needs: rules for routes"
-    hold 3
+    machines 1 1 1
+    rule add 1 2
     start
     held 0 1 2
     logs 'cannot reach' 1 2
-    in_netns c ip rule delete "${rule[@]}"
+    rule delete 1 2
     logs 'is connected to' 1 2
-    in_netns c ip rule add "${rule[@]}"
+    rule add 1 2
     wait_for run/log 'links: .* has lost .*: no sign of life' 60
     release
     ends_with 0

@@ -149,6 +149,29 @@ stars_have_the_bits_of_one_pass(void)
     ok(has_held(), "a star has the bits of sum_add_up, whoever is its root");
 }
 
+static void
+sums_come_again(void)
+{
+    static const uint32_t bits[] = {0, 16, 8, 4};
+    unsigned n_sent = 0;
+
+    for (size_t i = 0; i < 16; i++) {
+        rig_init(&rig, &rng, 4, PIECES, "");
+        rig_set_tree(&rig, (uint32_t[]){NO_PARENT, 0, 0, 2});
+        rig.trees.is_central = rig.trees.is_near[3] = true;
+        rig.bits = bits[i % ARRAY_LEN(bits)];
+        rig_reopen(&rig, i & 4);
+        set_precision(i & 8 ? CODEC_BF16 : CODEC_NONE);
+        for (int k = 0; k < 3; k++) {
+            rig_draw_pushes(&rig, false);
+            n_sent += rig_sum_without_parent(&rig, 3);
+        }
+        rig_release(&rig);
+    }
+    ok(has_held() && n_sent > 0,
+       "a member that loses its head gets the same bits from the coordinator");
+}
+
 /* ---- bytes ---- */
 
 static size_t
@@ -375,6 +398,7 @@ main(void)
     sums_are_right(FAULT_CUT, "when connections are lost");
     sums_are_right(FAULT_MEMORY, "when allocations fail");
     stars_have_the_bits_of_one_pass();
+    sums_come_again();
     hosts_share_memory();
     trees_get_their_parts();
     halves_travel(CODEC_FP16, 0x1p-10f);

@@ -108,6 +108,9 @@ rig_draw(const struct rig *r, size_t below)
 bool rig_run(struct rig *r, enum fault fault);
 /* Runs a round without a fault to its end, and returns its sum. */
 const float *rig_sum(struct rig *r);
+/* Runs a central round, cuts the member off from its parent once that stands,
+ * and has the coordinator send the sum again.  False: the member had it. */
+bool rig_sum_without_parent(struct rig *r, uint32_t member);
 /* One number of a round's sum, by its formula in float64. */
 double rig_get_expected(const struct rig *r, const struct round *x,
                         size_t tensor, size_t at);

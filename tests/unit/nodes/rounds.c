@@ -370,3 +370,24 @@ rig_sum(struct rig *r)
     drain(r);
     return r->round->sum;
 }
+
+bool
+rig_sum_without_parent(struct rig *r, uint32_t member)
+{
+    struct node *x = &r->node[member];
+    uint32_t parent = r->trees.parent[0][member];
+    bool lacks_sum;
+
+    (void)rig_run(r, FAULT_NONE);
+    for (uint32_t n = rig_draw(r, 12); n > 0; n--)
+        (void)move(r, 0);
+    x->to[parent].is_closing = true;
+    (void)move_frame(r, member, parent);
+    lacks_sum = x->round && !is_whole(x);
+    if (lacks_sum)
+        rig_demand(sum_node_send_again(r->node[0].node, x->rank, &r->round->m,
+                                       NULL) == 0,
+                   "a sum is not sent again");
+    drain(r);
+    return lacks_sum;
+}
