@@ -16,6 +16,9 @@ libebsp_a_SOURCES += \
 	src/live/run/script_seeds.c src/live/run/script_seeds.h \
 	src/live/run/second_signal.c src/live/run/second_signal.h \
 	src/live/run/servers.c src/live/run/servers.h \
+	src/live/run/session.h \
+	src/live/run/session_records.c \
+	src/live/run/session_workers.c \
 	src/live/run/stored_job.c src/live/run/stored_job.h \
 	src/live/run/supervise.c src/live/run/supervise.h \
 	src/live/run/traceback.c src/live/run/traceback.h \
