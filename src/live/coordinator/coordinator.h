@@ -192,7 +192,11 @@ void coordinator_fail(struct coordinator *co, const struct err *why);
 bool coordinator_is_over(const struct coordinator *co);
 /* ERR_OK when the run was completed or stopped. */
 const struct err *coordinator_get_failure(const struct coordinator *co);
-/* The loss behind that failure, if a new session can make up for it. */
+/* The run is over, but the end of the lead's process may still make it fail. */
+bool coordinator_awaits_saver(const struct coordinator *co);
+/* Has coordinator_stop been called? */
+bool coordinator_is_stop_asked(const struct coordinator *co);
+/* The loss behind the failure, if a new session can make up for it. */
 struct coordinator_setback {
     enum {
         SETBACK_NONE,

@@ -66,12 +66,26 @@ coordinator_note_setback(struct coordinator *co, struct coordinator_setback s)
         co->setback = s;
 }
 
-/* No session follows if the user has asked for the end, or if no checkpoint can
- * be resumed. */
+bool
+coordinator_awaits_saver(const struct coordinator *co)
+{
+    const struct worker_slot *lead = &co->slot[co->lead];
+
+    return co->state.failure.code == ERR_OK && lead->may_finish &&
+           !lead->has_bye && lead->has_process && !lead->seat;
+}
+
+bool
+coordinator_is_stop_asked(const struct coordinator *co)
+{
+    return co->clock.stop_asked_ns != 0;
+}
+
+/* No checkpoint of a later training can be resumed. */
 struct coordinator_setback
 coordinator_get_setback(const struct coordinator *co)
 {
-    if (co->clock.stop_asked_ns || coordinator_is_past_first_training(co) ||
+    if (coordinator_is_past_first_training(co) ||
         (co->setback.kind == SETBACK_SAVER && !coordinator_lacks_saver(co)))
         return (struct coordinator_setback){.kind = SETBACK_NONE};
     return co->setback;

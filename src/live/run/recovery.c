@@ -14,7 +14,7 @@ recovery_is_wanted(const struct recovery *r, const struct train *t,
 {
     struct coordinator_setback s = coordinator_get_setback(co);
 
-    if (t->signal || t->job.faults.on_loss == ON_LOSS_ABORT)
+    if (t->job.faults.on_loss == ON_LOSS_ABORT)
         return false;
     if (s.kind == SETBACK_SAVER)
         return r->n_lost_savers < t->job.faults.max_restarts &&

@@ -24,7 +24,7 @@ struct recovery {
     json_t *added, *removed;
 };
 
-/* Does another session follow the one of this coordinator, which is over? */
+/* Does the way in which this coordinator has ended call for another session? */
 bool recovery_is_wanted(const struct recovery *r, const struct train *t,
                         const struct coordinator *co);
 /* Tells the user of the loss, moves the servers, and sets r->is_due. */

@@ -157,20 +157,25 @@ close_all(struct running *r)
     uv_run(&r->loop, UV_RUN_DEFAULT);
 }
 
-/* Runs the loop until the training is over and no process is left. */
+/* Runs the loop until it is known how the training has ended. */
 static void
-run_loop(struct running *r)
+await_outcome(struct running *r)
 {
-    int64_t over_ns;
-
     while (!coordinator_is_over(r->coordinator))
         uv_run(&r->loop, UV_RUN_DEFAULT);
     launcher_close_stdin(r->launcher);
-    coordinator_release_joiners(
-        r->coordinator,
-        r->t->signal || recovery_is_wanted(r->recovery, r->t, r->coordinator) ||
-            coordinator_wants_lockstep(r->coordinator));
-    r->stdin_closed_ns = over_ns = clock_now_ns();
+    r->stdin_closed_ns = clock_now_ns();
+    while (coordinator_awaits_saver(r->coordinator) &&
+           launcher_get_running(r->launcher) > 0)
+        uv_run(&r->loop, UV_RUN_ONCE);
+}
+
+/* Runs the loop until no process is left. */
+static void
+await_processes(struct running *r)
+{
+    int64_t over_ns = clock_now_ns();
+
     while (launcher_get_running(r->launcher) > 0 ||
            (coordinator_has_joiners(r->coordinator) &&
             clock_now_ns() - over_ns < EXIT_LIMIT_NS))
@@ -187,6 +192,41 @@ bring_files_home(struct running *r)
     for (size_t i = 0; is_slow && i < ARRAY_LEN(r->signal); i++)
         uv_signal_stop(&r->signal[i]);
     run_files_bring_home(r->files, &r->loop);
+}
+
+static bool
+is_end_asked(const struct running *r)
+{
+    return r->t->signal || coordinator_is_stop_asked(r->coordinator);
+}
+
+/* The user can call off a recovery while the processes end.  The joiners then
+ * wait for a resume, as after any interruption. */
+static int
+conclude(struct running *r, struct err *err)
+{
+    bool recovers = !is_end_asked(r) &&
+                    recovery_is_wanted(r->recovery, r->t, r->coordinator);
+    int x;
+
+    coordinator_release_joiners(r->coordinator,
+                                r->t->signal || recovers ||
+                                    coordinator_wants_lockstep(r->coordinator));
+    await_processes(r);
+    progress_clear(&r->progress);
+    if (coordinator_wants_lockstep(r->coordinator) && !r->t->signal) {
+        r->t->unstarted = mem_strdup(r->run);
+        return r->t->unstarted ? 0 : err_nomem(err);
+    }
+    if (recovers && !is_end_asked(r)) {
+        if (!r->reported) /* the next session may fail at its start, too */
+            (void)stored_job_restore(r->run, &r->earlier_job);
+        return recovery_plan(r->recovery, r->t, r->run, r->coordinator,
+                             r->workers, &r->log, err);
+    }
+    x = running_finish(r, err);
+    bring_files_home(r);
+    return x;
 }
 
 static int
@@ -222,7 +262,6 @@ run_all(struct running *r, struct err *err)
         .echo = r->t->options->echo,
         .start_timeout_ms = START_LIMIT_MS,
     };
-    int x;
 
     r->coordinator = coordinator_new(&r->loop, &c, err);
     if (!r->coordinator ||
@@ -245,21 +284,8 @@ run_all(struct running *r, struct err *err)
     open_control(r);
     coordinator_start_workers(r->coordinator);
     recovery_restore_workers(r->recovery, r->coordinator, &r->log);
-    run_loop(r);
-    progress_clear(&r->progress);
-    if (coordinator_wants_lockstep(r->coordinator) && !r->t->signal) {
-        r->t->unstarted = mem_strdup(r->run);
-        return r->t->unstarted ? 0 : err_nomem(err);
-    }
-    if (recovery_is_wanted(r->recovery, r->t, r->coordinator)) {
-        if (!r->reported) /* the next session may fail at its start, too */
-            (void)stored_job_restore(r->run, &r->earlier_job);
-        return recovery_plan(r->recovery, r->t, r->run, r->coordinator,
-                             r->workers, &r->log, err);
-    }
-    x = running_finish(r, err);
-    bring_files_home(r);
-    return x;
+    await_outcome(r);
+    return conclude(r, err);
 }
 
 static int
