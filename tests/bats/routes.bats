@@ -302,6 +302,7 @@ stop_halfway() {
     kill -KILL "${agents[@]}"
     touch go
     ends_well 2
+    run ! grep 'has lost its connection to' log
 }
 
 # bats test_tags=extra
@@ -319,6 +320,7 @@ stop_halfway() {
     netns_down 1
     touch go "${agents[@]/#/$EBSP_TEST_HOLD/silent.}"
     held 0
+    grep "note: the sums wait for worker . ($(netns_address 1))" log
     netns_up 1
     in_netns 1 ip route add 10.77.0.0/16 via "$netns_listen"
     ends_well 2
@@ -332,5 +334,6 @@ stop_halfway() {
     touch go
     ends_well 4
     grep 'links: .* has lost' run/log
+    grep 'note: .* has lost its connection to .* new plan' log
     has_lost_nobody
 }

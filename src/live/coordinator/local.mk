@@ -120,5 +120,6 @@ libebsp_a_SOURCES += \
 	src/live/coordinator/routes/report.c \
 	src/live/coordinator/routes/times.c \
 	src/live/coordinator/routes/overdue.c \
+	src/live/coordinator/routes/pauses.c \
 	src/live/coordinator/routes/plans.c \
 	src/live/coordinator/routes/rounds.c src/live/coordinator/routes/routes.h

@@ -172,10 +172,19 @@ has_routes(const struct coordinator *co)
     return true;
 }
 
+static void
+on_tick(struct coordinator *co, int64_t now_ns)
+{
+    if (co->survey && co->state.phase == COORDINATOR_TRAINING)
+        routes_name_silent(co, now_ns);
+    survey_on_tick(co, now_ns);
+}
+
 const struct placement_ops programs_placement = {
     SURVEY_OPS,
     .open = central_open,
     .advance = lockstep_advance,
+    .on_tick = on_tick,
     .start_due = central_start_due,
 
     .prepare = slot_prepare,

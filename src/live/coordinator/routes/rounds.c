@@ -150,6 +150,7 @@ routes_await_sum(struct coordinator *co)
             repeat(co);
         return true;
     }
+    routes_name_breaks(co);
     routes_end_wait(co);
     routes_count_moving(co);
     if (co->slot[co->lead].lockstep.call.kind == EBSP_COLLECT_STEP) {

@@ -10,6 +10,7 @@
  *   plans.c    from these to the edges of each node
  *   rounds.c   opens and repeats rounds
  *   overdue.c  a sum that does not come
+ *   pauses.c   tells the user of silent members and broken connections
  *   costs.h    what the sums cost, for the policy and the user */
 #ifndef EBSP_LIVE_COORDINATOR_ROUTES_ROUTES_H
 #define EBSP_LIVE_COORDINATOR_ROUTES_ROUTES_H
@@ -26,6 +27,9 @@ struct slot_routes {
     uint64_t plan;      /* the number of the last one that has the worker */
     uint64_t confirmed; /* the last round of which it has the whole sum */
     bool is_shared;     /* by that plan it reads the coordinator's memory */
+    bool is_missed;     /* the run has said that its host is silent */
+    /* Their connection has broken since the last sum; or NULL. */
+    const struct worker_slot *parted_from;
     /* The time of its call in the coordinator, less its wait for the others.
      * That is below 0 if the call was long on its way. */
     int64_t moving_ns;
@@ -63,6 +67,13 @@ int routes_update_plan(struct coordinator *co, uint32_t bits, struct err *err);
 /* All members wait for this round.  True: it is to be repeated. */
 bool routes_check_wait(struct coordinator *co, uint64_t round);
 void routes_end_wait(struct coordinator *co);
+
+/* pauses.c */
+void routes_name_silent(struct coordinator *co, int64_t now_ns);
+/* The connection between these members has broken. */
+void routes_note_break(struct worker_slot *a, struct worker_slot *b);
+/* A sum is complete, which shows that its members are alive. */
+void routes_name_breaks(struct coordinator *co);
 
 /* rounds.c */
 /* For one training, whose sums go into these two vectors. */

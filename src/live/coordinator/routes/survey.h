@@ -48,7 +48,6 @@ uint64_t survey_count_breaks(const struct coordinator *co);
 #define SURVEY_OPS \
     .release = survey_release, \
     .delays_start = survey_delays_start, \
-    .on_tick = survey_on_tick, \
     .is_measuring = survey_is_measuring, \
     .on_attach = survey_on_attach
 #define SURVEY_FRAMES \

@@ -334,6 +334,8 @@ take_closed(struct survey *s, struct survey_link *l, const char *why)
         return;
     }
     log_link(s, l, "has lost", why);
+    if (joins_members(l))
+        routes_note_break(l->dialler, l->acceptor);
     order_close(s, l);
     pause_link(s, l);
 }
