@@ -47,6 +47,19 @@ near() {
     near 1e-5 "$(grep -c '"event":"commit".*"samples":64[,}]' run/events.jsonl)"
 }
 
+@test "a server that is killed in a later training disturbs no worker" {
+    hold 20
+    bg log ebsp run -r run -n 2 -p balance:leave_out=0 --servers 2 -- "$shares" -t 40 100
+    held 0 1
+    kill -KILL "$(server_pid 1)"
+    wait_for log 'the run needs it no more'
+    release
+    finish "${pids[0]}"
+    [ "$status" -eq 0 ]
+    json_true run/summary.json '.trainings == 2'
+    run ! grep 'cut rank=' run/log
+}
+
 @test "after a killed server the run goes on from its checkpoint" {
     hold 20
     bg log ebsp run -r run -n 2 -p balance --servers 2 \

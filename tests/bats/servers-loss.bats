@@ -7,6 +7,7 @@ load ebsp
 load jobs
 load program
 load join
+load ../tools/netns
 load ../tools/stand-in-ssh
 
 # ./hosts-ssh notes the processes of each host, and does not reach a lost one.
@@ -93,6 +94,81 @@ has_servers() { json_true run/summary.json "(.servers | length) == $1"; }
     sed -n '/server 1 .* does not answer/,/no sign of life/p' log >meanwhile
     grep 'the run waits for it for another [0-9]* s' meanwhile
     run ! grep 'worker [01]' meanwhile
+}
+
+@test "hosts without ebsp give the same status with servers and without" {
+    local n
+    for n in 0 3; do
+        expect 3 train job.json -r "run$n" "${hosts[@]}" --servers $n \
+            --remote-path "$PWD/absent"
+        stderr_has 'install ebsp'
+    done
+}
+
+@test "a signal or a stop while the workers end calls off the next session" {
+    local wanted worker
+    for wanted in 143 5; do
+        rm -rf run
+        start -n 1 --servers 1
+        worker=$(pid_of 0)
+        kill -STOP "$worker"
+        kill -KILL "$(server_pid 0)"
+        wait_for run/log 'failed: '
+        if ((wanted == 5)); then
+            expect 0 ctl run stop
+        else
+            kill -TERM "$run"
+            wait_for log Terminated
+        fi
+        kill_all "$worker"
+        ends_with $wanted
+        [[ $(<log) != *'start again'* ]]
+    done
+}
+
+# start_routed N OPTION...: as start, on N machines with a server each.
+start_routed() {
+    need_netns
+    make_routed_hosts "$1"
+    hold 4
+    bg log nsenter --net="$(netns_address 0)" "$EBSP" train job.json -r run \
+        --listen "$(netns_address 0)" --ssh "$PWD/ssh" --remote-path "$EBSP" \
+        --hosts "$names" --servers hosts "${@:2}"
+    run=$!
+    held 0 1 2
+}
+
+# wall add|delete: the router drops all between machines 1 and 2.
+wall() {
+    local i
+    for i in 1 2; do
+        in_netns c ip rule "$1" from "$(netns_address $i)" \
+            to "$(netns_address $((3 - i)))" blackhole || skip "needs: rules for routes"
+    done
+}
+
+@test "two hosts that lose only each other keep their workers, but no servers" {
+    start_routed 4 --set faults.max_silence=8
+    wall add
+    hold 6
+    wait_for log 'the run goes on from' 30
+    completes
+    grep 'worker [12] .* cannot reach parameter server [12]' log
+    grep "without parameter servers on $(netns_address 1), $(netns_address 2)" log
+    has_servers 2
+    events_true 'all(.event != "lost")'
+    replays_exactly run
+}
+
+# bats test_tags=extra
+@test "two hosts that find each other again in time keep their servers" {
+    start_routed 3
+    wall add
+    release
+    wait_for log 'the run waits for their link' 30
+    wall delete
+    completes
+    has_servers 3
 }
 
 # bats test_tags=extra

@@ -96,7 +96,7 @@ same_bits() {
     blobs_job job.json
     run_ebsp train job.json -r run -n 1 --hosts local,127.0.0.2 --servers 2 \
         --ssh "$PWD/ssh" --remote-path "$PWD/absent" --on-worker-loss abort
-    [ "$status" -ne 0 ]
+    [ "$status" -eq 3 ]
     stderr_has "parameter server 1"
     [[ $stderr != *'is gone'* ]]
     expect 0 report --text run

@@ -206,6 +206,9 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     case MSG_HAVE:
         TRY(have);
         break;
+    case MSG_MISSING:
+        TRY(missing);
+        break;
     case MSG_SQUARE:
         TRY(square);
         break;

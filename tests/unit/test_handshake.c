@@ -30,8 +30,8 @@ test_proofs(void)
     }
     is_int(auth_prove_hello(key, &talk, proof, NULL), 0, "a proof for HELLO");
     is_str(hex(proof),
-           "165777b7b383572a0bd7c2814c17d771"
-           "ce306ea5245fc6e6a6722d8c3577145b",
+           "09232c5bf6e7334a46b8a96b7deb5192"
+           "60565c2d14e2fb67d3884e0e38c6ddb9",
            "is the value in the manual");
     is_int(auth_prove_welcome(key, &talk, proof, NULL), 0, "one for WELCOME");
     is_str(hex(proof),
@@ -465,7 +465,7 @@ test_impostors(void)
            "frame: bulk of 4 bytes, expected at most 0", "bulk for a stranger");
     frame[4] = 99;
     is_str(impostor(frame, sizeof frame, false, false),
-           "peer speaks protocol 99, this is 9", "another version");
+           "peer speaks protocol 99, this is 10", "another version");
 }
 
 static void
@@ -499,7 +499,7 @@ test_busy_worker(void)
     WAIT(&f.w, f.w.client.n_ready);
     uv_close((uv_handle_t *)&timer, NULL);
     bare_close(&other);
-    is_str(fake_end(&f), "peer speaks protocol 99, this is 9",
+    is_str(fake_end(&f), "peer speaks protocol 99, this is 10",
            "what came in time is read before it is late");
 
     fake_init(&f, 200);

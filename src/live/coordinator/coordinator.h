@@ -203,7 +203,7 @@ struct coordinator_setback {
         SETBACK_SERVER, /* a parameter server */
         SETBACK_SAVER   /* the lead, before it has saved the final model */
     } kind;
-    uint32_t server;
+    uint64_t servers; /* a bit for each that is lost or out of reach */
 };
 struct coordinator_setback
 coordinator_get_setback(const struct coordinator *co);

@@ -174,6 +174,7 @@ struct worker_slot {
     struct slot_lockstep lockstep;
     struct slot_peering peering;
     uint64_t ranges; /* bits of the servers that have their part of the push */
+    struct slot_missing missing;
 };
 
 struct coordinator {

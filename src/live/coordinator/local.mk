@@ -103,6 +103,7 @@ libebsp_a_SOURCES += \
 	src/live/coordinator/program/pushes.c \
 	src/live/coordinator/program/totals.c \
 	src/live/coordinator/servers/gather.c \
+	src/live/coordinator/servers/missing.c \
 	src/live/coordinator/servers/param_servers.c \
 	src/live/coordinator/servers/param_servers.h \
 	src/live/coordinator/servers/param_servers_impl.h \

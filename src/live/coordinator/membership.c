@@ -590,7 +590,8 @@ coordinator_worker_exited(struct coordinator *co, uint32_t rank, uint32_t life,
 
     if (rank >= WIRE_SERVER_RANK) {
         if (co->placement->servers)
-            co->placement->servers->on_exit(co, rank - WIRE_SERVER_RANK, how);
+            co->placement->servers->on_exit(co, rank - WIRE_SERVER_RANK, code,
+                                            how);
         return;
     }
     w = &co->slot[rank];

@@ -6,6 +6,7 @@
 #ifndef EBSP_LIVE_COORDINATOR_PLACEMENT_H
 #define EBSP_LIVE_COORDINATOR_PLACEMENT_H
 
+#include "base/err.h"
 #include "base/json.h"
 #include "live/coordinator/ops.h"
 
@@ -35,12 +36,16 @@ struct server_ops {
     /* A program has told the tensors, and the ledger has them. */
     int (*assign)(struct coordinator *co, struct err *err);
     void (*check)(struct coordinator *co, int64_t now_ns);
-    void (*on_exit)(struct coordinator *co, uint32_t k, const char *how);
+    void (*on_exit)(struct coordinator *co, uint32_t k, enum err_code code,
+                    const char *how);
     /* The worker's connection is closed. */
     void (*forget)(const struct worker_slot *w);
     /* The key of a joiner's worker, which has this life, must open nothing any
      * more. */
     void (*bar)(const struct worker_slot *w, uint32_t life);
+    /* A program in lockstep has ended a training, and later ones use no
+     * servers. */
+    void (*retire)(struct coordinator *co);
     /* Closes their connections; no handler runs afterwards. */
     void (*close)(struct coordinator *co);
     /* Returns the value of "servers" in summary.json. */

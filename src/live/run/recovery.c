@@ -6,6 +6,8 @@
 #include "live/run/servers.h"
 #include "live/run/workers.h"
 
+#include <string.h>
+
 /* ---- the session that ends ----------------------------------------------- */
 
 bool
@@ -46,17 +48,32 @@ note_workers(struct recovery *r, const struct train *t,
 }
 
 static int
-move_servers(struct train *t, uint32_t lost, const char *why, struct log *log,
+move_servers(struct train *t, uint64_t lost, const char *why, struct log *log,
              struct err *err)
 {
-    const char *host = servers_get_host(&t->cluster, lost);
+    const char *host[JOB_MAX_SERVERS];
+    struct buf names = BUF_INIT(1 << 16);
+    size_t n = 0;
+    int x = 0;
 
-    if (servers_leave_out(&t->cluster, &t->job, host, &t->servers, err) != 0)
-        return -1;
-    log_warn(log, "servers",
-             "%s\nthe workers start again, without parameter servers%s%s", why,
-             t->servers ? " on " : "", t->servers ? host : "");
-    return 0;
+    for (uint32_t k = 0; k < t->servers; k++) {
+        size_t i = 0;
+
+        host[n] = servers_get_host(&t->cluster, k);
+        while (strcmp(host[i], host[n]) != 0)
+            i++;
+        n += i == n && (lost >> k & 1);
+    }
+    for (size_t i = 0; i < n && x == 0 && t->servers > 0; i++) {
+        buf_addf(&names, "%s%s", i == 0 ? " on " : ", ", host[i]);
+        x = servers_leave_out(&t->cluster, &t->job, host[i], &t->servers, err);
+    }
+    if (x == 0)
+        log_warn(log, "servers",
+                 "%s\nthe workers start again, without parameter servers%s",
+                 why, t->servers > 0 && names.len > 0 ? names.data : "");
+    buf_release(&names);
+    return x;
 }
 
 int
@@ -78,7 +95,7 @@ recovery_plan(struct recovery *r, struct train *t, const char *run,
                  "%s\nthe workers start again, so that a program saves the "
                  "final model",
                  why);
-    } else if (move_servers(t, s.server, why, log, err) != 0) {
+    } else if (move_servers(t, s.servers, why, log, err) != 0) {
         return -1;
     }
     coordinator_get_status(co, &st);

@@ -73,6 +73,7 @@ static const char *const names[] = {
     [MSG_RECEIPT] = "RECEIPT",
     [MSG_MEMORY] = "MEMORY",
     [MSG_MAPPED] = "MAPPED",
+    [MSG_MISSING] = "MISSING",
     [MSG_SCRIPT] = "SCRIPT",
     [MSG_TRAINER] = "TRAINER",
     [MSG_LINK] = "LINK",

@@ -91,7 +91,8 @@ enum msg_type {
     MSG_RECEIPT,
     MSG_MEMORY,
     MSG_MAPPED,
-    MSG_LAST = MSG_MAPPED
+    MSG_MISSING, /* msg_servers.h */
+    MSG_LAST = MSG_MISSING
 };
 const char *msg_name(uint16_t type); /* "ORDER"; "?" when unknown */
 

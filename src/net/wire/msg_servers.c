@@ -95,6 +95,12 @@ msg_put_square(struct buf *b, const struct msg_square *m)
 }
 
 void
+msg_put_missing(struct buf *b, const struct msg_missing *m)
+{
+    buf_u64(b, m->servers);
+}
+
+void
 msg_put_have(struct buf *b, const struct msg_have *m)
 {
     buf_u32(b, m->rank);
@@ -233,6 +239,15 @@ msg_get_square(struct msg_square *m, const void *p, size_t n, struct err *err)
     struct in in = in_init(MSG_SQUARE, p, n, err);
 
     m->square = rd_f64(&in.r);
+    return in_end(&in);
+}
+
+int
+msg_get_missing(struct msg_missing *m, const void *p, size_t n, struct err *err)
+{
+    struct in in = in_init(MSG_MISSING, p, n, err);
+
+    m->servers = in_u64(&in, "servers", 1, UINT64_MAX);
     return in_end(&in);
 }
 

@@ -81,11 +81,19 @@ struct msg_server {
     uint16_t port;
     uint64_t first, count;
 };
-/* To a worker that has connected, once all parameter servers are ready. */
+/* To a worker that has connected, once all parameter servers are ready.  A
+ * frame SERVERS without a body says that the run needs them no more. */
 struct msg_servers {
     bool tls;
     uint32_t n; /* 1..WIRE_MAX_SERVERS; adjoining ranges from 0 on */
     struct msg_server server[WIRE_MAX_SERVERS];
+};
+
+/* A server is missed after three heartbeats. */
+#define WIRE_MISSED_S 3
+/* From a worker to the coordinator, every second while it misses servers. */
+struct msg_missing {
+    uint64_t servers; /* a bit for each */
 };
 
 /* Every parameter server executes the same commands in the same order. */
@@ -172,6 +180,7 @@ void msg_put_servers(struct buf *b, const struct msg_servers *m);
 void msg_put_command(struct buf *b, const struct msg_command *m);
 void msg_put_have(struct buf *b, const struct msg_have *m);
 void msg_put_square(struct buf *b, const struct msg_square *m);
+void msg_put_missing(struct buf *b, const struct msg_missing *m);
 void msg_put_term(struct buf *b, const struct msg_term *m);
 void msg_put_sent(struct buf *b, const struct msg_sent *m);
 void msg_put_open(struct buf *b, const struct msg_open *m);
@@ -188,6 +197,8 @@ int msg_get_command(struct msg_command *m, const void *p, size_t n,
 int msg_get_have(struct msg_have *m, const void *p, size_t n, struct err *err);
 int msg_get_square(struct msg_square *m, const void *p, size_t n,
                    struct err *err);
+int msg_get_missing(struct msg_missing *m, const void *p, size_t n,
+                    struct err *err);
 /* Reads the next term of a list. */
 int msg_get_term(struct msg_term *m, struct rd *list, struct err *err);
 int msg_get_sent(struct msg_sent *m, const void *p, size_t n, struct err *err);

@@ -288,6 +288,8 @@ complete_training(struct coordinator *co, struct result *r,
                   struct result *state)
 {
     co->model->earlier_trainings++;
+    if (co->placement->servers)
+        co->placement->servers->retire(co);
     if (co->lockstep.stop.asked_ns || *co->lockstep.stop.why)
         complete_run(co, r, state);
     else

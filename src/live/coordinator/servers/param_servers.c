@@ -157,7 +157,8 @@ param_servers_settle(struct param_servers *f)
 }
 
 void
-param_servers_exited(struct param_servers *f, uint32_t k, const char *how)
+param_servers_exited(struct param_servers *f, uint32_t k, enum err_code code,
+                     const char *how)
 {
     const struct err *cut = k < f->n ? &f->member[k].cut : NULL;
     char why[sizeof cut->text];
@@ -166,7 +167,7 @@ param_servers_exited(struct param_servers *f, uint32_t k, const char *how)
         return;
     str_printf(why, sizeof why, "%s%s%s", cut->text, *cut->text ? "; " : "",
                how);
-    param_servers_lose(&f->member[k], ERR_SYS, why);
+    param_servers_lose(&f->member[k], code, why);
 }
 
 /* Time since since_ns, without the time that this process was stopped. */

@@ -7,13 +7,13 @@
 #ifndef EBSP_LIVE_COORDINATOR_SERVERS_PARAM_SERVERS_H
 #define EBSP_LIVE_COORDINATOR_SERVERS_PARAM_SERVERS_H
 
+#include "base/err.h"
 #include "net/wire/msg_servers.h"
 #include "nn/range.h"
 
 #include <stdbool.h>
 
 struct conn;
-struct err;
 struct job;
 struct param_servers;
 struct store;
@@ -70,7 +70,8 @@ int param_servers_attach(struct param_servers *f, struct conn *c,
                          const struct msg_hello *hello, const char *address,
                          bool tls, struct err *err);
 /* The process of server k has ended or could not be started. */
-void param_servers_exited(struct param_servers *f, uint32_t k, const char *how);
+void param_servers_exited(struct param_servers *f, uint32_t k,
+                          enum err_code code, const char *how);
 
 /* Report disconnected servers as lost now: they may be why the run is
  * ending. */

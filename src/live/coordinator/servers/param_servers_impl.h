@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Shared by param_servers.c (life, commands, gathering),
- * param_servers_receive.c (connections) and processes.c (silence). */
+ * param_servers_receive.c (connections), processes.c and missing.c. */
 #ifndef EBSP_LIVE_COORDINATOR_SERVERS_PARAM_SERVERS_IMPL_H
 #define EBSP_LIVE_COORDINATOR_SERVERS_PARAM_SERVERS_IMPL_H
 
@@ -60,6 +60,8 @@ struct param_servers {
     uint64_t n_answers;     /* answers requested so far */
     enum member_state due;  /* the state that all have to reach */
     int64_t due_ns;         /* since when */
+    uint64_t unreached;     /* bits of the servers that workers miss */
+    bool is_retired;        /* the run needs them no more */
     bool over;              /* closed, or a server is lost */
 };
 

@@ -170,6 +170,7 @@ const struct placement_ops servers_placement = {
     .add_sums = servers_add_sums,
     .servers = &servers_processes,
 
+    .frames = servers_frames,
     .on_attach = servers_announce,
     .on_ready = slot_become_ready,
 

@@ -8,10 +8,6 @@
 #include "live/coordinator/coordinator_impl.h"
 #include "live/coordinator/servers/param_servers_impl.h"
 
-/* A server is missed after three heartbeats, which is before deadlines.c and
- * stalls.c name any worker. */
-#define MISSED_NS (3 * NS_PER_S)
-
 /* ---- workers and servers ------------------------------------------------- */
 
 void
@@ -20,6 +16,11 @@ servers_announce(struct worker_slot *w)
     struct buf body = BUF_INIT(FRAME_MAX_BODY);
     struct msg_servers m;
 
+    if (w->coordinator->servers->is_retired) {
+        if (conn_send_type(w->conn, MSG_SERVERS) != 0)
+            conn_close(w->conn, false);
+        return;
+    }
     if (!param_servers_is_ready(w->coordinator->servers))
         return;
     param_servers_describe(w->coordinator->servers, &m);
@@ -58,6 +59,17 @@ servers_announce_all(struct coordinator *co)
             servers_announce(&co->slot[i]);
 }
 
+/* The servers stay, because a worker that saw one of them end before this
+ * message would start over. */
+static void
+retire(struct coordinator *co)
+{
+    co->servers->is_retired = true;
+    EACH_SLOT (w, co)
+        if (w->conn)
+            servers_announce(w);
+}
+
 static void
 bar(const struct worker_slot *w, uint32_t life)
 {
@@ -74,35 +86,6 @@ forget(const struct worker_slot *w)
         .command = SERVER_FORGET, .rank = w->rank, .life = w->life};
 
     param_servers_command(w->coordinator->servers, &m);
-}
-
-/* ---- a silent server ----------------------------------------------------- */
-
-/* Every step needs all servers, so no worker is late while one is silent. */
-static void
-excuse_workers(struct coordinator *co, int64_t now_ns)
-{
-    for (struct worker_slot *w = co->slot; w < co->slot + co->n_slots; w++)
-        if (w->waited_until_ns < now_ns)
-            w->waited_until_ns = now_ns;
-    co->clock.logged_ns = now_ns;
-}
-
-static void
-check_silence(struct coordinator *co, struct member *m, int64_t now_ns)
-{
-    int64_t left_ns = coordinator_faults(co)->silence.most_ns - m->silence_ns;
-    bool was_missed = m->is_missed;
-
-    m->is_missed = m->silence_ns > MISSED_NS;
-    if (m->is_missed)
-        excuse_workers(co, now_ns);
-    if (m->is_missed && !was_missed)
-        log_warn(co->c.log, "servers",
-                 "parameter server %u (%s) does not answer, and all workers "
-                 "need it\nthe run waits for it for another %.0f s "
-                 "(faults.max_silence)",
-                 m->k, m->host, (double)left_ns / (double)NS_PER_S);
 }
 
 /* ---- the processes ------------------------------------------------------- */
@@ -140,12 +123,19 @@ servers_on_lost(void *ctx, uint32_t k, const struct err *why)
     if (co->state.phase == COORDINATOR_OVER)
         return;
     co->c.starter->kill(co->c.starter_ctx, WIRE_SERVER_RANK + k);
+    if (co->servers->is_retired) {
+        log_warn(co->c.log, "servers", "%s\nthe run needs it no more",
+                 why->text);
+        param_servers_stop(co->servers);
+        return;
+    }
     if (is_work_done(co)) {
         log_warn(co->c.log, "servers", "after the training: %s", why->text);
         return;
     }
-    coordinator_note_setback(co,
-                             (struct coordinator_setback){SETBACK_SERVER, k});
+    coordinator_note_setback(
+        co, (struct coordinator_setback){
+                SETBACK_SERVER, co->servers->unreached | UINT64_C(1) << k});
     coordinator_fail(co, why);
 }
 
@@ -173,18 +163,23 @@ check(struct coordinator *co, int64_t now_ns)
     param_servers_tick(co->servers, now_ns, co->clock.excused_ns,
                        coordinator_faults(co)->silence.most_ns,
                        co->c.start_timeout_ms * (NS_PER_S / 1000));
-    for (uint32_t k = 0; k < co->servers->n && !co->servers->over; k++)
-        check_silence(co, &co->servers->member[k], now_ns);
+    if (co->servers->is_retired)
+        return;
+    servers_check_missing(co, now_ns);
     /* The loss of any server takes the run back to its last checkpoint. */
     if (co->state.phase == COORDINATOR_TRAINING &&
         now_ns >= co->model->saved.affordable_ns)
         trained_model_save_early(co->model);
 }
 
+/* A host that lacks ebsp gives the same status, whether its server or its
+ * worker ends first. */
 static void
-on_server_exit(struct coordinator *co, uint32_t k, const char *how)
+on_server_exit(struct coordinator *co, uint32_t k, enum err_code code,
+               const char *how)
 {
-    param_servers_exited(co->servers, k, how);
+    param_servers_exited(co->servers, k, code == ERR_CONFIG ? code : ERR_SYS,
+                         how);
 }
 
 /* A server that has lost its connection is the better reason for the end. */
@@ -259,6 +254,7 @@ const struct server_ops servers_processes = {
     .on_exit = on_server_exit,
     .forget = forget,
     .bar = bar,
+    .retire = retire,
     .close = close_servers,
     .describe = describe,
 };

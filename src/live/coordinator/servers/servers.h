@@ -6,12 +6,23 @@
  *   gather.c          fetches their numbers
  *   sums.c            the servers add up the pushes of programs in lockstep
  *   processes.c       the entries that both tables have
+ *   missing.c         servers that the coordinator or a worker does not hear
  *   param_servers*.c  the connections to the servers */
 #ifndef EBSP_LIVE_COORDINATOR_SERVERS_SERVERS_H
 #define EBSP_LIVE_COORDINATOR_SERVERS_SERVERS_H
 
 #include "live/coordinator/placement.h"
 #include "live/coordinator/servers/param_servers.h"
+
+/* What a worker has said in MISSING. */
+struct slot_missing {
+    int64_t reported_ns;
+    int64_t since_ns[WIRE_MAX_SERVERS]; /* 0: it hears that server */
+};
+
+/* missing.c */
+extern const struct slot_frame servers_frames[];
+void servers_check_missing(struct coordinator *co, int64_t now_ns);
 
 /* processes.c */
 int servers_open(struct coordinator *co, const struct param_servers_handlers *h,

@@ -67,6 +67,7 @@ const struct placement_ops sums_placement = {
     .servers = &servers_processes,
 
     .prepare = slot_prepare,
+    .frames = servers_frames,
     .on_attach = servers_announce,
     .on_ready = lockstep_on_ready,
 

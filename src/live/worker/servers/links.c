@@ -3,6 +3,8 @@
  * the worker's connections to the servers. */
 #include "live/worker/servers/links.h"
 
+#include "base/buf.h"
+#include "base/clock.h"
 #include "base/mem.h"
 #include "net/io/ranges.h"
 #include "net/wire/vector_in.h"
@@ -33,7 +35,7 @@ detach_link(struct server_link *p)
     p->stale = p->connecting;
     p->open = 0;
     p->coming = (struct pieces){0};
-    p->has_copy = p->owes_have = p->has_sum = false;
+    p->has_copy = p->owes_have = p->has_sum = p->is_retried = false;
     stop_sending(p);
     if (!p->conn)
         return;
@@ -42,13 +44,18 @@ detach_link(struct server_link *p)
     p->conn = NULL;
 }
 
-/* Ends the worker if it has never been ready: if the network has not let it
- * reach a server so far, retrying would not help. */
+/* A worker of the run's own keeps trying, and reports the server as missing.
+ * No server moves for a joiner, so its worker ends if it has never been ready.
+ */
 static void
 on_unreachable(struct server_link *p, const struct err *why)
 {
     struct err err = ERR_INIT;
 
+    if (!p->w->join.is_joiner) {
+        p->is_retried = true;
+        return;
+    }
     if (p->w->ready_ns != 0) {
         close_coordinator(p->w); /* it may be back later */
         return;
@@ -162,12 +169,36 @@ connect_link(struct server_link *p)
                               .timeout_ms = CONNECT_LIMIT_MS};
     struct err err = ERR_INIT;
 
-    p->stale = false;
+    if (server_links_of(p->w)->is_retired)
+        return;
+    p->stale = p->is_retried = false;
     p->connecting = true;
     if (conn_connect(&p->w->up.loop, &to, on_connected, p, &err) == 0)
         return;
     p->connecting = false;
     on_unreachable(p, &err);
+}
+
+static void
+detach(struct worker *w)
+{
+    struct server_links *all = server_links_of(w);
+
+    for (uint32_t k = 0; all && k < all->n; k++)
+        detach_link(&all->link[k]);
+}
+
+static int
+retire(struct worker *w, struct err *err)
+{
+    if (!w->placement_state)
+        w->placement_state = mem_alloc(1, sizeof(struct server_links));
+    if (!w->placement_state)
+        return err_nomem(err);
+    server_links_of(w)->is_retired = true;
+    detach(w);
+    worker_send_ready(w);
+    return 0;
 }
 
 /* SERVERS names the servers, anew on each connection to the coordinator. */
@@ -178,6 +209,8 @@ on_servers(struct worker *w, const struct frame_head *h, const void *body,
     struct server_links *all = server_links_of(w);
     struct msg_servers m;
 
+    if (h->body_len == 0 && w->join.program_env)
+        return retire(w, err);
     if (w->ready)
         return worker_refuse(h, err);
     if (msg_get_servers(&m, body, h->body_len, err) != 0)
@@ -197,6 +230,8 @@ on_servers(struct worker *w, const struct frame_head *h, const void *body,
         struct server_link *p = &all->link[k];
 
         detach_link(p);
+        if (!p->w)
+            p->heard_ns = clock_now_ns();
         p->w = w;
         p->server = m.server[k];
         if (!p->connecting)
@@ -216,12 +251,13 @@ check_ready(struct worker *w)
 
     if (!all)
         return false;
+    if (all->is_retired)
+        return true;
     for (uint32_t k = 0; k < all->n; k++)
         if (!all->link[k].conn)
             return false;
     last = &all->link[all->n - 1].server;
-    /* They do not serve the later trainings of a program. */
-    if (w->ready_ns || last->first + last->count == worker_vector_floats(w))
+    if (last->first + last->count == worker_vector_floats(w))
         return true;
     err_set(&err, ERR_PROTO, "the servers hold %llu numbers, not %zu",
             (unsigned long long)(last->first + last->count),
@@ -230,33 +266,43 @@ check_ready(struct worker *w)
     return false;
 }
 
-/* Sends heartbeats.  A server that is silent for most_ns is lost. */
+/* A new connection may work where one has been silent for most_ns. */
 static void
-on_beat(struct worker *w, int64_t now_ns, int64_t limit_ns, int64_t most_ns)
+keep_alive(struct server_link *p, int64_t now_ns, int64_t most_ns)
 {
-    const struct server_links *all = server_links_of(w);
-
-    (void)limit_ns;
-    for (uint32_t k = 0; all && k < all->n; k++) {
-        struct conn *c = all->link[k].conn;
-        int64_t heard = c ? conn_get_last_heard(c) : now_ns;
-
-        if (heard < w->up.excused_ns)
-            heard = w->up.excused_ns;
-        if (now_ns - heard > most_ns)
-            close_coordinator(w);
-        else if (c)
-            conn_beat(c);
-    }
+    if (p->is_retried)
+        connect_link(p);
+    if (!p->conn)
+        return;
+    p->heard_ns = conn_get_last_heard(p->conn);
+    if (p->heard_ns < p->w->up.excused_ns)
+        p->heard_ns = p->w->up.excused_ns;
+    if (now_ns - p->heard_ns > most_ns)
+        close_coordinator(p->w);
+    else
+        conn_beat(p->conn);
 }
 
 static void
-detach(struct worker *w)
+on_beat(struct worker *w, int64_t now_ns, int64_t limit_ns, int64_t most_ns)
 {
     struct server_links *all = server_links_of(w);
+    struct buf body = BUF_INIT(64);
+    struct msg_missing m = {0};
 
-    for (uint32_t k = 0; all && k < all->n; k++)
-        detach_link(&all->link[k]);
+    (void)limit_ns;
+    if (!all || all->is_retired || !w->up.conn)
+        return;
+    for (uint32_t k = 0; k < all->n; k++) {
+        keep_alive(&all->link[k], now_ns, most_ns);
+        if (now_ns - all->link[k].heard_ns > WIRE_MISSED_S * NS_PER_S)
+            m.servers |= UINT64_C(1) << k;
+    }
+    if (m.servers == 0 || conn_is_closing(w->up.conn))
+        return;
+    msg_put_missing(&body, &m);
+    conn_send_or_close(w->up.conn, MSG_MISSING, &body);
+    buf_release(&body);
 }
 
 static void

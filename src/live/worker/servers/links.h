@@ -19,6 +19,8 @@ struct server_link {
     struct msg_server server;
     struct conn *conn;      /* NULL: not connected */
     bool connecting, stale; /* stale: to a previous server */
+    bool is_retried;        /* it is connected again at the next heartbeat */
+    int64_t heard_ns;       /* its last sign of life, over any connection */
     uint64_t open;          /* iteration that the server has opened; 0: none */
     struct pieces coming;   /* the server's parameters */
     struct delivery *leaving;
@@ -39,11 +41,12 @@ struct server_link {
 struct server_links {
     uint32_t n;
     bool tls;
-    bool ordered;   /* an order has come, and no server has repeated it */
-    const float *v; /* the contribution */
-    size_t final;   /* floats at the end of `v` that can be sent */
-    bool complete;  /* all of `v` can be sent */
-    bool accounted; /* all of `v` is sent and accounted for */
+    bool is_retired; /* the run needs the servers no more */
+    bool ordered;    /* an order has come, and no server has repeated it */
+    const float *v;  /* the contribution */
+    size_t final;    /* floats at the end of `v` that can be sent */
+    bool complete;   /* all of `v` can be sent */
+    bool accounted;  /* all of `v` is sent and accounted for */
     struct served_sums {
         const struct route_handlers *h; /* NULL: the run is not in lockstep */
         void *ctx;

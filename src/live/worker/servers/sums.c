@@ -92,7 +92,8 @@ push(void *route, struct msg_collect *m)
     struct err err = ERR_INIT;
 
     s->call = m;
-    if (m->kind > EBSP_COLLECT_PLAIN || !msg_has_tensors(m)) {
+    if (m->kind > EBSP_COLLECT_PLAIN || !msg_has_tensors(m) ||
+        all->is_retired) {
         s->h->on_pushed(s->ctx);
         return;
     }
@@ -222,6 +223,8 @@ server_links_open_route(struct worker *w, const struct route_handlers *h,
     EACH_LINK (p, all) {
         struct range r = {(size_t)p->server.first, (size_t)p->server.count};
 
+        if (!p->conn) /* the servers have retired */
+            continue;
         p->in = (struct range_in){.codec = &s->pulled,
                                   .range = r,
                                   .v = w->model->pulled + r.first,
