@@ -15,6 +15,7 @@
 #define ANSWER_MS  1300
 #define WELCOME_MS 3000
 #define MAX_RANKS  65536
+#define JUMBO_MTU  9000
 
 enum port { PORT_LOOPBACK, PORT_NETWORK, N_PORTS };
 
@@ -27,6 +28,7 @@ struct edge {
     bool dials;     /* else it accepts */
     enum port port; /* at which it accepts */
     struct conn *conn;
+    bool is_open;        /* the first frame of the other end has arrived */
     struct gauge *gauge; /* NULL: this end does not measure now */
 };
 
@@ -181,6 +183,9 @@ on_frame(void *ctx, struct conn *c, const struct frame_head *h,
     const struct mesh *m = e->mesh;
 
     (void)bulk;
+    if (!e->is_open)
+        report(e, &(struct msg_linked){.state = MSG_LINKED_OPEN});
+    e->is_open = true;
     switch (h->type) {
     case MSG_BEAT:
         return 0;
@@ -212,16 +217,21 @@ on_closed(void *ctx, struct conn *c, const struct err *why)
 
 /* ---- connecting ---------------------------------------------------------- */
 
+/* A path with a wrong MTU passes the handshake, but drops full packets.  So the
+ * first frame fills a packet, and the connection is open once that arrives. */
 static void
 open_edge(struct edge *e, struct conn *c)
 {
     static const struct conn_handlers handlers = {
         .on_body = on_body, .on_frame = on_frame, .on_closed = on_closed};
+    static const char filler[JUMBO_MTU];
 
     e->conn = c;
     conn_set_handlers(c, &handlers, e);
     conn_set_limits(c, FRAME_MAX_BODY, FRAME_MAX_BULK);
-    report(e, &(struct msg_linked){.state = MSG_LINKED_OPEN});
+    if (conn_send(c, MSG_BEAT, filler, sizeof filler, NULL, 0, NULL, NULL,
+                  NULL) != 0)
+        conn_close(c, false);
 }
 
 static int
