@@ -139,6 +139,25 @@ add_narrow_path(struct buf *b, const struct coordinator *co)
              show_rate(rate, get_busiest_rate(r)));
 }
 
+/* Such hosts load the link of a third one.  Emulated links do not count. */
+static void
+add_unconnected(struct buf *b, const struct coordinator *co)
+{
+    const struct survey_map *m = &co->lockstep.routes.map;
+    uint32_t n_pairs = 0;
+    char one[NAME_CAP], other[NAME_CAP];
+
+    for (uint32_t i = 1; i < m->net.n; i++)
+        for (uint32_t k = i + 1; k < m->net.n; k++)
+            if (!m->net.reaches[i * m->net.n + k] &&
+                survey_may_report(&co->slot[m->head[i]]) &&
+                survey_may_report(&co->slot[m->head[k]]) && n_pairs++ == 0)
+                buf_addf(b, "; %s and %s have no direct connection",
+                         name_host(co, i, one), name_host(co, k, other));
+    if (n_pairs > 1)
+        buf_addf(b, " (one of %u such pairs)", n_pairs);
+}
+
 static void
 write_line(struct coordinator *co)
 {
@@ -159,6 +178,8 @@ write_line(struct coordinator *co)
         buf_addf(&b, "the round trip to %s (%.3g ms)",
                  name_host(co, r->map.host_of[far->rank], name),
                  (double)routes_get_round_trip(far) / 1e6);
+    if (x->limit != LIMIT_NONE)
+        add_unconnected(&b, co);
     (void)str_printf(x->line, sizeof x->line, "the sums are made on %.*s",
                      (int)b.len, b.len > 0 ? b.data : "");
     buf_release(&b);
