@@ -182,6 +182,23 @@ has_lost_nobody() {
     has_lost_nobody
 }
 
+# bats test_tags=extra
+@test "a path that drops full packets is never used, and the run names its hosts" {
+    requires command -v nft
+    real_times
+    machines 1 1 1
+    rates 50mbit
+    in_netns 2 nft "add table ip t; add chain ip t c { type filter hook input priority 0; }
+        add rule ip t c ip saddr $(netns_address 1) meta length > 1400 drop"
+    start
+    settles "$(carries 0 200)" "$(carries 1 100)" "$(carries 2 100)"
+    hold $((STEPS - 1))
+    wait_for log "; $(netns_address 1) and $(netns_address 2) have no direct connection" 60
+    ends_well 3
+    run ! grep 'links: .* is connected to' run/log
+    has_lost_nobody
+}
+
 # narrow RATE A:B...: the router passes at most that from machine A to machine B.
 narrow() {
     local pair to
@@ -227,6 +244,22 @@ narrow() {
     netns_rate 2 10mbit
     settles "$(carries 2 100)"
     grep 'links: measuring again' run/log
+    ends_well 3
+    has_lost_nobody
+}
+
+# bats test_tags=extra
+@test "a link that becomes faster is measured again, and gets a part" {
+    real_times
+    machines 1 1 1
+    rates 30mbit
+    netns_rate 2 4mbit
+    start
+    settles "$(carries 2 100)"
+    wait_for run/log 'links: cable' 60
+    netns_rate 2 30mbit
+    settles "${ALL_SUM[@]}"
+    grep 'links: a link may have become faster' run/log
     ends_well 3
     has_lost_nobody
 }

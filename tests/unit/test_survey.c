@@ -428,6 +428,34 @@ test_drift(void)
            "a loss that a new plan has ended does not become usual");
 }
 
+/* Returns the number of steps until the rates expire, or 0 for very many. */
+static int
+count_until_expiry(struct expiry *e, double busy, double lost, double cable)
+{
+    struct drift_step step = {.busy_ns = busy * 1e9, .lost_ns = lost * 1e9};
+
+    for (int n = 1; n < 100000; n++)
+        if (expiry_count_step(e, &step, cable * 1e9))
+            return n;
+    return 0;
+}
+
+static void
+test_expiry(void)
+{
+    struct expiry e = {0};
+
+    is_int(count_until_expiry(&e, 1, 0.1, 1), 0,
+           "rates last while the pass hides the exchange");
+    is_int(count_until_expiry(&e, 1, 1, 0.01), 0,
+           "and while the steps wait for something else");
+    is_int(count_until_expiry(&e, 1, 1, 1), 60,
+           "they expire after a minute of waiting for a link");
+    is_int(count_until_expiry(&e, 1, 1, 1), 120, "and then after two");
+    is_int(count_until_expiry(&e, 1, 1, 4), 8,
+           "steps that are too fast for the rate shorten that");
+}
+
 int
 main(void)
 {
@@ -437,6 +465,7 @@ main(void)
     test_sites();
     test_renewal();
     test_drift();
+    test_expiry();
     survey_release(&co);
     map_is("0@125? 1@125? 2@125? 3@125? 4@125? 5@125?",
            "without a survey each member is a host");

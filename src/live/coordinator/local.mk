@@ -117,6 +117,7 @@ libebsp_a_SOURCES += \
 libebsp_a_SOURCES += \
 	src/live/coordinator/routes/costs.h \
 	src/live/coordinator/routes/drift.c src/live/coordinator/routes/drift.h \
+	src/live/coordinator/routes/expiry.c src/live/coordinator/routes/expiry.h \
 	src/live/coordinator/routes/forecast.c \
 	src/live/coordinator/routes/report.c \
 	src/live/coordinator/routes/times.c \

@@ -3,6 +3,7 @@
  *   times.c     tells the exchange from the waiting for other members
  *   forecast.c  what a sum would take with fewer hosts, for the policy
  *   drift.h     tells when that forecast no longer holds
+ *   expiry.h    tells when the links may have become faster
  *   report.c    says where the sums are made, and what holds them back */
 #ifndef EBSP_LIVE_COORDINATOR_ROUTES_COSTS_H
 #define EBSP_LIVE_COORDINATOR_ROUTES_COSTS_H
@@ -11,6 +12,7 @@
 #include "core/policy/host.h"
 #include "live/coordinator/ops.h"
 #include "live/coordinator/routes/drift.h"
+#include "live/coordinator/routes/expiry.h"
 
 struct events;
 
@@ -28,6 +30,7 @@ struct run_costs {
     double sum_bytes, exact_bytes; /* of one vector on the wire */
     uint64_t forecast_plan;        /* the number of the plan that has one */
     struct drift drift;
+    struct expiry expiry;
     uint32_t n_unchecked; /* further steps whose times have a measurement */
     struct routes_report {
         json_t *last; /* as the last event has it; NULL: there was none */

@@ -230,6 +230,16 @@ measure_again(struct coordinator *co, enum survey_scope scope)
     trials_claim(&co->lockstep.trials, TRIAL_OF_LINKS, N_SETTLING);
 }
 
+static bool
+have_rates_expired(struct coordinator *co, const struct drift_step *step)
+{
+    if (!expiry_count_step(&co->lockstep.routes.costs.expiry, step,
+                           (double)routes_get_cable_time(co)))
+        return false;
+    log_info(co->c.log, "links", "a link may have become faster");
+    return true;
+}
+
 /* A run with scripted times must not depend on the real ones. */
 static bool
 has_real_times(const struct coordinator *co)
@@ -263,6 +273,9 @@ routes_check_forecast(struct coordinator *co)
     if (verdict == DRIFT_SUSPECTED)
         trials_claim(&co->lockstep.trials, TRIAL_OF_LINKS, 1);
     if (verdict == DRIFT_MEASURE)
+        c->expiry = (struct expiry){0};
+    if (verdict == DRIFT_MEASURE ||
+        (verdict == DRIFT_NONE && have_rates_expired(co, &step)))
         measure_again(co, SURVEY_ALL);
     else if (drift_matters(&step, (double)routes_get_cable_time(co)))
         measure_again(co, SURVEY_BACK_FROM_REST);
