@@ -9,6 +9,7 @@ import pytest
 from ebsp import _abi
 from ebsp._lockstep.cuts import Cut, Cutter, Plan
 from ebsp._lockstep.passes import Pass, Passes
+from ebsp._lockstep.rows import share_like_batch
 from ebsp._lockstep.steps import Steps
 from ebsp._lockstep.stopwatch import Stopwatch
 from ebsp._lockstep.window import Context, Window
@@ -52,6 +53,15 @@ def test_the_passes_of_a_loop_that_reads_ahead_and_accumulates(trials):
                 assert passes.describe_step()["samples"] == sum(counts)
                 passes.end_exchange()
                 counts = []
+
+
+@pytest.mark.parametrize("n, is_right", [(8, True), (24, True), (5, False)])
+def test_further_rows_must_divide_like_their_mini_batch(n, is_right):
+    group, passes = Group(), make_passes()
+    group.cutter = Cutter(0, 1, divide)
+    passes.deliver(group.cutter.divide(0, ((0, 3, 0), (1, 1, 0)), 8))
+    own = share_like_batch(group, passes, n)
+    assert (own / n == 0.75) == is_right == (not group.warnings)
 
 
 def begin_window(rank, shares, sizes, is_whole):

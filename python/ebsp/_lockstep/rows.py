@@ -164,13 +164,20 @@ class Rows:
 
 
 def share_like_batch(group: Group, passes: Passes, rows: Any) -> Any:
-    """Beside a loader, rows are cut like the mini-batch in hand."""
+    """Beside a loader, rows are cut like the mini-batch in hand. Their pass
+    has one weight, so they have to divide in the same ratio."""
     batch = passes.find_in_hand()
     if not batch or batch.is_whole:
         return rows
     size = _count(rows)
     cut = (batch if size == batch.size and isinstance(rows, int)
            else group.cutter.divide(batch.key, batch.shares, size))
+    if size and cut.fraction != batch.fraction:
+        group.doubt(
+            "the rows of ebsp.share do not divide in the ratio of their "
+            "mini-batch", "a mean over them gets the wrong weight; give both "
+            "the same size, with drop_last=True, or put both kinds of samples "
+            "into the joined data set", can_check=False)
     return (len(cut.own) if isinstance(rows, int)
             else cut.take(_take_from_lead(group, rows)))
 
