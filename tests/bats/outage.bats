@@ -261,7 +261,7 @@ lose_names() {
     run=$!
     within 40 was_tried 3
     put_back
-    grep -q 'the traffic of such hosts goes through ssh' log
+    grep -q 'this machine and such hosts goes through ssh' log
     expect 0 ctl run stop --wait
     ends_with 0
 }

@@ -3,6 +3,7 @@
 # bats file_tags=heavy,live
 # Hosts that cannot connect to the coordinator: their traffic goes through ssh.
 # shellcheck disable=SC2016,SC2154 # scripts; variables of the tools
+# shellcheck disable=SC2030,SC2031 # each case has its own hosts and run
 load ebsp
 load jobs
 load program
@@ -54,6 +55,25 @@ find_process() {
     stderr_has 'parameter servers: none, because'
     [ "$(hash_of run)" = "$(hash_of here)" ]
     once run
+}
+
+# bats test_tags=extra
+@test "hosts with tunnels connect to each other, unless the user rules it out" {
+    local shares=(-p balance -- "$EBSP_BUILDDIR/tests/tools/shares" -c)
+    make_nat 2
+    in_netns 0 ip route add "$(netns_address 1)" via "$netns_listen"
+    in_netns c nft insert rule ip nat through oifname != inside accept
+    bg log "${at_home[@]}" "$EBSP" run -r auto --ssh "$sshd_client" \
+        --hosts "$nat_hosts" "${shares[@]}" 100000 1000
+    run=$!
+    wait_for auto/log 'is connected to'
+    wait_for auto/hosts.json null
+    kill "$run"
+    finish "$run"
+    json_true auto/hosts.json '[.. | nulls] | length == 2'
+    home 0 run -r always --tunnel always "${shares[@]}" 50 1000
+    home 0 run -r plain --insecure "${shares[@]}" 50 1000
+    run -1 grep -E 'is connected to|cannot reach' always/log plain/log
 }
 
 @test "a program's output and its failure arrive through a tunnel" {

@@ -414,11 +414,17 @@ take_note(const struct process *p, const char *line, const char *mark,
 static bool
 take_own_line(struct process *p, enum child_stream from, const char *line)
 {
+    bool is_far_end = p->state == STARTING && p->remote &&
+                      p->remote->is_tunneled && from == CHILD_OUT;
     uint64_t port;
 
-    if (p->state == STARTING && p->remote && p->remote->is_tunneled &&
-        from == CHILD_OUT &&
-        strncmp(line, TUNNEL_READY, strlen(TUNNEL_READY)) == 0 &&
+    if (is_far_end &&
+        strncmp(line, TUNNEL_REACHED, strlen(TUNNEL_REACHED)) == 0) {
+        (void)str_printf(p->remote->reached, sizeof p->remote->reached, "%s",
+                         line + strlen(TUNNEL_REACHED));
+        return true;
+    }
+    if (is_far_end && strncmp(line, TUNNEL_READY, strlen(TUNNEL_READY)) == 0 &&
         str_u64(line + strlen(TUNNEL_READY), &port) && port <= UINT16_MAX) {
         p->tunnel_port = (uint16_t)port;
         return true;

@@ -107,7 +107,8 @@ remotes_note_tunnel(struct remotes *all, const char *host)
         return;
     all->has_told = true;
     remotes_note(all, false,
-                 "%s has no direct way to this machine; the traffic of such "
+                 "%s has no direct way to this machine; the traffic between "
+                 "this machine and such "
                  "hosts goes through ssh (--tunnel)",
                  host);
 }

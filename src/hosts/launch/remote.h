@@ -23,6 +23,7 @@ struct remote {
     enum remote_step step; /* the next one */
     bool is_busy;          /* another step than REMOTE_WORK is running */
     bool is_tunneled;
+    char reached[64];    /* its address, as its end of a tunnel says; or "" */
     bool is_unreachable; /* the last ssh that has ended did not get there */
     bool is_known;       /* an earlier session has trained with this name */
     bool has_worked;     /* a program was started there */

@@ -15,6 +15,7 @@
 #include <poll.h>
 #include <stdbool.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -376,6 +377,16 @@ tunnel_run_near(uint16_t port, const char *const *ssh, int *status,
     return r;
 }
 
+static void
+print_reached_address(void)
+{
+    const char *ends = getenv("SSH_CONNECTION");
+    char address[64];
+
+    if (ends && sscanf(ends, "%*s %*s %63s", address) == 1)
+        dprintf(STDOUT_FILENO, "\n" TUNNEL_REACHED "%s", address);
+}
+
 int
 tunnel_run_far(const char *const *worker, int *status, struct err *err)
 {
@@ -385,6 +396,7 @@ tunnel_run_far(const char *const *worker, int *status, struct err *err)
 
     if (e && listen_for_worker(e, err) == 0 &&
         piped_start(&child, worker, false, err) == 0) {
+        print_reached_address();
         dprintf(STDOUT_FILENO, "\n" TUNNEL_READY "%u\n", e->port);
         e->is_far = true;
         take_pipes(e, &child);

@@ -21,6 +21,9 @@ struct err;
 #define TUNNEL_READY   "ebsp-tunnel "
 #define TUNNEL_ADDRESS "127.0.0.1" /* of the listeners at both ends */
 
+/* Start of an earlier line, with the host's address that ssh has reached. */
+#define TUNNEL_REACHED "ebsp-reached "
+
 /* Both run until their child has ended; *status is that of waitpid.  `port` is
  * the coordinator's. */
 int tunnel_run_near(uint16_t port, const char *const *ssh, int *status,

@@ -43,6 +43,9 @@ struct coordinator_starter {
     /* The name by which the user knows the rank's host, such as an alias of
      * ssh.  The machine's own name may be random, or the same on all hosts. */
     const char *(*get_host)(void *ctx, uint32_t rank);
+    /* Writes where that host may listen for other hosts although it has a
+     * tunnel.  False: it has no tunnel, or must open no port.  May be NULL. */
+    bool (*find_bypass)(void *ctx, uint32_t rank, char *address, size_t cap);
     /* Has an earlier session of the run trained with that host? */
     bool (*is_known)(void *ctx, uint32_t rank);
     /* Has the last attempt to reach the rank's host failed in the network? */

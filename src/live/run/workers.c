@@ -12,6 +12,7 @@
 #include "hosts/cluster/cluster.h"
 #include "live/run/ranks.h"
 #include "live/run/servers.h"
+#include "net/io/addr.h"
 #include "net/wire/msg_servers.h"
 
 #include <signal.h>
@@ -364,6 +365,27 @@ get_files_way(void *ctx, uint32_t rank)
     return all->folder ? FILES_ARE_FETCHED : FILES_STAY;
 }
 
+/* What ssh has encrypted so far must not travel without TLS. */
+static bool
+find_bypass(void *ctx, uint32_t rank, char *address, size_t cap)
+{
+    struct workers *w = *(struct workers **)ctx;
+    const struct cluster *c = w->c.cluster;
+    const struct remote *r = remotes_find(c->remotes, w->place[rank].host);
+    char named[HOST_MAX_NAME + 1];
+    const char *found;
+
+    if (!r || !r->is_tunneled || c->remotes->tunnel != TUNNEL_AUTO ||
+        c->options->insecure)
+        return false;
+    host_address(named, r->name);
+    found = addr_is_external(r->reached) ? r->reached : named;
+    if (!addr_is_external(found))
+        return false;
+    (void)str_printf(address, cap, "%s", found);
+    return true;
+}
+
 static void
 kill_worker(void *ctx, uint32_t rank)
 {
@@ -392,6 +414,7 @@ const struct coordinator_starter workers_starter = {
     .serve = start_server,
     .is_here = is_here,
     .get_host = get_host,
+    .find_bypass = find_bypass,
     .is_known = is_known,
     .is_unreachable = is_unreachable,
     .ping = ping_host,

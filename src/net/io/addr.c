@@ -88,3 +88,16 @@ addr_port(const struct sockaddr_storage *a)
     memcpy(&v6, a, sizeof v6);
     return ntohs(v6.sin6_port);
 }
+
+bool
+addr_is_external(const char *host)
+{
+    struct in6_addr v6;
+    uint8_t v4[4];
+
+    if (uv_inet_pton(AF_INET, host, v4) == 0)
+        return v4[0] != 0 && v4[0] != IN_LOOPBACKNET;
+    return uv_inet_pton(AF_INET6, host, &v6) == 0 &&
+           !IN6_IS_ADDR_UNSPECIFIED(&v6) && !IN6_IS_ADDR_LOOPBACK(&v6) &&
+           !IN6_IS_ADDR_V4MAPPED(&v6);
+}

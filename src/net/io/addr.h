@@ -17,6 +17,8 @@ struct err;
 /* Numeric, or "localhost", which is 127.0.0.1.  Returns false for anything
  * else. */
 bool addr_parse(struct sockaddr_storage *to, const char *host, uint16_t port);
+/* Is it numeric, and neither of the loopback nor a wildcard? */
+bool addr_is_external(const char *host);
 /* ERR_CONFIG unless `how` allows frames to and from this address. */
 int addr_check(const struct sockaddr_storage *a, struct io_security how,
                struct err *err);

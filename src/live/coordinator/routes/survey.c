@@ -10,7 +10,6 @@
 
 /* ---- hosts and heads ----------------------------------------------------- */
 
-/* A host behind a tunnel connects from the loopback, and has no address. */
 static struct survey_host *
 find_or_add_host(struct survey *s, const struct worker_slot *w)
 {
@@ -25,10 +24,26 @@ find_or_add_host(struct survey *s, const struct worker_slot *w)
         return NULL;
     str_printf(h->name, sizeof h->name, "%s", w->host);
     h->is_joiner = is_joiner;
-    if (!is_joiner && !coordinator_is_on_loopback(s->co, w->conn) &&
-        s->n_listeners < SURVEY_MAX_LISTENERS)
-        h->bit = UINT64_C(1) << s->n_listeners++;
     return h;
+}
+
+/* A host behind a tunnel connects from the loopback, so only the starter can
+ * know its address. */
+static void
+allow_listening(struct survey *s, const struct worker_slot *w)
+{
+    const struct coordinator_starter *starter = s->co->c.starter;
+    struct survey_host *h = survey_get_host(s, w);
+
+    if (!h || h->is_joiner)
+        return;
+    if (coordinator_is_on_loopback(s->co, w->conn) &&
+        !(starter->find_bypass &&
+          starter->find_bypass(s->co->c.starter_ctx, w->rank, h->bypass,
+                               sizeof h->bypass)))
+        return;
+    if (!h->bit && s->n_listeners < SURVEY_MAX_LISTENERS)
+        h->bit = UINT64_C(1) << s->n_listeners++;
 }
 
 enum survey_role
@@ -175,6 +190,7 @@ survey_on_attach(struct worker_slot *w)
     forget_worker(s, w);
     if (!is_here)
         s->worker[w->rank].host = find_or_add_host(s, w);
+    allow_listening(s, w);
     survey_refresh(s);
 }
 

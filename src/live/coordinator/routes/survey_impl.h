@@ -37,6 +37,8 @@ struct survey_host {
     struct survey_host *next;
     char name[256];
     bool is_joiner;
+    /* Where it listens although it has a tunnel; or "". */
+    char bypass[WIRE_HOST_CAP];
     uint64_t bit;     /* its own among the hosts that listen; 0: it does not */
     uint64_t blocked; /* the bits of those that it has last dialled in vain */
     /* Its member of lowest rank, or else such a worker; NULL: it has none. */

@@ -73,11 +73,13 @@ may_dial(const struct survey *s, const struct survey_host *from,
            !(from->is_joiner && s->co->c.remote_insecure);
 }
 
+/* A host with a tunnel often has a firewall, so nothing waits for its port. */
 static bool
 is_promising(const struct survey *s, const struct survey_host *from,
              const struct survey_host *to)
 {
-    return from == to || (may_dial(s, from, to) && !(from->blocked & to->bit));
+    return from == to || (may_dial(s, from, to) && !*to->bypass &&
+                          !(from->blocked & to->bit));
 }
 
 /* ---- orders -------------------------------------------------------------- */
@@ -102,10 +104,17 @@ send_order(const struct survey_link *l, const struct worker_slot *to,
 static struct msg_address
 get_address(const struct survey *s, const struct survey_link *l)
 {
-    if (!is_within_host(s, l))
+    const char *bypass = survey_get_host(s, l->acceptor)->bypass;
+    struct msg_address a = {.tls = true};
+
+    if (is_within_host(s, l))
+        return (struct msg_address){.host = WIRE_LOOPBACK,
+                                    .tls = l->acceptor->seat ||
+                                           s->co->c.tls_always};
+    if (!*bypass)
         return coordinator_get_address(s->co, l->acceptor->conn);
-    return (struct msg_address){
-        .host = WIRE_LOOPBACK, .tls = l->acceptor->seat || s->co->c.tls_always};
+    str_printf(a.host, sizeof a.host, "%s", bypass);
+    return a;
 }
 
 static void
@@ -234,6 +243,8 @@ fail_try(struct survey *s, struct survey_link *l, const char *why)
     l->dialler = l->acceptor;
     l->acceptor = dialler;
     l->is_reversed = true;
+    l->is_first &= !*own->bypass;
+    count_awaited(s, l);
     order_accept(s, l);
 }
 

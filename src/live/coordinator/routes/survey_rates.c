@@ -377,7 +377,7 @@ survey_renew(struct coordinator *co, enum survey_scope scope)
     if (!has_any)
         return false;
     log_info(co->c.log, "links", "measuring again, because %s",
-             scope == SURVEY_ALL ? "the sums take longer than expected"
+             scope == SURVEY_ALL ? "the rates are in doubt"
                                  : "a host is back from a rest");
     s->paused_ns = clock_now_ns();
     s->breadth = scope == SURVEY_ALL ? SURVEY_SOME_PATHS : SURVEY_FEW_PATHS;
