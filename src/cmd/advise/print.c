@@ -35,8 +35,7 @@ static const char unknown_routes[] =
     "balance has its routes)";
 static const char unknown_own_link[] =
     "the rate of the coordinator's link, which all policies but balance and "
-    "auto "
-    "depend on (--trace of a run with -p bsp has it)";
+    "auto depend on (--trace of a run with -p bsp has it)";
 
 #define N_UNKNOWN 6
 

@@ -98,9 +98,8 @@ struct advice {
     size_t n, best;
     struct alternative alternative[ADVICE_MAX_ALTERNATIVES];
     size_t n_alternatives;
-    double
-        routed_rate;  /* samples/s of exact steps over routes; 0: it has none */
-    struct plan plan; /* what the policy auto would choose */
+    double routed_rate; /* samples/s of exact steps over routes; 0: none */
+    struct plan plan;   /* what the policy auto would choose */
     char plan_text[400];
 };
 
