@@ -28,7 +28,7 @@ extern "C" {
 #endif
 
 #define EBSP_CLIENT_ABI_MAJOR 1
-#define EBSP_CLIENT_ABI_MINOR 10
+#define EBSP_CLIENT_ABI_MINOR 11
 
 /* Results.  After a negative one ebsp_client_error has the reason. */
 enum {
@@ -420,6 +420,8 @@ struct ebsp_member {
 #define EBSP_RESULT_NO_SINGLES 8192u
 #define EBSP_RESULT_NO_SLICES  16384u
 #define EBSP_RESULT_NO_CUTS    32768u
+/* Since 1.11.  The run plans windows: see ebsp_tell_passes. */
+#define EBSP_RESULT_PLANS 65536u
 
 /* Its pointers are valid until the next ebsp_collect. */
 struct ebsp_result {
@@ -485,6 +487,75 @@ int32_t ebsp_early_result(struct ebsp_run *run, struct ebsp_parts *parts,
 uint64_t ebsp_cut(const struct ebsp_member *member, uint32_t member_stride,
                   uint32_t n, uint32_t least, uint64_t samples,
                   uint64_t *count);
+
+/* Since 1.11.  In a window of whole mini-batches each one is *held* by one
+ * member, at first by the shares.  A member may offer what it holds, and the
+ * run grants each offer at most once, so that all members end together.  An
+ * offer may be lost.  So the members tell each other in the notes of their STEP
+ * what they have computed, and take the rest as a further window. */
+enum {
+    EBSP_PASS_OFFERED = 1, /* also after ENDED, if the gradient is discarded */
+    EBSP_PASS_KEPT = 2,    /* the member will compute it */
+    EBSP_PASS_BEGUN = 3,
+    EBSP_PASS_ENDED = 4,
+    EBSP_PASS_NO_MEMORY = 5 /* like OFFERED, and it was too large */
+};
+
+#define EBSP_PASS_SIZES  4
+#define EBSP_MAX_PLANNED 4096 /* mini-batches of a window */
+
+struct ebsp_pass {
+    uint32_t batch; /* counts from the start of the window */
+    uint32_t state; /* EBSP_PASS_* */
+    uint64_t samples;
+    /* The elements of its tensors, in groups that are the same for all
+     * mini-batches.  Their sum is its *size*; 0: it is not loaded yet. */
+    uint64_t elements[EBSP_PASS_SIZES];
+    int64_t ns; /* ENDED: its time without the loading; 0: not a usual one */
+};
+
+/* The member takes no more.  Grants that it has not told of are offered again.
+ */
+#define EBSP_PASSES_DONE 1u
+/* Loading is costly or random, so the member's offers go to another one only if
+ * that would otherwise be idle. */
+#define EBSP_PASSES_STAY 2u
+
+struct ebsp_passes {
+    uint32_t struct_size, pass_stride;
+    const struct ebsp_pass *pass; /* those whose state has changed */
+    uint64_t n_passes;
+    uint64_t window;  /* any number that is the same in all members */
+    uint32_t batches; /* of the window */
+    uint32_t flags;   /* EBSP_PASSES_* */
+    int64_t load_ns;  /* to load a mini-batch that another member has offered */
+};
+
+/* Returns at once.  A member's first call in a window names all that it holds.
+ * The result of a STEP ends the window. */
+int32_t ebsp_tell_passes(struct ebsp_run *run,
+                         const struct ebsp_passes *passes);
+
+/* As things stand, no further grant will come in this window. */
+#define EBSP_GRANT_LAST 1u
+/* `batch` may be too large, but no member has more room. */
+#define EBSP_GRANT_FORCED 2u
+
+struct ebsp_grant {
+    uint32_t struct_size, flags; /* EBSP_GRANT_* */
+    uint32_t batch;
+    /* To spare a round trip, the member should keep so many mini-batches of its
+     * next window, and none that is larger than `kept_size`. */
+    uint32_t kept;
+    uint64_t kept_size;
+    uint64_t most_size; /* that its memory holds; UINT64_MAX: any */
+};
+
+/* Takes the next grant.  EBSP_END: the member gets no more in this window.  All
+ * fields but `batch` are also set after EBSP_END and EBSP_AGAIN.  The time in
+ * this function counts as waiting for the other members. */
+int32_t ebsp_take_grant(struct ebsp_run *run, struct ebsp_grant *grant,
+                        int64_t timeout_ms);
 
 enum {
     EBSP_REPORT_WARNING = 1, /* the run shows the text, once for all workers */
