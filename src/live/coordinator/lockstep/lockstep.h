@@ -46,6 +46,7 @@
 #include "live/coordinator/gain/meter.h"
 #include "live/coordinator/lockstep/hiding.h"
 #include "live/coordinator/lockstep/trials.h"
+#include "live/coordinator/lockstep/windows.h"
 #include "live/coordinator/placement.h"
 #include "live/coordinator/routes/routes.h"
 #include "net/wire/msg_lockstep.h"
@@ -132,6 +133,7 @@ struct slot_lockstep {
 
     struct slot_state_held held;
     struct slot_routes routes;
+    struct slot_window window;
     struct hiding_member hiding;
     struct range_in coming; /* receives states */
     struct ranges *ranges;  /* sends states; NULL: none so far */
