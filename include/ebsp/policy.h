@@ -140,6 +140,9 @@ struct ebsp_event {
     int64_t round_trip_ns; /* of this worker's calls */
     uint64_t sum_bytes;    /* of a vector as it travels now */
     uint64_t exact_bytes;  /* of a gradient when `bits` of RELEASE is 0 */
+    /* PUSH with EBSP_SHARE_PLANNED: what the worker has computed, counted in
+     * mini-batches of the usual cost; 0: nothing, or it is not known. */
+    double work;
     /* ---- end of ABI 1.6 ---- */
 };
 
@@ -167,6 +170,10 @@ struct ebsp_event {
  * just been measured, so neither times nor sum_rate show what sums will cost.
  */
 #define EBSP_SHARE_UNSETTLED (UINT32_C(1) << 7)
+/* PUSH, since ABI 1.6, with EBSP_SHARE_WHOLE: the coordinator has handed out
+ * the mini-batches, so `batch` of RELEASE had no effect.  interval_ns includes
+ * the time that the worker has waited for them; compute_ns does not. */
+#define EBSP_SHARE_PLANNED (UINT32_C(1) << 8)
 
 /* ---- actions: what is to be done ---------------------------------------- */
 
@@ -219,6 +226,9 @@ enum {
 /* RELEASE in lockstep, since ABI 1.5: the share is given only to time it, so
  * the coordinator puts off its own trials of speeds. */
 #define EBSP_RELEASE_TRIAL (UINT32_C(1) << 10)
+/* RELEASE in lockstep, since ABI 1.6: the coordinator may hand out whole
+ * mini-batches while they are computed.  Elsewhere it has no effect. */
+#define EBSP_RELEASE_PLANS (UINT32_C(1) << 11)
 
 /* ADD: the push is kept until the worker's next PUSH, JOIN or LEAVE(LOST), and
  * may be ADDed again.  Its samples count once. */

@@ -49,6 +49,7 @@ struct balance {
     int is_robust;        /* in lockstep; false: the rules of version 1.6 */
     int probes;           /* in lockstep; see probe.c */
     int knows_trials;     /* uses EBSP_SHARE_TRIAL and EBSP_RELEASE_TRIAL */
+    int knows_plans;      /* uses EBSP_RELEASE_PLANS */
     double gain;          /* sizes change to save this fraction of the time */
     uint32_t steps;       /* of each worker in a round */
     uint32_t overlap;     /* as in a RELEASE */
@@ -65,7 +66,7 @@ struct balance {
     uint64_t batch;     /* the job's mini-batch; 0: not known */
     uint64_t total;     /* of a shared mini-batch; 0: not in lockstep */
     struct lockstep lockstep;
-    int is_started;
+    int is_started, has_had_push;
 };
 
 /* rounds.c */

@@ -74,6 +74,15 @@ apply_mean(struct balance *b)
     return act_commit(b->host, 1.0);
 }
 
+/* Shares that are to freeze must be the policy's own.  Only a push shows that a
+ * run is not in lockstep, and the first window comes before that. */
+static int
+allows_plans(const struct balance *b)
+{
+    return b->knows_plans && b->lockstep.freeze == 0 &&
+           (b->total > 0 || !b->has_had_push);
+}
+
 /* The try of a barred worker is as cheap as can be, because it is only timed.
  */
 static int32_t
@@ -91,6 +100,7 @@ release(struct balance *b, uint32_t i, enum state state)
         .flags = (w->lockstep.rests ? EBSP_RELEASE_REST : 0) |
                  (b->lockstep.recalls ? EBSP_RELEASE_RECALL : 0) |
                  (is_trial ? EBSP_RELEASE_TRIAL : 0) |
+                 (!is_local && allows_plans(b) ? EBSP_RELEASE_PLANS : 0) |
                  (is_local ? EBSP_RELEASE_SCALED : 0),
         .steps = steps,
         .contribution = is_local ? EBSP_PUSH_DELTA : EBSP_PUSH_GRADIENT,
@@ -214,6 +224,7 @@ take_push(struct balance *b, const struct ebsp_event *e)
 {
     struct worker *w = &b->workers[e->worker];
 
+    b->has_had_push = 1;
     if (EBSP_HAS(e, struct ebsp_event, flags) && e->total > 0)
         lockstep_observe(b, e);
     else

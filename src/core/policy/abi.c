@@ -58,7 +58,8 @@ AT(ebsp_event, detour_ns, 256);
 AT(ebsp_event, round_trip_ns, 264);
 AT(ebsp_event, sum_bytes, 272);
 AT(ebsp_event, exact_bytes, 280);
-ENDS(exact_bytes, ebsp_event, 288);
+AT(ebsp_event, work, 288);
+ENDS(work, ebsp_event, 296);
 
 AT(ebsp_edge, to, 0);
 AT(ebsp_edge, from, 4);

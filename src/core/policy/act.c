@@ -325,9 +325,9 @@ check_release(const struct policy_host *h, const struct policy_host_worker *w,
         ~(EBSP_RELEASE_KEEP | EBSP_RELEASE_FRESH | EBSP_RELEASE_PARTIAL |
           EBSP_RELEASE_LEVELS | EBSP_RELEASE_SCALED | EBSP_RELEASE_RANKED |
           EBSP_RELEASE_BY_CHANGE | (h->has_peers ? EBSP_RELEASE_ANCHOR : 0) |
-          (offers_shares(h)
-               ? EBSP_RELEASE_REST | EBSP_RELEASE_RECALL | EBSP_RELEASE_TRIAL
-               : 0)))
+          (offers_shares(h) ? EBSP_RELEASE_REST | EBSP_RELEASE_RECALL |
+                                  EBSP_RELEASE_TRIAL | EBSP_RELEASE_PLANS
+                            : 0)))
         return "unknown flags";
     if (a->pause_ns < 0 || a->pause_ns > MAX_LIMIT_NS)
         return "pause_ns is negative, or more than a day";
@@ -389,6 +389,7 @@ do_release(struct policy_host *h, const struct ebsp_action *a)
         .pause_ns = a->pause_ns,
         .recalls = a->flags & EBSP_RELEASE_RECALL,
         .is_trial = a->flags & EBSP_RELEASE_TRIAL,
+        .plans = a->flags & EBSP_RELEASE_PLANS,
         .fresh = a->flags & EBSP_RELEASE_FRESH,
         .scaled = a->flags & EBSP_RELEASE_SCALED,
         .anchors = a->flags & EBSP_RELEASE_ANCHOR,

@@ -258,6 +258,7 @@ prepare_answer(struct policy_host *h, uint32_t kind, uint32_t worker,
     e->most = push->share.most;
     e->flags = push->share.flags;
     e->data_ns = push->share.data_ns;
+    e->work = push->share.work;
     e->machine = push->share.route.machine;
     e->sum_rate = push->share.route.sum_rate;
     e->detour_ns = push->share.route.detour_ns;

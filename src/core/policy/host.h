@@ -59,6 +59,7 @@ struct policy_host_release {
     int64_t pause_ns; /* and stays away for at least so long */
     bool recalls;     /* in lockstep: the workers that rest are to return */
     bool is_trial;    /* in lockstep: its share is given only to time it */
+    bool plans;       /* in lockstep: the coordinator may plan its windows */
     uint32_t bits;    /* of each number: 32, 16, 8 or 4; 0: the job's codecs */
     uint32_t task;
 };
@@ -110,6 +111,7 @@ struct policy_host_share {
     uint64_t total; /* 0: the worker is not in lockstep */
     uint32_t least, most, flags;
     int64_t data_ns;
+    double work;
     struct policy_host_route route;
 };
 

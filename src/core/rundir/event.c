@@ -162,10 +162,15 @@ read_release(struct event *e, struct err *err)
 }
 
 const struct event_flag event_share_flags[] = {
-    {"untimed", EBSP_SHARE_UNTIMED},     {"leads", EBSP_SHARE_LEADS},
-    {"whole", EBSP_SHARE_WHOLE},         {"may_lead", EBSP_SHARE_MAY_LEAD},
-    {"stays", EBSP_SHARE_STAYS},         {"trial", EBSP_SHARE_TRIAL},
-    {"unsettled", EBSP_SHARE_UNSETTLED}, {NULL, 0},
+    {"untimed", EBSP_SHARE_UNTIMED},
+    {"leads", EBSP_SHARE_LEADS},
+    {"whole", EBSP_SHARE_WHOLE},
+    {"may_lead", EBSP_SHARE_MAY_LEAD},
+    {"stays", EBSP_SHARE_STAYS},
+    {"trial", EBSP_SHARE_TRIAL},
+    {"unsettled", EBSP_SHARE_UNSETTLED},
+    {"planned", EBSP_SHARE_PLANNED},
+    {NULL, 0},
 };
 
 static int
@@ -200,6 +205,7 @@ read_share(struct event *e, struct err *err)
     return get_u32(e, "total", 1, INT32_MAX, &v->total, err) != 0 ||
            get_u32(e, "least", 0, INT32_MAX, &v->least, err) != 0 ||
            get_u32(e, "most", 0, UINT32_MAX, &v->most, err) != 0 ||
+           jcur_num_or(&e->at, "work", 0, INT32_MAX, &v->work, err) != 0 ||
            read_route(e, &v->route, err) != 0;
 }
 

@@ -142,6 +142,7 @@ struct event_push {
     double transfer_s; /* what they cost the worker */
     /* In lockstep, as in struct ebsp_event; else all are 0. */
     uint32_t total, least, most, share_flags;
+    double work; /* of a planned window, in usual mini-batches */
     struct policy_host_route route;
 };
 

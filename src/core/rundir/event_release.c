@@ -43,6 +43,7 @@ static const struct field {
     {"pause", FIELD_SECONDS, AT(pause_ns), 0, EVENT_MAX_SECONDS},
     {"recalls", FIELD_FLAG, AT(recalls), 0, 0},
     {"trial", FIELD_FLAG, AT(is_trial), 0, 0},
+    {"plans", FIELD_FLAG, AT(plans), 0, 0},
     {"levels", FIELD_FLAG, AT(levels), 0, 0},
     {"limit", FIELD_SECONDS, AT(limit_ns), 0, EVENT_MAX_SECONDS},
     {"partial", FIELD_FLAG, AT(partial), 0, 0},

@@ -116,6 +116,7 @@ push_of_program(struct replay *p, uint32_t rank, struct err *err)
                   .least = v->least,
                   .most = v->most,
                   .flags = v->share_flags,
+                  .work = v->work,
                   .route = v->route,
                   .data_ns = v->total > 0 ? llround(v->data_s * 1e9) : 0}};
 

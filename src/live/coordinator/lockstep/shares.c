@@ -344,6 +344,7 @@ lockstep_take(struct worker_slot *w, const struct policy_host_release *how,
     w->program.samples = ledger_get_samples(&w->model->ledger);
     w->lockstep.share = how->batch;
     w->lockstep.rests = how->rest;
+    w->lockstep.window.is_allowed = how->plans;
     w->lockstep.least_pause_ns = how->pause_ns;
     if (how->recalls)
         lockstep_recall(w->coordinator);
