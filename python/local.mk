@@ -86,6 +86,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_lockstep/figures.py \
 	python/ebsp/_lockstep/files.py \
 	python/ebsp/_lockstep/following.py \
+	python/ebsp/_lockstep/grants.py \
 	python/ebsp/_lockstep/group.py \
 	python/ebsp/_lockstep/kept.py \
 	python/ebsp/_lockstep/link.py \
@@ -105,6 +106,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_lockstep/steps.py \
 	python/ebsp/_lockstep/stopwatch.py \
 	python/ebsp/_lockstep/stored.py \
+	python/ebsp/_lockstep/supply.py \
 	python/ebsp/_lockstep/totals.py \
 	python/ebsp/_lockstep/trainings.py \
 	python/ebsp/_lockstep/variables.py \

@@ -39,6 +39,11 @@ REPORT_BAD_SHARE = 14
 REPORT_DIFFERENT, REPORT_UNCHECKED, REPORT_SAME = 8, 9, 10
 REPORT_UNTRAINED, REPORT_COMPARED, REPORT_WATCHED = 11, 12, 13
 FINDING_NO_CHECK = 1
+RESULT_PLANS = 65536
+PASS_OFFERED, PASS_KEPT, PASS_BEGUN, PASS_ENDED, PASS_NO_MEMORY = 1, 2, 3, 4, 5
+PASS_SIZES, MAX_PLANNED = 4, 4096
+PASSES_DONE, PASSES_STAY = 1, 2
+GRANT_LAST, GRANT_FORCED = 1, 2
 
 
 class Tensor(Structure):
@@ -154,6 +159,25 @@ class Parts(Structure):
                 ("factor", c_double), ("weight", c_double), ("sum", c_void_p)]
 
 
+class Pass(Structure):
+    _fields_ = [("batch", c_uint32), ("state", c_uint32),
+                ("samples", c_uint64), ("elements", c_uint64 * PASS_SIZES),
+                ("ns", c_int64)]
+
+
+class Passes(Structure):
+    _fields_ = [("struct_size", c_uint32), ("pass_stride", c_uint32),
+                ("pass_", POINTER(Pass)), ("n_passes", c_uint64),
+                ("window", c_uint64), ("batches", c_uint32),
+                ("flags", c_uint32), ("load_ns", c_int64)]
+
+
+class Grant(Structure):
+    _fields_ = [("struct_size", c_uint32), ("flags", c_uint32),
+                ("batch", c_uint32), ("kept", c_uint32),
+                ("kept_size", c_uint64), ("most_size", c_uint64)]
+
+
 def load_library() -> CDLL:
     """Loads $EBSP_LIBRARY, else the package's library, else the system's."""
     own = os.path.join(os.path.dirname(__file__), SONAME)
@@ -184,6 +208,9 @@ def load_library() -> CDLL:
     if hasattr(lib, "ebsp_sum_early"):  # ABI 1.4
         lib.ebsp_sum_early.argtypes = [run, POINTER(Parts)]
         lib.ebsp_early_result.argtypes = [run, POINTER(Parts), c_int64]
+    if hasattr(lib, "ebsp_take_grant"):  # ABI 1.11
+        lib.ebsp_tell_passes.argtypes = [run, POINTER(Passes)]
+        lib.ebsp_take_grant.argtypes = [run, POINTER(Grant), c_int64]
     return lib
 
 

@@ -49,6 +49,7 @@ class Client:
         # It stays true if a handler of a signal ends the script meanwhile.
         self.is_waiting = False
         self.can_sum_early = hasattr(self._lib, "ebsp_sum_early")
+        self.can_take_grants = hasattr(self._lib, "ebsp_take_grant")
         self.open(entries, **start)
 
     def open(self, entries: Sequence[Entry], **start: Any) -> None:
@@ -144,6 +145,18 @@ class Client:
         parts = (_abi.Part.from_address(got.part + i * got.part_stride)
                  for i in range(got.n_parts))
         return got.sum or 0, [(x.tensor, x.count) for x in parts]
+
+    def tell_passes(self, passes: Sequence[_abi.Pass], **fields: int) -> None:
+        """`fields` are those of struct ebsp_passes."""
+        self._check(self._lib.ebsp_tell_passes(self._run, _abi.Passes(
+            sizeof(_abi.Passes), sizeof(_abi.Pass),
+            (_abi.Pass * len(passes))(*passes), len(passes), **fields)))
+
+    def take_grant(self, grant: _abi.Grant, waits: bool) -> int:
+        """Returns OK or END, and unless it waits also AGAIN."""
+        if waits:
+            return self._call_until_answered("ebsp_take_grant", grant)
+        return self._check(self._lib.ebsp_take_grant(self._run, grant, 0))
 
     def cut(self, limits: Sequence[tuple[int, int]], samples: int,
             least: int | None = None) -> list[int]:

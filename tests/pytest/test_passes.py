@@ -8,10 +8,12 @@ import pytest
 
 from ebsp import _abi
 from ebsp._lockstep.cuts import Cut, Cutter, Plan
+from ebsp._lockstep.figures import Figures
 from ebsp._lockstep.passes import Pass, Passes
 from ebsp._lockstep.rows import share_like_batch
 from ebsp._lockstep.steps import Steps
 from ebsp._lockstep.stopwatch import Stopwatch
+from ebsp._lockstep.supply import Supply
 from ebsp._lockstep.window import Context, Window
 from fakes import Group, divide, draw_shares, read_ahead
 
@@ -70,11 +72,13 @@ def begin_window(rank, shares, sizes, is_whole):
     cutter.announce(0, shares)
     plan = Plan(len(sizes), is_whole=is_whole)
     cuts = cutter.cut_window(0, sizes, plan)
+    feed = SimpleNamespace(has_next=bool, first_key=0, slicer=None,
+                           is_coming=bool, load_own=lambda cut: cut)
     context = Context(
-        SimpleNamespace(rank=rank, read_clock=int), passes,
-        SimpleNamespace(has_next=bool, first_key=0, slicer=None), None,
-        SimpleNamespace(count=int), None)
-    window = Window(context, plan, cuts, (cut for cut in cuts if cut.own))
+        SimpleNamespace(rank=rank, plans_windows=False), passes, feed,
+        SimpleNamespace(carry=bool), SimpleNamespace(count=int), Figures(None),
+        Supply(feed, passes.stopwatch, int), None)
+    window = Window(context, plan, cuts)
     window.begin(None, is_local=False)
     return window, passes, make_steps(passes, lambda: passes.current)
 

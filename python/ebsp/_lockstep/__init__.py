@@ -19,6 +19,8 @@ part itself writes its attributes.
     collectives.py calls over the shares of one mini-batch
     windows.py     a loop that takes its mini-batches in accumulation windows
     window.py      the passes and the exchange of one window
+    grants.py      offers mini-batches to the run, and takes what it grants
+    supply.py      loads the rows for a window, and knows what that costs
     way.py         whether a trainer's mini-batches are cut, or assigned whole
     loop.py        the iterations over a loader
     singles.py     a loop that takes one mini-batch after the other

@@ -40,7 +40,6 @@ class Chooser(Protocol):
     def begin_window(self, is_whole: bool, batch: int,
                      is_full: bool) -> None: ...
 
-    def test(self, is_exact_when_cut: Callable[[], bool]) -> None: ...
     def insist_on_cutting(self) -> None: ...
 
     def is_on_trial(self) -> bool:
@@ -69,6 +68,7 @@ class Plan(NamedTuple):
     may_cut: bool = True  # if no member can hold a whole one
     way: Chooser | None = None
     may_stop_cutting: bool = False  # see Cutter.stop_cutting
+    needs_counts: bool = False  # the loop must know its passes in advance
     # With this, a window begins with the tokens of all its mini-batches known.
     count_tokens: Callable[[Any], int | None] | None = None
 
@@ -87,7 +87,7 @@ class Cut:
     adopted: list[tuple[int, Any]] = field(default_factory=list)
     source: Any = None  # what ebsp.share was given, or a stream has yielded
     is_whole: bool = False  # the other ranks make no pass for it
-    is_redone: bool = False  # its window computes what a lost member leaves
+    is_redone: bool = False  # its window sees to what a lost member leaves
     # The collated mini-batch, while further rows may be sliced from it.
     whole: Any = field(default=None, compare=False)
     is_padded: bool = False  # the own rows, to the length of other ones
@@ -308,6 +308,11 @@ class Cutter:
         """Whether some member can compute a whole mini-batch of this size."""
         return any(_list_able(self.latest, size))
 
+    def is_able(self, size: int) -> bool:
+        """Whether this worker is one of them."""
+        return any(_list_able(
+            tuple(x for x in self.latest if x[0] == self._rank), size))
+
     def can_take(self, size: int, plan: Plan) -> bool:
         return plan.may_cut or self.can_hold(size)
 
@@ -347,17 +352,18 @@ class Cutter:
         return cuts
 
     def assign(self, cuts: list[Cut], shares: Shares) -> list[Cut]:
-        """Copies of whole mini-batches, each with the member that computes it.
+        """Copies of whole mini-batches, each with the member that holds it.
         """
         able = _list_able(shares, max(cut.n_rows for cut in cuts))
         counts = self._divide([(share, 0) for share in able], len(cuts), 1)
         ranks = [x[0] for x, n in zip(shares, counts) for _ in range(n)]
-        if not ranks:
-            return cuts
-        return [replace(cut, parts={rank: range(cut.n_rows)},
-                        own=range(cut.n_rows * (rank == self._rank)),
-                        count=cut.n_rows * (rank == self._rank))
-                for cut, rank in zip(cuts, ranks)]
+        return list(map(self.give, cuts, ranks)) if ranks else cuts
+
+    def give(self, cut: Cut, rank: int) -> Cut:
+        """A copy of a whole mini-batch, which this member computes."""
+        count = cut.n_rows * (rank == self._rank)
+        return replace(cut, parts={rank: range(cut.n_rows)}, own=range(count),
+                       count=count)
 
     def cut_again(self, cut: Cut, rows: range) -> list[Cut]:
         """Divides rows of a mini-batch among the members, in as many passes as

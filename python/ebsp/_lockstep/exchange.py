@@ -3,9 +3,8 @@
 """
 from __future__ import annotations
 
-import contextlib
 import math
-from typing import Any, Callable, Iterator, Protocol
+from typing import Any, Callable, Protocol
 
 from .. import _abi
 from .cuts import Cut
@@ -44,13 +43,9 @@ class Exchange:
         """The next step reports the mean of these."""
         self._losses.append(loss)
 
-    @contextlib.contextmanager
-    def carrying(self, cargo: Cargo) -> Iterator[None]:
+    def carry(self, cargo: Cargo | None) -> None:
+        """It goes with the sums of gradients from now on."""
         self._cargo = cargo
-        try:
-            yield
-        finally:
-            self._cargo = None
 
     def sum_gradients(self, present: bytes, scale: float,
                       flags: int = 0) -> Result:

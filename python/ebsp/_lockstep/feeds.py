@@ -2,7 +2,6 @@
 """Gives all workers the same mini-batches, and each its part of them."""
 from __future__ import annotations
 
-import functools
 import itertools
 from collections import deque
 from dataclasses import replace
@@ -11,7 +10,7 @@ from typing import Any, Callable, Iterable, Iterator, Protocol
 from .. import _nested, _tree
 from .._digest import digest
 from .._error import Error
-from .._generators import Generators, States
+from .._generators import Generators, States, are_equal
 from .collation import Collation, Slicer
 from .cuts import Cut, Plan, make_key
 from .group import Group
@@ -51,11 +50,18 @@ class Feed(Protocol):
         """This worker's part of the next mini-batch. None if it has ceased to
         be a member."""
 
-    def take_window(self) -> tuple[list[Cut], Iterator[Any]] | None:
-        """The cuts of the next window, and what loads this worker's rows."""
+    def take_window(self) -> list[Cut] | None:
+        """The cuts of the next window."""
 
-    def defer(self, cut: Cut) -> Callable[[], Any]:
-        """A function that loads the own rows of a cut, out of their turn."""
+    def is_coming(self, cut: Cut) -> bool:
+        """Whether the loader will come to the own rows of a cut by itself."""
+
+    def load_own(self, cut: Cut) -> Any:
+        """Loads these rows. If they are coming, it passes over earlier ones.
+        """
+
+    def is_random(self) -> bool:
+        """Whether a second load is known to give other rows."""
 
     def repeat(self) -> list[Any]:
         """This worker's last rows, loaded once more; empty before the first.
@@ -79,6 +85,9 @@ class Surveyed(Protocol):
     def begin_iteration(self) -> None: ...
     def survey(self) -> Collation: ...
 
+    def load_aside(self, rows: list[Any]) -> Any:
+        """Loads a single list quickly, with any random numbers."""
+
 
 class NumberedFeed:
     """Mini-batches that are lists of numbers. Only the lead runs the sampler,
@@ -101,6 +110,8 @@ class NumberedFeed:
         self._load_one, self._read_epoch = load_one, read_epoch
         self._surveyed = surveyed[0] if surveyed else None
         self._survey = surveyed[0].survey if surveyed else lambda: _ROWS
+        self._load_aside = surveyed[0].load_aside if surveyed else load_one
+        self._has_drawn: bool | None = None  # the iteration's first load
         self.slicer = Slicer(group, self._survey, self._load_rows)
         self._numbers = CommonNumbers(group,
                                       surveyed[1] if surveyed else generators)
@@ -141,6 +152,7 @@ class NumberedFeed:
         self._position = self._n_cut = position
         self.first_key = make_key(iteration, position)
         self._cuts, self._unloaded, self._loading = deque(), deque(), deque()
+        self._has_drawn = None
         if self._surveyed:
             self._surveyed.begin_iteration()
         self._batches = self._take_own(self._start_loader())
@@ -215,13 +227,44 @@ class NumberedFeed:
             return batch, cut
         return None
 
-    def take_window(self) -> tuple[list[Cut], Iterator[Any]] | None:
+    def take_window(self) -> list[Cut] | None:
         if not (self.has_next() and (self._cuts or self._cut_window())):
             return None
-        return self._advance(), self._batches
+        return self._advance()
 
-    def defer(self, cut: Cut) -> Callable[[], Any]:
-        return functools.partial(self.slicer.load_own, cut)
+    def is_coming(self, cut: Cut) -> bool:
+        return self._is_loading(cut) or any(x is cut for x in self._unloaded)
+
+    def _is_loading(self, cut: Cut) -> bool:
+        return any(x is cut for x, _ in self._loading)
+
+    def load_own(self, cut: Cut) -> Any:
+        if not self.is_coming(cut):
+            return self._load_out_of_turn(cut)
+        while not self._is_loading(cut) and self._unloaded[0] is not cut:
+            self._unloaded.popleft()
+        while self._loading and self._loading[0][0] is not cut:
+            next(self._batches)
+        if self._has_drawn is not None:
+            return next(self._batches)
+        before, batch = self._generators.save(), next(self._batches)
+        self._has_drawn = not are_equal(before, self._generators.save())
+        return batch
+
+    def is_random(self) -> bool:
+        """Only the survey sees into the processes of a loader."""
+        collation = self._survey()
+        return self._has_drawn or collation.draws and collation.slices
+
+    def _load_out_of_turn(self, cut: Cut) -> Any:
+        """The generators stay as they are, so a whole mini-batch gets a seed:
+        else it would have the augmentation of the next one."""
+        if not (self._plan.is_whole and cut.rows and cut.count == cut.n_rows):
+            return self.slicer.load_own(cut)
+        with self._generators.swapped(self._generators.save()):
+            if self.is_random():
+                self._generators.diverge(cut.key)
+            return self._load_aside(list(cut.rows))
 
     def _load_rows(self, cut: Cut, rows: range) -> Any:
         assert cut.rows is not None
@@ -229,7 +272,7 @@ class NumberedFeed:
             return self._load_one(cut.rows[rows.start:rows.stop])
 
     def repeat(self) -> list[Any]:
-        return [self.defer(cut)() for cut in self._last]
+        return list(map(self.slicer.load_own, self._last))
 
     def close(self) -> None:
         self._numbers.merge()
@@ -434,11 +477,11 @@ class StreamFeed:
         # A pending cut goes to newcomers with its source, so a copy has that.
         last = replace(cut, source=batch)
         self._position, self._last = self._position + 1, [last]
-        own = self._take_own(last)
+        own = self.load_own(last)
         cut.is_padded = last.is_padded
         return own, cut
 
-    def take_window(self) -> tuple[list[Cut], Iterator[Any]] | None:
+    def take_window(self) -> list[Cut] | None:
         key = make_key(self._iteration, self._position)
         batches: list[Any] = []
         while len(batches) < self._plan.size and self.has_next():
@@ -451,15 +494,18 @@ class StreamFeed:
         for cut, batch in zip(cuts, batches):
             cut.source = batch
         self._last = [cut for cut in cuts if cut.own][-1:]
-        return cuts, (self._take_own(cut) for cut in cuts if cut.own)
+        return cuts
 
-    def defer(self, cut: Cut) -> Callable[[], Any]:
-        return functools.partial(self._take_own, cut)
+    def is_coming(self, cut: Cut) -> bool:
+        return True
+
+    def is_random(self) -> bool:
+        return False
 
     def repeat(self) -> list[Any]:
-        return list(map(self._take_own, self._last))
+        return list(map(self.load_own, self._last))
 
-    def _take_own(self, cut: Cut) -> Any:
+    def load_own(self, cut: Cut) -> Any:
         is_whole = self.slicer.needs_whole(cut)
         batch = self._collate(cut, range(cut.size) if is_whole else cut.own)
         return self.slicer.take_own(cut, batch, is_whole)

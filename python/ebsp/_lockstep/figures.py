@@ -21,6 +21,14 @@ class Figures:
         that is handy. They are read only when they travel."""
         self._own.append(entry)
 
+    @property
+    def n_unsent(self) -> int:
+        return len(self._own)
+
+    def forget(self, n_kept: int) -> None:
+        """The later entries are of passes that no longer count."""
+        del self._own[n_kept:]
+
     def send(self) -> list[Any]:
         own, self._own = self._own, []
         return own

@@ -106,6 +106,7 @@ class Group:
         # Some member has a bus or a connection that can move its gradients
         # while it computes. Each comparison of the models finds that out anew.
         self.has_transfers = True
+        self.plans_windows = False
         self.wants_state = False
         self.wants_checkpoint = False  # and nothing else needs the state
         self.wants_state_later = False  # at the start of an iteration
@@ -253,6 +254,13 @@ class Group:
             self.cutter.announce(result.first, result.shares)
         return result
 
+    def take_grant(self, grant: _abi.Grant, waits: bool) -> int:
+        """See Client.take_grant."""
+        began_ns = monotonic_ns()
+        result = self.client.take_grant(grant, waits)
+        self._waited_ns += monotonic_ns() - began_ns
+        return result
+
     def gather(self, what: str, value: Any, flags: int = 0) -> dict[int, Any]:
         """The values of all members by rank; only its own if it is none."""
         if self.is_active and self.size > 1:
@@ -375,6 +383,8 @@ class Group:
                                 and not self.wants_checkpoint)
             self.wants_state_later = bool(
                 flags & _abi.RESULT_WANTS_STATE_LATER)
+            self.plans_windows = (bool(flags & _abi.RESULT_PLANS)
+                                  and self.client.can_take_grants)
             self.lead, self.ahead = members.lead, members.ahead
             self.size, self.steps = len(members.ranks), max(r.steps, 1)
             self.n_changes += len(members.notes) < self.size

@@ -43,6 +43,7 @@ class Passes:
         self.made: list[Pass] = []
         self.new: list[Cut] = []  # the mini-batches that were computed
         self._n_further_samples = 0  # that lost members had left
+        self._granted: list[int] | None = None  # see count_granted
         self._reopened: list[Cut] = []  # see reopen_window
         self._window: tuple[float, float] | None = None  # see sum_weights
 
@@ -64,7 +65,7 @@ class Passes:
         self.begin_iteration(position)
         self.ahead.set_lag(lag)
         self.current, self.made = Pass(), []
-        self._n_further_samples, self._reopened = 0, []
+        self._n_further_samples, self._reopened, self._granted = 0, [], None
 
     def deliver(self, cut: Cut) -> None:
         self.ahead.deliver(cut)
@@ -104,6 +105,11 @@ class Passes:
         """This worker computes so many in place of a lost one."""
         self._n_further_samples += n
 
+    def count_granted(self, sizes: list[int]) -> None:
+        """This worker has computed mini-batches of so many samples, whatever
+        the cuts say."""
+        self._granted, self._n_further_samples = sizes, 0
+
     def reopen_window(self, cuts: list[Cut]) -> None:
         """Another exchange follows, for what lost members have left of these
         mini-batches. It reports its samples itself, because a checkpoint or
@@ -135,6 +141,8 @@ class Passes:
         cuts, self._reopened = self.new or self._reopened, []
         is_whole = all(cut.is_whole for cut in cuts)
         counts = [cut.count for cut in self.new if cut.count or not is_whole]
+        if self._granted is not None:
+            counts, self._granted = self._granted, None
         # A worker without a whole mini-batch warms up on its stand-in.
         sizes = counts or [len(cut.own) for cut in self.new if cut.own]
         n_further, self._n_further_samples = self._n_further_samples, 0

@@ -22,6 +22,7 @@ from .feeds import Feed
 from .figures import Figures
 from .files import Files
 from .following import Following
+from .grants import Grants
 from .group import Group, Place
 from .kept import KeptNumbers
 from .local import LocalSteps
@@ -34,6 +35,7 @@ from .rows import Rows
 from .sizes import Sizes
 from .steps import Batches, Steps
 from .stopwatch import Stopwatch
+from .supply import Supply
 from .totals import Totals
 from .window import Context
 from .windows import Windows
@@ -76,9 +78,8 @@ class LockstepRun:
                                         self._exchange, bool(feed))
         self.loop = (Loop(group, replica, epochs, passes, feed, membership,
                           local, totals) if feed else None)
-        self.windowing = Windows(
-            Context(group, passes, feed, self._exchange, totals, self.figures),
-            self.loop, local) if feed and self.loop else None
+        self.windowing = (Windows(self._make_context(feed), self.loop, local)
+                          if feed and self.loop else None)
         # The loader that the script has got, and what reads it in windows.
         self._joined: tuple[Any, ReadWindows] | None = None
         self._batches: Batches = self.loop or Rows(group, replica, passes,
@@ -97,6 +98,12 @@ class LockstepRun:
         self._following = Following(group, epochs, passes, membership,
                                     self.files, self.ending, self.loop)
         self._failure = Failure(group, replica, membership, self._following)
+
+    def _make_context(self, feed: Feed) -> Context:
+        supply = Supply(feed, self.stopwatch, self.group.read_clock)
+        return Context(self.group, self.passes, feed, self._exchange,
+                       self.totals, self.figures, supply,
+                       Grants(self.group, self.stopwatch, supply))
 
     def begin(self, chosen: Choices | None = None) -> None:
         """A newcomer with a loader enters only when its loop needs it to, so
@@ -284,6 +291,8 @@ class LockstepRun:
         with contextlib.suppress(Lost):
             if error is not None:
                 self._sizes.blame(error)
+                if self.windowing:
+                    self.windowing.blame(error)
                 self.ending.explain(error)
                 self._failure.settle(error)
                 return

@@ -16,7 +16,7 @@ class Stopwatch:
         self._read_clock = read_clock
         self._away_since_ns = self._exchange_since_ns = 0
         self._sizes: Counter[int] = Counter()
-        self._is_regular = True  # the step under way; see spoil
+        self.is_regular = True  # the step under way; see spoil
         self.reset()
 
     def reset(self) -> None:
@@ -63,12 +63,12 @@ class Stopwatch:
 
     def spoil(self) -> None:
         """The step under way has work that later ones lack."""
-        self._is_regular = False
+        self.is_regular = False
 
     def judge_step(self, sizes: list[int]) -> bool:
         """A step on shares of these sizes ends. Returns whether its time
         counts as the speed of this worker."""
-        is_regular, self._is_regular = self._is_regular, True
+        is_regular, self.is_regular = self.is_regular, True
         is_warm = len(self._sizes) > _MANY_SIZES or all(
             self._sizes[size] >= UNTIMED_STEPS for size in sizes)
         self._sizes.update(sizes)

@@ -3,22 +3,27 @@
 
 No backward pass in a window exchanges its gradient. One exchange follows the
 last pass, and also carries what the members have logged about their passes.
-The members then compute what a lost one has left and exchange once more, so
-the loss of a worker does not change the model.
+It shows which mini-batches nobody has computed, as those of a lost worker. The
+members then compute these and exchange once more, so the model stays the same.
 """
 from __future__ import annotations
 
+import gc
 import math
 from collections import deque
 from dataclasses import replace
 from typing import Any, Callable, Collection, Iterator, NamedTuple
 
+from .. import _abi
+from .._error import is_out_of_memory
 from .cuts import Cut, Plan
 from .exchange import Exchange
 from .feeds import Feed
 from .figures import Figures
+from .grants import Accumulator, Grants
 from .group import Group, Result
 from .passes import Pass, Passes
+from .supply import OwnPiece, Supply
 from .totals import Totals
 
 
@@ -31,31 +36,23 @@ class Context(NamedTuple):
     exchange: Exchange
     totals: Totals
     figures: Figures
+    supply: Supply
+    grants: Grants
 
 
 class _Piece(NamedTuple):
     """The rows of a mini-batch that one rank computes."""
 
     batch: int  # counts from the start of the window
-    rank: int | None  # None: no member had room for them
+    rank: int | None  # None: no member has them
     rows: range
-
-
-class _OwnPiece(NamedTuple):
-    """A piece of this worker, or a stand-in."""
-
-    batch: int
-    cut: Cut
-    load: Callable[[], Any]
 
 
 class Window:
     """Its length counts the mini-batches of all workers, and an iteration
     yields those of this one."""
 
-    def __init__(self, context: Context, plan: Plan, cuts: list[Cut],
-                 batches: Iterator[Any]) -> None:
-        """`batches` has the rows of each cut that has own ones."""
+    def __init__(self, context: Context, plan: Plan, cuts: list[Cut]) -> None:
         self._group, self._passes = context.group, context.passes
         self._context, self._plan, self._cuts = context, plan, cuts
         self.slicer = context.feed.slicer
@@ -66,17 +63,21 @@ class Window:
         # What the next exchange stands for, and the passes that it waits for.
         self._pieces = [piece for i, cut in enumerate(cuts)
                         for piece in _list_pieces(i, cut)]
-        self._own = deque(_OwnPiece(i, cut, batches.__next__)
+        self._own = deque(OwnPiece(i, cut)
                           for i, cut in enumerate(cuts) if cut.own)
-        self._combine: Callable[[], None] | None = None
+        self._grants: Grants | None = None  # while the run plans these passes
+        self._accumulator: Accumulator | None = None
         self._ahead: Window | None = None
         self._is_local = False
         self.is_due = False  # the exchange
         self._n_taken = 0  # passes
+        self._n_vain = 0  # exchanges that had no mini-batch
+        self._before_pass = 0, 0  # the counts of backward passes and figures
         self.index = 0  # of the mini-batch of the pass under way
 
         self.tokens: dict[int, float] = {}  # of each mini-batch
         self.own_tokens: list[tuple[int, int]] = []
+        self._extra_tokens: dict[int, float] = {}  # see reweigh
         self._tokens_told_at: int | None = None  # see Group.n_changes
 
     def __len__(self) -> int:
@@ -84,26 +85,38 @@ class Window:
 
     @property
     def n_left(self) -> int:
-        """The passes that this worker makes before the next exchange."""
+        """The passes that this worker is sure to make before the exchange."""
         return len(self._own)
 
     # ---- the start ----
 
-    def begin(self, combine: Callable[[], None] | None,
-              is_local: bool) -> None:
-        """`combine` exchanges the gradients. With None the script does, after
-        its passes. What a lost member has left then goes into later windows,
-        as it does in local steps."""
-        self._combine, self._is_local = combine, is_local
+    def begin(self, accumulator: Accumulator | None, is_local: bool) -> None:
+        """Without an accumulator the script exchanges the gradients, after its
+        passes. What a lost member has left then goes into later windows, as it
+        does in local steps."""
+        self._accumulator, self._is_local = accumulator, is_local
         self.is_due = True
         self._passes.begin_window(self._cuts, len(self))
         if self._is_redone():
-            for cut in self._cuts:
-                cut.is_redone = True
             self._replace_lost()
         if self._plan.count_tokens:
             self._agree_on_tokens()
+        self._leave_to_run(needs_pass=True)
+        for cut in self._cuts:
+            cut.is_redone = self._is_redone() or bool(self._grants)
         self._announce_weights()
+
+    def _leave_to_run(self, needs_pass: bool) -> None:
+        """Lets the run plan the passes before the next exchange, if it can."""
+        group = self._group
+        if (group.plans_windows and group.is_active and self.is_whole
+                and not (self._is_local or self._plan.needs_counts)
+                and self._plan.size > 1 and len(self._cuts) <= _abi.MAX_PLANNED
+                and all(x.cut.is_whole for x in self._own)):
+            self._grants = self._context.grants
+            self._grants.begin(self._cuts, self._own, self._accumulator,
+                               needs_pass)
+            self._own.clear()
 
     def read_ahead(self, window: Window) -> None:
         """The exchange also carries the counts of tokens of the next window.
@@ -111,7 +124,7 @@ class Window:
         self._ahead = window
 
     def _is_redone(self) -> bool:
-        return bool(self._combine) and not self._is_local
+        return bool(self._accumulator) and not self._is_local
 
     # ---- tokens ----
 
@@ -149,34 +162,75 @@ class Window:
     def __iter__(self) -> Iterator[Any]:
         """Yields the passes that are left, and exchanges after them."""
         while self.is_due:
-            while self._own:
+            while self.has_pass():
                 yield self.take()
             if self.is_due:
                 self.exchange()
 
+    def has_pass(self) -> bool:
+        """Whether this worker makes another one before the exchange. That may
+        take until the others have begun their last ones."""
+        if self._grants and not self._own:
+            if piece := self._grants.find_next():
+                self._own.append(piece)
+            self._announce_weights()
+        return bool(self._own)
+
     def peek(self) -> list[Any]:
-        """Loads the rows of all passes that are left."""
-        batches = list(map(self._load, self._own))
-        self._own = deque(own._replace(load=[batch].pop)
-                          for own, batch in zip(self._own, batches))
-        return batches
+        """Loads the rows of the passes that `n_left` counts."""
+        return list(map(self._context.supply.peek, self._own))
 
     def take(self) -> Any:
         """The rows of this worker's next pass."""
         own = self._own.popleft()
         self.index, self._n_taken = own.batch, self._n_taken + 1
+        self._before_pass = (self._passes.n_begun,
+                             self._context.figures.n_unsent)
         self._state_pass(own.cut)
         self._context.totals.count(own.cut.count)
-        return self._load(own)
+        return self._context.supply.take(own)
 
     def _state_pass(self, cut: Cut) -> None:
         self._passes.state(Pass(cut, cut.count / max(cut.n_rows, 1),
                                 is_last=not self._own))
 
+    def find_pass(self) -> Pass:
+        """A backward pass begins."""
+        stated = self._passes.current
+        if self._grants:
+            return replace(stated, is_last=self._grants.is_last())
+        return stated
+
     def reweigh(self, weight: float) -> None:
-        """The pass under way has another part in its mini-batch than its rows
-        have."""
+        """The pass under way has this part of its mini-batch's tokens. A whole
+        one that was loaded again may have other tokens than were counted."""
         self._passes.state(replace(self._passes.current, weight=weight))
+        self._extra_tokens[self.index] = (weight - 1) * self.tokens.get(
+            self.index, 0)
+
+    def attempt(self, compute: Callable[..., Any], *args: Any) -> Any:
+        """Runs a part of the pass under way. Returns None if the device has no
+        room for the mini-batch, which then goes to another member."""
+        try:
+            return compute(*args)
+        except Exception as error:
+            if not (is_out_of_memory(error) and self._give_back()):
+                raise
+        gc.collect()  # cycles of frames may hold the activations
+        return None
+
+    def _give_back(self) -> bool:
+        """Half a backward pass also spoils the gradients of earlier ones."""
+        n_begun, n_figures = self._before_pass
+        is_spoiled = self._passes.n_begun > n_begun
+        undone = self._grants.give_back(is_spoiled) if self._grants else []
+        if not (undone and self._accumulator):
+            return False
+        self._accumulator.abort_pass(is_spoiled)
+        self._context.figures.forget(0 if is_spoiled else n_figures)
+        self._context.totals.count(-sum(x.cut.count for x in undone))
+        self._passes.state(Pass(self._passes.current.cut))
+        return True
 
     @property
     def cut(self) -> Cut:
@@ -205,22 +259,16 @@ class Window:
         self._own.clear()
         self._state_pass(cut)
         self._announce_weights()
-        return (self._context.feed.defer(cut)(),) if cut.count else None
-
-    def _load(self, own: _OwnPiece) -> Any:
-        began_ns = self._group.read_clock()
-        batch = own.load()
-        if own.cut.key != self._context.feed.first_key:  # which starts it
-            self._passes.stopwatch.count_loading(
-                self._group.read_clock() - began_ns)
-        return batch
+        return (self._context.feed.load_own(cut),) if cut.count else None
 
     # ---- the exchange ----
 
     def exchange(self) -> None:
         """Afterwards the gradient is whole, unless passes are left again. A
         later call exchanges what the script has computed since."""
-        if not self._combine:
+        exchange = self._context.exchange
+        if not self._accumulator:
+            exchange.carry(self if self._grants else None)
             self.is_due = False
             return
         while True:
@@ -228,13 +276,14 @@ class Window:
             if self._ahead and not self._is_local:
                 self._ahead.count_own_tokens()
             if self._group.is_active:
-                with self._context.exchange.carrying(self):
-                    self._combine()
+                exchange.carry(self)
+                self._accumulator.combine()
+                exchange.carry(None)
             self.is_due = self._pieces is not pieces
             # A step is due also in a worker whose script has made no pass.
             self._passes.set_unstepped(max(self._passes.n_unstepped, 1))
             self._announce_weights()
-            if self._own or not self.is_due:
+            if not self.is_due or self.has_pass():
                 return
 
     def is_on_trial(self) -> bool:
@@ -245,7 +294,10 @@ class Window:
         """See exchange.Cargo."""
         return {"logged": self._context.figures.send(),
                 "tokens": self._ahead.own_tokens if self._ahead else [],
-                "way": self._plan.way and self._plan.way.tell()}
+                "way": self._plan.way and self._plan.way.tell(),
+                "computed": self._grants and [
+                    (x.batch, self._extra_tokens.get(x.batch, 0))
+                    for x in self._grants.computed]}
 
     def read_figures(self, result: Result, told: dict[int, Any]) -> float:
         """See exchange.Cargo."""
@@ -256,17 +308,49 @@ class Window:
         if ahead := self._ahead:
             ahead.take_tokens({rank: x["tokens"] for rank, x in told.items()})
             self._ahead = None
-        missing = self._find_missing(told) if self.is_due else []
-        if not missing:
+        if not (self.is_due or self._grants):
             return 1.0
-        if not self._group.cutter.can_take(self.largest, self._plan):
+        self._grants = None
+        extra = self._take_computed({rank: x.get("computed")
+                                     for rank, x in told.items()})
+        if missing := self._find_missing(told):
+            return self._reopen(missing, told, result.first)
+        if not extra or len(self._pieces) < len(self._cuts):
+            return 1.0
+        counted = math.fsum(self.tokens.values())
+        return counted / max(counted + extra, 1)
+
+    def _take_computed(self, told: dict[int, Any]) -> float:
+        """Gives each piece the rank that has computed it. A member that has
+        offered nothing tells None. Returns the extra tokens."""
+        computed = [(batch, rank, extra) for rank, own in told.items()
+                    for batch, extra in own or ()]
+        ranks = {batch: rank for batch, rank, _ in computed}
+        if len(ranks) < len(computed):
+            self._group.fail("two workers have computed the same mini-batch")
+        fixed = {rank for rank, own in told.items() if own is None}
+        self._pieces[:] = [
+            x if x.rank in fixed else x._replace(rank=ranks.get(x.batch))
+            for x in self._pieces]
+        return math.fsum(extra for *_, extra in computed)
+
+    def _reopen(self, missing: list[_Piece], ranks: Collection[int],
+                first: int) -> float:
+        """Returns the part of the exchange that these ranks have computed.
+        Each member may spoil one plan for lack of memory. If further ones
+        bring nothing, the holders compute what they have."""
+        cutter = self._group.cutter
+        if not (self._is_redone()
+                and cutter.can_take(self.largest, self._plan)):
             for piece in missing:
-                self._group.cutter.leave_behind(self._cuts[piece.batch],
-                                                piece.rows, result.first)
+                cutter.leave_behind(self._cuts[piece.batch], piece.rows, first)
             return 1.0
-        present = self._weigh(told) / self._weigh(None)
+        present = self._weigh(ranks) / self._weigh(None)
         self._pieces = self._assign(missing)
         self._passes.reopen_window(self._cuts)
+        self._n_vain += present == 0
+        if self._n_vain <= self._group.size:
+            self._leave_to_run(needs_pass=False)
         return present
 
     def _weigh(self, ranks: Collection[int] | None) -> float:
@@ -278,9 +362,12 @@ class Window:
     def _announce_weights(self) -> None:
         """Mini-batches that the window has adopted do not make the gradient
         larger."""
+        if self._grants:
+            sizes = [x.cut.count for x in self._grants.computed]
+            self._passes.count_granted(sizes)
         self._passes.weigh_window((
             self._weigh(None) * len(self) / len(self._cuts),
-            self._weigh([self._group.rank])))
+            len(sizes) if self._grants else self._weigh([self._group.rank])))
 
     # ---- lost members ----
 
@@ -297,7 +384,7 @@ class Window:
 
     def _assign(self, missing: list[_Piece]) -> list[_Piece]:
         """Gives these pieces to the members, and adds the own passes."""
-        cutter, feed = self._group.cutter, self._context.feed
+        cutter = self._group.cutter
         if self.is_whole and cutter.can_hold(self.largest):
             found = list(zip(missing, cutter.assign(
                 [self._cuts[x.batch] for x in missing], cutter.latest)))
@@ -306,7 +393,7 @@ class Window:
                      for cut in cutter.cut_again(self._cuts[x.batch], x.rows)]
         for piece, cut in found:
             if cut.own:
-                self._own.append(_OwnPiece(piece.batch, cut, feed.defer(cut)))
+                self._own.append(OwnPiece(piece.batch, cut))
                 self._passes.add_samples(cut.count)
         return [_Piece(piece.batch, rank, rows) for piece, cut in found
                 for rank, rows in cut.parts.items() if rows]

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from typing import Any, Callable, Iterable, Iterator
 
-from .._error import Error
+from .._error import Error, is_out_of_memory
 from .._grouped import Grouped
 from .cuts import Plan
+from .grants import Accumulator
 from .local import LocalSteps
 from .loop import Loop
 from .passes import Pass
@@ -21,15 +22,21 @@ class Windows:
         self._group, self._passes = context.group, context.passes
         self._context, self._feed = context, context.feed
         self._loop, self._local = loop, local
-        self._combine: Callable[[], None] | None = None
+        self._accumulator: Accumulator | None = None
         self._plan = Plan(1)
         self.current: Window | None = None
         self._ahead: Window | None = None  # taken from the feed already
         self._has_lacked_passes = False  # the window that has just ended
 
-    def combine_with(self, combine: Callable[[], None]) -> None:
-        """ebsp can exchange the gradients itself, by this function."""
-        self._combine = combine
+    def combine_with(self, accumulator: Accumulator) -> None:
+        """ebsp can exchange the gradients itself."""
+        self._accumulator = accumulator
+
+    def blame(self, error: BaseException) -> None:
+        """The process ends with this exception. If that is for the size of a
+        mini-batch, its replacement gets smaller ones."""
+        if is_out_of_memory(error):
+            self._context.grants.give_back(with_earlier=False)
 
     @property
     def is_in_whole_pass(self) -> bool:
@@ -67,7 +74,7 @@ class Windows:
               convert: Callable[[Any], Any]) -> Iterator[Any]:
         n_begun = self._passes.n_begun
         yield from map(convert, window)
-        if self._combine:  # a later pass is no part of the window
+        if self._accumulator:  # a later pass is no part of the window
             self._has_lacked_passes = self._passes.n_begun == n_begun
             self._end()
 
@@ -75,6 +82,7 @@ class Windows:
 
     def open(self, iteration: int, position: int) -> None:
         self.close()
+        self._context.supply.begin_iteration()
         self._feed.open(iteration, position, self._plan)
 
     def has_next(self) -> bool:
@@ -91,7 +99,7 @@ class Windows:
         if window is None or not self._await_room(window.largest):
             return None
         self.current, self._has_lacked_passes = window, False
-        window.begin(self._combine, self._local.is_on)
+        window.begin(self._accumulator, self._local.is_on)
         if self._plan.way:
             self._plan.way.begin_window(window.is_whole, window.largest,
                                         len(window) == self._plan.size)
@@ -108,8 +116,9 @@ class Windows:
                 "the backward passes of a window must be made inside the loop "
                 "over it, because the gradients are exchanged when that ends: "
                 "do not make a list of it")
-        stated = self._passes.current
-        return stated if self.current else Pass(stated.cut, 1.0)
+        if self.current:
+            return self.current.find_pass()
+        return Pass(self._passes.current.cut, 1.0)
 
     def close(self) -> None:
         self._end()
@@ -118,10 +127,11 @@ class Windows:
     def _end(self) -> None:
         self.current = None
         self._passes.weigh_window(None)
+        self._context.exchange.carry(None)
 
     def _take_from_feed(self) -> Window | None:
-        taken = self._feed.take_window()
-        return Window(self._context, self._plan, *taken) if taken else None
+        cuts = self._feed.take_window()
+        return Window(self._context, self._plan, cuts) if cuts else None
 
     def _await_room(self, size: int) -> bool:
         """The members wait for a newcomer if none of them can hold a whole

@@ -106,6 +106,11 @@ def _find_gpus(device: torch.device) -> Any:
     return getattr(torch, device.type) if device.type in _GPUS else None
 
 
+def synchronize(device: torch.device) -> None:
+    if gpus := _find_gpus(device):
+        gpus.current_stream(device).synchronize()
+
+
 def find_generators(device: torch.device) -> list[torch.Generator]:
     gpus = _find_gpus(device)
     if not gpus:

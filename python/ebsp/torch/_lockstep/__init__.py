@@ -110,7 +110,7 @@ class TorchRun(LockstepRun):
         self._gradients = gradients
         gradients.watch(self._follow_model)
         if self.windowing:
-            self.windowing.combine_with(gradients.combine)
+            self.windowing.combine_with(gradients)
         self.gathers = Gathers(self.group, self.collectives, self.stepping,
                                gradients)
         self.verdict = Verdict(self, tensors.whole, loader, generators,
@@ -259,7 +259,7 @@ def _join_loader(run: TorchRun, given: Any) -> Any:
 
     def read_accumulated(size: int) -> Iterator[Window]:
         choose_joined()
-        return windowing.iterate(Plan(size))
+        return windowing.iterate(Plan(size, needs_counts=True))
 
     is_whole = _process.get_mini_batches() == "whole"
     joined = accelerate.rewrap(

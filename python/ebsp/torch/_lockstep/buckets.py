@@ -117,7 +117,7 @@ class Buckets:
             return
         self._weights = weights
         self._crowded = crowded if self._memory.is_asynchronous else ()
-        self._is_on = bool(self._crowded) or self._is_worthwhile()
+        self._is_on = bool(self._crowded) or self.is_worthwhile()
         if not self._is_on:
             self.remove_hooks()
         elif len(self._hooks) < len(self._parameters):
@@ -129,7 +129,7 @@ class Buckets:
         while self._hooks:
             self._hooks.popitem()[1]()
 
-    def _is_worthwhile(self) -> bool:
+    def is_worthwhile(self) -> bool:
         """Without transfers buckets hide nothing, because the processors that
         compute the pass also copy and add them."""
         return (self._size < self._n_trained and self._client.can_sum_early
@@ -326,7 +326,7 @@ class Buckets:
     # ---- the sums ----
 
     def _take_if_expected(self, timeout_ms: int) -> bool:
-        return (bool(self._targets) and self._is_worthwhile()
+        return (bool(self._targets) and self.is_worthwhile()
                 and self._take(timeout_ms))
 
     def _take(self, timeout_ms: int) -> bool:

@@ -20,6 +20,7 @@ from ..._libraries.pytorch import get_version, measure_all, wrap_backward
 from ..._lockstep.group import Group, Result
 from ..._lockstep.passes import Pass
 from ..._lockstep.steps import Steps
+from .._memory import synchronize
 from .._table import as_real
 from .buckets import Buckets
 from .divisors import Divisors
@@ -118,8 +119,10 @@ class Gradients:
             exchanges_now = self._steps.exchanges_after_pass and not keeps
         finally:
             self._running = None
-            self._buckets.end_pass(exchanges_now)
-            has_reached = self._note_new(earlier)
+            try:
+                self._buckets.end_pass(exchanges_now)
+            finally:  # that may lack memory, too
+                has_reached = self._note_new(earlier)
             self._versions = {} if exchanges_now else {
                 i: get_version(x) for i, x in self._new.items()}
         if has_reached or self._abstains or self._is_empty(coming, losses):
@@ -156,6 +159,25 @@ class Gradients:
         keeps = self._steps.keeps_gradients()
         self._set_aside(_NO_PASS, keeps)
         (self._keep if keeps else self._exchange)()
+
+    def abort_pass(self, discards: bool) -> None:
+        """See grants.Accumulator, as for the next three."""
+        self._divisors.end_pass()
+        self.partial.end()
+        if discards:
+            self._buckets.forget_pass()
+            for i in self._new:
+                self._parameters[i].grad = None
+            self._put_back()
+
+    def sends_early(self) -> bool:
+        return self._buckets.is_worthwhile()
+
+    def is_asynchronous(self) -> bool:
+        return self._tensors.device.type != "cpu"
+
+    def wait_for_device(self) -> None:
+        synchronize(self._tensors.device)
 
     def _set_aside(self, coming: Pass, keeps: bool) -> None:
         """A pass adds to a gradient in place where that gives the same, so

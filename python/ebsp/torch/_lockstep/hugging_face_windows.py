@@ -19,7 +19,7 @@ from ..._libraries import transformers, trl
 from ..._lockstep.window import Window
 from . import TorchRun, exact, trainers
 
-_IDLE: dict[str, Any] = {}  # the inputs of a turn without a pass
+_OPEN: dict[str, Any] = {}  # the inputs of a turn that may get no pass
 
 
 class Turns:
@@ -46,11 +46,11 @@ class Turns:
 
     def begin(self, window: Window,
               collect: Callable[[list[Any]], list[Any]]) -> list[Any]:
-        """Returns the inputs of each turn. Those of the passes go through
-        `collect`."""
+        """Returns the inputs of each turn. Those that are known in advance go
+        through `collect`."""
         self._window, self._is_local = window, self._run.stepping.are_local
         own = window.peek()[:len(window)]
-        inputs = collect(own) + [_IDLE] * (len(window) - len(own))
+        inputs = collect(own) + [_OPEN] * (len(window) - len(own))
         self._n_left = len(inputs)
         return inputs
 
@@ -58,12 +58,14 @@ class Turns:
         """`step` is the Trainer's training_step. The last turn returns the
         loss of the whole window."""
         self._n_left -= 1
-        if inputs is not _IDLE:
-            self._window.take()
-            self._pass(step, model, inputs)
+        window = self._window
+        if window.has_pass():
+            batch = window.take()
+            window.attempt(self._pass, step, model,
+                           batch if inputs is _OPEN else inputs)
         if self._n_left == 0:
-            for batch in self._window:
-                self._pass(step, model, batch)
+            for batch in window:
+                window.attempt(self._pass, step, model, batch)
         return torch.full((), self._add_figures(),
                           device=self._trainer.args.device)
 

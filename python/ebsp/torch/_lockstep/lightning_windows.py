@@ -115,7 +115,7 @@ class Turns:
         for window in windows:
             self.window = window
             for self._turn in range(len(window)):
-                self.is_idle = not window.n_left
+                self.is_idle = not window.has_pass()
                 self._is_new_turn = not self.is_idle
                 if self.is_idle:
                     lightning.skip_next_transfer_hook(self._module)
@@ -154,7 +154,8 @@ class Turns:
     def backward(self, window: Window, loss: Tensor, *args: Any) -> Any:
         """A loss that stands for None still starts a gradient scaler."""
         if not self.is_idle or self._output is None:
-            loss = self._backward(loss, *args)
+            scaled = window.attempt(self._backward, loss, *args)
+            loss = loss if scaled is None else scaled
         if self._turn == len(window) - 1:
             with lightning.in_training_step(self._module):
                 self._end_window(window, args)
@@ -168,7 +169,7 @@ class Turns:
             self.is_idle = False
             output = self._compute(window, lightning.transfer(trainer, batch))
             if output is not None:
-                self._backward(_get_loss(output)
+                window.attempt(self._backward, _get_loss(output)
                                / trainer.accumulate_grad_batches, *args)
         step, every = trainer.global_step + 1, trainer.log_every_n_steps
         if self._run.stepping.are_local and (
@@ -210,7 +211,7 @@ class Turns:
                        options)
 
         with lightning.wrapped_log(self._module, log):
-            output = self._step(batch, *number)
+            output = window.attempt(self._step, batch, *number)
         for name, value in logged:
             if name in self._monitored and output is not None:
                 self._judge_monitored(name, value, _get_loss(output))

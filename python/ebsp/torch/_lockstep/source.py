@@ -106,6 +106,8 @@ class Source:
         self._is_unread = False  # the iteration that has begun last
         self._seed: torch.Generator | None = None  # see draw_unread
         self._n_restarts = 0
+        self._aside: Any = None  # see load_aside
+        self._wanted: list[Any] = []  # the one list that it reads
         probe = _Probe(loader)
         self.survey = Surveyor(probe.collator, probe.survey)
 
@@ -146,6 +148,8 @@ class Source:
 
     def load(self, lists: Iterable[Any]) -> Iterator[Any]:
         self._is_unread = False
+        if not self._loader.persistent_workers:
+            self._aside = None
         if not (gate := self._gate):
             return self._read(self._fed, lists)
         gate.begin()
@@ -156,6 +160,17 @@ class Source:
         single = clone(self._loader, persistent_workers=False,
                        num_workers=min(self._loader.num_workers, 1))
         return next(self._read(single, [rows]))
+
+    def load_aside(self, rows: list[Any]) -> Any:
+        """Unlike `load_one` it keeps its process, as long as the loader does.
+        """
+        if not (self._is_plain and self._loader.num_workers):
+            return self.load_one(rows)
+        if self._aside is None:
+            self._aside = clone_shielded(self._loader, num_workers=1,
+                                         persistent_workers=True)
+        self._wanted[:] = [rows]
+        return next(self._read(self._aside, self._wanted))
 
     def _read(self, fed: Any, lists: Iterable[Any],
               gate: Gate | None = None) -> Iterator[Any]:
@@ -305,3 +320,6 @@ class Sources:
 
     def load_one(self, rows: list[Any]) -> Any:
         return self._current.load_one(rows)
+
+    def load_aside(self, rows: list[Any]) -> Any:
+        return self._current.load_aside(rows)
