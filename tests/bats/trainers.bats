@@ -20,6 +20,13 @@ equals_alone() {
     jq_true -s 'any(.event == "push" and .leads and .trial)' run/events.jsonl
 }
 
+# bats test_tags=extra
+@test "the Trainer with batch_rebalance and with group_by_length" {
+    need_newest_python
+    passes 2 'trainers.py hugging_face_by_length' -p balance:leave_out=0
+    stdout_has 'result: as the script alone'
+}
+
 # bats test_tags=slow
 @test "the Hugging Face Trainer goes on from its own checkpoint" {
     equals_alone hugging_face_resumed

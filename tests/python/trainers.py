@@ -106,6 +106,37 @@ def hugging_face_resumed(folder):
     return list(trainer.model.parameters())
 
 
+def hugging_face_by_length(folder):
+    """The samplers that sort texts by their lengths. The mini-batches of
+    batch_rebalance differ in size, and it repeats texts in the last step."""
+    import transformers
+
+    import ebsp.transformers
+
+    def pad(rows):
+        labels = torch.nn.utils.rnn.pad_sequence(
+            [row["input_ids"] for row in rows], True, -100)
+        return {"input_ids": labels.clamp(min=0), "labels": labels}
+
+    texts = [{"input_ids": torch.randint(30, (2 + int(n),))}
+             for n in torch.empty(50).log_normal_(2, 0.8)]
+    weights = []
+    for strategy in "batch_rebalance", "group_by_length":
+        torch.manual_seed(3)
+        model = transformers.LlamaForCausalLM(transformers.LlamaConfig(
+            vocab_size=30, hidden_size=16, intermediate_size=16,
+            num_hidden_layers=1, num_attention_heads=2))
+        trainer = transformers.Trainer(model, transformers.TrainingArguments(
+            f"{folder}/{strategy}", train_sampling_strategy=strategy,
+            per_device_train_batch_size=4, gradient_accumulation_steps=3,
+            num_train_epochs=3, learning_rate=0.01, adam_epsilon=1e-3,
+            use_cpu=True, disable_tqdm=True), pad, texts)
+        ebsp.transformers.join(trainer)
+        trainer.train()
+        weights += model.parameters()
+    return weights
+
+
 def hugging_face_coupled(folder):
     """The loss has class weights, or is plain. The window is so short that the
     lead considers cutting."""
