@@ -74,6 +74,7 @@ EXTRA_DIST += bench/README.md bench/internals.md bench/layers.md \
 	bench/pytorch/race_text.py bench/pytorch/race_text_ddp.py \
 	bench/pytorch/race_text_torchft.py bench/pytorch/race_torchft.py \
 	bench/pytorch/race_text_plain.py \
+	bench/pytorch/race_lengths.py bench/pytorch/race_schedules.py \
 	bench/pytorch/race_work.py bench/pytorch/turns.py
 EXTRA_DIST += $(srcdir)/docs/*.md docs/figures
 

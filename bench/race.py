@@ -26,12 +26,25 @@ Scenes in which two workers really compute:
   cost        processor time that ebsp adds to a step with 300 small tensors
   cnn, resnet18, gpt, large       equal workers; large has 126 M parameters
 
+Scenes in which the passes of a step differ in their times:
+
+  texts       the Trainer without a line of ebsp on four equal emulated GPUs,
+              with 16 texts of lognormal lengths in a step
+  texts-unequal       the same on three GPUs of the speeds 1, 0.5 and 0.25
+  texts-lora  the same script with LoRA on distilgpt2 and 8 paragraphs of the
+              GPL in a step; two equal processors really compute
+  random      four equal devices, and 16 passes whose times cannot be foreseen
+  random-far  the same with a delay of 20 ms on ebsp's links
+  steady      the same as random, but all passes take 0.1 s
+
 Contenders:
 
   alone       the plain script on the fastest machine
   ddp         the DDP script, with equal sizes or equal counts of passes
   by-hand     the same, with those that fit the lowest speed of each machine
   apart       the same without any exchange: what these machines can reach
+  rebalance, grouped      in the scenes of texts: DDP with the Trainer's
+              batch_rebalance or group_by_length
   ebsp        the plain script under `ebsp run -p balance`
   ebsp-ddp    the DDP script under `ebsp run --ddp -p balance`
   bsp, elasticbsp                 the plain script under these policies
@@ -49,9 +62,9 @@ bench/race_links.py has the scenes of slow links.
   --rounds N          default 3
   --steps N           in an epoch; default by the scene
   --seconds S         of changing and kills; default 20 and 30
-  --apart             one run at a time; by default those on two sleeping
-                      devices run side by side, and those of half and lora take
-                      turns
+  --apart             one run at a time; by default most of those on sleeping
+                      devices run side by side, and those of half, lora and
+                      texts-lora take turns
   --ebsp PROGRAM      default ./ebsp, with libebsp.so.1 beside it
   --json FILE         the same figures, and every single one, as JSON
   --update            keep what FILE has of other scenes and contenders
@@ -75,7 +88,7 @@ from script import DEBIAN_PYTHON, find_python, has_torch, positive
 
 Result = dict[str, Any]  # of a scene
 MEDIANS = ["rate", "seconds", "pause", "peak_mb", "launcher_mb", "estimate",
-           "added_ms", "plain_ms"]
+           "added_ms", "plain_ms", "mini_batch"]
 COLUMNS = [("samples/s", "rate", 1), ("of alone", "of_alone", 2),
            ("estimated", "estimate", 2), ("of bound", "of_bound", 2),
            ("of DDP", "of_ddp", 2), ("pause, s", "pause", 2),
@@ -111,8 +124,11 @@ def read_options() -> argparse.Namespace:
         p.set_defaults(scenes=["unequal"], rounds=1, steps=20)
     o = p.parse_args()
     for name in o.scenes:
-        if SCENES[name].has_busy_loop and len(os.sched_getaffinity(0)) < 2:
+        if SCENES[name].is_pinned and len(os.sched_getaffinity(0)) < 2:
             p.error(f"the scene {name} needs two processors")
+        for who in o.contenders or []:
+            if not CONTENDERS[who].find_script(SCENES[name]):
+                p.error(f"the scene {name} has no contender {who}")
     if o.update and not (o.json and o.json.exists()):
         p.error("--update: expected --json with a file of results")
     return o
@@ -145,6 +161,8 @@ def summarize(runs: dict[str, list[Figures]], bound: float) -> list[Figures]:
 
     def row(who: str) -> Figures:
         own, of_alone = runs[who], against(who, "alone")
+        if not of_alone and own[0].get("alone_seconds"):
+            of_alone = median(x["alone_seconds"] / x["seconds"] for x in own)
         found = {key: [run[key] for run in own if run.get(key) is not None]
                  for key in MEDIANS}
         return {"contender": who,
@@ -182,6 +200,8 @@ def race(programs: Programs, scenes: dict[str, Scene], rounds: int,
                          "bound": scene.bound,
                          "parameters": new[0]["parameters"],
                          "torch": ", ".join(sorted({x["torch"] for x in new})),
+                         # The last row is not that of one device alone.
+                         "calculated": rows[-1]["runs"][0].get("calculated"),
                          "rows": rows}
 
 
@@ -194,6 +214,8 @@ def show(result: Result) -> None:
 
     print("\n{scene}: bound {bound:.2f}, {parameters:,} parameters, "
           "rounds {rounds}, PyTorch {torch}".format(**result))
+    for schedule, speed in (result["calculated"] or {}).items():
+        print(f"calculated for {schedule.replace('_', ' ')}: {speed:.2f}")
     print(f"{'':10}", *(f"{title:>9}" for title, _, _ in COLUMNS))
     for row in result["rows"]:
         print(f"{row['contender']:10}",

@@ -18,7 +18,7 @@ from typing import Any, Callable, NamedTuple
 
 from own import HERE, TUNED
 from race_job import Job, descendants, samples_until
-from race_scenes import CONTENDERS, TRAINER, Scene, make_plan
+from race_scenes import CONTENDERS, LENGTHS, TRAINER, Scene, make_plan
 from race_turns import Turns, alternating
 
 WARM_UP_SECONDS, WARM_UP_STEPS = 2, 3  # before a part of a loop is timed
@@ -59,7 +59,7 @@ class Run:
         self.plan = make_plan(scene, self.contender)
         self.workers = len(self.plan["sizes"])
         processors = sorted(os.sched_getaffinity(0))[:self.workers]
-        self.plan["processors"] = processors if scene.has_busy_loop else None
+        self.plan["processors"] = processors if scene.is_pinned else None
         (folder / "plan.json").write_text(json.dumps(self.plan))
         self.job = Job(self._make_command(programs),
                        self._make_environment(programs, folder), folder)
@@ -69,18 +69,21 @@ class Run:
 
     def _make_command(self, programs: Programs) -> list[str]:
         scene, launcher = self.scene, self.contender.launcher
-        script = self.contender.script or scene.script
+        script = self.contender.find_script(scene)
+        assert script
         python = (programs.newest if scene.needs_newest or script == TRAINER
                   else programs.quick)
         command = [python, str(HERE / "pytorch" / script)]
         if launcher == "alone":
             return command
         if launcher == "ranks" and not scene.has_kills:
+            if script != LENGTHS:
+                command = ["sh", "-c", RANKS, str(self.workers), *command]
             return ["env", f"WORLD_SIZE={self.workers}",
                     "MASTER_ADDR=127.0.0.1", f"MASTER_PORT={find_free_port()}",
-                    "sh", "-c", RANKS, str(self.workers), *command]
+                    *command]
         words = (TORCHRUN if launcher == "ranks"
-                 else f"{EBSP_RUN} {launcher} --")
+                 else f"{EBSP_RUN} {launcher} {scene.options} --")
         return [*(word.format(python=python, ebsp=programs.ebsp,
                               n=self.workers, restarts=len(scene.kill_times),
                               policy=scene.policy)

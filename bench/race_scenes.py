@@ -11,6 +11,7 @@ FIRST_KILL, KILL_SECONDS = 2, 30
 ENDLESS = 1000  # epochs of a scene that race.py ends
 PLAIN, WINDOWS, DDP = "race_plain.py", "race_windows.py", "race_ddp.py"
 TRAINER, COST, APART = "race_trainer.py", "race_cost.py", "race_apart.py"
+LENGTHS = "race_lengths.py"  # is also its own DDP script, and starts its ranks
 
 
 class Scene(NamedTuple):
@@ -26,12 +27,17 @@ class Scene(NamedTuple):
     # An emulated device of speed 1 takes so long for a pass and for a sample.
     pass_seconds: float = 0
     sample_seconds: float = 0
+    token_seconds: float = 0
+    sigma: float = 0           # of the logarithm of lengths, or of pass times
+    shuffles: bool = True
     seconds: float = 0         # that are timed of a loop without an end
     heat: str = ""             # scenes of one heat run side by side
     takes_turns: bool = False  # only for a heat whose loops have an end
     policy: str = "balance"
+    options: str = ""          # further ones of `ebsp run`
     needs_newest: bool = False  # else Debian's PyTorch will do
     has_kills: bool = False
+    is_pinned: bool = False    # each worker to a processor
     has_busy_loop: bool = False  # on the processor of the last worker
     is_indivisible: bool = False  # no division beats the fastest alone
 
@@ -61,6 +67,12 @@ _USELESS = Scene("tiny", [[1, 1 / 2.7]], 2, 125, "alone,ebsp", epochs=2,
 _CARDS = Scene("", [[1, 1 / 2.7]], 0, 100, "alone,apart,ebsp",
                needs_newest=True)
 _EQUAL = Scene("", [[1, 1]], 128, 30, "ddp,ebsp", needs_newest=True)
+_TEXTS = Scene("texts", [[1, 1, 1, 1]], 1, 25, "ddp,rebalance,grouped,ebsp",
+               LENGTHS, window=16, pass_seconds=0.03, token_seconds=0.0003,
+               sigma=0.8, needs_newest=True)
+_RANDOM = Scene("unforeseeable", [[1, 1, 1, 1]], 1, 25, "ddp,ebsp", WINDOWS,
+                window=16, pass_seconds=0.1, sigma=0.8, shuffles=False,
+                heat="random")
 SCENES = {
     "unequal": _FOUR._replace(
         contenders="alone,ddp,by-hand,apart,ebsp,ebsp-ddp"),
@@ -78,10 +90,10 @@ SCENES = {
                                   sample_seconds=0.3 / 16),
     "half": Scene("cnn", [[1, 0.5]], 128, 100, "alone,ddp,by-hand,apart,ebsp",
                   evaluated=2, heat="half", takes_turns=True,
-                  needs_newest=True, has_busy_loop=True),
+                  needs_newest=True, is_pinned=True, has_busy_loop=True),
     "lora": Scene("lora", [[1, 0.5]], 1, 12, script=WINDOWS, window=6,
                   evaluated=2, heat="lora", takes_turns=True,
-                  needs_newest=True, has_busy_loop=True),
+                  needs_newest=True, is_pinned=True, has_busy_loop=True),
     "cost": _EQUAL._replace(net="small-tensors", batch=8, steps=300,
                             contenders="ebsp", script=COST,
                             policy="balance:leave_out=0"),
@@ -89,6 +101,20 @@ SCENES = {
     "resnet18": _EQUAL._replace(net="resnet18", steps=10),
     "gpt": _EQUAL._replace(net="gpt", batch=24, steps=50),
     "large": _EQUAL._replace(net="large", batch=4, steps=6),
+    "texts": _TEXTS,
+    # Three ranks of DDP take 18 texts in a step, so they make 16 full steps.
+    "texts-unequal": _TEXTS._replace(speeds=[[1, 0.5, 0.25]], steps=18,
+                                     heat="texts-unequal"),
+    "random": _RANDOM,
+    "random-far": _RANDOM._replace(contenders="ebsp",
+                                   options="--net all:delay=20"),
+    "steady": _RANDOM._replace(sigma=0, steps=30, heat="steady"),
+    # Nothing sleeps here. The times are estimates for the calculations.
+    "texts-lora": Scene("lora-prose", [[1, 1]], 1, 8,
+                        f"alone,{_TEXTS.contenders}", LENGTHS, window=8,
+                        pass_seconds=0.1, token_seconds=0.005,
+                        heat="texts-lora", takes_turns=True,
+                        needs_newest=True, is_pinned=True),
 }
 
 
@@ -114,11 +140,23 @@ class Contender(NamedTuple):
     # Gives each rank its samples of a mini-batch, or its passes of a window.
     divide: Callable[[int, list[float]], list[int]]
     script: str = ""  # default: that of the scene
+    sampling: str = "sequential"  # the train_sampling_strategy of LENGTHS
+
+    def find_script(self, scene: Scene) -> str | None:
+        """Returns None if it cannot take part in the scene."""
+        if scene.script != LENGTHS:
+            script = self.script or scene.script
+            return None if script == LENGTHS else script
+        is_plain_ddp = self == CONTENDERS["ddp"]
+        fits = is_plain_ddp or self.script in ("", LENGTHS)
+        return LENGTHS if fits else None
 
 
 CONTENDERS = {
     "alone": Contender("alone", whole),
     "ddp": Contender("ranks", equal, DDP),
+    "rebalance": Contender("ranks", equal, LENGTHS, "batch_rebalance"),
+    "grouped": Contender("ranks", equal, LENGTHS, "group_by_length"),
     "by-hand": Contender("ranks", by_speed, DDP),
     "apart": Contender("ranks", by_speed, APART),
     "ebsp": Contender("-p {policy}", whole),
@@ -140,4 +178,4 @@ def make_plan(scene: Scene, contender: Contender) -> dict[str, Any]:
         sizes = contender.divide(scene.batch, lowest)
     return {**scene._asdict(), "speeds": speeds, "sizes": sizes,
             "passes": passes, "fastest": lowest.index(max(lowest)),
-            "phase_seconds": PHASE_SECONDS}
+            "phase_seconds": PHASE_SECONDS, "sampling": contender.sampling}

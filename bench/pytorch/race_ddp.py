@@ -19,7 +19,7 @@ def main() -> None:
     model = nn.parallel.DistributedDataParallel(
         work.model, gradient_as_bucket_view=True)
     data = work.make_data(ranks * passes * size)
-    sampler = DistributedSampler(data)
+    sampler = DistributedSampler(data, shuffle=PLAN["shuffles"])
     loader = DataLoader(data, size, sampler=sampler)
     weight = ranks * size / (PLAN["window"] * PLAN["batch"])
     work.begin()

@@ -11,7 +11,7 @@ from race_work import PLAN, Work
 def main() -> None:
     work = Work(int(os.environ.get("EBSP_RANK", 0)))
     n, size = PLAN["window"], PLAN["batch"]
-    loader = DataLoader(work.make_data(n * size), size, shuffle=True)
+    loader = DataLoader(work.make_data(n * size), size, PLAN["shuffles"])
     work.wait_for_start()
     loader = ebsp.join(work.model, work.opt, loader)
     work.begin()

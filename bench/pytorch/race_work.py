@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import json
 import os
+import random
 import time
 from functools import partial
 from pathlib import Path
@@ -17,16 +18,41 @@ from typing import Any, Callable
 
 import torch
 from torch import Tensor, nn
+from torch.nn.functional import cross_entropy
+from torch.nn.utils.rnn import pad_sequence
 from torch.utils.data import Subset, TensorDataset
 
 from gpt import GPT, SIZES, Size
 from nets import NETS
+from race_schedules import compare
 
 EPOCHS = 1000    # race_links.py ends a script long before its end
 DIFFERENT = 256  # samples; the others repeat them
 FORWARD = 1 / 3  # of the time of a pass
 PRETRAINED, TOKENS = "distilbert/distilgpt2", 32
+MEDIAN_TOKENS = 256  # of an emulated text
+PADDING = -100
+PROSE = Path("/usr/share/common-licenses/GPL-3")
 PLAN = json.loads(Path("plan.json").read_text())
+
+
+def time_tokens(tokens: int) -> float:
+    """The seconds of a pass at speed 1. Padding counts as tokens."""
+    return float(PLAN["pass_seconds"] + tokens * PLAN["token_seconds"])
+
+
+def draw_lognormal(median: float) -> list[float]:
+    """A number for each sample of an epoch, the same in every run."""
+    generator = random.Random(PLAN["window"])
+    return [median * generator.lognormvariate(0, PLAN["sigma"])
+            for _ in range(PLAN["steps"] * PLAN["window"])]
+
+
+def calculate(costs: list[float]) -> dict[str, Any]:
+    """The figures that follow from the seconds of all passes of the loop.
+    These are only estimates where processors really compute."""
+    return {"calculated": compare(costs, PLAN["window"], PLAN["speeds"][0]),
+            "alone_seconds": None if PLAN["processors"] else sum(costs)}
 
 
 class Machine:
@@ -35,6 +61,7 @@ class Machine:
     def __init__(self, rank: int) -> None:
         self.rank = rank
         self.untimed = 0.0  # seconds that its clock leaves out
+        self.figures: dict[str, Any] = {}  # for the file "ended"
         self.log = open(f"steps-{rank}", "a", buffering=1)
         if PLAN["processors"]:
             os.sched_setaffinity(0, [PLAN["processors"][rank]])
@@ -92,6 +119,42 @@ def emulated(machine: Machine) -> Task:
     return model, columns
 
 
+def unforeseeable(machine: Machine) -> Task:
+    """A sample is the time of its pass, so its size tells nothing."""
+    net = nn.Linear(1, 1)
+    net.register_forward_pre_hook(
+        lambda _, batch: time.sleep(batch[0].item() / machine.speed()))
+    costs = draw_lognormal(PLAN["pass_seconds"])
+    machine.figures = calculate(costs)
+    return (WithLoss(net, lambda x: net(x).square().mean()),
+            [torch.tensor(costs).unsqueeze(1)])
+
+
+class Bigrams(nn.Module):
+    """A language model for the Trainer, on an emulated device."""
+
+    VOCABULARY = 8
+
+    def __init__(self, machine: Machine) -> None:
+        super().__init__()
+        self.scores = nn.Embedding(self.VOCABULARY, self.VOCABULARY)
+        self.speed = machine.speed()
+
+    def forward(self, input_ids: Tensor, labels: Tensor,
+                **options: Any) -> dict[str, Tensor]:
+        time.sleep(time_tokens(input_ids.numel()) / self.speed)
+        total = cross_entropy(
+            self.scores(input_ids[:, :-1]).flatten(0, 1),
+            labels[:, 1:].flatten(), reduction="sum")
+        return {"loss": total / options["num_items_in_batch"]}
+
+
+def emulated_texts(machine: Machine) -> Task:
+    texts = [torch.randint(Bigrams.VOCABULARY, [round(length)])
+             for length in draw_lognormal(MEDIAN_TOKENS)]
+    return Bigrams(machine), [pad_sequence(texts, True, PADDING)]
+
+
 def language_model(size: Size, _: Machine) -> Task:
     return GPT(size), [torch.randint(size.vocabulary,
                                      [DIFFERENT, size.context + 1])]
@@ -110,13 +173,26 @@ def on_cards(n_bytes: float, machine: Machine) -> Task:
             [torch.randn(DIFFERENT)])
 
 
-def lora(_: Machine) -> Task:
-    """It learns the bytes of this file, as if they were tokens."""
+def load_with_lora() -> Any:
     from peft import LoraConfig, get_peft_model
     from transformers import AutoModelForCausalLM
-    net = get_peft_model(
+    return get_peft_model(
         AutoModelForCausalLM.from_pretrained(PRETRAINED),
         LoraConfig(task_type="CAUSAL_LM", fan_in_fan_out=True))
+
+
+def lora_on_prose(_: Machine) -> Task:
+    """Each paragraph is a text."""
+    from transformers import AutoTokenizer
+    tokenizer = AutoTokenizer.from_pretrained(PRETRAINED)
+    texts = [torch.tensor(tokenizer.encode(" ".join(paragraph.split())))
+             for paragraph in PROSE.read_text().split("\n\n")]
+    return load_with_lora(), [pad_sequence(texts, True, PADDING)]
+
+
+def lora(_: Machine) -> Task:
+    """It learns the bytes of this file, as if they were tokens."""
+    net = load_with_lora()
     text = torch.tensor(list(Path(__file__).read_bytes()))
     return (WithLoss(net, lambda x: net(x, labels=x).loss).train(),
             [text.unfold(0, TOKENS, 1)[:DIFFERENT]])
@@ -128,6 +204,9 @@ WORK: dict[str, Callable[[Machine], Task]] = {
     "cards-resnet50": partial(on_cards, 102e6),
     "cards-gpt2": partial(on_cards, 498e6),
     "lora": lora,
+    "lora-prose": lora_on_prose,
+    "texts": emulated_texts,
+    "unforeseeable": unforeseeable,
     "cnn": partial(classifier, NETS["cnn"].make, NETS["cnn"].shape),
     "resnet18": partial(classifier, NETS["resnet18"].make,
                         NETS["resnet18"].shape),
@@ -156,8 +235,9 @@ class Work:
 
     def make_data(self, samples: int) -> Any:
         """The data set of an epoch whose steps have so many samples."""
-        return Subset(TensorDataset(*self._columns),
-                      [i % DIFFERENT for i in range(PLAN["steps"] * samples)])
+        data = TensorDataset(*self._columns)
+        return Subset(data,
+                      [i % len(data) for i in range(PLAN["steps"] * samples)])
 
     def evaluate(self) -> None:
         self.model.eval()
@@ -180,5 +260,5 @@ class Work:
 
     def end(self, **figures: float) -> None:
         self.wait_for_device()
-        Path("ended").write_text(json.dumps({"time": time.monotonic(),
-                                             **figures}))
+        Path("ended").write_text(json.dumps({
+            "time": time.monotonic(), **self.machine.figures, **figures}))
