@@ -18,6 +18,7 @@ BALANCE_SOURCES = \
 	plugins/balance/machines.c plugins/balance/machines.h \
 	plugins/common/exposure.h \
 	plugins/balance/options.h plugins/balance/probe.c \
+	plugins/balance/planned.c plugins/balance/planned.h \
 	plugins/balance/rest.c plugins/balance/rounds.c \
 	plugins/balance/share.c plugins/balance/sizes.c \
 	$(SPLIT_SOURCES) plugins/act.h plugins/steps.h

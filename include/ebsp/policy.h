@@ -141,7 +141,7 @@ struct ebsp_event {
     uint64_t sum_bytes;    /* of a vector as it travels now */
     uint64_t exact_bytes;  /* of a gradient when `bits` of RELEASE is 0 */
     /* PUSH with EBSP_SHARE_PLANNED: what the worker has computed, counted in
-     * mini-batches of the usual cost; 0: nothing, or it is not known. */
+     * mini-batches of the usual cost; 0: only a stand-in. */
     double work;
     /* ---- end of ABI 1.6 ---- */
 };

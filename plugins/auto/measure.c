@@ -91,7 +91,11 @@ measure_share(struct chooser *c, const struct ebsp_event *e)
     }
     if (work.share == 0)
         return;
-    cost_observe(computing, work.share, get_busy(c, e) / work.times);
+    if (planned_is_told(e))
+        cost_observe_each(computing,
+                          planned_find_pass(&c->b, e, get_busy(c, e)));
+    else
+        cost_observe(computing, work.share, get_busy(c, e) / work.times);
     if (e->flags & EBSP_SHARE_WHOLE)
         c->batches = 1; /* its time is that of a whole window */
     else if (!c->has_had_local_steps)

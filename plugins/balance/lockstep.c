@@ -70,6 +70,7 @@ static void
 forget_times(struct worker *w)
 {
     w->cost = w->lockstep.busy = (struct cost){0};
+    w->lockstep.plans = (struct planned_member){0};
     w->lockstep.last_ns = 0;
 }
 
@@ -80,6 +81,7 @@ lockstep_forget_times(struct balance *b)
         forget_times(&b->workers[i]);
     b->lockstep.by_workers = b->lockstep.possible = (struct loss){0};
     b->lockstep.by_lead = (struct loss){0};
+    b->lockstep.plans.round = (struct cost){0};
     b->lockstep.probe = (struct probe){.n = b->lockstep.probe.n};
 }
 
@@ -154,14 +156,19 @@ time_push(struct balance *b, const struct ebsp_event *e)
     }
     if (is_untimed && w->cost.n == 0)
         b->lockstep.first_ns = fmax(b->lockstep.first_ns, (double)busy_ns);
-    if (is_untimed && !is_plausible(b, w, work.share, (double)ns))
+    if (is_untimed &&
+        (planned_is_told(e) || !is_plausible(b, w, work.share, (double)ns)))
         return;
     if (busy_ns > 0)
         m->loading += ((double)e->data_ns / (double)busy_ns - m->loading) *
                       (m->busy.n > 0 ? SMOOTHING : 1);
-    observe(b, e, &w->cost, work.share, ns);
-    observe(b, e, &m->busy, work.share,
-            busy_ns > 0 ? busy_ns / work.times : ns);
+    busy_ns = busy_ns > 0 ? busy_ns / work.times : ns;
+    if (planned_is_told(e)) {
+        planned_observe(b, e, ns, busy_ns);
+    } else {
+        observe(b, e, &w->cost, work.share, ns);
+        observe(b, e, &m->busy, work.share, busy_ns);
+    }
     m->last_ns = (double)ns;
     m->last_share = work.share;
     b->lockstep.times = work.times;
@@ -196,10 +203,12 @@ lockstep_observe(struct balance *b, const struct ebsp_event *e)
     } else {
         legacy_time_push(b, e);
     }
-    if (is_usual(b, e))
+    if (is_usual(b, e)) {
         b->lockstep.window = window;
-    else if (b->is_robust && b->steps == 1)
+        b->lockstep.is_planned = planned_is_told(e);
+    } else if (b->is_robust && b->steps == 1) {
         note_short_window(&b->lockstep, window);
+    }
     if (window > 0)
         at_once = e->samples < e->total ? e->samples : e->total;
     if (at_once > m->proven && at_once <= UINT32_MAX)
@@ -219,7 +228,7 @@ lockstep_get_last_round(const struct balance *b)
     for (uint32_t i = 0; i < b->n_workers; i++)
         if (lockstep_takes_part(&b->workers[i]))
             ns = fmax(ns, b->workers[i].lockstep.last_ns);
-    return ns > 0 ? ns + machines_get_last_loss(b) : 0;
+    return ns > 0 ? planned_normalize(b, ns) + machines_get_last_loss(b) : 0;
 }
 
 /* ---- limits -------------------------------------------------------------- */
@@ -314,6 +323,7 @@ lockstep_choose(struct balance *b)
     b->lockstep.is_probing = 0;
     if (!b->is_eager)
         legacy_choose(b);
-    else if (!rest_choose(b) && !probe_choose(b) && !lockstep_is_frozen(b))
+    else if (!rest_choose(b) && !b->lockstep.is_planned && !probe_choose(b) &&
+             !lockstep_is_frozen(b))
         sizes_choose(b);
 }

@@ -10,6 +10,7 @@
  *
  * lockstep.c  times the workers, and knows the limits of their shares
  * sizes.c     chooses the shares
+ * planned.c   times the windows whose shares the coordinator chooses
  * rest.c      chooses the workers that rest
  * machines.c  knows what the exchange costs, also with fewer machines
  * probe.c     changes the shares for a moment, to learn how the times follow
@@ -18,6 +19,7 @@
 #define EBSP_BALANCE_LOCKSTEP_H
 
 #include "balance/machines.h"
+#include "balance/planned.h"
 #include "common/cost.h"
 #include "common/split.h"
 
@@ -47,9 +49,10 @@ struct member {
     struct cost busy;     /* like its `cost`, but without the calls */
     double loading;       /* the part of that in which it waits for data */
     struct cost alone;    /* as the only member */
-    uint32_t planned;     /* its share in force, even if that is an equal one */
+    uint32_t in_force;    /* its share in force, even if that is an equal one */
     uint32_t kept[KEPT_SPLITS]; /* its shares in the last splits; a ring */
     struct route route;
+    struct planned_member plans;
 
     int rests;        /* it was told to */
     int64_t pause_ns; /* the shortest rest that pays for trying it again */
@@ -64,7 +67,8 @@ struct member {
 /* The time that rounds in a row have lost against some other choice. */
 struct loss {
     uint32_t n;
-    double sum_ns; /* as the medians of the times say */
+    double sum_ns;  /* as the medians of the times say */
+    double sum_log; /* of the ratios of these medians */
     /* Each of the last n_steady rounds has itself lost at least least_ns. */
     uint32_t n_steady;
     double least_ns;
@@ -104,6 +108,8 @@ struct lockstep {
     int recalls;         /* the next release calls the resting workers back */
     int has_other_trial; /* the last push had EBSP_SHARE_TRIAL */
     int is_probing;      /* the shares in force are those of a probe */
+    int is_planned;      /* the coordinator hands out the mini-batches */
+    struct planned plans;
     struct machines machines;
 
     /* sizes.c */

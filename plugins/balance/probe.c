@@ -104,7 +104,7 @@ shift_shares(struct balance *b, uint32_t n, const struct part *largest,
         struct worker *w = &b->workers[p->worker];
         double own = fdim(p->order, least), given;
 
-        w->lockstep.planned = p->order;
+        w->lockstep.in_force = p->order;
         if (p == largest)
             continue;
         given = own > 0 ? round(moved * own / spare) : 0;
@@ -160,7 +160,7 @@ static void
 restore_shares(struct balance *b, uint32_t n)
 {
     for (const struct part *p = b->parts; p < b->parts + n; p++)
-        b->workers[p->worker].order = b->workers[p->worker].lockstep.planned;
+        b->workers[p->worker].order = b->workers[p->worker].lockstep.in_force;
 }
 
 int

@@ -109,16 +109,18 @@ get_short_loss(const struct balance *b)
     return fmax(slowest_ns - alone_ns, 0) / fmax(n_usual, 1);
 }
 
-/* All workers get the best split, unless they have settled on another. */
+/* All workers get the best split, unless they have settled on another.  A plan
+ * may be better than any split, because a slow worker gets short mini-batches.
+ */
 static double
 get_time_together(struct balance *b, uint32_t *n)
 {
-    double ns = split_freely(b, 1, n);
+    double ns = fmin(split_freely(b, 1, n), planned_get_round(b));
 
     for (const struct part *p = b->parts; p < b->parts + *n; p++)
         if (sizes_have_settled(b))
             ns = fmax(ns, cost_time(&p->cost,
-                                    b->workers[p->worker].lockstep.planned));
+                                    b->workers[p->worker].lockstep.in_force));
     return ns + get_short_loss(b) + machines_get_usual_loss(b);
 }
 
@@ -263,10 +265,11 @@ get_last_round(const struct balance *b)
     return ns > 0 ? ns + get_short_loss(b) : 0;
 }
 
-/* A step usually loses usual_ns, and the last one has lost last_ns. */
+/* A step of step_ns usually loses usual_ns, and the last one has lost last_ns.
+ */
 static void
-add_loss(const struct balance *b, struct loss *l, double usual_ns,
-         double last_ns)
+add_loss(const struct balance *b, struct loss *l, double step_ns,
+         double usual_ns, double last_ns)
 {
     double times = (double)b->lockstep.times;
     double steady_ns = times * fmin(usual_ns, last_ns);
@@ -277,6 +280,7 @@ add_loss(const struct balance *b, struct loss *l, double usual_ns,
     }
     l->n++;
     l->sum_ns += times * usual_ns;
+    l->sum_log -= log1p(-usual_ns / step_ns);
     l->least_ns = l->n_steady > 0 ? fmin(l->least_ns, steady_ns) : steady_ns;
     l->n_steady = steady_ns > 0 ? l->n_steady + 1 : 0;
 }
@@ -288,6 +292,8 @@ is_steady(const struct balance *b, const struct loss *l, double price_ns)
 {
     double caution = pow(4, b->lockstep.n_mistakes);
 
+    if (l->sum_log < l->n * planned_get_doubt(b, l->n))
+        return 0;
     return (l->n >= MANY_ROUNDS &&
             l->sum_ns >= caution * fmax(NOISY_NS, price_ns)) ||
            (l->n_steady >= (price_ns > 0 ? MANY_ROUNDS : FEW_ROUNDS) &&
@@ -301,8 +307,8 @@ has_slack(const struct member *m, const struct cost *cost, double together_ns)
 {
     struct cost_line line = cost_get(cost);
 
-    return !m->busy.has_slope && m->alone.n == 0 && m->planned > 0 &&
-           cost_time(&line, m->planned) < (1 - SLACK) * together_ns;
+    return !m->busy.has_slope && m->alone.n == 0 && m->in_force > 0 &&
+           cost_time(&line, m->in_force) < (1 - SLACK) * together_ns;
 }
 
 /* A worker that waits for the others, and has not shown how its time grows, may
@@ -315,7 +321,7 @@ get_flat_time(const struct balance *b, const struct worker *w,
     struct cost_line busy = cost_get(&m->busy);
 
     return has_slack(m, &w->cost, together_ns - machines_get_usual_loss(b))
-               ? cost_time(&busy, m->planned) + machines_get_lag(b, w)
+               ? cost_time(&busy, m->in_force) + machines_get_lag(b, w)
                : INFINITY;
 }
 
@@ -334,12 +340,13 @@ count_round(struct balance *b, struct loss *l, const struct choice *c,
     if (c->may_try)
         hope_ns = fmin(hope_ns, get_flat_time(b, c->only, together_ns));
     if (is_faster(hope_ns, together_ns))
-        add_loss(b, l, together_ns - hope_ns, get_last_round(b) - hope_ns);
+        add_loss(b, l, together_ns, together_ns - hope_ns,
+                 get_last_round(b) - hope_ns);
     else if (is_open && has_slack(&c->only->lockstep, &c->only->lockstep.busy,
                                   together_ns))
-        add_loss(b, l, CURIOSITY * together_ns, 0);
+        add_loss(b, l, together_ns, CURIOSITY * together_ns, 0);
     else
-        add_loss(b, l, 0, 0);
+        add_loss(b, l, together_ns, 0, 0);
     return is_steady(b, l, is_open ? price_ns * (double)b->lockstep.times : 0);
 }
 
@@ -367,7 +374,7 @@ tell_of_lead(struct balance *b, const struct worker *lead, double together_ns,
     double free_ns = find_choice(b, together_ns, 1).most_ns;
     char line[400];
 
-    add_loss(b, &l->by_lead,
+    add_loss(b, &l->by_lead, best_ns,
              is_faster(free_ns, best_ns) ? best_ns - free_ns : 0,
              get_last_round(b) - free_ns);
     if (l->by_lead.n < MANY_ROUNDS || !is_steady(b, &l->by_lead, 0))

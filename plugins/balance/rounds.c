@@ -93,6 +93,7 @@ release(struct balance *b, uint32_t i, enum state state)
     uint32_t steps = is_cheap ? 1 : b->steps;
     int is_local = steps > 1 || w->is_ahead;
     int is_trial = b->knows_trials && b->lockstep.is_probing;
+    int plans = !is_local && allows_plans(b);
     struct ebsp_action a = {
         .struct_size = sizeof a,
         .kind = EBSP_ACTION_RELEASE,
@@ -100,11 +101,11 @@ release(struct balance *b, uint32_t i, enum state state)
         .flags = (w->lockstep.rests ? EBSP_RELEASE_REST : 0) |
                  (b->lockstep.recalls ? EBSP_RELEASE_RECALL : 0) |
                  (is_trial ? EBSP_RELEASE_TRIAL : 0) |
-                 (!is_local && allows_plans(b) ? EBSP_RELEASE_PLANS : 0) |
+                 (plans ? EBSP_RELEASE_PLANS : 0) |
                  (is_local ? EBSP_RELEASE_SCALED : 0),
         .steps = steps,
         .contribution = is_local ? EBSP_PUSH_DELTA : EBSP_PUSH_GRADIENT,
-        .batch = w->order,
+        .batch = plans && b->lockstep.is_planned ? 0 : w->order,
         .bits = is_cheap ? b->fewest_bits : b->bits,
         .overlap = state == RUNNING ? b->overlap : 0,
         .pause_ns = w->lockstep.rests ? w->lockstep.pause_ns : 0};
@@ -255,6 +256,7 @@ take_worker(struct balance *b, uint32_t i)
     w->state = WAITING;
     w->lockstep.is_recalled = 0;
     b->lockstep.n_kept = 0;
+    b->lockstep.plans.round = (struct cost){0};
     if (i >= b->n_workers)
         b->n_workers = i + 1;
     if (++b->n_present > b->n_most_present)
@@ -274,6 +276,7 @@ forget(struct balance *b, uint32_t i)
     }
     w->state = ABSENT;
     b->n_present--;
+    b->lockstep.plans.round = (struct cost){0};
     if (b->is_eager && !w->lockstep.rests) /* the others may be of use now */
         rest_recall(b);
 }
@@ -304,8 +307,11 @@ balance_take_event(struct balance *b, const struct ebsp_event *e)
 {
     if (take_event(b, e) != 0)
         return -1;
-    if (b->total > 0 && b->n_pushed > 0 && balance_is_round_over(b, e))
-        machines_count_round(b);
+    if (b->total == 0 || b->n_pushed == 0 || !balance_is_round_over(b, e))
+        return 0;
+    machines_count_round(b);
+    if (b->lockstep.is_planned)
+        planned_count_round(b);
     return 0;
 }
 

@@ -157,7 +157,7 @@ static int
 has_changed(const struct balance *b, uint32_t n)
 {
     for (const struct part *p = b->parts; p < b->parts + n; p++)
-        if (p->samples != get_member(b, p)->planned)
+        if (p->samples != get_member(b, p)->in_force)
             return 1;
     return 0;
 }
@@ -215,7 +215,7 @@ sizes_choose(struct balance *b)
     if (n < 2)
         return;
     for (struct part *p = b->parts; p < b->parts + n; p++)
-        p->samples = get_member(b, p)->planned = p->order;
+        p->samples = get_member(b, p)->in_force = p->order;
     if (l->n_splits == 0)
         keep_split(b, n);
     l->n_kept += l->n_kept < SURE_ROUNDS;

@@ -199,6 +199,16 @@ cost_observe_robustly(struct cost *c, uint64_t samples, int64_t ns)
         c->n_alike = COST_FEW;
 }
 
+void
+cost_observe_each(struct cost *c, double ns)
+{
+    add_point(c, 1, llround(ns), COST_FEW);
+    c->start = 0;
+    c->has_start = 1;
+    if (has_changed(c))
+        c->n_alike = COST_FEW;
+}
+
 struct cost_line
 cost_get(const struct cost *c)
 {

@@ -43,6 +43,8 @@ void cost_observe(struct cost *c, uint64_t samples, int64_t ns);
 void cost_observe_eagerly(struct cost *c, uint64_t samples, int64_t ns);
 /* Like cost_observe_eagerly, but `start` is the estimate of start.h. */
 void cost_observe_robustly(struct cost *c, uint64_t samples, int64_t ns);
+/* For times in proportion to the size: one sample has taken ns. */
+void cost_observe_each(struct cost *c, double ns);
 
 /* From now on each iteration takes ns longer, whatever its size.  At least one
  * must have been observed. */

@@ -17,6 +17,8 @@
 #define MS            1e6
 #define FIRST_REST_NS 30000000000
 #define MOST_SIZE     129
+#define MOST_PLANNED  16
+#define STALL         10 /* times as long as the pass */
 #define VALUES        3000000
 
 /* Times are in milliseconds. */
@@ -34,6 +36,8 @@ struct seat {
     int64_t back_ns;
     struct policy_host_release how;
     uint64_t share; /* that it has computed last */
+    /* Its passes of a planned window, as foreseen and as they were. */
+    double work, real_work;
     unsigned n_seen[MOST_SIZE];
 };
 
@@ -52,6 +56,11 @@ struct world {
     double cable[N + 1], real_cable[N + 1];
     double hidden;  /* the share of the computing that hides it */
     bool is_narrow; /* gradients have 16 bits */
+    uint64_t seed;
+    bool tells; /* of its passes, so that its windows can be planned */
+    /* Planned passes are lognormal, with these foreseen and random spreads. */
+    double lengths, luck;
+    double stalls; /* the chance of one in a planned pass */
 
     struct policy_lib lib;
     struct policy_host *host;
@@ -60,6 +69,9 @@ struct world {
     struct seat seat[N];
     uint32_t n, lead, n_steps, n_rests;
     uint32_t n_on_trial; /* releases of worker 0 */
+    uint32_t n_sized;    /* releases with a share */
+    uint32_t n_planned;  /* windows */
+    bool is_planned;
     double largest_growth;
     uint32_t n_inexact; /* releases with fewer bits or local steps */
     int64_t lost_ns;    /* in the cables, after the last step */
@@ -75,6 +87,7 @@ on_release(void *ctx, uint32_t i, const struct policy_host_release *how,
     (void)finished, (void)err;
     s->seat[i].how = *how;
     s->n_on_trial += i == 0 && how->is_trial;
+    s->n_sized += how->batch > 0;
     s->n_inexact += how->bits > 0 || how->steps > 1;
     for (uint32_t k = 0; how->recalls && k < s->n; k++)
         s->seat[k].back_ns = 0;
@@ -102,7 +115,7 @@ begin(struct world *s, const char *spec)
         .lib = &s->lib, .driver = &driver, .ctx = s, .max_workers = N};
 
     s->total = s->total > 0 ? s->total : 128;
-    rng_init(&s->rng, 1);
+    rng_init(&s->rng, 1 + s->seed);
     if (plugin_open(&s->lib, spec, &s->err) != 0 ||
         !(s->host = policy_host_new(&config, &s->err)))
         return;
@@ -169,12 +182,87 @@ cut(const struct world *s, uint32_t length, uint64_t *count)
                    length > 0 ? length : s->total, count);
 }
 
+/* Its mean is 1. */
+static inline double
+draw_lognormal(struct world *s, double spread)
+{
+    return exp(spread * rng_normal(&s->rng) - spread * spread / 2);
+}
+
+/* Returns who would finish the work first, if need be among those without any.
+ */
+static inline uint32_t
+find_taker(const struct world *s, double work, uint32_t n_left)
+{
+    uint32_t best[2] = {0}, n_idle = 0;
+    double best_ms[2] = {INFINITY, INFINITY};
+
+    for (uint32_t i = 0; i < s->n; i++) {
+        const struct seat *w = &s->seat[i];
+        double ms = (w->real_work + work) * s->device[i].each;
+        int is_idle = w->work == 0;
+
+        if (!w->is_member || (w->how.rest && i != s->lead))
+            continue;
+        n_idle += (uint32_t)is_idle;
+        for (int k = 0; k <= is_idle; k++)
+            if (ms < best_ms[k]) {
+                best_ms[k] = ms;
+                best[k] = i;
+            }
+    }
+    return best[n_idle >= n_left];
+}
+
+/* Hands out the longest mini-batch first. */
+static inline void
+plan_window(struct world *s, uint32_t length, uint64_t *count)
+{
+    double work[MOST_PLANNED] = {0};
+
+    for (uint32_t i = 0; i < length; i++) {
+        double x = draw_lognormal(s, s->lengths);
+        uint32_t k = i;
+
+        for (; k > 0 && work[k - 1] < x; k--)
+            work[k] = work[k - 1];
+        work[k] = x;
+    }
+    for (uint32_t k = 0; k < length; k++) {
+        uint32_t i = find_taker(s, work[k], length - k);
+        double stall = rng_unit(&s->rng) < s->stalls ? STALL : 1;
+
+        count[i]++;
+        s->seat[i].work += work[k];
+        s->seat[i].real_work += work[k] * stall * draw_lognormal(s, s->luck);
+    }
+    for (uint32_t i = 0; i < s->n; i++)
+        if (count[i] == 0) /* a stand-in is a short mini-batch */
+            s->seat[i].real_work = exp(-2 * s->lengths);
+    s->n_planned++;
+}
+
+static inline void
+divide(struct world *s, uint32_t length, uint64_t *count)
+{
+    s->is_planned = s->tells && length > 0 && length <= MOST_PLANNED &&
+                    count_members(s) > 1 && s->seat[s->lead].how.plans;
+    for (uint32_t i = 0; i < s->n; i++)
+        s->seat[i].work = s->seat[i].real_work = 0;
+    if (s->is_planned)
+        plan_window(s, length, count);
+    else
+        cut(s, length, count);
+}
+
 static inline struct policy_host_push
 compute(struct world *s, uint32_t i, uint32_t length, uint64_t count)
 {
     const struct device *d = &s->device[i];
     struct seat *w = &s->seat[i];
-    double passes = length > 0 ? fmax(1, (double)count) : 1;
+    double passes = s->is_planned ? w->real_work
+                    : length > 0  ? fmax(1, (double)count)
+                                  : 1;
     double size = length > 0 ? s->total : fmax(1, (double)count);
     double ms = passes * (d->fixed + d->each * size);
     double data_ms = passes * size * d->loading;
@@ -198,8 +286,10 @@ compute(struct world *s, uint32_t i, uint32_t length, uint64_t count)
         .share = {.total = s->total,
                   .least = 1,
                   .most = d->most,
+                  .work = w->work,
                   .flags = s->flags | (n_seen < 2 ? EBSP_SHARE_UNTIMED : 0) |
                            (length > 0 ? EBSP_SHARE_WHOLE : 0) |
+                           (s->is_planned ? EBSP_SHARE_PLANNED : 0) |
                            (i == s->lead ? EBSP_SHARE_LEADS : 0) |
                            (may_lead(s, i) ? EBSP_SHARE_MAY_LEAD : 0),
                   .data_ns = llround(data_ms * MS)}};
@@ -266,12 +356,12 @@ static inline void
 step(struct world *s, uint32_t length)
 {
     struct policy_host_push push[N] = {0};
-    uint64_t count[N];
+    uint64_t count[N] = {0};
     bool is_running[N] = {0};
     int64_t began_ns;
 
     change_members(s);
-    cut(s, length, count);
+    divide(s, length, count);
     began_ns = s->now_ns + (count_members(s) > 1 ? llround(s->sum * MS) : 0);
     for (uint32_t i = 0; i < s->n; i++)
         if ((is_running[i] = s->seat[i].is_member))
