@@ -355,6 +355,58 @@ emulate(double fixed, uint32_t flags, uint64_t samples)
     return round(100 * size * m.batches) / 100;
 }
 
+/* Gives each mini-batch to the worker that would finish it first.  The first
+ * four are `longer` times as long as the others, and `luck` is the spread of
+ * lognormal times.  Returns the time of worker 0 alone. */
+static double
+make_planned_step(struct run *r, double longer, double luck)
+{
+    struct gain_part part[2] = {{.rank = 0}, {.rank = 1}};
+    struct gain_step step = r->step;
+    const struct machine *m = r->machine;
+    double alone_s = m->extra_s;
+
+    for (uint32_t i = 0; i < step.batches; i++) {
+        double work = i < 4 ? longer : 1;
+        double real = work * exp(luck * rng_normal(&r->rng));
+        int k = part[1].train_s + work * m[1].pass_s <
+                part[0].train_s + work * m[0].pass_s;
+
+        part[k].samples += step.total;
+        part[k].work += work;
+        part[k].train_s += real * m[k].pass_s;
+        step.samples += step.total;
+        step.work += work;
+        alone_s += real * m[0].pass_s;
+    }
+    part[0].train_s += m->extra_s;
+    step.seconds = fmax(part[0].train_s, part[1].train_s);
+    r->seconds += step.seconds;
+    gain_meter_begin(&r->meter, &step);
+    for (uint32_t k = 0; k < 2; k++) {
+        part[k].is_timed = true;
+        part[k].present_s = step.seconds;
+        if (gain_meter_add(&r->meter, &part[k]) != 0)
+            abort();
+    }
+    gain_meter_end(&r->meter);
+    return alone_s;
+}
+
+static void
+test_planned(double longer, double luck, double pause_s, const char *what)
+{
+    struct run r = accumulating(4, true);
+    double alone_s = 0;
+
+    rng_init(&r.rng, 1);
+    for (int i = 0; i < 200; i++) {
+        r.machine[0].extra_s = i == 100 ? pause_s : 0;
+        alone_s += make_planned_step(&r, longer, luck);
+    }
+    expect(&r, 0, alone_s, luck > 0 ? 0.03 : 1e-6, what);
+}
+
 static void
 test_emulation(void)
 {
@@ -372,6 +424,9 @@ main(void)
     test_cut();
     test_changes_that_mislead();
     test_accumulation();
+    test_planned(30, 0, 0, "the fast worker gets the long mini-batches");
+    test_planned(1, 0.8, 0, "a free worker takes over");
+    test_planned(1, 0, 60, "a pause in a planned window counts once");
     test_short_noisy_runs();
     test_alike_workers();
     test_other_work();

@@ -128,7 +128,9 @@ on_push(struct run_stats *t, struct run_stats_worker *w, const struct event *e)
 
     on_passed(t, w, e);
     w->base = v->base > 0 ? (uint64_t)v->base : 0;
-    if (v->total > 0 && v->steps > 0)
+    if (v->share_flags & EBSP_SHARE_PLANNED)
+        w->share = v->work * v->total;
+    else if (v->total > 0 && v->steps > 0)
         w->share = (double)v->samples /
                    (v->share_flags & EBSP_SHARE_WHOLE ? 1 : v->steps);
     t->pushes++;

@@ -7,6 +7,8 @@
 /* A step that takes more than so many times the usual has a pause in it, for
  * example to save a model. */
 #define PAUSE 3
+/* Where passes vary by chance, it grows by so many times their jitter. */
+#define PAUSE_PER_JITTER 40
 /* This many times a size stands for a time that does not depend on the size. */
 #define ALL_FIXED 1e3
 
@@ -142,8 +144,14 @@ alone_compare(struct alone *a, const struct alone_step *s)
         note_change(a);
 }
 
-void
-alone_add(struct alone *a, const struct alone_step *s)
+static double
+get_jitter(const struct alone *a)
+{
+    return (a->sum_jitter + FIRST_JITTER) / (a->n_jitter + 1);
+}
+
+static void
+add_step(struct alone *a, const struct alone_step *s, double pause)
 {
     double part = fmin(s->size / s->whole, 1), seconds = s->seconds, usual;
     struct alone_bin *bin = &a->bin[(int)(part * (ALONE_BINS - 1))];
@@ -156,13 +164,34 @@ alone_add(struct alone *a, const struct alone_step *s)
         a->warm_up_s = fmax(a->first_s - usual, 0);
     if (!s->is_timed)
         return;
-    if (seconds > PAUSE * usual) {
+    if (seconds > pause * usual) {
         a->pauses_s += seconds - usual;
         seconds = usual;
     }
     bin->seconds += seconds;
     bin->size += seconds * part * s->whole;
     bin->whole += seconds * s->whole;
+}
+
+void
+alone_add(struct alone *a, const struct alone_step *s)
+{
+    add_step(a, s, PAUSE);
+}
+
+void
+alone_sums_add(struct alone_sums *a, const struct alone_step *s)
+{
+    struct alone_step x = *s;
+
+    x.size = x.whole = 1;
+    x.repeats = s->size;
+    add_step(&a->passes, &x, PAUSE + PAUSE_PER_JITTER * get_jitter(&a->passes));
+    if (!s->is_timed)
+        return;
+    a->size += s->size;
+    a->whole += s->whole;
+    a->n++;
 }
 
 /* ---- estimating ---------------------------------------------------------- */
@@ -210,8 +239,7 @@ struct alone_time
 alone_estimate(const struct alone *a, double usual_fixed)
 {
     double weight, fixed = get_fixed(a, &weight);
-    double jitter = (a->sum_jitter + FIRST_JITTER) / (a->n_jitter + 1);
-    double share_error = weight > 0 ? jitter / sqrt(weight) : INFINITY;
+    double share_error = weight > 0 ? get_jitter(a) / sqrt(weight) : INFINITY;
     struct alone_time t = scale(a, fixed), most = scale(a, 0);
     double error_s = share_error * (most.seconds - most.own_s);
     struct alone_time usual = scale(a, fmin(fixed, usual_fixed));
@@ -225,4 +253,18 @@ alone_estimate(const struct alone *a, double usual_fixed)
      * without one is a bound. */
     most.is_bound = usual_error_s > MOST_ERROR * most.seconds;
     return most;
+}
+
+struct alone_time
+alone_sums_estimate(const struct alone_sums *a, double usual_fixed)
+{
+    struct alone_time t = scale(&a->passes, 0);
+    double fixed = a->n * usual_fixed;
+
+    if (a->n == 0)
+        return t;
+    t.seconds = t.own_s * a->whole / a->size;
+    t.is_bound = t.own_s * (fixed + a->whole) / (fixed + a->size) <
+                 (1 - MOST_ERROR) * t.seconds;
+    return t;
 }

@@ -71,4 +71,17 @@ struct alone_time {
  * not clearly show more; it may be INFINITY. */
 struct alone_time alone_estimate(const struct alone *a, double usual_fixed);
 
+/* All workers end a planned window together, so a worker that is unlucky gets
+ * less, and its time seems not to depend on the size.  Such steps show no
+ * `fixed`, and only their sums are scaled.  Zeroed: it has seen no step. */
+struct alone_sums {
+    struct alone passes;   /* a piece is a mini-batch of the usual cost */
+    double size, whole, n; /* of the timed steps */
+};
+
+/* The step has one piece. */
+void alone_sums_add(struct alone_sums *a, const struct alone_step *s);
+struct alone_time alone_sums_estimate(const struct alone_sums *a,
+                                      double usual_fixed);
+
 #endif

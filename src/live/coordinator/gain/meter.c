@@ -15,12 +15,13 @@
 #define ALIKE 0.05
 
 struct gain_worker {
-    struct alone cut;   /* a size is the samples of a pass */
-    struct alone whole; /* a size is the passes of a step */
-    double samples;     /* of all members, in its timed steps */
-    double own_samples; /* its part of these */
-    double shared_s;    /* in passes that have counted beside those of others */
-    double away_s;      /* of the evaluations that it has timed for all */
+    struct alone cut;          /* a size is the samples of a pass */
+    struct alone whole;        /* a size is the passes of a step */
+    struct alone_sums planned; /* a size is the work of a step */
+    double samples;            /* of all members, in its timed steps */
+    double own_samples;        /* its part of these */
+    double shared_s; /* in passes that have counted beside those of others */
+    double away_s;   /* of the evaluations that it has timed for all */
 
     /* These are about the current step. */
     double speed;      /* samples in a second; 0: unknown */
@@ -56,14 +57,24 @@ get_worker(struct gain_meter *m, uint32_t rank)
 }
 
 /* A member without samples computes a pass all the same, which shows its speed.
- * Whole mini-batches also show what a pass of the full size costs, in case the
+ */
+static double
+count_passes(const struct gain_step *s, const struct gain_part *p)
+{
+    if (p->work > 0)
+        return p->work;
+    return s->is_whole ? fmax(ceil((double)p->samples / (double)s->total), 1)
+                       : s->batches;
+}
+
+/* Whole mini-batches also show what a pass of the full size costs, in case the
  * run goes on to cut them. */
 static void
 time_passes(struct gain_worker *w, const struct gain_step *s,
             const struct gain_part *p)
 {
     double own = (double)p->samples, total = (double)s->total;
-    double passes = s->is_whole ? fmax(ceil(own / total), 1) : s->batches;
+    double passes = count_passes(s, p);
     struct alone_step x = {.size = s->is_whole ? total
                                                : fmax(own / passes, s->least),
                            .whole = (double)s->samples / s->batches,
@@ -75,7 +86,7 @@ time_passes(struct gain_worker *w, const struct gain_step *s,
         w->speed = x.size * passes / p->train_s;
     if (p->is_timed) {
         w->samples += (double)s->samples;
-        w->own_samples += own;
+        w->own_samples += p->work > 0 ? p->work * total : own;
     }
     if (!s->is_whole) {
         alone_add(&w->cut, &x);
@@ -83,9 +94,12 @@ time_passes(struct gain_worker *w, const struct gain_step *s,
     }
     alone_compare(&w->cut, &x);
     x.size = passes;
-    x.whole = s->batches;
+    x.whole = s->work > 0 ? s->work : s->batches;
     x.repeats = 1;
-    alone_add(&w->whole, &x);
+    if (s->work > 0)
+        alone_sums_add(&w->planned, &x);
+    else
+        alone_add(&w->whole, &x);
 }
 
 void
@@ -164,26 +178,36 @@ struct pace {
     bool is_bound;
 };
 
+/* The larger part says whether the sum is a bound. */
+static struct alone_time
+add_times(struct alone_time x, struct alone_time y)
+{
+    return (struct alone_time){.seconds = x.seconds + y.seconds,
+                               .own_s = x.own_s + y.own_s,
+                               .fixed_s = x.fixed_s + y.fixed_s,
+                               .is_bound = x.seconds > y.seconds ? x.is_bound
+                                                                 : y.is_bound};
+}
+
 static struct pace
 get_pace(const struct gain_worker *w)
 {
-    struct alone_time cut, whole;
-    double seconds;
+    struct alone_time t;
 
     if (!w || w->samples == 0)
         return (struct pace){0};
-    cut = alone_estimate(&w->cut, INFINITY);
-    whole = alone_estimate(&w->whole, OPTIMIZER_PASSES);
-    seconds = cut.seconds + whole.seconds;
-    return (struct pace){
-        .sample_s = seconds / w->samples,
-        .once_s = w->cut.pauses_s + w->whole.pauses_s +
-                  fmax(w->cut.warm_up_s, w->whole.warm_up_s),
-        .fixed_s = w->shared_s * (cut.fixed_s + whole.fixed_s) /
-                   (cut.own_s + whole.own_s),
-        .speed = w->own_samples / (cut.own_s + whole.own_s),
-        .is_bound =
-            cut.seconds > whole.seconds ? cut.is_bound : whole.is_bound};
+    t = add_times(alone_estimate(&w->cut, INFINITY),
+                  alone_estimate(&w->whole, OPTIMIZER_PASSES));
+    t = add_times(t, alone_sums_estimate(&w->planned, OPTIMIZER_PASSES));
+    return (struct pace){.sample_s = t.seconds / w->samples,
+                         .once_s =
+                             w->cut.pauses_s + w->whole.pauses_s +
+                             w->planned.passes.pauses_s +
+                             fmax(fmax(w->cut.warm_up_s, w->whole.warm_up_s),
+                                  w->planned.passes.warm_up_s),
+                         .fixed_s = w->shared_s * t.fixed_s / t.own_s,
+                         .speed = w->own_samples / t.own_s,
+                         .is_bound = t.is_bound};
 }
 
 /* Among workers that are alike, the one that seems fastest is the one whose

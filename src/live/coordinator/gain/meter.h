@@ -17,6 +17,7 @@ struct gain_step {
     uint64_t total;   /* samples of a mini-batch; at least 1 */
     uint32_t least;   /* samples of a pass of a member that has none */
     bool is_whole;    /* the mini-batches were assigned, not cut */
+    double work;      /* of all members; 0: the window was not planned */
 };
 
 /* A member's part of a step.  The time that is not named here has gone into the
@@ -24,6 +25,7 @@ struct gain_step {
 struct gain_part {
     uint32_t rank;
     uint64_t samples;
+    double work; /* of a planned window, in mini-batches of the usual cost */
     bool is_timed;
     double present_s; /* as a member */
     double train_s;   /* loading, passes and the optimizer */

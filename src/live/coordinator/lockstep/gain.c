@@ -28,8 +28,10 @@ describe_step(const struct coordinator *co, int64_t since_ns, int64_t now_ns)
     for (uint32_t i = 0; i < co->n_slots; i++) {
         const struct slot_lockstep *s = &co->slot[i].lockstep;
 
-        if (s->is_member && s->call.kind == EBSP_COLLECT_STEP)
+        if (s->is_member && s->call.kind == EBSP_COLLECT_STEP) {
             step.samples += s->call.samples;
+            step.work += lockstep_count_work(&co->slot[i]);
+        }
     }
     return step;
 }
@@ -54,7 +56,10 @@ describe_part(const struct worker_slot *w, int64_t since_ns, int64_t now_ns)
         return p;
     }
     p.samples = m->samples;
+    p.work = lockstep_count_work(w);
     p.is_timed = !(m->flags & EBSP_COLLECT_UNTIMED);
+    /* The stand-in of a planned window may be far shorter than usual. */
+    p.is_timed &= m->samples > 0 || !s->window.is_planned;
     p.train_s = seconds(m->times.data_ns + m->times.compute_ns -
                         clamp_ns(m->exchange_ns, m->times.compute_ns));
     p.away_s = seconds(m->away_ns);

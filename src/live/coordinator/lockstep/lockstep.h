@@ -371,6 +371,9 @@ int lockstep_take(struct worker_slot *w, const struct policy_host_release *how,
                   bool *none, struct err *err);
 void lockstep_describe_push(const struct worker_slot *w, struct events *e);
 double lockstep_get_last_share(const struct worker_slot *w);
+/* What its STEP has computed of a planned window, in mini-batches of the usual
+ * cost; 0: nothing, or the window was not planned. */
+double lockstep_count_work(const struct worker_slot *w);
 void lockstep_amend_push(const struct worker_slot *w,
                          struct policy_host_push *push);
 

@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "core/rundir/event.h"
 #include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/scripted.h"
 
 #include <ebsp/policy.h>
 
@@ -14,12 +15,35 @@
  * lead's, and twice as long. */
 #define SLOW_EVALUATION_NS clock_limit(2 * NS_PER_S)
 
+/* Work is a multiple of this, so that it has few digits in an event. */
+#define WORK_UNIT (1.0 / 256)
+
 /* ---- pushes -------------------------------------------------------------- */
 
 static bool
 is_whole(const struct worker_slot *w)
 {
     return w->lockstep.call.flags & EBSP_COLLECT_WHOLE;
+}
+
+static bool
+is_planned(const struct worker_slot *w)
+{
+    return is_whole(w) && w->lockstep.window.is_planned;
+}
+
+/* The times that a test states are the same for all samples. */
+double
+lockstep_count_work(const struct worker_slot *w)
+{
+    const struct msg_collect *m = &w->lockstep.call;
+    double work = w->lockstep.window.work;
+
+    if (!is_planned(w) || m->samples == 0)
+        return 0;
+    if (!(work > 0) || scripted_get_share_seconds(w) > 0)
+        work = (double)m->samples / (double)m->total;
+    return fmin(fmax(round(work / WORK_UNIT), 1) * WORK_UNIT, INT32_MAX);
 }
 
 static uint32_t
@@ -31,6 +55,7 @@ get_flags(const struct worker_slot *w)
                                                           : 0) |
            (w->rank == w->coordinator->lead ? EBSP_SHARE_LEADS : 0) |
            (is_whole(w) ? EBSP_SHARE_WHOLE : 0) |
+           (is_planned(w) ? EBSP_SHARE_PLANNED : 0) |
            (lockstep_may_take_lead(w) ? EBSP_SHARE_MAY_LEAD : 0) |
            (l->keeps_members ? EBSP_SHARE_STAYS : 0) |
            (trials_is_claimed(&l->trials, TRIAL_OF_LINKS) ? EBSP_SHARE_UNSETTLED
@@ -91,6 +116,7 @@ lockstep_amend_push(const struct worker_slot *w, struct policy_host_push *push)
                                    .least = get_least(w),
                                    .most = w->lockstep.rank.most,
                                    .flags = get_flags(w),
+                                   .work = lockstep_count_work(w),
                                    .data_ns = w->push_msg.times.data_ns};
     push->share.route = routes_get_forecast(w);
 }
@@ -109,6 +135,8 @@ lockstep_describe_push(const struct worker_slot *w, struct events *e)
     events_uint(e, "least", push.share.least);
     if (push.share.most)
         events_uint(e, "most", push.share.most);
+    if (push.share.work > 0)
+        events_num(e, "work", push.share.work);
     for (const struct event_flag *f = event_share_flags; f->key; f++)
         if (push.share.flags & f->bit)
             events_int(e, f->key, 1);
@@ -156,6 +184,8 @@ count_share(struct worker_slot *w)
     if (at_once > s->rank.proven)
         s->rank.proven = (uint32_t)at_once;
     s->last_share = (double)m->samples / (is_whole(w) ? 1 : m->batches);
+    if (is_planned(w))
+        s->last_share = lockstep_count_work(w) * (double)m->total;
 }
 
 /* Ranks that start again together reach the policy one after the other, and it
@@ -332,6 +362,16 @@ lockstep_check_step(struct coordinator *co)
 
 /* ---- shares -------------------------------------------------------------- */
 
+/* The planner's share also outlasts a window that was too short for a plan. */
+static uint32_t
+choose_share(const struct worker_slot *w, const struct policy_host_release *how)
+{
+    return how->plans && w->coordinator->lockstep.is_whole &&
+                   (how->batch == 0 || w->lockstep.window.is_planned)
+               ? w->lockstep.window.share
+               : how->batch;
+}
+
 int
 lockstep_take(struct worker_slot *w, const struct policy_host_release *how,
               bool *none, struct err *err)
@@ -342,7 +382,7 @@ lockstep_take(struct worker_slot *w, const struct policy_host_release *how,
     w->order.iteration++;
     w->order.version = store_get_version(w->model->ledger.store);
     w->program.samples = ledger_get_samples(&w->model->ledger);
-    w->lockstep.share = how->batch;
+    w->lockstep.share = choose_share(w, how);
     w->lockstep.rests = how->rest;
     w->lockstep.window.is_allowed = how->plans;
     w->lockstep.least_pause_ns = how->pause_ns;
@@ -377,8 +417,8 @@ lockstep_get_way(const struct coordinator *co)
     return way;
 }
 
-/* What the shares add up to.  The policy alone knows how many whole
- * mini-batches it divides. */
+/* What the shares add up to.  Only policy and planner know how many whole
+ * mini-batches they divide. */
 static uint64_t
 count_shared(const struct coordinator *co)
 {
