@@ -356,7 +356,7 @@ BATS_TESTS += tests/bats/report.bats tests/bats/peers-views.bats
 EXTRA_DIST += tests/bats/peers-events.bash tests/bats/peers-events.jsonl
 
 # experiment
-UNIT_TESTS += tests/unit/test_experiment
+UNIT_TESTS += tests/unit/test_experiment tests/unit/test_stragglers
 BATS_TESTS += tests/bats/bench.bats tests/bats/advise.bats
 BATS_TESTS += tests/bats/bench-run.bats
 

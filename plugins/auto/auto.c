@@ -165,7 +165,7 @@ tell(struct chooser *c)
     char more[128], line[500];
 
     list_options(host, more, sizeof more);
-    plan_describe(&all, plan, more, line, sizeof line);
+    plan_explain(&all, plan, more, line, sizeof line);
     host->log(host->ctx, EBSP_LOG_NOTE, line);
     host->note(host->ctx, &note);
     c->has_told = true;

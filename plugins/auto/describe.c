@@ -46,7 +46,7 @@ add_reason(struct text *t, const struct plan_problem *p)
     double speed = 0, samples = p->samples;
 
     if (!(exact.exchange_ns > 0)) {
-        add(t, "no link is in the way");
+        add(t, "an exchange takes next to no time");
         return;
     }
     add(t, "a full exchange takes ");
@@ -140,14 +140,16 @@ add_options(struct text *t, const struct plan_problem *p,
 }
 
 void
-plan_describe(const struct plan_problem *p, const struct plan *plan,
-              const char *more, char *to, size_t cap)
+plan_explain(const struct plan_problem *p, const struct plan *plan,
+             const char *more, char *to, size_t cap)
 {
     struct text t = {to, cap};
 
     add_reason(&t, p);
     add(&t, ", so auto uses ");
     add_decision(&t, p, plan);
+    if (plan->n > 1 && plan->n == p->n && plan->steps <= 1)
+        add(&t, ", and waits for any worker that is late");
     add(&t, " (");
     add_options(&t, p, plan, more);
     add(&t, ")");

@@ -122,7 +122,7 @@ bool plan_is_more_exact(const struct plan *a, const struct plan *b);
 
 /* Says in words what the plan does and why, and with which options `balance`
  * does the same.  more: further options of balance, as "min=8", or "". */
-void plan_describe(const struct plan_problem *p, const struct plan *plan,
-                   const char *more, char *to, size_t cap);
+void plan_explain(const struct plan_problem *p, const struct plan *plan,
+                  const char *more, char *to, size_t cap);
 
 #endif

@@ -5,6 +5,7 @@
 #include "base/os/shell.h"
 #include "base/rate.h"
 #include "base/str.h"
+#include "cmd/session_advice.h"
 #include "core/job/evaluate.h"
 #include "core/job/outcome/baseline.h"
 #include "core/rundir/gain.h"
@@ -265,6 +266,7 @@ print(const struct train *t, const char *run, const struct json_doc *doc,
     for (unsigned i = 0; i < gain.n; i++)
         printf("%s\n", gain.line[i]);
     print_bsp_cost(t, run, s);
+    session_print_advice(t, run, s, json_get_number(summary, "waiting_share"));
     print_verdict(t, summary);
     if (t->data)
         print_scores(t, summary, s);

@@ -221,3 +221,16 @@ recording() {
     expect 0 advise j.json --trace run -n 2
     stdout_has "the run is of another one"
 }
+
+# bats test_tags=live,extra
+@test "a run that waits for random stragglers names what advise recommends" {
+    local late=(j.json -n 4 --epochs 8 --pace 20 --slow 'all:lognormal(1,1.3)')
+    EBSP_TEST_ADVICE=0 expect 0 train "${late[@]}" -p auto -r run
+    stdout_has 'waiting for workers that were late at random'
+    stdout_has 'its price is another model: '
+    stdout_has 'to compare the policies: ebsp advise run/job.json --trace run'
+    [[ $output =~ -p\ ([^ ]+)\ should\ reach ]]
+    local named=${BASH_REMATCH[1]}
+    expect 0 advise run/job.json --trace run
+    stdout_has "recommended: --policy $named"
+}

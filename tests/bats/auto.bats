@@ -109,7 +109,7 @@ setup() {
 
 @test "advise tells what auto would do" {
     expect 0 advise j.json --scenario equal
-    stdout_has 'no link is in the way, so auto uses exact numbers at every step'
+    stdout_has 'no time, so auto uses exact numbers at every step, and waits for'
     blobs_job j.json '.layers[0].units = 20000'
     expect 0 advise j.json --scenario shared-100mbit --json
     json_true <(echo "$output") '.auto | .bits == 4 and .workers == 4'

@@ -189,7 +189,8 @@ get_profile(struct advise *a, const struct options *o, struct err *err)
         return take_scenario(a, o, err);
     if (!o->trace)
         return measure(a, &o->check, err);
-    return profile_load(&a->profile, (uint32_t)o->workers, o->trace, err);
+    return profile_load(&a->profile, (uint32_t)o->workers, o->trace, UINT64_MAX,
+                        err);
 }
 
 /* Warns that the options for emulation have no effect: they change the job, but

@@ -85,9 +85,8 @@ prepare(struct simulation *s, struct err *err)
         .pull_bytes = bytes,
         .apply_ns = speed_clamp(o->apply_ms * 1e6),
     };
-    if ((o->speeds
-             ? speeds_parse(&s->speeds, c->n, o->speeds, c->seed, err)
-             : speeds_load_trace(&s->speeds, c->n, o->trace, NULL, err)) != 0)
+    if ((o->speeds ? speeds_parse(&s->speeds, c->n, o->speeds, c->seed, err)
+                   : speeds_load_trace(&s->speeds, c->n, o->trace, err)) != 0)
         return -1;
     c->n = s->speeds.n;
     c->iterations = o->iterations * c->n;

@@ -54,14 +54,13 @@ static const char *const ladder[] = {
 /* ---- warnings ------------------------------------------------------------ */
 
 /* Thresholds of the warnings. */
-#define STALE        0.5  /* mean, in updates */
-#define MOMENTUM     0.8  /* of sgd */
-#define MANY_PUSHES  8    /* per update */
-#define NEAR_EQUAL   1.15 /* slowest / fastest */
-#define UNEQUAL      1.5
-#define MUCH_WAITING 0.2 /* share of the time */
-#define SHORT_STEPS  3.5 /* iterations per worker in a superstep */
-#define LONG_STEPS   10
+#define STALE       0.5  /* mean, in updates */
+#define MOMENTUM    0.8  /* of sgd */
+#define MANY_PUSHES 8    /* per update */
+#define NEAR_EQUAL  1.15 /* slowest / fastest */
+#define UNEQUAL     1.5
+#define SHORT_STEPS 3.5 /* iterations per worker in a superstep */
+#define LONG_STEPS  10
 
 /* Warnings that rule a candidate out. */
 #define UNSUITED (1u << ADVICE_DROPS | 1u << ADVICE_OWN_SAMPLES)
@@ -233,7 +232,7 @@ advice_warn(const struct job *j, const struct candidate *c,
         w |= 1u << ADVICE_NEAR_EQUAL;
     if (distance && c->r.superstep_iterations > LONG_STEPS * (double)j->workers)
         w |= 1u << ADVICE_FAR_AHEAD;
-    if (c->r.waiting_share > MUCH_WAITING)
+    if (c->r.waiting_share > ADVICE_MUCH_WAITING)
         w |= 1u << ADVICE_WAITING;
     if (bounded && spread > UNEQUAL && c->rate < 1.15 * bsp->rate)
         w |= 1u << ADVICE_BOUND_HELPS_NOT;

@@ -33,13 +33,15 @@ struct profile {
     struct sim_net net;    /* without bytes */
     struct sim_path *path; /* [n]; NULL: transfers take no time */
     bool is_measured; /* on hosts, so the coordinator's link is not known */
+    /* Most rounds of the run had more than one mini-batch for a worker. */
+    bool has_several_batches;
     struct profile_routes routes;
 };
 void profile_release(struct profile *p);
 /* Reads the iteration times of a run, and its transfers that were not hidden,
- * from its events.jsonl.  n 0: the run's number of workers. */
+ * from the last n_bytes of its events.  n 0: the run's number of workers. */
 int profile_load(struct profile *p, uint32_t n, const char *path,
-                 struct err *err);
+                 uint64_t n_bytes, struct err *err);
 /* Takes the speeds and links that a check of the machines has measured.
  * *is_crowded: a host has more threads to run than processors. */
 int profile_take_check(struct profile *p, const struct check *c,
@@ -105,6 +107,8 @@ struct advice {
 
 /* Candidates within this factor of the shortest time count as equal. */
 #define ADVICE_EQUAL 1.05
+/* Waiting for more than this share of the time is worth a warning. */
+#define ADVICE_MUCH_WAITING 0.2
 
 /* The warnings about one candidate (called by advice_make); bsp: the result of
  * the policy bsp. */

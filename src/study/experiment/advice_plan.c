@@ -110,7 +110,7 @@ advice_make_plan(struct advice *a, const struct job *j, const struct profile *p,
         a->routed_rate = 1e9 * problem.samples / time_exact_step(problem);
     }
     a->plan = plan_choose(&problem);
-    plan_describe(&problem, &a->plan, "", a->plan_text, sizeof a->plan_text);
+    plan_explain(&problem, &a->plan, "", a->plan_text, sizeof a->plan_text);
     mem_free(problem.machine);
     return 0;
 }

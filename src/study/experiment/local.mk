@@ -20,5 +20,6 @@ libebsp_a_SOURCES += \
 	src/study/experiment/scenario_model.c \
 	src/study/experiment/settings.c \
 	src/study/experiment/stats.c src/study/experiment/stats.h \
+	src/study/experiment/stragglers.c src/study/experiment/stragglers.h \
 	src/study/experiment/tabulate.c \
 	src/study/experiment/virtual.c

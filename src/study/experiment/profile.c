@@ -6,6 +6,8 @@
 #include "study/experiment/profile_routes.h"
 #include "study/sim/trace.h"
 
+#include <ebsp/policy.h>
+
 #include <math.h>
 #include <string.h>
 
@@ -24,6 +26,7 @@ struct transfers {
 struct ranks {
     struct transfers *v;
     size_t n, cap;
+    uint64_t pushes, with_several; /* of mini-batches for a worker */
     struct route_trace *routes;
 };
 
@@ -49,6 +52,9 @@ take_push(void *arg, const struct event *e, struct err *err)
     to->v[rank].seconds += seen > 0 ? seen : 0;
     to->v[rank].bytes += (double)v->bytes;
     to->v[rank].n++;
+    to->pushes++;
+    to->with_several +=
+        v->steps > (v->share_flags & EBSP_SHARE_WHOLE ? to->n : 1);
     route_trace_add(to->routes, e);
     return 0;
 }
@@ -76,16 +82,20 @@ make_path(struct profile *p, const struct ranks *ranks, struct err *err)
 }
 
 int
-profile_load(struct profile *p, uint32_t n, const char *path, struct err *err)
+profile_load(struct profile *p, uint32_t n, const char *path, uint64_t n_bytes,
+             struct err *err)
 {
     struct ranks ranks = {.routes = mem_alloc(1, sizeof *ranks.routes)};
     const struct trace_listener listener = {take_push, &ranks};
+    uint64_t n_times;
     int r;
 
     *p = (struct profile){.unit_ns = 1e6, .fixed = SPEED_FIXED};
     if (!ranks.routes)
         return err_nomem(err);
-    r = speeds_load_trace(&p->speeds, n, path, &listener, err);
+    r = speeds_load_last(&p->speeds, n, path, n_bytes, &listener, &n_times,
+                         err);
+    p->has_several_batches = 2 * ranks.with_several > ranks.pushes;
     p->n = p->speeds.n;
     if (r == 0)
         r = make_path(p, &ranks, err);

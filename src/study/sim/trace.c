@@ -175,9 +175,10 @@ trace_find(const char *path)
     return fs_is_dir(path) ? fs_join(path, "events.jsonl") : mem_strdup(path);
 }
 
-static int
-load(struct speeds *s, uint32_t n, const char *path, uint64_t n_bytes,
-     const struct trace_listener *listener, uint64_t *n_times, struct err *err)
+int
+speeds_load_last(struct speeds *s, uint32_t n, const char *path,
+                 uint64_t n_bytes, const struct trace_listener *listener,
+                 uint64_t *n_times, struct err *err)
 {
     char *stream = trace_find(path);
     struct ranks ranks = {NULL, 0, 0};
@@ -206,16 +207,9 @@ load(struct speeds *s, uint32_t n, const char *path, uint64_t n_bytes,
 
 int
 speeds_load_trace(struct speeds *s, uint32_t n, const char *path,
-                  const struct trace_listener *listener, struct err *err)
+                  struct err *err)
 {
     uint64_t n_times;
 
-    return load(s, n, path, UINT64_MAX, listener, &n_times, err);
-}
-
-int
-speeds_load_last(struct speeds *s, uint32_t n, const char *path,
-                 uint64_t n_bytes, uint64_t *n_times, struct err *err)
-{
-    return load(s, n, path, n_bytes, NULL, n_times, err);
+    return speeds_load_last(s, n, path, UINT64_MAX, NULL, &n_times, err);
 }

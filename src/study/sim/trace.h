@@ -18,12 +18,16 @@ struct trace_listener {
 
 /* Reads the iteration times (data + compute) of all pushes from a run or its
  * event stream.  Worker i of n repeats those of rank i modulo the ranks found.
- * n 0: one worker per rank.  `listener` may be NULL. */
+ * n 0: one worker per rank. */
 int speeds_load_trace(struct speeds *s, uint32_t n, const char *path,
-                      const struct trace_listener *listener, struct err *err);
+                      struct err *err);
 /* Reads only the times of the pushes in the last n_bytes of the stream.  Sets
- * *n_times to their number of iterations, over all workers. */
+ * *n_times to their number of iterations, over all workers.  `listener` may be
+ * NULL. */
 int speeds_load_last(struct speeds *s, uint32_t n, const char *path,
-                     uint64_t n_bytes, uint64_t *n_times, struct err *err);
+                     uint64_t n_bytes, const struct trace_listener *listener,
+                     uint64_t *n_times, struct err *err);
+/* The bytes that a run reads for its last lines: about 10,000 pushes. */
+#define TRACE_END ((uint64_t)8 << 20)
 
 #endif

@@ -5,8 +5,6 @@
 #include "core/policy/lib.h"
 #include "study/sim/trace.h"
 
-#define LAST_BYTES ((uint64_t)8 << 20) /* about 10,000 pushes */
-
 static int
 simulate(const struct sim_config *c, const char *spec,
          struct sim_result *result, struct err *err)
@@ -36,7 +34,8 @@ whatif(const char *run, const char *const *spec, size_t n, uint32_t workers,
                            .fixed = SPEED_FIXED,
                            .seed = 1};
     uint64_t recorded;
-    int r = speeds_load_last(&speeds, workers, run, LAST_BYTES, &recorded, err);
+    int r = speeds_load_last(&speeds, workers, run, TRACE_END, NULL, &recorded,
+                             err);
 
     if (r != 0)
         return -1;
