@@ -74,6 +74,7 @@ find_process() {
     home 0 run -r always --tunnel always "${shares[@]}" 50 1000
     home 0 run -r plain --insecure "${shares[@]}" 50 1000
     run -1 grep -E 'is connected to|cannot reach' always/log plain/log
+    run -1 grep ebsp-reached auto/log plain/log
 }
 
 @test "a program's output and its failure arrive through a tunnel" {

@@ -41,6 +41,7 @@ add_last_lines(struct buf *to, const struct child *c)
         if (!join_is_greeting(line, &protocol, version) &&
             strncmp(line, JOIN_ANSWER, strlen(JOIN_ANSWER)) != 0 &&
             strncmp(line, TUNNEL_READY, strlen(TUNNEL_READY)) != 0 &&
+            strncmp(line, TUNNEL_REACHED, strlen(TUNNEL_REACHED)) != 0 &&
             strncmp(line, JOIN_GPU, strlen(JOIN_GPU)) != 0 &&
             strcmp(line, JOIN_SHARED_FOLDER) != 0)
             shown[n++] = line;
