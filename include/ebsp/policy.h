@@ -171,8 +171,8 @@ struct ebsp_event {
  */
 #define EBSP_SHARE_UNSETTLED (UINT32_C(1) << 7)
 /* PUSH, since ABI 1.6, with EBSP_SHARE_WHOLE: the coordinator has handed out
- * the mini-batches, so `batch` of RELEASE had no effect.  interval_ns includes
- * the time that the worker has waited for them; compute_ns does not. */
+ * the mini-batches, so `batch` of RELEASE had no effect.  Its times leave out
+ * how long the worker has waited for them. */
 #define EBSP_SHARE_PLANNED (UINT32_C(1) << 8)
 
 /* ---- actions: what is to be done ---------------------------------------- */

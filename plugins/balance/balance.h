@@ -66,7 +66,7 @@ struct balance {
     uint64_t batch;     /* the job's mini-batch; 0: not known */
     uint64_t total;     /* of a shared mini-batch; 0: not in lockstep */
     struct lockstep lockstep;
-    int is_started, has_had_push;
+    int is_started;
 };
 
 /* rounds.c */

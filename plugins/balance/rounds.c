@@ -74,15 +74,6 @@ apply_mean(struct balance *b)
     return act_commit(b->host, 1.0);
 }
 
-/* Shares that are to freeze must be the policy's own.  Only a push shows that a
- * run is not in lockstep, and the first window comes before that. */
-static int
-allows_plans(const struct balance *b)
-{
-    return b->knows_plans && b->lockstep.freeze == 0 &&
-           (b->total > 0 || !b->has_had_push);
-}
-
 /* The try of a barred worker is as cheap as can be, because it is only timed.
  */
 static int32_t
@@ -93,7 +84,8 @@ release(struct balance *b, uint32_t i, enum state state)
     uint32_t steps = is_cheap ? 1 : b->steps;
     int is_local = steps > 1 || w->is_ahead;
     int is_trial = b->knows_trials && b->lockstep.is_probing;
-    int plans = !is_local && allows_plans(b);
+    /* Shares that are to freeze must be the policy's own. */
+    int plans = b->knows_plans && !is_local && b->lockstep.freeze == 0;
     struct ebsp_action a = {
         .struct_size = sizeof a,
         .kind = EBSP_ACTION_RELEASE,
@@ -225,7 +217,6 @@ take_push(struct balance *b, const struct ebsp_event *e)
 {
     struct worker *w = &b->workers[e->worker];
 
-    b->has_had_push = 1;
     if (EBSP_HAS(e, struct ebsp_event, flags) && e->total > 0)
         lockstep_observe(b, e);
     else

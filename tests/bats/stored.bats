@@ -59,7 +59,7 @@ recorded() {
         expect 0 replay "balance-1.3/$policy" --json
         jq_true --argjson n "$(recorded "balance-1.3/$policy")" \
             '.alone == null and .actions == $n' <<<"$output"
-        expect 1 replay "balance-1.3/$policy" --policy "$policy"
+        expect 1 replay "balance-1.3/$policy" --policy "$policy:version=1.8"
     done
 }
 

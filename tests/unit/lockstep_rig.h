@@ -111,8 +111,11 @@ static inline void
 begin(struct world *s, const char *spec)
 {
     static const struct policy_host_driver driver = {.release = on_release};
-    const struct policy_host_config config = {
-        .lib = &s->lib, .driver = &driver, .ctx = s, .max_workers = N};
+    const struct policy_host_config config = {.lib = &s->lib,
+                                              .driver = &driver,
+                                              .ctx = s,
+                                              .max_workers = N,
+                                              .is_lockstep = true};
 
     s->total = s->total > 0 ? s->total : 128;
     rng_init(&s->rng, 1 + s->seed);

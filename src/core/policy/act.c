@@ -389,7 +389,7 @@ do_release(struct policy_host *h, const struct ebsp_action *a)
         .pause_ns = a->pause_ns,
         .recalls = a->flags & EBSP_RELEASE_RECALL,
         .is_trial = a->flags & EBSP_RELEASE_TRIAL,
-        .plans = a->flags & EBSP_RELEASE_PLANS,
+        .plans = (a->flags & EBSP_RELEASE_PLANS) && h->config.is_lockstep,
         .fresh = a->flags & EBSP_RELEASE_FRESH,
         .scaled = a->flags & EBSP_RELEASE_SCALED,
         .anchors = a->flags & EBSP_RELEASE_ANCHOR,

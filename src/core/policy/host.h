@@ -197,6 +197,7 @@ struct policy_host_config {
     struct log *log;  /* may be NULL */
     /* Borrowed.  NULL: the job is an ordinary one, with one task. */
     const struct policy_host_tasks *tasks;
+    bool is_lockstep; /* else EBSP_RELEASE_PLANS is ignored */
     /* For the conformance suite: passes longer structs to the plugin, as a
      * later ebsp will. */
     bool future;

@@ -198,6 +198,7 @@ open_policy(struct coordinator *co, struct err *err)
             policy_fit_get_lacks(co->mode) | shared_get_lacks(&c->job->shared),
         .lacking = policy_fit_get_lacking(co->mode),
         .seed = c->job->seed,
+        .is_lockstep = c->job->program.is_lockstep,
         .version = store_get_version(co->model->ledger.store),
         .tasks = c->job->models ? &c->job->models->tasks : NULL,
         .log = c->log};

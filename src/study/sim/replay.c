@@ -169,6 +169,7 @@ on_policy(struct replay *p, struct err *err)
         .max_workers = p->e.policy.max_workers,
         .lacks = shared_get_lacks(&p->job->shared),
         .seed = p->job->seed,
+        .is_lockstep = p->job->program.is_lockstep,
         .tasks = p->job->models ? &p->job->models->tasks : NULL};
     struct err why = ERR_INIT;
 
