@@ -153,3 +153,13 @@ plugins_swarm_so_SOURCES = \
 plugins_swarm_so_CFLAGS = $(PLUGIN_CFLAGS)
 plugins_swarm_so_LDFLAGS = $(PLUGIN_LDFLAGS)
 plugins_swarm_so_LDADD =
+
+# The planner of windows is a part of the program.
+libebsp_a_SOURCES += \
+	plugins/window/advice.c \
+	plugins/window/assign.c plugins/window/assign.h \
+	plugins/window/costs.c plugins/window/costs.h \
+	plugins/window/decide.c \
+	plugins/window/fit.c plugins/window/fit.h \
+	plugins/window/planner.h \
+	plugins/window/window.c plugins/window/window.h

@@ -30,8 +30,8 @@ struct window_member {
     int64_t round_trip_ns; /* between its program and the planner */
 };
 
-/* One message to a member.  With neither a batch nor `is_closed`, only
- * EBSP_GRANT_LAST has changed. */
+/* One message to a member.  Without a batch, it says that `is_closed`,
+ * EBSP_GRANT_LAST or `most_size` has changed. */
 struct window_decision {
     uint32_t rank;
     uint32_t batch; /* the grant, or WINDOW_NO_BATCH */
@@ -42,7 +42,7 @@ struct window_decision {
 };
 
 /* Ranks are below max_workers.  NULL: there is no memory.  No other function
- * allocates any. */
+ * needs any. */
 struct window_planner *window_new(uint32_t max_workers);
 void window_free(struct window_planner *p);
 
@@ -68,9 +68,9 @@ void window_pause(struct window_planner *p, uint32_t rank);
 void window_lose(struct window_planner *p, uint32_t rank);
 
 /* Returns the number of messages to send, in their order.  They are valid until
- * the next call.  Each member that has told, and is not lost, is closed once in
- * a window, also after EBSP_PASSES_DONE.  This call changes the state even if
- * it returns 0, so a replay must repeat each one. */
+ * the next call.  Each member that has told, and is not lost, is closed in
+ * the end, also after EBSP_PASSES_DONE, and stays so.  This call changes the
+ * state even if it returns 0, so a replay must repeat each one. */
 uint32_t window_decide(struct window_planner *p, int64_t now,
                        const struct window_decision **decision);
 /* It is later than the last window_decide, or WINDOW_NEVER. */
@@ -80,7 +80,8 @@ int64_t window_get_wake(const struct window_planner *p);
  * usual cost. */
 double window_get_work(const struct window_planner *p, uint32_t rank);
 /* The member should hold a part of the next window in proportion to this.  It
- * is 0 for all members while the speed of none is known, and else at least 1. */
+ * is 0 for all members while the speed of none is known, and else at least 1.
+ */
 uint32_t window_get_share(const struct window_planner *p, uint32_t rank);
 
 #endif
