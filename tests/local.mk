@@ -360,6 +360,10 @@ UNIT_TESTS += tests/unit/test_experiment tests/unit/test_stragglers
 BATS_TESTS += tests/bats/bench.bats tests/bats/advise.bats
 BATS_TESTS += tests/bats/bench-run.bats
 
+# the planner of windows
+UNIT_TESTS += tests/unit/test_window tests/unit/test_window_scenes
+EXTRA_DIST += tests/unit/window_rig.h
+
 # zipline, balance
 UNIT_TESTS += tests/unit/test_zipline tests/unit/test_balance \
 	tests/unit/test_auto
