@@ -228,17 +228,17 @@ static void
 follow_change(struct worker_costs *w)
 {
     double limit = 1 + CLEAR_PART + 4 * w->scatter, ratio;
-    int slower = 0;
+    int side;
 
-    if (w->n < 2 * CHANGE_PASSES)
+    if (w->n_odd == 0)
+        w->before = w->curve;
+    ratio = find_ratio(w, 1, &w->before);
+    side = w->n > 2 * CHANGE_PASSES ? (ratio > limit) - (ratio < 1 / limit) : 0;
+    w->n_odd = side * w->n_odd > 0 ? w->n_odd + side : side;
+    if (abs(w->n_odd) < CHANGE_PASSES)
         return;
-    for (int i = 0; i < CHANGE_PASSES; i++) {
-        ratio = w->pass[i].ns / fit_predict(&w->curve, &w->pass[i].terms);
-        slower += (ratio > limit) - (ratio < 1 / limit);
-    }
-    if (abs(slower) < CHANGE_PASSES)
-        return;
-    ratio = find_ratio(w, CHANGE_PASSES, &w->curve);
+    w->n_odd = 0;
+    ratio = find_ratio(w, CHANGE_PASSES, &w->before);
     for (uint32_t i = CHANGE_PASSES; i < w->n; i++)
         w->pass[i].ns = larger(1, smaller(w->pass[i].ns * ratio, MOST_NS));
 }

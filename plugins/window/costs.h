@@ -25,6 +25,10 @@ struct worker_costs {
     uint32_t n;
     struct terms curve;
     double scatter; /* the relative deviation from predictions, up to 1 */
+    /* So many passes in a row were clearly slower than this earlier curve, or
+     * faster if the number is negative. */
+    int n_odd;
+    struct terms before;
 };
 
 struct costs {

@@ -18,9 +18,10 @@
 /* This part of a pass can hide the exchange. */
 #define BACKWARD_PART 0.6
 /* The weight of a late pass against a round trip; see may_ask_ahead. */
-#define RISK 8
-/* A worker that gets nothing is timed again after so many windows. */
-#define MOST_IDLE_WINDOWS 16
+#define RISK 4
+/* A worker that gets nothing is timed again after 2 windows.  That wait doubles
+ * up to so many times. */
+#define MOST_DOUBLINGS 6
 
 static bool
 is_present(const struct member *m)
@@ -348,15 +349,17 @@ static void
 time_again(struct window_planner *p, uint32_t who)
 {
     const struct member *m = &p->member[who];
+    struct worker *w = &p->worker[m->rank];
     struct batch *b;
 
     if (m->has_had_any || p->n_expected > 0 ||
-        p->worker[m->rank].idle_windows < MOST_IDLE_WINDOWS)
+        w->idle_windows < 2u << w->n_probes)
         return;
     b = find_smallest(p);
     if (b && b->size <= get_room(p, m)) {
         grant(p, who, follow_loader(p, who, b));
         costs_forget(&p->costs, m->rank);
+        w->n_probes += w->n_probes < MOST_DOUBLINGS;
     }
 }
 

@@ -41,7 +41,8 @@ struct worker {
     uint32_t member; /* or NOBODY */
     uint32_t share;
     uint32_t idle_windows; /* in a row */
-    uint32_t n_failures;   /* for lack of memory */
+    uint32_t n_probes;   /* passes that it has had only to be timed, in a row */
+    uint32_t n_failures; /* for lack of memory */
     uint64_t most_size, proven_size;
 };
 

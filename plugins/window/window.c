@@ -87,6 +87,8 @@ drop_window(struct window_planner *p)
         struct worker *w = &p->worker[m->rank];
 
         w->member = NOBODY;
+        if (m->has_had_any && w->idle_windows == 0)
+            w->n_probes = 0;
         w->idle_windows = m->has_had_any ? 0 : w->idle_windows + 1;
     }
     memset(p->batch, 0, p->n_batches * sizeof *p->batch);
@@ -106,7 +108,7 @@ window_open(struct window_planner *p, int64_t now, uint32_t batches,
     for (uint32_t i = 0; i < n; i++) {
         uint32_t rank = member[i].rank;
 
-        if (rank >= p->max_workers || find_member(p, rank)) {
+        if (rank >= p->max_workers || p->worker[rank].member != NOBODY) {
             drop_window(p);
             return false;
         }

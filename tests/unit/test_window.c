@@ -222,6 +222,33 @@ test_order(void)
     window_free(p);
 }
 
+/* Rank 0 needs 10 ms for a pass and stalls, and rank 1 needs 50 ms. */
+static void
+test_overdue(void)
+{
+    struct window_planner *p = open_window(2, 4);
+    int64_t now = 0, granted_at = 0;
+
+    for (uint32_t i = 0; i < 2; i++) {
+        struct ebsp_pass pass = {
+            i, EBSP_PASS_ENDED, 1, {9}, (10 + 40 * i) * MS};
+
+        window_tell(p, 0, i, &pass, 1, 0, 0);
+    }
+    tell(p, 0, 2, EBSP_PASS_BEGUN, 9);
+    tell(p, 0, 3, EBSP_PASS_OFFERED, 9);
+    for (; now < 100 * MS; now = window_get_wake(p)) {
+        const struct window_decision *d;
+
+        for (uint32_t n = window_decide(p, now, &d); n > 0; n--, d++)
+            if (d->batch == 3 && d->rank == 1)
+                granted_at = now;
+    }
+    ok(granted_at > 20 * MS,
+       "a slow member takes over only from an overdue one");
+    window_free(p);
+}
+
 static void
 test_memory(void)
 {
@@ -353,6 +380,7 @@ main(void)
     test_assignment();
     test_costs();
     test_order();
+    test_overdue();
     test_memory();
     test_lies();
     test_effort();

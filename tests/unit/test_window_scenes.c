@@ -6,12 +6,12 @@
 
 #define WINDOWS 120
 
-#define FOUR .n = 4, .batches = 16, .pass_ns = 100 * MS
+#define FOUR .n = 4, .batches = 16, .pass_ns = (100 * MS)
 #define THREE                                                                  \
     .n = 3, .batches = 16, .pass_ns = 100 * MS, .speed = {1, 0.5, 0.25}
 #define TEXTS .spread = 0.8, .fixed_ns = 10 * MS, .noise = 0.03
-#define NEAR  .round_trip_ns = 0.3 * MS
-#define FAR   .round_trip_ns = 40 * MS
+#define NEAR  .round_trip_ns = (0.3 * MS)
+#define FAR   .round_trip_ns = (40 * MS)
 
 static uint64_t seed;
 
@@ -31,6 +31,11 @@ static const struct race {
     {"texts, 40 ms", {FOUR, TEXTS, FAR}, LONGEST, 0.96, false},
     {"texts, a long exchange",
      {FOUR, TEXTS, NEAR, .hides = true, .exchange_ns = 60 * MS},
+     LONGEST,
+     0.94,
+     false},
+    {"texts, a long exchange, 40 ms",
+     {FOUR, TEXTS, FAR, .hides = true, .exchange_ns = 60 * MS},
      LONGEST,
      0.94,
      false},
@@ -165,10 +170,13 @@ static void
 test_slow_worker(void)
 {
     struct scene scene = {FOUR, NEAR, .speed = {1, 1, 0.5, 0.05}};
-    struct rig *r = run(rig_new(scene, seed), 4);
+    struct rig *r = run(rig_new(scene, seed), 2);
+    uint32_t n_passes = 0;
 
-    is_int(r->member[3].n_passes, 0,
-           "a worker that would end last gets nothing");
+    for (int i = 0; i < 20; i++)
+        n_passes += run(r, 1)->member[3].n_passes;
+    ok(n_passes <= 3,
+       "a worker that would end last is only timed now and then");
     ok(abs((int)window_get_share(r->planner, 2) - 500) < 50,
        "shares follow speeds");
     r->scene.speed[3] = 1;
