@@ -2,7 +2,7 @@
 /* What the files of the client library share: client.c (errors, waiting),
  * open.c (joining), exchange.c (pushes, orders, numbers), batch.c (data),
  * total.c (sums over workers), lockstep.c (collective calls), early.c (sums
- * ahead of a call), cut.c (shares).
+ * ahead of a call), cut.c (shares), grants.c (planned windows).
  *
  * The library lives in the user's process and needs only libc. */
 #ifndef EBSP_CLIENT_CLIENT_IMPL_H
@@ -58,6 +58,15 @@ struct ebsp_run {
     struct ebsp_part part[PACKET_MAX_PARTS]; /* of the last packet PARTS */
     bool has_asked; /* ASK_PARTS is still to be answered */
 
+    struct {
+        struct packet_passes told; /* the last one */
+        bool is_open;              /* no STEP has ended it */
+        bool takes_grants;
+        bool has_called; /* since it has last told of passes */
+        uint64_t n_granted;
+        struct ebsp_grant news; /* struct_size 0: none has come */
+    } window;
+
     /* The rest belongs to ebsp_batch. */
     struct packet_batch queue[PACKET_MAX_HAND]; /* ring of dealt mini-batches */
     uint64_t n_dealt, n_taken;
@@ -97,6 +106,10 @@ int32_t client_check_lockstep(const struct ebsp_run *run);
 void client_begin_waiting(struct ebsp_run *run);
 /* Unmaps the notes of the last result. */
 void client_forget_notes(struct ebsp_run *run);
+
+/* grants.c */
+/* The program has made a collective call of this kind. */
+void client_interrupt_window(struct ebsp_run *run, uint32_t kind);
 
 /* signals.c */
 /* Puts a handler before those that the program has now. */

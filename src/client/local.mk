@@ -11,6 +11,7 @@ libebsp_so_1_SOURCES = \
 	src/client/cut.c \
 	src/client/exchange.c \
 	src/client/early.c \
+	src/client/grants.c \
 	src/client/lockstep.c \
 	src/client/open.c \
 	src/client/packet.c \

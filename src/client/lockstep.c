@@ -133,6 +133,7 @@ ebsp_collect(struct ebsp_run *run, const struct ebsp_collective *call)
     r = send_call(run, &p, c);
     run->awaits_order = r == EBSP_OK;
     run->called_ns = client_now_ns();
+    client_interrupt_window(run, c->kind);
     client_forget_notes(run);
     return r;
 }

@@ -23,6 +23,8 @@
  *   COLLECT              ---------->
  *                        <----------  RESULT, or REFUSE  and so on
  *   TELL, REPORT, SIGNAL ---------->
+ *   PASSES, IDLE         ---------->
+ *                        <----------  GRANT, at any time, on the socket of DEAL
  *
  * The Python package may send TRAINER in the place of OPEN (_policy.py).
  *
@@ -50,6 +52,7 @@
 #define PACKET_MAX_NOTICE  8000
 #define PACKET_MAX_ADDENDS 1024
 #define PACKET_MAX_PARTS   4096
+#define PACKET_MAX_PASSES  1024
 #define PACKET_MAX_HAND    8192 /* mini-batches dealt and not yet pushed */
 #define PACKET_ALIGN       16   /* floats: each tensor begins at a multiple */
 
@@ -72,7 +75,10 @@ enum packet_type {
     PACKET_ASK_PARTS, /* only a head */
     PACKET_SIGNAL,
     PACKET_TRAINER, /* a head, then advice as text */
-    PACKET_LAST = PACKET_TRAINER
+    PACKET_PASSES,
+    PACKET_IDLE,
+    PACKET_GRANT,
+    PACKET_LAST = PACKET_GRANT
 };
 
 struct packet_head {
@@ -107,7 +113,7 @@ enum {
     PACKET_FD_PUSH,
     PACKET_FD_PULLED,    /* parameters that came over a connection */
     PACKET_FD_PUBLISHED, /* those of a coordinator on this machine */
-    PACKET_FD_DEALS,     /* the socket for DEAL */
+    PACKET_FD_DEALS,     /* the socket for DEAL and GRANT */
     PACKET_FDS
 };
 
@@ -237,6 +243,42 @@ struct packet_report {
     uint32_t kind, reserved;
     uint64_t samples;
     char text[512];
+};
+
+/* As struct ebsp_pass. */
+struct packet_pass {
+    uint32_t batch, state;
+    uint64_t samples, elements[4];
+    int64_t ns;
+};
+
+/* As in struct ebsp_passes.  Then struct packet_pass[]. */
+struct packet_passes {
+    struct packet_head head;
+    uint64_t serial; /* counts the program's windows from 1 */
+    uint64_t window;
+    uint32_t batches, flags;
+    int64_t load_ns;
+    int64_t told_ns; /* by the program's clock */
+    uint32_t has_more, reserved; /* the next packet has further passes */
+};
+
+/* The program has read all grants, and waits for another. */
+struct packet_idle {
+    struct packet_head head;
+    uint64_t n_granted; /* mini-batches that it has got in this window */
+};
+
+/* Values of `batch` that grant nothing. */
+#define PACKET_ADVICE UINT32_MAX
+#define PACKET_CLOSED (UINT32_MAX - 1) /* and nothing more will be granted */
+
+/* As struct ebsp_grant. */
+struct packet_grant {
+    struct packet_head head;
+    uint64_t serial; /* of the window that `flags` and `batch` are about */
+    uint32_t flags, batch, kept, reserved;
+    uint64_t kept_size, most_size;
 };
 
 /* What follows the struct of a packet; not aligned. */

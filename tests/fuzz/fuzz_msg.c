@@ -8,6 +8,7 @@
 #include "net/wire/msg_peers.h"
 #include "net/wire/msg_program.h"
 #include "net/wire/msg_servers.h"
+#include "net/wire/msg_windows.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -84,6 +85,24 @@ try_result(const uint8_t *data, size_t size, struct buf *b, struct err *err)
         msg_put_member(b, &member);
     }
     buf_add(b, m.present, m.n_tensors);
+    return 0;
+}
+
+static int
+try_passes(const uint8_t *data, size_t size, struct buf *b, struct err *err)
+{
+    struct msg_passes m;
+
+    if (msg_get_passes(&m, data, size, err) != 0)
+        return -1;
+    msg_put_passes(b, &m);
+    for (uint32_t i = 0; i < m.n_passes; i++) {
+        struct ebsp_pass pass = msg_get_pass(&m.passes);
+
+        if (pass.batch >= m.batches || pass.ns < 0)
+            abort();
+        msg_put_pass(b, &pass);
+    }
     return 0;
 }
 
@@ -239,6 +258,12 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         break;
     case MSG_RESULT:
         rc = try_result(data, size, &b, &err);
+        break;
+    case MSG_PASSES:
+        rc = try_passes(data, size, &b, &err);
+        break;
+    case MSG_GRANT:
+        TRY(grant);
         break;
     case MSG_RANGE:
         rc = try_range(data, size, &b, &err);

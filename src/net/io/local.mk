@@ -2,6 +2,7 @@
 libebsp_a_SOURCES += \
 	src/net/io/addr.c src/net/io/addr.h \
 	src/net/io/admission.c src/net/io/admission.h \
+	src/net/io/alarm.c src/net/io/alarm.h \
 	src/net/io/auth.c src/net/io/auth.h \
 	src/net/io/child.c src/net/io/child.h \
 	src/net/io/conn.c src/net/io/conn.h \

@@ -80,6 +80,8 @@ static const char *const names[] = {
     [MSG_LINKED] = "LINKED",
     [MSG_GAUGE] = "GAUGE",
     [MSG_ECHO] = "ECHO",
+    [MSG_PASSES] = "PASSES",
+    [MSG_GRANT] = "GRANT",
 };
 
 const char *

@@ -92,7 +92,9 @@ enum msg_type {
     MSG_MEMORY,
     MSG_MAPPED,
     MSG_MISSING, /* msg_servers.h */
-    MSG_LAST = MSG_MISSING
+    MSG_PASSES,  /* from here on: msg_windows.h */
+    MSG_GRANT,
+    MSG_LAST = MSG_GRANT
 };
 const char *msg_name(uint16_t type); /* "ORDER"; "?" when unknown */
 

@@ -39,6 +39,7 @@ msg_put_collect(struct buf *b, const struct msg_collect *m)
     buf_f64(b, m->loss);
     buf_i64(b, m->away_ns);
     buf_i64(b, m->exchange_ns);
+    buf_i64(b, m->idle_ns);
     out_times(b, &m->times);
     buf_u32(b, m->slowness);
     buf_u64(b, m->round);
@@ -119,6 +120,7 @@ msg_get_collect(struct msg_collect *m, const void *p, size_t n, struct err *err)
     m->loss = rd_f64(&in.r);
     m->away_ns = in_time(&in, "away");
     m->exchange_ns = in_time(&in, "exchange");
+    m->idle_ns = in_time(&in, "idle");
     in_times(&in, &m->times);
     m->slowness = rd_u32(&in.r);
     m->round = rd_u64(&in.r);

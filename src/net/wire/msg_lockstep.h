@@ -30,6 +30,7 @@ struct msg_collect {
     double factor, weight, loss;
     int64_t away_ns;
     int64_t exchange_ns;     /* a part of times.compute_ns */
+    int64_t idle_ns;         /* STEP: it has waited so long for grants */
     struct work_times times; /* STEP: since the last one */
     uint32_t slowness;       /* emulated, as `factor` of PUSH */
     uint64_t round;          /* that has its push; 0: none */
@@ -46,10 +47,10 @@ struct msg_collect {
 
 /* These flags of RESULT follow those of EBSP_RESULT_*. */
 enum {
-    MSG_RESULT_SHARED = 1u << 16,  /* a state is in shared memory */
+    MSG_RESULT_SHARED = 1u << 17,  /* a state is in shared memory */
     MSG_RESULT_REFUSED = 1u << 18, /* the notes are the reason, as text */
     MSG_RESULT_ROUTED = 1u << 19,  /* a sum comes by the agent's route */
-    MSG_RESULT_FOR_PROGRAM = 0xffff
+    MSG_RESULT_FOR_PROGRAM = 0x1ffff
 };
 
 struct msg_member {

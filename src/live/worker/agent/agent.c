@@ -444,6 +444,7 @@ static const struct worker_frame frames[] = {
     {MSG_REPEAT, agent_on_routed, agent_place_routed},
     {MSG_PIECES, agent_on_routed, agent_place_routed},
     {MSG_RESULT, agent_on_result, agent_place_notes},
+    {MSG_GRANT, agent_on_grant, NULL},
     {0},
 };
 

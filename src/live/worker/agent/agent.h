@@ -14,7 +14,8 @@
  *               work with the worker or mixes models, the agent holds the
  *               worker's model, and the program steps a copy of it
  *   lockstep.c  it runs in lockstep: from a collective call to its result
- *               (early_sums.c: the parts of a sum that come before it) */
+ *               (early_sums.c: the parts of a sum that come before it;
+ *               grants.c: windows that the coordinator plans) */
 #ifndef EBSP_LIVE_WORKER_AGENT_AGENT_H
 #define EBSP_LIVE_WORKER_AGENT_AGENT_H
 
@@ -156,6 +157,8 @@ int agent_listen(struct agent *a, struct err *err);
 void agent_on_peer(uv_poll_t *p, int status, int events);
 /* Handles the next packet; false: none is there. */
 bool agent_read(struct agent *a);
+/* Has the loop handle packets, until a->poll is stopped. */
+void agent_read_on(struct agent *a);
 /* is_shared: the inherited memory is the coordinator's. */
 int agent_give_memory(struct agent *a, bool is_shared, struct err *err);
 /* Returns a vector that the program can read, for parameters that were not
@@ -217,6 +220,8 @@ int agent_on_routed(struct worker *w, const struct frame_head *h,
                     const void *body, struct err *err);
 int agent_place_notes(struct worker *w, const struct frame_head *h,
                       const void *body, void **bulk, struct err *err);
+int agent_on_grant(struct worker *w, const struct frame_head *h,
+                   const void *body, struct err *err);
 int agent_on_result(struct worker *w, const struct frame_head *h,
                     const void *body, struct err *err);
 

@@ -51,21 +51,24 @@ call_times_begin(struct call_times *t, int64_t ahead_ns,
 }
 
 struct emulator_order
-call_times_begin_step(struct call_times *t, struct msg_collect *m)
+call_times_begin_step(struct call_times *t, struct msg_collect *m, const struct job *j)
 {
     int64_t computed_ns = t->called_ns - t->lead_ns;
-    int64_t busy_ns;
+    int64_t busy_ns, done_ns;
 
+    m->idle_ns = m->times.wait_ns = clamp_ns(t->idle_ns, t->busy_ns);
+    t->busy_ns -= m->idle_ns;
     m->away_ns = clamp_ns(m->away_ns, t->busy_ns);
     busy_ns = t->busy_ns - m->away_ns;
     m->times.data_ns = clamp_ns(m->times.data_ns, busy_ns);
     m->times.compute_ns = busy_ns - m->times.data_ns;
     m->exchange_ns = clamp_ns(m->exchange_ns, m->times.compute_ns);
-    t->busy_ns = t->lead_ns = 0;
+    done_ns = clamp_ns(t->emulated_ns, m->times.compute_ns);
+    t->busy_ns = t->idle_ns = t->lead_ns = 0;
     return (struct emulator_order){.n_steps = m->batches,
-                                   .start_ns = computed_ns - busy_ns,
+                                   .size = t->emulated_ns > 0 ? 0 : call_times_get_size(m, j), .start_ns = computed_ns - busy_ns + done_ns,
                                    .computed_ns = computed_ns,
-                                   .compute_ns = m->times.compute_ns};
+                                   .compute_ns = m->times.compute_ns - done_ns};
 }
 
 /* A pass in lockstep has no fixed cost unless the job names one.  A worker
@@ -103,6 +106,10 @@ call_times_send_step(struct call_times *t, const struct emulator_order *o,
     work_times_add(total, &m->times);
     work_times_add(&m->times, &t->calls);
     t->calls = (struct work_times){0};
+    if (t->unslowed_ns > 0)
+        m->slowness = emulator_round((double)t->emulated_ns / t->unslowed_ns);
+    t->emulated_ns = 0;
+    t->unslowed_ns = 0;
 }
 
 int64_t

@@ -23,6 +23,9 @@ struct call_times {
     /* These are sums since the last STEP. */
     struct work_times calls;
     int64_t busy_ns; /* in the program */
+    int64_t idle_ns; /* the part of that in which it has waited for grants */
+    int64_t emulated_ns; /* the part in passes that were emulated one by one */
+    double unslowed_ns;  /* their time without the emulated slowness */
     /* The emulated machine has worked so much longer during calls than the
      * program has. */
     int64_t lead_ns;
@@ -33,9 +36,9 @@ struct call_times {
 void call_times_begin(struct call_times *t, int64_t ahead_ns,
                       struct work_times *total);
 /* Divides the work before a STEP into m->times and m->away_ns, and returns it
- * for the emulator, without iteration and size. */
+ * for the emulator, without iteration and without what is emulated already. */
 struct emulator_order call_times_begin_step(struct call_times *t,
-                                            struct msg_collect *m);
+                                            struct msg_collect *m, const struct job *j);
 /* Returns the size of a STEP for the emulator: 1 if the worker has computed an
  * equal share of each mini-batch. */
 double call_times_get_size(const struct msg_collect *m, const struct job *j);

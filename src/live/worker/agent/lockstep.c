@@ -14,6 +14,7 @@
 #include "live/worker/agent/agent.h"
 #include "live/worker/agent/call_times.h"
 #include "live/worker/agent/early_sums.h"
+#include "live/worker/agent/grants.h"
 #include "live/worker/routes/hosts.h"
 #include "live/worker/routes/mesh.h"
 #include "live/worker/worker_impl.h"
@@ -57,6 +58,7 @@ struct lockstep {
     struct range_in coming; /* receives one */
     struct buf held;        /* the body of a RESULT that waits for its sum */
     struct call_times times;
+    struct grants grants;
 };
 
 static const struct segtab *
@@ -307,6 +309,16 @@ agent_on_result(struct worker *w, const struct frame_head *h, const void *body,
     return buf_ok(&l->held, err) != 0 ? -1 : take_result(l, err);
 }
 
+int
+agent_on_grant(struct worker *w, const struct frame_head *h, const void *body,
+               struct err *err)
+{
+    struct lockstep *l = ((struct agent *)w->model->engine_state)->lockstep;
+
+    return l ? grants_on_grant(&l->grants, body, h->body_len, err)
+             : worker_refuse(h, err);
+}
+
 /* ---- to the coordinator -------------------------------------------------- */
 
 static void
@@ -427,21 +439,36 @@ static const struct route_handlers route_handlers = {get_conn, on_pushed,
 /* ---- from the program ---------------------------------------------------- */
 
 static void
+end_emulation(struct lockstep *l, double factor)
+{
+    struct agent *a = l->agent;
+
+    uv_timer_stop(&a->timer);
+    a->stage = AGENT_WAITING;
+    if (l->grants.emulation.is_holding) {
+        grants_end_hold(&l->grants, factor);
+    } else {
+    l->call.slowness = emulator_round(factor);
+    call_times_send_step(&l->times, &a->timing, &l->call, &a->w->total.times);
+    a->w->total.iterations++;
+}
+    if (!a->w->ready && a->w->up.conn) /* it has reconnected meanwhile */
+        a->way->on_waiting(a);
+    send_call(l);
+}
+
+/* A test holds only steps, and none of these has the number 0. */
+static void
 emulate(uv_timer_t *t)
 {
     struct agent *a = t->data;
     struct lockstep *l = a->lockstep;
+    uint64_t step = l->grants.emulation.is_holding ? 0 : l->call.steps + 1;
     double factor;
 
-    if (!agent_has_emulated(a, l->call.steps + 1, &factor))
-        return;
-    a->stage = AGENT_WAITING;
-    l->call.slowness = emulator_round(factor);
-    call_times_send_step(&l->times, &a->timing, &l->call, &a->w->total.times);
-    a->w->total.iterations++;
-    if (!a->w->ready && a->w->up.conn) /* it has reconnected meanwhile */
-        a->way->on_waiting(a);
-    send_call(l);
+    a->stage = AGENT_EMULATING;
+    if (agent_has_emulated(a, step, &factor))
+        end_emulation(l, factor);
 }
 
 /* Holds the call back for as long as a slower machine would compute. */
@@ -449,13 +476,9 @@ static void
 begin_step(struct lockstep *l)
 {
     struct agent *a = l->agent;
-    struct msg_collect *m = &l->call;
-    uint64_t iteration = a->timing.iteration + 1;
 
-    a->timing = call_times_begin_step(&l->times, m);
-    a->timing.iteration = iteration;
-    a->timing.size = call_times_get_size(m, &a->job);
-    a->stage = AGENT_EMULATING;
+    a->timing = call_times_begin_step(&l->times, &l->call, &a->job);
+    a->timing.iteration = a->w->total.iterations + 1;
     emulate(&a->timer);
 }
 
@@ -501,6 +524,7 @@ on_collect(struct lockstep *l, size_t n, struct err *err)
     l->is_odd = !l->is_odd;
     m->flags =
         (m->flags & ~MSG_COLLECT_ODD) | (l->is_odd ? MSG_COLLECT_ODD : 0);
+    grants_end_wait(&l->grants);
     call_times_begin(&l->times, ahead_ns, &l->agent->w->total.times);
     if (m->kind == EBSP_COLLECT_STEP) {
         begin_step(l);
@@ -554,11 +578,26 @@ on_ask(struct lockstep *l)
     on_progress(l->agent);
 }
 
+static int
+on_passes(struct lockstep *l, size_t n, struct err *err)
+{
+    if (grants_on_passes(&l->grants, n, l->is_in_run && !l->has_call && !l->agent->job.program.is_ddp, err) != 0)
+        return -1;
+    if (l->grants.emulation.is_holding)
+        emulate(&l->agent->timer);
+    return 0;
+}
+
 /* ---- the table ----------------------------------------------------------- */
 
 static int
 on_packet(struct agent *a, uint32_t type, size_t n, struct err *err)
 {
+    /* Only the last packets of a program that has ended come during a hold. */
+    if (a->lockstep->grants.emulation.is_holding)
+        end_emulation(a->lockstep, 1);
+    if (type == PACKET_PASSES)
+        return on_passes(a->lockstep, n, err);
     if (type == PACKET_COLLECT && !a->lockstep->has_call)
         return on_collect(a->lockstep, n, err);
     if (type == PACKET_EARLY && !a->lockstep->has_call)
@@ -567,6 +606,8 @@ on_packet(struct agent *a, uint32_t type, size_t n, struct err *err)
         on_parts(a->lockstep, n);
     else if (type == PACKET_ASK_PARTS)
         on_ask(a->lockstep);
+    else if (type == PACKET_IDLE)
+        grants_on_idle(&a->lockstep->grants, n);
     else
         return agent_fail_unexpected(type, err);
     return 0;
@@ -626,6 +667,7 @@ on_accepted(struct agent *a, struct err *err)
         return -1;
     }
     l->agent = a;
+    grants_init(&l->grants, a, &l->times);
     l->route = (struct route){&hosts_route_ops, a->hosts};
     l->coming = (struct range_in){.range.count = worker_vector_floats(a->w),
                                   .v = a->w->model->pulled};
@@ -649,6 +691,7 @@ on_lost(struct agent *a)
     (void)l->route.ops->end(l->route.self, NULL, NULL);
     buf_clear(&l->held);
     l->times.first_ns = 0;
+    grants_cut_off(&l->grants);
     shm_release(&l->in.shm);
     if (a->stage == AGENT_WAITING)
         send_call(l);
@@ -674,6 +717,7 @@ release(struct agent *a)
     hosts_route_close(a->hosts);
     ranges_close(l->ranges);
     early_sums_release(&l->early);
+    grants_release(&l->grants);
     buf_release(&l->held);
     shm_release(&l->in.shm);
     unref_note(l->long_out);

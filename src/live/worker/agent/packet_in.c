@@ -2,6 +2,7 @@
 #include "live/worker/agent/packet_in.h"
 
 #include "base/buf.h"
+#include "base/clock.h"
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/str.h"
@@ -9,6 +10,7 @@
 #include "net/codec/codec.h"
 #include "net/wire/msg_lockstep.h"
 #include "net/wire/msg_program.h"
+#include "net/wire/msg_windows.h"
 
 #include <ebsp/client.h>
 
@@ -214,6 +216,36 @@ packet_in_tell(const void *bytes, size_t n, struct buf *to, struct err *err)
         msg_put_number(to, &m);
     }
     return buf_ok(to, err);
+}
+
+static uint64_t
+limit(uint64_t n, uint64_t most)
+{
+    return n < most ? n : most;
+}
+
+int
+packet_in_passes(struct packet_passes *p, const void *bytes, size_t n,
+                 struct buf *passes, struct err *err)
+{
+    struct packet_arrays in = packet_read(p, sizeof *p, bytes, n);
+    struct packet_pass x;
+
+    p->load_ns = clamp_ns(p->load_ns, WIRE_MAX_PASS_NS);
+    p->told_ns = clamp_ns(p->told_ns, INT64_MAX);
+    for (size_t at = 0; at + sizeof x <= in.n; at += sizeof x) {
+        struct ebsp_pass pass;
+
+        memcpy(&x, in.bytes + at, sizeof x);
+        pass = (struct ebsp_pass){.batch = x.batch,
+                                  .state = x.state,
+                                  .samples = limit(x.samples, INT32_MAX),
+                                  .ns = clamp_ns(x.ns, WIRE_MAX_PASS_NS)};
+        for (size_t i = 0; i < EBSP_PASS_SIZES; i++)
+            pass.elements[i] = limit(x.elements[i], WIRE_MAX_ELEMENTS);
+        buf_add(passes, &pass, sizeof pass);
+    }
+    return buf_ok(passes, err);
 }
 
 int

@@ -222,6 +222,12 @@ on_readable(uv_poll_t *p, int status, int events)
     (void)agent_read(p->data);
 }
 
+void
+agent_read_on(struct agent *a)
+{
+    uv_poll_start(&a->poll, UV_READABLE, on_readable);
+}
+
 /* ---- listening ----------------------------------------------------------- */
 
 static int
@@ -272,7 +278,7 @@ reopen(struct agent *a, int fd)
     a->may_reopen = a->w->ready = false;
     a->has_reopened = true;
     if (dup3(fd, a->fd, O_CLOEXEC) >= 0) {
-        uv_poll_start(&a->poll, UV_READABLE, on_readable);
+        agent_read_on(a);
         return;
     }
     err_errno(&err, "socket for the program");
@@ -303,7 +309,7 @@ agent_on_peer(uv_poll_t *p, int status, int events)
     a->fd = fd;
     a->poll.data = a;
     uv_poll_init(p->loop, &a->poll, fd);
-    uv_poll_start(&a->poll, UV_READABLE, on_readable);
+    agent_read_on(a);
 }
 
 void
