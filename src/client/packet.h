@@ -259,7 +259,7 @@ struct packet_passes {
     uint64_t window;
     uint32_t batches, flags;
     int64_t load_ns;
-    int64_t told_ns; /* by the program's clock */
+    int64_t told_ns;             /* by the program's clock */
     uint32_t has_more, reserved; /* the next packet has further passes */
 };
 

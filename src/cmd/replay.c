@@ -165,8 +165,10 @@ print_json(const struct replay_result *r, const struct job *j)
     if (job_is_program(j)) {
         printf("{\"samples\": %" PRIu64 ", \"updates\": %" PRIu64
                ", \"identical\": null, \"actions\": %" PRIu64
+               ", \"decisions\": %" PRIu64
                ", \"alone\": %s, \"sessions\": %" PRIu32 "}\n",
-               r->samples, r->updates, r->actions, b.data, r->sessions);
+               r->samples, r->updates, r->actions, r->decisions, b.data,
+               r->sessions);
     } else {
         printf("{\"samples\": %" PRIu64 ", \"updates\": %" PRIu64
                ", \"params_hash\": \"%016" PRIx64
@@ -192,6 +194,10 @@ print_text(const struct replay_result *r, const struct job *j)
     else
         printf("%" PRIu64 " actions of the policy, all as recorded\n",
                r->actions);
+    if (r->decisions > 0)
+        printf("%" PRIu64
+               " decisions of the planner of windows, all as recorded\n",
+               r->decisions);
     if (r->sessions > 1)
         printf("%" PRIu32 " sessions\n", r->sessions);
     if (job_is_program(j)) {
@@ -257,6 +263,9 @@ report(const struct options *o, const struct replay_result *r, struct err *err)
         str_escape(why, sizeof why, r->why_alone, strlen(r->why_alone));
         fprintf(stderr, "ebsp replay: warning: no policy took part: %s\n", why);
     }
+    if (r->misses_planner)
+        fprintf(stderr, "ebsp replay: warning: the windows were planned by "
+                        "another version, whose decisions are not compared\n");
     /* Bits are comparable only for the same build and processor. */
     if (!*r->other_build && check_result(r, err) != 0)
         return -1;

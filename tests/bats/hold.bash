@@ -36,6 +36,9 @@
 # No process waits for these times.  The policy, the choice of buckets, the estimate
 # of the gain and the events get them, multiplied by the factor of --slow, and the run
 # replays.  Transfers, timers and what else a script measures keep the clock.
+# In a planned window each pass counts as such a step, and the planner hears of the
+# passes in the order of these times.  So no worker takes over from one that really
+# stalls, unless the case has real_times.
 #
 # A healthy worker on a busy machine would exceed a short limit of silence.  So the
 # limits stay long, and only the time of a victim counts 100 times:

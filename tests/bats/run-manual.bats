@@ -109,7 +109,7 @@ told() {
         -e 'mix (blank|cut|generation|replaced)|end undone' \
         -e 'push (most|may_lead|stays|trial|unsettled|waited|whole|planned|work)' \
         -e 'start name|push spread|(commit|push|release) task' \
-        -e '(lost|leave|retry|emulate|recover|joiner) .*' \
+        -e '(lost|leave|retry|emulate|recover|joiner|plan) .*' \
         -e 'release (keep|lr_factor|batch|of|rest|rests|pause|recalls|trial)' | diff - /dev/null
 }
 

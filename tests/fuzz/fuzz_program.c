@@ -72,6 +72,17 @@ relay_collect(const struct program_model *m, const void *bytes, size_t n)
 }
 
 static void
+read_passes(const void *bytes, size_t n)
+{
+    struct buf passes = BUF_INIT(FRAME_MAX_BODY);
+    struct packet_passes p;
+
+    if (packet_in_passes(&p, bytes, n, &passes, NULL) == 0 && passes.len > n)
+        abort();
+    buf_release(&passes);
+}
+
+static void
 read_messages(const void *bytes, size_t n)
 {
     struct msg_setting setting;
@@ -99,7 +110,9 @@ LLVMFuzzerTestOneInput(const unsigned char *data, size_t n)
         if (r.bad)
             break;
         read_messages(bytes, len);
-        if (model.t.n > 0 && packet_get_type(bytes, len) == PACKET_COLLECT)
+        if (packet_get_type(bytes, len) == PACKET_PASSES)
+            read_passes(bytes, len);
+        else if (model.t.n > 0 && packet_get_type(bytes, len) == PACKET_COLLECT)
             relay_collect(&model, bytes, len);
         else if (model.t.n > 0 && packet_get_type(bytes, len) != 0)
             relay(&model, bytes, len);

@@ -29,7 +29,7 @@ net/io           base wire
 core/policy      base ebsp
 core/speed       base table plugins
 core/job         base nn codec sets text policy speed io/link.h table/foreign.h wire/frame.h ebsp
-core/rundir      base sets policy/host.h job
+core/rundir      base sets policy/host.h job wire/msg_windows.h plugins
 core/store       base wire nn job/liars/aggregate.h
 core/checkpoint  base nn policy job rundir store wire/frame.h
 core/sum         base wire io nn codec job store

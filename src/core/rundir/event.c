@@ -423,6 +423,7 @@ static const struct kind {
     [EVENT_OVER] = {"over", false, NULL},
     [EVENT_OWN_EVAL] = {"eval", true, read_eval},
     [EVENT_PASSED] = {"passed", true, read_push},
+    [EVENT_PLAN] = {"plan", false, NULL},
     [EVENT_POLICY] = {"policy", false, read_policy},
     [EVENT_PUSH] = {"push", true, read_push},
     [EVENT_READY] = {"ready", true, read_hello},

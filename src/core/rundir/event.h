@@ -43,6 +43,7 @@ enum event_kind {
     EVENT_OVER,
     EVENT_OWN_EVAL, /* an "eval" with a rank: not of the run's model */
     EVENT_PASSED,   /* has the record of a push */
+    EVENT_PLAN,     /* event_plan.h reads it */
     EVENT_POLICY,
     EVENT_PUSH,
     EVENT_READY,

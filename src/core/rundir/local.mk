@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 libebsp_a_SOURCES += \
 	src/core/rundir/event.c src/core/rundir/event.h \
+	src/core/rundir/event_plan.c src/core/rundir/event_plan.h \
 	src/core/rundir/event_release.c src/core/rundir/event_release.h \
 	src/core/rundir/events.c src/core/rundir/events.h \
 	src/core/rundir/events_block.c src/core/rundir/events_block.h \

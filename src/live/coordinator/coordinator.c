@@ -394,6 +394,7 @@ coordinator_close(struct coordinator *co)
     co->state.phase = COORDINATOR_OVER;
     for (uint32_t m = 0; m < co->n_models; m++)
         co->model[m].state->phase = COORDINATOR_OVER;
+    CALL_OPTIONAL(co->engine->close, co);
     coordinator_close_listeners(co);
     for (uint32_t i = 0; i < co->n_slots; i++)
         if (co->slot[i].conn)

@@ -163,9 +163,10 @@ struct worker_slot {
         int64_t since_ns;
         char why[WIRE_TEXT_CAP]; /* it has left */
     } deferred;
-    bool sent_error;  /* it has sent ERROR with the reason of its failure */
-    bool is_hopeless; /* it has said that another process would fail alike */
-    bool is_too_far;  /* or that the run has gone back to before its place */
+    bool sent_error;    /* it has sent ERROR with the reason of its failure */
+    bool is_hopeless;   /* it has said that another process would fail alike */
+    bool is_too_far;    /* or that the run has gone back to before its place */
+    bool has_new_limit; /* its next process is spared what this one fails at */
     bool has_bye;
     struct msg_bye bye; /* sum over the rank's processes */
 

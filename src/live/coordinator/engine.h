@@ -24,6 +24,8 @@ struct engine_ops {
     int (*load)(struct coordinator *co, struct err *err);
     /* Sets up the rest, once the checkpoint writers exist. */
     int (*open)(struct coordinator *co, struct err *err);
+    /* Optional.  Closes the engine's handles while the loop still runs. */
+    void (*close)(struct coordinator *co);
     /* Optional.  Frees the engine's state, also after a failure of `load`. */
     void (*release)(struct coordinator *co);
     /* Optional.  All workers are ready.  True: the engine needs more from them

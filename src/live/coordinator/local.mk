@@ -59,7 +59,8 @@ libebsp_a_SOURCES += \
 	src/live/coordinator/lockstep/hiding.c src/live/coordinator/lockstep/hiding.h \
 	src/live/coordinator/lockstep/trials.c src/live/coordinator/lockstep/trials.h \
 	src/live/coordinator/lockstep/verdict.c \
-	src/live/coordinator/lockstep/windows.h \
+	src/live/coordinator/lockstep/windows.c src/live/coordinator/lockstep/windows.h \
+	src/live/coordinator/lockstep/windows_scripted.c \
 	src/live/coordinator/lockstep/lead.c \
 	src/live/coordinator/lockstep/lockstep.h \
 	src/live/coordinator/lockstep/members.c \

@@ -277,7 +277,7 @@ replace(struct worker_slot *w)
     w->since_ns = clock_now_ns();
     w->start_at_ns =
         w->since_ns + (wait > w->outage.pause_ns ? wait : w->outage.pause_ns);
-    w->sent_error = w->is_too_far = false;
+    w->sent_error = w->is_too_far = w->has_new_limit = false;
     w->cuts = 0;
     w->beats = w->steps = (struct adaptive_timeout){0};
 }
@@ -395,9 +395,16 @@ coordinator_worker_lost(struct coordinator *co, struct worker_slot *w,
         return;
     }
     again = may_replace && f->on_loss == ON_LOSS_REPLACE &&
-            w->tries < f->max_restarts;
+            (w->tries < f->max_restarts || w->has_new_limit);
     lost_event(co, w, why, again ? "replace" : "drop");
-    if (again) {
+    if (again && w->has_new_limit) {
+        log_warn(co->c.log, "run",
+                 "%s\nstarting it again with smaller mini-batches, which "
+                 "counts as no restart",
+                 text);
+        replace(w);
+        CALL_OPTIONAL(co->engine->on_replace, w);
+    } else if (again) {
         log_warn(co->c.log, "run", "%s\nstarting it again (%u of %u)", text,
                  w->tries + 1, f->max_restarts);
         replace(w);
@@ -508,6 +515,7 @@ coordinator_expect(struct worker_slot *w)
         w->life++;
     w->restarts = w->tries = w->trust.bad_pushes = w->cuts = 0;
     w->sent_error = w->is_hopeless = w->is_too_far = w->is_vacant = false;
+    w->has_new_limit = false;
     w->beats = w->steps = (struct adaptive_timeout){0};
     w->outage = (struct slot_outage){0};
     *w->hostname = '\0';

@@ -288,7 +288,8 @@ on_caught(struct replay *p, struct err *err)
 
 typedef int handle_fn(struct replay *p, struct err *err);
 
-/* The events that a replay needs besides snapshots; it skips all others. */
+/* The events that a replay needs besides those `in_passing`; it skips all
+ * others. */
 static handle_fn *const handlers[EVENT_KINDS] = {
     [EVENT_RUN] = replay_begin_session,
     [EVENT_POLICY] = on_policy,
@@ -319,13 +320,44 @@ static handle_fn *const handlers[EVENT_KINDS] = {
 };
 
 static int
+on_snapshot(struct replay *p, struct err *err)
+{
+    return replay_turn_to_event(p, err) != 0 ? -1 : replay_on_snapshot(p, err);
+}
+
+static int
+on_plan(struct replay *p, struct err *err)
+{
+    bool differs;
+
+    if (p->c->follow)
+        return 0;
+    if (event_plan_repeat(&p->plan, &p->e, &differs, err) != 0)
+        return -1;
+    if (differs)
+        return err_set(err, ERR_FAIL,
+                       "%s:%d: the planner of windows now decides otherwise "
+                       "than in the recording",
+                       p->trace.path, p->trace.number);
+    p->result->decisions += p->plan.n_decisions;
+    p->result->misses_planner |= !p->plan.planner;
+    return 0;
+}
+
+/* These events may come between the actions of the policy. */
+static handle_fn *const in_passing[EVENT_KINDS] = {
+    [EVENT_SNAPSHOT] = on_snapshot,
+    [EVENT_PLAN] = on_plan,
+};
+
+static int
 open_recording(struct replay *p, const char *path, struct err *err)
 {
     if (events_reader_open(&p->trace, path, err) != 0)
         return -1;
-    p->trace.wanted = EVENT_SET(EVENT_SNAPSHOT);
+    p->trace.wanted = 0;
     for (int k = 0; k < EVENT_KINDS; k++)
-        if (handlers[k])
+        if (handlers[k] || in_passing[k])
             p->trace.wanted |= EVENT_SET(k);
     return 0;
 }
@@ -341,9 +373,8 @@ read_event(struct replay *p, struct err *err)
         return 0;
     }
     while ((r = events_reader_next(&p->trace, &p->e, err)) == 1 &&
-           p->e.kind == EVENT_SNAPSHOT)
-        if (replay_turn_to_event(p, err) != 0 ||
-            replay_on_snapshot(p, err) != 0)
+           in_passing[p->e.kind])
+        if (in_passing[p->e.kind](p, err) != 0)
             return -1;
     if (r == 0)
         p->at_end = p->over = true;

@@ -8,7 +8,8 @@
  * recording is an untrusted file: errors of the host that it causes are
  * ERR_CONFIG, with file:line.
  *
- * Of a run of programs only the policy is repeated. */
+ * Of a run of programs only the policy and the planner of windows are repeated.
+ */
 #ifndef EBSP_STUDY_SIM_REPLAY_H
 #define EBSP_STUDY_SIM_REPLAY_H
 
@@ -46,6 +47,8 @@ struct replay_result {
     uint64_t actions;    /* of the policy, all as recorded; 0: followed */
     char why_alone[512]; /* why no policy took part; "" if one did */
     bool misses_policy;  /* a policy was to take part, but is missing */
+    uint64_t decisions;  /* of the planner of windows, all as recorded */
+    bool misses_planner; /* the recorded one had another version */
     int strange_line; /* first push with another loss or norm than recorded; 0:
                          none */
     struct evaluation eval[MODELS_MAX]; /* of each model */

@@ -9,6 +9,7 @@
 
 #include "core/policy/host.h"
 #include "core/policy/lib.h"
+#include "core/rundir/event_plan.h"
 #include "core/rundir/events_read.h"
 #include "study/sim/learner.h"
 #include "study/sim/learners.h"
@@ -59,6 +60,7 @@ struct replay {
     bool over;                /* this session has no further events */
     bool at_end;              /* the recording has no further events */
     bool peeked; /* replay_next returns the current event once more */
+    struct plan_state plan;
     struct events_reader trace;
     struct event e;  /* the current event */
     int64_t zero_ns; /* the policy's clock at t = 0 */

@@ -269,6 +269,7 @@ replay_end_session(struct replay *p)
     policy_lib_close(&p->lib);
     learners_free(p->learners);
     replay_program_close(p);
+    plan_state_release(&p->plan);
     free_job(p->own_job);
     p->host = NULL;
     p->learners = NULL;

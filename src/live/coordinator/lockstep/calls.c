@@ -416,6 +416,8 @@ complete(struct coordinator *co)
             co->lockstep.from = w->lockstep.call.uncut;
     co->model->ledger.steps = lead->steps;
     co->lockstep.n_calls++;
+    if (lead->kind != EBSP_COLLECT_PLAIN)
+        windows_end(co);
     lockstep_count_gain(co);
     if (lead->kind == EBSP_COLLECT_END && stop_for_signal(co))
         return;
@@ -452,6 +454,8 @@ lockstep_advance(struct coordinator *co)
     EACH_SLOT (w, co)
         if (w->lockstep.has_called) /* it is not the one that is stuck */
             w->ordered_ns = co->clock.now_ns;
+        else if (windows_is_waiting(w))
+            w->waited_until_ns = clock_now_ns();
     l->is_advancing = false;
 }
 
@@ -475,6 +479,7 @@ lockstep_take_call(struct worker_slot *w)
     s->has_called = true;
     s->called_ns = clock_now_ns();
     lockstep_note_call(w);
+    windows_note_call(w);
     lockstep_count_times(w);
     routes_count_traffic(w);
     lockstep_watch_lead(w);

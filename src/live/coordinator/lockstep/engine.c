@@ -160,6 +160,7 @@ lockstep_accept_push(struct worker_slot *w, struct err *err)
 const struct engine_ops lockstep_engine = {
     LOCKSTEP_COMMON_OPS,
     .open = lockstep_open,
+    .close = windows_reset,
     .on_ending = lockstep_on_ending,
     .let_finish = lockstep_let_finish,
     .frames = lockstep_frames,

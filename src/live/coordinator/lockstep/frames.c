@@ -165,7 +165,9 @@ take_report(struct worker_slot *w, const struct msg_report *m)
         w->tries = coordinator_faults(w->coordinator)->max_restarts;
         return;
     }
-    if (m->kind == EBSP_REPORT_NO_MEMORY)
+    if (m->kind == EBSP_REPORT_NO_MEMORY && w->lockstep.window.lacks_memory)
+        w->has_new_limit = w->lockstep.window.has_new_limit;
+    else if (m->kind == EBSP_REPORT_NO_MEMORY)
         lockstep_limit_share(w, m->samples);
     if (m->kind == EBSP_REPORT_BAD_SHARE)
         w->coordinator->lockstep.avoided |=
@@ -265,6 +267,7 @@ on_bye(struct worker_slot *w, const struct frame_head *h, const void *body,
 
 const struct slot_frame lockstep_frames[] = {
     {MSG_COLLECT, lockstep_may_call, lockstep_place_note, lockstep_on_collect},
+    {MSG_PASSES, lockstep_may_call, NULL, windows_on_passes},
     {MSG_RANGE, lockstep_may_call, place_range, on_range},
     {MSG_PIECES, routes_may_send, routes_place_pieces, routes_on_pieces},
     {MSG_RECEIPT, routes_may_send, NULL, routes_on_receipt},

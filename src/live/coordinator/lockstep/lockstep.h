@@ -28,6 +28,7 @@
  *   signals.c    members that end after a signal
  *   lead.c       which member leads, and how it hands over
  *   shares.c     steps as pushes for the policy; shares and their limits
+ *   windows.c    offers and grants of whole mini-batches
  *   verdict.c    whether the run trains what its script trains alone
  *   gain.c       what the run gains over its fastest worker alone
  *   sum.c        who adds up the pushes, and the vector of a state
@@ -142,11 +143,12 @@ struct slot_lockstep {
 
     /* This outlives the rank's process. */
     struct {
-        uint32_t most;       /* the limit of its share; 0: none */
-        uint32_t proven;     /* the largest share that it has computed */
-        double largest_part; /* of a mini-batch that it was given, up to 1 */
-        int64_t pause_ns;    /* the length of its last rest; 0: it had none */
-        int64_t rest_end_ns; /* it does not enter before */
+        uint32_t most;        /* the limit of its share; 0: none */
+        uint32_t proven;      /* the largest share that it has computed */
+        double largest_part;  /* of a mini-batch that it was given, up to 1 */
+        uint64_t failed_size; /* the least that it had no memory for, or 0 */
+        int64_t pause_ns;     /* the length of its last rest; 0: it had none */
+        int64_t rest_end_ns;  /* it does not enter before */
     } rank;
 };
 
@@ -168,6 +170,7 @@ struct run_lockstep {
     struct run_routes routes;
     struct hiding hiding;
     struct trials trials;
+    struct run_windows windows;
     bool has_told_moves;       /* the run has said that steps are local */
     bool has_told_indivisible; /* and that a step cannot be divided */
     bool has_accumulated;      /* several mini-batches for one step, ever */

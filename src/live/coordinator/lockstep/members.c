@@ -31,6 +31,7 @@ lockstep_count_members(const struct coordinator *co)
 static void
 remove_member(struct worker_slot *w)
 {
+    windows_leave(w);
     w->lockstep.is_member = false;
     /* The survey counts no breaks of its connections from now on. */
     w->lockstep.routes.plan = 0;
@@ -42,6 +43,7 @@ remove_member(struct worker_slot *w)
 void
 lockstep_on_cut(struct worker_slot *w)
 {
+    windows_lose(w);
     lockstep_take_back(w);
     lockstep_note_cut(w);
     routes_forget(w);

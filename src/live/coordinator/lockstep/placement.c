@@ -30,6 +30,7 @@ lockstep_on_ending(struct coordinator *co)
     const struct trained_model *m = co->model;
     char unsaved[WIRE_TEXT_CAP];
 
+    windows_end(co);
     lockstep_conclude(co);
     if (m->has_params || trained_model_count_unsaved(m) == 0)
         return;

@@ -129,6 +129,8 @@ put_body(struct worker_slot *w, const struct result *r)
     struct msg_result m = {
         .flags =
             r->flags | co->lockstep.avoided |
+            (r->has_members && windows_are_planned(co) ? EBSP_RESULT_PLANS
+                                                       : 0) |
             (lockstep_shares_sum(w) ? MSG_RESULT_SHARED : 0) |
             (co->lockstep.hiding.wants_few_parts ? EBSP_RESULT_FEW_PARTS : 0),
         .from = co->lockstep.from,

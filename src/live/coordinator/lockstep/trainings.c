@@ -207,6 +207,7 @@ renew_model(struct coordinator *co, struct err *err)
 {
     struct run_lockstep *l = &co->lockstep;
 
+    windows_reset(co);
     lockstep_close_sum(co);
     if (program_renew_model(&co->slot[co->lead], err) != 0)
         return -1;

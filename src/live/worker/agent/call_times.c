@@ -51,7 +51,8 @@ call_times_begin(struct call_times *t, int64_t ahead_ns,
 }
 
 struct emulator_order
-call_times_begin_step(struct call_times *t, struct msg_collect *m, const struct job *j)
+call_times_begin_step(struct call_times *t, struct msg_collect *m,
+                      const struct job *j)
 {
     int64_t computed_ns = t->called_ns - t->lead_ns;
     int64_t busy_ns, done_ns;
@@ -65,10 +66,12 @@ call_times_begin_step(struct call_times *t, struct msg_collect *m, const struct 
     m->exchange_ns = clamp_ns(m->exchange_ns, m->times.compute_ns);
     done_ns = clamp_ns(t->emulated_ns, m->times.compute_ns);
     t->busy_ns = t->idle_ns = t->lead_ns = 0;
-    return (struct emulator_order){.n_steps = m->batches,
-                                   .size = t->emulated_ns > 0 ? 0 : call_times_get_size(m, j), .start_ns = computed_ns - busy_ns + done_ns,
-                                   .computed_ns = computed_ns,
-                                   .compute_ns = m->times.compute_ns - done_ns};
+    return (struct emulator_order){
+        .n_steps = m->batches,
+        .size = t->emulated_ns > 0 ? 0 : call_times_get_size(m, j),
+        .start_ns = computed_ns - busy_ns + done_ns,
+        .computed_ns = computed_ns,
+        .compute_ns = m->times.compute_ns - done_ns};
 }
 
 /* A pass in lockstep has no fixed cost unless the job names one.  A worker

@@ -38,7 +38,8 @@ void call_times_begin(struct call_times *t, int64_t ahead_ns,
 /* Divides the work before a STEP into m->times and m->away_ns, and returns it
  * for the emulator, without iteration and without what is emulated already. */
 struct emulator_order call_times_begin_step(struct call_times *t,
-                                            struct msg_collect *m, const struct job *j);
+                                            struct msg_collect *m,
+                                            const struct job *j);
 /* Returns the size of a STEP for the emulator: 1 if the worker has computed an
  * equal share of each mini-batch. */
 double call_times_get_size(const struct msg_collect *m, const struct job *j);

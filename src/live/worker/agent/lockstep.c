@@ -448,10 +448,11 @@ end_emulation(struct lockstep *l, double factor)
     if (l->grants.emulation.is_holding) {
         grants_end_hold(&l->grants, factor);
     } else {
-    l->call.slowness = emulator_round(factor);
-    call_times_send_step(&l->times, &a->timing, &l->call, &a->w->total.times);
-    a->w->total.iterations++;
-}
+        l->call.slowness = emulator_round(factor);
+        call_times_send_step(&l->times, &a->timing, &l->call,
+                             &a->w->total.times);
+        a->w->total.iterations++;
+    }
     if (!a->w->ready && a->w->up.conn) /* it has reconnected meanwhile */
         a->way->on_waiting(a);
     send_call(l);
@@ -581,7 +582,10 @@ on_ask(struct lockstep *l)
 static int
 on_passes(struct lockstep *l, size_t n, struct err *err)
 {
-    if (grants_on_passes(&l->grants, n, l->is_in_run && !l->has_call && !l->agent->job.program.is_ddp, err) != 0)
+    if (grants_on_passes(&l->grants, n,
+                         l->is_in_run && !l->has_call &&
+                             !l->agent->job.program.is_ddp,
+                         err) != 0)
         return -1;
     if (l->grants.emulation.is_holding)
         emulate(&l->agent->timer);

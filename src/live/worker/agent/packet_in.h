@@ -37,8 +37,8 @@ int packet_in_push(struct packet_push *p, const struct program_model *m,
 int packet_in_tell(const void *bytes, size_t n, struct buf *to,
                    struct err *err);
 
-/* Appends the passes to an array of struct ebsp_pass.  It limits sizes and times
- * to what a message may have. */
+/* Appends the passes to an array of struct ebsp_pass.  It limits sizes and
+ * times to what a message may have. */
 int packet_in_passes(struct packet_passes *p, const void *bytes, size_t n,
                      struct buf *passes, struct err *err);
 
