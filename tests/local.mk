@@ -230,6 +230,9 @@ BATS_TESTS += tests/bats/join.bats tests/bats/join-netns.bats \
 EXTRA_DIST += tests/bats/join.bash
 UNIT_TESTS += tests/unit/test_servers tests/unit/test_param_server
 UNIT_TESTS += tests/unit/test_ranges tests/unit/test_sum tests/unit/test_hiding
+UNIT_TESTS += tests/unit/test_grants
+tests_unit_test_grants_SOURCES = tests/unit/test_grants.c src/client/grants.c \
+	src/client/client.c src/client/lockstep.c src/client/signals.c
 UNIT_TESTS += tests/unit/test_slot_state tests/unit/test_plan
 UNIT_TESTS += tests/unit/test_gauge tests/unit/test_mesh tests/unit/test_survey
 tests_unit_test_gauge_LDFLAGS = $(AM_LDFLAGS) \
