@@ -74,7 +74,7 @@ close_part(struct worker_slot *w)
 static void
 set_in_hand(struct worker_slot *w, uint32_t batch, bool has_it)
 {
-    uint32_t *of = &w->coordinator->lockstep.windows.in_hand_of[batch];
+    uint32_t *of = &w->coordinator->lockstep.windows.batch[batch].in_hand_of;
     uint32_t *n = &w->lockstep.window.part.n_in_hand;
 
     if (has_it == (*of == w->rank + 1))
@@ -88,7 +88,7 @@ carry_out(struct worker_slot *w, const struct window_decision *d)
 {
     struct slot_window *s = &w->lockstep.window;
 
-    if (s->part.serial == 0 || s->part.is_closed)
+    if (s->part.serial == 0)
         return;
     s->sent = (struct msg_grant){.serial = s->part.serial,
                                  .flags = d->flags,
@@ -97,8 +97,9 @@ carry_out(struct worker_slot *w, const struct window_decision *d)
                                  .most_size = d->most_size};
     if (d->batch != WINDOW_NO_BATCH) {
         set_in_hand(w, d->batch, true);
+        w->coordinator->lockstep.windows.batch[d->batch].is_told = false;
         send_grant(w, s->part.serial, d->batch);
-    } else if (!d->is_closed) {
+    } else if (d->is_closed == s->part.is_closed) {
         send_grant(w, s->part.serial, MSG_GRANT_ADVICE);
     }
     if (d->is_closed)
@@ -108,10 +109,17 @@ carry_out(struct worker_slot *w, const struct window_decision *d)
 static void
 note_told(struct worker_slot *w, const struct plan_input *in)
 {
+    struct run_windows *r = &w->coordinator->lockstep.windows;
+
     w->lockstep.window.part.is_paused = false;
-    for (const struct ebsp_pass *p = in->pass; p < in->pass + in->n; p++)
+    for (const struct ebsp_pass *p = in->pass; p < in->pass + in->n; p++) {
+        r->batch[p->batch].is_told = true;
         set_in_hand(w, p->batch,
                     p->state == EBSP_PASS_KEPT || p->state == EBSP_PASS_BEGUN);
+    }
+    for (uint32_t i = 0; (in->flags & EBSP_PASSES_DONE) && i < r->batches; i++)
+        if (!r->batch[i].is_told)
+            set_in_hand(w, i, false);
 }
 
 /* The planner's clock is rounded down, so the alarm comes a tick later. */
@@ -300,7 +308,7 @@ open_window(struct coordinator *co, const struct msg_passes *m, struct err *err)
         return -1;
     r->window = m->window;
     r->batches = m->batches;
-    memset(r->in_hand_of, 0, m->batches * sizeof *r->in_hand_of);
+    memset(r->batch, 0, m->batches * sizeof *r->batch);
     EACH_MEMBER (w, co) {
         w->lockstep.window.part = (struct window_part){.is_in = true};
         w->lockstep.window.is_known = true;

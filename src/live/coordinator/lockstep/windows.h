@@ -47,7 +47,10 @@ struct run_windows {
     bool is_scripted;    /* a test states the times of passes */
     uint64_t window;     /* the programs' number of the open one */
     uint32_t batches;
-    uint32_t in_hand_of[EBSP_MAX_PLANNED]; /* a rank plus 1; 0: nobody */
+    struct {
+        uint32_t in_hand_of; /* a rank plus 1; 0: nobody */
+        bool is_told;        /* since it was last granted */
+    } batch[EBSP_MAX_PLANNED];
 };
 
 /* Should a result have EBSP_RESULT_PLANS? */
