@@ -264,11 +264,13 @@ get_round_trip(const struct worker_slot *w)
 }
 
 /* The part of a sum that a backward pass could hide.  Where no cable is
- * measured, it is what the last sum has taken beyond the round trip. */
+ * measured, it is what the shorter of two sums has taken beyond the round trip.
+ */
 static int64_t
 get_exchange_time(struct coordinator *co)
 {
     int64_t ns = routes_have_members(co) ? routes_get_cable_time(co) : 0;
+    int64_t before_ns = co->lockstep.windows.transfer_ns;
 
     if (co->lockstep.hiding.wants_few_parts)
         return 0;
@@ -281,7 +283,8 @@ get_exchange_time(struct coordinator *co)
         if (own_ns > ns && !lockstep_shares_sum(w))
             ns = own_ns;
     }
-    return ns;
+    co->lockstep.windows.transfer_ns = ns;
+    return clamp_ns(ns, before_ns);
 }
 
 static int

@@ -45,6 +45,7 @@ struct run_windows {
     struct alarm *alarm; /* NULL: no window has been planned */
     int64_t now_ns;      /* the planner's clock */
     bool is_scripted;    /* a test states the times of passes */
+    int64_t transfer_ns; /* of the sum before the last window */
     uint64_t window;     /* the programs' number of the open one */
     uint32_t batches;
     struct {

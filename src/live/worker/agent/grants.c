@@ -11,6 +11,7 @@
 #define MAX_UNSENT ((size_t)16 << 20) /* bytes */
 
 _Static_assert(PACKET_ADVICE == MSG_GRANT_ADVICE, "it is passed on");
+/* NOLINTNEXTLINE(misc-redundant-expression) */
 _Static_assert(PACKET_CLOSED == MSG_GRANT_CLOSED, "it is passed on");
 
 void
@@ -166,6 +167,7 @@ describe_ended(struct grants *g)
     int64_t own_ns =
         clamp_ns(g->told.told_ns - g->emulation.told_ns, WIRE_MAX_PASS_NS);
     struct msg_collect m = {.flags = EBSP_COLLECT_WHOLE};
+    int64_t stated_ns = 0; /* this leaves out the loading */
 
     for (uint32_t i = 0; i < count_passes(g); i++) {
         const struct ebsp_pass *p = get_pass(g, i);
@@ -174,6 +176,7 @@ describe_ended(struct grants *g)
             g->emulation.most_samples = p->samples;
         if (p->state == EBSP_PASS_ENDED) {
             m.batches++;
+            stated_ns += p->ns;
             m.samples += p->samples;
         }
     }
@@ -186,14 +189,15 @@ describe_ended(struct grants *g)
         .size = call_times_get_size(&m, &g->agent->job),
         .start_ns = g->emulation.began_ns,
         .computed_ns = g->emulation.began_ns + own_ns,
-        .compute_ns = own_ns};
+        .compute_ns = stated_ns > 0 ? clamp_ns(stated_ns, own_ns) : own_ns};
 }
 
 void
 grants_end_hold(struct grants *g, double slowness)
 {
     const struct emulator_order *o = &g->agent->timing;
-    int64_t ns = clock_now_ns() - o->start_ns;
+    int64_t ns =
+        clamp_ns(o->compute_ns + clock_now_ns() - o->computed_ns, INT64_MAX);
 
     for (uint32_t i = 0; i < count_passes(g); i++)
         if (get_pass(g, i)->ns > 0)
