@@ -107,12 +107,27 @@ ends_well() {
 
 # bats test_tags=extra
 @test "a worker that dies of a mini-batch starts again with a limit on its size" {
+    hold 5
+    release_after has_events 1 '"event":"lost"'
     expect 0 run -r run -n 2 "${policy[@]}" --set faults.max_restarts=0 -- \
         "$python" "$programs/grants.py" small
     stderr_has "has no memory for a mini-batch whose tensors have 4 elements"
     stderr_has "which counts as no restart"
     run ! grep -e --max-batch run/log
     is_sound
+}
+
+# bats test_tags=extra
+@test "a run that is stopped in a window resumes with a new planner" {
+    stalls -n 2
+    expect 0 ctl run stop
+    touch go
+    finish "$run_pid"
+    expect 0 run --resume run
+    events_true 'map(select(.on == "new")) | length == 2'
+    each_sample 6
+    expect 0 chaos --check run
+    expect 0 replay run
 }
 
 # bats test_tags=extra
