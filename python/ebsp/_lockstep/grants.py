@@ -18,6 +18,10 @@ from .group import Group
 from .stopwatch import Stopwatch
 from .supply import OwnPiece, Supply
 
+# If all mini-batches are equally too large for a worker, it makes no pass in
+# so many windows. Then it fails on its stand-in, and gets a limit in samples.
+_EMPTY_WINDOWS = 8
+
 
 class Accumulator(Protocol):
     """Has the gradients of this worker's passes."""
@@ -42,6 +46,7 @@ class Grants:
         # The run's last answer, whose advice holds for later windows, too.
         self._answer = _abi.Grant(ctypes.sizeof(_abi.Grant),
                                   most_size=2**64 - 1)
+        self._n_empty = 0
         self.begin([], [], None, needs_pass=False)
 
     def begin(self, cuts: list[Cut], own: Iterable[OwnPiece],
@@ -166,6 +171,10 @@ class Grants:
         piece = self._is_able and self._supply.shortest or self._own[0]
         if not piece.cut.count:
             return piece
+        if piece.size > self._answer.most_size:
+            self._n_empty += 1
+            if self._supply.has_varied or self._n_empty <= _EMPTY_WINDOWS:
+                return None
         return OwnPiece(0, replace(piece.cut, count=0))
 
     # ---- messages ----

@@ -64,7 +64,7 @@ class Supply:
         # For so many windows loading counts as costly: now, and next time.
         self._n_costly = self._pause = 1
         self._last_size = 0
-        self._has_varied = False
+        self.has_varied = False  # the size of the mini-batches
         self.shortest: OwnPiece | None = None  # of this iteration
 
     def begin_iteration(self) -> None:
@@ -96,7 +96,7 @@ class Supply:
     def measure(self, piece: OwnPiece) -> None:
         """Loads a whole mini-batch, and notes its size."""
         piece.elements = count_elements(self.peek(piece))
-        self._has_varied |= self._last_size not in (0, piece.size)
+        self.has_varied |= self._last_size not in (0, piece.size)
         self._last_size = piece.size
         if not self.shortest or piece.size < self.shortest.size:
             self.shortest = replace(piece, loaded=[])
@@ -114,7 +114,7 @@ class Supply:
     def measures_ahead(self) -> bool:
         """Whether it pays to load mini-batches before it is known who will
         compute them."""
-        return self._has_varied and self.may_load_twice
+        return self.has_varied and self.may_load_twice
 
     def judge_window(self, computing_ns: int) -> None:
         """A loader's processes hide its cost while it is read in its order. So

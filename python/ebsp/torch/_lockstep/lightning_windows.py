@@ -119,6 +119,8 @@ class Turns:
                 self._is_new_turn = not self.is_idle
                 if self.is_idle:
                     lightning.skip_next_transfer_hook(self._module)
+                    self._args = self._args or (window.slicer.load_apart(
+                        window.cut, range(window.cut.n_rows)),)
                 yield self._args[0] if self.is_idle else window.take()
 
     # ---- passes ----
