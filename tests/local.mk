@@ -318,6 +318,7 @@ BATS_TESTS += $(PYTHON_TESTS) tests/bats/lockstep.bats \
 	tests/bats/auto-join.bats tests/bats/trainers.bats \
 	tests/bats/gathers.bats tests/bats/trainings.bats \
 	tests/bats/grants.bats \
+	tests/bats/planned.bats \
 	tests/bats/windows.bats \
 	tests/bats/loaders.bats tests/bats/tools.bats \
 	tests/bats/divisors.bats tests/bats/draws.bats \
