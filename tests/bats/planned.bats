@@ -16,7 +16,7 @@ plans() {
     # shellcheck disable=SC2086 # several words
     expect 0 run -r run -n 2 -p balance:leave_out=0 "${@:2}" -- \
         "$python" "$programs/planned.py" $1
-    stdout_has "result: as the script alone"
+    json_true run/summary.json '.verdict.result == "same"'
     [ -e passed-0 ]
     expect 0 chaos --check run
     stdout_has "150 were drawn, 150 applied and 0 dropped"
@@ -36,16 +36,19 @@ gives_back() {
 }
 
 # bats test_tags=core
-@test "a free worker takes over from one that stalls, and loads nothing twice" {
-    plans "own_loop stall random"
-    [ -e stalled ]
-    have_passed 2
+@test "a free worker takes over from one that stalls, before any speed is known" {
+    real_times
+    plans "own_loop stall"
+    jq_true -s 'map(select(.event == "push" and .iteration == 1)) |
+        sort_by(.rank) | map(.samples) == [7, 1]' run/events.jsonl
 }
 
 # bats test_tags=extra
-@test "a loader with processes gives the mini-batches that are granted" {
-    plans "own_loop stall processes"
-    [ -e stalled ]
+@test "a loader that is random loads nothing twice, and one may have processes" {
+    script_lockstep_times 500+0 1700+0
+    plans "own_loop random"
+    have_passed 2
+    plans "own_loop processes"
 }
 
 # bats test_tags=extra

@@ -2,7 +2,7 @@
 """Texts of all lengths in windows that the run plans, against the same
 training alone. The arguments name the loop, and then variations:
 
-    stall      worker 1 stands still in a pass until the window has no other
+    stall      worker 1 stands still in its first pass until no other is left
     die        worker 1 is killed in a pass
     forward    worker 1 has no memory for the forward pass on a long text
     backward   the same in the middle of the backward pass
@@ -21,7 +21,7 @@ from torch.nn import functional as F
 from torch.utils.data import DataLoader, Dataset
 
 import ebsp.torch as ebsp
-from common import passed, record, wait_until
+from common import passed, record, wait_for, wait_until
 
 EPOCHS, TEXTS, WINDOW, LONG = 3, 50, 8, 40
 FAULTY = range(3 * WINDOW, 4 * WINDOW)  # a window that has only long texts
@@ -41,8 +41,8 @@ class Texts(Dataset):
         return TEXTS
 
     def __getitem__(self, i):
-        self.n_loaded += 1
         if "random" in sys.argv:
+            self.n_loaded += 1
             torch.rand(1)
         return {"number": i, "labels": self.texts[i]}
 
@@ -51,8 +51,12 @@ def lack_memory(*_):
     raise RuntimeError("CUDA out of memory.")
 
 
-def has_taken_over():
-    return set(FAULTY) <= set(map(int, Path("trained").read_text().split()))
+def stall():
+    if ebsp.rank() == 0:
+        wait_for("stalled")
+        return
+    Path("stalled").touch()
+    wait_until(lambda: len(Path("trained").read_text().split()) >= WINDOW)
 
 
 class Model(nn.Module):
@@ -63,18 +67,17 @@ class Model(nn.Module):
 
     def forward(self, number, labels, **counts):
         hidden = self.embed(labels[0].roll(1))
-        self.n_passes += 1
+        self.n_passes += "random" in sys.argv
         if is_shared():
             record(number)
+            if "stall" in sys.argv and not Path("stalled").exists():
+                stall()
         if ebsp.rank() == 1:
             self.misbehave(int(number), hidden)
         loss = F.cross_entropy(self.head(hidden), labels[0], reduction="sum")
         return {"loss": loss / counts.get("num_items_in_batch", len(hidden))}
 
     def misbehave(self, number, hidden):
-        if "stall" in sys.argv and number in FAULTY:
-            Path("stalled").touch()
-            wait_until(has_taken_over)
         if "die" in sys.argv and number in FAULTY:
             os.kill(os.getpid(), signal.SIGKILL)
         if "forward" in sys.argv and len(hidden) > LONG:
@@ -140,7 +143,7 @@ def train():
     losses = globals()[sys.argv[1]](
         model, torch.optim.SGD(model.parameters(), 0.5),
         DataLoader(texts, num_workers=int("processes" in sys.argv)))
-    assert "random" not in sys.argv or texts.n_loaded == model.n_passes
+    assert texts.n_loaded == model.n_passes
     return torch.cat([*(x.detach().flatten() for x in model.parameters()),
                       torch.tensor(losses)])
 
