@@ -192,14 +192,16 @@ class Grants:
             flags=flags, load_ns=self._supply.aside_ns)
 
     def _ask(self, waits: bool) -> bool:
-        """Returns whether a mini-batch was granted. A worker that is done asks
-        only for the advice."""
-        if self._news:
-            self._tell()
+        """Returns whether a mini-batch was granted. If one has come ahead, the
+        end of a pass and the beginning of the next go into one message."""
         answer = self._answer
-        result = self._group.take_grant(answer, waits and not self._is_done)
+        result = self._group.take_grant(answer, waits=False)
+        if waits and result != _abi.OK and self._news:
+            self._tell()
+        if waits and result == _abi.AGAIN:
+            result = self._group.take_grant(answer, waits=True)
         self._is_done |= result == _abi.END
-        if self._is_done or result != _abi.OK:
+        if result != _abi.OK:
             return False
         if answer.flags & _abi.GRANT_FORCED:
             self._forced.add(answer.batch)
