@@ -186,7 +186,7 @@ compare_lengths(const void *left, const void *right)
     return (a->id > b->id) - (a->id < b->id);
 }
 
-/* Of starts that lead to equal ends, the earlier one wins. */
+/* If two starts lead to equal ends, the earlier one wins. */
 enum start { AS_BEFORE, AT_HOME, LONGEST_FIRST, N_STARTS };
 
 static void

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The parts of the planner of windows, and its answers to single calls. */
+#include "base/buf.h"
 #include "base/rng.h"
 #include "tap.h"
 #include "window/planner.h"
@@ -188,16 +189,17 @@ static void
 expect(struct window_planner *p, const char *wanted, const char *what)
 {
     const struct window_decision *d;
-    char text[256] = "", *to = text;
+    struct buf text = BUF_INIT(256);
 
     for (uint32_t n = window_decide(p, 0, &d); n > 0; n--, d++) {
-        to += sprintf(to, " %u:", d->rank);
+        buf_addf(&text, " %u:", d->rank);
         if (d->batch != WINDOW_NO_BATCH)
-            to += sprintf(to, "%u", d->batch);
-        to += sprintf(to, "%s%s", d->flags & EBSP_GRANT_FORCED ? "!" : "",
-                      d->is_closed ? "." : "");
+            buf_addf(&text, "%u", d->batch);
+        buf_addf(&text, "%s%s", d->flags & EBSP_GRANT_FORCED ? "!" : "",
+                 d->is_closed ? "." : "");
     }
-    is_str(text + 1, wanted, what);
+    is_str(text.len > 0 ? text.data + 1 : "", wanted, what);
+    buf_release(&text);
 }
 
 static void

@@ -108,8 +108,7 @@ remotes_note_tunnel(struct remotes *all, const char *host)
     all->has_told = true;
     remotes_note(all, false,
                  "%s has no direct way to this machine; the traffic between "
-                 "this machine and such "
-                 "hosts goes through ssh (--tunnel)",
+                 "this machine and such hosts goes through ssh (--tunnel)",
                  host);
 }
 
