@@ -171,6 +171,9 @@ lower_limit(const struct window_planner *p, struct worker *w, uint64_t failed)
         limit = w->proven_size + ((failed - w->proven_size) >> w->n_failures);
     else
         limit = w->proven_size;
+    /* Where lengths descend, even the least size so far is not safe. */
+    if (w->proven_size == 0 && w->n_failures > 1 && limit > failed / 4 * 3)
+        limit = failed / 4 * 3;
     if (limit < w->most_size)
         w->most_size = limit;
 }
