@@ -28,7 +28,7 @@ long_trace(void)
         fprintf(f, "{\"t\":%d,\"event\":\"push\",\"rank\":%d,\"compute\":%s}\n",
                 i, i % 100 == 99, i % 3 ? "0.01" : "0.03");
     fclose(f);
-    is_int(speeds_load_trace(&s, 0, path, NULL, &e), 0, "a long run is read");
+    is_int(speeds_load_trace(&s, 0, path, &e), 0, "a long run is read");
     ok(s.worker[0].n_steps > 30000 && s.worker[0].n_steps <= 65536,
        "a part of its times is kept");
     is_int(s.worker[1].n_steps, n / 100, "all of a worker with few");
