@@ -9,15 +9,12 @@ from ebsp._lockstep.supply import OwnPiece, Supply, count_elements
 
 np = pytest.importorskip("numpy", reason="needs: numpy")
 
-
-class Graph:
-    def to_dict(self):
-        return {"x": np.zeros((5, 2)), "edges": np.zeros((2, 7)), "name": "g"}
+GRAPH = SimpleNamespace(x=np.zeros((5, 2)), more={"edges": np.zeros((2, 7))})
 
 
 @pytest.mark.parametrize("batch, size", [
     ({"ids": np.zeros((2, 9)), "label": np.zeros(2), "mask": None}, 20),
-    ((["one", "three"], [0, 1]), 10), ([np.zeros(3)] * 6, 18), (Graph(), 24),
+    ((["one", "three"], [0, 1]), 10), ([np.zeros(3)] * 6, 18), (GRAPH, 24),
     (object(), 0)])
 def test_a_loaded_mini_batch_has_a_size_above_zero(batch, size):
     assert sum(count_elements(batch)) == size + 1

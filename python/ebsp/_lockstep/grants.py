@@ -19,8 +19,10 @@ from .stopwatch import Stopwatch
 from .supply import OwnPiece, Supply
 
 # If all mini-batches are equally too large for a worker, it makes no pass in
-# so many windows. Then it fails on its stand-in, and gets a limit in samples.
+# so many windows. Then it tries one: a success lifts its limit of size, and a
+# failure gets it a limit in samples.
 _EMPTY_WINDOWS = 8
+_ANY_SIZE = 2**64 - 1
 
 
 class Accumulator(Protocol):
@@ -45,7 +47,7 @@ class Grants:
         self._group, self._stopwatch, self._supply = group, stopwatch, supply
         # The run's last answer, whose advice holds for later windows, too.
         self._answer = _abi.Grant(ctypes.sizeof(_abi.Grant),
-                                  most_size=2**64 - 1)
+                                  most_size=_ANY_SIZE)
         self._n_empty = 0
         self.begin([], [], None, needs_pass=False)
 
@@ -62,6 +64,11 @@ class Grants:
         self._running: OwnPiece | None = None
         self._began_ns = self._computing_ns = 0
         self.computed: list[OwnPiece] = []  # with the pass under way
+
+    @property
+    def holds_only_short(self) -> bool:
+        """Whether this worker's memory has a limit that some sizes meet."""
+        return self._answer.most_size < _ANY_SIZE and self._supply.has_varied
 
     def find_next(self) -> OwnPiece | None:
         """Ends the pass under way, and waits for the next one."""
@@ -110,16 +117,12 @@ class Grants:
     # ---- the start ----
 
     def _offer(self) -> None:
-        group, supply, advice = self._group, self._supply, self._answer
+        group, advice = self._group, self._answer
+        group.take_grant(advice, waits=False)  # a new limit may have come
         held = [x for x in self._own if x.cut.count]
-        for piece in held:
-            if piece.loaded or supply.measures_ahead:
-                supply.measure(piece)
         self._is_able = group.cutter.is_able(
             max(cut.n_rows for cut in self._cuts))
-        kept = held if not self._is_able else sorted(
-            (x for x in held if x.size <= advice.kept_size),
-            key=lambda x: -x.size)[:advice.kept]
+        kept = self._choose_kept(held) if self._is_able else held
         self._next.extend(kept)
         self._offered = {x.batch: x for x in held}
         for piece in kept:
@@ -130,6 +133,22 @@ class Grants:
             advice.kept >= len(self._cuts) > 1 and not self._offered)
         self._has_offered = True
         self._tell()
+
+    def _choose_kept(self, held: list[OwnPiece]) -> list[OwnPiece]:
+        """The others may be done by the time that a kept one is loaded, so it
+        has to be sure to fit."""
+        supply, advice = self._supply, self._answer
+        if held and self._n_empty >= _EMPTY_WINDOWS and not supply.has_varied:
+            self._n_empty, self._forced = 0, {held[0].batch}
+            return held[:1]
+        has_limit = advice.kept_size < _ANY_SIZE
+        for i, piece in enumerate(held):
+            if (piece.loaded or supply.measures_ahead
+                    or has_limit and i < advice.kept):
+                supply.measure(piece)
+        fitting = (x for x in held
+                   if not has_limit or 0 < x.size <= advice.kept_size)
+        return sorted(fitting, key=lambda x: -x.size)[:advice.kept]
 
     # ---- passes ----
 
@@ -173,8 +192,7 @@ class Grants:
             return piece
         if piece.size > self._answer.most_size:
             self._n_empty += 1
-            if self._supply.has_varied or self._n_empty <= _EMPTY_WINDOWS:
-                return None
+            return None
         return OwnPiece(0, replace(piece.cut, count=0))
 
     # ---- messages ----

@@ -153,6 +153,9 @@ class Loop:
         the code that follows its loop."""
         if not self._epochs.is_inside:
             return
+        # Only an exception leaves a window before its exchange.
+        has_failed = (self._passes.is_in_window and bool(self._passes.new)
+                      and not self._local.is_on)
         self._reader.close()
         self._feed.close()
         self._turn = None
@@ -160,7 +163,7 @@ class Loop:
         # A loop that reads ahead may exhaust the loader before its first pass.
         is_epoch = self._has_passed() or self._ahead.is_exhausted
         if self._membership.is_live and is_epoch:
-            self._note_end()
+            self._note_end(has_failed)
         elif self._membership.is_live:
             self._epochs.note_peek()
         self._stopwatch.go_away()
@@ -193,11 +196,11 @@ class Loop:
         return (self._is_entered_late
                 or self._passes.n_begun > self._n_earlier_passes)
 
-    def _note_end(self) -> None:
+    def _note_end(self, has_failed: bool) -> None:
         ahead = self._ahead
         if self._is_entered_late and not (
                 ahead.is_exhausted or self._has_asked_position
-                or self._counts_on):
+                or self._counts_on or has_failed):
             outcome = ("ebsp has ended it where the script left the one before"
                        if self._has_enough() else "it has left it early, but "
                        "if it counts its mini-batches, it has taken too many")

@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from collections import deque
 from dataclasses import dataclass, field, replace
+from itertools import islice
 from statistics import median_low
 from typing import Any, Callable, Sequence
 
@@ -17,6 +18,7 @@ from .stopwatch import Stopwatch
 _COSTLY = 0.1  # loading that takes more than this part of the passes' time
 _LONGEST_PAUSE = 64  # windows, after which loading ahead is tried again
 _TIMED_LOADS = 5
+_MOST_PARTS = 256  # of an object, which may refer to its whole data set
 
 
 @dataclass
@@ -36,23 +38,29 @@ class OwnPiece:
 
 def count_elements(batch: Any) -> list[int]:
     """The `elements` of struct ebsp_pass. Texts count by their characters, and
-    an object such as a graph by the arrays that its `to_dict` gives."""
+    an object such as a graph by the arrays in its attributes."""
     counts = [1] + [0] * (_abi.PASS_SIZES - 1)
-    found = _nested.find(batch, lambda x: is_rows(x) or isinstance(x, str)
-                         or hasattr(type(x), "to_dict"))
-    for i, x in enumerate(found):
+    for i, x in enumerate(_nested.find(batch, _is_counted)):
         counts[i % _abi.PASS_SIZES] += _count(x)
     return counts
+
+
+def _is_counted(x: Any) -> bool:
+    return (is_rows(x) or isinstance(x, str)
+            or hasattr(x, "__dict__") and not _nested.is_container(x))
 
 
 def _count(x: Any) -> int:
     if is_array(x):  # a nested tensor has no shape
         return int(x.numel() if hasattr(x, "numel") else math.prod(x.shape))
-    if hasattr(type(x), "to_dict"):
-        return sum(map(_count, _nested.find(x.to_dict(), is_array)))
-    if isinstance(x, (list, tuple)):
+    if isinstance(x, (list, tuple)):  # of numbers, or of texts
         return sum(map(_count, x))
-    return len(x) if isinstance(x, (str, bytes)) else 1
+    if isinstance(x, (str, bytes)):
+        return len(x)
+    if not hasattr(x, "__dict__"):
+        return 1
+    parts = islice(_nested.walk(vars(x)), _MOST_PARTS)
+    return sum(map(_count, filter(is_array, parts)))
 
 
 class Supply:

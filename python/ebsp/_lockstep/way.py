@@ -94,7 +94,8 @@ class Way:
         self._needs_cut = True
 
     def forbid_cutting(self) -> None:
-        """A test has failed on a mini-batch that was cut."""
+        """A test has failed on a mini-batch that was cut. Or this member has
+        no room for long ones, and only whole ones can go to another."""
         self._is_settled = self._is_forbidden = True
 
     def tell(self) -> str | None:

@@ -101,6 +101,8 @@ class Windows:
         self.current, self._has_lacked_passes = window, False
         window.begin(self._accumulator, self._local.is_on)
         if self._plan.way:
+            if self._context.grants.holds_only_short:
+                self._plan.way.forbid_cutting()
             self._plan.way.begin_window(window.is_whole, window.largest,
                                         len(window) == self._plan.size)
         if window.ends_epoch:

@@ -1,0 +1,61 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What a worker keeps of a planned window, if the run grants it nothing."""
+from types import SimpleNamespace
+from unittest.mock import Mock
+
+from ebsp import _abi
+from ebsp._lockstep.cuts import Cut
+from ebsp._lockstep.grants import Grants
+from ebsp._lockstep.stopwatch import Stopwatch
+from ebsp._lockstep.supply import OwnPiece, Supply
+
+
+def make_grants(most_size, result=_abi.END, flags=0):
+    """Its loader is random. Returns it, and the list of all that it tells."""
+    def take_grant(answer, waits):
+        answer.kept, answer.flags = 1, flags
+        answer.kept_size = answer.most_size = most_size
+        return result
+
+    told, stopwatch = [], Stopwatch(int)
+    group = Mock(take_grant=take_grant, read_clock=int)
+    group.client.tell_passes = lambda news, flags, **_: told.extend(
+        [(x.batch, x.state) for x in news]
+        + ["done"] * (flags & _abi.PASSES_DONE))
+    feed = SimpleNamespace(first_key=0, is_coming=bool, is_random=lambda: True,
+                           load_own=lambda cut: cut.source)
+    return Grants(group, stopwatch, Supply(feed, stopwatch, int)), told
+
+
+def begin(grants, lengths, accumulator=None):
+    cuts = [Cut(key, (), 1, {0: range(1)}, range(1), 1, source="x" * n)
+            for key, n in enumerate(lengths)]
+    grants.begin(cuts, map(OwnPiece, range(len(cuts)), cuts), accumulator,
+                 needs_pass=True)
+    return grants.find_next()
+
+
+def test_a_worker_with_a_limit_keeps_nothing_unseen():
+    grants, told = make_grants(10)
+    assert begin(grants, [50, 60]) is None
+    assert told == [(0, _abi.PASS_OFFERED), (1, _abi.PASS_OFFERED)]
+    assert begin(grants, [5, 60]).cut.count == 1
+    stand_in = begin(grants, [50, 60]).cut
+    assert (stand_in.count, len(stand_in.source)) == (0, 5)
+    assert grants.holds_only_short
+
+
+def test_a_limit_below_the_only_size_is_tried_again():
+    grants, _ = make_grants(10)
+    *empty, tried = (begin(grants, [50, 50]) for _ in range(9))
+    assert not any(empty) and tried.cut.count == 1
+    assert grants.give_back(with_earlier=False) == []
+    assert not grants.holds_only_short
+
+
+def test_a_worker_takes_no_more_once_its_buckets_may_leave():
+    for flags, sends_early in (0, True), (1, False), (1, True):
+        grants, told = make_grants(10, _abi.AGAIN, flags * _abi.GRANT_LAST)
+        begin(grants, [5, 5], Mock(sends_early=lambda: sends_early))
+        is_last = bool(flags and sends_early)
+        assert grants.is_last() == is_last == ("done" in told)
