@@ -58,12 +58,12 @@ gives_back() {
 }
 
 @test "the Trainer gives back a text on which its backward pass lacks memory" {
-    gives_back hugging_face backward
+    gives_back hugging_face 'backward scaled'
 }
 
 # bats test_tags=extra
 @test "both trainers give back a text that is too long, in either pass" {
-    gives_back hugging_face forward
+    gives_back hugging_face 'forward scaled'
     gives_back lightning forward backward
 }
 

@@ -7,6 +7,7 @@ training alone. The arguments name the loop, and then variations:
     forward    worker 1 has no memory for the forward pass on a long text
     backward   the same in the middle of the backward pass
     random     loading draws random numbers, so no text may be loaded twice
+    scaled     the loss has a scale that grows in every step
     processes  the loader has processes
 """
 import os
@@ -24,7 +25,7 @@ import ebsp.torch as ebsp
 from common import passed, record, wait_for, wait_until
 
 EPOCHS, TEXTS, WINDOW, LONG = 3, 50, 8, 40
-FAULTY = range(3 * WINDOW, 4 * WINDOW)  # a window that has only long texts
+FAULTY = range(3 * WINDOW, 4 * WINDOW)  # all long, as in the first window
 
 
 def is_shared():
@@ -35,7 +36,7 @@ class Texts(Dataset):
     def __init__(self):
         self.n_loaded = 0
         self.texts = [torch.randint(9, (2 + i * 7 % 13 + LONG * (
-            i in FAULTY or i % 5 == 4),)) for i in range(TEXTS)]
+            i < WINDOW or i in FAULTY or i % 5 == 4),)) for i in range(TEXTS)]
 
     def __len__(self):
         return TEXTS
@@ -105,8 +106,11 @@ def hugging_face(model, opt, loader):
         "out", per_device_train_batch_size=1, num_train_epochs=EPOCHS,
         gradient_accumulation_steps=WINDOW, logging_steps=1, use_cpu=True,
         train_sampling_strategy="sequential", save_strategy="no",
-        disable_tqdm=True, report_to=[]), train_dataset=loader.dataset,
-        optimizers=(opt, None))
+        max_grad_norm=0, disable_tqdm=True, report_to=[]),
+        train_dataset=loader.dataset, optimizers=(opt, None))
+    if "scaled" in sys.argv:
+        trainer.accelerator.scaler = torch.amp.GradScaler("cpu", 1,
+                                                          growth_interval=1)
     ebsp.transformers.join(trainer)
     trainer.train()
     return [x["loss"] for x in trainer.state.log_history if "loss" in x]

@@ -267,6 +267,8 @@ class Window:
         """Afterwards the gradient is whole, unless passes are left again. A
         later call exchanges what the script has computed since."""
         exchange = self._context.exchange
+        if self._grants and not self._grants.computed:
+            self._passes.count_begun()  # the loop has trained all the same
         if not self._accumulator:
             exchange.carry(self if self._grants else None)
             self.is_due = False

@@ -158,6 +158,8 @@ class Gradients:
         self._follow_model()
         keeps = self._steps.keeps_gradients()
         self._set_aside(_NO_PASS, keeps)
+        if not self._new:
+            self._scalers.skip_pass()
         (self._keep if keeps else self._exchange)()
 
     def abort_pass(self, discards: bool) -> None:

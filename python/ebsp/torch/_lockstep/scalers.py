@@ -16,13 +16,17 @@ from torch import Tensor
 from torch.optim import Optimizer
 
 from ... import _nested
-from ..._libraries import pytorch
+from ..._libraries import python, pytorch
 from ..._lockstep.group import Group
 from .._table import list_parameters
 
 
 def is_scaler(x: object) -> bool:
-    return any(base.__name__ == "GradScaler" for base in type(x).__mro__)
+    return _is_scaler_class(type(x))
+
+
+def _is_scaler_class(kind: type) -> bool:
+    return any(base.__name__ == "GradScaler" for base in kind.__mro__)
 
 
 class Scalers:
@@ -33,6 +37,7 @@ class Scalers:
                                     for x in parameters)
         self._scaler: Any = None  # of the last backward pass
         self._scale: float | None = None  # of that scaler, once it was read
+        self._has_searched = False  # see skip_pass
         self._last_scale = 0.0  # that was read
         self.has_backed_off = False  # an overflow has lowered the scale
         self.last_divisor = 1.0  # which the next one equals as a rule
@@ -56,6 +61,19 @@ class Scalers:
 
     def forget_pass(self) -> None:
         self._scaler = self._scale = None
+
+    def skip_pass(self) -> None:
+        """This worker has no pass in an exchange, but its scaler will divide
+        the sum all the same. A scaler starts with the first loss that it gets.
+        """
+        self._scale = None
+        if self._scaler or self._has_searched:
+            return
+        self._has_searched = True
+        for scaler in python.find_objects(_is_scaler_class):
+            if scaler.is_enabled():
+                scaler.scale(torch.zeros(1, device=self._parameters[0].device))
+                self._scaler = scaler
 
     def get_scale(self) -> float | None:
         """None if the last pass had no scaler."""
