@@ -234,13 +234,15 @@ readme=$EBSP_SRCDIR/README.md
 
 @test "the figures of the README are those of the recorded race" {
     local race=$EBSP_SRCDIR/bench/results/race.json scene row
-    for scene in lora trainer-1; do
+    for scene in lora trainer-1 texts; do
         mapfile -t row < <(jq --arg scene "$scene" '.scenes[] | select(.scene == $scene) |
-            .bound, (INDEX(.rows[]; .contender) | .ddp, ."by-hand", .ebsp | .of_alone)' "$race")
+            .bound, (INDEX(.rows[]; .contender) | .ddp, (."by-hand" // .grouped), .ebsp |
+            .of_alone)' "$race")
         grep -F "$(printf '| %.1f | %.2f | %.2f | %.2f |' "${row[@]}")" "$readme"
     done
-    jq_true '.scenes[].rows[] | select(.contender == "ebsp" and .of_ddp and
-        (.of_alone | not)) | .of_ddp > 0.9 and .of_ddp < 1.1' "$race"
+    jq_true '.scenes[] | select(.calculated | not) | .rows[] |
+        select(.contender == "ebsp" and .of_ddp and (.of_alone | not)) |
+        .of_ddp > 0.9 and .of_ddp < 1.1' "$race"
     grep -F 'is as fast as under DDP' "$readme"
 }
 
