@@ -28,7 +28,7 @@ extern "C" {
 #endif
 
 #define EBSP_CLIENT_ABI_MAJOR 1
-#define EBSP_CLIENT_ABI_MINOR 11
+#define EBSP_CLIENT_ABI_MINOR 12
 
 /* Results.  After a negative one ebsp_client_error has the reason. */
 enum {
@@ -592,7 +592,10 @@ enum {
     EBSP_REPORT_BAD_SHARE = 14,
     /* Since 1.9, in lockstep.  It has chosen another training than the lead, as
      * the text says.  The run ends this program, and does not replace it. */
-    EBSP_REPORT_OTHER_CHOICE = 16
+    EBSP_REPORT_OTHER_CHOICE = 16,
+    /* Since 1.12, in lockstep.  Its state, with the values, has or will have
+     * `samples` bytes.  A later report corrects an earlier one. */
+    EBSP_REPORT_STATE_SIZE = 17
 };
 
 /* Since 1.10, a flag in `samples` of UNCHECKED and WATCHED.  "ebsp check"
