@@ -95,6 +95,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_lockstep/loop.py \
 	python/ebsp/_lockstep/means.py \
 	python/ebsp/_lockstep/membership.py \
+	python/ebsp/_lockstep/needs.py \
 	python/ebsp/_lockstep/notes.py \
 	python/ebsp/_lockstep/passes.py \
 	python/ebsp/_lockstep/replica.py \
@@ -180,6 +181,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/torch/_lockstep/lightning_windows.py \
 	python/ebsp/torch/_lockstep/loader.py \
 	python/ebsp/torch/_lockstep/mapped.py \
+	python/ebsp/torch/_lockstep/needs.py \
 	python/ebsp/torch/_lockstep/nodes.py \
 	python/ebsp/torch/_lockstep/optimizers.py \
 	python/ebsp/torch/_lockstep/queue.py \

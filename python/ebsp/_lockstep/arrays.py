@@ -3,19 +3,21 @@
 from __future__ import annotations
 
 import platform
+from contextlib import suppress
 from functools import partial
 from typing import Any, Callable, Iterable, Mapping, Sequence
 
 import numpy as np
 from numpy.typing import NDArray
 
-from .. import _abi, _keep, _process
+from .. import _abi, _keep, _process, _tree
 from .._client import Client, Entry
 from .._digest import digest
 from .._error import Error
 from .._generators import Generators
 from .._libraries import names
 from .._stand_in import StandIn
+from . import needs
 from .cuts import Grain
 from .datasets import Datasets
 from .feeds import Feed, NumberedFeed, StreamFeed
@@ -228,6 +230,10 @@ def join(model: Arrays, whole: Any,
         [Entry(name, x.shape) for name, x in model.items() if x.size], epochs,
         lockstep=1, least=unit, **start)
     arrays = _Replica(client, model, keep)
+    state = size = sum(x.nbytes for x in model.values())
+    with suppress(Exception):  # the first steps say what cannot be kept
+        state += sum(part.size for part in _tree.pack(arrays.save()))
+    needs.tell(client, state, state, growth=size)
 
     def make_feed(group: Group) -> Feed:
         if not sample:

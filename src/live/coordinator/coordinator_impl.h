@@ -173,6 +173,7 @@ struct worker_slot {
     /* Only the folder of an engine or a placement uses its member here. */
     struct slot_program program;
     struct slot_lockstep lockstep;
+    struct slot_needs needs;
     struct slot_peering peering;
     uint64_t ranges; /* bits of the servers that have their part of the push */
     struct slot_missing missing;

@@ -64,6 +64,7 @@ libebsp_a_SOURCES += \
 	src/live/coordinator/lockstep/lead.c \
 	src/live/coordinator/lockstep/lockstep.h \
 	src/live/coordinator/lockstep/members.c \
+	src/live/coordinator/lockstep/needs.c \
 	src/live/coordinator/lockstep/placement.c \
 	src/live/coordinator/lockstep/results.c \
 	src/live/coordinator/lockstep/returns.c \

@@ -84,6 +84,10 @@ struct msg_range {
     uint64_t key;
 };
 
+/* The agent itself reports these bytes when its program has joined: the main
+ * memory of its machine or container, and then a gradient in its own types. */
+#define MSG_REPORT_MEMORY    0x10100u
+#define MSG_REPORT_PUSH_SIZE 0x10101u
 /* A report of the agent itself: the program's handler is about to get a signal
  * that usually ends a process.  `samples` is the number of that signal. */
 #define MSG_REPORT_SIGNAL 0x10000u

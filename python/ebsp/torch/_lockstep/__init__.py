@@ -3,6 +3,7 @@
 
     tensors.py     which tensors of the model travel
     choices.py     the settings that the workers compare
+    needs.py       estimates the memory of the training at the join
     forward.py     watches the first forward pass of a loop without a loader
     queue.py       how far a worker without exchanges runs ahead of its GPU
     gradients.py   the exchange at the end of a backward pass
@@ -62,7 +63,7 @@ from ..._lockstep.trainings import end_previous
 from ..._lockstep.window import Window
 from .._generators import TorchGenerators
 from .._loaders import find_generators, find_original
-from . import batch_norm, choices
+from . import batch_norm, choices, needs
 from . import loader as _loader
 from .derived import OtherLoaders
 from .divisors import Divisors
@@ -137,6 +138,7 @@ class TorchRun(LockstepRun):
         self.ending.end_tensors()
         self._tensors.grow()
         client.open(self._tensors.entries, **client.described)
+        needs.tell(client, self._tensors.trained, self._replica.optimizers)
         memory = self._map_memory(client)
         self._replica.take_memory(memory)
         self._gradients.take_memory(memory)
@@ -214,6 +216,7 @@ def start(model: Module | Sequence[Module],
     client = _process.connect(tensors.entries, epochs, lockstep=1,
                               least=round_up(tensors.least, grain.unit),
                               **_loader.describe(loader))
+    needs.tell(client, tensors.trained, optimizers)
     run = TorchRun(client, tensors, optimizers, loader, kept, reduction)
     run.group.cutter.keep_together(grain)
     _process.enter(run)

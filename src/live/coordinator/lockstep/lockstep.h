@@ -30,6 +30,7 @@
  *   shares.c     steps as pushes for the policy; shares and their limits
  *   windows.c    offers and grants of whole mini-batches
  *   verdict.c    whether the run trains what its script trains alone
+ *   needs.c      whether each machine has the memory for the run
  *   gain.c       what the run gains over its fastest worker alone
  *   sum.c        who adds up the pushes, and the vector of a state
  *   hiding.c     whether sums ahead of the calls are worth their cost
@@ -152,6 +153,13 @@ struct slot_lockstep {
     } rank;
 };
 
+/* What a worker has reported about main memory, in bytes; 0: nothing. */
+struct slot_needs {
+    uint64_t machine, program, push, state;
+    bool has_joined; /* it has made a call since, so these are complete */
+    bool was_warned; /* about its machine */
+};
+
 enum lockstep_stage {
     STAGE_TRAINING,
     STAGE_OPENING, /* the programs describe their next training */
@@ -210,6 +218,7 @@ struct run_lockstep {
     bool starts_again;      /* the members do, after a failure on a share */
     bool has_lacked_memory; /* some program has */
     bool was_warned;        /* about a slow evaluation */
+    bool was_home_warned;   /* about the memory of the coordinator's machine */
 };
 
 /* The entries of struct engine_ops that the engine of ddp/ has, too. */
@@ -387,6 +396,14 @@ void lockstep_judge_report(struct coordinator *co, const struct msg_report *m);
 void lockstep_judge_step(struct coordinator *co);
 /* Completes the verdict and the gain at the end of the training. */
 void lockstep_conclude(struct coordinator *co);
+
+/* needs.c */
+/* The size of the lead's state with its values, as far as it is known. */
+uint64_t lockstep_get_state_bytes(const struct coordinator *co);
+/* Takes a report if it is about memory. */
+void lockstep_note_need(struct worker_slot *w, const struct msg_report *m);
+/* Follows each call.  Warns once for each machine that has too little. */
+void lockstep_check_needs(struct worker_slot *w);
 
 /* gain.c */
 /* Counts the times of a call that all members have made. */

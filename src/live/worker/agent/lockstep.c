@@ -10,6 +10,7 @@
  * need no coordinator to train, so their agents answer such calls themselves.
  */
 #include "base/mem.h"
+#include "base/os/machine.h"
 #include "core/sum/range_in.h"
 #include "live/worker/agent/agent.h"
 #include "live/worker/agent/call_times.h"
@@ -635,6 +636,23 @@ on_ready(struct agent *a)
     send_call(a->lockstep);
 }
 
+static void
+report_memory(const struct agent *a)
+{
+    const struct segtab *t = a->order.tensors;
+    struct msg_report push = {.kind = MSG_REPORT_PUSH_SIZE};
+    struct machine_memory m = {0};
+
+    (void)machine_get_memory(&m, NULL);
+    for (size_t i = 0; i < t->n; i++)
+        push.samples +=
+            t->seg[i].count *
+            (a->model.precision[i] ? sizeof(uint16_t) : sizeof(float));
+    agent_send_report(
+        a, &(struct msg_report){.kind = MSG_REPORT_MEMORY, .samples = m.total});
+    agent_send_report(a, &push);
+}
+
 static int
 open_hosts_route(struct agent *a, struct err *err)
 {
@@ -678,6 +696,7 @@ on_accepted(struct agent *a, struct err *err)
     l->held.max = FRAME_MAX_BODY;
     a->lockstep = l;
     a->stage = AGENT_WAITING;
+    report_memory(a);
     on_waiting(a);
     return 0;
 }
