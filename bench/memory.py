@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Memory of a local worker against what its network and data need.
+"""Main memory of built-in networks, and of PyTorch scripts beside DDP.
 
   bench/memory.py [options]          in a build folder, after `make`
 
@@ -9,7 +9,11 @@ place none), and the data set.  used: pages of the worker that are in memory, it
 own and those it shares with others, but for the files of program and libraries,
 which are told apart.
 
-  --quick            lenet only
+With --scripts it measures the bytes for each trained parameter that two workers
+add to two scripts alone, in each phase of a run, and the longest pause.
+
+  --quick            only lenet, or 30 million parameters of float32
+  --scripts [M,...]  millions of parameters; default 30,300, which needs 22 GB
   --nets A,B,...     default lenet,mlp,alexs,alexl,resnet20
   --ebsp PROGRAM     default ./ebsp
   --json FILE        the same figures as JSON
@@ -25,7 +29,8 @@ import sys
 import tempfile
 import time
 
-from script import BATCH, JOBS
+import memory_scripts
+from script import BATCH, JOBS, has_torch, positive
 
 IN_PLACE = ("relu", "flatten", "dropout", "softmax_cross_entropy")
 MB = 1e6
@@ -36,6 +41,8 @@ def options():
         description=__doc__, usage=argparse.SUPPRESS,
         formatter_class=argparse.RawDescriptionHelpFormatter)
     p.add_argument("--quick", action="store_true")
+    p.add_argument("--scripts", nargs="?", const=[30, 300],
+                   type=lambda x: list(map(positive(float), x.split(","))))
     p.add_argument("--nets", default="")
     p.add_argument("--ebsp", default="./ebsp")
     p.add_argument("--json")
@@ -103,8 +110,21 @@ def used(o, job, batch):
         shutil.rmtree(folder)
 
 
-def main():
-    o = options()
+def measure_scripts(o):
+    if not has_torch():
+        print("skipped: --scripts needs PyTorch")
+        return []
+    ebsp = os.path.abspath(shutil.which(o.ebsp) or o.ebsp)
+    models = [(n, kind) for n in o.scripts for kind in ("float32", "bfloat16")]
+    rows = []
+    for model in models[:1] if o.quick else models:
+        for row in memory_scripts.measure(ebsp, *model):
+            rows.append(row)
+            print(memory_scripts.describe(row), flush=True)
+    return rows
+
+
+def measure_networks(o):
     rows = []
     print("MB\n" + f"{'network':9} {'parameters':>10} {'gradients':>9} "
           f"{'outputs':>8} {'data':>6} {'needed':>7} {'used':>7} {'ratio':>6} "
@@ -120,6 +140,12 @@ def main():
         print(f"{net:9} {params:10.1f} {params:9.1f} {outputs:8.1f} {data:6.1f} "
               f"{need:7.1f} {have:7.1f} {have / need:6.2f} {files:6.1f}",
               flush=True)
+    return rows
+
+
+def main():
+    o = options()
+    rows = measure_scripts(o) if o.scripts else measure_networks(o)
     if o.json:
         with open(o.json, "w") as f:
             json.dump({"benchmark": "memory", "rows": rows}, f, indent=2)

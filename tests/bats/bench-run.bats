@@ -31,7 +31,7 @@ instead_of_ebsp() {
         "$bench/run" --quick --out figures
     [ "$status" -eq 1 ]
     [ "${stderr_lines[-1]}" = "failed: step winograd layers ddp own race sync start \
-memory policies growth zipline codecs codecs_cached own_data" ]
+memory memory_scripts policies growth zipline codecs codecs_cached own_data" ]
     [ "$(ls figures)" = $'gossip.json\noverlap.json\nservers.json\nwire.json' ]
     for part in wire overlap servers gossip; do
         json_true "figures/$part.json" ".benchmark == \"$part\" and
