@@ -62,7 +62,7 @@ BATS_TESTS += tests/bats/language.bats
 BATS_TESTS += tests/bats/gpt.bats
 BATS_TESTS += tests/bats/outputs.bats
 UNIT_TESTS += tests/unit/test_sampler
-EXTRA_DIST += tests/torch/gpt.py tests/torch/pretrained.py
+EXTRA_DIST += tests/torch/gpt.py tests/torch/pretrained.py tests/torch/fine_tune.py
 check_PROGRAMS += tests/torch/dump_scores
 tests_torch_dump_scores_LDADD = $(LIBEBSP)
 EXTRA_DIST += tests/torch/jobnet.py tests/torch/refdata.py \
@@ -88,7 +88,7 @@ UNIT_TESTS += tests/unit/test_tokenizer
 FUZZERS += tests/fuzz/fuzz_tokenizer tests/fuzz/fuzz_pretrained \
 	tests/fuzz/fuzz_container tests/fuzz/fuzz_hub_list
 EXTRA_DIST += tests/fuzz/fuzz_tensors.h
-BATS_TESTS += tests/bats/pretrained.bats
+BATS_TESTS += tests/bats/pretrained.bats tests/bats/real-size.bats
 EXTRA_DIST += tests/torch/gpt2_folders.py tests/torch/trained_tokenizers.py
 EXTRA_DIST += tests/torch/tokens.py tests/torch/tokens.json \
 	tests/torch/resnet_agrees.py
@@ -556,7 +556,9 @@ check-alone: $(TIMED_UNIT_TESTS)
 	+export EBSP_TEST_ALONE=1 && tags=alone && also='$(TIMED_UNIT_TESTS)' && \
 	$(CHECK_TAGGED) -j1
 check-slow:
-	+export EBSP_TEST_LIMIT=$${EBSP_TEST_LIMIT:-900} && tags=slow && $(CHECK_TAGGED)
+	+export EBSP_TEST_LIMIT=$${EBSP_TEST_LIMIT:-900} && tags='slow,!large' && $(CHECK_TAGGED)
+check-large:
+	+export EBSP_TEST_LIMIT=$${EBSP_TEST_LIMIT:-1800} && tags=large && $(CHECK_TAGGED) -j1
 check-generated: all tests/tools/restless.so
 	"`$(srcdir)/tests/newest-python --default`" \
 		$(srcdir)/tests/generator/generate.py --build .
@@ -640,12 +642,12 @@ print-prefix:
 	@echo '$(prefix)'
 .PHONY: check-unit check-quick check-together check-alone check-slow check-generated \
 	check-debian-torch check-python check-system check-live check-clang check-asan \
-	check-asan-live check-asan-system check-asan-heavy \
+	check-large check-asan-live check-asan-system check-asan-heavy \
 	check-tsan check-valgrind check-fuzz lint lint-deep print-dist print-prefix
 
 CLEANFILES += check-unit.log check-quick.log check-together.log \
 	check-alone.log check-slow.log check-debian-torch.log check-valgrind.log \
-	check-valgrind-generated.log \
+	check-valgrind-generated.log check-large.log \
 	lint.log $(LINT_TESTS:.sh=.log) $(LINT_TESTS:.sh=.trs)
 distclean-local:
 	rm -rf variants findings generated tests/standin/built

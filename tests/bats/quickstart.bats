@@ -217,8 +217,8 @@ END
 # The targets that each command makes; each has one result.  Each installation of
 # PyTorch is one more, and so is the wheel.
 of_check=(lint all check-unit check-together check-debian-torch check-asan-live)
-of_check_all=(check-together check-alone check-slow check-generated check-python check-asan
-    check-asan-system check-asan-heavy check-clang check-tsan check-valgrind check-fuzz
+of_check_all=(check-together check-alone check-slow check-large check-generated check-python
+    check-asan check-asan-system check-asan-heavy check-clang check-tsan check-valgrind check-fuzz
     lint-deep distcheck)
 
 # instead_of NAME SCRIPT: takes the place of tests/NAME.
