@@ -70,7 +70,7 @@ EXTRA_DIST += bench/README.md bench/internals.md bench/layers.md \
 	bench/pytorch/race_apart.py bench/pytorch/race_cards.py \
 	bench/pytorch/race_cost.py bench/pytorch/race_cables.py \
 	bench/pytorch/race_sleeper.py bench/pytorch/race_sleeper_numpy.py \
-	bench/pytorch/race_trainer.py bench/pytorch/race_windows.py \
+	bench/pytorch/race_timer.py bench/pytorch/race_trainer.py bench/pytorch/race_windows.py \
 	bench/pytorch/race_ddp.py bench/pytorch/race_plain.py \
 	bench/pytorch/race_text.py bench/pytorch/race_text_ddp.py \
 	bench/pytorch/race_text_torchft.py bench/pytorch/race_torchft.py \

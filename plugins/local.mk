@@ -8,7 +8,7 @@ plugins_bsp_so_LDADD =
 
 # mini-batches that fit the workers
 SPLIT_SOURCES = \
-	plugins/common/cost.c plugins/common/cost.h \
+	plugins/common/cost.c plugins/common/cost.h plugins/common/median.h \
 	plugins/common/start.c plugins/common/start.h \
 	plugins/common/split.c plugins/common/split.h
 

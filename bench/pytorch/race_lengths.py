@@ -7,32 +7,21 @@ from __future__ import annotations
 
 import math
 import os
-from typing import Any
 
 import torch
 from torch import Tensor
 from torch.nn.utils.rnn import pad_sequence
-from transformers import Trainer, TrainerCallback, TrainingArguments
+from transformers import Trainer, TrainingArguments
 from transformers.trainer_pt_utils import (BatchRebalanceSampler,
                                            LengthGroupedSampler)
 
 from race_schedules import equal_counts, split, time_steps
+from race_timer import Timer
 from race_work import PADDING, PLAN, Work, calculate, time_tokens
 
 RANKS = int(os.environ.get("WORLD_SIZE", 1))
 SHARE = math.ceil(PLAN["window"] / RANKS)  # texts of a rank in a step
 SEED = 42  # batch_rebalance always shuffles with this one
-
-
-class Timer(TrainerCallback):  # type: ignore[misc]
-    def __init__(self, work: Work) -> None:
-        self.work = work
-
-    def on_train_begin(self, *args: Any, **options: Any) -> None:
-        self.work.begin()
-
-    def on_step_end(self, *args: Any, **options: Any) -> None:
-        self.work.machine.count(SHARE)
 
 
 def pad(rows: list[dict[str, Tensor]]) -> dict[str, Tensor]:
@@ -86,7 +75,8 @@ def train(rank: int) -> None:
     assert arguments.world_size == RANKS
     trainer = Trainer(work.model, arguments, pad,
                       [{"input_ids": text} for text in texts],
-                      callbacks=[Timer(work)], optimizers=(work.opt, None))
+                      callbacks=[Timer(work, SHARE)],
+                      optimizers=(work.opt, None))
     work.wait_for_start()
     trainer.train()
     if trainer.is_world_process_zero():

@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """The Hugging Face Trainer with ebsp's one line, for bench/race.py."""
 import os
-from typing import Any
 
 from torch import Tensor, nn
-from transformers import Trainer, TrainerCallback, TrainingArguments
+from transformers import Trainer, TrainingArguments
 
 import ebsp.transformers
+from race_timer import Timer
 from race_work import PLAN, Work
 
 
@@ -17,17 +17,6 @@ class Model(nn.Module):
 
     def forward(self, x: Tensor, labels: Tensor) -> dict[str, Tensor]:
         return {"loss": self.net(x, labels)}
-
-
-class Timer(TrainerCallback):  # type: ignore[misc]
-    def __init__(self, work: Work) -> None:
-        self.work = work
-
-    def on_train_begin(self, *args: Any, **options: Any) -> None:
-        self.work.begin()
-
-    def on_step_end(self, *args: Any, **options: Any) -> None:
-        self.work.machine.count(PLAN["window"] * PLAN["batch"])
 
 
 def main() -> None:
@@ -42,7 +31,8 @@ def main() -> None:
         save_strategy="no", report_to=[], disable_tqdm=True, use_cpu=True)
     trainer = Trainer(Model(work.model), arguments, train_dataset=data,
                       eval_dataset=data[:PLAN["evaluated"] * size],
-                      callbacks=[Timer(work)], optimizers=(work.opt, None))
+                      callbacks=[Timer(work, PLAN["window"] * size)],
+                      optimizers=(work.opt, None))
     ebsp.transformers.join(trainer)
     work.wait_for_start()
     trainer.train()

@@ -130,7 +130,7 @@ get_stretch(const struct measured *m)
     double v[LINK_MEMORY];
 
     memcpy(v, m->stretch, sizeof v);
-    return n > 0 ? cost_get_median(v, n) : 1;
+    return n > 0 ? median_find(v, n) : 1;
 }
 
 struct plan_link
@@ -290,9 +290,9 @@ get_transfer(const struct chooser *c, double doubt_ns)
 
     if (!c->awaits_settling)
         return machines_get_usual(&c->b.lockstep.machines, ROUND_TRANSFER);
-    median_ns = cost_get_median(sorted.transfer_ns, sorted.n < MACHINES_MEMORY
-                                                        ? sorted.n
-                                                        : MACHINES_MEMORY);
+    median_ns =
+        median_find(sorted.transfer_ns,
+                    sorted.n < MACHINES_MEMORY ? sorted.n : MACHINES_MEMORY);
     return fmax(sorted.transfer_ns[0], median_ns - doubt_ns);
 }
 

@@ -97,7 +97,7 @@ machines_get_usual(const struct machines *m, enum round_time what)
     uint64_t n = m->n_timed < MACHINES_MEMORY ? m->n_timed : MACHINES_MEMORY;
     struct machines sorted = *m;
 
-    return n > 0 ? cost_get_median(sorted.recent[what], n) : 0;
+    return median_find(sorted.recent[what], n);
 }
 
 static double

@@ -23,20 +23,6 @@ get_recent(const struct cost *c, uint64_t back)
     return &c->recent[(c->n - 1 - back) % COST_MEMORY];
 }
 
-double
-cost_get_median(double *v, uint64_t n)
-{
-    for (uint64_t i = 1; i < n; i++) {
-        double x = v[i];
-        uint64_t k = i;
-
-        for (; k > 0 && v[k - 1] > x; k--)
-            v[k] = v[k - 1];
-        v[k] = x;
-    }
-    return v[(n - 1) / 2];
-}
-
 /* Time for a sample, and how much it varies. */
 struct level {
     double median;
@@ -58,13 +44,13 @@ get_level(const struct cost *c, uint64_t skip, uint64_t n, double start)
 
         v[i] = p->ns / (start + p->samples);
     }
-    l.median = cost_get_median(v, l.n);
+    l.median = median_find(v, l.n);
     for (uint64_t i = 0; i < l.n; i++)
         v[i] = fabs(v[i] - l.median);
     /* For normally distributed numbers the median deviation is 0.67 times the
      * standard deviation. With few numbers it is unreliable, and the second
      * largest deviation is on the safe side. */
-    (void)cost_get_median(v, l.n);
+    (void)median_find(v, l.n);
     l.spread =
         (l.n < MANY ? v[l.n - 1 - (l.n > COST_FEW)] : v[(l.n - 1) / 2] / 0.67) /
         l.median;

@@ -11,6 +11,7 @@
 #ifndef EBSP_COMMON_COST_H
 #define EBSP_COMMON_COST_H
 
+#include "common/median.h"
 #include "common/start.h"
 
 #include <stdint.h>
@@ -49,10 +50,6 @@ void cost_observe_each(struct cost *c, double ns);
 /* From now on each iteration takes ns longer, whatever its size.  At least one
  * must have been observed. */
 void cost_add_fixed(struct cost *c, double ns);
-
-/* Sorts n numbers and returns their median.  Of two middle ones it takes the
- * smaller, because the first iteration with a new size is slow. */
-double cost_get_median(double *v, uint64_t n);
 
 /* In nanoseconds: fixed + each * samples. */
 struct cost_line {

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "costs.h"
 
+#include "common/median.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -128,7 +130,7 @@ find_ratio(const struct worker_costs *w, uint32_t n, const struct terms *curve)
 
     for (uint32_t i = 0; i < n; i++)
         ratio[i] = w->pass[i].ns / fit_predict(curve, &w->pass[i].terms);
-    return fit_find_median(ratio, n);
+    return median_find(ratio, n);
 }
 
 /* The more a worker scatters, the more its old passes and the others count. */
@@ -220,7 +222,7 @@ find_scatter(const struct worker_costs *w)
 
     for (uint32_t i = 0; i < w->n; i++)
         error[i] = w->pass[i].error;
-    return smaller(1, MEDIAN_TO_SIGMA * fit_find_median(error, w->n));
+    return smaller(1, MEDIAN_TO_SIGMA * median_find(error, w->n));
 }
 
 /* Converts the older passes to a new speed, so that their sizes still count. */

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "fit.h"
 
+#include "common/median.h"
+
 #include <math.h>
 
 #define SWEEPS 30
@@ -24,20 +26,6 @@ double
 fit_get_distance(double a, double b)
 {
     return 2 * fabs(a - b) / (a + b);
-}
-
-double
-fit_find_median(double *value, uint32_t n)
-{
-    for (uint32_t i = 1; i < n; i++) {
-        double x = value[i];
-        uint32_t k = i;
-
-        for (; k > 0 && value[k - 1] > x; k--)
-            value[k] = value[k - 1];
-        value[k] = x;
-    }
-    return n > 0 ? value[(n - 1) / 2] : 0;
 }
 
 static void
@@ -79,7 +67,7 @@ fit_improve(struct terms *factors, const struct fit_point *point,
     for (uint32_t i = 0; i < n_measured; i++)
         error[i] = fit_get_distance(point[i].time,
                                     fit_predict(factors, point[i].terms));
-    limit = OUTLIER_PART + OUTLIER_ERRORS * fit_find_median(error, n_measured);
+    limit = OUTLIER_PART + OUTLIER_ERRORS * median_find(error, n_measured);
     for (uint32_t i = 0; i < n; i++) {
         double unit = fit_predict(factors, point[i].terms);
 

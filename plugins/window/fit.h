@@ -53,8 +53,6 @@ fit_predict(const struct terms *factors, const struct terms *terms)
 struct terms fit_scale(struct terms terms, double by);
 /* About |log(a / b)|, but below 2, and with the same bits everywhere. */
 double fit_get_distance(double a, double b);
-/* Reorders the values.  Of two in the middle it returns the lower one. */
-double fit_find_median(double *value, uint32_t n);
 /* One round of reweighted least squares.  The first n_measured of the n points
  * may be outliers, and the others are assumptions. */
 void fit_improve(struct terms *factors, const struct fit_point *point,

@@ -28,9 +28,3 @@ start() {
     hold 2
     launch -r run -p balance:leave_out=0 --hosts "$names" "$@" -- "${program[@]}"
 }
-
-# rule add|delete A B: the router drops what machine A sends to machine B.
-rule() {
-    in_netns c ip rule "$1" from "$(netns_address "$2")" to "$(netns_address "$3")" \
-        blackhole || skip "needs: rules for routes"
-}

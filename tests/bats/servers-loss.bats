@@ -139,13 +139,7 @@ start_routed() {
 }
 
 # wall add|delete: the router drops all between machines 1 and 2.
-wall() {
-    local i
-    for i in 1 2; do
-        in_netns c ip rule "$1" from "$(netns_address $i)" \
-            to "$(netns_address $((3 - i)))" blackhole || skip "needs: rules for routes"
-    done
-}
+wall() { rule "$1" 1 2 && rule "$1" 2 1; }
 
 @test "two hosts that lose only each other keep their workers, but no servers" {
     start_routed 4 --set faults.max_silence=8

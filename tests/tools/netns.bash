@@ -108,3 +108,9 @@ shift
 EOF
     chmod +x ssh
 }
+
+# rule add|delete A B: the router drops what machine A sends to machine B.
+rule() {
+    in_netns c ip rule "$1" from "$(netns_address "$2")" to "$(netns_address "$3")" \
+        blackhole || skip "needs: rules for routes"
+}

@@ -4,6 +4,7 @@
 #include "base/os/test_hooks.h"
 #include "live/coordinator/coordinator_impl.h"
 #include "net/io/alarm.h"
+#include "window/costs.h"
 
 #include <string.h>
 
@@ -343,12 +344,10 @@ static void
 watch_memory(struct worker_slot *w, const struct ebsp_pass *p)
 {
     struct slot_window *s = &w->lockstep.window;
-    uint64_t *failed = &w->lockstep.rank.failed_size, size = 0;
+    uint64_t *failed = &w->lockstep.rank.failed_size, size = costs_get_size(p);
 
     if (p->state == EBSP_PASS_BEGUN)
         s->lacks_memory = s->has_new_limit = false;
-    for (size_t i = 0; i < EBSP_PASS_SIZES; i++)
-        size += p->elements[i];
     if (p->state != EBSP_PASS_NO_MEMORY || size == 0)
         return;
     s->lacks_memory = w->coordinator->lockstep.has_lacked_memory = true;
