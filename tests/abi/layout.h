@@ -28,6 +28,7 @@ extern const struct layout added_1_2[], added_1_2_now[];
 extern const struct layout added_1_3[], added_1_3_now[];
 extern const struct layout added_1_4[], added_1_4_now[];
 extern const struct layout added_1_5[], added_1_5_now[];
+extern const struct layout added_1_6[], added_1_6_now[];
 extern const struct layout client_layout_1_0[], client_layout_now[];
 extern const struct layout client_added_1_1[], client_added_1_1_now[];
 extern const struct layout client_added_1_2[], client_added_1_2_now[];
@@ -38,5 +39,6 @@ extern const struct layout client_added_1_6[], client_added_1_6_now[];
 extern const struct layout client_added_1_7[], client_added_1_7_now[];
 extern const struct layout client_added_1_9[], client_added_1_9_now[];
 extern const struct layout client_added_1_10[], client_added_1_10_now[];
+extern const struct layout client_added_1_11[], client_added_1_11_now[];
 
 #endif

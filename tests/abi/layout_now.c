@@ -23,6 +23,9 @@
 #define ADDED_1_5 added_1_5_now
 #include "added_1_5.inc"
 
+#define ADDED_1_6 added_1_6_now
+#include "added_1_6.inc"
+
 #define CLIENT_LAYOUT client_layout_now
 #include "client_layout.inc"
 
@@ -52,3 +55,6 @@
 
 #define CLIENT_ADDED_1_10 client_added_1_10_now
 #include "client_added_1_10.inc"
+
+#define CLIENT_ADDED_1_11 client_added_1_11_now
+#include "client_added_1_11.inc"

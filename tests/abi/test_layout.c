@@ -26,6 +26,7 @@ main(void)
     compare("1.3", added_1_3, added_1_3_now);
     compare("1.4", added_1_4, added_1_4_now);
     compare("1.5", added_1_5, added_1_5_now);
+    compare("1.6", added_1_6, added_1_6_now);
     compare("1.0", client_layout_1_0, client_layout_now);
     compare("1.1", client_added_1_1, client_added_1_1_now);
     compare("1.2", client_added_1_2, client_added_1_2_now);
@@ -36,5 +37,6 @@ main(void)
     compare("1.7", client_added_1_7, client_added_1_7_now);
     compare("1.9", client_added_1_9, client_added_1_9_now);
     compare("1.10", client_added_1_10, client_added_1_10_now);
+    compare("1.11", client_added_1_11, client_added_1_11_now);
     return done();
 }
