@@ -118,6 +118,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_objects.py \
 	python/ebsp/_policy.py \
 	python/ebsp/_process.py \
+	python/ebsp/_progress.py \
 	python/ebsp/_proof/__init__.py \
 	python/ebsp/_proof/arrays.py \
 	python/ebsp/_proof/finding.py \

@@ -571,6 +571,12 @@ enum {
      * thread may report these two. */
     EBSP_REPORT_BUSY = 4,
     EBSP_REPORT_AWAY = 5, /* the same, outside of its training loop */
+    /* Since 1.12.  It works on `samples` items (0: an unknown number), as the
+     * text says, such as "it reads its stream".  An empty text ends that. */
+    EBSP_REPORT_TASK = 24,
+    /* Since 1.12.  So many `samples` of these are done.  The run shows that,
+     * and does not take the program for hung while the number changes. */
+    EBSP_REPORT_PROGRESS = 25,
     /* Since 1.5.  It is about to fail, and the text names the error and its
      * place in the source.  The run ends if the same text recurs. */
     EBSP_REPORT_ERROR = 6,

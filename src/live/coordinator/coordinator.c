@@ -7,6 +7,7 @@
 #include "core/job/models/models.h"
 #include "core/ledger/stages.h"
 #include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/waits/waits.h"
 #include "net/wire/msg_joiner.h"
 
 #include <string.h>
@@ -229,7 +230,8 @@ load(struct coordinator *co, struct err *err)
     co->n_models = n_models;
     if (co->engine->load(co, err) != 0)
         return -1;
-    co->slot = mem_alloc(co->n_slots, sizeof *co->slot);
+    co->waits = waits_new(co->n_slots);
+    co->slot = co->waits ? mem_alloc(co->n_slots, sizeof *co->slot) : NULL;
     if (!co->slot)
         return err_nomem(err);
     for (uint32_t i = 0; i < co->n_slots; i++) {
@@ -421,6 +423,7 @@ coordinator_free(struct coordinator *co)
     for (uint32_t m = 0; m < co->n_models; m++)
         trained_model_release(&co->model[m]);
     mem_free(co->slot);
+    mem_free(co->waits);
     mem_free(co->model);
     mem_free(co->models_dir);
     mem_free(co);

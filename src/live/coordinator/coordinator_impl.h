@@ -16,6 +16,7 @@
  *   mixing.c         MIX, and the events that wait while it fetches models
  *   deadlines.c      deadlines and heartbeats
  *   stalls.h         workers that hold up the run or its last checkpoint
+ *   waits/           what the run waits for, and how far that is
  *   recurrence.h     an error that comes back at the same place
  *   trained_model.h  one model, with its evaluations and checkpoints
  *   ending.c         the end of a run
@@ -213,6 +214,7 @@ struct coordinator {
     struct run_shared shared;
     struct run_liars liars;
     struct run_outage outage;
+    struct waits *waits;
 
     struct training_state state;
     struct coordinator_setback setback;
