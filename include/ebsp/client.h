@@ -81,7 +81,7 @@ enum {
 struct ebsp_start {
     uint32_t struct_size, tensor_stride;
     const struct ebsp_tensor *tensor;
-    uint64_t n_tensors; /* 1 to 8192 */
+    uint64_t n_tensors; /* 1 to 131072; before 1.12 to 8192 */
     uint64_t constants; /* hash of what must be equal and does not travel */
     uint64_t batches;   /* of an epoch; 0: each worker reads data of its own */
     uint64_t epochs;    /* 0: until all programs have ended */

@@ -38,7 +38,8 @@ struct json_doc {
     json_t *sources;
 };
 
-#define JSON_MAX_BYTES ((size_t)16 << 20)
+/* The header of a model's file names each tensor twice. */
+#define JSON_MAX_BYTES ((size_t)128 << 20)
 
 int json_doc_load(struct json_doc *d, const char *path, struct err *err);
 /* `name` is the file's name in messages.  The text need not end with a zero. */

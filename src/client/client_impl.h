@@ -46,6 +46,7 @@ struct ebsp_run {
     char notice[PACKET_MAX_NOTICE];  /* of the newest order */
     size_t notice_size;
     char packet[PACKET_MAX_BYTES];
+    char scratch[PACKET_MAX_BYTES]; /* for one call; too large for a stack */
 
     /* What the last ebsp_result points to, besides `packet`. */
     struct ebsp_member member[PACKET_MAX_MEMBERS];

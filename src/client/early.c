@@ -86,7 +86,7 @@ await_parts(const struct ebsp_run *run, int64_t timeout_ms)
 static int32_t
 read_parts(struct ebsp_run *run, struct ebsp_parts *parts)
 {
-    char packet[PACKET_MAX_BYTES]; /* run->packet holds the last result */
+    char *packet = run->scratch; /* run->packet holds the last result */
     struct ebsp_parts got = {.part_stride = sizeof *run->part,
                              .part = run->part};
     struct packet_arrays in;

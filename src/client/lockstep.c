@@ -71,7 +71,7 @@ static int32_t
 send_call(struct ebsp_run *run, const struct packet_collect *p,
           const struct ebsp_collective *c)
 {
-    char arrays[PACKET_MAX_TENSORS + PACKET_MAX_INLINE];
+    char *arrays = run->scratch;
     size_t n = 0;
     int32_t r = EBSP_OK;
     int fd;

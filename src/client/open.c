@@ -24,21 +24,28 @@ check_tensors(const struct ebsp_start *s)
 {
     const size_t name_cap = sizeof((struct packet_tensor *)0)->name;
 
-    if (!s->tensor || s->n_tensors < 1 || s->n_tensors > PACKET_MAX_TENSORS)
-        return client_fail("%" PRIu64 " tensors, expected 1 to %d",
-                           s->tensor ? s->n_tensors : 0, PACKET_MAX_TENSORS);
+    if (!s->tensor || s->n_tensors < 1)
+        return client_fail("0 tensors, expected 1 to %d", PACKET_MAX_TENSORS);
+    if (s->n_tensors > PACKET_MAX_TENSORS)
+        return client_fail("%" PRIu64
+                           " tensors, expected 1 to %d: freeze some, or stack "
+                           "those of equal shape into one",
+                           s->n_tensors, PACKET_MAX_TENSORS);
     if (s->tensor_stride < SIZE_UP_TO(ebsp_tensor, reserved))
         return client_fail("tensor_stride is not that of struct ebsp_tensor");
     for (uint64_t i = 0; i < s->n_tensors; i++) {
         const struct ebsp_tensor *t = get_tensor(s, i);
 
         if (!t->name || strlen(t->name) >= name_cap)
-            return client_fail("tensor %" PRIu64
-                               ": expected a name of at most %zu bytes",
-                               i, name_cap - 1);
+            return client_fail(
+                "tensor %" PRIu64
+                ": expected a name of at most %zu bytes: shorten \"%.60s...\"",
+                i, name_cap - 1, t->name ? t->name : "");
         if (t->n_dims > PACKET_MAX_DIMS || (t->n_dims > 0 && !t->dim))
-            return client_fail("tensor \"%s\": expected 0 to %d dimensions",
-                               t->name, PACKET_MAX_DIMS);
+            return client_fail(
+                "tensor \"%s\": expected 0 to %d dimensions: store it with "
+                "fewer, and reshape it where it is used",
+                t->name, PACKET_MAX_DIMS);
     }
     return EBSP_OK;
 }

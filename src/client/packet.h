@@ -43,9 +43,12 @@
 
 #define PACKET_MAX_MEMBERS 1024
 /* Longer notes come as a descriptor of sealed memory, not as an array. */
-#define PACKET_MAX_INLINE  ((size_t)16 << 10)
-#define PACKET_MAX_BYTES   ((size_t)72 << 10)
-#define PACKET_MAX_TENSORS 8192
+#define PACKET_MAX_INLINE ((size_t)16 << 10)
+/* A socket of Linux takes messages of 208 KiB by default.  Before 1.12 these
+ * limits were 72 KiB and 8192, and only further tensors need the further bytes.
+ */
+#define PACKET_MAX_BYTES   ((size_t)192 << 10)
+#define PACKET_MAX_TENSORS 131072
 #define PACKET_MAX_DIMS    8
 #define PACKET_MAX_GROUPS  1024
 #define PACKET_MAX_NUMBERS 256

@@ -37,11 +37,17 @@ range_get(size_t n_floats, uint32_t k, uint32_t n)
 static size_t
 find_segment(const struct segtab *t, size_t at)
 {
-    size_t i = 0;
+    size_t low = 0, high = t->n;
 
-    while (i < t->n && t->seg[i].offset + t->seg[i].count <= at)
-        i++;
-    return i;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+
+        if (t->seg[middle].offset + t->seg[middle].count <= at)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
 }
 
 size_t

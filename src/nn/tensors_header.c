@@ -226,32 +226,23 @@ check_cover(const char *name, struct span *span, size_t n, uint64_t n_data,
     return 0;
 }
 
-/* Rejects tensors that are not in the table; all those of the table were
- * found. */
+/* Removes the entries of the table's tensors, and rejects any that is left. */
 static int
 check_no_other(const char *name, json_t *root, const struct segtab *t,
                struct err *err)
 {
     const char *key;
-    json_t *v;
+    char text[128];
 
-    if (json_object_size(root) ==
-        t->n + (json_object_get(root, TENSORS_METADATA) ? 1 : 0))
+    (void)json_object_del(root, TENSORS_METADATA);
+    for (size_t i = 0; i < t->n; i++)
+        (void)json_object_del(root, t->seg[i].name);
+    key = json_object_iter_key(json_object_iter(root));
+    if (!key)
         return 0;
-    json_object_foreach(root, key, v)
-    {
-        char text[128];
-        size_t i = 0;
-
-        while (i < t->n && strcmp(key, t->seg[i].name) != 0)
-            i++;
-        if (i < t->n || !strcmp(key, TENSORS_METADATA))
-            continue;
-        str_escape(text, sizeof text, key, strlen(key));
-        return err_set(err, ERR_CONFIG,
-                       "%s: tensor \"%s\" is not of this network", name, text);
-    }
-    return 0;
+    str_escape(text, sizeof text, key, strlen(key));
+    return err_set(err, ERR_CONFIG, "%s: tensor \"%s\" is not of this network",
+                   name, text);
 }
 
 int

@@ -9,7 +9,7 @@
 struct layout {
     const char *name; /* "ebsp_event.clock", "EBSP_EVENT_PUSH" */
     size_t offset;    /* or the value of a constant */
-    size_t size;      /* 0: a constant */
+    size_t size;      /* 0: a constant; LAYOUT_MAY_GROW: a limit */
 };
 
 #define FIELD(type, field)                                                     \
@@ -20,6 +20,11 @@ struct layout {
 #define CONSTANT(name)                                                         \
     {                                                                          \
 #        name, (size_t)(name), 0                                               \
+    }
+#define LAYOUT_MAY_GROW ((size_t)-1)
+#define LIMIT(name)                                                            \
+    {                                                                          \
+#        name, (size_t)(name), LAYOUT_MAY_GROW                                 \
     }
 
 extern const struct layout layout_1_0[], layout_now[]; /* end: name NULL */

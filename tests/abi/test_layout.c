@@ -5,13 +5,19 @@
 
 #include "../unit/tap.h"
 
+#include <stdbool.h>
+
 static void
 compare(const char *version, const struct layout *then,
         const struct layout *now)
 {
     for (; then->name; then++, now++) {
-        if (!ok(then->offset == now->offset && then->size == now->size,
-                "%s is as in ABI %s", then->name, version))
+        bool is_kept = then->size == LAYOUT_MAY_GROW
+                           ? then->offset <= now->offset
+                           : then->offset == now->offset;
+
+        if (!ok(is_kept && then->size == now->size, "%s is as in ABI %s",
+                then->name, version))
             printf("# was %zu (size %zu), is %zu (size %zu)\n", then->offset,
                    then->size, now->offset, now->size);
     }

@@ -272,7 +272,7 @@ impossible_files_are_refused(void)
     fs_write(path, long_header, sizeof long_header, NULL);
     if (truncate(path, (off_t)1 << 30) == 0) /* a hole: takes no room */
         ok(tensors_load(path, &table, v, &err) == -1 &&
-               strstr(err.text, "expected 2 to 16777216"),
+               strstr(err.text, "expected 2 to 134217728"),
            "a header of 512 MiB: %s", err.text);
 }
 

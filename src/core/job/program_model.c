@@ -102,7 +102,8 @@ read_shape(struct segment *s, const struct jcur *tensor, struct err *err)
             (uint64_t)s->dim[d] > (MAX_FLOATS - s->offset) / s->count)
             return err_set(err, ERR_CONFIG,
                            "with tensor \"%s\" there are more than %" PRIu64
-                           " numbers",
+                           " numbers to exchange: freeze a part of the model, "
+                           "or train adapters such as LoRA",
                            s->name, MAX_FLOATS);
         s->count *= (size_t)s->dim[d];
     }

@@ -6,6 +6,10 @@
 #include "base/shortage.h"
 #include "net/codec/impl.h"
 
+/* The sparse codecs count the positions in a part with 32 bits.  So a longer
+ * part is cut into several of this length, which is a multiple of any block. */
+#define CUT_PART ((size_t)1 << 28)
+
 struct codec {
     struct codec_spec spec;
     struct codec_part *part; /* [n_parts] */
@@ -18,24 +22,31 @@ is_sparse(const struct codec *c)
     return c->spec.kind == CODEC_TOPK || c->spec.kind == CODEC_RANDOMK;
 }
 
+static void
+add_part(struct codec *c, const struct codec_part *p)
+{
+    size_t most = p->n > UINT32_MAX ? CUT_PART : p->n;
+
+    for (size_t at = 0; at < p->n; at += most)
+        c->part[c->n_parts++] = (struct codec_part){
+            p->first + at, p->n - at < most ? p->n - at : most, p->exact};
+    if (most > c->max_part)
+        c->max_part = most;
+}
+
 struct codec *
 codec_new(const struct codec_spec *s, const struct codec_part *part,
           size_t n_parts, size_t n_floats, struct err *err)
 {
     struct codec *c = mem_alloc(1, sizeof *c);
-    size_t end = 0;
+    size_t end = 0, room = n_parts + n_floats / CUT_PART;
 
-    if (!c || !(c->part = mem_alloc(n_parts, sizeof *c->part))) {
+    if (!c || !(c->part = mem_alloc(room, sizeof *c->part))) {
         err_nomem(err);
         goto fail;
     }
     c->spec = *s;
-    c->n_parts = n_parts;
     c->n_floats = n_floats;
-    if (n_floats > UINT32_MAX) {
-        err_set(err, ERR_CONFIG, "more than %lu numbers", 0UL + UINT32_MAX);
-        goto fail;
-    }
     for (size_t i = 0; i < n_parts; i++) {
         const struct codec_part *p = &part[i];
 
@@ -45,9 +56,7 @@ codec_new(const struct codec_spec *s, const struct codec_part *part,
             goto fail;
         }
         end = p->first + p->n;
-        c->part[i] = *p;
-        if (p->n > c->max_part)
-            c->max_part = p->n;
+        add_part(c, p);
     }
     return c;
 fail:
@@ -108,23 +117,40 @@ codec_memory_get_residual(const struct codec_memory *m)
     return m->residual;
 }
 
+/* Returns the first part that ends behind the float `at`, or c->n_parts. */
+static size_t
+find_part(const struct codec *c, size_t at)
+{
+    size_t low = 0, high = c->n_parts;
+
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+
+        if (c->part[middle].first + c->part[middle].n <= at)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
 bool
 codec_next_range(const struct codec *c, size_t *i, size_t first, size_t end,
                  struct part_range *p)
 {
-    for (; *i < c->n_parts && c->part[*i].first < end; ++*i) {
-        const struct codec_part *part = &c->part[*i];
-        size_t part_end = part->first + part->n;
+    const struct codec_part *part;
 
-        p->at = part->first > first ? part->first : first;
-        if (p->at >= part_end)
-            continue;
-        p->n = (part_end < end ? part_end : end) - p->at;
-        p->exact = part->exact;
-        ++*i;
-        return true;
-    }
-    return false;
+    if (*i == 0)
+        *i = find_part(c, first);
+    if (*i == c->n_parts || c->part[*i].first >= end)
+        return false;
+    part = &c->part[(*i)++];
+    if (end > part->first + part->n)
+        end = part->first + part->n;
+    p->at = part->first > first ? part->first : first;
+    p->n = end - p->at;
+    p->exact = part->exact;
+    return true;
 }
 
 static enum codec_kind

@@ -70,8 +70,7 @@ struct codec_part {
 /* The configuration, equal on both sides.  Constant, so any number of threads
  * may use it. */
 struct codec;
-/* Copies the parts, which must be ascending and disjoint, within n_floats <=
- * UINT32_MAX. */
+/* Copies the parts, which must be ascending and disjoint, within n_floats. */
 struct codec *codec_new(const struct codec_spec *s,
                         const struct codec_part *part, size_t n_parts,
                         size_t n_floats, struct err *err);

@@ -21,7 +21,8 @@ conn_reserve_body(struct conn *c, size_t n)
 
     if (n < MIN_BODY)
         n = MIN_BODY;
-    if (n <= c->body_cap)
+    /* The room for a long MODEL is given back with the next frame. */
+    if (n <= c->body_cap && c->body_cap <= FRAME_MAX_BODY)
         return 0;
     p = mem_resize(c->body, c->body_cap, n, 1);
     if (!p)

@@ -68,7 +68,8 @@ conn_send_summed(struct conn *c, uint16_t type, const void *body,
 
     if (c->phase >= PHASE_FLUSH)
         return err_set(err, ERR_SYS, "the connection is closing");
-    if (body_len > FRAME_MAX_BODY || bulk_len > FRAME_MAX_BULK || bulk_len % 4)
+    if (body_len > frame_get_max_body(type) || bulk_len > FRAME_MAX_BULK ||
+        bulk_len % 4)
         return err_set(err, ERR_BUG, "%s: body of %zu and bulk of %zu bytes",
                        msg_name(type), body_len, bulk_len);
     if (c->copied > MAX_COPIED - n)

@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "net/wire/hash_avx2.h"
+#include "net/wire/msg.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -33,6 +34,8 @@
 /* Wide registers pay only from so many bytes on, because AVX-512 makes some
  * processors slower for a while. */
 #define WIDE_BYTES ((size_t)16 << 10)
+
+#define MAX_MODEL ((uint32_t)40 << 20) /* the most tensors, with long names */
 
 enum {
     AT_MAGIC = 0,
@@ -79,6 +82,12 @@ head_sum(const uint8_t head[FRAME_HEAD_BYTES], const void *body, size_t n)
     return XXH3_64bits_digest(&state);
 }
 
+uint32_t
+frame_get_max_body(uint16_t type)
+{
+    return type == MSG_MODEL ? MAX_MODEL : FRAME_MAX_BODY;
+}
+
 void
 frame_encode_summed(uint8_t to[FRAME_HEAD_BYTES], uint16_t type,
                     const void *body, uint32_t body_len, uint64_t bulk_len,
@@ -111,6 +120,8 @@ frame_decode(struct frame_head *h, const uint8_t from[FRAME_HEAD_BYTES],
     h->head_sum = get_le(from + AT_HEAD_SUM, 8);
     if (get_le(from + AT_RESERVED, 4))
         return err_set(err, ERR_PROTO, "frame: reserved field is not zero");
+    if (max_body == FRAME_MAX_BODY)
+        max_body = frame_get_max_body(h->type);
     if (h->body_len > max_body)
         return err_set(err, ERR_PROTO,
                        "frame: body of %" PRIu32

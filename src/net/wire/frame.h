@@ -5,7 +5,7 @@
  *        0    4  magic "EBSP" (little endian 0x50534245)
  *        4    2  protocol version
  *        6    2  message type
- *        8    4  body length, at most FRAME_MAX_BODY
+ *        8    4  body length, see frame_get_max_body
  *       12    4  reserved, zero
  *       16    8  bulk length in bytes, a multiple of 4
  *       24    8  XXH3-64 of the bulk; zero in TLS, which authenticates it
@@ -39,6 +39,9 @@ struct frame_head {
     uint64_t head_sum;
 };
 
+/* Returns FRAME_MAX_BODY, or more for MODEL, which names all tensors.  A reader
+ * whose limit is FRAME_MAX_BODY takes as much. */
+uint32_t frame_get_max_body(uint16_t type);
 /* Fills `to` for a complete body and a bulk whose sum is known: a bulk for many
  * peers is hashed once. */
 void frame_encode_summed(uint8_t to[FRAME_HEAD_BYTES], uint16_t type,

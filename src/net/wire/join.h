@@ -19,7 +19,7 @@ struct buf;
 struct err;
 
 #define JOIN_KEY_BYTES 32
-#define JOIN_MAX_BYTES ((size_t)33 << 20)
+#define JOIN_MAX_BYTES ((size_t)129 << 20)
 
 #define JOIN_GREETING "ebsp-worker "
 

@@ -19,7 +19,7 @@
 
 #include "net/wire/msg_sums.h"
 
-#define WIRE_MAX_TENSORS 8192
+#define WIRE_MAX_TENSORS 131072
 #define WIRE_WHAT_CAP    48
 
 /* The fields of struct ebsp_collective, and the agent's account of its time. */

@@ -241,7 +241,8 @@ program_put_off_model(struct worker_slot *w, const struct frame_head *h,
     if (!must_wait(w))
         return false;
     program_drop_model(w);
-    *m = (struct waiting_model){handle, BUF_INIT(FRAME_MAX_BODY + 1)};
+    *m = (struct waiting_model){handle,
+                                BUF_INIT(frame_get_max_body(MSG_MODEL) + 1)};
     buf_add(&m->text, body, h->body_len);
     return true;
 }

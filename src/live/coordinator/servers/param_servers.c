@@ -44,7 +44,7 @@ int
 param_servers_assign(struct param_servers *f, const struct job *job,
                      struct store *store, struct err *err)
 {
-    f->model.max = FRAME_MAX_BODY;
+    f->model.max = frame_get_max_body(MSG_MODEL);
     if (job_check_ranges(job, err) != 0 ||
         (job_is_program(job) && program_dump_model(job, &f->model, err) != 0))
         return -1;

@@ -303,8 +303,8 @@ init(struct worker *w, struct err *err)
     job = &a->job;
     a->w = w;
     a->listen_fd = a->fd = a->deal_fd = -1;
-    a->model_text.max = a->told.max = a->arrays.max = a->ahead.arrays.max =
-        FRAME_MAX_BODY;
+    a->model_text.max = frame_get_max_body(MSG_MODEL);
+    a->told.max = a->arrays.max = a->ahead.arrays.max = FRAME_MAX_BODY;
     emulator_init(&a->emulator, j->rank, j->seed, w->zero_ns);
     if (emulator_set(&a->emulator, j->slow, j->pace_ms, err) != 0 ||
         job_parse_any(job, "job.json", j->job_dir, j->job, strlen(j->job),

@@ -61,7 +61,9 @@ take_model(struct agent *a, struct err *err)
         return -1;
     if (json_dump(a->model.v, 0, &a->model_text, NULL) != 0)
         return err_set(err, ERR_CONFIG,
-                       "names and shapes of the tensors take more than 1 MiB");
+                       "names and shapes of the tensors take more than %zu "
+                       "MiB: give them shorter names",
+                       a->model_text.max >> 20);
     a->w->model->order = &a->order;
     a->w->model->state.lie = lie_find(a->job.lies, a->w->join.rank);
     a->stage = AGENT_DESCRIBED;
