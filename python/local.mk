@@ -139,6 +139,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/selftest/scene.py \
 	python/ebsp/selftest/script.py \
 	python/ebsp/torch/__init__.py \
+	python/ebsp/torch/_bytes.py \
 	python/ebsp/torch/_conditions.py \
 	python/ebsp/torch/_dealt/__init__.py \
 	python/ebsp/torch/_dealt/loader.py \

@@ -77,4 +77,4 @@ def load(objects: Sequence[object], stored: Sequence[Any]) -> None:
         raise Error(f"keep= names {len(objects)} objects, but the run has "
                     f"{len(stored)}")
     for x, state in zip(objects, stored):
-        _load_one(x, state)
+        _load_one(x, _tree.copy(state))

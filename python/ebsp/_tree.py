@@ -16,17 +16,34 @@ from typing import Any, Callable, Iterable, Mapping, NamedTuple, Sequence
 from ._error import Error
 
 
-class Part(NamedTuple):
-    """Bytes in memory, which stay there while `owner` lives."""
+class Part:
+    """Bytes of a file. They lie at an address while `owner` lives, or else
+    `copy_to` brings them, as from a device."""
 
-    address: int
-    size: int
-    owner: object
+    def __init__(self, address: int, size: int, owner: object,
+                 copy_to: Callable[[int], None] | None = None) -> None:
+        self._address, self.size, self._owner = address, size, owner
+        self._copy_to = copy_to
 
     @staticmethod
     def of(data: bytes) -> Part:
         address = ctypes.cast(ctypes.c_char_p(data), ctypes.c_void_p).value
         return Part(address or 0, len(data), data)
+
+    @property
+    def address(self) -> int:
+        """Bytes that are not in main memory in one piece are copied there."""
+        if self._copy_to:
+            self._owner = buffer = ctypes.create_string_buffer(self.size)
+            self.write(ctypes.addressof(buffer))
+            self._address, self._copy_to = ctypes.addressof(buffer), None
+        return self._address
+
+    def write(self, address: int) -> None:
+        if self.size and self._copy_to:
+            self._copy_to(address)
+        elif self.size:
+            ctypes.memmove(address, self._address, self.size)
 
     def read(self) -> bytes:
         return ctypes.string_at(self.address, self.size)
@@ -35,9 +52,11 @@ class Part(NamedTuple):
 class ArrayKind(NamedTuple):
     """How the arrays of a library are stored."""
 
-    # Gives the name of the type, the shape and the bytes; None for others.
+    has: Callable[[Any], bool]
+    # Gives the name of the type, the shape and the bytes, if it can.
     save: Callable[[Any], tuple[str, Sequence[int], Part] | None]
-    load: Callable[[str, Sequence[int], bytearray], Any]
+    borrow: Callable[[str, Sequence[int], memoryview], Any]
+    copy: Callable[[Any], Any]
 
 
 class _LeftOut:
@@ -57,22 +76,31 @@ _MAPPINGS: dict[str, Any] = {"counter": Counter, "ordered": OrderedDict,
 _PLAIN = (type(None), bool, int, str)
 
 
-def _save_numpy(x: Any) -> tuple[str, Sequence[int], Part] | None:
+def _is_of_numpy(x: Any) -> bool:
     numpy = sys.modules.get("numpy")
-    if not (numpy and isinstance(x, numpy.ndarray)) or x.dtype.hasobject:
+    return bool(numpy and isinstance(x, numpy.ndarray))
+
+
+def _save_numpy(x: Any) -> tuple[str, Sequence[int], Part] | None:
+    def copy_to(address: int) -> None:
+        place = (ctypes.c_char * x.nbytes).from_address(address)
+        _borrow_numpy(x.dtype, x.shape, memoryview(place))[...] = x
+
+    if x.dtype.hasobject:
         return None
-    dense = numpy.ascontiguousarray(x)
     name = x.dtype.name if x.dtype.kind in "biuf" else x.dtype.str
-    return name, x.shape, Part(dense.ctypes.data, dense.nbytes, dense)
+    return name, x.shape, Part(x.ctypes.data, x.nbytes, x,
+                               None if x.flags.c_contiguous else copy_to)
 
 
-def _load_numpy(name: str, shape: Sequence[int], data: bytearray) -> Any:
+def _borrow_numpy(name: str, shape: Sequence[int], data: memoryview) -> Any:
     import numpy
     return numpy.frombuffer(data, name).reshape(shape)
 
 
 # ebsp.torch adds its tensors.
-ARRAY_KINDS = {"numpy": ArrayKind(_save_numpy, _load_numpy)}
+ARRAY_KINDS = {"numpy": ArrayKind(_is_of_numpy, _save_numpy, _borrow_numpy,
+                                  lambda x: x.copy())}
 
 
 class _Writer:
@@ -102,7 +130,7 @@ class _Writer:
 
     def _encode_array(self, x: Any) -> Any:
         for library, kind in ARRAY_KINDS.items():
-            if saved := kind.save(x):
+            if kind.has(x) and (saved := kind.save(x)):
                 name, shape, part = saved
                 return {"array": [library, name, list(shape),
                                   self._add(name, shape, part)]}
@@ -122,7 +150,8 @@ class _Writer:
 
 
 def pack(tree: Any) -> list[Part]:
-    """The parts of the file. They refer to the arrays, and are no copy."""
+    """The parts of the file. They refer to the arrays, so nothing is copied
+    yet, and no device is used."""
     writer = _Writer()
     text = json.dumps(writer.encode(tree), separators=(",", ":"))
     header = json.dumps({"__metadata__": {_KEY: text}, **writer.header},
@@ -136,8 +165,16 @@ def join(parts: Iterable[Part]) -> bytes:
     return b"".join(part.read() for part in parts)
 
 
-def unpack(file: memoryview) -> Any:
-    """The tree, with arrays in memory of their own."""
+def write(parts: Iterable[Part], address: int) -> None:
+    """Copies each part from where it is straight to its place in the file."""
+    for part in parts:
+        part.write(address)
+        address += part.size
+
+
+def unpack(file: memoryview, borrows: bool = False) -> Any:
+    """The tree, with arrays in memory of their own. With `borrows` they lie in
+    the file and keep it alive; then nothing may write to them."""
     def decode(x: Any) -> Any:
         if isinstance(x, list):
             return [v if type(v) is int else decode(v) for v in x]
@@ -147,8 +184,9 @@ def unpack(file: memoryview) -> Any:
         if name == "array":
             library, kind, shape, key = value
             first, last = header[key]["data_offsets"]
-            data = bytearray(file[end + first:end + last])
-            return ARRAY_KINDS[library].load(kind, shape, data)
+            array = ARRAY_KINDS[library].borrow(kind, shape,
+                                                file[end + first:end + last])
+            return array if borrows else ARRAY_KINDS[library].copy(array)
         if name in _SEQUENCES:
             return _SEQUENCES[name](decode(value))
         if name in _MAPPINGS:
@@ -161,9 +199,19 @@ def unpack(file: memoryview) -> Any:
         end = 8 + int.from_bytes(file[:8], "little")
         header = json.loads(bytes(file[8:end]))
         return decode(json.loads(header["__metadata__"][_KEY]))
-    except (KeyError, RecursionError, TypeError, ValueError) as reason:
+    except (KeyError, RuntimeError, TypeError, ValueError) as reason:
         raise Error("the state of the run is damaged, or is that of another "
                     f"kind of program: {reason!r}") from None
+
+
+def copy(tree: Any) -> Any:
+    """A tree that shares no container and no array with the given one."""
+    if isinstance(tree, dict):
+        return type(tree)({key: copy(x) for key, x in tree.items()})
+    if isinstance(tree, (list, *_SEQUENCES.values())):
+        return type(tree)(map(copy, tree))
+    return next((kind.copy(tree) for kind in ARRAY_KINDS.values()
+                 if kind.has(tree)), tree)
 
 
 def fill_in(stored: Any, own: Any) -> Any:

@@ -59,3 +59,20 @@ def test_what_cannot_be_stored_is_taken_from_the_own_value():
     filled = tree.fill_in(stored, {"f": [max, 0], "g": defaultdict(list)})
     assert filled == {"f": [max, 1], "g": {"n": 2}}
     assert filled["g"].default_factory is list
+
+
+def test_arrays_are_read_only_when_the_file_is_written():
+    array = np.zeros((2, 3))
+    parts = tree.pack([array, array.T])
+    array[0] = 1, 2, 3
+    file = ctypes.create_string_buffer(sum(part.size for part in parts))
+    tree.write(parts, ctypes.addressof(file))
+    assert file.raw == write([array, array.T.copy()])
+
+
+def test_borrowed_arrays_lie_in_the_file_and_their_copies_do_not():
+    file = bytearray(write({"a": [np.zeros(1, "u1")]}))
+    borrowed = tree.unpack(memoryview(file).toreadonly(), borrows=True)
+    trees = borrowed, tree.copy(borrowed), tree.unpack(memoryview(file))
+    file[-1] = 7
+    assert [x["a"][0][0] for x in trees] == [7, 0, 0]

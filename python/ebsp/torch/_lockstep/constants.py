@@ -99,4 +99,4 @@ def _replace(name: str, own: Tensor, stored: Tensor) -> None:
         raise Error(f'"{name}" is of {own.dtype}, and has to take the values '
                     f"of the run, which are of {stored.dtype}: give it one "
                     "type in all workers")
-    own.data = stored.to(own.dtype).to(own.device)
+    own.data = stored.to(own.dtype).to(own.device, copy=True)

@@ -19,7 +19,7 @@ from ..._generators import Generators
 from ..._libraries import python
 from ..._libraries.fabric import unwrap_optimizer
 from ..._objects import is_own
-from .. import _memory
+from .. import _bytes, _memory
 from .._table import as_real, fingerprint, list_parameters
 from . import settings
 from .constants import Constants
@@ -29,27 +29,6 @@ from .tensors import Tensors
 from .untrained import Untrained
 
 _SEARCH_SECONDS = 60  # after which schedulers are looked for again
-
-
-def _save_tensor(x: Any) -> tuple[str, Sequence[int], _tree.Part] | None:
-    if not isinstance(x, Tensor):
-        return None
-    dense = x.detach().to_dense().cpu().contiguous()
-    name = str(x.dtype).rpartition(".")[2] + " sparse" * x.is_sparse
-    return name, x.shape, _tree.Part(
-        dense.data_ptr(), dense.numel() * dense.element_size(), dense)
-
-
-def _load_tensor(name: str, shape: Sequence[int], data: bytearray) -> Tensor:
-    kind, _, layout = name.partition(" ")
-    dtype = vars(torch)[kind]
-    if not data:
-        return torch.empty(shape, dtype=dtype)
-    dense = torch.frombuffer(data, dtype=dtype).view(shape).clone()
-    return dense.to_sparse(1) if layout else dense
-
-
-_tree.ARRAY_KINDS["torch"] = _tree.ArrayKind(_save_tensor, _load_tensor)
 
 
 def _has_state(kind: type) -> bool:
@@ -236,7 +215,7 @@ class Replica:
             for x in [x for x in helpers if type(x).__name__ == name][:1]:
                 helpers.remove(x)
                 if stored:
-                    x.load_state_dict(_tree.fill_in(stored, x.state_dict()))
+                    _keep.load([x], [stored])
                 if isinstance(x, ReduceLROnPlateau):
                     self._loaded_epochs[x] = vars(x)["last_epoch"]
         self._rescale_gradients(state)
@@ -278,7 +257,7 @@ class Replica:
                         "parameters, but that of the run has "
                         f"{len(stored['param_groups'])}: add all of them "
                         "before ebsp.join")
-        stored = _tree.fill_in(stored, opt.state_dict())
+        stored = _tree.fill_in(_tree.copy(stored), opt.state_dict())
         for group, own in zip(stored["param_groups"], groups):
             _adapt_options(group, own)
         opt.state.clear()  # or the device would hold the old and the new one
@@ -294,7 +273,8 @@ class Replica:
             values[i].copy_(stored)
         # An optimizer steps where the gradient is zero, but not without one.
         for x, stored in zip(self._tensors.trained, state["gradients"]):
-            x.grad = (stored.to(x) if isinstance(stored, Tensor)
+            x.grad = (_bytes.copy(stored, x.device).to(x.dtype)
+                      if isinstance(stored, Tensor)
                       else torch.zeros_like(x) if stored else None)
 
     def _rescale_gradients(self, state: Any) -> None:
