@@ -31,7 +31,7 @@ parse(int key, char *arg, struct argp_state *state)
         state->child_inputs[SESSION_CHILDREN] = &o->program;
         return 0;
     case ARGP_KEY_END:
-        o->session.run.cluster.send = o->program.send;
+        program_options_pass_on(&o->program, &o->session.run.cluster);
         if (!o->program.argv && !o->session.run.resume)
             argp_error(
                 state,

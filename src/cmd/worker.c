@@ -113,11 +113,13 @@ run_receiver(const char *const *arg, int *status, struct err *err)
 static int
 run_fetcher(const char *const *arg, int *status, struct err *err)
 {
-    uint64_t age_ms;
+    struct fetch_task t = {.here = arg[0], .there = arg[1], .tar = arg[4]};
 
-    if (!str_u64(arg[2], &age_ms))
+    if (!str_u64(arg[2], &t.age_ms))
         return err_set(err, ERR_USAGE, "--fetch: expected an age");
-    return fetch_run_fetcher(arg[0], arg[1], age_ms, arg + 3, status, err);
+    if (send_limit_parse(&t.limit, arg[3], err) != 0)
+        return -1;
+    return fetch_run_fetcher(t, arg + 5, status, err);
 }
 
 static int
@@ -154,7 +156,7 @@ static const struct role {
 } roles[] = {
     {"--tunnel-to", 2, run_near_end}, {"--tunnel", 0, run_far_end},
     {"--send", 3, run_sender},        {"--receive", 0, run_receiver},
-    {"--fetch", 4, run_fetcher},      {"--give", 0, run_giver},
+    {"--fetch", 6, run_fetcher},      {"--give", 0, run_giver},
     {"--install", 4, run_installer},  {"--has-client", 0, greet_with_client},
 };
 

@@ -35,7 +35,7 @@ send() {
     project 'mkdir -p "a b/c" .git __pycache__; echo 1 >"a b/c/model"
         head -c 700000 /dev/urandom >long; cp /bin/sh tool; : >empty
         touch same .git/config __pycache__/x; echo 2 >>log.txt; mkfifo pipe
-        ln -s /etc/passwd link; ln -s /etc folder; truncate -s 11G huge'
+        ln -s /etc/passwd link; ln -s /etc folder; truncate -s 1100G huge'
     touch project/same project/log.txt
     send 0
     cd run/files/127.0.0.1
@@ -43,8 +43,73 @@ send() {
     [ -z "$(find . ! -type d \( ! -type f -o -perm /111 \))" ]
     cmp long "$there/long"
     stderr_has "the program's files are in run/files/127.0.0.1: "
-    stderr_has 'these files are only there, in ~/copy: huge (at most 10'
+    stderr_has 'these files are only there, in ~/copy: huge (at most 1.0 TB'
     [ ! -s ../../../project/log.txt ]
+}
+
+@test "what stays on a host is named with its cause, and a command gets it" {
+    project 'head -c 3000 /dev/urandom >./-large; ln -s ./-large last
+        touch -d "1 hour ago" old; echo 1 >new'
+    hosts=(--ssh "$PWD/ssh" --hosts '127.0.0.1 dir="~/my copy"')
+    send 2 --fetch-limit much
+    stderr_has '--fetch-limit: expected a size'
+    send 0 --fetch-limit 2kB:1
+    stderr_has ': -large, old (at most 2.0 kB in 1 files are fetched; see --fetch-limit)'
+    stderr_has ': last (symbolic links are not fetched)'
+    [ "$(ls run/files/127.0.0.1)" = new ]
+    eval "$(sed -n 's/.*to get them: //p' <<<"$stderr")"
+    cmp run/files/127.0.0.1/last 'home/my copy/-large'
+    [ -e run/files/127.0.0.1/old ]
+}
+
+@test "a file that changes, or that the disk cannot hold, does not stop the others" {
+    mkdir there
+    echo 1 | tee there/model >there/growing
+    requires truncate -s "$(($(stat -f -c '%b * %S' .)))" there/huge
+    # It changes a file when the offer is made.
+    local meddle='$| = 1; print scalar <STDIN> for 1, 2; read STDIN, $_, 1;
+        system "echo 2 >>there/growing"; do { print } while read STDIN, $_, 1'
+    run -0 timeout 60 "$EBSP" worker --fetch here "$PWD/there" 1000000 1e18 tar \
+        sh -c '"$0" worker --give | perl -e "$1"' "$EBSP" "$meddle"
+    [[ $output == *': growing (they have changed while'* ]]
+    [[ $output == *': huge (the disk of the run has no room'* ]]
+    [ "$(ls -A here)" = model ]
+}
+
+@test "a long file is sent once, in blocks, and does not come back" {
+    project true
+    head -c 700000 /dev/urandom >project/base
+    truncate -s 2M project/base
+    send 3 --send-limit 2MB
+    stderr_has 'or raise --send-limit'
+    send 0 --send-limit 3MB
+    cmp {project,"$there"}/base
+    [ ! -e run/files ]
+    rm -r run
+    send 0
+    [[ $stderr != *@(: sent |does not replace)* ]]
+}
+
+# bats test_tags=slow
+@test "files above 4 GB go to a host, and one of 14 GB comes back" {
+    project 'truncate -s 14G model; tail -c 4 base >>model'
+    requires test "$(($(stat -f -c '%a * %S' .)))" -gt 20000000000
+    truncate -s 4G project/base
+    echo end >>project/base
+    send 0 --send-limit 5GB
+    [ "$(tail -c +$(((14 << 30) + 1)) run/files/127.0.0.1/model)" = end ]
+}
+
+@test "a gateway that runs no command is told apart from a host without ebsp" {
+    project true
+    sed -i "/^shift 2/a echo \"Error: Your SSH client doesn't support PTY\"; exit" ssh
+    send 3
+    stderr_has 'direct ssh port'
+    [[ $stderr != *'--send-ebsp copies'* ]]
+    sed -i 's/^echo "Error.*/echo Please login as ubuntu; exit 142/' ssh
+    send 3 --send-ebsp
+    stderr_has 'exit status 142 before ebsp ran'
+    [[ $stderr != *'--send-ebsp copies'* ]]
 }
 
 @test "files come after a failure; if they cannot, host and folder are named" {
@@ -76,7 +141,7 @@ send() {
         read STDIN, $n, 4; read STDIN, $offer, unpack "V", $n; print $n, $offer;
         select undef, undef, undef, 0.1 while print pack "VC", 1, 0'
     EBSP_TEST_SECOND=50 run timeout 60 "$EBSP" worker --fetch here "$PWD/there" \
-        1000000 sh -c '"$0" worker --give | perl -e "$1"' "$EBSP" "$trickle"
+        1000000 1GB tar sh -c '"$0" worker --give | perl -e "$1"' "$EBSP" "$trickle"
     [ "$status" -ne 0 ]
     [[ $output == *'the host sends too slowly'* ]]
     [ -d here ]

@@ -77,15 +77,15 @@ listing() { (cd "$1" && find . ! -type d -printf '%p %y %m %s %l\n' | sort); }
     truncate -s 900G project/huge
     truncate -s 5M project/large
     send 3
-    stderr_has 'at most 200.0 MB are sent; the largest files are huge ('
+    stderr_has 'at most 2.0 GB are sent; the largest files are huge ('
     stderr_has ', large (5.2 MB)'
     rm project/huge
     send 3 --chdir /
     stderr_has 'does not lie in it'
     mkdir project/photos
-    (cd project/photos && seq 20001 | xargs touch)
-    send 3
-    stderr_has 'more than 20000 files, many of them in photos'
+    (cd project/photos && seq 201 | xargs touch)
+    send 3 --send-limit 1GB:200
+    stderr_has 'more than 200 files, many of them in photos'
     [ ! -e runs ]
 }
 

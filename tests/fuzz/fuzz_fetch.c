@@ -43,8 +43,9 @@ int
 LLVMFuzzerTestOneInput(const unsigned char *data, size_t n)
 {
     char top[] = "/tmp/ebsp-fuzz-XXXXXX", here[sizeof top + 8];
-    const struct fetch_task t = {
-        .here = here, .there = "there", .max_bytes = MAX_BYTES};
+    const struct fetch_task t = {.here = here,
+                                 .there = "there",
+                                 .limit = {MAX_BYTES, SEND_DEFAULT_FILES}};
     int from = memfd_create("host", MFD_CLOEXEC);
     int to = open("/dev/null", O_WRONLY | O_CLOEXEC);
     struct fetch_result result;
@@ -54,6 +55,7 @@ LLVMFuzzerTestOneInput(const unsigned char *data, size_t n)
         abort();
     (void)str_printf(here, sizeof here, "%s/host", top);
     (void)fetch_take(&t, from, to, &result, NULL);
+    buf_release(&result.left);
     check_tree(top, here);
     (void)fs_remove(top, NULL);
     close(from);

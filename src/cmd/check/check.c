@@ -50,7 +50,7 @@ parse(int key, char *arg, struct argp_state *state)
         o->verbose = true;
         return 0;
     default:
-        o->cluster.send = o->program.send;
+        program_options_pass_on(&o->program, &o->cluster);
         if (key == ARGP_KEY_END && o->program.argv && o->job)
             argp_error(state, "expected a job or a command, got both");
         if (key == ARGP_KEY_END && o->program.argv)

@@ -19,7 +19,9 @@ enum {
     OPT_MINI_BATCHES,
     OPT_NO_AUTO_JOIN,
     OPT_JOIN_LIMIT,
-    OPT_SEND
+    OPT_SEND,
+    OPT_SEND_LIMIT,
+    OPT_FETCH_LIMIT
 };
 
 static const struct argp_option options[] = {
@@ -49,8 +51,25 @@ static const struct argp_option options[] = {
      "copy this folder to the hosts, without what git ignores, and run it "
      "there",
      GROUP_PROGRAM},
+    {"send-limit", OPT_SEND_LIMIT, "SIZE[:FILES]", 0,
+     "the most that --send copies; default " SEND_DEFAULT_LIMIT, GROUP_PROGRAM},
+    {"fetch-limit", OPT_FETCH_LIMIT, "SIZE[:FILES]", 0,
+     "the most that comes back from each host after --send; "
+     "default " FETCH_DEFAULT_LIMIT,
+     GROUP_PROGRAM},
     {NULL, 0, NULL, 0, NULL, 0},
 };
+
+static const char *
+check_limit(struct argp_state *state, const char *option, const char *arg)
+{
+    struct err err = ERR_INIT;
+    struct send_limit limit;
+
+    if (send_limit_parse(&limit, arg, &err) != 0)
+        argp_error(state, "--%s: %s", option, err.text);
+    return arg;
+}
 
 static error_t
 parse(int key, char *arg, struct argp_state *state)
@@ -64,6 +83,12 @@ parse(int key, char *arg, struct argp_state *state)
         return 0;
     case OPT_SEND:
         o->send = arg;
+        return 0;
+    case OPT_SEND_LIMIT:
+        o->send_limit = check_limit(state, "send-limit", arg);
+        return 0;
+    case OPT_FETCH_LIMIT:
+        o->fetch_limit = check_limit(state, "fetch-limit", arg);
         return 0;
     case OPT_DDP:
         o->is_ddp = true;
@@ -161,6 +186,15 @@ program_options_override(const struct program_options *o,
                                             o->max_batch.text) != 0)
         return err_nomem(err);
     return 0;
+}
+
+void
+program_options_pass_on(const struct program_options *o,
+                        struct cluster_options *to)
+{
+    to->send = o->send;
+    to->send_limit = o->send_limit;
+    to->fetch_limit = o->fetch_limit;
 }
 
 void

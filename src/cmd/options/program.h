@@ -7,9 +7,12 @@
 #include "cmd/options/overrides.h"
 #include "core/job/max_batch.h"
 
+struct cluster_options;
+
 struct program_options {
     char **argv; /* ended by NULL; NULL: no command was given */
     const char *dir, *join_limit, *mini_batches, *send;
+    const char *send_limit, *fetch_limit;
     bool is_ddp, no_auto_join;
     json_t *env; /* list of the words of --env, or NULL */
     struct max_batch max_batch;
@@ -21,6 +24,9 @@ extern const struct argp program_argp;
 /* Turns the options into overrides, for job_load_program. */
 int program_options_override(const struct program_options *o,
                              struct overrides *overrides, struct err *err);
+/* Passes on the options about the files of hosts. */
+void program_options_pass_on(const struct program_options *o,
+                             struct cluster_options *to);
 void program_options_release(struct program_options *o);
 
 #endif

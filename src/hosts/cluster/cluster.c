@@ -25,6 +25,8 @@ cluster_add_options(const struct cluster_options *o, struct buf *to)
                                   ? NULL
                                   : cluster_tunnel_words[o->tunnel]},
                  {"--send", o->send},
+                 {"--send-limit", o->send_limit},
+                 {"--fetch-limit", o->fetch_limit},
                  {"--remote-data-dir", o->remote_data_dir}};
 
     for (size_t i = 0; i < ARRAY_LEN(given); i++)

@@ -23,7 +23,8 @@ struct ssh;
 
 struct cluster_options {
     const char *hosts, *ssh, *remote_path, *listen, *remote_data_dir;
-    const char *send;    /* the folder that hosts get, or NULL */
+    const char *send; /* the folder that hosts get, or NULL */
+    const char *send_limit, *fetch_limit; /* as typed; NULL: the default */
     const char *resumed; /* the directory of the run that goes on, or NULL */
     uint32_t fanout;
     enum remote_tunnel tunnel;

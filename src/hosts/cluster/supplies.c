@@ -68,14 +68,20 @@ static int
 list_folder(struct cluster *c, const struct job *j, struct err *err)
 {
     struct remotes *all = c->remotes;
+    const struct cluster_options *o = c->options;
     char folder[PATH_MAX], *inside;
+    struct send_limit limit;
 
     if (!job_is_program(j))
         return err_set(err, ERR_USAGE, "only a program needs a folder");
-    if (!resolve(c->options->send, folder))
+    if (!resolve(o->send, folder))
         return err_set(err, ERR_CONFIG, "no such folder");
     all->manifest.max = SEND_MAX_MANIFEST;
-    if (send_list(folder, &all->manifest, &all->left_out, err) != 0)
+    all->fetch_limit = o->fetch_limit ? o->fetch_limit : FETCH_DEFAULT_LIMIT;
+    if (send_limit_parse(&limit,
+                         o->send_limit ? o->send_limit : SEND_DEFAULT_LIMIT,
+                         err) != 0 ||
+        send_list(folder, limit, &all->manifest, &all->left_out, err) != 0)
         return -1;
     inside = cluster_find_inside(folder, j->program.dir);
     if (!inside)

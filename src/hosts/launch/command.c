@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "base/os/shell.h"
 #include "base/str.h"
 #include "hosts/launch/srun.h"
 #include "hosts/launch/ssh.h"
@@ -17,9 +18,28 @@ static const char *const worker[] = {"worker", "--join-from-stdin", NULL};
 struct texts {
     char port[8];
     char bundled[sizeof "~/" BUNDLE_CACHE "//ebsp" + BUNDLE_CAP_NAME];
-    char here[PATH_MAX], age_ms[24];
-    const char *parent[5];
+    char here[PATH_MAX], age_ms[24], tar[PATH_MAX];
+    const char *parent[7];
 };
+
+/* Returns what a user types to run tar in a folder of the host.  Two shells
+ * read the folder's name, and ssh begins in the home folder. */
+static const char *
+describe_tar(const struct process *p, const char *folder, char to[PATH_MAX])
+{
+    char *path = mem_printf("%s%s", *folder == '~' ? "." : "",
+                            folder + (*folder == '~'));
+    char *once = path ? str_quote(path) : NULL;
+    char *twice = once ? str_quote(once) : NULL;
+
+    (void)str_printf(to, PATH_MAX, "%s -- %s tar -C %s",
+                     ssh_get_command(p->launcher->options.ssh), p->host,
+                     twice ? twice : folder);
+    mem_free(path);
+    mem_free(once);
+    mem_free(twice);
+    return to;
+}
 
 static struct ssh_session
 describe_session(const struct process *p, struct texts *t)
@@ -61,6 +81,8 @@ describe_session(const struct process *p, struct texts *t)
         t->parent[1] = t->here;
         t->parent[2] = remotes_get_folder(all, p->remote);
         t->parent[3] = t->age_ms;
+        t->parent[4] = all->fetch_limit;
+        t->parent[5] = describe_tar(p, t->parent[2], t->tar);
         return (struct ssh_session){t->parent, ebsp, giver, false};
     }
     if (!p->remote->is_tunneled)

@@ -67,7 +67,8 @@ explain(const struct process *p, int status, struct buf *to)
     }
     if (is_step(p))
         return srun_explain(o->srun, status, greeted, p->child, to);
-    code = ssh_explain(o->ssh, p->host, status, greeted, p->child, to);
+    code = ssh_explain(o->ssh, p->host, status, greeted,
+                       o->remotes && *o->remotes->bundle, p->child, to);
     /* A name that has worked is not wrong: the network is down. */
     return code == ERR_CONFIG && p->remote && p->remote->is_known &&
                    ssh_was_unreachable(p->child, status)

@@ -17,6 +17,7 @@ libebsp_a_SOURCES += \
 	src/hosts/launch/route.c src/hosts/launch/route.h \
 	src/hosts/launch/send/block.c \
 	src/hosts/launch/send/bundle.c src/hosts/launch/send/bundle.h \
+	src/hosts/launch/send/content.c \
 	src/hosts/launch/send/fetch.h \
 	src/hosts/launch/send/fetcher.c \
 	src/hosts/launch/send/giver.c \
@@ -24,10 +25,12 @@ libebsp_a_SOURCES += \
 	src/hosts/launch/send/glibc_names.h \
 	src/hosts/launch/send/git.c \
 	src/hosts/launch/send/install.c \
+	src/hosts/launch/send/limit.c \
 	src/hosts/launch/send/list.c \
 	src/hosts/launch/send/manifest.c src/hosts/launch/send/manifest.h \
 	src/hosts/launch/send/names.c \
 	src/hosts/launch/send/offer.c \
+	src/hosts/launch/send/outcome.c \
 	src/hosts/launch/send/place.c src/hosts/launch/send/place.h \
 	src/hosts/launch/send/receiver.c \
 	src/hosts/launch/send/send.h \

@@ -46,9 +46,10 @@ struct remotes {
     struct buf manifest;  /* of that folder, as a block */
     struct send_names left_out; /* of it, and a program may miss them */
     bool has_told_left_out;
-    char *run;        /* the run directory; NULL: there is none */
-    int64_t begun_ns; /* when that run began, by clock_real_ns */
-    bool has_told;    /* the user knows of tunnels */
+    const char *fetch_limit; /* for send_limit_parse */
+    char *run;               /* the run directory; NULL: there is none */
+    int64_t begun_ns;        /* when that run began, by clock_real_ns */
+    bool has_told;           /* the user knows of tunnels */
     /* For the user; or NULL. */
     void (*on_note)(void *ctx, bool is_warning, const char *text);
     void *ctx;

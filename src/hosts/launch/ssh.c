@@ -130,6 +130,12 @@ ssh_free(struct ssh *s)
 }
 
 const char *
+ssh_get_command(const struct ssh *s)
+{
+    return s->command;
+}
+
+const char *
 ssh_get_remote_path(const struct ssh *s)
 {
     return s->remote_path;
@@ -328,9 +334,17 @@ explain_ssh(const struct ssh *s, const char *host, const struct child *c,
     return m->code;
 }
 
+/* No ebsp ends well without its greeting, so something else has answered. */
+static bool
+has_run_no_command(const struct child *c, int status)
+{
+    return status == 0 || has_printed(c, "support PTY") ||
+           has_printed(c, "exec request failed");
+}
+
 enum err_code
 ssh_explain(const struct ssh *s, const char *host, int status, bool greeted,
-            const struct child *c, struct buf *to)
+            bool sends_ebsp, const struct child *c, struct buf *to)
 {
     if (greeted && status != 255)
         return ERR_OK;
@@ -343,11 +357,24 @@ ssh_explain(const struct ssh *s, const char *host, int status, bool greeted,
         buf_addf(to, "no command \"%s\" here, see --ssh", s->word[0]);
         return ERR_CONFIG;
     }
+    if (has_run_no_command(c, status)) {
+        buf_addf(to,
+                 "ssh logs in, but \"%s worker\" does not run: if this is a "
+                 "gateway for terminals, such as ssh.runpod.io, use the "
+                 "machine's own address and direct ssh port",
+                 s->remote_path);
+        return ERR_CONFIG;
+    }
     if (status == 255)
         return explain_ssh(s, host, c, to);
-    if (status == 127 || has_printed(c, "not found") ||
-        has_printed(c, "Unknown command") ||
-        has_printed(c, "No such file or directory"))
+    if (sends_ebsp)
+        buf_addf(to,
+                 "the session ended with exit status %d before ebsp ran: "
+                 "\"%.200s %s sh -c true\" must work",
+                 status, s->command, host);
+    else if (status == 127 || has_printed(c, "not found") ||
+             has_printed(c, "Unknown command") ||
+             has_printed(c, "No such file or directory"))
         buf_addf(to,
                  "no \"%s\" there: install ebsp, or say by --remote-path "
                  "where it is; --send-ebsp copies this one there",

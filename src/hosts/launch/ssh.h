@@ -22,6 +22,8 @@ struct ssh *ssh_new(const char *command, const char *remote_path,
                     struct err *err);
 void ssh_free(struct ssh *s);
 const char *ssh_get_remote_path(const struct ssh *s);
+/* Returns that of --ssh, as it was typed. */
+const char *ssh_get_command(const struct ssh *s);
 
 /* Returns an array, ended by NULL, that runs "REMOTE_PATH WORD..." on a host.
  * The words are constants of ebsp, the host has passed hosts_check_name.
@@ -50,7 +52,8 @@ const char **ssh_config_argv(const struct ssh *s, const char *host);
  * lost; ERR_SYS: the next try may succeed; ERR_PROTO, ERR_CONFIG: the user has
  * to change something first. */
 enum err_code ssh_explain(const struct ssh *s, const char *host, int status,
-                          bool greeted, const struct child *c, struct buf *to);
+                          bool greeted, bool sends_ebsp, const struct child *c,
+                          struct buf *to);
 
 /* ssh has ended with this status before the greeting of ebsp: returns whether
  * an sshd has closed the connection before the login, as it does when too many

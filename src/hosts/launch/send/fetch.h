@@ -10,7 +10,7 @@
  *   a byte for each; 1: wanted --->
  *                              <---   each wanted file, in blocks
  *
- * An empty block ends a file early: it has changed or cannot be read.
+ * An empty block ends a file early: it has changed since it was offered.
  *
  * All that the host says is hostile.  It can make only plain files below one
  * folder here, and only as many bytes as the fetcher allows.  If it sends too
@@ -18,22 +18,34 @@
 #ifndef EBSP_HOSTS_LAUNCH_SEND_FETCH_H
 #define EBSP_HOSTS_LAUNCH_SEND_FETCH_H
 
+#include "base/buf.h"
 #include "hosts/launch/send/send.h"
 
 #include <stdint.h>
 
-#define FETCH_MAX_BYTES UINT64_C(10000000000) /* from one host */
-#define FETCH_MAX_FILES 20000
-#define FETCH_MAX_DEPTH 16 /* parts of a name */
-#define FETCH_MAX_OFFER ((size_t)16 << 20)
-#define FETCH_BLOCK     ((size_t)256 << 10)
+#define FETCH_MAX_DEPTH 32 /* parts of a name */
+#define FETCH_MAX_OFFER ((size_t)256 << 20)
 
 /* ---- offer.c ------------------------------------------------------------- */
+
+/* What becomes of a file.  The host tells those up to FETCH_UNREADABLE. */
+enum fetch_fate {
+    FETCH_COMES,
+    FETCH_LINK,
+    FETCH_UNREADABLE,
+    FETCH_OVER_LIMIT,
+    FETCH_NO_ROOM,
+    FETCH_CHANGED,
+    FETCH_NAME_TAKEN,
+    FETCH_BROKEN_OFF,
+    FETCH_FATES
+};
 
 struct fetch_file {
     char *name; /* relative to the folder */
     uint64_t size;
     int64_t modified_ns;
+    enum fetch_fate fate;
 };
 
 struct fetch_offer {
@@ -62,7 +74,10 @@ struct fetch_task {
     const char *here;  /* the folder that gets the files; it is made for them */
     const char *there; /* the folder on the host */
     uint64_t age_ms;   /* files that have not changed for so long stay there */
-    uint64_t max_bytes;
+    struct send_limit limit;
+    /* A command that runs "tar" in that folder, and lacks tar's further
+     * arguments.  The user is told how to get with it what stays there. */
+    const char *tar;
     /* Each may be NULL.  They are called before the first file, and after each
      * block from the host. */
     void (*on_begin)(const struct fetch_task *t, uint64_t n_bytes);
@@ -70,16 +85,23 @@ struct fetch_task {
 };
 
 struct fetch_result {
-    struct send_names fetched; /* these are here now */
-    struct send_names left;    /* and these are not */
+    struct send_names names[FETCH_FATES];
+    struct buf left; /* the names of all that have not come, for "tar --null" */
+    uint32_t n_omitted; /* as in the offer */
 };
 
-/* Talks to a giver that has greeted.  *result is valid after a failure, too. */
+/* Talks to a giver that has greeted.  *result is valid after a failure, too.
+ * Release result->left. */
 int fetch_take(const struct fetch_task *t, int from, int to,
                struct fetch_result *result, struct err *err);
 /* Passes the giver's greeting on to standard output, takes its files, and tells
  * the user of them.  *status is that of waitpid for ssh. */
-int fetch_run_fetcher(const char *here, const char *there, uint64_t age_ms,
-                      const char *const *ssh, int *status, struct err *err);
+int fetch_run_fetcher(struct fetch_task t, const char *const *ssh, int *status,
+                      struct err *err);
+
+/* ---- outcome.c ----------------------------------------------------------- */
+
+/* Tells the user what has come, why the rest has not, and how to get it. */
+void fetch_tell(const struct fetch_task *t, const struct fetch_result *result);
 
 #endif

@@ -11,6 +11,8 @@
 #include "hosts/launch/send/place.h"
 #include "net/wire/join.h"
 
+#include <libgen.h>
+#include <limits.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
@@ -21,8 +23,9 @@
 #define PART            SEND_RECORD "-part"
 #define ANNOUNCED_BYTES 10000000 /* more take a while */
 /* The host has this long for each PACE_BYTES, and for the rest and its exit. */
-#define PACE_S     clock_limit(120)
-#define PACE_BYTES 4000000
+#define PACE_S           clock_limit(120)
+#define PACE_BYTES       4000000
+#define BLOCKS_UNCHECKED 64 /* between two looks at the free space */
 
 struct fetcher {
     const struct fetch_task *task;
@@ -31,6 +34,7 @@ struct fetcher {
     struct fetch_offer offer;
     struct buf wanted; /* a byte for each offered file */
     struct buf block;
+    uint64_t n_blocks; /* of files */
     struct fetch_result *result;
 };
 
@@ -73,23 +77,57 @@ is_here(const struct fetcher *f, const struct fetch_file *file)
     return is;
 }
 
+static void
+note_fate(struct fetch_result *to, const char *name, enum fetch_fate fate)
+{
+    send_names_add(&to->names[fate], name);
+    if (fate != FETCH_COMES) {
+        buf_adds(&to->left, "./"); /* so that no name is an option */
+        buf_add(&to->left, name, strlen(name) + 1);
+    }
+}
+
+/* The folder for the files may not exist yet, but one above it does. */
+static uint64_t
+get_room(const struct fetcher *f)
+{
+    char path[PATH_MAX], *folder = path;
+    uint64_t room;
+    int fd;
+
+    (void)str_printf(path, sizeof path, "%s", f->task->here);
+    while ((fd = open(folder, SEND_OPEN_FOLDER)) < 0 &&
+           strcmp(folder, ".") != 0 && strcmp(folder, "/") != 0)
+        folder = dirname(folder);
+    if (fd < 0)
+        return UINT64_MAX;
+    room = send_get_room(fd);
+    close(fd);
+    return room;
+}
+
 /* Returns the bytes of the wanted files. */
 static uint64_t
 choose(struct fetcher *f)
 {
-    uint64_t n_bytes = 0;
+    const struct send_limit *limit = &f->task->limit;
+    uint64_t n_bytes = 0, n_files = 0, room = get_room(f);
 
     for (size_t i = 0; i < f->offer.n; i++) {
         const struct fetch_file *file = &f->offer.v[i];
 
         f->wanted.data[i] = false;
-        if (is_here(f, file)) {
-            send_names_add(&f->result->fetched, file->name);
-        } else if (file->size > f->task->max_bytes - n_bytes) {
-            send_names_add(&f->result->left, file->name);
+        if (file->fate != FETCH_COMES || is_here(f, file)) {
+            note_fate(f->result, file->name, file->fate);
+        } else if (file->size > limit->bytes - n_bytes ||
+                   n_files == limit->files) {
+            note_fate(f->result, file->name, FETCH_OVER_LIMIT);
+        } else if (file->size > room - n_bytes) {
+            note_fate(f->result, file->name, FETCH_NO_ROOM);
         } else {
             f->wanted.data[i] = true;
             n_bytes += file->size;
+            n_files++;
         }
     }
     return n_bytes;
@@ -97,14 +135,18 @@ choose(struct fetcher *f)
 
 /* ---- writing ------------------------------------------------------------- */
 
-/* Copies blocks into the descriptor until the file is whole or given up. */
+/* Copies blocks into the descriptor until the file is whole or given up.
+ * Other hosts may fill the same disk meanwhile. */
 static int
 copy(struct fetcher *f, uint64_t left, int fd, bool *is_whole, struct err *err)
 {
     for (; left > 0; left -= f->block.len) {
-        if (read_block(f, left < FETCH_BLOCK ? left : FETCH_BLOCK, err) != 0 ||
-            fs_write_all(fd, f->block.data, f->block.len, err) != 0)
+        if (read_block(f, left < SEND_BLOCK ? left : SEND_BLOCK, err) != 0 ||
+            send_append_content(fd, &f->block, err) != 0)
             return -1;
+        if (f->n_blocks++ % BLOCKS_UNCHECKED == 0 &&
+            send_get_room(f->root) < left - f->block.len)
+            return err_set(err, ERR_SYS, "the disk of the run is nearly full");
         if (f->block.len == 0)
             break;
     }
@@ -140,8 +182,8 @@ open_part(struct fetcher *f, struct err *err)
 }
 
 static int
-take_file(struct fetcher *f, const struct fetch_file *file, bool *is_taken,
-          struct err *err)
+take_file(struct fetcher *f, const struct fetch_file *file,
+          enum fetch_fate *fate, struct err *err)
 {
     const struct timespec times[] = {{.tv_nsec = UTIME_OMIT},
                                      get_modified(file)};
@@ -154,8 +196,11 @@ take_file(struct fetcher *f, const struct fetch_file *file, bool *is_taken,
     (void)futimens(fd, times);
     if (close(fd) != 0)
         r = err_errno(err, "%s", f->task->here);
-    *is_taken = r == 0 && is_whole && name_part(f, file->name);
-    if (!*is_taken)
+    if (r == 0 && !is_whole)
+        *fate = FETCH_CHANGED;
+    else if (r == 0)
+        *fate = name_part(f, file->name) ? FETCH_COMES : FETCH_NAME_TAKEN;
+    if (*fate != FETCH_COMES)
         (void)unlinkat(f->root, PART, 0);
     return r;
 }
@@ -169,17 +214,15 @@ take_files(struct fetcher *f, struct err *err)
     if (f->task->on_begin)
         f->task->on_begin(f->task, n_bytes);
     for (size_t i = 0; i < f->offer.n; i++) {
-        bool is_taken = false;
+        enum fetch_fate fate = FETCH_BROKEN_OFF;
 
         if (!f->wanted.data[i])
             continue;
         if (r == 0)
-            r = take_file(f, &f->offer.v[i], &is_taken, err);
-        send_names_add(is_taken ? &f->result->fetched : &f->result->left,
-                       f->offer.v[i].name);
+            r = take_file(f, &f->offer.v[i], &fate, err);
+        note_fate(f->result, f->offer.v[i].name, fate);
     }
-    if (f->offer.n_omitted > 0)
-        send_names_add(&f->result->left, "files beyond the limits");
+    f->result->n_omitted = f->offer.n_omitted;
     return r;
 }
 
@@ -206,12 +249,12 @@ fetch_take(const struct fetch_task *t, int from, int to,
                         .from = from,
                         .to = to,
                         .root = open(t->here, SEND_OPEN_FOLDER),
-                        .wanted = BUF_INIT(FETCH_MAX_FILES),
+                        .wanted = BUF_INIT(SEND_MAX_FILES),
                         .block = BUF_INIT(sizeof t->age_ms),
                         .result = result};
     int r;
 
-    *result = (struct fetch_result){0};
+    *result = (struct fetch_result){.left = BUF_INIT(FETCH_MAX_OFFER)};
     r = ask_for_offer(&f, err) == 0 ? take_files(&f, err) : -1;
     if (f.root >= 0)
         close(f.root);
@@ -263,39 +306,23 @@ keep_pace(size_t n_bytes)
     set_alarm();
 }
 
-static void
-tell(const struct fetch_task *t, const struct fetch_result *result)
-{
-    char limit[32];
-
-    if (result->fetched.n > 0)
-        dprintf(STDERR_FILENO, JOIN_NOTE "the program's files are in %s: %s\n",
-                t->here, result->fetched.text);
-    if (result->left.n > 0)
-        dprintf(STDERR_FILENO,
-                JOIN_WARNING
-                "these files are only there, in %s: %s (at most %s "
-                "in %d files are fetched)\n",
-                t->there, result->left.text,
-                str_bytes(limit, (double)t->max_bytes), FETCH_MAX_FILES);
-}
-
 int
-fetch_run_fetcher(const char *here, const char *there, uint64_t age_ms,
-                  const char *const *ssh, int *status, struct err *err)
+fetch_run_fetcher(struct fetch_task t, const char *const *ssh, int *status,
+                  struct err *err)
 {
-    const struct fetch_task t = {here,     there,    age_ms, FETCH_MAX_BYTES,
-                                 announce, keep_pace};
     struct fetch_result result = {0};
     struct piped giver;
     int r = 0;
 
+    t.on_begin = announce;
+    t.on_block = keep_pace;
     if (piped_start(&giver, ssh, false, err) != 0)
         return -1;
     set_alarm();
     if (piped_pass_lines(&giver, JOIN_GREETING))
         r = fetch_take(&t, giver.from, giver.to, &result, err);
-    tell(&t, &result);
+    fetch_tell(&t, &result);
+    buf_release(&result.left);
     *status = piped_wait(&giver);
     return r;
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Offers the plain files of a folder that were made or changed during a run. It
+/* Offers the files of a folder that were made or changed during a run. It
  * follows no symbolic link below the folder. */
 #include "hosts/launch/send/fetch.h"
 
@@ -53,7 +53,7 @@ static void
 keep_newest(struct fetch_offer *o)
 {
     qsort(o->v, o->n, sizeof *o->v, by_age);
-    for (; o->n > FETCH_MAX_FILES; o->n_omitted++)
+    for (; o->n > SEND_MAX_FILES; o->n_omitted++)
         mem_free(o->v[--o->n].name);
 }
 
@@ -72,11 +72,22 @@ is_new(const struct giver *g, const char *name, const struct stat *st)
     return !was_sent;
 }
 
+static enum fetch_fate
+get_fate(const FTSENT *e)
+{
+    if (e->fts_info == FTS_SL)
+        return FETCH_LINK;
+    return e->fts_info == FTS_F && access(e->fts_path, R_OK) == 0
+               ? FETCH_COMES
+               : FETCH_UNREADABLE;
+}
+
 static int
-add_file(struct fetch_offer *o, const char *name, const struct stat *st,
+add_file(struct fetch_offer *o, const char *name, const FTSENT *e,
          struct err *err)
 {
-    struct fetch_file f = {NULL, (uint64_t)st->st_size, get_modified_ns(st)};
+    struct fetch_file f = {NULL, (uint64_t)e->fts_statp->st_size,
+                           get_modified_ns(e->fts_statp), get_fate(e)};
 
     if (!fetch_is_name(name)) {
         o->n_omitted++;
@@ -86,7 +97,7 @@ add_file(struct fetch_offer *o, const char *name, const struct stat *st,
     if (!f.name)
         return err_nomem(err);
     o->v[o->n++] = f;
-    if (o->n == 2 * FETCH_MAX_FILES)
+    if (o->n == 2 * SEND_MAX_FILES)
         keep_newest(o);
     return 0;
 }
@@ -111,10 +122,11 @@ make_offer(struct giver *g, struct err *err)
     for (FTSENT *e; r == 0 && (e = fts_read(walk));) {
         if (e->fts_info == FTS_D && e->fts_level > 0 && is_skipped(e))
             (void)fts_set(walk, e, FTS_SKIP);
-        else if (e->fts_info == FTS_F &&
+        else if ((e->fts_info == FTS_F || e->fts_info == FTS_SL ||
+                  e->fts_info == FTS_DNR) &&
+                 e->fts_level > 0 &&
                  is_new(g, e->fts_path + strlen("./"), e->fts_statp))
-            r = add_file(&g->offer, e->fts_path + strlen("./"), e->fts_statp,
-                         err);
+            r = add_file(&g->offer, e->fts_path + strlen("./"), e, err);
     }
     (void)fts_close(walk);
     keep_newest(&g->offer);
@@ -142,7 +154,7 @@ give_file(const struct giver *g, const struct fetch_file *f, char *block,
 
     send_place_close(p);
     for (uint64_t left = f->size; r == 0 && left > 0;) {
-        ssize_t got = read(fd, block, left < FETCH_BLOCK ? left : FETCH_BLOCK);
+        ssize_t got = read(fd, block, left < SEND_BLOCK ? left : SEND_BLOCK);
         size_t n = got > 0 && is_as_offered(fd, f) ? (size_t)got : 0;
 
         r = send_write_block(g->out, block, n, err);
@@ -157,10 +169,10 @@ static int
 give(struct giver *g, struct err *err)
 {
     struct buf bytes = BUF_INIT(FETCH_MAX_OFFER);
-    char *block = mem_alloc(FETCH_BLOCK, 1);
+    char *block = mem_alloc(SEND_BLOCK, 1);
     int r;
 
-    g->offer.v = mem_alloc(2 * FETCH_MAX_FILES, sizeof *g->offer.v);
+    g->offer.v = mem_alloc(2 * SEND_MAX_FILES, sizeof *g->offer.v);
     r = block && g->offer.v ? make_offer(g, err) : err_nomem(err);
     fetch_offer_encode(&g->offer, &bytes);
     if (r != 0 || buf_ok(&bytes, err) != 0 ||

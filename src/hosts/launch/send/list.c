@@ -10,9 +10,10 @@
 #include "base/str.h"
 #include "hosts/invite/invitation.h"
 #include "hosts/launch/send/manifest.h"
-#include "net/wire/frame.h"
 
 #include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
@@ -24,6 +25,7 @@
 
 struct listing {
     const char *dir;
+    struct send_limit limit;
     struct send_manifest m; /* has room for one file above the limit */
     uint64_t n_bytes;
     char folder[PATH_MAX]; /* that was looked at last */
@@ -130,7 +132,7 @@ add_folder(struct listing *l, const char *dir, struct err *err)
     int r = send_ask_git(dir, &names, err);
     const char *last = "";
 
-    for (size_t at = 0; r == 0 && at < names.len && l->m.n <= SEND_MAX_FILES;
+    for (size_t at = 0; r == 0 && at < names.len && l->m.n <= l->limit.files;
          at += strlen(last) + 1) {
         const char *name = names.data + at;
 
@@ -171,18 +173,19 @@ refuse_size(struct listing *l, struct err *err)
         buf_addf(&names, "%s%.80s (%s)", i ? ", " : "", l->m.v[i].name,
                  str_bytes(size, (double)l->m.v[i].size));
     if (buf_ok(&names, err) == 0)
-        err_set(err, ERR_CONFIG,
-                "%s, but at most %s are sent; the largest files are %s; name "
-                "in .gitignore what the hosts do not need",
-                str_bytes(size, (double)l->n_bytes),
-                str_bytes(limit, SEND_MAX_BYTES), names.data);
+        err_set(
+            err, ERR_CONFIG,
+            "%s, but at most %s are sent; the largest files are %s; name "
+            "in .gitignore what the hosts do not need, or raise --send-limit",
+            str_bytes(size, (double)l->n_bytes),
+            str_bytes(limit, (double)l->limit.bytes), names.data);
     buf_release(&names);
     return -1;
 }
 
 /* Names the folder at the top that has most of the files, which are sorted. */
 static int
-refuse_count(const struct send_manifest *m, struct err *err)
+refuse_count(const struct send_manifest *m, uint64_t limit, struct err *err)
 {
     size_t first = 0, most = 0;
     const char *fullest = "";
@@ -198,10 +201,13 @@ refuse_count(const struct send_manifest *m, struct err *err)
         }
     }
     return err_set(err, ERR_CONFIG,
-                   "more than %d files%s%.*s; name in .gitignore what the "
-                   "hosts do not need",
-                   SEND_MAX_FILES, most ? ", many of them in " : "",
-                   (int)strcspn(fullest, "/"), fullest);
+                   "more than %" PRIu64
+                   " files%s%.*s; name in .gitignore what the "
+                   "hosts do not need, %s",
+                   limit, most ? ", many of them in " : "",
+                   (int)strcspn(fullest, "/"), fullest,
+                   limit < SEND_MAX_FILES ? "or raise --send-limit SIZE:FILES"
+                                          : "or pack them into an archive");
 }
 
 /* ---- what a program may miss --------------------------------------------- */
@@ -249,13 +255,9 @@ name_outer_targets(const struct listing *l, struct send_names *to)
 static int
 hash_file(const char *dir, struct send_file *f, struct err *err)
 {
-    struct buf bytes = BUF_INIT(SEND_MAX_BYTES);
     char *path = mem_printf("%s/%s", dir, f->name);
-    int r = path ? fs_read_regular(path, &bytes, err) : err_nomem(err);
+    int r = path ? send_hash_content(AT_FDCWD, path, f, err) : err_nomem(err);
 
-    f->size = bytes.len;
-    f->hash = wire_hash(bytes.data, bytes.len);
-    buf_release(&bytes);
     mem_free(path);
     return r;
 }
@@ -271,11 +273,11 @@ fill(struct listing *l, struct err *err)
     l->m.changed_ns = st.st_ctim.tv_sec * NS_PER_S + st.st_ctim.tv_nsec;
     if (add_folder(l, l->dir, err) != 0)
         return -1;
-    if (l->n_bytes > SEND_MAX_BYTES)
+    if (l->n_bytes > l->limit.bytes)
         return refuse_size(l, err);
     qsort(l->m.v, l->m.n, sizeof *l->m.v, by_name);
-    if (l->m.n > SEND_MAX_FILES)
-        return refuse_count(&l->m, err);
+    if (l->m.n > l->limit.files)
+        return refuse_count(&l->m, l->limit.files, err);
     for (size_t i = 0; i < l->m.n; i++)
         if (!l->m.v[i].target && hash_file(l->dir, &l->m.v[i], err) != 0)
             return -1;
@@ -283,14 +285,14 @@ fill(struct listing *l, struct err *err)
 }
 
 int
-send_list(const char *dir, struct buf *to, struct send_names *left_out,
-          struct err *err)
+send_list(const char *dir, struct send_limit limit, struct buf *to,
+          struct send_names *left_out, struct err *err)
 {
     struct buf bytes = BUF_INIT(SEND_MAX_MANIFEST);
-    struct listing l = {.dir = dir};
+    struct listing l = {.dir = dir, .limit = limit};
     int r;
 
-    l.m.v = mem_alloc(SEND_MAX_FILES + 1, sizeof *l.m.v);
+    l.m.v = mem_alloc(limit.files + 1, sizeof *l.m.v);
     r = l.m.v ? fill(&l, err) : err_nomem(err);
     if (r == 0) {
         name_outer_targets(&l, left_out);

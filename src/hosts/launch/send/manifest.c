@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/rd.h"
 #include "base/str.h"
+#include "hosts/launch/send/send.h"
 
 #include <limits.h>
 #include <stdlib.h>
@@ -58,7 +59,7 @@ decode_file(struct send_manifest *m, struct rd *r, struct err *err)
     f->mode = rd_u32(r);
     f->size = rd_u64(r);
     f->hash = rd_u64(r);
-    if (r->bad || f->mode > 0777 || f->size > SEND_MAX_BYTES ||
+    if (r->bad || f->mode > 0777 ||
         (m->n > 0 && strcmp(m->v[m->n - 1].name, name) >= 0))
         return refuse(err);
     if (!send_is_name(name))
@@ -82,7 +83,7 @@ send_manifest_decode(struct send_manifest *m, const void *bytes, size_t n,
     m->inode = rd_u64(&r);
     m->changed_ns = rd_i64(&r);
     n_files = rd_u32(&r);
-    if (n_files > SEND_MAX_FILES)
+    if (n_files > SEND_MAX_FILES || n_files > n)
         return refuse(err);
     m->v = mem_alloc(n_files, sizeof *m->v);
     if (!m->v)

@@ -10,9 +10,7 @@
 struct buf;
 struct err;
 
-#define SEND_MAX_BYTES    200000000 /* of all files together */
-#define SEND_MAX_FILES    20000
-#define SEND_MAX_MANIFEST ((size_t)16 << 20)
+#define SEND_MAX_MANIFEST ((size_t)256 << 20)
 /* A host keeps the last manifest under this name, in the folder. */
 #define SEND_RECORD ".ebsp-sent"
 

@@ -38,6 +38,7 @@ fetch_offer_encode(const struct fetch_offer *o, struct buf *to)
         buf_str(to, f->name);
         buf_u64(to, f->size);
         buf_i64(to, f->modified_ns);
+        buf_u8(to, (uint8_t)f->fate);
     }
 }
 
@@ -55,7 +56,8 @@ decode_file(struct fetch_file *f, struct rd *r, struct err *err)
     rd_str(r, name, sizeof name);
     f->size = rd_u64(r);
     f->modified_ns = rd_i64(r);
-    if (r->bad)
+    f->fate = (enum fetch_fate)rd_u8(r);
+    if (r->bad || f->fate > FETCH_UNREADABLE)
         return refuse(err);
     if (!fetch_is_name(name))
         return err_set(err, ERR_PROTO,
@@ -76,7 +78,7 @@ fetch_offer_decode(struct fetch_offer *o, const void *bytes, size_t n,
     rd_init(&r, bytes, n);
     o->n_omitted = rd_u32(&r);
     n_files = rd_u32(&r);
-    if (n_files > FETCH_MAX_FILES)
+    if (n_files > SEND_MAX_FILES || n_files > n)
         return refuse(err);
     o->v = mem_alloc(n_files, sizeof *o->v);
     if (!o->v)

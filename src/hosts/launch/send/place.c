@@ -4,7 +4,7 @@
 #include "base/buf.h"
 #include "base/str.h"
 #include "hosts/launch/send/manifest.h"
-#include "net/wire/frame.h"
+#include "hosts/launch/send/send.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -62,19 +62,19 @@ read_file(struct send_place p, struct buf *to)
 bool
 send_place_has(struct send_place p, const struct send_file *f)
 {
-    struct buf bytes = BUF_INIT(f ? (size_t)f->size : 0);
     char target[PATH_MAX] = "";
-    bool has;
+    struct send_file found;
+    struct stat st;
 
     if (p.dir < 0 || !f)
         return false;
     if (f->target)
         return readlinkat(p.dir, p.base, target, sizeof target - 1) > 0 &&
                strcmp(target, f->target) == 0;
-    has = read_file(p, &bytes) && bytes.len == f->size &&
-          wire_hash(bytes.data, bytes.len) == f->hash;
-    buf_release(&bytes);
-    return has;
+    return fstatat(p.dir, p.base, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
+           (uint64_t)st.st_size == f->size &&
+           send_hash_content(p.dir, p.base, &found, NULL) == 0 &&
+           found.hash == f->hash;
 }
 
 void

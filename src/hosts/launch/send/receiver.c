@@ -12,7 +12,6 @@
 #include "base/str.h"
 #include "hosts/launch/send/manifest.h"
 #include "hosts/launch/send/place.h"
-#include "net/wire/frame.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -95,30 +94,35 @@ judge(const struct receiver *r, struct send_place p, const struct send_file *f)
 
 /* ---- writing ------------------------------------------------------------- */
 
-static bool
-create(struct send_place p, const struct send_file *f, const struct buf *bytes)
+/* Without `bytes` the content comes from the sender.  It may have changed since
+ * it was listed, so *f is corrected. */
+static int
+create(const struct receiver *r, struct send_place p, struct send_file *f,
+       const struct buf *bytes, struct err *err)
 {
-    bool is_written;
-    int fd;
+    int fd, x;
 
     if (f->target)
-        return symlinkat(f->target, p.dir, p.base) == 0;
+        return symlinkat(f->target, p.dir, p.base) == 0
+                   ? 0
+                   : err_errno(err, "link");
     fd = openat(p.dir, p.base, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (fd < 0)
-        return false;
-    is_written = fs_write_all(fd, bytes->data, bytes->len, NULL) == 0;
+        return err_errno(err, "open");
+    x = bytes ? fs_write_all(fd, bytes->data, bytes->len, err)
+              : send_receive_content(r->in, fd, f, err);
     (void)fchmod(fd, f->mode);
-    return close(fd) == 0 && is_written;
+    return close(fd) == 0 ? x : err_errno(err, "write");
 }
 
 /* Replaces the file in one step: another run may be reading it. */
 static int
-put(int root, const struct send_file *f, const struct buf *bytes,
+put(const struct receiver *r, struct send_file *f, const struct buf *bytes,
     struct err *err)
 {
-    struct send_place p = send_place_open(root, f->name, true);
+    struct send_place p = send_place_open(r->root, f->name, true);
     char part[64];
-    int r = 0;
+    int x = 0;
 
     if (p.dir < 0 && (errno == ENOTDIR || errno == ELOOP))
         return err_set(err, ERR_CONFIG,
@@ -129,13 +133,14 @@ put(int root, const struct send_file *f, const struct buf *bytes,
         return err_errno(err, "%s", f->name);
     (void)str_printf(part, sizeof part, SEND_RECORD "-%" PRId64,
                      clock_real_ns());
-    if (!create((struct send_place){p.dir, part}, f, bytes) ||
-        renameat(p.dir, part, p.dir, p.base) != 0) {
-        r = err_errno(err, "%s", f->name);
+    if (create(r, (struct send_place){p.dir, part}, f, bytes, err) != 0)
+        x = err_wrap(err, "%s", f->name);
+    else if (renameat(p.dir, part, p.dir, p.base) != 0)
+        x = err_errno(err, "%s", f->name);
+    if (x != 0)
         (void)unlinkat(p.dir, part, 0);
-    }
     send_place_close(p);
-    return r;
+    return x;
 }
 
 static int
@@ -147,35 +152,37 @@ put_record(const struct receiver *r, char *name, struct err *err)
     send_manifest_encode(&r->m, &bytes);
     x = buf_ok(&bytes, err);
     if (x == 0)
-        x = put(r->root, &(struct send_file){.name = name, .mode = 0600},
-                &bytes, err);
+        x = put(r, &(struct send_file){.name = name, .mode = 0600}, &bytes,
+                err);
     buf_release(&bytes);
     return x;
 }
 
-/* A file may have changed since it was listed, so the manifest is corrected. */
+static int
+check_room(const struct receiver *r, struct err *err)
+{
+    double need = 0, room = (double)send_get_room(r->root);
+    char needed[32], left[32];
+
+    for (size_t i = 0; i < r->m.n; i++)
+        if (r->wanted.data[i] == SEND_WANTED)
+            need += (double)r->m.v[i].size;
+    if (need <= room)
+        return 0;
+    return err_set(err, ERR_CONFIG,
+                   "%s are to come, but the disk has room for %s: see dir= in "
+                   "ebsp-hosts(5)",
+                   str_bytes(needed, need), str_bytes(left, room));
+}
+
 static int
 receive_files(struct receiver *r, struct err *err)
 {
-    size_t room = SEND_MAX_BYTES;
-    int x = 0;
-
-    for (size_t i = 0; x == 0 && i < r->m.n; i++) {
-        struct send_file *f = &r->m.v[i];
-        struct buf bytes = BUF_INIT(room);
-
-        if (r->wanted.data[i] != SEND_WANTED)
-            continue;
-        if (!f->target)
-            x = send_read_block(r->in, &bytes, err);
-        if (x == 0)
-            x = put(r->root, f, &bytes, err);
-        f->size = bytes.len;
-        f->hash = wire_hash(bytes.data, bytes.len);
-        room -= bytes.len;
-        buf_release(&bytes);
-    }
-    return x;
+    for (size_t i = 0; i < r->m.n; i++)
+        if (r->wanted.data[i] == SEND_WANTED &&
+            put(r, &r->m.v[i], NULL, err) != 0)
+            return -1;
+    return 0;
 }
 
 /* ---- the folder ---------------------------------------------------------- */
@@ -204,7 +211,7 @@ transfer(struct receiver *r, struct err *err)
         r->wanted.data[i] = (char)judge(r, p, &r->m.v[i]);
         send_place_close(p);
     }
-    if (put_record(r, next, err) != 0 ||
+    if (check_room(r, err) != 0 || put_record(r, next, err) != 0 ||
         send_write_block(r->out, r->wanted.data, r->m.n, err) != 0 ||
         receive_files(r, err) != 0 || put_record(r, record, err) != 0)
         return -1;

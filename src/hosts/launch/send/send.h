@@ -7,7 +7,7 @@
  *   the folder on the host    --->
  *   the manifest              --->  removes the files that are no longer in it
  *                             <---  an enum send_answer for each file
- *   each wanted file          --->
+ *   each wanted file          --->  in blocks, and then an empty one
  *
  * So no name travels from the host to the sender.  launch/send/fetch.h is the
  * way back. */
@@ -16,15 +16,38 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 struct buf;
 struct err;
+struct send_file;
+
+#define SEND_BLOCK ((size_t)256 << 10) /* the most bytes of a file in a block  \
+                                        */
 
 enum send_answer {
     SEND_EQUAL,
     SEND_WANTED,
     SEND_KEPT /* the host has another one, which was not sent to it */
 };
+
+/* ---- limit.c ------------------------------------------------------------- */
+
+#define SEND_DEFAULT_LIMIT  "2GB"
+#define FETCH_DEFAULT_LIMIT "1TB"
+#define SEND_DEFAULT_FILES  100000
+#define SEND_MAX_FILES      1000000 /* that a limit may allow */
+
+/* How much may go to one host, or come from it. */
+struct send_limit {
+    uint64_t bytes, files;
+};
+
+/* Reads "20GB" or "20GB:500000".  ERR_USAGE. */
+int send_limit_parse(struct send_limit *to, const char *text, struct err *err);
+/* Returns the bytes that files may take on the disk of an open folder.  A
+ * little of it is left to other programs. */
+uint64_t send_get_room(int folder);
 
 /* ---- names.c ------------------------------------------------------------- */
 
@@ -49,10 +72,10 @@ int send_ask_ignored(const char *dir, struct buf *names, struct err *err);
 /* ---- list.c -------------------------------------------------------------- */
 
 /* Appends the manifest of a folder, as a block.  ERR_CONFIG, before any file is
- * read, if the folder exceeds the limits of launch/send/manifest.h.  Adds to
+ * read, if the folder exceeds the limit.  Adds to
  * `left_out` what a program may miss on a host. */
-int send_list(const char *dir, struct buf *to, struct send_names *left_out,
-              struct err *err);
+int send_list(const char *dir, struct send_limit limit, struct buf *to,
+              struct send_names *left_out, struct err *err);
 /* Is the folder, the first n bytes of `path`, made by a tool for this machine
  * only?  Such are run directories and environments of Python. */
 bool send_is_private_folder(const char *path, size_t n);
@@ -62,6 +85,22 @@ bool send_is_private_folder(const char *path, size_t n);
 int send_write_block(int fd, const void *bytes, size_t n, struct err *err);
 /* Replaces the content of `to`; a block above to->max is an error. */
 int send_read_block(int fd, struct buf *to, struct err *err);
+
+/* ---- content.c ----------------------------------------------------------- */
+
+/* Returns 0, or -1 to end the reading. */
+typedef int send_block_fn(void *ctx, const void *bytes, size_t n);
+/* Passes on the blocks of a regular file.  `dir` and `path` are as for openat.
+ * A failure of `take` sets no error. */
+int send_read_content(int dir, const char *path, send_block_fn *take, void *ctx,
+                      struct err *err);
+/* Sets size and hash of *to from such a file. */
+int send_hash_content(int dir, const char *path, struct send_file *to,
+                      struct err *err);
+/* A block of zeros becomes a hole, so a sparse file stays small. */
+int send_append_content(int fd, const struct buf *block, struct err *err);
+/* Appends the blocks from `in` up to an empty one, and sets size and hash. */
+int send_receive_content(int in, int fd, struct send_file *to, struct err *err);
 
 /* ---- sender.c, receiver.c ------------------------------------------------ */
 

@@ -3,13 +3,13 @@
 
 #include "base/buf.h"
 #include "base/err.h"
-#include "base/fs.h"
 #include "base/mem.h"
 #include "base/str.h"
 #include "hosts/launch/piped.h"
 #include "hosts/launch/send/manifest.h"
 #include "net/wire/join.h"
 
+#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -23,21 +23,26 @@ struct sender {
     struct err lost;         /* why the receiver takes nothing more */
 };
 
+static int
+send_block(void *ctx, const void *bytes, size_t n)
+{
+    struct sender *s = ctx;
+
+    s->n_bytes += n;
+    return send_write_block(s->ssh.to, bytes, n, &s->lost);
+}
+
 /* Sends the file as it is now, which may be hours after it was listed. */
 static int
 send_file(struct sender *s, const struct send_file *f, struct err *err)
 {
-    struct buf bytes = BUF_INIT(SEND_MAX_BYTES - s->n_bytes);
     char *path = mem_printf("%s/%s", s->dir, f->name);
-    int r = path ? fs_read_regular(path, &bytes, err) : err_nomem(err);
+    int r = path ? send_read_content(AT_FDCWD, path, send_block, s, err)
+                 : err_nomem(err);
 
-    if (r == 0)
-        r = send_write_block(s->ssh.to, bytes.data, bytes.len, &s->lost);
     s->n_files++;
-    s->n_bytes += bytes.len;
-    buf_release(&bytes);
     mem_free(path);
-    return r;
+    return r == 0 ? send_block(s, "", 0) : -1;
 }
 
 static void
