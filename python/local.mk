@@ -172,6 +172,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/torch/_lockstep/exact.py \
 	python/ebsp/torch/_lockstep/graph.py \
 	python/ebsp/torch/_lockstep/untrained.py \
+	python/ebsp/torch/_lockstep/vector.py \
 	python/ebsp/torch/_lockstep/verdict.py \
 	python/ebsp/torch/_lockstep/forward.py \
 	python/ebsp/torch/_lockstep/gradients.py \
@@ -186,6 +187,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/torch/_lockstep/needs.py \
 	python/ebsp/torch/_lockstep/nodes.py \
 	python/ebsp/torch/_lockstep/optimizers.py \
+	python/ebsp/torch/_lockstep/pinned.py \
 	python/ebsp/torch/_lockstep/queue.py \
 	python/ebsp/torch/_lockstep/quotients.py \
 	python/ebsp/torch/_lockstep/replica.py \

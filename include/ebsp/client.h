@@ -67,8 +67,7 @@ enum {
     EBSP_OPTIMIZER_ADAMW = 3
 };
 
-/* Since 1.10.  The type of a tensor's gradients in the program.  The push and
- * the sum remain vectors of float32. */
+/* Since 1.10.  The type of a tensor's gradients in the program. */
 enum {
     EBSP_PRECISION_FLOAT32 = 0,
     EBSP_PRECISION_BFLOAT16 = 1,
@@ -77,7 +76,13 @@ enum {
 
 #define EBSP_SKETCH_SIZE 16
 
-/* All workers of a run tell the same, except for `ahead` and `precision`. */
+/* Since 1.12, in lockstep.  The program reads each sum wherever its host has
+ * it, so it needs no copy of its own.  It pins only the latest `sum` for a
+ * device, and none during ENTER or with EBSP_RESULT_FLEETING. */
+#define EBSP_START_MOVING_SUMS 1u
+
+/* All workers of a run tell the same, except for `ahead`, `precision` and
+ * `flags`. */
 struct ebsp_start {
     uint32_t struct_size, tensor_stride;
     const struct ebsp_tensor *tensor;
@@ -109,6 +114,7 @@ struct ebsp_start {
      * sum may be rounded to that type.  None of this applies to a call with
      * EBSP_COLLECT_MOVES, or to a state. */
     const uint8_t *precision;
+    uint64_t flags; /* since 1.12: EBSP_START_* */
 };
 
 /* Valid until ebsp_close.  Tensor i begins at offset[i] of `push` and of the
@@ -123,6 +129,10 @@ struct ebsp_memory {
     const uint64_t *offset;
     uint64_t n_floats;
     uint64_t seed; /* of the run, for the order of mini-batches */
+    /* Since 1.12.  The memory of `push` once more, for EBSP_COLLECT_NARROW.
+     * NULL if no tensor has 16 bits, or if the run is older. */
+    void *narrow;
+    const uint64_t *narrow_offset; /* [n_tensors + 1], in bytes */
 };
 
 /* Returns when the coordinator has accepted the tensors. */
@@ -306,6 +316,10 @@ enum {
  * Its push may be added up with the parts that others announce, also if the
  * caller has announced none. */
 #define EBSP_COLLECT_EARLY 1024u
+/* STEP, PLAIN, since 1.12: the push is memory.narrow, which has each trained
+ * tensor in the type of its `precision`.  The rest of that memory is given
+ * back, so the program must not have pinned it. */
+#define EBSP_COLLECT_NARROW 8388608u
 /* END follows, so the others need not have come as far as the caller. */
 #define EBSP_COLLECT_LAST 128u
 /* STEP, since 1.4: the mini-batches were not cut, but each was computed whole
@@ -398,6 +412,8 @@ struct ebsp_member {
 #define EBSP_RESULT_OVER 32u
 /* Tensors go over a connection, so ebsp_send_early saves time. */
 #define EBSP_RESULT_REMOTE 64u
+/* Since 1.12.  The pages of `sum` will be given back, so do not pin them. */
+#define EBSP_RESULT_FLEETING 8388608u
 /* Call STATE before the first mini-batch of the next epoch. */
 #define EBSP_RESULT_WANTS_STATE_LATER 128u
 /* Since 1.5.  The caller of STATE leads from now on, and `state` is the note of
@@ -467,6 +483,8 @@ struct ebsp_parts {
     uint64_t n_parts;
     double factor, weight; /* ebsp_sum_early: those of the next call */
     const float *sum;      /* ebsp_early_result: the vector that has them */
+    uint64_t
+        flags; /* since 1.12: EBSP_COLLECT_NARROW if the next call has it */
 };
 
 /* Since 1.4.  These parts of the push are final.  They leave at once, and the

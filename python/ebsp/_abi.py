@@ -16,6 +16,7 @@ ORDER_KEEP, ORDER_LOCAL, ORDER_OVER, ORDER_FRESH = 1, 2, 4, 8
 MAX_ADDENDS = 1024
 MAX_NOTICE = 8000
 SKETCH_SIZE = 16
+START_MOVING_SUMS = 1
 (COLLECT_ENTER, COLLECT_STEP, COLLECT_PLAIN, COLLECT_STATE,
  COLLECT_END) = 1, 2, 3, 4, 5
 (COLLECT_UNTIMED, COLLECT_RESEND, COLLECT_TO_ALL, COLLECT_BY_USER,
@@ -23,7 +24,7 @@ SKETCH_SIZE = 16
  COLLECT_LAST) = 1, 2, 4, 8, 16, 32, 64, 128
 COLLECT_WHOLE, COLLECT_MAY_HAND_OVER, COLLECT_EARLY = 256, 512, 1024
 COLLECT_ONLY_SAVES, COLLECT_HAS_SAVED, COLLECT_TRIAL = 2048, 4096, 8192
-COLLECT_OPTIONAL = 16384
+COLLECT_OPTIONAL, COLLECT_NARROW = 16384, 1 << 23
 COLLECT_UNSAVED = 1 << 19
 MEMBER_LEADS, MEMBER_CALLED = 1, 2
 (RESULT_OUT, RESULT_ASTRAY, RESULT_BEHIND, RESULT_STATE, RESULT_WANTS_STATE,
@@ -31,7 +32,7 @@ MEMBER_LEADS, MEMBER_CALLED = 1, 2
  RESULT_WANTS_STATE_LATER) = 1, 2, 4, 8, 16, 32, 64, 128
 RESULT_TAKES_LEAD, RESULT_ONLY_SAVES, RESULT_FEW_PARTS = 256, 512, 1024
 RESULT_NO_SINGLES, RESULT_NO_SLICES, RESULT_NO_CUTS = 8192, 16384, 32768
-RESULT_LEAD_ENDS = 4096
+RESULT_LEAD_ENDS, RESULT_FLEETING = 4096, 1 << 23
 COLLECT_AGAIN, RESULT_AGAIN, REPORT_OTHER_CHOICE = 32768, 2048, 16
 REPORT_WARNING, REPORT_HOPELESS, REPORT_NO_MEMORY = 1, 2, 3
 REPORT_OWN_MEMORY = 24
@@ -65,14 +66,15 @@ class Start(Structure):
                 ("lockstep", c_uint32), ("least", c_uint32),
                 ("batch", c_uint64), ("code", c_uint64),
                 ("sketch", c_double * SKETCH_SIZE),
-                ("precision", POINTER(c_uint8))]
+                ("precision", POINTER(c_uint8)), ("flags", c_uint64)]
 
 
 class Memory(Structure):
     _fields_ = [("struct_size", c_uint32), ("rank", c_uint32),
                 ("workers", c_uint32), ("reserved", c_uint32),
                 ("push", c_void_p), ("offset", POINTER(c_uint64)),
-                ("n_floats", c_uint64), ("seed", c_uint64)]
+                ("n_floats", c_uint64), ("seed", c_uint64),
+                ("narrow", c_void_p), ("narrow_offset", POINTER(c_uint64))]
 
 
 class Setting(Structure):
@@ -158,7 +160,7 @@ class Part(Structure):
 class Parts(Structure):
     _fields_ = [("struct_size", c_uint32), ("part_stride", c_uint32),
                 ("part", c_void_p), ("n_parts", c_uint64),
-                ("factor", c_double), ("weight", c_double), ("sum", c_void_p)]
+                ("factor", c_double), ("weight", c_double), ("sum", c_void_p), ("flags", c_uint64)]
 
 
 class Pass(Structure):

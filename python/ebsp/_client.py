@@ -41,7 +41,8 @@ class Client:
         self._lib = _abi.load_library()
         self._run = c_void_p()
         self._lock = threading.RLock()  # because any thread may report
-        self.before_closing: list[Callable[[], object]] = []
+        # For each vector that a device has pinned, what undoes that.
+        self.pinned: dict[int, Callable[[], object]] = {}
         self._dealt = _abi.Dealt(sizeof(_abi.Dealt))
         self.done = _abi.Done(sizeof(_abi.Done), sizeof(_abi.Setting))
         self.order = _abi.Order(sizeof(_abi.Order))
@@ -59,15 +60,16 @@ class Client:
         self.start = _abi.Start(
             sizeof(_abi.Start), sizeof(_abi.Tensor),
             (_abi.Tensor * n)(*map(Entry.to_struct, entries)), n,
+            flags=_abi.START_MOVING_SUMS,
             precision=(c_uint8 * n)(*(x.precision for x in entries)), **start)
         self.memory = _abi.Memory(sizeof(_abi.Memory))
-        while self.before_closing:
-            self.before_closing.pop()()
+        while self.pinned:
+            self.pinned.popitem()[1]()
         with self._lock:
             self._lib.ebsp_close(self._run)
             self._check(self._lib.ebsp_open(self._run, self.start,
                                             self.memory))
-        self._shared = {self.memory.push}
+        self._sum = 0  # the address of the latest, if it may be pinned
         # The part of a vector that each tensor takes, and its shape.
         self.layout = [(slice(at, at + prod(entry.shape)), entry.shape)
                        for at, entry in zip(self.memory.offset[:n], entries)]
@@ -112,25 +114,37 @@ class Client:
 
     def collect(self, call: _abi.Collective) -> None:
         """Begins a collective call."""
+        if call.kind == _abi.COLLECT_ENTER:
+            self._follow_sum(0)
         self._check(self._lib.ebsp_collect(self._run, call))
 
     def wait_for_result(self, result: _abi.Result) -> None:
         self._call_until_answered("ebsp_result", result)
-        self._shared.add(result.sum)
+        if result.flags & _abi.RESULT_FLEETING:
+            self._follow_sum(0)
+        elif (result.sum != self._sum
+              and 1 in result.present[:self.start.n_tensors]):
+            self._follow_sum(result.sum)
 
-    def is_shared(self, address: int) -> bool:
-        """Tells the vectors of the run from others."""
-        return address in self._shared
+    def _follow_sum(self, address: int) -> None:
+        """The memory of the earlier sums may be given back."""
+        if address != self._sum and self._sum in self.pinned:
+            self.pinned.pop(self._sum)()
+        self._sum = address
 
-    def sum_early(self, parts: Iterable[Part], factor: float,
-                  weight: float) -> None:
+    def may_pin(self, address: int) -> bool:
+        """Tells whether a vector keeps its pages while it is in `pinned`."""
+        return address in (self.memory.narrow or self.memory.push, self._sum)
+
+    def sum_early(self, parts: Iterable[Part], factor: float, weight: float,
+                  flags: int = 0) -> None:
         if not self.can_sum_early:
             return
         listed = [_abi.Part(tensor, 0, count) for tensor, count in parts]
         array = (_abi.Part * len(listed))(*listed)
         self._check(self._lib.ebsp_sum_early(self._run, _abi.Parts(
             sizeof(_abi.Parts), sizeof(_abi.Part), addressof(array),
-            len(array), factor, weight)))
+            len(array), factor, weight, flags=flags)))
 
     def take_early_sums(self,
                         timeout_ms: int) -> tuple[int, list[Part]] | None:
@@ -141,7 +155,7 @@ class Client:
                 self._lib.ebsp_early_result(self._run, got, timeout_ms)):
             return None
         if got.sum:
-            self._shared.add(got.sum)
+            self._follow_sum(got.sum)
         parts = (_abi.Part.from_address(got.part + i * got.part_stride)
                  for i in range(got.n_parts))
         return got.sum or 0, [(x.tensor, x.count) for x in parts]

@@ -2,7 +2,8 @@
 /* What the files of the client library share: client.c (errors, waiting),
  * open.c (joining), exchange.c (pushes, orders, numbers), batch.c (data),
  * total.c (sums over workers), lockstep.c (collective calls), early.c (sums
- * ahead of a call), cut.c (shares), grants.c (planned windows).
+ * ahead of a call), cut.c (shares), grants.c (planned windows), memory.c (the
+ * vectors).
  *
  * The library lives in the user's process and needs only libc. */
 #ifndef EBSP_CLIENT_CLIENT_IMPL_H
@@ -23,14 +24,20 @@
 #define SIZE_UP_TO(type, field)                                                \
     (offsetof(struct type, field) + sizeof(((struct type *)0)->field))
 
+struct region {
+    char *base;
+    size_t n_bytes;
+};
+
 struct ebsp_run {
     pid_t pid; /* that has opened it */
     pid_t agent;
     int fd, deal_fd;
-    struct {
-        char *base;
-        size_t n_bytes;
-    } region[PACKET_FD_DEALS];
+    struct region region[PACKET_FD_DEALS];
+    struct mapped_sums *sums; /* of each PACKET_SUMS, the newest first */
+    struct region narrow;     /* as in struct ebsp_memory */
+    uint64_t *narrow_offset;
+    bool was_narrow; /* the last push */
     struct packet_open start;
     uint64_t *offset; /* [start.n_tensors] */
     uint64_t n_floats;
@@ -107,6 +114,21 @@ int32_t client_check_lockstep(const struct ebsp_run *run);
 void client_begin_waiting(struct ebsp_run *run);
 /* Unmaps the notes of the last result. */
 void client_forget_notes(struct ebsp_run *run);
+
+/* memory.c */
+/* Maps the descriptors of PACKET_MEMORY. */
+int32_t client_map_memory(struct ebsp_run *run, const int *fds);
+void client_unmap_memory(struct ebsp_run *run);
+/* Maps the descriptor of a PACKET_SUMS. */
+int32_t client_map_sums(struct ebsp_run *run, int fd);
+/* NULL: the region has no vector at that byte. */
+const float *client_find_sum(const struct ebsp_run *run, uint32_t region,
+                             uint64_t offset);
+/* A result has come, so the sums in earlier memory are no longer valid. */
+void client_outdate_sums(struct ebsp_run *run);
+/* Gives back what the program no longer needs when it makes this call.  NULL:
+ * it announces parts. */
+void client_shed_memory(struct ebsp_run *run, const struct ebsp_collective *c);
 
 /* grants.c */
 /* The program has made a collective call of this kind. */

@@ -7,6 +7,7 @@
 #include <float.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 _Static_assert(sizeof(struct packet_part) == sizeof(struct ebsp_part),
                "the program reads the parts of a packet where they are");
@@ -26,7 +27,10 @@ static int32_t
 send_parts(struct ebsp_run *run, const struct ebsp_parts *parts, uint64_t first,
            size_t n)
 {
+    bool has_flags = parts->struct_size >= SIZE_UP_TO(ebsp_parts, flags);
     const struct packet_parts p = {.head = {PACKET_PARTS, sizeof p},
+                                   .flags =
+                                       has_flags ? (uint32_t)parts->flags : 0,
                                    .factor = parts->factor,
                                    .weight = parts->weight};
 
@@ -60,6 +64,7 @@ ebsp_sum_early(struct ebsp_run *run, const struct ebsp_parts *parts)
                            "from 0");
     if (run->last_type < PACKET_PARTS)
         return EBSP_OK; /* the call sends all */
+    client_shed_memory(run, NULL);
     do {
         uint64_t left = parts->n_parts - first;
         size_t n = left < PACKET_MAX_PARTS ? (size_t)left : PACKET_MAX_PARTS;
@@ -70,17 +75,37 @@ ebsp_sum_early(struct ebsp_run *run, const struct ebsp_parts *parts)
     return r;
 }
 
+static int32_t
+read_sums(struct ebsp_run *run)
+{
+    char packet[PACKET_MAX_BYTES];
+    int fds[PACKET_FDS] = {-1, -1, -1, -1};
+    size_t n;
+    int32_t r = client_receive(run->fd, PACKET_SUMS, 0, packet, &n, fds);
+
+    if (r == EBSP_OK)
+        r = client_map_sums(run, fds[0]);
+    if (fds[0] >= 0)
+        close(fds[0]);
+    return r;
+}
+
 /* Returns EBSP_OK when PARTS is next in the socket, and EBSP_END when anything
  * else is, which ebsp_result will read. */
 static int32_t
-await_parts(const struct ebsp_run *run, int64_t timeout_ms)
+await_parts(struct ebsp_run *run, int64_t timeout_ms)
 {
-    struct packet_head head = {0};
+    while (client_poll(run->fd, timeout_ms)) {
+        struct packet_head head = {0};
+        int32_t r;
 
-    if (!client_poll(run->fd, timeout_ms))
-        return EBSP_AGAIN;
-    (void)recv(run->fd, &head, sizeof head, MSG_PEEK | MSG_DONTWAIT);
-    return head.type == PACKET_PARTS ? EBSP_OK : EBSP_END;
+        (void)recv(run->fd, &head, sizeof head, MSG_PEEK | MSG_DONTWAIT);
+        if (head.type != PACKET_SUMS)
+            return head.type == PACKET_PARTS ? EBSP_OK : EBSP_END;
+        if ((r = read_sums(run)) != EBSP_OK)
+            return r;
+    }
+    return EBSP_AGAIN;
 }
 
 static int32_t
@@ -98,11 +123,11 @@ read_parts(struct ebsp_run *run, struct ebsp_parts *parts)
         return r;
     run->has_asked = false;
     in = packet_read(&p, sizeof p, packet, n);
-    if (p.region >= PACKET_FD_DEALS || in.n > sizeof run->part)
+    got.sum = client_find_sum(run, p.region, 0);
+    if (!got.sum || in.n > sizeof run->part)
         return client_fail("\"ebsp worker\" has sent a malformed packet");
     memcpy(run->part, in.bytes, in.n);
     got.n_parts = in.n / sizeof *run->part;
-    got.sum = (const void *)run->region[p.region].base;
     client_fill(parts, &got, sizeof got);
     return EBSP_OK;
 }

@@ -13,6 +13,7 @@ libebsp_so_1_SOURCES = \
 	src/client/early.c \
 	src/client/grants.c \
 	src/client/lockstep.c \
+	src/client/memory.c \
 	src/client/open.c \
 	src/client/packet.c \
 	src/client/signals.c \

@@ -108,6 +108,10 @@ ebsp_collect(struct ebsp_run *run, const struct ebsp_collective *call)
         return client_fail("two calls without ebsp_result between them");
     if (c->kind < EBSP_COLLECT_ENTER || c->kind > EBSP_COLLECT_END)
         return client_fail("there is no collective call %u", c->kind);
+    if ((c->flags & EBSP_COLLECT_NARROW) &&
+        (!run->narrow.base || c->kind > EBSP_COLLECT_PLAIN))
+        return client_fail("EBSP_COLLECT_NARROW is for sums of memory.narrow");
+    client_shed_memory(run, c);
     p = (struct packet_collect){.head = {PACKET_COLLECT, sizeof p},
                                 .kind = c->kind,
                                 .flags = c->flags,
@@ -229,11 +233,10 @@ read_result(struct ebsp_run *run, size_t n, int fd, struct ebsp_result *r)
     struct packet_arrays in = packet_read(&p, sizeof p, run->packet, n);
     size_t members = p.n_members * sizeof(struct packet_member);
     size_t fixed = members + run->start.n_tensors;
+    const float *sum = client_find_sum(run, p.region, p.offset);
     bool is_long = p.n_notes > PACKET_MAX_INLINE;
 
-    if (p.n_members > PACKET_MAX_MEMBERS || p.region >= PACKET_FD_DEALS ||
-        p.offset >
-            run->region[p.region].n_bytes - run->n_floats * sizeof(float) ||
+    if (p.n_members > PACKET_MAX_MEMBERS || !sum ||
         in.n < fixed + (is_long ? 0 : p.n_notes) ||
         (is_long && !map_notes(run, fd, p.n_notes)))
         return false;
@@ -243,12 +246,13 @@ read_result(struct ebsp_run *run, size_t n, int fd, struct ebsp_result *r)
         .n_members = p.n_members,
         .member = run->member,
         .from = p.from,
-        .sum = (const void *)(run->region[p.region].base + p.offset),
+        .sum = sum,
         .present = (const uint8_t *)in.bytes + members,
         .state = {is_long ? run->notes : in.bytes + fixed, p.n_notes},
         .transfer_ns = p.transfer_ns,
         .steps = p.steps,
         .overlap = p.overlap};
+    client_outdate_sums(run);
     return read_members(run, in.bytes, r);
 }
 
@@ -271,6 +275,22 @@ spin_for_packet(int fd)
     return true;
 }
 
+static int32_t
+receive_result(struct ebsp_run *run, int64_t timeout_ms, size_t *n, int *fds)
+{
+    for (;;) {
+        int32_t r = client_receive(run->fd, PACKET_RESULT, timeout_ms,
+                                   run->packet, n, fds);
+
+        if (r != EBSP_AGAIN || packet_get_type(run->packet, *n) != PACKET_SUMS)
+            return r;
+        if (client_map_sums(run, fds[0]))
+            return EBSP_FAILED;
+        close(fds[0]);
+        fds[0] = -1;
+    }
+}
+
 int32_t
 ebsp_result(struct ebsp_run *run, struct ebsp_result *result,
             int64_t timeout_ms)
@@ -290,8 +310,7 @@ ebsp_result(struct ebsp_run *run, struct ebsp_result *result,
     run->has_asked = false;
     if (spin_is_due(&run->spin, client_now_ns() - run->answered_ns, timeout_ms))
         spin_count(&run->spin, spin_for_packet(run->fd));
-    r = client_receive(run->fd, PACKET_RESULT, timeout_ms, run->packet, &n,
-                       fds);
+    r = receive_result(run, timeout_ms, &n, fds);
     run->awaits_order = r == EBSP_AGAIN;
     if (r == EBSP_OK)
         run->answered_ns = client_now_ns();

@@ -7,9 +7,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <sys/socket.h>
-#include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
 
@@ -72,6 +70,16 @@ connect_to(struct ebsp_run *run, const char *name)
     return EBSP_OK;
 }
 
+static size_t
+get_narrow_size(const struct packet_tensor *p)
+{
+    bool is_half = p->precision == EBSP_PRECISION_BFLOAT16 ||
+                   p->precision == EBSP_PRECISION_FLOAT16;
+
+    return is_half && p->kind == EBSP_TENSOR_TRAINED ? sizeof(uint16_t)
+                                                     : sizeof(float);
+}
+
 static int32_t
 send_tensor(struct ebsp_run *run, const struct ebsp_start *s, uint64_t i)
 {
@@ -91,6 +99,9 @@ send_tensor(struct ebsp_run *run, const struct ebsp_start *s, uint64_t i)
     }
     run->offset[i] = run->n_floats;
     run->n_floats += (count + PACKET_ALIGN - 1) / PACKET_ALIGN * PACKET_ALIGN;
+    run->narrow_offset[i + 1] =
+        run->narrow_offset[i] +
+        (run->n_floats - run->offset[i]) * get_narrow_size(&p);
     return client_send(run, &p.head, NULL, 0);
 }
 
@@ -120,8 +131,11 @@ send_start(struct ebsp_run *run, const struct ebsp_start *s)
         run->start.code = s->code;
         memcpy(run->start.sketch, s->sketch, sizeof s->sketch);
     }
+    if (s->struct_size >= SIZE_UP_TO(ebsp_start, flags))
+        run->start.flags = s->flags;
+    run->narrow_offset = calloc(s->n_tensors + 1, sizeof *run->narrow_offset);
     run->offset = calloc(s->n_tensors, sizeof *run->offset);
-    if (!run->offset)
+    if (!run->offset || !run->narrow_offset)
         return client_fail("out of memory");
     r = client_send(run, &run->start.head, NULL, 0);
     for (uint64_t i = 0; r == EBSP_OK && i < s->n_tensors; i++)
@@ -130,28 +144,10 @@ send_start(struct ebsp_run *run, const struct ebsp_start *s)
 }
 
 static int32_t
-map_region(struct ebsp_run *run, int i, int fd)
-{
-    int prot = i == PACKET_FD_PUSH ? PROT_READ | PROT_WRITE : PROT_READ;
-    struct stat st;
-    void *p;
-
-    if (fstat(fd, &st) != 0 ||
-        (uint64_t)st.st_size < run->n_floats * sizeof(float))
-        return client_fail("no shared memory has come; see \"ulimit -n\"");
-    p = mmap(NULL, (size_t)st.st_size, prot, MAP_SHARED, fd, 0);
-    if (p == MAP_FAILED)
-        return client_fail("shared memory: %s", strerror(errno));
-    run->region[i].base = p;
-    run->region[i].n_bytes = (size_t)st.st_size;
-    return EBSP_OK;
-}
-
-static int32_t
 receive_memory(struct ebsp_run *run, struct ebsp_memory *to)
 {
     int fds[PACKET_FDS] = {-1, -1, -1, -1};
-    struct packet_memory p;
+    struct packet_memory p = {0};
     struct ebsp_memory m;
     size_t n = 0;
     int32_t r;
@@ -160,22 +156,24 @@ receive_memory(struct ebsp_run *run, struct ebsp_memory *to)
         r = client_receive(run->fd, PACKET_MEMORY, -1, run->packet, &n, fds);
     while (r == EBSP_AGAIN);
     run->deal_fd = fds[PACKET_FD_DEALS];
-    for (int i = 0; i < PACKET_FD_DEALS; i++) {
-        if (r == EBSP_OK)
-            r = map_region(run, i, fds[i]);
+    if (r == EBSP_OK) {
+        (void)packet_read(&p, sizeof p, run->packet, n);
+        run->last_type = p.last_type;
+        r = client_map_memory(run, fds);
+    }
+    for (int i = 0; i < PACKET_FD_DEALS; i++)
         if (fds[i] >= 0)
             close(fds[i]);
-    }
     if (r != EBSP_OK)
         return r;
-    (void)packet_read(&p, sizeof p, run->packet, n);
-    run->last_type = p.last_type;
     m = (struct ebsp_memory){.rank = p.rank,
                              .workers = p.workers,
                              .push = (void *)run->region[PACKET_FD_PUSH].base,
                              .offset = run->offset,
                              .n_floats = p.n_floats,
-                             .seed = p.seed};
+                             .seed = p.seed,
+                             .narrow = run->narrow.base,
+                             .narrow_offset = run->narrow_offset};
     client_fill(to, &m, sizeof m);
     return EBSP_OK;
 }
@@ -221,14 +219,13 @@ ebsp_close(struct ebsp_run *run)
     if (!run)
         return;
     client_release_signals(run);
-    for (int i = 0; i < PACKET_FD_DEALS; i++)
-        if (run->region[i].base)
-            munmap(run->region[i].base, run->region[i].n_bytes);
+    client_unmap_memory(run);
     if (run->fd >= 0)
         close(run->fd);
     if (run->deal_fd >= 0)
         close(run->deal_fd);
     client_forget_notes(run);
     free(run->offset);
+    free(run->narrow_offset);
     free(run);
 }

@@ -22,6 +22,7 @@
  *                        <----------  PARTS, unless RESULT comes first
  *   COLLECT              ---------->
  *                        <----------  RESULT, or REFUSE  and so on
+ *                        <----------  SUMS, before a PARTS or RESULT in it
  *   TELL, REPORT, SIGNAL ---------->
  *   PASSES, IDLE         ---------->
  *                        <----------  GRANT, at any time, on the socket of DEAL
@@ -81,7 +82,10 @@ enum packet_type {
     PACKET_PASSES,
     PACKET_IDLE,
     PACKET_GRANT,
-    PACKET_LAST = PACKET_GRANT
+    /* Only a head, with the descriptor of PACKET_REGION_SUMS.  That holds until
+     * the next such packet, or a call ENTER. */
+    PACKET_SUMS,
+    PACKET_LAST = PACKET_SUMS
 };
 
 struct packet_head {
@@ -101,6 +105,7 @@ struct packet_open {
     uint64_t batch;
     uint64_t code;
     double sketch[PACKET_SKETCH_SIZE];
+    uint64_t flags; /* since 1.12 */
 };
 
 struct packet_tensor {
@@ -119,6 +124,9 @@ enum {
     PACKET_FD_DEALS,     /* the socket for DEAL and GRANT */
     PACKET_FDS
 };
+
+/* A sum lies in the memory of one of these, or in that of PACKET_SUMS. */
+#define PACKET_REGION_SUMS PACKET_FDS
 
 struct packet_memory {
     struct packet_head head;
@@ -229,7 +237,8 @@ struct packet_part {
 /* As in struct ebsp_parts.  Then struct packet_part[]. */
 struct packet_parts {
     struct packet_head head;
-    uint32_t region, reserved; /* PACKET_FD_* of the sum */
+    uint32_t region; /* PACKET_FD_* of the sum */
+    uint32_t flags;  /* since 1.12 */
     double factor, weight;
 };
 

@@ -81,6 +81,12 @@ have_equal_models() { cmp <(tail -n 1 model-0) <(tail -n 1 model-1); }
     expect 0 chaos --check run
 }
 
+# bats test_tags=heavy,live,extra
+@test "gradients of 16 bits pass a small ring, and cuda may be the default device" {
+    need_standin
+    STANDIN_PIN=all,none passes 2 'narrow.py cuda' -p balance --net 1:delay=1
+}
+
 # bats test_tags=slow,live
 @test "sums during the backward pass equal the script alone, in little memory" {
     need_standin

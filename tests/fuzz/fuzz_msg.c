@@ -130,8 +130,8 @@ try_pieces(const uint8_t *data, size_t size, struct buf *b, struct err *err)
     struct msg_entry e = {0};
 
     while (msg_read_entry(&in, n_pieces, &e))
-        if (e.piece >= n_pieces || e.form > MSG_FORM_KEPT || e.precision > 2 ||
-            !(e.factor >= 0 && e.weight >= 0))
+        if (e.piece >= n_pieces || e.form > MSG_FORM_NARROW ||
+            e.precision > 2 || !(e.factor >= 0 && e.weight >= 0))
             abort();
     if (in_end(&in) != 0)
         return -1;

@@ -260,7 +260,8 @@ train(uint64_t n_steps, uint32_t end_flags)
                                .samples = n_steps * BATCH,
                                .lockstep = 1,
                                .batch = BATCH,
-                               .precision = &options.precision};
+                               .precision = &options.precision,
+                               .flags = EBSP_START_MOVING_SUMS};
     float gradient[2];
 
     steps = 0;

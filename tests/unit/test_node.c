@@ -10,6 +10,7 @@
 #include "net/codec/precision.h"
 
 #include <math.h>
+#include <sys/stat.h>
 
 #define PIECES   5000 /* a size of tensors with two or three pieces */
 #define TINY     300
@@ -54,6 +55,14 @@ set_precision(enum codec_kind precision)
 {
     for (uint32_t i = 1; i < rig.n; i++)
         memset(rig.node[i].precision, (int)precision, N_TENSORS);
+    rig_reopen(&rig, rig.can_map);
+}
+
+static void
+set_first_precision(uint32_t member, enum codec_kind precision)
+{
+    rig.node[member].precision[0] = (uint8_t)precision;
+    rig_reopen(&rig, rig.can_map);
 }
 
 /* ---- any trees, in any order ---- */
@@ -94,7 +103,7 @@ sums_are_right(enum fault fault, const char *when)
         if (i % 3 == 2) {
             rig.tolerance = MOST_NODES * 0x1p-9;
             set_precision(rig_draw(&rig, 2) ? CODEC_FP16 : CODEC_BF16);
-            rig.node[1].precision[0] = (uint8_t)rig_draw(&rig, 3);
+            set_first_precision(1, rig_draw(&rig, 3));
         }
         n_lost += train(fault, has_codec);
         rig_reopen(&rig, true);
@@ -142,6 +151,9 @@ stars_have_the_bits_of_one_pass(void)
         for (uint32_t k = 0; k < MOST_NODES; k++)
             parent[k] = k == root || k == 0 ? NO_PARENT : root;
         rig_set_tree(&rig, parent);
+        set_precision(rig_draw(&rig, 3));
+        rig.trees.flags = 0;
+        rig.trees.room = rig_draw(&rig, 100);
         rig_draw_pushes(&rig, i == 0);
         rig_demand(has_bits_of_one_pass(rig_sum(&rig)), "other bits");
         rig_release(&rig);
@@ -221,6 +233,103 @@ trees_get_their_parts(void)
     rig_release(&rig);
 }
 
+/* ---- memory ---- */
+
+static struct sum_status
+get_status(uint32_t node)
+{
+    return sum_node_get_status(rig.node[node].node);
+}
+
+/* Returns how many vectors the node's own sums take. */
+static long
+count_own_vectors(uint32_t node)
+{
+    struct stat st;
+
+    if (fstat(node ? get_status(node).place.fd : rig.node[0].sums.fd, &st) != 0)
+        abort();
+    return lround(512.0 * (double)st.st_blocks /
+                  (double)count_vector(CODEC_NONE));
+}
+
+/* Uses the second vector, and then the first one twice. */
+static void
+use_both_vectors(void)
+{
+    do
+        (void)count_round();
+    while (!rig.round->m.is_second);
+    while (rig.rounds[0].m.is_second || rig.rounds[1].m.is_second)
+        (void)count_round();
+}
+
+static void
+follow_head(uint32_t head)
+{
+    rig_set_tree(&rig, star);
+    for (uint32_t i = 1; i < rig.n; i++) {
+        rig.trees.is_near[i] = i != head;
+        rig.trees.parent[0][i] = i == head ? 0 : head;
+    }
+    use_both_vectors();
+    for (uint32_t i = 0; i < rig.n; i++)
+        rig_demand(count_own_vectors(i) == (i == 0 || i == head),
+                   "a node holds other vectors");
+}
+
+static void
+hosts_hold_one_sum(void)
+{
+    rig_init(&rig, &rng, 4, PIECES, "");
+    rig.all_follow = true;
+    rig.tolerance = ROUNDING;
+    rig_reopen(&rig, true);
+    follow_head(1);
+    ok(has_held() && get_status(1).n_inbox == 0,
+       "a host holds one vector, also after a sum in the second");
+    follow_head(2);
+    follow_head(1);
+    ok(has_held(), "a former head gives its vector back");
+    sum_node_rest(rig.node[1].node);
+    sum_node_advance(rig.node[1].node);
+    is_int(count_own_vectors(1), 0, "and so does one that rests");
+    follow_head(1);
+    ok(has_held(), "that can be the head again");
+    for (rig.all_follow = false; rig.node[1].follows_sums;)
+        rig_reopen(&rig, true);
+    rig_set_tree(&rig, star);
+    rig.trees.is_near[1] = true;
+    use_both_vectors();
+    is_int(count_own_vectors(0), 2,
+           "pages stay if an older program may have pinned them");
+    rig_release(&rig);
+}
+
+/* With the least room a sender has one piece of its choice, and one that is
+ * due. */
+static void
+inboxes_keep_to_their_room(enum codec_kind type)
+{
+    size_t most = precision_count_bytes(type, 4096) * 2 * (MOST_NODES - 1);
+
+    rig_init(&rig, &rng, MOST_NODES, (size_t)8 * PIECES, "");
+    set_precision(type);
+    rig_set_tree(&rig, star);
+    rig.trees.room = 1;
+    for (int i = 0; i < 4; i++) {
+        (void)count_round();
+        rig_demand(get_status(0).n_inbox <= most, "the inbox is too large");
+    }
+    ok(has_held() && get_status(0).n_inbox > 0,
+       "senders keep to their room, in %s",
+       type == CODEC_NONE ? "float32" : "16 bits");
+    rig_set_tree(&rig, (uint32_t[]){NO_PARENT, NO_PARENT, 1, 1, 1, 1, 1});
+    (void)count_round();
+    is_int(get_status(0).n_inbox, 0, "an inbox goes with its plan");
+    rig_release(&rig);
+}
+
 /* ---- 16 bits ---- */
 
 /* Returns the sum of the first numbers of three members. */
@@ -232,6 +341,7 @@ add_three(float a, float b, float c)
     for (uint32_t i = 1; i <= 3; i++) {
         rig.push[i].v[0] = first[i - 1];
         rig.push[i].w.factor = 3;
+        rig.push[i].w.is_narrow &= !rig.has_floats;
         rig.push[i].w.weight = 1;
     }
     return rig_sum(&rig)[0];
@@ -260,9 +370,10 @@ halves_travel(enum codec_kind type, float ulp)
     ok(add_three(1, ulp / 2, ulp / 2) == 1 + ulp &&
            add_three(1, ulp / 4, 0) == 1,
        "it is added in float32, and rounded once");
+    rig.has_floats = true;
     ok(add_three(1 + ulp / 4, 0, 0) == 1 + ulp / 4,
        "a number that is not of the declared type is not rounded");
-    rig.node[3].precision[0] = type == CODEC_FP16 ? CODEC_BF16 : CODEC_FP16;
+    set_first_precision(3, type == CODEC_FP16 ? CODEC_BF16 : CODEC_FP16);
     rig_draw_pushes(&rig, true);
     ok(add_three(1, ulp / 4, 0) == 1 + ulp / 4, "nor is a sum of mixed types");
     set_precision(type);
@@ -272,6 +383,8 @@ halves_travel(enum codec_kind type, float ulp)
     rig.push[1].w.has_moves = false;
     rig_set_tree(&rig, star);
     rig.trees.flags = 0;
+    rig.has_floats = false;
+    rig.push[1].w.is_narrow = rig.push[2].w.is_narrow = true;
     ok(add_three(1, ulp / 4, 0) == 1 + ulp / 4 && has_held(),
        "nor one that stays on its host");
     rig_release(&rig);
@@ -401,6 +514,9 @@ main(void)
     sums_come_again();
     hosts_share_memory();
     trees_get_their_parts();
+    hosts_hold_one_sum();
+    inboxes_keep_to_their_room(CODEC_NONE);
+    inboxes_keep_to_their_room(CODEC_BF16);
     halves_travel(CODEC_FP16, 0x1p-10f);
     halves_travel(CODEC_BF16, 0x1p-7f);
     codecs_work_both_ways();

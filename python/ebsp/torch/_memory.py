@@ -5,15 +5,15 @@ from __future__ import annotations
 import contextlib
 import platform
 from functools import lru_cache
-from typing import Any
+from typing import Any, Iterable
 
 import torch
 from torch import Tensor
 
 from .._client import Client
 
-# Flags of cudaHostRegister.
-WRITABLE, READ_ONLY = 0x00, 0x08
+# Flags of cudaHostRegister. With the lowest bit it holds for all devices.
+WRITABLE, READ_ONLY = 0x01, 0x09
 _GPUS = "cuda", "xpu"
 
 
@@ -37,10 +37,11 @@ def pin(shared: Tensor, flags: int, device: torch.device) -> bool:
     return not error
 
 
-def unpin(address: int) -> None:
+def unpin(address: int, devices: Iterable[torch.device]) -> None:
     """Comes before the memory is freed, or the driver would keep its pages."""
     cuda: Any = torch.cuda
-    cuda.synchronize()
+    for device in devices:
+        cuda.synchronize(device)
     cuda.cudart().cudaHostUnregister(address)
 
 

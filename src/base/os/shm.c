@@ -117,7 +117,20 @@ shm_attach_named(struct shm *m, uint32_t pid, uint32_t fd, const char *name)
     if (readlink(path, is, sizeof is - 1) < 0 || strcmp(is, wanted) != 0)
         return false;
     own = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
-    return own >= 0 && shm_attach(m, own, SHM_PEERS_READ, NULL) == 0;
+    if (own < 0)
+        return false;
+    if (shm_attach(m, fcntl(own, F_DUPFD_CLOEXEC, 0), SHM_PEERS_READ, NULL) ==
+        0)
+        m->fd = own;
+    else
+        close(own);
+    return m->base != NULL;
+}
+
+bool
+shm_shed(void *first_page, size_t n_bytes)
+{
+    return madvise(first_page, n_bytes, MADV_REMOVE) == 0;
 }
 
 /* Allocates the pages in one call, which is much faster than one page fault

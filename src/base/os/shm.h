@@ -45,7 +45,7 @@ int shm_attach(struct shm *m, int fd, enum shm_peers peers, struct err *err);
 
 /* Maps for reading what process `pid` has as descriptor `fd`, if that is memory
  * of this name; false otherwise.  Processes of one user on one machine can do
- * this without being related. */
+ * this without being related.  It keeps a descriptor, which only reads. */
 bool shm_attach_named(struct shm *m, uint32_t pid, uint32_t fd,
                       const char *name);
 
@@ -55,6 +55,10 @@ bool shm_attach_named(struct shm *m, uint32_t pid, uint32_t fd,
 int shm_new_file(struct shm *m, int fd, size_t n_bytes, struct err *err);
 /* Maps a whole file for reading.  No process may change it in place. */
 int shm_map_file(struct shm *m, int fd, struct err *err);
+
+/* Gives the pages of SHM_PEERS_WRITE back, which then are zeros in all
+ * processes.  A device that has pinned them would keep the old ones. */
+bool shm_shed(void *first_page, size_t n_bytes);
 
 void shm_release(struct shm *m); /* an all-zero struct is fine */
 

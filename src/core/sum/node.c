@@ -94,12 +94,16 @@ sum_node_open(struct sum_node *n, const struct sum_vectors *v, struct err *err)
         .pulled = {.job = v->job, .way = CODEC_PULL}};
     if (!m->piece || !m->first_piece || !m->scratch || !m->ready.piece ||
         prefixes_init(&m->given, t, NULL) != 0 ||
+        narrow_init(&m->narrow, t, v->precision, NULL) != 0 ||
         prefixes_init(&m->summed, t, NULL) != 0) {
         sum_node_close(n);
         return err_nomem(err);
     }
     cut_tensors(m);
-    return 0;
+    if (node_open_memory(n, err) == 0)
+        return 0;
+    sum_node_close(n);
+    return -1;
 }
 
 void
@@ -107,8 +111,11 @@ sum_node_close(struct sum_node *n)
 {
     struct node_model *m = &n->model;
 
+    sum_node_rest(n);
     for (struct sum_link *l = n->links; l; l = l->next)
         link_close(l);
+    node_close_memory(n);
+    narrow_release(&m->narrow);
     for (uint32_t i = 0; i < m->n_pieces; i++)
         buf_release(&m->piece[i].packed);
     mem_free(m->piece);
@@ -183,6 +190,11 @@ sum_node_begin(struct sum_node *n, const struct msg_round *r, struct err *err)
         m->piece[i].now = (struct piece_progress){0};
     prefixes_clear(&m->given);
     prefixes_clear(&m->summed);
+    n->memory.has_second |= r->is_second;
+    if (r->is_second)
+        node_free_inbox(n);
+    for (uint32_t k = 0; k < n->plan.n_links; k++)
+        link_open_queue(n->plan.link[k]);
     for (struct sum_link *l = n->links; l; l = l->next) {
         link_offer_memory(l);
         link_take_kept(l);
@@ -199,6 +211,10 @@ sum_node_end(struct sum_node *n, bool stands)
     if (!n->now.is_open)
         return;
     n->now.is_open = false;
+    if (stands)
+        node_forget_earlier_sums(n);
+    n->now.lender = NULL;
+    node_empty_inbox(n);
     if (n->now.has_remainder && (!stands || n->now.is_infinite)) {
         range_codec_forget(&n->model.pushed);
         range_codec_forget(&n->model.pulled);
@@ -219,6 +235,7 @@ sum_node_advance(struct sum_node *n)
 
     for (struct sum_link *l = n->links; l && r == 0; l = l->next)
         r = link_send(l, &err);
+    node_renew_memory(n);
     if (r != 0) {
         sum_node_end(n, false);
         n->h->on_failure(n->ctx, &err);
@@ -237,9 +254,11 @@ sum_node_get_status(const struct sum_node *n)
         .is_whole = n->now.is_open && n->now.n_summed == n->model.n_pieces,
         .is_cut_off = n->now.is_cut_off,
         .compresses = n->model.pushed.codec || n->model.pulled.codec,
-        .summed = &n->model.summed};
+        .summed = &n->model.summed,
+        .place = node_get_place(n),
+        .n_inbox = n->inbox.n_bytes};
 
     for (uint32_t i = 0; n->plan.is_leaf && i < n->plan.n_links; i++)
-        s.is_sending |= !piece_list_is_empty(&n->plan.link[i]->terms);
+        s.is_sending |= link_find_terms(n->plan.link[i]) != NULL;
     return s;
 }

@@ -33,7 +33,9 @@ struct sum_node_handlers {
 /* The vectors of one training.  All is borrowed. */
 struct sum_vectors {
     const struct job *job;
-    float *sums; /* two vectors; see msg_get_second_vector */
+    /* Two vectors; see msg_get_second_vector.  NULL in a member whose program
+     * reads each sum wherever its host has it (struct sum_place). */
+    float *sums;
     /* Only a member has the rest. */
     const float *push;
     const uint8_t *precision; /* [tensors] of codec/precision.h; or NULL */
@@ -43,7 +45,13 @@ struct sum_vectors {
 /* The fields of struct ebsp_collective that a push is added up by. */
 struct sum_weights {
     double factor, weight;
-    bool has_moves;
+    bool has_moves, is_narrow;
+};
+
+/* The shared memory that has the two vectors of a round. */
+struct sum_place {
+    uint64_t serial; /* changes with the memory; 0: `sums` of the vectors */
+    int fd;          /* borrowed until the node's next frame or advance */
 };
 
 /* What a node knows of its last round. */
@@ -51,11 +59,13 @@ struct sum_status {
     struct msg_round round;
     bool is_open;
     bool has_given;  /* some of the own push is in it */
-    bool is_sending; /* it has no other terms, and some of the own wait */
+    bool is_sending; /* it has no other terms, and some of the own may leave */
     bool is_whole;   /* it has all of the sum */
     bool is_cut_off; /* a connection is lost over which sums were to come */
     bool compresses; /* the round has a codec */
     const struct prefixes *summed; /* without the tensors that no push has */
+    struct sum_place place;
+    size_t n_inbox; /* bytes that it has allocated for terms of others */
 };
 
 /* rank: WIRE_COORDINATOR, or that of a member.  NULL: out of memory. */
@@ -80,6 +90,8 @@ int sum_node_begin(struct sum_node *n, const struct msg_round *r,
                    struct err *err);
 /* Ends the round if it is open.  Sums of one that stands are still sent. */
 void sum_node_end(struct sum_node *n, bool stands);
+/* The worker is no member, so the next advance gives its memory back. */
+void sum_node_rest(struct sum_node *n);
 /* The connection to that rank is gone.  If the plan has it, the node adds up
  * nothing more in this round. */
 void sum_node_drop_link(struct sum_node *n, uint32_t rank);
@@ -87,7 +99,7 @@ void sum_node_drop_link(struct sum_node *n, uint32_t rank);
  * a member that is cut off.  That must not have begun a later round. */
 int sum_node_send_again(struct sum_node *n, uint32_t rank,
                         const struct msg_round *r, struct err *err);
-/* True if the round still lacks a term of that rank. */
+/* True if the round lacks a term that this rank has room to send. */
 bool sum_node_awaits(const struct sum_node *n, uint32_t rank);
 /* Returns the bytes since this was last called. */
 struct msg_traffic sum_node_take_traffic(struct sum_node *n);

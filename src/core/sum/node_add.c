@@ -14,16 +14,6 @@
 
 /* ---- terms --------------------------------------------------------------- */
 
-static void
-queue_term(struct sum_link *above, uint32_t piece)
-{
-    struct piece_progress *now = &above->node->model.piece[piece].now;
-
-    if (!now->is_queued)
-        piece_list_add(&above->terms, piece);
-    now->is_queued = true;
-}
-
 void
 node_take_term(struct sum_link *l, uint32_t piece, struct term x)
 {
@@ -35,21 +25,26 @@ node_take_term(struct sum_link *l, uint32_t piece, struct term x)
     if (++p->now.n_terms < n->plan.n_below[p->tree] || n->now.is_broken)
         return;
     if (n->plan.above[p->tree])
-        queue_term(n->plan.above[p->tree], piece);
+        link_queue_term(n->plan.above[p->tree], piece);
     else
         piece_list_add(&n->model.ready, piece);
 }
 
 enum codec_kind
+node_get_precision(const struct sum_node *n, enum codec_kind type)
+{
+    return n->plan.flags & MSG_PLAN_CROSSES ? type : CODEC_NONE;
+}
+
+enum codec_kind
 node_find_precision(const struct sum_node *n, const struct sum_piece *p)
 {
-    const struct sum_vectors *own = &n->model.v;
+    const struct node_model *m = &n->model;
+    enum codec_kind type =
+        node_get_precision(n, narrow_get_type(&m->narrow, p->tensor));
 
-    if (own->precision && (n->plan.flags & MSG_PLAN_CROSSES) &&
-        precision_holds(own->precision[p->tensor], own->push + p->first,
-                        p->count))
-        return own->precision[p->tensor];
-    return CODEC_NONE;
+    return precision_holds(type, m->v.push + p->first, p->count) ? type
+                                                                 : CODEC_NONE;
 }
 
 /* A level is the mean of the pushes that have it.  A push of weight 0 is not
@@ -64,6 +59,14 @@ describe_own(const struct sum_node *n, const struct sum_piece *p,
 
     if (!is_present || w->weight == 0)
         return x;
+    if (w->is_narrow) {
+        x.v = (const char *)n->model.v.push +
+              narrow_locate(&n->model.narrow, p->tensor, p->first);
+        x.type = narrow_get_type(&n->model.narrow, p->tensor);
+        x.precision = node_get_precision(n, x.type);
+        x.is_narrow = true;
+        return x;
+    }
     x.v = n->model.v.push + p->first;
     if (!w->has_moves)
         x.precision = node_find_precision(n, p);
@@ -107,11 +110,13 @@ sum_node_give(struct sum_node *n, size_t tensor, uint64_t count,
     give(n, tensor, count, w, true);
 }
 
+/* The last tensors go first, as they do in members that send during a backward
+ * pass.  So their terms meet soon. */
 bool
 sum_node_give_rest(struct sum_node *n, const uint8_t *present,
                    const struct sum_weights *w)
 {
-    for (size_t i = 0; i < n->model.t->n; i++) {
+    for (size_t i = n->model.t->n; i-- > 0;) {
         bool is_present = present && present[i];
 
         if (!is_present && w->weight > 0 && n->model.given.count[i] > 0)
@@ -138,7 +143,7 @@ sum_node_send_ahead(struct sum_node *n, size_t tensor)
             p->now.was_sent_ahead)
             continue;
         n->now.has_given = true;
-        queue_term(above, i);
+        link_queue_term(above, i);
     }
 }
 
@@ -166,6 +171,8 @@ list_addends(const struct sum_node *n, uint32_t piece, struct addends *a)
         if (!x->v)
             continue;
         a->total.v = x->v;
+        a->total.type = x->type;
+        a->total.is_narrow = x->is_narrow;
         a->total.factor += x->factor;
         a->total.precision = a->n == 0 || a->total.precision == x->precision
                                  ? x->precision
@@ -177,14 +184,13 @@ list_addends(const struct sum_node *n, uint32_t piece, struct addends *a)
 static void
 add(const struct addends *a, double divisor, float *to, size_t count)
 {
-    const float *v[WIRE_MAX_MEMBERS + 1];
-    float scale[WIRE_MAX_MEMBERS + 1];
+    struct sum_addend x[WIRE_MAX_MEMBERS + 1];
 
-    for (size_t k = 0; k < a->n; k++) {
-        v[k] = a->term[k]->v;
-        scale[k] = divisor > 0 ? (float)(a->term[k]->factor / divisor) : 0;
-    }
-    sum_add_scaled(to, v, scale, a->n, count);
+    for (size_t k = 0; k < a->n; k++)
+        x[k] = (struct sum_addend){
+            a->term[k]->v, a->term[k]->type,
+            divisor > 0 ? (float)(a->term[k]->factor / divisor) : 0};
+    sum_add_scaled(to, x, a->n, count);
 }
 
 /* The numbers are a mean, so that they stay in the range of their precision. */
@@ -197,6 +203,8 @@ node_join_terms(const struct sum_node *n, uint32_t piece)
     if (a.n > 1) {
         add(&a, a.total.factor, n->model.scratch, n->model.piece[piece].count);
         a.total.v = n->model.scratch;
+        a.total.type = CODEC_NONE;
+        a.total.is_narrow = false;
     }
     return a.total;
 }
@@ -212,7 +220,7 @@ queue_sum(struct sum_link *below, uint32_t piece)
         piece_list_clear(&below->sums);
         below->of_sums.round = n->round.id;
         below->of_sums.v = n->model.v.sums + n->now.offset;
-        below->of_sums.is_shared = link_is_shared(below);
+        below->of_sums.is_near = below->edge.flags & MSG_EDGE_NEAR;
     }
     piece_list_add(&below->sums, piece);
 }
@@ -236,6 +244,8 @@ node_take_sum(struct sum_node *n, uint32_t piece, const float *v)
 
     p->now.is_summed = true;
     n->now.n_summed++;
+    if (n->plan.above[p->tree])
+        link_return_room(n->plan.above[p->tree], p);
     if (p->is_present && (m->pushed.codec || m->pulled.codec))
         n->now.is_infinite |= !vec_all_finite(v, p->count);
     extend_summed(m, p->tensor);
@@ -290,9 +300,11 @@ pack_at_root(struct sum_node *n, struct sum_piece *p, struct err *err)
     struct range_codec *c = &n->model.pulled;
     float *v = node_locate_sum(n, p);
 
-    buf_clear(&p->packed);
-    if (!c->codec || !p->is_present)
+    if (!c->codec || !p->is_present) {
+        buf_release(&p->packed);
         return 0;
+    }
+    buf_clear(&p->packed);
     if (node_encode(n, c, p, v, &p->packed, err) != 0)
         return -1;
     return node_decode(n, c, n->rank, p, p->packed.data, p->packed.len, v, err);
@@ -319,10 +331,13 @@ node_add_ready(struct sum_node *n, struct err *err)
 {
     struct piece_list *ready = &n->model.ready;
 
+    if (ready->n > 0)
+        node_use_own_sums(n);
     thread_pool_run(choose_pool(n), N_BATCHES, add_batch, n);
     for (uint32_t k = 0; k < ready->n; k++) {
         struct sum_piece *p = &n->model.piece[ready->piece[k]];
 
+        node_drop_terms(n, ready->piece[k]);
         if (pack_at_root(n, p, err) != 0)
             return -1;
         node_take_sum(n, ready->piece[k], node_locate_sum(n, p));

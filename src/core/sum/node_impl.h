@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the files of a node share.
  *   node.c          its life, its pieces, and rounds
- *   node_links.c    its neighbours, by a plan, and their shared memory
+ *   node_links.c    its neighbours, by a plan
+ *   node_memory.c   the vectors that it shares with those on its host
+ *   node_inbox.c    the terms that have come over connections
+ *   node_queue.c    the terms that wait for room in a neighbour's inbox
  *   node_add.c      terms, and their sums
  *   node_send.c     frames to a neighbour
  *   node_receive.c  frames from one */
@@ -11,6 +14,7 @@
 #include "base/buf.h"
 #include "base/os/shm.h"
 #include "core/job/range_codec.h"
+#include "core/sum/narrow.h"
 #include "core/sum/node.h"
 #include "net/codec/precision.h"
 #include "net/io/ranges.h"
@@ -25,9 +29,19 @@ _Static_assert(CODEC_FP16 == 1 && CODEC_BF16 == 2, "see struct msg_entry");
 
 /* One piece of the pushes of some members.  It stands for factor times v. */
 struct term {
-    const float *v; /* NULL: none of them has the tensor */
+    const void *v; /* NULL: none of them has the tensor */
     double factor, weight;
-    enum codec_kind precision;
+    enum codec_kind precision; /* in which it travels */
+    enum codec_kind type;      /* of v */
+    bool is_narrow;            /* v lies in the own push, and that is narrow */
+};
+
+/* The numbers of a term in the inbox. */
+struct held_term {
+    struct held_term *next; /* among the spare ones */
+    uint32_t n_bytes;
+    enum codec_kind type;
+    char v[];
 };
 
 struct sum_piece {
@@ -36,7 +50,8 @@ struct sum_piece {
 
     struct piece_progress {
         uint32_t n_terms;
-        bool is_queued, was_sent_ahead, is_summed;
+        uint32_t n_sent; /* bytes that its term takes in the inbox above */
+        bool is_queued, is_due, was_sent_ahead, is_summed;
     } now;
 
     /* These describe its last sum.  No later round can replace that before all
@@ -68,15 +83,19 @@ struct sum_link {
     struct received {
         uint64_t round; /* in which the term has come */
         struct term term;
-        size_t at; /* its place in `inbox` */
-    } * received;  /* [pieces]; NULL: it is below in no tree */
-    float *inbox;  /* for the pieces that come this way; NULL until one does */
+        struct held_term *held; /* NULL: the inbox lacks it */
+    } * received;               /* [pieces]; NULL: it is below in no tree */
 
     struct piece_list terms, sums; /* that wait to be sent */
+    struct piece_list urgent;      /* those of the terms that need no room */
+    struct link_room {
+        int64_t n_free, n_reserved; /* bytes that are left */
+        uint32_t n_undue; /* the first pieces, which are not due yet */
+    } room;
     struct {
         uint64_t round;
         const float *v;
-        bool is_shared;
+        bool is_near;
     } of_sums;
     struct flight *flight[NODE_FLIGHTS];
 
@@ -87,6 +106,8 @@ struct sum_link {
     struct link_memory {
         const float *push, *sums; /* the neighbour's; NULL: not mapped */
         struct shm mapped_push, mapped_sums;
+        uint64_t token, serial;   /* of these; see struct sum_place */
+        uint32_t n_unanswered;    /* offers */
         bool is_offered, is_read; /* this node's memory, to and by it */
     } memory;
 };
@@ -101,9 +122,26 @@ struct sum_node {
     struct msg_round round;      /* the last one */
     uint64_t n_pushed, n_pulled; /* as in struct msg_traffic */
 
+    uint64_t last_serial; /* see struct sum_place */
+
+    struct node_inbox {
+        struct held_term *spare;
+        size_t n_held;        /* terms */
+        size_t n_bytes, peak; /* of these and of the spare ones */
+    } inbox;
+
+    struct node_memory {
+        struct shm own; /* the sums, unless they are the caller's */
+        uint64_t serial;
+        enum { SUMS_UNTOUCHED, SUMS_USED, SUMS_UNNEEDED } use;
+        bool has_second; /* a round has used the second vector lately */
+        bool is_pinned;  /* some program may have pinned that */
+    } memory;
+
     struct node_model {
         struct sum_vectors v;
         const struct segtab *t; /* NULL: the node is closed */
+        struct narrow_push narrow;
         struct sum_piece *piece;
         uint32_t n_pieces;
         uint64_t n_narrow;       /* as in struct msg_traffic */
@@ -130,6 +168,8 @@ struct sum_node {
         bool is_broken, is_cut_off; /* see sum_node_drop_link */
         bool has_remainder;         /* a codec has kept a part of this round */
         bool is_infinite;           /* only looked for with a codec */
+        bool has_own_sums;          /* some lie in the own vector */
+        struct sum_link *lender;    /* or all in that of this neighbour */
         uint32_t n_summed;
         size_t offset; /* of the round's vector, in floats */
     } now;
@@ -188,14 +228,51 @@ struct sum_link *node_get_link(struct sum_node *n, uint32_t rank);
 struct conn *link_get_conn(const struct sum_link *l);
 /* Frees what belongs to one training. */
 void link_close(struct sum_link *l);
+
+/* node_memory.c */
+int node_open_memory(struct sum_node *n, struct err *err);
+void node_close_memory(struct sum_node *n);
+/* The open round stands, so no program reads an earlier sum any more. */
+void node_forget_earlier_sums(struct sum_node *n);
+/* Gives the own sums back if they are unneeded, and all are sent. */
+void node_renew_memory(struct sum_node *n);
+/* The round's sums lie in the own vector from now on. */
+void node_use_own_sums(struct sum_node *n);
+struct sum_place node_get_place(const struct sum_node *n);
+/* Returns where the program finds a sum that lies in the neighbour's memory. */
+const float *link_read_sum(struct sum_link *l, const struct sum_piece *p);
 void link_offer_memory(struct sum_link *l);
 int link_map_memory(struct sum_link *l, const void *body, size_t n,
                     struct err *err);
+void link_take_answer(struct sum_link *l, bool has_mapped);
+void link_forget_memory(struct sum_link *l);
+
+/* node_inbox.c */
+/* Returns the place for a term's numbers.  NULL: out of memory. */
+void *link_hold_term(struct sum_link *l, uint32_t piece, enum codec_kind type);
+/* The terms of the piece are added up. */
+void node_drop_terms(struct sum_node *n, uint32_t piece);
+void node_empty_inbox(struct sum_node *n);
+/* Empties it, and gives its memory back. */
+void node_free_inbox(struct sum_node *n);
+
+/* node_queue.c */
+/* A round begins. */
+void link_open_queue(struct sum_link *l);
+void link_queue_term(struct sum_link *l, uint32_t piece);
+/* Returns the list whose next term may leave now, or NULL. */
+struct piece_list *link_find_terms(struct sum_link *l);
+void link_take_room(struct sum_link *l, const struct msg_entry *e);
+/* The piece's sum has come. */
+void link_return_room(struct sum_link *l, const struct sum_piece *p);
 
 /* node_add.c */
 /* Returns the type in which a piece of the own push travels without loss. */
 enum codec_kind node_find_precision(const struct sum_node *n,
                                     const struct sum_piece *p);
+/* Returns the type in which numbers of this type travel by the plan. */
+enum codec_kind node_get_precision(const struct sum_node *n,
+                                   enum codec_kind type);
 void node_take_term(struct sum_link *l, uint32_t piece, struct term x);
 /* Makes one term of all that a piece has, perhaps in model.scratch. */
 struct term node_join_terms(const struct sum_node *n, uint32_t piece);

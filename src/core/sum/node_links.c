@@ -4,10 +4,7 @@
 
 #include "base/err.h"
 #include "base/mem.h"
-#include "base/str.h"
 #include "net/io/conn.h"
-
-#include <inttypes.h>
 
 /* ---- life ---------------------------------------------------------------- */
 
@@ -44,15 +41,16 @@ link_get_conn(const struct sum_link *l)
     return c && !conn_is_closing(c) ? c : NULL;
 }
 
+/* The last piece without a sum is due in all senders. */
 bool
 sum_node_awaits(const struct sum_node *n, uint32_t rank)
 {
     const struct sum_link *l = find_link(n, rank);
 
-    for (uint32_t i = 0; l && i < n->model.n_pieces; i++)
-        if (link_is_below(l, &n->model.piece[i]) &&
-            l->received[i].round != n->round.id)
-            return true;
+    for (uint32_t i = n->model.n_pieces; l && i-- > 0;)
+        if (!n->model.piece[i].now.is_summed)
+            return link_is_below(l, &n->model.piece[i]) &&
+                   l->received[i].round != n->round.id;
     return false;
 }
 
@@ -71,9 +69,7 @@ forget_connection(struct sum_link *l)
     link_drop_flights(l);
     piece_list_clear(&l->sums);
     buf_release(&l->kept);
-    shm_release(&l->memory.mapped_push);
-    shm_release(&l->memory.mapped_sums);
-    l->memory = (struct link_memory){0};
+    link_forget_memory(l);
 }
 
 /* The terms that have come over the link may lie in memory that goes with it.
@@ -100,9 +96,7 @@ leave_plan(struct sum_link *l)
 {
     l->edge = (struct msg_edge){.rank = l->edge.rank};
     mem_free(l->received);
-    mem_free(l->inbox);
     l->received = NULL;
-    l->inbox = NULL;
 }
 
 void
@@ -112,7 +106,8 @@ link_close(struct sum_link *l)
     leave_plan(l);
     mem_free(l->terms.piece);
     mem_free(l->sums.piece);
-    l->terms = l->sums = (struct piece_list){0};
+    mem_free(l->urgent.piece);
+    l->terms = l->sums = l->urgent = (struct piece_list){0};
 }
 
 /* ---- a plan -------------------------------------------------------------- */
@@ -158,6 +153,7 @@ make_room(struct sum_link *l)
         !(l->received = mem_alloc(m->n_pieces, sizeof *l->received)))
         return false;
     return make_list(&l->terms, m->n_pieces) &&
+           make_list(&l->urgent, m->n_pieces) &&
            make_list(&l->sums, m->n_pieces);
 }
 
@@ -191,6 +187,7 @@ sum_node_set_plan(struct sum_node *n, const struct msg_plan *m, struct err *err)
 {
     int r = 0;
 
+    node_free_inbox(n);
     for (struct sum_link *l = n->links; l; l = l->next)
         leave_plan(l);
     n->plan = (struct node_plan){.flags = m->flags, .is_leaf = true};
@@ -215,14 +212,12 @@ sum_node_send_again(struct sum_node *n, uint32_t rank,
     l->of_sums.round = r->id;
     l->of_sums.v =
         m->v.sums + (r->is_second ? msg_get_second_vector(m->t->n_floats) : 0);
-    l->of_sums.is_shared = false;
+    l->of_sums.is_near = false;
     piece_list_clear(&l->sums);
     for (uint32_t i = 0; i < m->n_pieces; i++)
         piece_list_add(&l->sums, i);
     return link_send(l, err);
 }
-
-/* ---- shared memory ------------------------------------------------------- */
 
 void
 sum_node_inherit(struct sum_node *n, uint32_t rank, const float *push,
@@ -235,65 +230,4 @@ sum_node_inherit(struct sum_node *n, uint32_t rank, const float *push,
     l->memory.push = push;
     l->memory.sums = sums;
     l->memory.is_offered = l->memory.is_read = true;
-}
-
-struct sum_memory_names
-sum_name_memory(uint64_t token)
-{
-    struct sum_memory_names names;
-
-    str_printf(names.push, sizeof names.push, "ebsp-push-%016" PRIx64, token);
-    str_printf(names.sums, sizeof names.sums, "ebsp-pulled-%016" PRIx64, token);
-    return names;
-}
-
-/* Until the neighbour has answered, and if it cannot map the memory, the same
- * numbers go over the connection. */
-void
-link_offer_memory(struct sum_link *l)
-{
-    struct sum_node *n = l->node;
-
-    if (!(l->edge.flags & MSG_EDGE_NEAR) || l->memory.is_offered ||
-        !n->model.v.memory.pid || !link_get_conn(l))
-        return;
-    l->memory.is_offered = true;
-    buf_clear(&n->body);
-    msg_put_memory(&n->body, &n->model.v.memory);
-    conn_send_or_close(link_get_conn(l), MSG_MEMORY, &n->body);
-}
-
-static bool
-map(struct shm *to, const struct msg_memory *m, uint32_t fd, const char *name,
-    size_t n_floats)
-{
-    return shm_attach_named(to, m->pid, fd, name) &&
-           to->n_bytes >= n_floats * sizeof(float);
-}
-
-int
-link_map_memory(struct sum_link *l, const void *body, size_t n, struct err *err)
-{
-    size_t n_floats = l->node->model.t->n_floats;
-    struct link_memory *to = &l->memory;
-    struct sum_memory_names names;
-    struct msg_memory m;
-
-    if (msg_get_memory(&m, body, n, err) != 0)
-        return -1;
-    if (to->push || to->sums)
-        return err_set(err, ERR_PROTO, "unexpected MEMORY");
-    names = sum_name_memory(m.token);
-    if (!link_get_conn(l) ||
-        !map(&to->mapped_push, &m, m.push_fd, names.push, n_floats) ||
-        !map(&to->mapped_sums, &m, m.sums_fd, names.sums,
-             msg_get_second_vector(n_floats) + n_floats)) {
-        shm_release(&to->mapped_push);
-        shm_release(&to->mapped_sums);
-        return 0;
-    }
-    to->push = (const void *)to->mapped_push.base;
-    to->sums = (const void *)to->mapped_sums.base;
-    return conn_send(link_get_conn(l), MSG_MAPPED, NULL, 0, NULL, 0, NULL, NULL,
-                     err);
 }

@@ -4,7 +4,6 @@
 #include "core/sum/node_impl.h"
 
 #include "base/err.h"
-#include "base/mem.h"
 #include "net/io/conn.h"
 
 #include <string.h>
@@ -43,18 +42,48 @@ decode(const struct sum_link *l, const struct range_codec *c,
 }
 
 static int
-make_inbox(struct sum_link *l, struct err *err)
+hold_term(struct sum_link *l, const struct msg_entry *e, const void *bytes,
+          struct err *err)
 {
     const struct node_model *m = &l->node->model;
-    size_t n_floats = 0;
+    bool is_packed = e->form == MSG_FORM_PACKED;
+    void *to;
 
-    for (uint32_t i = 0; i < m->n_pieces; i++) {
-        l->received[i].at = n_floats;
-        if (link_is_below(l, &m->piece[i]))
-            n_floats += m->piece[i].count;
+    if (!is_packed && e->n_bytes != precision_count_bytes(
+                                        e->precision, m->piece[e->piece].count))
+        return refuse(e, err);
+    to = link_hold_term(l, e->piece, is_packed ? CODEC_NONE : e->precision);
+    if (!to)
+        return err_nomem(err);
+    if (is_packed)
+        return decode(l, &m->pushed, e, bytes, to, err);
+    memcpy(to, bytes, e->n_bytes);
+    return 0;
+}
+
+/* The term has no numbers if the entry names none that exist.  No piece lies
+ * further back in a narrow push than among floats. */
+static struct term
+describe_term(const struct sum_link *l, const struct msg_entry *e)
+{
+    const struct held_term *held = l->received[e->piece].held;
+    size_t first = l->node->model.piece[e->piece].first;
+    const float *push = l->memory.push;
+    struct term x = {
+        .factor = e->factor, .weight = e->weight, .precision = e->precision};
+
+    if (e->form == MSG_FORM_SHARED) {
+        x.v = push ? push + first : NULL;
+    } else if (e->form == MSG_FORM_NARROW) {
+        if (push && e->at / sizeof *push <= first)
+            x.v = push + e->at / sizeof *push;
+        x.type = e->precision;
+        x.precision = node_get_precision(l->node, x.type);
+    } else if (e->form != MSG_FORM_ABSENT && held) {
+        x.v = held->v;
+        x.type = held->type;
     }
-    l->inbox = mem_alloc(n_floats, sizeof *l->inbox);
-    return l->inbox ? 0 : err_nomem(err);
+    return x;
 }
 
 static int
@@ -62,41 +91,22 @@ take_term(struct sum_link *l, const struct msg_entry *e, const void *bytes,
           struct err *err)
 {
     const struct sum_node *n = l->node;
-    const struct sum_piece *p = &n->model.piece[e->piece];
-    struct term x = {NULL, e->factor, e->weight, e->precision};
+    bool is_in_bulk = e->form >= MSG_FORM_PLAIN && e->form <= MSG_FORM_AHEAD;
+    struct term x;
 
     if (n->now.is_broken)
         return 0;
-    if (!link_is_below(l, p) || l->received[e->piece].round == n->round.id ||
-        (e->form == MSG_FORM_SHARED && !l->memory.push))
+    if (!link_is_below(l, &n->model.piece[e->piece]) ||
+        l->received[e->piece].round == n->round.id)
         return refuse(e, err);
-    if (e->form == MSG_FORM_SHARED) {
-        x.v = l->memory.push + p->first;
-    } else if (e->form != MSG_FORM_ABSENT) {
-        float *to;
-
-        if (!l->inbox && make_inbox(l, err) != 0)
-            return -1;
-        x.v = to = l->inbox + l->received[e->piece].at;
-        if (e->form != MSG_FORM_KEPT &&
-            decode(l, &n->model.pushed, e, bytes, to, err) != 0)
-            return -1;
-    }
+    if (is_in_bulk && hold_term(l, e, bytes, err) != 0)
+        return -1;
+    x = describe_term(l, e);
+    if (!x.v && e->form != MSG_FORM_ABSENT)
+        return refuse(e, err);
     if (e->form != MSG_FORM_AHEAD)
         node_take_term(l, e->piece, x);
     return 0;
-}
-
-/* A program has inherited the coordinator's sums, but cannot map those of
- * another agent. */
-static const float *
-read_shared_sum(const struct sum_link *l, const struct sum_piece *p)
-{
-    const float *v = l->memory.sums + l->node->now.offset + p->first;
-
-    return l->memory.mapped_sums.base
-               ? memcpy(node_locate_sum(l->node, p), v, p->count * sizeof *v)
-               : v;
 }
 
 static int
@@ -117,14 +127,19 @@ take_sum(struct sum_link *l, const struct msg_entry *e, const void *bytes,
         return refuse(e, err);
     p->is_present = e->form != MSG_FORM_ABSENT;
     p->precision = e->precision;
-    if (e->form == MSG_FORM_SHARED)
-        v = read_shared_sum(l, p);
-    else if (p->is_present && decode(l, &n->model.pulled, e, bytes,
-                                     node_locate_sum(n, p), err) != 0)
-        return -1;
+    if (e->form == MSG_FORM_SHARED) {
+        v = link_read_sum(l, p);
+    } else if (p->is_present) {
+        node_use_own_sums(n);
+        if (decode(l, &n->model.pulled, e, bytes, node_locate_sum(n, p), err) !=
+            0)
+            return -1;
+    }
     buf_clear(&p->packed);
     if (e->form == MSG_FORM_PACKED && !n->plan.is_leaf)
         buf_add(&p->packed, bytes, e->n_bytes);
+    else
+        buf_release(&p->packed);
     if (buf_ok(&p->packed, err) != 0)
         return -1;
     node_take_sum(n, e->piece, v);
@@ -172,6 +187,8 @@ take_pieces(struct sum_link *l, const struct frame_bytes *f, struct err *err)
         return keep(l, head.round, f, err);
     if (head.round < n->round.id || !n->now.is_open)
         return 0;
+    if (n->rank == WIRE_COORDINATOR && link_is_shared(l))
+        n->memory.is_pinned |= head.pins_sums;
     if (!head.has_sums)
         n->now.has_moves |= head.has_moves;
     else if (l->edge.rank != WIRE_COORDINATOR)
@@ -238,12 +255,12 @@ sum_node_on_frame(struct sum_node *n, uint32_t rank, const struct frame_head *h,
     struct frame_bytes f = {body, l->bulk.data, h->body_len,
                             (uint32_t)l->bulk.len};
 
-    if (!n->model.t)
-        return 0;
     if (h->type == MSG_MEMORY)
         return link_map_memory(l, body, h->body_len, err);
+    if (!n->model.t)
+        return 0;
     if (h->type == MSG_MAPPED)
-        l->memory.is_read = l->memory.is_offered;
+        link_take_answer(l, h->body_len == 0);
     else if (take_pieces(l, &f, err) != 0)
         return -1;
     sum_node_advance(n);

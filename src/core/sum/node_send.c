@@ -20,6 +20,25 @@ put_plain(struct buf *bulk, enum codec_kind precision, const float *v,
         precision_encode(precision, v, count, to);
 }
 
+static const float *
+widen(const struct sum_node *n, const struct term *x, size_t count)
+{
+    if (x->type == CODEC_NONE)
+        return x->v;
+    precision_decode(x->type, x->v, count, n->model.scratch);
+    return n->model.scratch;
+}
+
+static void
+put_shared(const struct sum_node *n, const struct term *x, struct msg_entry *e)
+{
+    e->form = x->is_narrow ? MSG_FORM_NARROW : MSG_FORM_SHARED;
+    if (!x->is_narrow)
+        return;
+    e->precision = (uint8_t)x->type;
+    e->at = (uint64_t)((const char *)x->v - (const char *)n->model.v.push);
+}
+
 static int
 put_term(struct sum_link *l, struct msg_entry *e, struct buf *bulk,
          struct err *err)
@@ -46,12 +65,16 @@ put_term(struct sum_link *l, struct msg_entry *e, struct buf *bulk,
         e->form = MSG_FORM_KEPT;
     } else if (n->model.pushed.codec && (l->edge.flags & MSG_EDGE_COMPRESSES)) {
         e->form = MSG_FORM_PACKED;
-        return node_encode(n, &n->model.pushed, p, x.v, bulk, err);
+        return node_encode(n, &n->model.pushed, p, widen(n, &x, p->count), bulk,
+                           err);
     } else if (link_is_shared(l) && n->plan.is_leaf) {
-        e->form = MSG_FORM_SHARED;
+        put_shared(n, &x, e);
+    } else if (x.type == x.precision) {
+        e->form = MSG_FORM_PLAIN;
+        buf_add(bulk, x.v, precision_count_bytes(x.type, p->count));
     } else {
         e->form = MSG_FORM_PLAIN;
-        put_plain(bulk, x.precision, x.v, p->count);
+        put_plain(bulk, x.precision, widen(n, &x, p->count), p->count);
     }
     return 0;
 }
@@ -64,7 +87,7 @@ put_sum(const struct sum_link *l, struct msg_entry *e, struct buf *bulk)
     e->precision = (uint8_t)p->precision;
     if (!p->is_present) {
         e->form = MSG_FORM_ABSENT;
-    } else if (l->of_sums.is_shared) {
+    } else if (l->of_sums.is_near && l->memory.is_read) {
         e->form = MSG_FORM_SHARED;
     } else if (p->packed.len > 0) {
         e->form = MSG_FORM_PACKED;
@@ -78,11 +101,19 @@ put_sum(const struct sum_link *l, struct msg_entry *e, struct buf *bulk)
 /* Terms go first, because their sums have yet to come back.  But the neighbour
  * cannot begin this round before it has the sums of the last. */
 static bool
-are_sums_next(const struct sum_link *l)
+are_sums_next(struct sum_link *l)
 {
     return !piece_list_is_empty(&l->sums) &&
-           (piece_list_is_empty(&l->terms) ||
-            l->of_sums.round != l->node->round.id);
+           (!link_find_terms(l) || l->of_sums.round != l->node->round.id);
+}
+
+/* Returns the list whose next piece may leave now, or NULL. */
+static struct piece_list *
+find_pieces(struct sum_link *l, bool are_sums)
+{
+    if (!are_sums)
+        return link_find_terms(l);
+    return piece_list_is_empty(&l->sums) ? NULL : &l->sums;
 }
 
 static int
@@ -90,15 +121,15 @@ fill_frame(struct sum_link *l, struct buf *bulk, struct err *err)
 {
     struct sum_node *n = l->node;
     bool has_sums = are_sums_next(l);
-    struct piece_list *list = has_sums ? &l->sums : &l->terms;
+    struct piece_list *list;
     struct msg_pieces head = {has_sums ? l->of_sums.round : n->round.id,
-                              has_sums, n->now.has_moves};
+                              has_sums, n->now.has_moves, n->memory.is_pinned};
     struct msg_entry last = {0};
 
     buf_clear(&n->body);
     buf_clear(bulk);
     msg_put_pieces(&n->body, &head);
-    while (!piece_list_is_empty(list) &&
+    while ((list = find_pieces(l, has_sums)) &&
            n->body.len + bulk->len < NODE_FRAME_BYTES) {
         struct msg_entry e = {.piece = list->piece[list->next++]};
         size_t before = bulk->len;
@@ -108,6 +139,10 @@ fill_frame(struct sum_link *l, struct buf *bulk, struct err *err)
         else if (put_term(l, &e, bulk, err) != 0)
             return -1;
         e.n_bytes = (uint32_t)(bulk->len - before);
+        if (!has_sums) {
+            link_take_room(l, &e);
+            node_drop_terms(n, e.piece);
+        }
         msg_put_entry(&n->body, &e, &last);
         last = e;
     }
@@ -119,9 +154,10 @@ fill_frame(struct sum_link *l, struct buf *bulk, struct err *err)
 /* ---- frames -------------------------------------------------------------- */
 
 static bool
-has_waiting(const struct sum_link *l)
+has_waiting(struct sum_link *l)
 {
-    return !piece_list_is_empty(&l->terms) || !piece_list_is_empty(&l->sums);
+    return l->memory.n_unanswered == 0 &&
+           (link_find_terms(l) || !piece_list_is_empty(&l->sums));
 }
 
 static void

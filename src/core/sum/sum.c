@@ -78,22 +78,35 @@ get_divisor(const struct pass *p, size_t tensor)
     return weight;
 }
 
+/* Returns some floats of an addend, which it may write into `room`. */
+static const float *
+read_block(const struct sum_addend *x, size_t at, size_t count, float *room)
+{
+    if (x->type == CODEC_NONE)
+        return (const float *)x->v + at;
+    precision_decode(x->type, (const uint16_t *)x->v + at, count, room);
+    return room;
+}
+
 /* The first two are read side by side, because memory delivers them faster that
  * way. */
 void
-sum_add_scaled(float *to, const float *const *v, const float *scale, size_t n,
-               size_t n_floats)
+sum_add_scaled(float *to, const struct sum_addend *x, size_t n, size_t n_floats)
 {
-    for (size_t at = 0; at < n_floats; at += VEC_BLOCK) {
+    float room[2][VEC_BLOCK];
+
+    for (size_t at = 0; n > 0 && at < n_floats; at += VEC_BLOCK) {
         size_t count = vec_block(at, n_floats);
+        const float *first = read_block(x, at, count, room[0]);
 
         if (n == 1)
-            vec_set_scaled(to + at, scale[0], v[0] + at, count);
-        else if (n > 1)
-            vec_set_weighted(to + at, scale[0], v[0] + at, scale[1], v[1] + at,
-                             count);
+            vec_set_scaled(to + at, x[0].scale, first, count);
+        else
+            vec_set_weighted(to + at, x[0].scale, first, x[1].scale,
+                             read_block(x + 1, at, count, room[1]), count);
         for (size_t k = 2; k < n; k++)
-            vec_axpy(to + at, scale[k], v[k] + at, count);
+            vec_axpy(to + at, x[k].scale, read_block(x + k, at, count, room[0]),
+                     count);
     }
 }
 
@@ -103,17 +116,17 @@ add_floats(const struct pass *p, size_t tensor, size_t first, size_t end)
 {
     double divisor = get_divisor(p, tensor);
     bool is_level = p->s->t->seg[tensor].is_level;
-    const float *push[WIRE_MAX_MEMBERS];
-    float scale[WIRE_MAX_MEMBERS];
+    struct sum_addend push[WIRE_MAX_MEMBERS];
     size_t n_pushes = 0;
 
     for (const struct sum_term *x = p->term; x < p->end; x++) {
         if (!has(x, tensor))
             continue;
-        scale[n_pushes] = (float)((is_level ? x->weight : x->factor) / divisor);
-        push[n_pushes++] = x->push + first;
+        push[n_pushes++] = (struct sum_addend){
+            x->push + first, CODEC_NONE,
+            (float)((is_level ? x->weight : x->factor) / divisor)};
     }
-    sum_add_scaled(p->s->v + first, push, scale, n_pushes, end - first);
+    sum_add_scaled(p->s->v + first, push, n_pushes, end - first);
 }
 
 /* Returns how many floats of the tensor the pass adds up.  They begin at *at of

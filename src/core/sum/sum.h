@@ -6,6 +6,7 @@
 #define EBSP_CORE_SUM_SUM_H
 
 #include "core/job/range_codec.h"
+#include "net/codec/precision.h"
 #include "nn/range.h"
 
 struct msg_range;
@@ -41,9 +42,15 @@ struct sum {
     struct packed_sum packed;
 };
 
+struct sum_addend {
+    const void *v;
+    enum codec_kind type; /* of codec/precision.h */
+    float scale;
+};
+
 /* Adds up n vectors in their order, each times its scale. */
-void sum_add_scaled(float *to, const float *const *v, const float *scale,
-                    size_t n, size_t n_floats);
+void sum_add_scaled(float *to, const struct sum_addend *x, size_t n,
+                    size_t n_floats);
 
 /* Borrows the job.  Call sum_release also after a failure; it accepts a struct
  * of zeros, too. */

@@ -8,6 +8,10 @@
 #define PRECISION_SHIFT 4
 #define HAS_WEIGHTS     0x80
 
+/* The flags in the head of PIECES. */
+#define HAS_MOVES 1
+#define PINS_SUMS 2
+
 /* A term has the weights of many members, each up to the largest float. */
 #define MAX_WEIGHT 1e60
 
@@ -26,6 +30,8 @@ msg_put_plan(struct buf *b, const struct msg_plan *m)
         buf_u32(b, e->flags);
         buf_u64(b, e->below);
         buf_u64(b, e->above);
+        if (e->flags & MSG_EDGE_LIMITED)
+            buf_u32(b, e->room);
     }
 }
 
@@ -43,7 +49,7 @@ msg_put_pieces(struct buf *b, const struct msg_pieces *m)
 {
     buf_u64(b, m->round);
     buf_u8(b, m->has_sums);
-    buf_u8(b, m->has_moves);
+    buf_u8(b, (uint8_t)(m->has_moves * HAS_MOVES | m->pins_sums * PINS_SUMS));
 }
 
 void
@@ -56,6 +62,8 @@ msg_put_entry(struct buf *b, const struct msg_entry *m,
                         (has_weights ? HAS_WEIGHTS : 0)));
     buf_u32(b, m->piece);
     buf_u32(b, m->n_bytes);
+    if (m->form == MSG_FORM_NARROW)
+        buf_u64(b, m->at);
     if (has_weights) {
         buf_f64(b, m->factor);
         buf_f64(b, m->weight);
@@ -103,6 +111,9 @@ msg_get_plan(struct msg_plan *m, const void *p, size_t n, struct err *err)
         e->flags = rd_u32(&in.r);
         e->below = rd_u64(&in.r);
         e->above = rd_u64(&in.r);
+        e->room = e->flags & MSG_EDGE_LIMITED
+                      ? in_u32(&in, "room", 0, MSG_ALL_ROOM)
+                      : 0;
         (void)in_range(&in, "above", e->above & (above | e->below), 0, 0);
         above |= e->above;
     }
@@ -134,10 +145,13 @@ struct msg_pieces
 msg_read_pieces(struct in *in)
 {
     struct msg_pieces m;
+    uint64_t flags;
 
     m.round = rd_u64(&in->r);
     m.has_sums = read_flag(in, "sums");
-    m.has_moves = read_flag(in, "moves");
+    flags = in_range(in, "flags", rd_u8(&in->r), 0, HAS_MOVES | PINS_SUMS);
+    m.has_moves = flags & HAS_MOVES;
+    m.pins_sums = flags & PINS_SUMS;
     return m;
 }
 
@@ -149,12 +163,13 @@ msg_read_entry(struct in *in, uint32_t n_pieces, struct msg_entry *m)
     if (rd_done(&in->r))
         return false;
     bits = rd_u8(&in->r);
-    m->form =
-        (enum msg_form)in_range(in, "form", bits & FORM_MASK, 0, MSG_FORM_KEPT);
+    m->form = (enum msg_form)in_range(in, "form", bits & FORM_MASK, 0,
+                                      MSG_FORM_NARROW);
     m->precision = (uint8_t)in_range(
         in, "precision", (bits & (HAS_WEIGHTS - 1)) >> PRECISION_SHIFT, 0, 2);
     m->piece = in_u32(in, "piece", 0, n_pieces - 1);
     m->n_bytes = rd_u32(&in->r);
+    m->at = m->form == MSG_FORM_NARROW ? rd_u64(&in->r) : 0;
     if (bits & HAS_WEIGHTS) {
         m->factor = in_number(in, "factor", 0, MAX_WEIGHT);
         m->weight = in_number(in, "weight", 0, MAX_WEIGHT);

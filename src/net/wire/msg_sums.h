@@ -22,15 +22,19 @@
 #define WIRE_COORDINATOR UINT32_MAX /* in place of a rank */
 
 enum {
-    MSG_EDGE_NEAR = 1,      /* both ends are on one host */
-    MSG_EDGE_COMPRESSES = 2 /* terms cross it in the codec of pushes */
+    MSG_EDGE_NEAR = 1,       /* both ends are on one host */
+    MSG_EDGE_COMPRESSES = 2, /* terms cross it in the codec of pushes */
+    MSG_EDGE_LIMITED = 4     /* by `room` */
 };
+
+#define MSG_ALL_ROOM 65536u
 
 /* A neighbour in some trees.  The edge with a member's own rank stands for its
  * own push, which is below it in all trees. */
 struct msg_edge {
     uint32_t rank, flags;
     uint64_t below, above; /* bits of the trees in which the neighbour is so */
+    uint32_t room; /* this node's part of the neighbour's room for terms */
 };
 
 enum {
@@ -58,6 +62,7 @@ struct msg_pieces {
     uint64_t round;
     bool has_sums;  /* and not terms */
     bool has_moves; /* see EBSP_COLLECT_MOVES */
+    bool pins_sums; /* the sender's program lacks EBSP_START_MOVING_SUMS */
 };
 
 enum msg_form {
@@ -66,7 +71,8 @@ enum msg_form {
     MSG_FORM_PLAIN,  /* they are in the bulk, in their precision */
     MSG_FORM_PACKED, /* or in the codec of the round */
     MSG_FORM_AHEAD,  /* like PLAIN, but their weights are not known yet */
-    MSG_FORM_KEPT    /* they have come as AHEAD */
+    MSG_FORM_KEPT,   /* they have come as AHEAD */
+    MSG_FORM_NARROW  /* like SHARED, but in their precision, from byte `at` */
 };
 
 /* The bytes of the entries lie in the bulk one behind the other. */
@@ -75,6 +81,7 @@ struct msg_entry {
     enum msg_form form;
     uint8_t precision;     /* 0: float32, 1: float16, 2: bfloat16 */
     double factor, weight; /* of a term */
+    uint64_t at;
 };
 
 /* What an agent tells of its sums with each call. */

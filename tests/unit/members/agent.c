@@ -439,8 +439,8 @@ get_conn(void *process, uint32_t rank)
 void
 agent_start(struct process *p)
 {
-    static const struct route_handlers handlers = {get_conn, on_pushed,
-                                                   on_progress, on_failure};
+    static const struct route_handlers handlers = {
+        get_conn, on_pushed, on_progress, on_failure, NULL};
     struct agent *a = &p->agent;
 
     a->join.rank = p->rank;

@@ -85,7 +85,7 @@ node_init(struct rig *r, uint32_t i)
     if (!x->node ||
         shm_new(&x->push, names.push, n * sizeof(float), SHM_PEERS_READ,
                 NULL) != 0 ||
-        shm_new(&x->sums, names.sums, both * sizeof(float), SHM_PEERS_READ,
+        shm_new(&x->sums, names.sums, both * sizeof(float), SHM_PEERS_WRITE,
                 NULL) != 0)
         abort();
 }
@@ -93,12 +93,15 @@ node_init(struct rig *r, uint32_t i)
 void
 rig_reopen(struct rig *r, bool can_map)
 {
+    r->can_map = can_map;
     for (uint32_t i = 0; i < r->n; i++) {
         struct node *x = &r->node[i];
         struct sum_vectors v = {.job = &r->job, .sums = (void *)x->sums.base};
         long n_granted = 0;
 
         if (i > 0) {
+            x->follows_sums = r->all_follow || rig_draw(r, 3) > 0;
+            v.sums = x->follows_sums ? NULL : v.sums;
             v.push = (void *)x->push.base;
             v.precision = x->precision;
             v.memory =
@@ -145,6 +148,7 @@ rig_release(struct rig *r)
             net_clear(&x->to[k]);
         shm_release(&x->push);
         shm_release(&x->sums);
+        shm_release(&x->mapped);
         mem_free(x->read);
         mem_free(r->push[i].v);
     }
@@ -202,6 +206,7 @@ rig_draw_trees(struct rig *r)
     t->number++;
     t->flags = MSG_PLAN_CROSSES;
     t->n = 1 + rig_draw(r, MOST_TREES);
+    t->room = rig_draw(r, 2) ? 0 : 1u << rig_draw(r, 8);
     t->is_central = rig_draw(r, 3) == 0;
     for (uint32_t i = 1; i < r->n; i++) {
         t->is_near[i] = rig_draw(r, 3) == 0;
@@ -254,6 +259,9 @@ rig_describe(const struct rig *r, uint32_t node, struct msg_plan *m)
             e.below |= (uint64_t)(t->parent[k][i] == node) << k;
             e.above |= (uint64_t)(t->parent[k][node] == i) << k;
         }
+        if (t->room > 0 && !(e.flags & MSG_EDGE_NEAR))
+            e.flags |= MSG_EDGE_LIMITED;
+        e.room = t->room;
         if (e.below || e.above)
             m->edge[m->n_edges++] = e;
     }
@@ -281,6 +289,7 @@ rig_draw_pushes(struct rig *r, bool is_full)
     for (uint32_t i = 1; i < r->n; i++) {
         struct push *p = &r->push[i];
 
+        p->w.is_narrow = !r->has_floats && rig_draw(r, 2);
         p->w.factor = is_full || rig_draw(r, 6) ? 1 + rng_unit(r->rng) : 0;
         p->w.weight = is_full || rig_draw(r, 6) ? 2 + rng_unit(r->rng) : 0;
         for (size_t k = 0; k < N_TENSORS; k++) {

@@ -23,6 +23,7 @@ struct trees {
     uint32_t n, flags, part[MOST_TREES];
     uint32_t parent[MOST_TREES][MOST_NODES];
     bool is_near[MOST_NODES]; /* to its parent, which is the same in all */
+    uint32_t room;            /* of each edge between two hosts; 0: no limit */
     bool is_central;          /* the coordinator is the only root */
 };
 
@@ -44,6 +45,9 @@ struct node {
     uint32_t rank, plan;
     struct sum_node *node;
     struct shm push, sums;
+    bool follows_sums; /* its program reads `mapped` */
+    struct shm mapped;
+    uint64_t serial; /* of that */
     uint8_t precision[N_TENSORS];
     struct conn to[MOST_NODES];
     bool has_dropped[MOST_NODES];
@@ -52,7 +56,7 @@ struct node {
     const float *result; /* the vector that its program reads */
     float *read;         /* what that has found there, as soon as it could */
     size_t n_read[N_TENSORS];
-    bool has_called;
+    bool has_called, is_inherited;
 };
 
 enum fault { FAULT_NONE, FAULT_GIVE_UP, FAULT_CUT, FAULT_MEMORY };
@@ -68,11 +72,13 @@ struct rig {
     struct trees trees;
     struct push push[MOST_NODES];
     uint32_t bits;
+    bool has_floats;  /* no push is narrow */
+    bool all_follow;  /* from rig_reopen on; else some programs are older */
     double tolerance; /* of each number of a sum; 0: they are not compared */
 
     struct round rounds[2], *round; /* the last two, and the last one */
     uint64_t n_sums;
-    bool lacks_memory, has_failed;
+    bool can_map, lacks_memory, has_failed;
 };
 
 /* Counts and prints what the rig has found wrong. */

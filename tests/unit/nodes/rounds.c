@@ -3,10 +3,12 @@
 
 #include "base/err.h"
 #include "base/mem.h"
+#include "net/codec/precision.h"
 #include "net/wire/msg_lockstep.h"
 
 #include <math.h>
 #include <string.h>
+#include <unistd.h>
 
 #define NAN_BYTE 0xff
 
@@ -60,11 +62,38 @@ follows_formula(const struct rig *r, const struct round *x)
     return true;
 }
 
+static bool
+inherits(const struct rig *r, uint32_t i)
+{
+    return r->trees.is_near[i] && r->trees.parent[0][i] == 0;
+}
+
+/* Does what the agent and libebsp do for EBSP_START_MOVING_SUMS. */
+static void
+follow_sums(struct node *x)
+{
+    struct sum_status s = sum_node_get_status(x->node);
+
+    if (!x->round || !x->follows_sums || x->is_inherited || !s.is_open ||
+        !s.summed->has_any)
+        return;
+    if (x->serial != s.place.serial) {
+        shm_release(&x->mapped);
+        rig_demand(
+            shm_attach(&x->mapped, dup(s.place.fd), SHM_PEERS_READ, NULL) == 0,
+            "a sum has no memory");
+    }
+    x->serial = s.place.serial;
+    x->result = (void *)x->mapped.base;
+    x->result += s.round.is_second * msg_get_second_vector(x->rig->t->n_floats);
+}
+
 static void
 read_summed(struct node *x)
 {
     const struct prefixes *summed = sum_node_get_status(x->node).summed;
 
+    follow_sums(x);
     for (size_t i = 0; x->round && i < N_TENSORS; i++) {
         size_t at = x->rig->t->seg[i].offset + x->n_read[i];
 
@@ -110,12 +139,6 @@ check_sum(struct node *x)
 
 /* ---- what a node does ---- */
 
-static bool
-inherits(const struct rig *r, uint32_t i)
-{
-    return r->trees.is_near[i] && r->trees.parent[0][i] == 0;
-}
-
 static int
 take_plan(struct rig *r, uint32_t i, struct err *err)
 {
@@ -153,7 +176,8 @@ begin(struct rig *r, uint32_t i)
     sum_node_end(x->node, false);
     x->round = r->round;
     x->has_called = i == 0;
-    x->result = (void *)r->node[inherits(r, i) ? 0 : i].sums.base;
+    x->is_inherited = inherits(r, i);
+    x->result = (void *)r->node[x->is_inherited ? 0 : i].sums.base;
     if (r->round->m.is_second)
         x->result += msg_get_second_vector(r->t->n_floats);
     memset(x->n_read, 0, sizeof x->n_read);
@@ -162,6 +186,26 @@ begin(struct rig *r, uint32_t i)
     if (take_plan(r, i, &err) != 0 ||
         sum_node_begin(x->node, &r->round->m, &err) != 0)
         note_failure(r, &err);
+}
+
+static enum codec_kind
+get_type(const struct node *x, size_t tensor)
+{
+    return x->round->push[x->rank].w.is_narrow ? x->precision[tensor]
+                                               : CODEC_NONE;
+}
+
+static void
+write_push(const struct node *x, size_t tensor, size_t count)
+{
+    const struct segtab *t = x->rig->t;
+    char *to = x->push.base;
+
+    for (size_t i = 0; i < tensor; i++)
+        to += precision_count_bytes(get_type(x, i), segtab_get_span(t, i));
+    precision_encode(get_type(x, tensor),
+                     x->round->push[x->rank].v + t->seg[tensor].offset,
+                     count + count % 2, to);
 }
 
 /* Numbers appear in the push only when they are final. */
@@ -174,14 +218,14 @@ give_some(struct node *x)
     const struct segment *s = &r->t->seg[tensor];
     size_t count = rig_draw(r, 2) ? s->count : rig_draw(r, s->count);
 
-    memcpy(x->push.base + s->offset * sizeof(float), p->v + s->offset,
-           count * sizeof(float));
+    write_push(x, tensor, count);
     if (rig_draw(r, 8) == 0) {
-        memcpy(x->push.base, p->v, count_bytes(r));
+        for (size_t i = 0; i < N_TENSORS; i++)
+            write_push(x, i, r->t->seg[i].count);
         rig_demand(sum_node_give_rest(x->node, p->present, &p->w),
                    "the rest of a push is refused");
         x->has_called = true;
-    } else if (count == s->count && rig_draw(r, 2)) {
+    } else if (count == s->count && !p->w.is_narrow && rig_draw(r, 2)) {
         sum_node_send_ahead(x->node, tensor);
     } else if (p->present[tensor]) {
         sum_node_give(x->node, tensor, count, &p->w);

@@ -13,6 +13,7 @@ holds.
 from __future__ import annotations
 
 from collections import deque
+from operator import attrgetter
 from time import monotonic
 from typing import Any, Callable, Container, Mapping, NamedTuple
 
@@ -26,6 +27,7 @@ from ..._lockstep.group import Group, Result
 from .._table import as_real
 from .mapped import Mapped, Mark
 from .tensors import Tensors
+from .vector import TYPES
 
 # A bucket costs the host some 0.1 ms, so a pass and its exchange get one for
 # each so many seconds that they have taken lately.
@@ -35,6 +37,9 @@ _FIRST_FLOATS, _LEAST_FLOATS, _MOST_FLOATS = 1 << 18, 1 << 14, 1 << 22
 _MANY_FLOATS = 1 << 20
 _POLL_MS = 1  # while both a bucket and a sum are awaited
 _N_HELD = 2  # buckets that stay on the device when their memory is needed
+_get_types = (attrgetter("dtype", "grad_dtype")
+              if hasattr(Tensor, "grad_dtype") else
+              attrgetter("dtype", "dtype"))
 
 
 class _Bucket(NamedTuple):
@@ -66,9 +71,23 @@ class Buckets:
         self._wants_few = True  # until the run says otherwise
         self._hooks: dict[int, Callable[[], None]] = {}  # what removes each
         self._has_repeats = False  # a pass adds to a gradient more than once
+        self._declared = {i: (TYPES[x.precision],) * 2
+                          for i, x in enumerate(tensors.entries)
+                          if x.precision != _abi.PRECISION_FLOAT32}
+        self._choose_push()
         self._began = monotonic()
         self._forget()
         group.give_early_sums_to(self._take_if_expected)
+
+    def _choose_push(self) -> None:
+        """Gradients lie in the push in their own types, unless the script has
+        given them others since it joined."""
+        memory = self._client.memory
+        is_narrow = memory.narrow and all(
+            _get_types(self._parameters[i]) == types
+            for i, types in self._declared.items())
+        self.push: int = memory.narrow if is_narrow else memory.push
+        self._flags = _abi.COLLECT_NARROW if is_narrow else 0
 
     def _forget(self) -> None:
         self._is_on = False  # the hooks fill buckets
@@ -106,17 +125,20 @@ class Buckets:
             is_stale = self._is_stale or bool(self._announced)
             self._forget()
             self._is_stale = is_stale
+        self._choose_push()
         self._began = monotonic()
 
     def begin_pass(self, weights: tuple[float, float],
                    crowded: Container[int]) -> None:
         """The pass sends early, for a call with this factor and weight. The
         parameters of `crowded` have another gradient on the device, so their
-        new one is moved to the push."""
+        new one is moved to the push. In main memory that is worth its time
+        only for a large model."""
         if self._has_repeats or self._is_stale:
             return
         self._weights = weights
-        self._crowded = crowded if self._memory.is_asynchronous else ()
+        saves = self._memory.is_asynchronous or self._n_trained > _MOST_FLOATS
+        self._crowded = crowded if saves else ()
         self._is_on = bool(self._crowded) or self.is_worthwhile()
         if not self._is_on:
             self.remove_hooks()
@@ -185,7 +207,7 @@ class Buckets:
         n_rows = max(size * len(real) // n_floats, 1)
         for first in range(0, len(real), n_rows):
             end = min(first + n_rows, len(real))
-            self._memory.write_rows(i, real, slice(first, end))
+            self._memory.write_rows(self.push, i, real, slice(first, end))
             self._leave([(i, end * real.numel() // len(real))])
         self._hold([i])
         return True
@@ -193,7 +215,7 @@ class Buckets:
     def _flush(self) -> None:
         if self._filling:
             reals = {i: as_real(x) for i, x in self._filling.items()}
-            self._memory.write(reals)
+            self._memory.write(self.push, reals)
             self._leave([(i, x.numel()) for i, x in reals.items()])
             self._hold(list(reals))
             self._filling, self._n_floats = {}, 0
@@ -222,7 +244,7 @@ class Buckets:
             self._n_unsummed += count - self._announced.get(i, 0)
         self._announced.update(parts)
         if parts:
-            self._client.sum_early(parts.items(), *self._weights)
+            self._client.sum_early(parts.items(), *self._weights, self._flags)
 
     # ---- gradients that have no room on the device ----
 
@@ -252,8 +274,7 @@ class Buckets:
             later = parameter.grad
             parameter.grad = (torch.zeros_like(parameter) if later is None
                               else later.to_dense())
-            self._memory.add(self._client.memory.push, i,
-                             as_real(parameter.grad))
+            self._memory.add(self.push, i, as_real(parameter.grad))
         self.moved = set()
 
     # ---- after the pass ----
@@ -294,22 +315,22 @@ class Buckets:
         if self._is_stale or not (self.moved or self._are_unchanged()):
             memory.finish()
             self._forget()
-            memory.write({**self._as_real(gradients), **levels})
+            memory.write(self.push, {**self._as_real(gradients), **levels})
             memory.finish()
-            return _abi.COLLECT_RESEND
+            return self._flags | _abi.COLLECT_RESEND
         self._targets, self._is_pushed = targets, bool(gradients)
         if self._seen:
             self._gates.append((list(self._seen), memory.mark_work()))
             gradients = {i: x for i, x in gradients.items()
                          if i not in self._seen or i in self._filling}
-        memory.write({**self._as_real(gradients), **levels})
+        memory.write(self.push, {**self._as_real(gradients), **levels})
         if self._leaving or self._announced:
             self._leave([])
             self._await_buckets()
         memory.finish()
         self._gates.clear()
         self._free = set(targets)
-        return _abi.COLLECT_EARLY if self._client.can_sum_early else 0
+        return self._flags | _abi.COLLECT_EARLY * self._client.can_sum_early
 
     def _await_buckets(self) -> None:
         """Reads the sums that arrive meanwhile. It never waits for one,
@@ -371,7 +392,7 @@ class Buckets:
         if self._read and (not result.counts or result.sum != self._sum):
             memory.finish()
             if not result.counts and self._is_pushed:
-                memory.read(self._client.memory.push, self._as_real(
+                memory.read(self.push, self._as_real(
                     {i: self._targets[i] for i in self._read}))
             self._read = {}
         if self.moved and not result.counts:

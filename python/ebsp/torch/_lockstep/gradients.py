@@ -295,7 +295,7 @@ class Gradients:
                   if level.has_changed()}
         if len(dense) < len(self._new):
             for i in self._new.keys() - dense.keys():
-                self._memory.write_sparse(i, self._new[i])
+                self._memory.write_sparse(self._buckets.push, i, self._new[i])
         present = _mark((*self._new, *self._buckets.moved, *levels), n_entries)
         return present, self._buckets.send(dense, levels, dense)
 

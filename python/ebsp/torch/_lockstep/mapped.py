@@ -12,14 +12,19 @@ from torch import Tensor
 from ..._client import Client
 from ..._error import Error
 from ..._libraries.pytorch import copy_all
-from .._memory import split, vector_at
+from .vector import Vector
 
 # Marks the rows that a sparse gradient lacks, which an optimizer treats
 # otherwise than rows of zeros. A sum is -0 only if all its terms are.
 _ABSENT = -0.0
-_ADDED_FLOATS = 1 << 20  # that are on the device at a time
+_FEW_FLOATS = 1 << 20  # the size of a temporary
 # So many choices of tensors are remembered, as most steps repeat the last.
 _N_CHOICES = 32
+_N_VECTORS = 8
+
+
+def _count_rows(view: Tensor) -> int:
+    return max(_FEW_FLOATS * len(view) // view.numel(), 1)
 
 
 class _Choice(NamedTuple):
@@ -59,25 +64,29 @@ class Mapped:
 
     def __init__(self, client: Client) -> None:
         self._client = client
-        self._push = client.memory.push
+        self.push = client.memory.push  # the address of its floats
         self._shapes = [tuple(shape) for _, shape in client.layout]
         self._choose = lru_cache(maxsize=_N_CHOICES)(self._make_choice)
-        self.views = lru_cache(maxsize=None)(
-            lambda address: split(client, vector_at(client, address)))
+        self._vectors = lru_cache(maxsize=_N_VECTORS)(
+            lambda address: Vector(client, address))
 
-    def write(self, tensors: Mapping[int, Tensor]) -> None:
+    def views(self, address: int) -> list[Tensor]:
+        return self._vectors(address).views
+
+    def write(self, address: int, tensors: Mapping[int, Tensor]) -> None:
         """Copies dense tensors, behind the device's work so far."""
-        copy_all(self._check(tensors).views, list(tensors.values()))
+        copy_all(self._check(address, tensors).views, list(tensors.values()))
 
-    def write_rows(self, i: int, tensor: Tensor, rows: slice) -> None:
-        self._check({i: tensor})
-        self.views(self._push)[i][rows].copy_(tensor[rows])
+    def write_rows(self, address: int, i: int, tensor: Tensor,
+                   rows: slice) -> None:
+        self._check(address, {i: tensor})
+        self.views(address)[i][rows].copy_(tensor[rows])
 
-    def write_sparse(self, i: int, tensor: Tensor) -> None:
-        view = self.views(self._push)[i]
-        sparse = tensor.detach().to(view).coalesce()
+    def write_sparse(self, address: int, i: int, tensor: Tensor) -> None:
+        view = self.views(address)[i]
+        sparse = tensor.detach().to("cpu", torch.float32).coalesce()
         view.fill_(_ABSENT)
-        view[tuple(sparse.indices())] = sparse.values() + 0.0
+        view[tuple(sparse.indices())] = sparse.values().to(view.dtype) + 0.0
 
     def follow_work(self) -> None:
         """Later reads wait for the device's work so far. Without this call the
@@ -94,8 +103,9 @@ class Mapped:
     def read_sparse(self, address: int, i: int, like: Tensor) -> Tensor:
         """A tensor with the rows that the push of any worker has had."""
         view = self.views(address)[i]
-        is_there = (view != 0) | ~view.signbit()
-        rows = is_there.view(len(view), -1).any(1).nonzero().t()
+        rows = torch.cat([
+            ((x != 0) | ~x.signbit()).view(len(x), -1).any(1)
+            for x in view.split(_count_rows(view))]).nonzero().t()
         sparse = torch.sparse_coo_tensor(rows, view[rows[0]], view.shape)
         return sparse.to(like)
 
@@ -104,7 +114,7 @@ class Mapped:
         view = self.views(address)[i]
         if view.dim() == 0:
             view, tensor = view[None], tensor[None]
-        n_rows = max(_ADDED_FLOATS * len(view) // view.numel(), 1)
+        n_rows = _count_rows(view)
         for first in range(0, len(view), n_rows):
             rows = slice(first, first + n_rows)
             tensor[rows].add_(view[rows].to(tensor.dtype).to(tensor.device))
@@ -124,10 +134,10 @@ class Mapped:
         views = [self.views(address)[i] for i in numbers]
         return _Choice(views, list(map(Tensor.numel, views)))
 
-    def _check(self, tensors: Mapping[int, Tensor]) -> _Choice:
+    def _check(self, address: int, tensors: Mapping[int, Tensor]) -> _Choice:
         """Returns their places in the push. A copy would broadcast a tensor
         that a script has shrunk. Sizes are quicker to compare than shapes."""
-        choice = self._choose(self._push, tuple(tensors))
+        choice = self._choose(address, tuple(tensors))
         if list(map(Tensor.numel, tensors.values())) != choice.sizes:
             self.check_shapes(tensors)
         return choice

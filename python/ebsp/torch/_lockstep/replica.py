@@ -134,7 +134,7 @@ class Replica:
     def write_values(self) -> None:
         values = dict(enumerate(self._tensors.values()))
         self._memory.check_shapes(values)
-        self._memory.write(values)
+        self._memory.write(self._memory.push, values)
         self._memory.finish()
 
     def read_values(self, address: int) -> None:

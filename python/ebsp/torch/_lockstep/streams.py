@@ -3,9 +3,9 @@
 bus, so that both run beside the kernels of a backward pass.
 
 A GPU copies directly to and from shared memory that is registered with it.
-Numbers of 16 bits cross the bus as they are, and the host converts them in a
-pinned mirror of the vector. Small tensors that are neighbours in the vector
-cross it together, through a stage on the device.
+Numbers of 16 bits cross the bus as they are, and the host converts them on
+their way through a ring if the vector has float32. Small tensors that are
+neighbours in the vector cross the bus together, through a stage on the device.
 """
 from __future__ import annotations
 
@@ -17,12 +17,12 @@ from torch import Tensor
 
 from ..._client import Client
 from ..._libraries.pytorch import copy_all
-from .._memory import READ_ONLY, WRITABLE, pin, unpin, vector_at
+from .._memory import READ_ONLY, WRITABLE
 from .mapped import Mapped, Mark
+from .pinned import Ring, get_bus_type, register
 
 # A stage takes a 32nd of the vector, within these numbers of floats.
 _LEAST_STAGE, _MOST_STAGE = 1 << 13, 1 << 20
-_HALVES = torch.float16, torch.bfloat16
 _cuda: Any = torch.cuda
 
 
@@ -34,17 +34,15 @@ class _Run(NamedTuple):
 
 
 class _Written:
-    """A mark of writes, which converts them once they have arrived."""
+    """A mark of writes, which takes them out of the ring when they arrive."""
 
-    def __init__(self, event: Mark,
-                 mirrored: list[tuple[Tensor, Tensor]]) -> None:
-        self._event, self._mirrored = event, mirrored
+    def __init__(self, event: Mark, ring: Ring) -> None:
+        self._event, self._ring, self._position = event, ring, ring.position
 
     def query(self) -> bool:
         has_arrived = self._event.query()
-        while has_arrived and self._mirrored:
-            shared, mirror = self._mirrored.pop()
-            shared.copy_(mirror)
+        if has_arrived:
+            self._ring.land(self._position)
         return has_arrived
 
     def synchronize(self) -> None:
@@ -107,18 +105,15 @@ class Streamed(Mapped):
         self._down = _cuda.Stream(device, priority=-1)
         self._up = _cuda.Stream(device, priority=-1)
         self._stages = _Stages(client, device)
-        self._vectors = lru_cache(maxsize=None)(self._register)
-        self._mirrors = lru_cache(maxsize=None)(self._make_mirror)
-        # These parts of the push are written to a mirror so far.
-        self._mirrored: list[tuple[Tensor, Tensor]] = []
-        self._marks: list[_Written] = []  # that may have such parts
+        self._down_ring = Ring(self._down, client.memory.n_floats)
+        self._up_ring = Ring(self._up, client.memory.n_floats)
 
     # ---- to the push ----
 
-    def write(self, tensors: Mapping[int, Tensor]) -> None:
-        self._check(tensors)
-        runs, others = self._find_runs(tensors)
-        super().write(others)
+    def write(self, address: int, tensors: Mapping[int, Tensor]) -> None:
+        self._check(address, tensors)
+        runs, others = self._find_runs(address, tensors)
+        super().write(address, others)
         self._down.wait_stream(_cuda.current_stream(self._device))
         with _cuda.stream(self._down):
             for run in runs:
@@ -127,21 +122,25 @@ class Streamed(Mapped):
                     source, views = self._stages.find(run, False)
                     source.zero_()  # for the gaps between the tensors
                     copy_all(views, run.tensors)
-                self._download(self._locate(run.first), source)
+                self._download(address, run.first, source)
 
-    def write_rows(self, i: int, tensor: Tensor, rows: slice) -> None:
+    def write_rows(self, address: int, i: int, tensor: Tensor,
+                   rows: slice) -> None:
         if tensor.device != self._device:
-            return super().write_rows(i, tensor, rows)
-        self._check({i: tensor})
+            return super().write_rows(address, i, tensor, rows)
+        self._check(address, {i: tensor})
         self._down.wait_stream(_cuda.current_stream(self._device))
         with _cuda.stream(self._down):
-            self._download(self._locate(i, tensor, rows), tensor[rows])
+            self._download(address, i, tensor[rows],
+                           tensor[:rows.start].numel())
 
-    def _download(self, at: int, source: Tensor) -> None:
-        shared, pinned = self._find_route(self._push, at, source)
-        pinned.copy_(source, non_blocking=True)
-        if pinned is not shared:
-            self._mirrored.append((shared, pinned))
+    def _download(self, address: int, i: int, source: Tensor,
+                  skipped: int = 0) -> None:
+        target, is_direct = self._locate(address, i, source, skipped)
+        if is_direct:
+            target.copy_(source, non_blocking=True)
+        else:
+            self._down_ring.download(target, source)
 
     # ---- from a sum ----
 
@@ -149,30 +148,31 @@ class Streamed(Mapped):
         self._up.wait_stream(_cuda.current_stream(self._device))
 
     def read(self, address: int, tensors: Mapping[int, Tensor]) -> None:
-        runs, others = self._find_runs(tensors)
+        runs, others = self._find_runs(address, tensors)
         super().read(address, others)
         with _cuda.stream(self._up):
             for run in runs:
-                at = self._locate(run.first)
                 if len(run.tensors) > 1:
                     stage, views = self._stages.find(run, True)
-                    self._upload(address, at, stage)
+                    self._upload(address, run.first, stage)
                     copy_all(run.tensors, views)
                 else:
-                    self._upload(address, at, run.tensors[0])
+                    self._upload(address, run.first, run.tensors[0])
 
     def read_rows(self, address: int, i: int, tensor: Tensor,
                   rows: slice) -> None:
         if tensor.device != self._device:
             return super().read_rows(address, i, tensor, rows)
         with _cuda.stream(self._up):
-            self._upload(address, self._locate(i, tensor, rows), tensor[rows])
+            self._upload(address, i, tensor[rows], tensor[:rows.start].numel())
 
-    def _upload(self, address: int, at: int, target: Tensor) -> None:
-        shared, pinned = self._find_route(address, at, target)
-        if pinned is not shared:
-            pinned.copy_(shared)
-        target.copy_(pinned, non_blocking=True)
+    def _upload(self, address: int, i: int, target: Tensor,
+                skipped: int = 0) -> None:
+        source, is_direct = self._locate(address, i, target, skipped)
+        if is_direct:
+            target.copy_(source, non_blocking=True)
+        else:
+            self._up_ring.upload(target, source)
 
     # ---- waiting ----
 
@@ -181,77 +181,47 @@ class Streamed(Mapped):
         return event
 
     def mark_writes(self) -> Mark:
-        self._marks.append(_Written(self._down.record_event(), self._mirrored))
-        self._mirrored = []
-        return self._marks[-1]
+        return _Written(self._down.record_event(), self._down_ring)
 
     def finish(self) -> None:
-        if self._mirrored:
-            self.mark_writes()
         _cuda.synchronize(self._device)
-        while self._marks:
-            self._marks.pop(0).query()
+        for ring in self._down_ring, self._up_ring:
+            ring.land(ring.position)
 
     # ---- where the numbers go ----
 
-    def _find_runs(self, tensors: Mapping[int, Tensor]
+    def _find_runs(self, address: int, tensors: Mapping[int, Tensor]
                    ) -> tuple[list[_Run], dict[int, Tensor]]:
         """Also returns the tensors that are on another device."""
         runs: list[_Run] = []
         others, origins, wanted = {}, self._stages.origins, None
+        types = self._vectors(address).types
         for i in sorted(tensors):
             tensor = tensors[i]
             if tensor.device != self._device:
                 others[i] = tensor
                 continue
-            origin, dtype = origins[i], tensor.dtype
-            if origin is not None and wanted == (i, origin, dtype):
+            origin, both = origins[i], (tensor.dtype, types[i])
+            if origin is not None and wanted == (i, origin, both):
                 runs[-1].tensors.append(tensor)
             else:
                 runs.append(_Run(i, [tensor]))
-            wanted = i + 1, origin, dtype
+            wanted = i + 1, origin, both
         return runs, others
 
-    def _locate(self, i: int, tensor: Tensor | None = None,
-                rows: slice = slice(0, 0)) -> int:
-        """Returns the float of the vector at which a tensor's rows begin."""
-        skipped = 0 if tensor is None else tensor[:rows.start].numel()
-        return int(self._client.layout[i][0].start) + skipped
-
-    def _find_route(self, address: int, at: int,
-                    like: Tensor) -> tuple[Tensor, Tensor]:
-        """Returns a part of a vector, and the part that the GPU copies."""
-        vector, is_direct = self._vectors(address)
-        part = slice(at, at + like.numel())
-        shared = vector[part].view(like.shape)
-        if like.dtype in _HALVES:
-            return shared, self._mirrors(like.dtype)[part].view(like.shape)
-        if is_direct:
-            return shared, shared
-        return shared, self._mirrors(torch.float32)[part].view(like.shape)
-
-    def _register(self, address: int) -> tuple[Tensor, bool]:
-        """Returns a vector, and whether the GPU copies it without a mirror.
-        Memory that may be freed is never registered: the driver would go on
-        using its old pages."""
-        vector = vector_at(self._client, address)
-        if not self._client.is_shared(address):
-            return vector, True
-        flags = WRITABLE if address == self._push else READ_ONLY
-        is_pinned = pin(vector, flags, self._device)
-        if is_pinned:
-            self._client.before_closing.append(lambda: unpin(address))
-        else:
-            self._warn(
+    def _locate(self, address: int, i: int, like: Tensor,
+                skipped: int) -> tuple[Tensor, bool]:
+        """Returns a part of a vector, and whether the GPU copies it directly.
+        """
+        vector, memory = self._vectors(address), self._client.memory
+        part = vector.cut(i, skipped, like.numel()).view(like.shape)
+        is_sum = address not in (memory.push, memory.narrow)
+        return part, part.dtype == get_bus_type(like) and register(
+            self._client, vector.whole, READ_ONLY if is_sum else WRITABLE,
+            self._device, lambda: self._warn(
                 f"the driver of {_cuda.get_device_name(self._device)} cannot "
-                f"pin {'read-only ' * (flags == READ_ONLY)}shared memory, so "
-                "each exchange takes one more copy in main memory")
-        return vector, is_pinned
-
-    def _make_mirror(self, dtype: torch.dtype) -> Tensor:
-        with torch.inference_mode(False):
-            return torch.empty(self._client.memory.n_floats, dtype=dtype,
-                               pin_memory=True)
+                f"pin {'read-only ' * is_sum}shared memory, so each exchange "
+                "takes one more copy in main memory"))
 
 
 def map_memory(client: Client, device: torch.device,

@@ -14,10 +14,10 @@ from ..._error import Error
 from ..._libraries import pytorch
 from ..._libraries.pytorch import get_version, plain_name
 from .._table import Place, Table, as_real, list_parameters
+from .vector import TYPES
 
 _requires_grad = attrgetter("requires_grad")
-_PRECISIONS = {torch.bfloat16: _abi.PRECISION_BFLOAT16,
-               torch.float16: _abi.PRECISION_FLOAT16}
+_PRECISIONS = {dtype: precision for precision, dtype in TYPES.items()}
 
 
 def as_list(x: Any) -> list[Any]:

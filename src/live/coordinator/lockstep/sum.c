@@ -13,14 +13,15 @@ make_memory(struct coordinator *co, size_t n_bytes, struct err *err)
     int inherited = m->base ? -1 : co->program.reserved_fd;
 
     if (m->base && m->n_bytes >= n_bytes) {
-        memset(m->base, 0, n_bytes); /* for the gaps between the tensors */
+        if (!shm_shed(m->base, m->n_bytes))
+            memset(m->base, 0, n_bytes); /* for the gaps between the tensors */
         return 0;
     }
     shm_release(m);
     return shm_new_in(m,
                       inherited >= 0 ? fcntl(inherited, F_DUPFD_CLOEXEC, 0)
                                      : shm_reserve("ebsp-sum"),
-                      n_bytes, SHM_PEERS_READ, err);
+                      n_bytes, SHM_PEERS_WRITE, err);
 }
 
 int

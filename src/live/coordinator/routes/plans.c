@@ -17,6 +17,22 @@ is_head(const struct run_routes *r, uint32_t host, uint32_t rank)
     return r->map.head[host] == rank;
 }
 
+/* The hosts below another one divide its room by how much they send to it. */
+static uint32_t
+find_room(const struct sum_plan *p, uint32_t own, uint32_t above)
+{
+    uint64_t of_own = 0, of_all = 0;
+
+    for (uint32_t k = 0; k < p->n_trees; k++) {
+        const uint32_t *parent = p->parent + k * p->n_hosts;
+
+        of_own += parent[own] == above ? p->part[k] : 0;
+        for (uint32_t host = 0; host < p->n_hosts; host++)
+            of_all += parent[host] == above ? p->part[k] : 0;
+    }
+    return of_all > 0 ? (uint32_t)(MSG_ALL_ROOM * of_own / of_all) : 0;
+}
+
 static void
 add_far_edge(const struct run_routes *r, uint32_t own, uint32_t other,
              struct msg_plan *m)
@@ -29,6 +45,10 @@ add_far_edge(const struct run_routes *r, uint32_t own, uint32_t other,
 
         e.below |= (uint64_t)(parent[other] == own) << k;
         e.above |= (uint64_t)(parent[own] == other) << k;
+    }
+    if (e.above) {
+        e.flags |= MSG_EDGE_LIMITED;
+        e.room = find_room(&r->plan, own, other);
     }
     if (e.below || e.above)
         m->edge[m->n_edges++] = e;

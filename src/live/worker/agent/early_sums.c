@@ -24,12 +24,25 @@ early_sums_clear(struct early_sums *e)
     e->is_asked = false;
 }
 
+uint32_t
+early_sums_locate(struct early_sums *e, const struct route_status *s)
+{
+    static const struct packet_head head = {PACKET_SUMS, sizeof head};
+
+    if (s->is_shared)
+        return PACKET_FD_PUBLISHED;
+    if (s->place.serial == 0)
+        return PACKET_FD_PULLED;
+    if (e->mapped != s->place.serial) /* fails only if the program has ended */
+        (void)packet_send(e->fd, &head, NULL, 0, &s->place.fd, 1);
+    e->mapped = s->place.serial;
+    return PACKET_REGION_SUMS;
+}
+
 void
 early_sums_tell(struct early_sums *e, const struct route_status *s)
 {
-    const struct packet_parts p = {.head = {PACKET_PARTS, sizeof p},
-                                   .region = s->is_shared ? PACKET_FD_PUBLISHED
-                                                          : PACKET_FD_PULLED};
+    struct packet_parts p = {.head = {PACKET_PARTS, sizeof p}};
     struct packet_part part[PACKET_MAX_PARTS];
     size_t n = 0;
 
@@ -39,6 +52,9 @@ early_sums_tell(struct early_sums *e, const struct route_status *s)
         if (prefixes_raise(&e->told, i, s->early->count[i]).count > 0)
             part[n++] = (struct packet_part){i, 0, e->told.count[i]};
     e->is_asked = n == 0;
-    if (n > 0) /* fails only if the program has ended */
-        (void)packet_send(e->fd, &p.head, part, n * sizeof *part, NULL, 0);
+    if (n == 0)
+        return;
+    p.region = early_sums_locate(e, s);
+    /* Fails only if the program has ended. */
+    (void)packet_send(e->fd, &p.head, part, n * sizeof *part, NULL, 0);
 }

@@ -142,6 +142,7 @@ locate_second(const struct lockstep *l, struct packet_result *p,
 {
     uint32_t minor = l->agent->model.minor;
 
+    p->flags |= EBSP_RESULT_FLEETING;
     p->offset = msg_get_second_vector(get_tensors(l)->n_floats) * sizeof(float);
     if (minor >= MINOR_WITH_OFFSET)
         return 0;
@@ -161,8 +162,7 @@ pass_result(struct lockstep *l, struct msg_result *m,
                                                  &l->agent->w->total.times);
     struct packet_result p = {.flags = m->flags & MSG_RESULT_FOR_PROGRAM,
                               .n_members = m->n_members,
-                              .region = sum->is_shared ? PACKET_FD_PUBLISHED
-                                                       : PACKET_FD_PULLED,
+                              .region = early_sums_locate(&l->early, sum),
                               .from = m->from,
                               .n_notes = m->n_notes,
                               .transfer_ns = transfer_ns,
@@ -434,8 +434,14 @@ on_progress(void *ctx)
         on_failure(a, &err);
 }
 
-static const struct route_handlers route_handlers = {get_conn, on_pushed,
-                                                     on_progress, on_failure};
+static const uint8_t *
+get_precision(void *ctx)
+{
+    return ((const struct agent *)ctx)->model.precision;
+}
+
+static const struct route_handlers route_handlers = {
+    get_conn, on_pushed, on_progress, on_failure, get_precision};
 
 /* ---- from the program ---------------------------------------------------- */
 
@@ -521,6 +527,8 @@ on_collect(struct lockstep *l, size_t n, struct err *err)
     if (take_note(l, m->present + m->n_tensors, err) != 0)
         return -1;
     m->present = memcpy(l->present, m->present, m->n_tensors);
+    if (m->kind == EBSP_COLLECT_ENTER) /* see PACKET_SUMS */
+        l->early.mapped = 0;
     l->has_call = true;
     l->agent->may_reopen = false;
     l->is_odd = !l->is_odd;
@@ -562,7 +570,9 @@ on_parts(struct lockstep *l, size_t n)
 {
     struct packet_parts p;
     struct packet_arrays in = packet_read(&p, sizeof p, l->agent->packet, n);
-    struct sum_weights weights = {.factor = p.factor, .weight = p.weight};
+    struct sum_weights weights = {.factor = p.factor,
+                                  .weight = p.weight,
+                                  .is_narrow = p.flags & EBSP_COLLECT_NARROW};
     struct packet_part x;
 
     for (size_t at = 0; l->is_in_run && at + sizeof x <= in.n; at += sizeof x) {
@@ -660,7 +670,8 @@ open_hosts_route(struct agent *a, struct err *err)
         hosts_route_on_body, hosts_route_on_frame, hosts_route_on_closed};
     const struct worker *w = a->w;
     struct sum_vectors v = {.job = &a->job,
-                            .sums = w->model->pulled,
+                            .sums =
+                                a->model.follows_sums ? NULL : w->model->pulled,
                             .push = w->model->state.push,
                             .precision = a->model.precision};
 

@@ -14,7 +14,8 @@ struct program_model;
 /* The body of MODEL, as OPEN and TENSORs make it.  All zero: nothing yet. */
 struct model_in {
     bool is_lockstep;
-    uint32_t minor; /* of the ABI of the program's libebsp */
+    bool follows_sums; /* EBSP_START_MOVING_SUMS */
+    uint32_t minor;    /* of the ABI of the program's libebsp */
     json_t *v;
     uint32_t n_missing; /* tensors */
     /* For each tensor, the codec that keeps all bits of its gradients:

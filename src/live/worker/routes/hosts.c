@@ -133,7 +133,8 @@ hold_to(struct hosts_route *r, const struct sum_weights *w)
     const struct sum_weights *old = &r->call.weights;
 
     if (r->call.is_announced && sum_node_get_status(r->node).has_given &&
-        (w->factor != old->factor || w->weight != old->weight || w->has_moves))
+        (w->factor != old->factor || w->weight != old->weight || w->has_moves ||
+         w->is_narrow != old->is_narrow))
         leave_round(r);
     r->call.weights = *w;
 }
@@ -177,7 +178,8 @@ static struct sum_weights
 get_weights(const struct msg_collect *m)
 {
     return (struct sum_weights){m->factor, m->weight,
-                                m->flags & EBSP_COLLECT_MOVES};
+                                m->flags & EBSP_COLLECT_MOVES,
+                                m->flags & EBSP_COLLECT_NARROW};
 }
 
 /* Most calls without tensors have only notes in all members. */
@@ -223,6 +225,8 @@ push(void *route, struct msg_collect *m)
     r->call.m = m;
     m->round = enter_round(r, m);
     m->reads_early = reads_early(&r->call);
+    if (m->kind == EBSP_COLLECT_ENTER)
+        sum_node_rest(r->node);
     sum_node_advance(r->node);
 }
 
@@ -245,6 +249,7 @@ get_status(const void *route)
 
     return (struct route_status){.has_sum = s.is_whole,
                                  .is_shared = r->is_shared,
+                                 .place = s.place,
                                  .is_second = s.round.is_second,
                                  .early = is_early ? s.summed : NULL,
                                  .advice = get_advice(r, s.compresses)};

@@ -18,12 +18,15 @@ struct route_handlers {
     void (*on_progress)(void *ctx);
     /* The worker cannot go on. */
     void (*on_failure)(void *ctx, const struct err *why);
+    /* Returns `precision` of struct sum_vectors. */
+    const uint8_t *(*get_precision)(void *ctx);
 };
 
 struct route_status {
     bool has_sum;
-    bool is_shared; /* it lies in the coordinator's memory */
-    bool is_second; /* and in the second vector */
+    bool is_shared;         /* it lies in the coordinator's memory */
+    struct sum_place place; /* or else here */
+    bool is_second;         /* and in the second vector */
     /* The parts that the program may read before its result; NULL: none. */
     const struct prefixes *early;
     uint32_t advice; /* EBSP_RESULT_REMOTE or EBSP_RESULT_FEW_PARTS, or 0 */

@@ -319,6 +319,8 @@ release(struct worker *w)
     range_codec_release(&all->sums.pushed);
     range_codec_release(&all->sums.pulled);
     prefixes_release(&all->sums.sent);
+    narrow_release(&all->sums.narrow);
+    mem_free(all->sums.widened);
     mem_free(all);
 }
 

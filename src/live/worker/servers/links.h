@@ -7,6 +7,7 @@
 #ifndef EBSP_LIVE_WORKER_SERVERS_LINKS_H
 #define EBSP_LIVE_WORKER_SERVERS_LINKS_H
 
+#include "core/sum/narrow.h"
 #include "core/sum/range_in.h"
 #include "live/worker/routes/route.h"
 #include "live/worker/worker_impl.h"
@@ -53,6 +54,9 @@ struct server_links {
         const struct msg_collect *call; /* NULL: it is not made yet */
         struct prefixes sent;           /* of its push */
         struct range_codec pushed, pulled;
+        struct narrow_push narrow;
+        bool is_narrow; /* the push is */
+        float *widened; /* [PIECE_MAX] of it */
         uint64_t n_packed;
     } sums;
     struct server_link link[];

@@ -4,6 +4,7 @@
 #include "live/worker/servers/links.h"
 
 #include "base/buf.h"
+#include "base/vec.h"
 #include "net/io/ranges.h"
 
 #include <ebsp/client.h>
@@ -25,7 +26,12 @@ pack(void *ctx, struct msg_range *m, void *to)
     struct served_sums *s = &server_links_of(w)->sums;
     const float *v = w->model->state.push + m->first;
 
-    if (!s->call) {
+    if (s->is_narrow) {
+        narrow_widen(&s->narrow, w->model->state.push,
+                     (struct range){m->first, m->count}, s->widened);
+        v = s->widened;
+    }
+    if (!s->call || (s->is_narrow && !s->pushed.remainder)) {
         memcpy(to, v, m->count * sizeof *v);
         return m->count * sizeof *v;
     }
@@ -59,7 +65,8 @@ add(void *route, size_t tensor, uint64_t count, const struct sum_weights *w)
     struct server_links *all = route;
     struct prefixes *sent = &all->sums.sent;
 
-    (void)w;
+    if (!all->sums.call)
+        all->sums.is_narrow = w && w->is_narrow;
     if ((all->sums.pushed.codec && !all->sums.call) ||
         prefixes_raise(sent, tensor, count).count == 0 ||
         !prefixes_is_whole(sent, tensor))
@@ -102,6 +109,7 @@ push(void *route, struct msg_collect *m)
         s->h->on_failure(s->ctx, &err);
         return;
     }
+    s->is_narrow = m->flags & EBSP_COLLECT_NARROW;
     if (m->flags & EBSP_COLLECT_RESEND)
         prefixes_clear(&s->sent);
     for (size_t i = 0; i < m->n_tensors; i++)
@@ -211,7 +219,9 @@ server_links_open_route(struct worker *w, const struct route_handlers *h,
     struct err err = ERR_INIT;
 
     if (!s->sent.count &&
-        prefixes_init(&s->sent, w->model->order->tensors, &err) != 0) {
+        (prefixes_init(&s->sent, w->model->order->tensors, &err) != 0 ||
+         narrow_init(&s->narrow, s->sent.t, h->get_precision(ctx), &err) != 0 ||
+         vec_need(&s->widened, PIECE_MAX, &err) != 0)) {
         h->on_failure(ctx, &err);
         return;
     }
