@@ -304,6 +304,9 @@ tests_tools_client_LDADD =
 check_PROGRAMS += tests/tools/shares
 tests_tools_shares_SOURCES = tests/tools/shares.c $(libebsp_so_1_SOURCES)
 tests_tools_shares_LDADD =
+check_PROGRAMS += tests/tools/vast
+tests_tools_vast_SOURCES = tests/tools/vast.c $(libebsp_so_1_SOURCES)
+tests_tools_vast_LDADD =
 UNIT_TESTS += tests/unit/test_dealer tests/unit/test_program tests/unit/test_levels
 UNIT_TESTS += tests/unit/test_scaling
 FUZZERS += tests/fuzz/fuzz_program
@@ -324,6 +327,7 @@ BATS_TESTS += $(PYTHON_TESTS) tests/bats/lockstep.bats \
 	tests/bats/windows.bats \
 	tests/bats/loaders.bats tests/bats/tools.bats \
 	tests/bats/divisors.bats tests/bats/draws.bats \
+	tests/bats/limits.bats \
 	tests/bats/lockstep-faults.bats tests/bats/lockstep-links.bats \
 	tests/bats/lost-work.bats tests/bats/soak.bats \
 	tests/bats/lockstep-rest.bats

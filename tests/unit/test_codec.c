@@ -380,6 +380,37 @@ test_memory(void)
     codec_free(c);
 }
 
+/* A range across float 2^32 of one tensor, which needs no memory of that size.
+ * Every codec keeps numbers that are all equal. */
+static void
+test_vast(const char *name)
+{
+    enum { COUNT = 1024 };
+    const size_t first = ((size_t)1 << 32) - COUNT / 2;
+    const struct codec_part all = {.n = 16000000000};
+    float v[COUNT], back[COUNT];
+    uint8_t bytes[16 * COUNT];
+    struct codec_memory *m;
+    struct codec_spec s;
+    struct codec *c;
+    size_t n, n_right = 0;
+
+    (void)codec_spec_parse(&s, name, NULL);
+    s.feedback = false;
+    c = codec_new(&s, &all, 1, all.n, NULL);
+    m = codec_memory_new(c, NULL);
+    for (size_t i = 0; i < COUNT; i++)
+        v[i] = 7;
+    n = codec_encode(c, m, 1, first, COUNT, v, bytes);
+    if (codec_decode(c, 1, first, COUNT, bytes, n, back, NULL) == 0)
+        for (size_t i = 0; i < COUNT; i++)
+            n_right += fabsf(back[i] - 7) < 1e-5f;
+    ok(n_right == COUNT && codec_bound(c, 0, all.n) >= all.n / 8,
+       "%s: a tensor of 16 billion numbers", name);
+    codec_memory_free(m);
+    codec_free(c);
+}
+
 int
 main(void)
 {
@@ -397,6 +428,8 @@ main(void)
         test_not_finite(names[i], true);
         test_not_finite(names[i], false);
         test_lengths(names[i], &rng);
+        if (!strstr(names[i], ":0."))
+            test_vast(names[i]);
         if (strncmp(names[i], "topk", 4) != 0)
             test_damage(names[i], &rng);
     }

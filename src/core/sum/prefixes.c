@@ -6,11 +6,24 @@
 
 #include <string.h>
 
+#define GROUP 256 /* tensors */
+
+/* The totals lie behind the counts. */
+static size_t
+count_words(const struct segtab *t)
+{
+    return t->n + t->n / GROUP + 1;
+}
+
 int
 prefixes_init(struct prefixes *p, const struct segtab *t, struct err *err)
 {
-    *p = (struct prefixes){.t = t, .count = mem_alloc(t->n, sizeof *p->count)};
-    return p->count ? 0 : err_nomem(err);
+    *p = (struct prefixes){
+        .t = t, .count = mem_alloc(count_words(t), sizeof *p->count)};
+    if (!p->count)
+        return err_nomem(err);
+    p->total = p->count + t->n;
+    return 0;
 }
 
 void
@@ -23,7 +36,7 @@ void
 prefixes_clear(struct prefixes *p)
 {
     if (p->has_any)
-        memset(p->count, 0, p->t->n * sizeof *p->count);
+        memset(p->count, 0, count_words(p->t) * sizeof *p->count);
     p->has_any = false;
 }
 
@@ -37,8 +50,20 @@ prefixes_raise(struct prefixes *p, size_t tensor, uint64_t count)
     if (end <= old)
         return (struct range){0};
     p->count[tensor] = end;
+    p->total[tensor / GROUP] += end - old;
     p->has_any = true;
     if (end == seg->count)
         end = segtab_get_span(p->t, tensor);
     return (struct range){seg->offset + old, end - old};
+}
+
+size_t
+prefixes_find_ahead(const struct prefixes *p, const struct prefixes *behind,
+                    size_t from)
+{
+    while (from < p->t->n && p->count[from] <= behind->count[from])
+        from += p->total[from / GROUP] == behind->total[from / GROUP]
+                    ? GROUP - from % GROUP
+                    : 1;
+    return from < p->t->n ? from : p->t->n;
 }

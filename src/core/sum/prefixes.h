@@ -9,7 +9,8 @@
 struct prefixes {
     const struct segtab *t; /* borrowed */
     size_t *count;          /* [tensors] */
-    bool has_any;           /* some count is above 0 */
+    size_t *total; /* of the counts in each group of neighbouring tensors */
+    bool has_any;  /* some count is above 0 */
 };
 
 int prefixes_init(struct prefixes *p, const struct segtab *t, struct err *err);
@@ -21,6 +22,12 @@ void prefixes_clear(struct prefixes *p);
  * fewer.  Returns the floats of the vector that are new, and with the last ones
  * of the tensor the gap behind it. */
 struct range prefixes_raise(struct prefixes *p, size_t tensor, uint64_t count);
+
+/* Returns the first tensor from `from` on whose prefix in `p` is longer than in
+ * `behind`, or the number of tensors.  It skips whole groups, and may miss one
+ * if `behind` has a longer prefix anywhere. */
+size_t prefixes_find_ahead(const struct prefixes *p,
+                           const struct prefixes *behind, size_t from);
 
 static inline bool
 prefixes_is_whole(const struct prefixes *p, size_t tensor)

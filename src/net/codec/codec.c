@@ -8,7 +8,7 @@
 
 /* The sparse codecs count the positions in a part with 32 bits.  So a longer
  * part is cut into several of this length, which is a multiple of any block. */
-#define CUT_PART ((size_t)1 << 28)
+#define CUT_PART ((size_t)1 << 22)
 
 struct codec {
     struct codec_spec spec;

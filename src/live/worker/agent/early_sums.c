@@ -44,13 +44,15 @@ early_sums_tell(struct early_sums *e, const struct route_status *s)
 {
     struct packet_parts p = {.head = {PACKET_PARTS, sizeof p}};
     struct packet_part part[PACKET_MAX_PARTS];
-    size_t n = 0;
+    size_t n = 0, i = 0;
 
     if (!e->is_asked || !s->early)
         return;
-    for (uint32_t i = 0; i < e->told.t->n && n < PACKET_MAX_PARTS; i++)
-        if (prefixes_raise(&e->told, i, s->early->count[i]).count > 0)
-            part[n++] = (struct packet_part){i, 0, e->told.count[i]};
+    while (n < PACKET_MAX_PARTS &&
+           (i = prefixes_find_ahead(s->early, &e->told, i)) < e->told.t->n) {
+        (void)prefixes_raise(&e->told, i, s->early->count[i]);
+        part[n++] = (struct packet_part){(uint32_t)i, 0, e->told.count[i]};
+    }
     e->is_asked = n == 0;
     if (n == 0)
         return;

@@ -86,6 +86,12 @@ read_open(struct model_in *m, const void *bytes, size_t n, struct err *err)
     if (p.optimizer > PROGRAM_ADAMW)
         return err_set(err, ERR_CONFIG, "this ebsp has no optimizer %" PRIu32,
                        p.optimizer);
+    if (p.n_groups > PACKET_MAX_GROUPS)
+        return err_set(err, ERR_CONFIG,
+                       "%" PRIu32
+                       " parameter groups, expected at most %d: merge those "
+                       "with equal settings, or use -p balance",
+                       p.n_groups, PACKET_MAX_GROUPS);
     if (p.n_tensors < 1 || p.n_tensors > PACKET_MAX_TENSORS)
         return fail_malformed(err);
     str_printf(constants, sizeof constants, "%016" PRIx64, p.constants);
