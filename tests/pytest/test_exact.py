@@ -19,6 +19,7 @@ from ebsp._libraries import losses  # noqa: E402
 from ebsp._lockstep.collectives import Collectives  # noqa: E402
 from ebsp.torch._conditions import project  # noqa: E402
 from ebsp.torch._generators import TorchGenerators  # noqa: E402
+from ebsp.torch._lockstep import traces  # noqa: E402
 from ebsp.torch._lockstep.checks import choose_parts  # noqa: E402
 from ebsp.torch._lockstep.divisors import Divisors  # noqa: E402
 from ebsp.torch._lockstep.exact import (  # noqa: E402
@@ -306,3 +307,12 @@ def test_the_script_does_not_notice_the_further_passes(capsys):
     assert not hasattr(model.meter, "last") and model.training
     assert torch.get_rng_state().equal(state)
     assert capsys.readouterr().out == ""
+
+
+def test_the_last_of_very_many_layers_keeps_no_trace(monkeypatch):
+    monkeypatch.setattr(traces, "_MOST_OBJECTS", 100)
+    layers = [nn.Linear(1, 1) for _ in range(50)]
+    layers[-1].register_buffer("count", torch.zeros(1))
+    with traces.leaving_none(layers):
+        layers[-1].count += 1
+    assert layers[-1].count == 0

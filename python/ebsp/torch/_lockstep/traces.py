@@ -36,6 +36,7 @@ from ..._script import get_module, is_of_script
 # Larger ones hold data or weights, and are no counter or log.
 _MOST_ITEMS, _MOST_NUMBERS = 1 << 14, 1 << 20
 _MOST_OBJECTS = 1 << 18  # that are looked at
+_MOST_FOR_ROOT = 64  # further ones, so that any number of layers is covered
 _MOST_COPIED = 1 << 24  # numbers of all tensors
 # The globals in which torch.compile keeps its code.
 _OF_COMPILER = re.compile(r"__.*|.*_\d+_c\d+")
@@ -174,8 +175,9 @@ def _restore_items(x: Any, saved: list[Any]) -> None:
 
 
 def _find(roots: Iterable[Any], enter: Any) -> dict[int, Any]:
-    return {id(x): x for _, x in _objects.walk(dict(enumerate(roots)), enter,
-                                               _MOST_OBJECTS)}
+    parts = dict(enumerate(roots))
+    most = _MOST_OBJECTS + _MOST_FOR_ROOT * len(parts)
+    return {id(x): x for _, x in _objects.walk(parts, enter, most)}
 
 
 @contextlib.contextmanager
