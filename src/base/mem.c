@@ -3,6 +3,7 @@
 
 #include "base/shortage.h"
 
+#include <pthread.h>
 #include <stdarg.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -76,17 +77,67 @@ mem_alloc_aligned(size_t n_bytes)
     return p;
 }
 
-void
-mem_shed(void *zeros, size_t n_bytes)
+/* The kernel refuses malloc more than the machine has, so a large reservation
+ * is a mapping of its own.  mem_free finds it in this list. */
+static struct reservation {
+    struct reservation *next;
+    char *mapping, *aligned;
+    size_t n_bytes;
+} * reservations;
+static pthread_mutex_t reservations_lock = PTHREAD_MUTEX_INITIALIZER;
+
+void *
+mem_reserve(size_t n_bytes)
 {
-    if (n_bytes >= HUGE_PAGE) /* private pages return as zeros */
-        (void)madvise(zeros, n_bytes & ~(HUGE_PAGE - 1), MADV_DONTNEED);
+    struct reservation *r;
+
+    if (n_bytes < HUGE_PAGE || n_bytes > SIZE_MAX / 2)
+        return mem_alloc_aligned(n_bytes);
+    r = mem_alloc(1, sizeof *r);
+    if (!r)
+        return NULL;
+    r->n_bytes = n_bytes + HUGE_PAGE;
+    r->mapping = mmap(NULL, r->n_bytes, PROT_READ | PROT_WRITE,
+                      MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+    if (r->mapping == MAP_FAILED) {
+        free(r);
+        return noted(NULL, n_bytes);
+    }
+    (void)madvise(r->mapping, r->n_bytes, MADV_HUGEPAGE); /* may fail */
+    r->aligned = r->mapping + -(uintptr_t)r->mapping % HUGE_PAGE;
+    pthread_mutex_lock(&reservations_lock);
+    r->next = reservations;
+    reservations = r;
+    pthread_mutex_unlock(&reservations_lock);
+    return r->aligned;
+}
+
+/* Takes it out of the list.  NULL: the block is no reservation. */
+static struct reservation *
+take_reservation(const void *p)
+{
+    struct reservation **at = &reservations, *r;
+
+    if (!p || (uintptr_t)p % HUGE_PAGE != 0)
+        return NULL;
+    pthread_mutex_lock(&reservations_lock);
+    while (*at && (*at)->aligned != p)
+        at = &(*at)->next;
+    r = *at;
+    if (r)
+        *at = r->next;
+    pthread_mutex_unlock(&reservations_lock);
+    return r;
 }
 
 void
 mem_free(void *p)
 {
-    free(p);
+    struct reservation *r = take_reservation(p);
+
+    if (r)
+        munmap(r->mapping, r->n_bytes);
+    free(r ? r : p);
 }
 
 char *

@@ -17,9 +17,9 @@ void *mem_resize(void *p, size_t old_n, size_t n, size_t size);
 /* n_bytes zeroed bytes for arrays of numbers, aligned to 64 bytes; from 2 MiB
  * on aligned to 2 MiB, with a request for huge pages. */
 void *mem_alloc_aligned(size_t n_bytes);
-/* A large block of mem_alloc_aligned that is still zero takes no memory from
- * now until it is written. */
-void mem_shed(void *zeros, size_t n_bytes);
+/* Likewise, for a vector that may never be used.  A large one takes memory only
+ * where it is written, and may be larger than that of the machine. */
+void *mem_reserve(size_t n_bytes);
 void mem_free(void *p);
 
 char *mem_strdup(const char *s);

@@ -26,7 +26,7 @@ sums_are_right() {
 # bats test_tags=extra
 @test "16 billion numbers also pass connections and a codec" {
     sums_are_right 20 16000000000 --transport tcp
-    sums_are_right 20 16000000000 --transport tcp --compress int8
+    sums_are_right 20 16000000000 --transport tcp --set compress=int4
 }
 
 # bats test_tags=extra

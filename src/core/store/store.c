@@ -63,7 +63,8 @@ params_new(struct store *s)
         p->slot = s->n_used++;
         p->v = (float *)(void *)(s->shared.base + p->slot * stride(s));
     } else {
-        p->v = mem_alloc_aligned(s->t->n_floats * sizeof(float));
+        /* Programs in lockstep leave it unused. */
+        p->v = mem_reserve(s->t->n_floats * sizeof(float));
     }
     if (p->sum && p->v)
         return p;
@@ -105,9 +106,6 @@ store_new(const struct segtab *t, const struct optim_config *o,
         goto fail;
     }
     s->now->refs = 1;
-    /* Programs in lockstep leave them unused until the run ends. */
-    if (s->now->slot == STORE_PRIVATE)
-        mem_shed(s->now->v, t->n_floats * sizeof(float));
     return s;
 fail:
     store_free(s);

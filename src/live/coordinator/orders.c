@@ -235,8 +235,8 @@ slot_alloc_push(struct worker_slot *w, struct err *err)
                    NULL) == 0)
         w->push = (float *)(void *)w->shared.base;
     /* In lockstep only the lead's state arrives here. */
-    if (!w->push && (w->push = mem_alloc_aligned(vector_bytes(w))))
-        mem_shed(w->push, vector_bytes(w));
+    if (!w->push)
+        w->push = mem_reserve(vector_bytes(w));
     return w->push ? 0 : shortage_fail(err, "the gradients of a worker");
 }
 

@@ -89,7 +89,7 @@ codec_memory_new(const struct codec *c, struct err *err)
     if (!m)
         goto fail;
     if (owes && c->spec.feedback &&
-        !(m->residual = mem_alloc_aligned(c->n_floats * sizeof *m->residual)))
+        !(m->residual = mem_reserve(c->n_floats * sizeof *m->residual)))
         goto fail;
     if (codec_count_room(c) > 0 &&
         !(m->room = mem_alloc(codec_count_room(c), sizeof *m->room)))
