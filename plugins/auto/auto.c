@@ -25,7 +25,7 @@
  * that is left out always makes its last exchanges with the fewest bits.  Up
  * to 1.7 a plan may change while the routes are unsettled.  Up to 1.8 the
  * coordinator may not plan windows. */
-#define AUTO_VERSION "1.9"
+#define AUTO_VERSION "1.10"
 
 #define YOUNG_ROUNDS   5   /* after a worker has joined */
 #define MUCH_FASTER    1.5 /* such a plan needs no patience */
@@ -67,7 +67,8 @@ static const struct ebsp_option options[] = {
         .words = "4|8|16|32",
         .type = EBSP_OPTION_WORD,
     },
-    VERSION_OPTION(AUTO_VERSION, "1.0|1.1|1.2|1.3|1.4|1.5|1.6|1.7|1.8|1.9"),
+    VERSION_OPTION(AUTO_VERSION,
+                   "1.0|1.1|1.2|1.3|1.4|1.5|1.6|1.7|1.8|1.9|1.10"),
 };
 
 static void
@@ -112,6 +113,7 @@ auto_create(const struct ebsp_host *host)
     c->b.knows_trials = c->b.probes && !version_is(host, "1.6");
     c->awaits_settling = c->b.knows_trials && !version_is(host, "1.7");
     c->b.knows_plans = c->awaits_settling && !version_is(host, "1.8");
+    c->doubts_short_sums = c->b.knows_plans && !version_is(host, "1.9");
     c->keeps_bits = c->b.probes;
     c->b.may_overlap = c->problem.may_overlap =
         !c->is_version_1_0 && (host->can & EBSP_CAN_OVERLAP);

@@ -48,6 +48,7 @@ struct chooser {
     bool awaits_settling; /* false up to version 1.7 */
     bool is_unsettled;    /* the last push has had EBSP_SHARE_UNSETTLED */
     struct settled settled;
+    bool doubts_short_sums; /* see get_transfer; false up to version 1.9 */
     bool has_had_local_steps;
     bool has_told;
     bool awaits_routes; /* a JOIN has had EBSP_SHARE_ROUTED */

@@ -281,18 +281,25 @@ measure_knows_exchange(const struct chooser *c)
 
 /* Times that scatter around the limit for exact steps would pass it sooner or
  * later.  So the shortest one counts, if it is at most doubt_ns below the
- * median. */
+ * median.
+ *
+ * After local steps the workers arrive far apart, and an early one sends while
+ * it waits.  So only the longest time can show that the forecast is too long.
+ */
 static double
 get_transfer(const struct chooser *c, double doubt_ns)
 {
+    const struct exchange_kind *kind = &c->b.lockstep.machines.kind;
     struct settled sorted = c->settled;
+    uint64_t n = sorted.n < MACHINES_MEMORY ? sorted.n : MACHINES_MEMORY;
     double median_ns;
 
     if (!c->awaits_settling)
         return machines_get_usual(&c->b.lockstep.machines, ROUND_TRANSFER);
-    median_ns =
-        median_find(sorted.transfer_ns,
-                    sorted.n < MACHINES_MEMORY ? sorted.n : MACHINES_MEMORY);
+    median_ns = median_find(sorted.transfer_ns, n);
+    if (c->doubts_short_sums && kind->steps > 1 && n > 0)
+        return fmax(median_ns, fmin(sorted.transfer_ns[n - 1],
+                                    kind->cable_ns + kind->detour_ns));
     return fmax(sorted.transfer_ns[0], median_ns - doubt_ns);
 }
 

@@ -4,6 +4,7 @@
 #include "lockstep_rig.h"
 
 #define EXACT_AUTO "auto:fewest_bits=32,most_steps=1"
+#define LOCAL_AUTO "auto:fewest_bits=32,leave_out=0"
 
 /* machines: a digit for each worker. */
 static struct world
@@ -280,6 +281,35 @@ test_small_losses(void)
        "a delay that a new forecast explains counts once");
 }
 
+/* Once the steps are local, only one sum in `period` takes its full time. */
+static bool
+leaves_local_steps(const char *spec, int period)
+{
+    struct world s = make_world("12");
+    bool has_left = false;
+
+    s.hidden = 0;
+    s.cable[2] = 1000;
+    begin(&s, spec);
+    play(&s, 20);
+    for (int i = 0; i < 60; i++) {
+        s.real_cable[2] = i % period ? 1 : s.cable[2];
+        play(&s, 1);
+        has_left |= s.seat[0].how.steps <= 1;
+    }
+    end(&s);
+    return has_left;
+}
+
+static void
+test_short_sums(void)
+{
+    ok(!leaves_local_steps(LOCAL_AUTO, 4) &&
+           leaves_local_steps(LOCAL_AUTO ",version=1.9", 4),
+       "some short sums end no local steps since version 1.10");
+    ok(leaves_local_steps(LOCAL_AUTO, 60), "a link that has recovered does");
+}
+
 int
 main(void)
 {
@@ -300,5 +330,6 @@ main(void)
     test_exactness();
     test_settling();
     test_small_losses();
+    test_short_sums();
     return done();
 }

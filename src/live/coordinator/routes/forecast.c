@@ -283,6 +283,18 @@ routes_check_forecast(struct coordinator *co)
 
 /* ---- for the policy ------------------------------------------------------ */
 
+/* In local steps only the tensors that have moved travel. */
+static bool
+is_sum_empty(const struct coordinator *co)
+{
+    if (lockstep_get_way(co).steps == 1)
+        return false;
+    EACH_MEMBER (w, co)
+        if (w->lockstep.has_called && msg_has_tensors(&w->lockstep.call))
+            return false;
+    return true;
+}
+
 struct policy_host_route
 routes_get_forecast(const struct worker_slot *w)
 {
@@ -292,7 +304,8 @@ routes_get_forecast(const struct worker_slot *w)
     if (r->map.net.n < 2 || w->lockstep.routes.plan != r->planned.number)
         return (struct policy_host_route){0};
     route.round_trip_ns = routes_get_round_trip(w);
-    route.sum_bytes = (uint64_t)r->costs.sum_bytes;
+    route.sum_bytes =
+        is_sum_empty(w->coordinator) ? 0 : (uint64_t)r->costs.sum_bytes;
     route.exact_bytes = (uint64_t)r->costs.exact_bytes;
     return route;
 }
