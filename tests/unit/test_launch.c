@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "hosts/launch/hosts.h"
 #include "hosts/launch/launch.h"
+#include "hosts/launch/remote.h"
 #include "hosts/launch/ssh.h"
 #include "hosts/launch/ssh_path.h"
 #include "net/wire/frame.h"
@@ -233,6 +234,32 @@ test_there(void)
     launcher_close_stdin(s.launcher);
     ok(wait_until(&s.n_ends, 2), "it is let go");
     end(&s, ssh);
+}
+
+static bool
+is_closed(void *ctx)
+{
+    (void)ctx;
+    return true;
+}
+
+static void
+test_late_knock(void)
+{
+    static const struct launch_handlers h = {
+        .on_line = on_line, .on_exit = on_exit_, .is_closed = is_closed};
+    struct ssh *ssh =
+        fake_ssh("echo " GREETING " 1; read x; exit " VALUE(JOIN_UNREACHED));
+    struct remotes all = {.tunnel = TUNNEL_AUTO};
+    struct launch_options o = {.ssh = ssh, .fanout = 1, .remotes = &all};
+    struct seen s = {0};
+
+    s.launcher = launcher_new(&loop, &o, &h, &s, NULL);
+    start(&s, "b", 0, 1);
+    ok(wait_until(&s.n_ends, 1) && !remotes_is_tunneled(&all, "b"),
+       "a host that knocks after the end of the run gets no tunnel");
+    end(&s, ssh);
+    remotes_release(&all);
 }
 
 /* Runs one worker with this script as ssh; returns the report of its end. */
@@ -473,6 +500,7 @@ main(int argc, char **argv)
     uv_loop_init(&loop);
     test_here();
     test_there();
+    test_late_knock();
     test_refused();
     test_advice();
     test_fanout();

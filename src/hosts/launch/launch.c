@@ -226,12 +226,13 @@ was_refused(struct process *p, int64_t status, int signal)
 static bool
 take_result(struct process *p, int status)
 {
-    struct remotes *all = p->launcher->options.remotes;
+    const struct launcher *l = p->launcher;
+    struct remotes *all = l->options.remotes;
 
     if (p->state == SUPPLYING)
         return remotes_finish_step(all, p->remote, status);
     if (p->state != JOINED || !p->remote || !p->join.knock ||
-        status != JOIN_UNREACHED)
+        status != JOIN_UNREACHED || (l->h.is_closed && l->h.is_closed(l->ctx)))
         return false;
     if (all->links_for) {
         remotes_refuse_tunnel(all, "it", &p->refused);

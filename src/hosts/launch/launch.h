@@ -60,6 +60,9 @@ struct launch_handlers {
                     const char *how);
     /* Instead of all these for launch_ping; may be NULL without that. */
     void (*on_ping)(void *ctx, uint32_t rank, bool has_answered);
+    /* Has the run stopped listening?  A knock that fails then says nothing
+     * about the way from its host.  May be NULL. */
+    bool (*is_closed)(void *ctx);
 };
 
 /* Copies handlers and options, borrows *options->ssh. */

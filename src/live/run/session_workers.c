@@ -146,6 +146,16 @@ on_ping(void *ctx, uint32_t rank, bool has_answered)
     coordinator_host_pinged(r->coordinator, rank, has_answered);
 }
 
+static bool
+is_closed(void *ctx)
+{
+    const struct running *r = ctx;
+    struct coordinator_status st;
+
+    coordinator_get_status(r->coordinator, &st);
+    return st.phase >= COORDINATOR_ENDING;
+}
+
 /* Slurm ends the job: it has signalled the job's steps, and this process may
  * not belong to one. */
 static void
@@ -163,7 +173,8 @@ running_make_workers(struct running *r, struct err *err)
                                                     .on_signal = on_signal_of,
                                                     .on_gpu = on_gpu,
                                                     .on_exit = on_exit_of,
-                                                    .on_ping = on_ping};
+                                                    .on_ping = on_ping,
+                                                    .is_closed = is_closed};
     struct workers_config c = {
         .job = &r->t->job,
         .cluster = &r->t->cluster,
