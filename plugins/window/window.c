@@ -145,6 +145,18 @@ window_lose(struct window_planner *p, uint32_t rank)
         costs_forget(&p->costs, rank);
 }
 
+void
+window_forget(struct window_planner *p, uint32_t rank)
+{
+    window_lose(p, rank);
+    if (rank < p->max_workers) {
+        struct worker *w = &p->worker[rank];
+
+        *w = (struct worker){
+            .member = w->member, .share = w->share, .most_size = UINT64_MAX};
+    }
+}
+
 double
 window_get_work(const struct window_planner *p, uint32_t rank)
 {

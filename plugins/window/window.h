@@ -66,6 +66,8 @@ void window_pause(struct window_planner *p, uint32_t rank);
  * between windows, too.  Of what was learned about the rank, only the limit of
  * its memory remains. */
 void window_lose(struct window_planner *p, uint32_t rank);
+/* The rank goes to another device, so not even that limit remains. */
+void window_forget(struct window_planner *p, uint32_t rank);
 
 /* Returns the number of messages to send, in their order.  They are valid until
  * the next call.  Each member that has told, and is not lost, is closed in

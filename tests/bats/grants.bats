@@ -3,9 +3,11 @@
 # bats file_tags=heavy,live
 # Offers and grants of mini-batches, between programs and the planner of windows.
 # shellcheck disable=SC2154,SC2016 # variables of the loaded files, and of jq
+# shellcheck disable=SC2030,SC2031 # each case has its own run
 load ebsp
 load jobs
 load python
+load join
 load ../tools/relay
 
 policy=(-p balance:leave_out=0)
@@ -119,6 +121,24 @@ ends_well() {
 }
 
 # bats test_tags=extra
+@test "a joiner keeps the limit of its own worker, and inherits no other" {
+    hold 5
+    invite run "${policy[@]}" -n 2 --max-workers 2 --hosts local -- \
+        "$python" "$programs/grants.py" small
+    run_pid=$run
+    joiner a invitation -- "$python" "$programs/grants.py" small
+    while_running has_had 1 hello 2
+    events_true 'all(.on != "forget")'
+    kill "${joiner_pid[a]}"
+    joiner_ends a 143
+    joiner b invitation -- "$python" "$programs/grants.py" small
+    while_running has_events 1 '"on":"forget"'
+    release
+    ends_well
+    finish "${joiner_pid[b]}"
+}
+
+# bats test_tags=extra
 @test "a run that is stopped in a window resumes with a new planner" {
     stalls -n 2
     expect 0 ctl run stop
@@ -137,4 +157,20 @@ ends_well() {
     passes 3 grants.py "${policy[@]}" --servers 1
     each_sample 6
     is_sound
+}
+
+# bats test_tags=extra
+@test "grants reach a host with a tunnel, and a joiner" {
+    printf '#!/bin/sh\n%s\n' \
+        'while [ "$1" != -- ]; do shift; done; shift 2; exec sh -c "$*"' >ssh
+    chmod +x ssh
+    invite run "${policy[@]}" -n 2 --hosts 127.0.0.1 --tunnel always --ssh ./ssh \
+        --remote-path "$EBSP" -- "$python" "$programs/grants.py"
+    run_pid=$run
+    while_running pgrep -P "$run" -f tunnel-to
+    joiner a invitation -- "$python" "$programs/grants.py"
+    ends_well
+    joiner_ends a 0
+    each_sample 6
+    events_true '[.[].grants[]? | select(.[1] >= 0)[0]] | unique == [0, 1]'
 }

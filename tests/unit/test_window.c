@@ -262,6 +262,27 @@ test_memory(void)
     window_free(p);
 }
 
+static void
+check_successor(void (*leave)(struct window_planner *p, uint32_t rank),
+                const char *wanted, const char *what)
+{
+    struct window_planner *p = open_window(1, 1);
+
+    tell(p, 0, 0, EBSP_PASS_NO_MEMORY, 900);
+    leave(p, 0);
+    window_open(p, 0, 1, &(struct window_member){0}, 1, 0);
+    tell(p, 0, 0, EBSP_PASS_OFFERED, 900);
+    expect(p, wanted, what);
+    window_free(p);
+}
+
+static void
+test_successors(void)
+{
+    check_successor(window_lose, "0:0!.", "a new process keeps the limit");
+    check_successor(window_forget, "0:0.", "another device has none");
+}
+
 /* ---- lies ---------------------------------------------------------------- */
 
 enum { LIARS = 4, BATCHES = 12, UNTOLD = LIARS + 1, OFFERED };
@@ -384,6 +405,7 @@ main(void)
     test_order();
     test_overdue();
     test_memory();
+    test_successors();
     test_lies();
     test_effort();
     return done();

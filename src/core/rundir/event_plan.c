@@ -20,7 +20,8 @@
 
 static const char *const kinds[] = {
     [PLAN_NEW] = "new",     [PLAN_OPEN] = "open", [PLAN_TELL] = "tell",
-    [PLAN_PAUSE] = "pause", [PLAN_LOSE] = "lose", [PLAN_WAKE] = "wake"};
+    [PLAN_PAUSE] = "pause", [PLAN_LOSE] = "lose", [PLAN_FORGET] = "forget",
+    [PLAN_WAKE] = "wake"};
 
 struct row {
     int64_t v[4 + EBSP_PASS_SIZES];
@@ -55,6 +56,9 @@ plan_take(struct plan_state *s, const struct plan_input *in, struct err *err)
         break;
     case PLAN_LOSE:
         window_lose(s->planner, in->rank);
+        break;
+    case PLAN_FORGET:
+        window_forget(s->planner, in->rank);
         break;
     case PLAN_WAKE:
         break;

@@ -19,6 +19,7 @@ enum plan_kind {
     PLAN_TELL,
     PLAN_PAUSE,
     PLAN_LOSE,
+    PLAN_FORGET,
     PLAN_WAKE
 };
 

@@ -18,11 +18,12 @@ struct caller {
 
 struct seat {
     struct joiner *joiner;
-    struct worker_slot *slot; /* NULL: the seat is empty */
-    uint32_t life;            /* of its worker */
-    uint64_t process;         /* the number of that worker's process */
-    bool is_killed;           /* its end is still to be reported */
-    bool is_lost;             /* its worker has not left in order */
+    struct worker_slot *slot;         /* NULL: the seat is empty */
+    const struct worker_slot *former; /* that an empty seat has had */
+    uint32_t life;                    /* of its worker */
+    uint64_t process;                 /* the number of that worker's process */
+    bool is_killed;                   /* its end is still to be reported */
+    bool is_lost;                     /* its worker has not left in order */
     bool is_retired; /* its worker was done or removed, and no other follows */
     int64_t rest_end_ns; /* it gets no worker before this time */
 };

@@ -145,8 +145,9 @@ seats_fill(struct joiner *j, int64_t now)
             tell_of_full_run(j);
         if (!w || (co->state.phase == COORDINATOR_STARTING && !w->is_vacant))
             return;
-        /* The limit of the host that had this rank does not apply any more. */
-        if (ASK_OPTIONAL(co->engine->on_added, w, 0, &j->verdict) != 0)
+        /* The limits of another device with this rank do not apply. */
+        if ((w != s->former || strcmp(w->host, j->name) != 0) &&
+            ASK_OPTIONAL(co->engine->on_added, w, 0, &j->verdict) != 0)
             return;
         coordinator_expect(w);
         *s = (struct seat){.joiner = j,
@@ -236,6 +237,7 @@ seat_end(struct seat *s, enum err_code code, const char *how)
     if (w->coordinator->placement->servers)
         w->coordinator->placement->servers->bar(w, s->life);
     s->is_retired = !s->is_lost;
+    s->former = w;
     s->slot = NULL;
     w->seat = NULL;
 }

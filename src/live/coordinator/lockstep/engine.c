@@ -25,6 +25,8 @@ static int
 on_added(struct worker_slot *w, uint32_t max_batch, struct err *err)
 {
     program_forget(w);
+    windows_plan(w->coordinator,
+                 (struct plan_input){.kind = PLAN_FORGET, .rank = w->rank});
     return set_limit(w, max_batch, err);
 }
 
