@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a worker keeps of a planned window, if the run grants it nothing."""
+"""What a worker keeps of a planned window, and when it loads."""
 from types import SimpleNamespace
 from unittest.mock import Mock
+
+import pytest
 
 from ebsp import _abi
 from ebsp._lockstep.cuts import Cut
@@ -10,12 +12,16 @@ from ebsp._lockstep.stopwatch import Stopwatch
 from ebsp._lockstep.supply import OwnPiece, Supply
 
 
-def make_grants(most_size, result=_abi.END, flags=0):
+def make_grants(most_size, result=_abi.END, flags=0, on_load=bool):
     """Its loader is random. Returns it, and the list of all that it tells."""
     def take_grant(answer, waits):
-        answer.kept, answer.flags = 1, flags
+        answer.kept, answer.flags, answer.batch = 1, flags, 2
         answer.kept_size = answer.most_size = most_size
         return result
+
+    def load_own(cut):
+        on_load(cut.key)
+        return cut.source
 
     told, stopwatch = [], Stopwatch(int)
     group = Mock(take_grant=take_grant, read_clock=int)
@@ -23,7 +29,7 @@ def make_grants(most_size, result=_abi.END, flags=0):
         [(x.batch, x.state) for x in news]
         + ["done"] * (flags & _abi.PASSES_DONE))
     feed = SimpleNamespace(first_key=0, is_coming=bool, is_random=lambda: True,
-                           load_own=lambda cut: cut.source)
+                           load_own=load_own)
     return Grants(group, stopwatch, Supply(feed, stopwatch, int)), told
 
 
@@ -59,3 +65,15 @@ def test_a_worker_takes_no_more_once_its_buckets_may_leave():
         begin(grants, [5, 5], Mock(sends_early=lambda: sends_early))
         is_last = bool(flags and sends_early)
         assert grants.is_last() == is_last == ("done" in told)
+
+
+@pytest.mark.parametrize("result, flags, order", [
+    (_abi.OK, 0, [0, 2, "wait"]), (_abi.AGAIN, 0, [0, 1, "wait"]),
+    (_abi.AGAIN, _abi.GRANT_LAST, [0, "wait"]), (_abi.END, 0, [0, "wait"])])
+def test_the_likely_mini_batch_is_loaded_while_the_device_computes(
+        result, flags, order):
+    seen = []
+    grants, _ = make_grants(10, result, flags, seen.append)
+    begin(grants, [5, 5, 5], Mock(wait_for_device=lambda: seen.append("wait")))
+    grants.find_next()
+    assert seen == order

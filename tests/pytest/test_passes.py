@@ -3,6 +3,7 @@
 from contextlib import nullcontext
 from dataclasses import replace
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 
@@ -13,7 +14,7 @@ from ebsp._lockstep.passes import Pass, Passes
 from ebsp._lockstep.rows import share_like_batch
 from ebsp._lockstep.steps import Steps
 from ebsp._lockstep.stopwatch import Stopwatch
-from ebsp._lockstep.supply import Supply
+from ebsp._lockstep.supply import OwnPiece, Supply
 from ebsp._lockstep.window import Context, Window
 from fakes import Group, divide, draw_shares, read_ahead
 
@@ -109,6 +110,27 @@ def test_a_trainer_may_give_a_pass_of_a_window_another_weight():
     cut = window.take()
     window.reweigh(0.125)
     assert steps.begin_pass() == Pass(cut, 0.125, is_last=True)
+
+
+def test_a_mini_batch_that_is_taken_over_counts_with_its_new_tokens():
+    """Its holder has counted 20 tokens, and the loader now draws 50."""
+    cutter, plan = Cutter(0, 1, divide), Plan(2, count_tokens=lambda _: 10)
+    cutter.announce(0, ((0, 1, 0), (1, 1, 0)))
+    cuts = cutter.cut_window(0, [4, 4], plan)
+    own = [OwnPiece(i, cutter.give(cut, 0)) for i, cut in enumerate(cuts)]
+    window = Window(Mock(
+        group=Mock(gather=lambda _, counts: {0: counts, 1: [(1, 20)]},
+                   cutter=cutter),
+        grants=Mock(computed=own, find_next=iter(own).__next__),
+        passes=make_passes()), plan, cuts)
+    window.begin(None, is_local=False)
+    for n in 10, 50:
+        assert window.has_pass()
+        window.take()
+        window.reweigh(n / window.tokens[window.index])
+    told = window.write_figures()
+    assert window.read_figures(
+        None, {0: told, 1: {**told, "computed": []}}) == (10 + 20) / (10 + 50)
 
 
 @pytest.mark.parametrize("count, accumulates, weight", [

@@ -9,9 +9,10 @@
 #define FOUR .n = 4, .batches = 16, .pass_ns = (100 * MS)
 #define THREE                                                                  \
     .n = 3, .batches = 16, .pass_ns = 100 * MS, .speed = {1, 0.5, 0.25}
-#define TEXTS .spread = 0.8, .fixed_ns = 10 * MS, .noise = 0.03
-#define NEAR  .round_trip_ns = (0.3 * MS)
-#define FAR   .round_trip_ns = (40 * MS)
+#define LENGTHS .spread = 0.8, .fixed_ns = (10 * MS)
+#define TEXTS   LENGTHS, .noise = 0.03
+#define NEAR    .round_trip_ns = (0.3 * MS)
+#define FAR     .round_trip_ns = (40 * MS)
 
 static uint64_t seed;
 
@@ -103,10 +104,19 @@ time_opponent(const struct rig *r, enum way way)
     return last + r->scene.round_trip_ns;
 }
 
+/* Unforeseeable passes need more runs for the same error of the mean. */
+static uint32_t
+count_runs(const struct race *race)
+{
+    if (race->is_first)
+        return WINDOWS / 2;
+    return race->scene.noise > 0.5 && race->scene.round_trip_ns > MS ? 8 : 2;
+}
+
 static void
 test_race(const struct race *race)
 {
-    uint32_t runs = race->is_first ? WINDOWS / 2 : 2, faults = 0, moved = 0;
+    uint32_t runs = count_runs(race), faults = 0, moved = 0;
     uint32_t windows = race->is_first ? 1 : WINDOWS / 2;
     double ns[N_WAYS] = {0}, alone = 0;
 
@@ -151,7 +161,8 @@ test_equal_workers(void)
        "their work is their count");
     rig_free(r);
 
-    r = run(rig_new((struct scene){FOUR, TEXTS, NEAR}, seed), 3);
+    /* Noise can make a worker look slow, so this scene has none. */
+    r = run(rig_new((struct scene){FOUR, LENGTHS, NEAR}, seed), 3);
     for (uint32_t i = 0; i < 40; i++)
         n_unequal +=
             window_get_share(run(r, 1)->planner, i % 4) != WINDOW_FULL_SHARE;
