@@ -71,6 +71,7 @@ class Cause(enum.Enum):
     MEMORY = "a worker has too little memory for the test of the cut"
     # Only a pass that is watched shows the following ones.
     COUNT = "the loss divides the sum of a share by a count of all workers"
+    DIVISORS = "the terms of the loss divide by different numbers"
     STATISTIC = "the loss depends on a statistic of the mini-batch"
     PRODUCT = "the loss compares the samples of a mini-batch with each other"
     BATCH_NORM = "BatchNorm normalizes each share by itself"
@@ -104,8 +105,9 @@ REMEDIES = {
     Cause.MEAN_LOSS: Remedy('remove reduction="sum" from ebsp.join'),
     Cause.TOKEN_MEAN: Remedy(
         "call `ebsp.weigh(n)` before backward(), with the number that the "
-        f"loss divides by; but if that number is a constant, {_SUM}; if a "
-        f"library computes the loss, {_advice.WINDOWS}"),
+        f"loss divides by; but if that number is a constant, {_SUM}; if the "
+        "loss has several divisors or a library computes it, "
+        f"{_advice.WINDOWS}"),
     Cause.COUNT: Remedy(f"{_MULTIPLY}; or else {_SUM}", _MULTIPLY),
     Cause.STATISTIC: Remedy(_GATHER),
     Cause.PRODUCT: Remedy(_GATHER),

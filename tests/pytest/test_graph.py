@@ -86,6 +86,18 @@ def test_each_cause_is_told_from_the_others(name):
     assert find_causes(lambda h, w: compute(h)) == {cause}
 
 
+@pytest.mark.parametrize("fits, compute", [
+    (True, lambda h: 0.3 * (h * MASK).sum() / MASK.sum()),
+    (True, lambda h: h[MASK].repeat(3).exp().mean()),
+    (False, lambda h: F.cross_entropy(h, LABELS)),
+    (False, lambda h: 0.3 * h[~MASK].sum() / (~MASK).sum())])
+def test_one_weight_has_to_fit_all_terms(fits, compute):
+    causes = find_causes(
+        lambda h, w: (h[MASK].square().mean() + compute(h) + w.sum()) / 4,
+        weight=float(MASK.sum()))
+    assert (Cause.DIVISORS not in causes) == fits
+
+
 # ---- whole models, on shares of several sizes ----
 
 T, D = 12, 8  # steps of a sequence, and features

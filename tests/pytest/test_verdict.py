@@ -76,6 +76,18 @@ def test_only_a_trainer_with_windows_is_told_to_accumulate(
     assert "itself: write `model = " in group.client.report.call_args.args[1]
 
 
+@pytest.mark.parametrize("is_inside, n_new, reports", [
+    (True, 0, DIFFERENT), (False, 1, DIFFERENT),
+    (False, 0, [_abi.REPORT_UNCHECKED])])
+def test_a_pass_on_unknown_samples_proves_nothing(group, is_inside, n_new,
+                                                  reports):
+    run = Mock(group=group, is_whole=bool)
+    run.epochs.is_inside, run.passes.current.n_new = is_inside, n_new
+    verdict = Verdict(run, torch.nn.Identity(), *[Mock()] * 4)
+    verdict._take(Cause.STATISTIC, gathers=False)
+    assert list_reports(group) == reports
+
+
 def check_drift(group, monkeypatch, fingerprint=1, machine="own", norm=1.0):
     """The arguments describe the lead. Returns this worker's replica."""
     replica = Mock(steps=[1], machine="own", fingerprint=lambda: 1,

@@ -110,10 +110,15 @@ class Watch:
 
     def __init__(self, losses: Iterable[Tensor], n_samples: int,
                  n_whole: int, report: Callable[[Cause], None],
-                 counts: Collection[float] = (), unit: int = 1) -> None:
+                 counts: Collection[float] = (), unit: int = 1,
+                 weight: float | None = None) -> None:
         """The share has `n_samples`, and its mini-batch `n_whole`. `counts`
         are those of all workers that the script may know. A mean may be over
-        groups of `unit` samples."""
+        groups of `unit` samples. `weight` is what ebsp.weigh has got."""
+        self._weight = weight
+        # As `_divisors`, but without factors; and those of the judged totals.
+        self._divisions: dict[Node, float] = {}
+        self._of_totals: set[float] = set()
         self._n_groups = max(n_samples // unit, 1)
         self._counts = [x for x in counts if x not in (1, n_samples)]
         # The nodes that the loss divides by one of these, and by the samples.
@@ -213,9 +218,11 @@ class Watch:
 
     def _pass_on(self, node: Node, inputs: Gradients, output: Tensor) -> None:
         divisor = self._divisors.get(node, 1.0)
+        division = self._divisions.get(node, 1.0)
         if (output.numel() == 1 and get_name(node) == "Div"
                 and len(inputs) == 1 and inputs[0].any()):
             own = self._measure_divisor(inputs[0].flatten()[0], output)
+            division *= own
             # Any factor may stand before a division by the samples.
             is_mean = math.isnan(divisor) and self._is_multiple(own)
             divisor = own if is_mean else divisor * own
@@ -229,6 +236,7 @@ class Watch:
         for found in self._counted, self._averaged:
             found.update(list_inputs(node) if node in found else ())
         self._divisors.update(dict.fromkeys(list_inputs(node), divisor))
+        self._divisions.update(dict.fromkeys(list_inputs(node), division))
 
     def _measure_divisor(self, divided: Tensor, gradient: Tensor) -> float:
         """With 16 bits, a multiple of the samples comes out rounded."""
@@ -260,10 +268,15 @@ class Watch:
     def _judge(self, node: Node, terms: Tensor) -> None:
         """The node reduces them to one number."""
         divisor = self._divisors.get(node, 1.0)
-        if "mean" in (get_name(node).lower(), pytorch.get_reduction(node)):
+        is_mean = "mean" in (get_name(node).lower(),
+                             pytorch.get_reduction(node))
+        count = (_count_terms(node, terms) if is_mean
+                 else self._divisions.get(node, 1.0))
+        self._check_weight(count)
+        if is_mean:
             self._divisors.update(dict.fromkeys(list_inputs(node),
                                                 divisor * terms.numel()))
-            if not self._is_plain_mean(node, terms):
+            if count % self._n_groups != 0:
                 # A loop over the samples takes a mean within each of them.
                 # The rows of another loader are whole in every worker.
                 is_unclear = (self._is_multiple(divisor)
@@ -289,13 +302,12 @@ class Watch:
                 and terms.numel() == len(list_inputs(stack))
                 and not self._probe.are_alike(list_inputs(stack)))
 
-    def _is_plain_mean(self, node: Node, terms: Tensor) -> bool:
-        """A cross entropy gives each label that counts its class's weight."""
-        if not get_name(node).startswith("NllLoss"):
-            return self._has_samples(terms)
-        weights = terms[terms != 0]
-        return (self._has_samples(weights)
-                and bool((weights == weights[:1]).all()))
+    def _check_weight(self, divisor: float) -> None:
+        """One weight serves several divisors only if all are its multiples."""
+        self._of_totals.add(divisor)
+        if self._weight and len(self._of_totals) > 1 and not all(
+                _is_whole_number(x / self._weight) for x in self._of_totals):
+            self._report(Cause.DIVISORS)
 
     # ---- the rest of the graph ----
 
@@ -329,6 +341,15 @@ class Watch:
         samples from a frozen model, or just as many classes."""
         if output.shape == (self._n, self._n):
             self._report(Cause.UNCLEAR)
+
+
+def _count_terms(mean: Node, terms: Tensor) -> float:
+    """A cross entropy gives each label that counts its class's weight. If
+    these differ, the result is NaN."""
+    if not get_name(mean).startswith("NllLoss"):
+        return terms.numel()
+    weights = terms[terms != 0]
+    return len(weights) if (weights == weights[:1]).all() else math.nan
 
 
 def _is_whole_number(x: float) -> bool:

@@ -70,6 +70,9 @@ class Verdict:
         """The pass under way is cut, and has shown this cause."""
         if cause in CERTAIN:
             self._group.differ(cause.value, self._advise(cause))
+        elif cause is Cause.DIVISORS:
+            self._group.doubt(cause.value, "ebsp.weigh can stand for only "
+                              f"one of them; {self._advise(cause)}")
         else:
             self.give_up(cause.value)
 
@@ -173,7 +176,8 @@ class Verdict:
         Watch([x for x in as_list(losses) if isinstance(x, Tensor)], cut.count,
               cut.n_rows,
               lambda cause: self._take(cause, gathers or self._has_trainer),
-              self._gathers.list_counts(), self._group.cutter.unit)
+              self._gathers.list_counts(), self._group.cutter.unit,
+              self._run.stepping.given_weight)
         self._gathers.expect_common_loss(self._note_gathers)
         if self._gathers.has_constant_rows():
             self._note_gathers()
@@ -187,8 +191,17 @@ class Verdict:
         steps = self._run.stepping
         if cause in _OF_DIVISOR and (steps.has_weighed or steps.is_sum):
             return
+        if not self._is_on_share():
+            cause = Cause.UNCLEAR
         is_excused = gathers and cause in CERTAIN and cause is not Cause.COUNT
         self.blame(Cause.GATHERS if is_excused else cause)
+
+    def _is_on_share(self) -> bool:
+        """Outside of the joined loop, a pass that uses up no mini-batch may be
+        on any samples."""
+        run = self._run
+        return (not run.loop or run.epochs.is_inside
+                or run.passes.current.n_new > 0)
 
     # ---- trainers ----
 
