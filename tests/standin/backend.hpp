@@ -15,7 +15,7 @@ namespace standin
 using c10::Device;
 using c10::DeviceIndex;
 
-/* The id of a stream is its index in `streams`, and an event is a `Mark`. */
+/* An event is a `Mark`. */
 struct Guard : c10::impl::DeviceGuardImplInterface {
     c10::DeviceType type() const override
     {
@@ -37,23 +37,21 @@ struct Guard : c10::impl::DeviceGuardImplInterface {
     }
     void setDevice(Device device) const override
     {
-        TORCH_CHECK(device.index() < deviceCount(),
-                    "CUDA error: invalid device ordinal");
-        uncheckedSetDevice(device);
+        current_device = index_of(device);
     }
     void uncheckedSetDevice(Device device) const noexcept override
     {
         if (device.has_index())
             current_device = device.index();
     }
-    void synchronizeDevice(DeviceIndex) const override
+    void synchronizeDevice(DeviceIndex index) const override
     {
-        synchronize_device();
+        synchronize_device(index_of({c10::kCUDA, index}));
     }
 
     c10::Stream getStream(Device device) const override
     {
-        return make_stream(device, current_stream_id);
+        return make_stream(device, current_numbers[index_of(device)]);
     }
     c10::Stream getDefaultStream(Device device) const override
     {
@@ -61,7 +59,7 @@ struct Guard : c10::impl::DeviceGuardImplInterface {
     }
     c10::Stream getStreamFromGlobalPool(Device device, bool) const override
     {
-        return make_stream(device, take_pooled_stream());
+        return make_stream(device, take_pooled_stream(index_of(device)));
     }
     c10::Stream getNewStream(Device device, int) const override
     {
@@ -69,33 +67,36 @@ struct Guard : c10::impl::DeviceGuardImplInterface {
     }
     c10::Stream exchangeStream(c10::Stream stream) const override
     {
-        return make_stream(stream.device(),
-                           std::exchange(current_stream_id, stream.id()));
+        return make_stream(
+            stream.device(),
+            std::exchange(current_numbers[stream.device_index()], stream.id()));
     }
     bool queryStream(const c10::Stream &stream) const override
     {
-        return streams[stream.id()].mark().query();
+        return find_stream(stream).mark().query();
     }
     void synchronizeStream(const c10::Stream &stream) const override
     {
-        streams[stream.id()].mark().wait();
+        find_stream(stream).mark().wait();
     }
     void waitStream(const c10::Stream &waiter,
                     const c10::Stream &source) const override
     {
-        streams[waiter.id()].wait_for(streams[source.id()].mark());
+        find_stream(waiter).wait_for(find_stream(source).mark());
     }
     void recordDataPtrOnStream(const c10::DataPtr &data,
                                const c10::Stream &stream) const override
     {
-        DeviceAllocator::record_stream(data, stream.id());
+        DeviceAllocator::record_stream(data, find_stream(stream).get_id());
     }
 
-    void record(void **event, const c10::Stream &stream, DeviceIndex,
+    void record(void **event, const c10::Stream &stream, DeviceIndex index,
                 c10::EventFlag) const override
     {
+        TORCH_CHECK(index == -1 || index == stream.device_index(),
+                    "Event device does not match recording stream's device");
         delete static_cast<Mark *>(*event);
-        *event = new Mark(streams[stream.id()].mark());
+        *event = new Mark(find_stream(stream).mark());
     }
     void destroyEvent(void *event, DeviceIndex) const noexcept override
     {
@@ -104,7 +105,7 @@ struct Guard : c10::impl::DeviceGuardImplInterface {
     void block(void *event, const c10::Stream &stream) const override
     {
         if (event)
-            streams[stream.id()].wait_for(*static_cast<Mark *>(event));
+            find_stream(stream).wait_for(*static_cast<Mark *>(event));
     }
     bool queryEvent(void *event) const override
     {
@@ -117,10 +118,16 @@ struct Guard : c10::impl::DeviceGuardImplInterface {
     }
 
   private:
+    DeviceIndex index_of(Device device) const
+    {
+        TORCH_CHECK(device.index() < deviceCount(),
+                    "CUDA error: invalid device ordinal");
+        return device.has_index() ? device.index() : current_device;
+    }
     c10::Stream make_stream(Device device, size_t id) const
     {
-        return c10::Stream(c10::Stream::UNSAFE,
-                           device.has_index() ? device : getDevice(), id);
+        return c10::Stream(c10::Stream::UNSAFE, {c10::kCUDA, index_of(device)},
+                           id);
     }
 };
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Copies from, to and within the device. When they block follows "API
+/* Copies from, to, within and between devices. When they block follows "API
  * synchronization behavior" in the manual of CUDA's runtime. */
 #pragma once
 
@@ -25,9 +25,9 @@ occupy_bus(Engine &engine, Bytes host, double &n_copies, double &n_bytes)
     count_stale(host);
     n_copies++;
     n_bytes += host.size();
-    if (!is_pinned(host))
+    if (!is_pinned_for_device(host))
         state.pageable += host.size();
-    return current_stream().queue(engine, host.size() / state.bus);
+    return current_stream().queue(engine, host.size() / current_card().bus);
 }
 
 inline void
@@ -35,10 +35,10 @@ download(Bytes host, const Tensor &from, bool non_blocking)
 {
     {
         Lock lock(mutex);
-        Work work = occupy_bus(download_engine, host, state.copies_down,
-                               state.bytes_down);
+        Work work = occupy_bus(current_engines().downloads, host,
+                               state.copies_down, state.bytes_down);
         use(work, from, false);
-        if (non_blocking && is_pinned(host))
+        if (non_blocking && is_pinned_for_device(host))
             return transfers.download(work, current_stream().get_past(), host,
                                       reveal(from.data_ptr()));
     }
@@ -51,10 +51,10 @@ upload(const Tensor &to, Bytes host, bool non_blocking)
 {
     {
         Lock lock(mutex);
-        Work work =
-            occupy_bus(upload_engine, host, state.copies_up, state.bytes_up);
+        Work work = occupy_bus(current_engines().uploads, host, state.copies_up,
+                               state.bytes_up);
         use(work, to, true);
-        if (non_blocking && is_pinned(host))
+        if (non_blocking && is_pinned_for_device(host))
             return transfers.upload(work, current_stream().get_past(),
                                     reveal(to.data_ptr()), host);
     }
@@ -92,18 +92,31 @@ copy_converting(const Tensor &to, const Tensor &from, bool non_blocking)
         to.copy_(to.new_empty(to.sizes(), type).copy_(source, non_blocking));
 }
 
+/* PyTorch copies in the current stream of the source's device. That of the
+ * target's device comes before the copy, and then waits for it. */
+inline void
+copy_on_devices(const Tensor &to, const Tensor &from)
+{
+    Stream &source = current_stream(),
+           &target = current_stream(to.get_device());
+    launch();
+    source.wait_for(target.mark());
+    Work work = source.queue(current_engines().kernels, 0);
+    use(work, from, false);
+    use(work, to, true);
+    on_host(to).copy_(on_host(from));
+    target.wait_for(source.mark());
+}
+
 /* Is ATen's copy_ where at least one tensor is on the device. */
 inline Tensor &
 copy_(Tensor &to, const Tensor &from, bool non_blocking)
 {
     if (to.numel() == 0)
         return to;
+    c10::DeviceGuard guard((from.is_cuda() ? from : to).device());
     if (to.is_cuda() && from.is_cuda()) {
-        launch();
-        Work work = current_stream().queue(kernel_engine, 0);
-        use(work, from, false);
-        use(work, to, true);
-        on_host(to).copy_(on_host(from));
+        copy_on_devices(to, from);
     } else if (!have_same_layout(to, from)) {
         copy_converting(to, from, non_blocking);
     } else if (from.is_cuda()) {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The device's memory: it has a limit, the host cannot read it, and a block
+/* A device's memory: it has a limit, the host cannot read it, and a block
  * belongs to a stream as in PyTorch's caching allocator. */
 #pragma once
 
@@ -12,9 +12,6 @@
 
 namespace standin
 {
-/* What cudaSetDevice has chosen for this thread. */
-inline thread_local c10::DeviceIndex current_device;
-
 /* An address of the device is one of the host with this bit, which makes every
  * access to it a fault. */
 constexpr uintptr_t DEVICE_BIT = uintptr_t(1) << 62;
@@ -30,6 +27,7 @@ reveal(const void *address)
 struct Block {
     char *bytes;
     size_t size;
+    Card *card;
     size_t stream; /* that was current when it was allocated */
     std::vector<size_t> recorded = {}; /* the streams of record_stream */
     Uses uses = {};
@@ -43,21 +41,22 @@ class DeviceAllocator : public c10::Allocator
     c10::DataPtr allocate(size_t n_bytes) override
     {
         size_t size = (n_bytes + GRAIN - 1) / GRAIN * GRAIN;
+        Card &card = current_card();
         Lock lock(mutex);
         reuse_freed();
         collect_held(false);
-        if (state.used + size > state.memory)
+        if (card.used + size > card.memory)
             collect_held(true);
-        char *bytes = state.used + size <= state.memory ? take(size) : nullptr;
+        char *bytes = card.used + size <= card.memory ? take(size) : nullptr;
         TORCH_CHECK_WITH(OutOfMemoryError, bytes,
                          "CUDA out of memory. Tried to allocate ", size,
-                         " bytes");
-        state.used += size;
-        state.peak = std::max(state.peak, state.used);
+                         " bytes on GPU ", int(current_device));
+        card.used += size;
+        card.peak = std::max(card.peak, card.used);
         std::memset(bytes, 0xff, size);
         return {reinterpret_cast<void *>(uintptr_t(bytes) | DEVICE_BIT),
-                new Block{bytes, size, current_stream_id}, release,
-                c10::Device(c10::kCUDA, current_device)};
+                new Block{bytes, size, &card, current_stream().get_id()},
+                release, c10::Device(c10::kCUDA, current_device)};
     }
 
     void copy_data(void *to, const void *from, size_t n_bytes) const override
@@ -88,6 +87,7 @@ class DeviceAllocator : public c10::Allocator
     struct Held {
         Mark mark;
         size_t size;
+        Card *card;
     };
 
     /* Returns the bytes of a block, or nullptr. Large blocks lie far from the
@@ -113,9 +113,9 @@ class DeviceAllocator : public c10::Allocator
         for (size_t stream : block->recorded)
             recorded.add(streams[stream].mark());
         if (block->recorded.empty())
-            state.used -= block->size;
+            block->card->used -= block->size;
         else
-            held.push_back({recorded, block->size});
+            held.push_back({recorded, block->size, block->card});
         if (block->size < LARGE)
             std::free(block->bytes);
         else
@@ -128,10 +128,11 @@ class DeviceAllocator : public c10::Allocator
     /* The next allocation of a stream may get any block that it has freed. */
     static void reuse_freed()
     {
-        std::erase_if(freed, [](const Block &block) {
-            if (block.stream == current_stream_id)
+        size_t current = current_stream().get_id();
+        std::erase_if(freed, [=](const Block &block) {
+            if (block.stream == current)
                 block.uses.reuse(current_stream().get_past());
-            return block.stream == current_stream_id;
+            return block.stream == current;
         });
     }
 
@@ -139,11 +140,11 @@ class DeviceAllocator : public c10::Allocator
     static void collect_held(bool waits)
     {
         std::erase_if(held, [&](const Held &block) {
-            if (waits)
+            if (waits && block.card == &current_card())
                 sleep_until(block.mark.time);
             else if (now() < block.mark.time)
                 return false;
-            state.used -= block.size;
+            block.card->used -= block.size;
             return true;
         });
     }

@@ -18,6 +18,8 @@ namespace standin
 using Ranges = std::map<const void *, Bytes>;
 inline Ranges &allocated = *new Ranges;
 inline Ranges &registered = *new Ranges;
+/* Those of `registered` that each device takes for pinned. */
+inline std::span<Ranges> known_to(new Ranges[MAX_DEVICES], MAX_DEVICES);
 
 /* Returns how many bytes of `host` the last range that overlaps it holds. */
 inline size_t
@@ -31,11 +33,19 @@ count_common(const Ranges &ranges, Bytes host)
 
 /* Tells whether one pinned range holds all of `host`, which is not empty. */
 inline bool
-is_pinned(Bytes host)
+is_pinned(Bytes host, const Ranges &known = registered)
 {
     Lock lock(mutex);
     return count_common(allocated, host) == host.size() ||
-           count_common(registered, host) == host.size();
+           count_common(known, host) == host.size();
+}
+
+/* Unless a range is registered as portable, CUDA promises it only to the device
+ * that was current then. */
+inline bool
+is_pinned_for_device(Bytes host)
+{
+    return is_pinned(host, known_to[current_device]);
 }
 
 /* The page in the middle of a registered range is locked as its witness: it
@@ -73,7 +83,7 @@ count_stale(Bytes host)
 
 /* Does what cudaHostRegister does once it has accepted its arguments. */
 inline Error
-register_range(Bytes range)
+register_range(Bytes range, bool is_portable)
 {
     Lock lock(mutex);
     if (count_common(allocated, range) || count_common(registered, range))
@@ -81,6 +91,9 @@ register_range(Bytes range)
     if (syscall(SYS_mlock, witness_of(range), 1) != 0)
         return MEMORY_ALLOCATION;
     registered[range.data()] = range;
+    for (Ranges &known :
+         is_portable ? known_to : known_to.subspan(current_device, 1))
+        known[range.data()] = range;
     return SUCCESS;
 }
 
@@ -92,6 +105,8 @@ unregister_range(const void *begin)
     auto found = registered.extract(begin);
     if (!found)
         return NOT_REGISTERED;
+    for (Ranges &known : known_to)
+        known.erase(begin);
     void *witness = witness_of(found.mapped());
     if (std::ranges::none_of(registered, [&](const auto &other) {
             return witness_of(other.second) == witness;

@@ -32,6 +32,23 @@ change_tensors(c10::IValue &value, Change change)
     }
 }
 
+/* Tells whether the lists among the arguments have tensors of two devices. */
+inline bool
+mixes_devices(std::span<c10::IValue> arguments)
+{
+    optional<c10::Device> last;
+    for (const c10::IValue &argument : arguments) {
+        if (!argument.isTensorList())
+            continue;
+        for (const c10::IValue &element : argument.toListRef()) {
+            c10::Device device = element.toTensor().device();
+            if (std::exchange(last, device).value_or(device) != device)
+                return true;
+        }
+    }
+    return false;
+}
+
 /* One call of an operator. */
 class Call
 {
@@ -44,13 +61,23 @@ class Call
     /* Replaces the arguments on the stack by the results. */
     void run()
     {
-        launch();
         const auto &parameters = op.schema().arguments();
         std::span arguments = std::span(stack).last(parameters.size());
+        /* The CPU's kernel calls the operator for each tensor by itself, and
+         * CUDA's falls back to that. */
+        if (name.starts_with("aten::_foreach_") && mixes_devices(arguments))
+            return op.redispatchBoxed(CPU_KEYS, &stack);
+        launch();
         for (size_t i = 0; i < parameters.size(); i++)
             lower(arguments[i], parameters[i]);
-        work = current_stream().queue(
-            kernel_engine, count_operations(arguments) / state.flops);
+        c10::OptionalDeviceGuard guard(device);
+        TORCH_CHECK(!generator ||
+                        generator == device_generators[current_device],
+                    "Expected a 'cuda' device type for generator but found "
+                    "'cpu', or the generator of another device");
+        work = current_stream().queue(current_engines().kernels,
+                                      count_operations(arguments) /
+                                          current_card().flops);
         for (const Alias &alias : aliases)
             use(work, alias.device, alias.is_written);
         if (needs_values_on_host())
@@ -79,10 +106,7 @@ class Call
             argument = c10::Device(c10::kCPU);
         }
         if (argument.isGenerator()) {
-            TORCH_CHECK(
-                argument.toGenerator().unsafeGetGeneratorImpl() ==
-                    device_generator,
-                "Expected a 'cuda' device type for generator but found 'cpu'");
+            generator = argument.toGenerator().unsafeGetGeneratorImpl();
             argument = c10::IValue();
         }
         /* These are the indices of `tensor[...]`. */
@@ -170,6 +194,7 @@ class Call
     optional<c10::Device> device; /* of the arguments, and so of the results */
     std::vector<Alias> aliases;   /* for the arguments on the device */
     std::unordered_map<const void *, size_t> numbers; /* of these, by tensor */
+    const c10::GeneratorImpl *generator = nullptr;    /* among the arguments */
     Work work;
     bool has_mask = false; /* an index is a mask on the device */
 };

@@ -12,9 +12,10 @@ using namespace standin;
 /* Takes over the type of device "cuda". `computing` names the operators that
  * run the kernel of the CPU, and ends with NULL. */
 extern "C" void
-standin_install(const char *const *computing, c10::GeneratorImpl *generator)
+standin_install(const char *const *computing,
+                c10::GeneratorImpl *const *generators)
 {
-    device_generator = generator;
+    std::copy_n(generators, size_t(state.n_devices), device_generators);
     install_backend();
     /* The kernels stay registered for as long as this object lives. */
     auto &aten =
@@ -44,34 +45,35 @@ standin_set_device(int index)
 }
 
 extern "C" int
-standin_get_stream()
+standin_get_stream(int device)
 {
-    return current_stream_id;
+    return current_numbers[device];
 }
 
 extern "C" void
-standin_set_stream(int id)
+standin_set_stream(int device, int number)
 {
-    current_stream_id = id;
+    current_device = device;
+    current_numbers[device] = number;
 }
 
 extern "C" double
 standin_spend(double seconds)
 {
-    current_stream().queue(kernel_engine, seconds);
+    current_stream().queue(current_engines().kernels, seconds);
     return current_stream().mark().time;
 }
 
 extern "C" void
-standin_synchronize()
+standin_synchronize(int device)
 {
-    synchronize_device();
+    synchronize_device(device);
 }
 
 extern "C" int
-standin_register(char *begin, size_t n_bytes)
+standin_register(char *begin, size_t n_bytes, int is_portable)
 {
-    return register_range({begin, n_bytes});
+    return register_range({begin, n_bytes}, is_portable);
 }
 
 extern "C" int

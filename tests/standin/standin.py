@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""`import standin` gives PyTorch a CUDA device that is made of the processor.
+"""`import standin` gives PyTorch CUDA devices that are made of the processor.
 
 README.md describes it and its variables. This module replaces the functions of
 torch.cuda that would call the driver, and the library all that is below them.
@@ -9,6 +9,7 @@ from __future__ import annotations
 import ctypes
 import itertools
 import os
+import uuid
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -17,7 +18,8 @@ import torch
 
 # Values of cudaError_t, and flags of cudaHostRegister.
 _INVALID_VALUE, _NOT_SUPPORTED = 1, 801
-_READ_ONLY, _ALL_FLAGS = 0x08, 0x0f
+_PORTABLE, _READ_ONLY, _ALL_FLAGS = 0x01, 0x08, 0x0f
+_MAX_DEVICES = 16
 _CUDA = 1  # in c10::DeviceType
 # The library has its own kernels for these operators, or they touch no values.
 _NOT_COMPUTING = {
@@ -28,22 +30,31 @@ _NOT_COMPUTING = {
 _CONVOLUTIONS = {"aten::convolution", "aten::convolution_backward"}
 
 
+class Card(ctypes.Structure):
+    """The settings and the memory of a device; state.hpp explains each."""
+    _fields_ = [(name, ctypes.c_double)
+                for name in ("memory", "flops", "bus", "used", "peak")]
+
+
 class State(ctypes.Structure):
-    """The settings and counters of the device; state.hpp explains each."""
-    _fields_ = [(name, ctypes.c_double) for name in (
-        "memory", "flops", "bus", "n_devices", "has_error", "used", "peak",
-        "kernels", "waits", "copies_up", "bytes_up", "copies_down",
-        "bytes_down", "pageable", "stale", "spoiled")]
+    """The counters of the process, and the members of the first Card."""
+    _anonymous_ = ["first"]
+    _fields_ = [*((name, ctypes.c_double) for name in (
+        "n_devices", "has_error", "kernels", "waits", "copies_up", "bytes_up",
+        "copies_down", "bytes_down", "pageable", "stale", "spoiled")),
+        ("first", Card)]
 
 
 _library = ctypes.CDLL(str(Path(__file__).with_name("libstandin.so")))
 _library.standin_spend.restype = ctypes.c_double
 _library.standin_synchronize.restype = None
 state = State.in_dll(_library, "standin_state")
-_generator: Any = torch.Generator()
 # CUDA ignores all entries from the first invalid one on.
 _visible = [int(entry) for entry in itertools.takewhile(
     str.isdigit, os.environ.get("CUDA_VISIBLE_DEVICES", "0").split(","))]
+del _visible[_MAX_DEVICES:]
+cards = (Card * len(_visible)).from_address(ctypes.addressof(state.first))
+_generators: Any = tuple(torch.Generator() for _ in _visible)
 
 
 def spend(seconds: float) -> float:
@@ -52,10 +63,10 @@ def spend(seconds: float) -> float:
     return float(_library.standin_spend(ctypes.c_double(seconds)))
 
 
-def _get_setting(name: str, default: str) -> str:
-    """Returns the first visible device's entry in a variable."""
+def _get_setting(name: str, default: str, index: int) -> str:
+    """Returns a visible device's entry in a variable."""
     entries = os.environ.get(f"STANDIN_{name}", default).split(",")
-    return entries[_visible[0] % len(entries)]
+    return entries[_visible[index] % len(entries)]
 
 
 _torch: Any = torch  # whose types are checked against version 1.13
@@ -77,7 +88,27 @@ class _Stream(_torch.Stream):  # type: ignore[misc]
 
 def _find_index(device: Any) -> int:
     cuda: Any = torch.cuda
-    return int(cuda._get_device_index(device, optional=True))
+    index = int(cuda._get_device_index(device, optional=True))
+    if index >= len(_visible):
+        raise RuntimeError("CUDA error: invalid device ordinal")
+    return index
+
+
+def _describe(index: int) -> SimpleNamespace:
+    number = _visible[index]
+    return SimpleNamespace(
+        name=f"stand-in {number}", major=8, minor=6,
+        uuid=uuid.uuid5(uuid.NAMESPACE_OID, str(number)),
+        total_memory=int(cards[index].memory))
+
+
+def _get_used(device: Any = None) -> int:
+    return int(cards[_find_index(device)].used)
+
+
+def _get_free_and_total(device: Any = None) -> tuple[int, int]:
+    total = int(cards[_find_index(device)].memory)
+    return total - _get_used(device), total
 
 
 def _find_stream(number: int, device: Any) -> Any:
@@ -105,15 +136,15 @@ def _remember(error: int) -> int:
 
 def _register(address: int, size: int, flags: int) -> int:
     """Is cudaHostRegister."""
-    supported = _get_setting("PIN", "all")
+    supported = _get_setting("PIN", "all", _find_index(None))
     if supported == "none" or (flags & _READ_ONLY and supported != "all"):
         return _remember(_NOT_SUPPORTED)
     permission = "r" if flags & _READ_ONLY else "w"
     if (size == 0 or flags & ~_ALL_FLAGS
             or not _is_mapped(address, address + size, permission)):
         return _remember(_INVALID_VALUE)
-    return _remember(_library.standin_register(ctypes.c_void_p(address),
-                                               ctypes.c_size_t(size)))
+    return _remember(_library.standin_register(
+        ctypes.c_void_p(address), ctypes.c_size_t(size), flags & _PORTABLE))
 
 
 def _unregister(address: int) -> int:
@@ -125,10 +156,8 @@ def _exchange_device(index: int) -> int:
     """Chooses a device and returns the old one, unless `index` is negative."""
     if index < 0:
         return -1
-    if index >= len(_visible):
-        raise RuntimeError("CUDA error: invalid device ordinal")
     old: int = _library.standin_get_device()
-    _library.standin_set_device(index)
+    _library.standin_set_device(_find_index(index))
     return old
 
 
@@ -142,7 +171,7 @@ def _replace_kernels() -> None:
              or core._dispatch_has_kernel_for_dispatch_key(name, "CUDA"))]
     _library.standin_install(
         (ctypes.c_char_p * (len(computing) + 1))(*computing, None),
-        ctypes.c_void_p(_generator._cdata))
+        (ctypes.c_void_p * len(_visible))(*(x._cdata for x in _generators)))
 
 
 def _replace_functions() -> None:
@@ -159,11 +188,14 @@ def _replace_functions() -> None:
         _exchange_device=_exchange_device,
         # torch.compile tells these two apart by their identity.
         _maybe_exchange_device=lambda index: _exchange_device(index),
-        _get_device_properties=lambda index: SimpleNamespace(
-            name=f"stand-in {_visible[index]}", major=8, minor=6,
-            total_memory=int(state.memory)),
+        _get_device_properties=_describe,
+        mem_get_info=_get_free_and_total,
+        memory_allocated=_get_used,
+        memory_reserved=lambda device=None: _get_used(device),
+        max_memory_allocated=lambda device=None: int(
+            cards[_find_index(device)].peak),
         is_bf16_supported=lambda including_emulation=True: True,
-        default_generators=(_generator,) * len(_visible),
+        default_generators=_generators,
         empty_cache=lambda: None,
         cudart=lambda: SimpleNamespace(cudaHostRegister=_register,
                                        cudaHostUnregister=_unregister),
@@ -171,20 +203,26 @@ def _replace_functions() -> None:
         Stream=_Stream,
         default_stream=lambda device=None: _find_stream(0, device),
         current_stream=lambda device=None: _find_stream(
-            _library.standin_get_stream(), device),
+            _library.standin_get_stream(_find_index(device)), device),
         set_stream=lambda stream: _library.standin_set_stream(
-            stream.stream_id),
+            stream.device_index, stream.stream_id),
         is_current_stream_capturing=lambda: False,
-        synchronize=lambda device=None: _library.standin_synchronize())
+        synchronize=lambda device=None: _library.standin_synchronize(
+            _find_index(device)))
     # This module has imported the originals by name.
     for name in "_lazy_init", "current_device", "device_count":
         setattr(cuda.random, name, getattr(cuda, name))
 
 
-if _visible:
+def _read_settings() -> None:
     state.n_devices = len(_visible)
-    state.memory = float(_get_setting("MEMORY", "1e18"))
-    state.flops = float(_get_setting("FLOPS", "1e18"))
-    state.bus = float(_get_setting("BUS", "1e18"))
+    for index, card in enumerate(cards):
+        card.memory, card.flops, card.bus = (
+            float(_get_setting(name, "1e18", index))
+            for name in ("MEMORY", "FLOPS", "BUS"))
+
+
+if _visible:
+    _read_settings()
     _replace_kernels()
     _replace_functions()

@@ -3,6 +3,7 @@
  * and the last error of CUDA's runtime. */
 #pragma once
 
+#include <c10/core/Device.h>
 #include <c10/util/Exception.h>
 
 #include <mutex>
@@ -10,16 +11,22 @@
 
 namespace standin
 {
-/* Python sees this as `standin.state`, so `State` in standin.py has the same
- * members in the same order. */
+constexpr size_t MAX_DEVICES = 16;
+
+/* What each device has of its own. */
+struct Card {
+    double memory; /* bytes that the device has */
+    double flops;  /* operations per second in products of matrices */
+    double bus;    /* bytes per second between host and device */
+    double used;   /* bytes of the device that are allocated */
+    double peak;   /* the most that `used` has been */
+};
+
+/* Python sees this as `standin.state`, so `State` and `Card` in standin.py have
+ * the same members in the same order. */
 struct State {
-    double memory;      /* bytes that the device has */
-    double flops;       /* operations per second in products of matrices */
-    double bus;         /* bytes per second between host and device */
     double n_devices;   /* visible to this process */
     double has_error;   /* the `Error` that the next launch reports */
-    double used;        /* bytes of the device that are allocated */
-    double peak;        /* the most that `used` has been */
     double kernels;     /* launches */
     double waits;       /* times that the host has waited for the device */
     double copies_up;   /* from the host to the device */
@@ -29,6 +36,7 @@ struct State {
     double pageable;    /* bytes copied from or to memory that is not pinned */
     double stale;       /* copies in memory that was freed while registered */
     double spoiled;     /* downloads whose source was overwritten meanwhile */
+    Card cards[MAX_DEVICES];
 };
 
 extern "C" {
@@ -36,7 +44,16 @@ State standin_state;
 }
 inline State &state = standin_state;
 
-/* Autograd calls the device from a thread of its own. Tensors are freed while
+/* What cudaSetDevice has chosen for this thread. */
+inline thread_local c10::DeviceIndex current_device;
+
+inline Card &
+current_card()
+{
+    return state.cards[current_device];
+}
+
+/* Autograd calls each device from a thread of its own. Tensors are freed while
  * the process ends, so this lock and what it guards are never destroyed. */
 inline auto &mutex = *new std::recursive_mutex;
 using Lock = std::lock_guard<std::recursive_mutex>;

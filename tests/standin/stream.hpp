@@ -7,6 +7,8 @@
 #include "state.hpp"
 #include "transfers.hpp"
 
+#include <c10/core/Stream.h>
+
 #include <chrono>
 #include <thread>
 
@@ -33,7 +35,16 @@ struct Engine {
 
 /* A device has one engine for kernels, and one for each direction of the bus.
  */
-inline Engine kernel_engine, upload_engine, download_engine;
+struct Engines {
+    Engine kernels, uploads, downloads;
+};
+
+inline Engines &
+current_engines()
+{
+    static Engines of_device[MAX_DEVICES];
+    return of_device[current_device];
+}
 
 /* A place in a stream, as an event records it. */
 struct Mark {
@@ -116,10 +127,12 @@ class Stream
     uint64_t n_queued = 0;
 };
 
-/* The default stream, and then the pool that PyTorch hands out in turn. */
-constexpr size_t N_POOLED = 32;
-inline std::span<Stream> streams(new Stream[1 + N_POOLED], 1 + N_POOLED);
-inline thread_local size_t current_stream_id;
+/* Each device has its default stream, and then the pool that PyTorch hands out
+ * in turn. PyTorch numbers the streams within a device. */
+constexpr size_t N_POOLED = 32, N_STREAMS = 1 + N_POOLED;
+inline std::span<Stream> streams(new Stream[MAX_DEVICES * N_STREAMS],
+                                 MAX_DEVICES *N_STREAMS);
+inline thread_local size_t current_numbers[MAX_DEVICES];
 
 inline size_t
 Stream::get_id() const
@@ -127,25 +140,37 @@ Stream::get_id() const
     return this - streams.data();
 }
 
-inline Stream &
-current_stream()
+inline std::span<Stream>
+streams_of(c10::DeviceIndex device)
 {
-    return streams[current_stream_id];
+    return streams.subspan(device * N_STREAMS, N_STREAMS);
+}
+
+inline Stream &
+find_stream(const c10::Stream &stream)
+{
+    return streams_of(stream.device_index())[stream.id()];
+}
+
+inline Stream &
+current_stream(c10::DeviceIndex device = current_device)
+{
+    return streams_of(device)[current_numbers[device]];
 }
 
 inline size_t
-take_pooled_stream()
+take_pooled_stream(c10::DeviceIndex device)
 {
-    static size_t n_taken;
+    static size_t n_taken[MAX_DEVICES];
     Lock lock(mutex);
-    return 1 + n_taken++ % N_POOLED;
+    return 1 + n_taken[device]++ % N_POOLED;
 }
 
 inline void
-synchronize_device()
+synchronize_device(c10::DeviceIndex device)
 {
     Mark all;
-    for (const Stream &stream : streams)
+    for (const Stream &stream : streams_of(device))
         all.add(stream.mark());
     all.wait();
 }

@@ -52,7 +52,8 @@ use(Work work, const Tensor &tensor, bool is_write)
 inline void
 record_stream(Tensor &tensor, c10::Stream stream)
 {
-    DeviceAllocator::record_stream(tensor.storage().data_ptr(), stream.id());
+    DeviceAllocator::record_stream(tensor.storage().data_ptr(),
+                                   find_stream(stream).get_id());
 }
 
 /* Gives a tensor another shape, and its storage the room for that. */
@@ -73,11 +74,18 @@ set_shape(const Tensor &tensor, IntArrayRef sizes, IntArrayRef strides)
     tensor.unsafeGetTensorImpl()->set_sizes_and_strides(sizes, strides);
 }
 
+inline void
+refuse_pinning(optional<bool> pins)
+{
+    TORCH_CHECK(!pins.value_or(false), "Only dense CPU tensors can be pinned");
+}
+
 inline Tensor
 empty(IntArrayRef sizes, optional<c10::ScalarType> type, optional<c10::Layout>,
-      optional<c10::Device> device, optional<bool>,
+      optional<c10::Device> device, optional<bool> pins,
       optional<c10::MemoryFormat> format)
 {
+    refuse_pinning(pins);
     c10::OptionalDeviceGuard guard(device);
     return at::detail::empty_generic(sizes, &device_allocator, CUDA_KEYS,
                                      c10::dtype_or_default(type), format);
@@ -86,8 +94,9 @@ empty(IntArrayRef sizes, optional<c10::ScalarType> type, optional<c10::Layout>,
 inline Tensor
 empty_strided(IntArrayRef sizes, IntArrayRef strides,
               optional<c10::ScalarType> type, optional<c10::Layout>,
-              optional<c10::Device> device, optional<bool>)
+              optional<c10::Device> device, optional<bool> pins)
 {
+    refuse_pinning(pins);
     c10::OptionalDeviceGuard guard(device);
     return at::detail::empty_strided_generic(sizes, strides, &device_allocator,
                                              CUDA_KEYS,
