@@ -607,6 +607,10 @@ enum {
     EBSP_REPORT_DIFFERENT = 8,
     EBSP_REPORT_UNCHECKED = 9,
     EBSP_REPORT_SAME = 10, /* a text names an exception, such as "dropout" */
+    /* Since 1.12.  It computes on the GPU that the text names.  `samples`
+     * identifies that card among those of all machines, and the run warns if
+     * two programs have the same.  0 is equal to no other. */
+    EBSP_REPORT_CARD = 21,
     /* Since 1.6.  So many `samples` of the whole run were never trained on. */
     EBSP_REPORT_UNTRAINED = 11,
     /* Since 1.9.  These are like SAME, and say what it rests on in the step

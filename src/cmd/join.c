@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "base/fs.h"
 #include "base/log.h"
+#include "base/os/gpus.h"
 #include "base/str.h"
 #include "cmd/cmd.h"
 #include "cmd/options/numbers.h"
@@ -24,7 +25,7 @@
 #define MAX_PATIENCE_S 1e9
 
 struct options {
-    const char *file, *data_dir;
+    const char *file, *data_dir, *gpu_groups;
     char **command; /* NULL: none */
     uint64_t workers;
     double patience_s;
@@ -32,10 +33,12 @@ struct options {
     struct output *output;
 };
 
-enum { OPT_DATA_DIR = 0x100, OPT_PATIENCE };
+enum { OPT_DATA_DIR = 0x100, OPT_GPU_GROUPS, OPT_PATIENCE };
 
 static const struct argp_option options[] = {
     {"workers", 'n', "N", 0, "so many workers on this machine; default 1", 1},
+    {"gpu-groups", OPT_GPU_GROUPS, "GROUPS", 0,
+     "a worker for each of these groups of GPUs, as in 0+1,2 or all", 1},
     {"data-dir", OPT_DATA_DIR, "DIR", 0,
      "the only folder in which the run may look for its data set; default: the "
      "run sends it",
@@ -50,10 +53,16 @@ static error_t
 parse(int key, char *arg, struct argp_state *state)
 {
     struct options *o = state->input;
+    struct err err = ERR_INIT;
 
     switch (key) {
     case 'n':
         cmd_count(state, "workers", arg, 1, WIRE_MAX_SEATS, &o->workers);
+        return 0;
+    case OPT_GPU_GROUPS:
+        if (gpu_groups_check(arg, gpus_count("", NULL), &err) != 0)
+            argp_error(state, "--gpu-groups: %s", err.text);
+        o->gpu_groups = arg;
         return 0;
     case OPT_DATA_DIR:
         o->data_dir = arg;
@@ -82,6 +91,10 @@ parse(int key, char *arg, struct argp_state *state)
                               "standard input");
         if (o->command && o->data_dir)
             argp_error(state, "--data-dir: a program reads its data itself");
+        if (!o->command && o->gpu_groups)
+            argp_error(state, "--gpu-groups: only a program uses GPUs");
+        if (o->workers == 0)
+            o->workers = o->gpu_groups ? gpu_groups_count(o->gpu_groups) : 1;
         return 0;
     default:
         return ARGP_ERR_UNKNOWN;
@@ -174,6 +187,7 @@ join(struct options *o, const struct invitation *v, int *signum,
     const struct joiner_config c = {.invitation = v,
                                     .n_seats = (uint32_t)o->workers,
                                     .command = o->command,
+                                    .gpu_groups = o->gpu_groups,
                                     .data_dir = o->data_dir ? data_dir : NULL,
                                     .patience_s = o->patience_s,
                                     .handlers = &handlers,
@@ -194,7 +208,7 @@ join(struct options *o, const struct invitation *v, int *signum,
 static int
 run(int argc, char **argv, struct err *err)
 {
-    struct options o = {.workers = 1, .patience_s = JOIN_ABSENCE_S};
+    struct options o = {.patience_s = JOIN_ABSENCE_S};
     struct invitation v;
     int r, signum = 0;
 

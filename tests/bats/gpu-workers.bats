@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: Apache-2.0
-# In lockstep a host has a worker for each GPU, and may add some without one.
+# In lockstep a host has a worker for each GPU, or for each group of them, and
+# may add some without one.
 # shellcheck disable=SC2154,SC2030,SC2031 # helpers set variables; each case exports its own
 load ebsp
 load python
@@ -44,6 +45,41 @@ have_seen() { diff <(printf '%s\n' "$@") <(cat gpus-*); }
     plans 3 -p balance --hosts 'local cpu_workers=1' -n 3
     expect 3 run --dry-run -p balance --hosts 'local cpu_workers=1' -n 4 -- true
     stderr_has "4 workers, but the hosts have 3 slots"
+}
+
+@test "a host has a worker for each group of GPUs" {
+    export CUDA_VISIBLE_DEVICES=3,5,7
+    plans 2 -p bsp --gpu-groups 0+1,2
+    plans 1 -p balance --gpu-groups 2
+    plans 1 -p balance --gpu-groups all --hosts local
+    plans 3 -p balance --gpu-groups all -n 3
+    plans 3 --gpu-groups all --hosts 'local gpu_groups=0,1+2 cpu_workers=1'
+    expect 2 run --gpu-groups 0+0 -- true
+    expect 3 run --hosts 'local gpu_groups=' -- true
+    expect 3 run --ddp --gpu-groups all -- true
+    expect 3 run --ddp --hosts 'local gpu_groups=all' -- true
+    expect 3 run --gpu-groups 3+5 -- true
+    stderr_has 'name GPU 3, but the host shows 3 GPUs'
+}
+
+@test "a program sees its group of GPUs, also after a resume" {
+    local line='worker 0 gets GPUs 7+3, worker 1 gets GPU 5; 1 stays idle'
+    export CUDA_VISIBLE_DEVICES=3,5,7,9
+    expect 0 check -p bsp --gpu-groups 2+0,1 -- "$python" -V
+    stdout_has "$line"
+    train --hosts 'local gpu_groups=2+0,1'
+    stderr_has "$line"
+    rm gpus-*
+    expect 0 run --resume run
+    have_seen 7,3 5
+}
+
+@test "a program that fails before its join learns of GPUs that it lacks" {
+    export CUDA_VISIBLE_DEVICES=3,5
+    expect 1 run -p balance -- false
+    stderr_has "sees 1 of its host's 2 GPUs: if the script needs more, give --gpu-groups"
+    expect 1 run -p balance --gpu-groups all -- false
+    [[ $stderr != *--gpu-groups* ]]
 }
 
 @test "ebsp check reports on all hosts if one cannot be asked for its GPUs" {

@@ -241,6 +241,15 @@ joins_table() {
         awk '{ d = $2 - last; last = $2 } END { exit !(NR == 2 && d * d < 1e-8) }'
 }
 
+@test "a joiner has a worker for each of its own groups of GPUs" {
+    invite run -n 2 --gpu-groups all -- ./client
+    # shellcheck disable=SC2016 # for the shell of the worker
+    CUDA_VISIBLE_DEVICES=4,5,6 expect 0 join invitation --gpu-groups 0+1,2 -- \
+        sh -c 'echo "$CUDA_VISIBLE_DEVICES" >>gpus; exec ./client'
+    completes
+    [ "$(sort gpus | xargs)" = "4,5 6" ]
+}
+
 @test "mpirun starts joiners, and each gets a GPU of its own" {
     requires command -v mpirun
     invite run -n 4 -- ./client

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The GPUs of made-up machines, and the variables that their workers get. */
 #include "base/buf.h"
+#include "base/err.h"
 #include "base/fs.h"
 #include "base/mem.h"
 #include "base/os/gpus.h"
@@ -9,6 +10,7 @@
 #include "tap.h"
 
 #include <sys/stat.h>
+#include <unistd.h>
 
 static const struct variable {
     const char *shown, *name;
@@ -37,7 +39,7 @@ set_only(const char *text)
 
 /* Describes what worker k gets: "NAME of COUNT: VARIABLE=VALUE ...". */
 static const char *
-show(const char *given, size_t k)
+show_group(const char *given, const char *groups, size_t k)
 {
     static char shown[256];
     struct buf text = BUF_INIT(sizeof shown);
@@ -46,6 +48,8 @@ show(const char *given, size_t k)
 
     set_only(given);
     gpus_find(root, &g);
+    if (gpus_set_groups(&g, groups, NULL) != 0)
+        return "refused";
     buf_addf(&text, "%s of %zu:", g.n ? gpus_name(&g, k, name) : "none", g.n);
     if (gpus_take(&g, k) != 0)
         buf_adds(&text, " failed");
@@ -56,6 +60,44 @@ show(const char *given, size_t k)
     str_printf(shown, sizeof shown, "%s", text.data);
     buf_release(&text);
     return shown;
+}
+
+static const char *
+show(const char *given, size_t k)
+{
+    return show_group(given, NULL, k);
+}
+
+static void
+groups_are_dealt_in_turn(void)
+{
+    static const char *const wrong[] = {
+        "",    "0,", "0+", "+1",    "0+0",
+        "0 1", "-1", "3",  "all,0", "0+99999999999999999999"};
+
+    start_over();
+    is_str(show_group("CUDA=3,5,7", "2+0,1", 2), "7+3 of 3: CUDA=7,3",
+           "groups count within the list, and wrap around");
+    is_str(show_group("CUDA=3,5,7", "2+0,1", 1), "5 of 3: CUDA=5",
+           "they may be unequal");
+    is_str(show_group("CUDA=2,3 ROCR=2,3", "all", 1),
+           "2+3 of 2: CUDA=2,3 HIP=0,1 ROCR=2,3", "HIP sees all of a group");
+    is_str(show_group("", "all", 0), "none of 0:", "all may be none");
+    for (size_t i = 0; i < ARRAY_LEN(wrong); i++)
+        is_str(show_group("CUDA=3,5,7", wrong[i], 0), "refused", wrong[i]);
+    ok(gpu_groups_count_idle("0+1,1+2,3", 5, 2) == 2, "idle GPUs are counted");
+}
+
+static void
+sharing_is_known(void)
+{
+    struct gpus g = {.n = 4, .list = "1,10,1,2"};
+
+    ok(!gpus_is_shared(&g, 0) && !gpus_is_shared(&g, 1), "GPUs of their own");
+    ok(gpus_is_shared(&g, 2), "a GPU that is listed twice is shared");
+    ok(gpus_is_shared(&g, 5), "so is that of a worker too many");
+    g.groups = "0+1,3,1";
+    ok(!gpus_is_shared(&g, 1) && gpus_is_shared(&g, 2), "groups may overlap");
 }
 
 static void
@@ -89,10 +131,14 @@ lists_are_dealt_in_turn(void)
 static void
 nvidia_has_device_files(void)
 {
+    char path[256];
+
     start_over();
     put("/dev", "nvidiactl", "");
     put("/dev", "nvidia2", "");
     put("/dev", "nvidia5", "");
+    str_printf(path, sizeof path, "%s/dev/nvidia3", root);
+    ok(symlink("nowhere", path) == 0, "one more cannot be opened");
     is_str(show("", 1), "1 of 2: CUDA=1", "CUDA numbers them from 0");
     is_str(show("CUDA=1", 0), "1 of 1: CUDA=1", "a list takes their place");
     is_str(show("CUDA=", 0), "none of 0: CUDA=", "an empty one, too");
@@ -102,7 +148,7 @@ nvidia_has_device_files(void)
 static void
 wsl_has_a_program(void)
 {
-    char path[256];
+    char path[256], moved[256];
 
     start_over();
     put("/usr/lib/wsl/lib", "nvidia-smi",
@@ -110,6 +156,13 @@ wsl_has_a_program(void)
     str_printf(path, sizeof path, "%s/usr/lib/wsl/lib/nvidia-smi", root);
     chmod(path, 0700);
     is_str(show("", 2), "2 of 3: CUDA=2", "WSL: nvidia-smi lists them");
+    put("/usr/bin", "nvidia-smi", "");
+    str_printf(moved, sizeof moved, "%s/usr/bin/nvidia-smi", root);
+    ok(rename(path, moved) == 0, "Docker has the program elsewhere");
+    setenv("PATH", "/bin:/usr/bin", true);
+    is_str(show("", 2), "none of 0:", "PATH does not count outside of WSL");
+    put("/dev", "dxg", "");
+    is_str(show("", 2), "2 of 3: CUDA=2", "but it does with WSL's device");
 }
 
 static void
@@ -172,6 +225,8 @@ main(void)
     if (!mkdtemp(root))
         return 1;
     lists_are_dealt_in_turn();
+    groups_are_dealt_in_turn();
+    sharing_is_known();
     nvidia_has_device_files();
     wsl_has_a_program();
     amd_has_a_topology();

@@ -21,6 +21,7 @@
 #define ZE   "ZE_AFFINITY_MASK"
 
 #define MAX_TEXT ((size_t)1 << 16)
+#define SHOWN    12 /* bytes of an entry: enough for the beginning of a UUID */
 
 /* ---- lists such as "0,2" ------------------------------------------------- */
 
@@ -40,16 +41,32 @@ count_entries(const char *list)
     return n;
 }
 
-/* Copies entry k of a list that is not empty; k wraps around. */
+/* Finds entry k of a list; k wraps around. */
 static const char *
-get_entry(const char *list, size_t k, char *to, size_t cap)
+find_entry(const char *list, size_t k, size_t *len)
 {
     size_t n = count_entries(list);
 
     for (k = n ? k % n : 0; k > 0; k--)
         list += strcspn(list, ",") + 1;
     list += strspn(list, " ");
-    (void)str_printf(to, cap, "%.*s", (int)strcspn(list, ","), list);
+    *len = strcspn(list, ",");
+    return list;
+}
+
+/* Joins the entries of a group, each cut to `longest` bytes. */
+static const char *
+join_entries(const char *list, const struct gpu_group *group,
+             const char *between, size_t longest, char *to, size_t cap)
+{
+    *to = '\0';
+    for (size_t i = 0; i < group->n; i++) {
+        size_t len, at = strlen(to);
+        const char *entry = find_entry(list, group->position[i], &len);
+
+        (void)str_printf(to + at, cap - at, "%s%.*s", i ? between : "",
+                         (int)(len < longest ? len : longest), entry);
+    }
     return to;
 }
 
@@ -96,15 +113,43 @@ find_number(const char *text, const char *key)
     return at ? strtoul(at + strlen(key), NULL, 10) : 0;
 }
 
+/* A container may show device files that its control group forbids.  access()
+ * asks that group as open() does, but wakes no GPU. */
 static void
 list_nvidia(const char *root, struct gpus *to)
 {
     glob_t found;
 
     find_files(root, "/dev/nvidia[0-9]*", &found);
-    for (size_t i = 0; i < found.gl_pathc; i++)
-        add_index(to, i);
+    for (size_t i = 0, n = 0; i < found.gl_pathc; i++)
+        if (access(found.gl_pathv[i], R_OK | W_OK) == 0)
+            add_index(to, n++);
     globfree(&found);
+}
+
+static bool
+find_smi_in(const char *root, const char *folders, char path[PATH_MAX])
+{
+    while (folders && *folders) {
+        int len = (int)strcspn(folders, ":");
+
+        if (*folders == '/' &&
+            str_printf(path, PATH_MAX, "%s%.*s/nvidia-smi", root, len,
+                       folders) &&
+            access(path, X_OK) == 0)
+            return true;
+        folders += len + (folders[len] == ':');
+    }
+    return false;
+}
+
+/* Docker under WSL mounts the program in another place than WSL itself. */
+static bool
+find_smi(const char *root, char path[PATH_MAX])
+{
+    return find_smi_in(root, "/usr/lib/wsl/lib", path) ||
+           (str_printf(path, PATH_MAX, "%s/dev/dxg", root) && fs_exists(path) &&
+            find_smi_in(root, getenv("PATH"), path));
 }
 
 /* WSL has one device file for all GPUs.  NVIDIA's driver brings a program that
@@ -119,8 +164,7 @@ list_wsl(const char *root, struct gpus *to)
     pid_t pid;
     int fd[2];
 
-    if (!str_printf(path, sizeof path, "%s/usr/lib/wsl/lib/nvidia-smi", root) ||
-        access(path, X_OK) != 0 || pipe2(fd, O_CLOEXEC) != 0)
+    if (!find_smi(root, path) || pipe2(fd, O_CLOEXEC) != 0)
         return;
     pid = subprocess_fork(SIGKILL);
     if (pid == 0) {
@@ -257,15 +301,39 @@ gpus_count(const char *root, const char *const *changes)
     return g.n;
 }
 
-/* Sets a variable to entry k of a list, unless the list is missing or empty. */
-static int
-narrow(const char *variable, const char *list, size_t k)
+int
+gpus_set_groups(struct gpus *g, const char *groups, struct err *err)
 {
-    char entry[128];
+    g->groups = groups;
+    return gpu_groups_check(groups, g->n, err);
+}
 
-    if (!list || count_entries(list) == 0)
+/* Sets a variable to the entries of a list that worker k gets, unless the list
+ * is missing or empty. */
+static int
+narrow(const struct gpus *g, const char *variable, const char *list, size_t k)
+{
+    size_t n = list ? count_entries(list) : 0;
+    char entries[GPUS_CAP_LIST];
+    struct gpu_group group;
+
+    if (n == 0)
         return 0;
-    return setenv(variable, get_entry(list, k, entry, sizeof entry), true);
+    gpu_groups_get(g->groups, n, k, &group);
+    join_entries(list, &group, ",", sizeof entries, entries, sizeof entries);
+    return setenv(variable, entries, true);
+}
+
+/* Lets HIP see all GPUs that are left in ROCR. */
+static int
+follow_rocr(void)
+{
+    const char *rocr = getenv(ROCR);
+    struct gpus all = {0};
+
+    for (size_t i = 0; rocr && i < count_entries(rocr); i++)
+        add_index(&all, i);
+    return setenv(HIP, all.list, true);
 }
 
 /* On AMD's GPUs two lists apply one after the other: the indexes in HIP, or
@@ -288,13 +356,13 @@ gpus_take(const struct gpus *g, size_t k)
     int r = 0;
 
     for (size_t i = 0; i < ARRAY_LEN(variables); i++)
-        r |= narrow(variables[i], getenv(variables[i]), k);
+        r |= narrow(g, variables[i], getenv(variables[i]), k);
     if (by_rocr) {
-        r |= narrow(ROCR, getenv(ROCR), k);
-        r |= setenv(HIP, "0", true);
+        r |= narrow(g, ROCR, getenv(ROCR), k);
+        r |= follow_rocr();
     }
     if (g->n > 0 && !getenv(g->variable))
-        r |= narrow(g->variable, g->list, k);
+        r |= narrow(g, g->variable, g->list, k);
     return r;
 }
 
@@ -310,10 +378,44 @@ gpus_hide(const struct gpus *g)
     return r | setenv(HIP, "-1", true);
 }
 
+/* A list may name one GPU twice. */
+static bool
+has_entry(const struct gpus *g, const struct gpu_group *group, size_t position)
+{
+    size_t len, other_len;
+    const char *entry = find_entry(g->list, position, &len);
+
+    for (size_t i = 0; i < group->n; i++) {
+        const char *other = find_entry(g->list, group->position[i], &other_len);
+
+        if (len == other_len && memcmp(entry, other, len) == 0)
+            return true;
+    }
+    return false;
+}
+
+bool
+gpus_is_shared(const struct gpus *g, size_t k)
+{
+    struct gpu_group own, other;
+
+    gpu_groups_get(g->groups, g->n, k, &own);
+    while (k-- > 0) {
+        gpu_groups_get(g->groups, g->n, k, &other);
+        for (size_t i = 0; i < own.n; i++)
+            if (has_entry(g, &other, own.position[i]))
+                return true;
+    }
+    return false;
+}
+
 const char *
 gpus_name(const struct gpus *g, size_t k, char to[GPUS_CAP_NAME])
 {
-    return get_entry(g->list, k, to, GPUS_CAP_NAME);
+    struct gpu_group group;
+
+    gpu_groups_get(g->groups, g->n, k, &group);
+    return join_entries(g->list, &group, "+", SHOWN, to, GPUS_CAP_NAME);
 }
 
 void
@@ -327,15 +429,20 @@ gpus_describe(struct buf *line, const char *host, size_t n, unsigned rank,
     if (strcmp(name, GPUS_NONE) == 0)
         buf_addf(line, "worker %u uses the processors", rank);
     else
-        buf_addf(line, "worker %u gets GPU %s", rank, name);
+        buf_addf(line, "worker %u gets GPU%s %s", rank,
+                 strchr(name, '+') ? "s" : "", name);
 }
 
 void
-gpus_describe_idle(struct buf *line, size_t n, size_t workers)
+gpus_describe_idle(struct buf *line, size_t n, const char *groups,
+                   size_t workers)
 {
-    if (line->len > 0 && workers < n)
-        buf_addf(line,
-                 "; %zu stay%s idle, because each worker gets one (see -n, or "
-                 "Slurm's --ntasks-per-gpu)",
-                 n - workers, n - workers == 1 ? "s" : "");
+    size_t n_idle = gpu_groups_count_idle(groups, n, workers);
+
+    if (line->len == 0 || n_idle == 0)
+        return;
+    buf_addf(line, "; %zu stay%s idle", n_idle, n_idle == 1 ? "s" : "");
+    if (!groups)
+        buf_adds(line, ", because each worker gets one (see -n, --gpu-groups, "
+                       "or Slurm's --ntasks-per-gpu)");
 }

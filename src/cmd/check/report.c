@@ -196,12 +196,15 @@ print_gpus(FILE *to, const struct check *c)
     bool any = false;
 
     for (size_t i = 0; i < c->n_nodes; i++) {
+        const char *groups = hosts_get_gpu_groups(
+            &c->cluster.hosts, c->node[i].name, c->job.program.gpu_groups);
         size_t n_workers;
 
         buf_clear(&line);
         n_workers = check_list_gpus(c, &c->node[i], add_gpu, &line);
         if (n_workers > 0)
-            gpus_describe_idle(&line, (size_t)c->node[i].facts.gpus, n_workers);
+            gpus_describe_idle(&line, (size_t)c->node[i].facts.gpus, groups,
+                               n_workers);
         if (line.len > 0)
             fprintf(to, "%s\n", line.data);
         any |= line.len > 0;

@@ -5,6 +5,7 @@
 #include "base/err.h"
 #include "base/fs.h"
 #include "base/mem.h"
+#include "base/os/gpu_groups.h"
 #include "cmd/cmd.h"
 #include "hosts/cluster/cluster.h"
 
@@ -15,6 +16,7 @@ enum {
     OPT_CHDIR = 0x800, /* apart from the keys of the subcommands */
     OPT_DDP,
     OPT_ENV,
+    OPT_GPU_GROUPS,
     OPT_MAX_BATCH,
     OPT_MINI_BATCHES,
     OPT_NO_AUTO_JOIN,
@@ -32,6 +34,10 @@ static const struct argp_option options[] = {
      "it is a script for torchrun, which runs unchanged", GROUP_PROGRAM},
     {"env", OPT_ENV, "NAME[=VALUE]", 0,
      "a variable that it gets on every host; may be repeated", GROUP_PROGRAM},
+    {"gpu-groups", OPT_GPU_GROUPS, "GROUPS", 0,
+     "the GPUs of each worker of a host, as in 0+1,2 or all; default one each "
+     "(job: gpu_groups)",
+     GROUP_PROGRAM},
     {"join-limit", OPT_JOIN_LIMIT, "T", 0,
      "seconds from its start until it has joined; default 600", GROUP_PROGRAM},
     {"max-batch", OPT_MAX_BATCH, "RANK:N", 0,
@@ -102,6 +108,11 @@ parse(int key, char *arg, struct argp_state *state)
         if (json_array_append_new(o->env, json_string(arg)) != 0)
             argp_error(state, "--env: expected UTF-8");
         return 0;
+    case OPT_GPU_GROUPS:
+        if (gpu_groups_check(arg, GPUS_MAX, &err) != 0)
+            argp_error(state, "--gpu-groups: %s", err.text);
+        o->gpu_groups = arg;
+        return 0;
     case OPT_JOIN_LIMIT:
         o->join_limit = arg;
         return 0;
@@ -163,12 +174,25 @@ override_env(const json_t *env, struct overrides *to, struct err *err)
     return r;
 }
 
+/* Without quotes a single GPU would be read as a number. */
+static int
+override_gpu_groups(const char *groups, struct overrides *to, struct err *err)
+{
+    char *text = mem_printf("\"%s\"", groups);
+    int r = text ? overrides_add(to, "gpu_groups", text, "--gpu-groups") : -1;
+
+    mem_free(text);
+    return r == 0 ? 0 : err_nomem(err);
+}
+
 int
 program_options_override(const struct program_options *o,
                          struct overrides *overrides, struct err *err)
 {
     if (((o->dir || o->argv) &&
          override_dir(choose_dir(o), overrides, err) != 0) ||
+        (o->gpu_groups &&
+         override_gpu_groups(o->gpu_groups, overrides, err) != 0) ||
         (o->env && override_env(o->env, overrides, err) != 0))
         return -1;
     if (o->is_ddp && overrides_add(overrides, "ddp", "true", "--ddp") != 0)

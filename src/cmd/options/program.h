@@ -11,7 +11,7 @@ struct cluster_options;
 
 struct program_options {
     char **argv; /* ended by NULL; NULL: no command was given */
-    const char *dir, *join_limit, *mini_batches, *send;
+    const char *dir, *gpu_groups, *join_limit, *mini_batches, *send;
     const char *send_limit, *fetch_limit;
     bool is_ddp, no_auto_join;
     json_t *env; /* list of the words of --env, or NULL */

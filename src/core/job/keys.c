@@ -13,6 +13,7 @@ const struct job_key job_keys[] = {
     {"command", KEY_PROGRAM},
     {"chdir", KEY_PROGRAM},
     {"env", KEY_PROGRAM},
+    {"gpu_groups", KEY_PROGRAM},
     {"join_limit", KEY_PROGRAM | KEY_JOINER},
     {"auto_join", KEY_PROGRAM | KEY_JOINER},
     {"lockstep", KEY_PROGRAM | KEY_JOINER},

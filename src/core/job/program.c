@@ -4,6 +4,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/os/gpu_groups.h"
 #include "base/os/shell.h"
 #include "core/job/job.h"
 #include "core/job/policy_fit.h"
@@ -213,6 +214,27 @@ read_ddp(struct job *j, const struct jcur *root, struct err *err)
     return 0;
 }
 
+static int
+read_gpu_groups(struct program *p, const struct jcur *root, struct err *err)
+{
+    struct jcur at = jcur_key(root, "gpu_groups");
+    struct err why = ERR_INIT;
+    const char *text = NULL;
+
+    if (!at.v)
+        return 0;
+    if (jcur_str(root, "gpu_groups", &text, err) != 0)
+        return -1;
+    if (p->is_ddp)
+        return jcur_fail(
+            &at, err,
+            "with --ddp each rank sees all GPUs, and chooses its own");
+    if (gpu_groups_check(text, GPUS_MAX, &why) != 0)
+        return jcur_fail(&at, err, "%s", why.text);
+    p->gpu_groups = mem_strdup(text);
+    return p->gpu_groups ? 0 : err_nomem(err);
+}
+
 /* Derives what other jobs say themselves. */
 static void
 follow_model(struct job *j)
@@ -248,7 +270,8 @@ program_read(struct job *j, const struct jcur *root, struct err *err)
         jcur_bool_or(root, "auto_join", &p->joins_trainers, err) != 0 ||
         read_max_batch(p, root, err) != 0 ||
         read_mini_batches(p, root, err) != 0 || read_ddp(j, root, err) != 0 ||
-        quote_command(p, err) != 0 || read_optimizer(j, root, err) != 0 ||
+        read_gpu_groups(p, root, err) != 0 || quote_command(p, err) != 0 ||
+        read_optimizer(j, root, err) != 0 ||
         (jcur_has(root, "tensors") &&
          program_model_read(&p->model, root, err) != 0))
         return -1;
@@ -333,4 +356,5 @@ program_release(struct program *p)
     mem_free(p->env);
     mem_free(p->text);
     mem_free(p->python);
+    mem_free(p->gpu_groups);
 }

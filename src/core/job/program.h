@@ -58,6 +58,8 @@ struct program {
     char *python;      /* this host's interpreter, in argv[0]; or NULL */
     double join_limit; /* seconds */
     bool is_lockstep;  /* every worker runs every step; else it is dealt some */
+    /* For hosts without their own (os/gpu_groups.h); may be NULL. */
+    char *gpu_groups;
     struct max_batch max_batch;
     struct max_batch host_max_batch; /* for the workers of the start */
     enum program_mini_batches mini_batches;

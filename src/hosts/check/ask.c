@@ -294,6 +294,8 @@ start(struct check_run *r, size_t i)
 
     (void)str_printf(n->slow_text, sizeof n->slow_text, "%.9g", n->slow);
     memcpy(j.key, r->key, sizeof j.key);
+    j.gpu_groups = hosts_get_gpu_groups(&c->cluster.hosts, n->name,
+                                        c->job.program.gpu_groups);
     door_direct(&r->door, &c->cluster, n->is_remote, &j);
     if (cluster_adapt_program(&c->cluster, &c->job, n->name, &j.program_env,
                               &err) != 0 ||

@@ -13,15 +13,16 @@
 #define ORIGIN "GPUs" /* of the job's "workers" */
 
 static int
-check_cpu_workers(const struct hosts *h, const struct job *j, struct err *err)
+check_devices(const struct hosts *h, const struct job *j, struct err *err)
 {
     if (job_is_program(j) && !j->program.is_ddp)
         return 0;
     for (size_t i = 0; i < h->n; i++)
-        if (h->v[i].cpu_workers > 0)
+        if (h->v[i].cpu_workers > 0 || h->v[i].gpu_groups)
             return err_set(err, ERR_CONFIG,
-                           "cpu_workers= behind a host is for the programs of "
-                           "\"ebsp run\" without --ddp: use slots=");
+                           "%s= behind a host is for the programs of "
+                           "\"ebsp run\" without --ddp: use slots=",
+                           h->v[i].gpu_groups ? "gpu_groups" : "cpu_workers");
     return 0;
 }
 
@@ -67,8 +68,24 @@ count_gpus(const struct cluster *c, const struct job *j, uint32_t *n_gpus,
     return c->options->is_dry ? 0 : reach_count_gpus(c, j, n_gpus, err);
 }
 
+/* A host whose GPUs are grouped need not be asked for them. */
 static int
-fit_hosts(struct cluster *c, struct job *j, struct err *err)
+fit_to_groups(struct hosts *h, char *of_job, struct err *err)
+{
+    for (size_t i = 0; i < h->n; i++) {
+        struct host *host = &h->v[i];
+        const char *groups = hosts_get_gpu_groups(h, host->name, of_job);
+        uint32_t n = groups && host->is_bare ? gpu_groups_count(groups) : 0;
+
+        if (n > 1 && hosts_add(h, host->name, n - 1, 0, err) != 0)
+            return -1;
+        host->is_bare &= n == 0;
+    }
+    return 0;
+}
+
+static int
+fit_to_gpus(struct cluster *c, struct job *j, struct err *err)
 {
     struct hosts *h = &c->hosts;
     uint32_t *n_gpus = mem_alloc(h->n, sizeof *n_gpus);
@@ -81,20 +98,7 @@ fit_hosts(struct cluster *c, struct job *j, struct err *err)
         if (n_gpus[i] > 1)
             r = hosts_add(h, h->v[i].name, n_gpus[i] - 1, 0, err);
     mem_free(n_gpus);
-    return r == 0 && is_number_open(j) && h->n_slots != j->workers
-               ? job_set_workers(j, h->n_slots, ORIGIN, err)
-               : r;
-}
-
-static int
-fit_to_gpus(struct cluster *c, struct job *j, struct err *err)
-{
-    uint32_t n;
-
-    if (c->hosts.n > 0)
-        return fit_hosts(c, j, err);
-    n = count_gpus_here(j);
-    return n > 0 ? job_set_workers(j, n, ORIGIN, err) : 0;
+    return r;
 }
 
 static bool
@@ -106,12 +110,31 @@ has_bare(const struct hosts *h)
     return false;
 }
 
-/* Slurm's tasks and joiners bring their own numbers. */
-static bool
-do_gpus_matter(const struct cluster *c, struct job *j)
+/* Returns the workers of a run without hosts, or 0 if GPUs do not decide. */
+static uint32_t
+count_workers_here(struct job *j)
 {
-    return !c->srun && !c->hosts.takes_joiners &&
-           (is_number_open(j) || has_bare(&c->hosts)) && is_lockstep(j);
+    if (j->program.gpu_groups)
+        return gpu_groups_count(j->program.gpu_groups);
+    return is_lockstep(j) ? count_gpus_here(j) : 0;
+}
+
+/* Slurm's tasks and joiners bring their own numbers. */
+static int
+fit_workers(struct cluster *c, struct job *j, struct err *err)
+{
+    struct hosts *h = &c->hosts;
+    uint32_t n;
+
+    if (c->srun || h->takes_joiners || !job_is_program(j))
+        return 0;
+    if (fit_to_groups(h, j->program.gpu_groups, err) != 0 ||
+        (has_bare(h) && is_lockstep(j) && fit_to_gpus(c, j, err) != 0))
+        return -1;
+    if (!is_number_open(j) || h->n_slots == j->workers)
+        return 0;
+    n = h->n > 0 ? h->n_slots : count_workers_here(j);
+    return n > 0 ? job_set_workers(j, n, ORIGIN, err) : 0;
 }
 
 /* The run's job names the slots of the hosts of the command line, so that a
@@ -140,8 +163,7 @@ slots_settle(struct cluster *c, struct job *j, struct err *err)
     bool is_incomplete =
         has_bare(&c->hosts) && json_doc_origin(&j->doc, "hosts");
 
-    if (check_cpu_workers(&c->hosts, j, err) != 0 ||
-        (do_gpus_matter(c, j) && fit_to_gpus(c, j, err) != 0) ||
+    if (check_devices(&c->hosts, j, err) != 0 || fit_workers(c, j, err) != 0 ||
         cluster_check_room(c, j, err) != 0 ||
         (is_incomplete && store_hosts(&c->hosts, j, err) != 0))
         return -1;

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* How many workers a host gets where the user has not said so.  In lockstep it
  * is one for each GPU: two workers on one GPU would need its memory twice, and
- * gain nothing. */
+ * gain nothing.  Under any policy it is one for each group, if GPUs are
+ * grouped. */
 #ifndef EBSP_HOSTS_CHECK_SLOTS_H
 #define EBSP_HOSTS_CHECK_SLOTS_H
 

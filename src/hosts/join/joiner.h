@@ -20,10 +20,11 @@ struct joiner_handlers {
 
 struct joiner_config {
     const struct invitation *invitation;
-    uint32_t n_seats;     /* 1 to WIRE_MAX_SEATS */
-    char *const *command; /* ended by NULL; NULL: the built-in network */
-    const char *data_dir; /* absolute; NULL: the data set is sent */
-    double patience_s;    /* for a coordinator that cannot be reached */
+    uint32_t n_seats;       /* 1 to WIRE_MAX_SEATS */
+    char *const *command;   /* ended by NULL; NULL: the built-in network */
+    const char *data_dir;   /* absolute; NULL: the data set is sent */
+    const char *gpu_groups; /* see os/gpu_groups.h; may be NULL */
+    double patience_s;      /* for a coordinator that cannot be reached */
     const struct joiner_handlers *handlers;
     void *ctx;
 };

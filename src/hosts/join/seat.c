@@ -42,7 +42,8 @@ on_gpu(void *ctx, uint32_t rank, size_t n, const char *name)
 {
     const struct own_seat *s = ctx;
 
-    own_joiner_note(s->joiner, "worker %u gets GPU %s of %zu", rank, name, n);
+    own_joiner_note(s->joiner, "worker %u gets GPU%s %s of %zu", rank,
+                    strchr(name, '+') ? "s" : "", name, n);
 }
 
 /* The program of a worker that the joiner has ended only complains of that. */
@@ -144,6 +145,7 @@ own_seat_start(struct own_seat *s, uint64_t number, const char *bytes, size_t n,
         .command = j->c->command,
         .data_dir = j->c->data_dir,
         .most_threads = machine_count_cpus(),
+        .gpu_groups = j->c->gpu_groups,
         .local_rank = j->neighbours.own * j->c->n_seats + s->index,
         .local_workers = j->neighbours.n * j->c->n_seats};
 

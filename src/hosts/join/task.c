@@ -56,10 +56,12 @@ copy_harmless(struct join *to, struct join *said, const struct task_terms *t,
         .seed = said->seed,
         .age_ms = said->age_ms,
         .script_seeds = said->script_seeds,
+        .gpu_groups = t->gpu_groups ? mem_strdup(t->gpu_groups) : NULL,
         .local_rank = t->local_rank,
         .local_workers = t->local_workers};
     memcpy(to->key, said->key, sizeof to->key);
-    return to->host && to->job_dir && (to->data_dir || !t->data_dir)
+    return to->host && to->job_dir && (to->data_dir || !t->data_dir) &&
+                   (to->gpu_groups || !t->gpu_groups)
                ? 0
                : err_nomem(err);
 }

@@ -14,6 +14,7 @@ struct task_terms {
     const char *data_dir; /* NULL: the data set is sent */
     uint32_t most_threads;
     uint32_t local_rank, local_workers; /* as in struct join */
+    const char *gpu_groups;             /* likewise */
 };
 
 /* join_release frees the result; after a failure there is none. */

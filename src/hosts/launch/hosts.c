@@ -3,6 +3,7 @@
 
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/os/gpu_groups.h"
 #include "base/str.h"
 #include "hosts/launch/expand.h"
 
@@ -234,20 +235,56 @@ hosts_is_cpu_worker(const struct hosts *h, const char *name, uint32_t k)
 }
 
 static int
-set_path(const struct host *host, const char *key, char **to, const char *path,
+set_once(const struct host *host, const char *key, char **to, const char *value,
          struct err *err)
 {
-    if (!path || (*to && strcmp(*to, path) == 0))
+    if (!value || (*to && strcmp(*to, value) == 0))
         return 0;
-    if (host_is_local(host->name))
-        return err_set(err, ERR_CONFIG,
-                       "%s= is for hosts that ssh reaches, not for \"local\"",
-                       key);
     if (*to)
         return err_set(err, ERR_CONFIG, "%s has two values for %s=", host->name,
                        key);
-    *to = mem_strdup(path);
+    *to = mem_strdup(value);
     return *to ? 0 : err_nomem(err);
+}
+
+int
+hosts_group_gpus(struct hosts *h, const char *names, const char *groups,
+                 struct err *err)
+{
+    char name[HOST_MAX_NAME + 2];
+    struct expand e;
+
+    if (gpu_groups_check(groups, GPUS_MAX, err) != 0)
+        return err_wrap(err, "gpu_groups");
+    if (expand_start(&e, names, strlen(names), err) != 0)
+        return -1;
+    while (expand_next(&e, name, sizeof name)) {
+        struct host *host = get_added(h, name);
+
+        if (set_once(host, "gpu_groups", &host->gpu_groups, groups, err) != 0)
+            return -1;
+    }
+    return 0;
+}
+
+char *
+hosts_get_gpu_groups(const struct hosts *h, const char *name, char *of_job)
+{
+    char *own =
+        json_object_get(h->index, name) ? get_added(h, name)->gpu_groups : NULL;
+
+    return own ? own : of_job;
+}
+
+static int
+set_path(const struct host *host, const char *key, char **to, const char *path,
+         struct err *err)
+{
+    if (path && host_is_local(host->name))
+        return err_set(err, ERR_CONFIG,
+                       "%s= is for hosts that ssh reaches, not for \"local\"",
+                       key);
+    return set_once(host, key, to, path, err);
 }
 
 int
@@ -276,6 +313,7 @@ hosts_release(struct hosts *h)
         mem_free(h->v[i].name);
         mem_free(h->v[i].dir);
         mem_free(h->v[i].python);
+        mem_free(h->v[i].gpu_groups);
     }
     mem_free(h->v);
     json_decref(h->index);

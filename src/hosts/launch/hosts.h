@@ -25,6 +25,7 @@ struct host {
     uint32_t cpu_workers; /* the last of the slots, whose programs get no GPU */
     bool is_bare;       /* it has one other slot, because no number was given */
     char *dir, *python; /* folder and interpreter of a program; or NULL */
+    char *gpu_groups;   /* see os/gpu_groups.h; NULL: those of the job */
 };
 
 struct hosts {
@@ -59,6 +60,13 @@ int hosts_add_cpu_workers(struct hosts *h, const char *names, uint32_t n,
                           bool is_bare, struct err *err);
 /* Is worker k of this host one of those? */
 bool hosts_is_cpu_worker(const struct hosts *h, const char *name, uint32_t k);
+/* Groups the GPUs of hosts that were added.  ERR_CONFIG if the text is invalid,
+ * or a host has other groups already. */
+int hosts_group_gpus(struct hosts *h, const char *names, const char *groups,
+                     struct err *err);
+/* Returns the groups of a host, or else those of the job. */
+char *hosts_get_gpu_groups(const struct hosts *h, const char *name,
+                           char *of_job);
 /* Gives hosts that were added a folder and an interpreter; each may be NULL.
  * ERR_CONFIG if a host has another one already. */
 int hosts_set_paths(struct hosts *h, const char *names, const char *dir,

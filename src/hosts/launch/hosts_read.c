@@ -29,6 +29,7 @@ struct scan {
 /* What a line says about one host, or about those of a range expression. */
 struct mention {
     struct word name, user, dir, python;
+    struct word gpu_groups; /* p is NULL: not given */
     uint32_t slots, max_slots, max_batch, cpu_workers; /* 0: not given */
 };
 
@@ -196,6 +197,7 @@ enum meaning {
     MAX_SLOTS,
     MAX_BATCH,
     CPU_WORKERS,
+    GPU_GROUPS,
     USER,
     FOLDER,
     PYTHON,
@@ -221,6 +223,7 @@ static const struct key {
     {"cpu_max", MAX_SLOTS},
     {"max_batch", MAX_BATCH},
     {"cpu_workers", CPU_WORKERS},
+    {"gpu_groups", GPU_GROUPS},
     {"user", USER},
     {"username", USER},
     {"user_name", USER},
@@ -291,8 +294,8 @@ read_option(struct word name, struct word value, struct mention *m,
     if (!key)
         return err_set(err, ERR_CONFIG,
                        "unknown \"%s=\": expected slots=N, max_slots=N, "
-                       "max_batch=N, cpu_workers=N, user=NAME, dir=PATH or "
-                       "python=PATH",
+                       "max_batch=N, cpu_workers=N, gpu_groups=0+1,2, "
+                       "user=NAME, dir=PATH or python=PATH",
                        show(name, shown));
     switch (key->meaning) {
     case SLOTS:
@@ -305,6 +308,11 @@ read_option(struct word name, struct word value, struct mention *m,
         return read_slots(value, &m->cpu_workers, err) == 0
                    ? 0
                    : err_wrap(err, "cpu_workers");
+    case GPU_GROUPS:
+        if (m->gpu_groups.p)
+            return err_set(err, ERR_CONFIG, "gpu_groups is given twice");
+        m->gpu_groups = value;
+        return 0;
     case FOLDER:
         return read_path(key->name, value, &m->dir, err);
     case PYTHON:
@@ -409,6 +417,17 @@ add_paths(struct hosts *h, const char *name, const struct mention *m,
                            err);
 }
 
+static int
+add_gpu_groups(struct hosts *h, const char *name, struct word w,
+               struct err *err)
+{
+    char *groups = mem_printf("%.*s", (int)w.len, w.p);
+    int r = groups ? hosts_group_gpus(h, name, groups, err) : err_nomem(err);
+
+    mem_free(groups);
+    return r;
+}
+
 /* Without a number a host has one slot. */
 static int
 add_mention(struct hosts *h, const struct mention *m, struct err *err)
@@ -430,6 +449,8 @@ add_mention(struct hosts *h, const struct mention *m, struct err *err)
                                   !m->slots && !m->max_slots, err);
     if (r == 0 && m->max_batch > 0)
         r = hosts_limit_batch(h, name, m->max_batch, err);
+    if (r == 0 && m->gpu_groups.p)
+        r = add_gpu_groups(h, name, m->gpu_groups, err);
     if (r == 0 && m->dir.len + m->python.len > 0)
         r = add_paths(h, name, m, err);
     mem_free(name);

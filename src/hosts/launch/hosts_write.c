@@ -22,6 +22,8 @@ write_line(const struct host *host, struct buf *to)
         buf_addf(to, " cpu_workers=%u", host->cpu_workers);
     if (host->max_batch > 0)
         buf_addf(to, " max_batch=%u", host->max_batch);
+    if (host->gpu_groups)
+        buf_addf(to, " gpu_groups=%s", host->gpu_groups);
     if (host->dir)
         buf_addf(to, " dir='%s'", host->dir);
     if (host->python)
@@ -33,7 +35,7 @@ static void
 write_host(const struct host *host, struct buf *to)
 {
     if (host->is_bare || host->cpu_workers > 0 || host->max_batch > 0 ||
-        host->dir || host->python)
+        host->gpu_groups || host->dir || host->python)
         write_line(host, to);
     else if (host->max_slots > host->slots)
         buf_addf(to, "{\"host\": \"%s\", \"slots\": %u, \"max_slots\": %u}",

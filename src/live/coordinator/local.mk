@@ -96,6 +96,7 @@ libebsp_a_SOURCES += \
 	src/live/coordinator/routes/survey_map.c \
 	src/live/coordinator/routes/survey_paths.c \
 	src/live/coordinator/routes/survey_rates.c \
+	src/live/coordinator/program/cards.c \
 	src/live/coordinator/program/compare.c \
 	src/live/coordinator/program/ending.c \
 	src/live/coordinator/program/engine.c \

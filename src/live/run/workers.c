@@ -181,6 +181,13 @@ free_settings(struct settings *t)
     }
 }
 
+static char *
+get_gpu_groups(const struct workers *w, uint32_t rank)
+{
+    return hosts_get_gpu_groups(&w->c.cluster->hosts, w->place[rank].host,
+                                w->c.job->program.gpu_groups);
+}
+
 /* A program gets its share of the host's processors and GPUs by these. */
 static void
 count_neighbours(const struct workers *w, struct join *j)
@@ -190,6 +197,7 @@ count_neighbours(const struct workers *w, struct join *j)
             j->local_rank += i < j->rank;
             j->local_workers++;
         }
+    j->gpu_groups = get_gpu_groups(w, j->rank);
     j->hides_gpus = hosts_is_cpu_worker(&w->c.cluster->hosts,
                                         w->place[j->rank].host, j->local_rank);
 }
@@ -246,7 +254,7 @@ workers_note_gpu(struct workers *w, uint32_t rank, size_t n, const char *name,
         }
         n_workers += is_same(p->host, own->host) && !is_same(p->gpu, GPUS_NONE);
     }
-    gpus_describe_idle(line, n, n_workers);
+    gpus_describe_idle(line, n, get_gpu_groups(w, rank), n_workers);
 }
 
 static int

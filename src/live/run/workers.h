@@ -53,7 +53,7 @@ extern const struct coordinator_starter workers_starter;
 
 /* "local", or the host's name; "" for a rank without a host. */
 const char *workers_describe_host(const struct workers *w, uint32_t rank);
-/* Notes that the program of a rank has this one of its host's n GPUs.  Once the
+/* Notes that the program of a rank has these of its host's n GPUs.  Once the
  * GPUs of all workers on that host are known, it describes in `line` those that
  * it has not described before. */
 void workers_note_gpu(struct workers *w, uint32_t rank, size_t n,

@@ -111,10 +111,11 @@ add_program(json_t *v, const struct join *j)
         return 0;
     return json_object_update_new(
         v,
-        json_pack("{s:b, s:b, s:s, s:I, s:I}", "hides_gpus", (int)j->hides_gpus,
-                  "elsewhere", (int)j->is_elsewhere, "surroundings",
-                  j->program_env, "local_rank", (json_int_t)j->local_rank,
-                  "local_workers", (json_int_t)j->local_workers));
+        json_pack("{s:b, s:b, s:s, s:I, s:I, s:s*}", "hides_gpus",
+                  (int)j->hides_gpus, "elsewhere", (int)j->is_elsewhere,
+                  "surroundings", j->program_env, "local_rank",
+                  (json_int_t)j->local_rank, "local_workers",
+                  (json_int_t)j->local_workers, "gpu_groups", j->gpu_groups));
 }
 
 int
@@ -224,6 +225,8 @@ read_program(struct join *j, const struct jcur *root, struct err *err)
         return 0;
     if (jcur_bool_or(root, "elsewhere", &j->is_elsewhere, err) != 0 ||
         jcur_bool_or(root, "hides_gpus", &j->hides_gpus, err) != 0 ||
+        (jcur_has(root, "gpu_groups") &&
+         copy(root, "gpu_groups", &j->gpu_groups, err) != 0) ||
         jcur_int(root, "local_rank", 0, UINT32_MAX, &rank, err) != 0 ||
         jcur_int(root, "local_workers", 0, UINT32_MAX, &workers, err) != 0)
         return -1;
@@ -300,5 +303,6 @@ join_release(struct join *j)
     mem_free(j->slow);
     mem_free(j->net);
     mem_free(j->program_env);
+    mem_free(j->gpu_groups);
     memset(j, 0, sizeof *j);
 }

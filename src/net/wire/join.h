@@ -52,8 +52,8 @@ enum join_task {
 #define JOIN_STOPPED "ebsp-stopped "
 /* And of one with a warning. */
 #define JOIN_WARNING "ebsp-warning "
-/* And of one that says how many GPUs the host has and which one the program
- * gets: "ebsp-gpu 4 2". */
+/* And of one that says how many GPUs the host has and which ones the program
+ * gets: "ebsp-gpu 4 2+3". */
 #define JOIN_GPU "ebsp-gpu "
 /* These stop a run.  A scheduler sends the last two before it ends a job. */
 #define JOIN_STOPPING SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2
@@ -132,7 +132,8 @@ struct join {
     /* This is worker `local_rank` of the `local_workers` on its host.  A probe
      * reports the GPUs of that many workers. */
     uint32_t local_rank, local_workers;
-    bool hides_gpus; /* its program is to compute on the processors */
+    char *gpu_groups; /* of its host (os/gpu_groups.h); may be NULL */
+    bool hides_gpus;  /* its program is to compute on the processors */
     struct script_seeds script_seeds;
 };
 

@@ -112,6 +112,8 @@ program_take_report(struct worker_slot *w, const struct msg_report *m)
     else if (m->kind == EBSP_REPORT_ERROR)
         str_escape(w->error.text, sizeof w->error.text, m->text,
                    strlen(m->text));
+    else if (m->kind == EBSP_REPORT_CARD)
+        program_note_card(w, m);
     else if (m->kind == MSG_REPORT_SIGNAL)
         program_note_signal(w);
     w->error.ahead = w->program.ahead;

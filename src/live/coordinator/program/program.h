@@ -4,6 +4,7 @@
  *   engine.c  the table
  *   join.c    the programs' tensors and initial values
  *   compare.c programs that differ from the run's
+ *   cards.c   the GPUs on which they compute
  *   orders.c  orders and mini-batches, to the last order
  *   models.c  work that stays in a worker's own model, which its agent holds
  *   pushes.c  what a push stands for; the mini-batches of a bad one
@@ -53,6 +54,8 @@ struct slot_program {
     uint32_t epochs_begun; /* 1 + the epoch of its last push; 0: none */
     uint32_t signal_until; /* see program_note_signal */
     struct totals *totals; /* its last numbers for totals.c, or NULL */
+    uint64_t card[16];     /* the identities of its first GPUs */
+    size_t n_cards;
     bool has_sent_script;
     bool has_trainer; /* which waits for the answer to TRAINER */
     /* Warnings have said in what it differs from the run. */
@@ -144,6 +147,9 @@ bool program_put_off_model(struct worker_slot *w, const struct frame_head *h,
 void program_retry_model(struct worker_slot *w);
 void program_retry_models(struct coordinator *co); /* all that wait */
 void program_drop_model(struct worker_slot *w);
+
+/* cards.c: handles EBSP_REPORT_CARD. */
+void program_note_card(struct worker_slot *w, const struct msg_report *m);
 
 /* orders.c */
 /* The queues exist from when the first program has described its model. */

@@ -135,18 +135,25 @@ find_libraries(const struct program *p, const struct join *j,
 }
 
 /* Reports how many GPUs the host has, and which ones its workers would get. */
-static void
-print_gpus(uint32_t workers)
+static int
+print_gpus(const struct join *j, struct err *err)
 {
     char name[GPUS_CAP_NAME];
     struct gpus g;
+    size_t n_groups;
 
+    if (j->local_workers == 0)
+        return 0;
     gpus_find("", &g);
-    if (workers == 0 || g.n == 0)
-        return;
+    if (gpus_set_groups(&g, j->gpu_groups, err) != 0)
+        return -1;
+    if (g.n == 0)
+        return 0;
     probe_print("gpus", "%zu", g.n);
-    for (uint32_t k = 0; k < workers && k < g.n; k++)
+    n_groups = g.groups ? gpu_groups_count(g.groups) : g.n;
+    for (uint32_t k = 0; k < j->local_workers && k < n_groups; k++)
         probe_print("gpu", "%s", gpus_name(&g, k, name));
+    return 0;
 }
 
 /* Gives this process the folder and the environment of the job's program.
@@ -177,8 +184,9 @@ probe_program(const struct join *j, bool can_trainer_join, struct err *err)
 
     /* With --ddp a rank sees all GPUs, and needs no package. */
     if (r == 0 && !job.program.is_ddp) {
-        print_gpus(j->local_workers);
-        r = find_libraries(&job.program, j, can_trainer_join, err);
+        r = print_gpus(j, err);
+        if (r == 0)
+            r = find_libraries(&job.program, j, can_trainer_join, err);
     }
     job_release(&job);
     return r;
