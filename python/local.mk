@@ -140,6 +140,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/selftest/script.py \
 	python/ebsp/torch/__init__.py \
 	python/ebsp/torch/_bytes.py \
+	python/ebsp/torch/_cards.py \
 	python/ebsp/torch/_conditions.py \
 	python/ebsp/torch/_dealt/__init__.py \
 	python/ebsp/torch/_dealt/loader.py \
@@ -195,6 +196,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/torch/_lockstep/scalers.py \
 	python/ebsp/torch/_lockstep/settings.py \
 	python/ebsp/torch/_lockstep/source.py \
+	python/ebsp/torch/_lockstep/spread.py \
 	python/ebsp/torch/_lockstep/streams.py \
 	python/ebsp/torch/_lockstep/tensors.py \
 	python/ebsp/torch/_lockstep/traces.py \

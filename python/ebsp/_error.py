@@ -3,6 +3,7 @@
 import os
 import re
 import sys
+import traceback
 import warnings
 from functools import lru_cache
 from typing import NoReturn
@@ -13,6 +14,7 @@ _NO_MEMORY = re.compile(
     r"|alloc(ation)?.?failed|status_memory_error", re.IGNORECASE)
 _OF_SHAPES = re.compile(r"size|shape|dim|len\b|length|\b\d-?d\b|index|batch"
                         r"|not iterable|more than 1", re.IGNORECASE)
+_OF_GPUS = re.compile(r"cuda|[gx]pu|device|ordinal|offload", re.IGNORECASE)
 
 # "ebsp", or the name under which _site/sitecustomize.py has loaded it.
 PACKAGE = __name__.partition(".")[0]
@@ -71,6 +73,17 @@ def is_out_of_memory(error: BaseException) -> bool:
     return (isinstance(error, MemoryError)
             or bool(_NO_MEMORY.search(f"{type(error).__name__} {error}"))
             or cause is not None and is_out_of_memory(cause))
+
+
+def is_about_gpus(error: BaseException) -> bool:
+    """An assertion may show that only in its line of the script."""
+    lines = [x.line for x in traceback.extract_tb(error.__traceback__, -1)]
+    return bool(_OF_GPUS.search(f"{error} {lines}"))
+
+
+def get_gpu_advice() -> str:
+    """It is empty if the agent hides no GPU of the host from this worker."""
+    return os.getenv("EBSP_GPUS_ADVICE", "")
 
 
 def is_about_shapes(error: BaseException) -> bool:

@@ -15,7 +15,7 @@ from typing import Callable, Iterable, Tuple
 
 from . import _abi, _exit
 from ._client import Client
-from ._error import Error
+from ._error import Error, get_gpu_advice, is_about_gpus
 from ._libraries.names import on_undo
 from ._script import get_module, is_installed, is_users
 
@@ -101,3 +101,5 @@ def _report_error(client: Client, pid: int) -> None:
         return
     with contextlib.suppress(Error):
         client.report(_abi.REPORT_ERROR, name_error(error))
+        if (advice := get_gpu_advice()) and is_about_gpus(error):
+            client.report(_abi.REPORT_WARNING, advice)

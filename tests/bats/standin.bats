@@ -29,13 +29,18 @@ have_equal_models() { cmp <(tail -n 1 model-0) <(tail -n 1 model-1); }
     CUDA_VISIBLE_DEVICES=1,-1,0 STANDIN_MEMORY=0,1048576 STANDIN_FLOPS=1e6 \
         STANDIN_BUS=1e9 STANDIN_PIN=none,writable \
         "$python" "$programs/standin_device.py"
+    STANDIN_MEMORY=1048576,2097152 "$python" "$programs/standin_pair.py"
 }
 
 # bats test_tags=heavy,live
-@test "balance: two devices and a processor equal the script alone" {
+@test "balance: two devices, one and a processor equal the script alone" {
     need_standin
-    passes 3 'standin_train.py --cpu 2' -p balance
+    CUDA_VISIBLE_DEVICES=0,1,2 passes 3 'standin_train.py --cpu 2' -p balance \
+        --gpu-groups 0+2,1
     trained_on 'stand-in 0' 'stand-in 1' cpu
+    stderr_has 'computes on GPU 2 (stand-in 2, '
+    stderr_has 'worker 2 has got a GPU, but computes on the processors'
+    run -1 grep 'share one card' run/log
     have_equal_models
 }
 
@@ -123,6 +128,61 @@ have_equal_models() { cmp <(tail -n 1 model-0) <(tail -n 1 model-1); }
         --on-worker-loss replace
 }
 
+# bats test_tags=heavy,live,extra
+@test "several devices: a run with a scaler resumes with other groups" {
+    need_standin
+    expect 0 run -r run -p "$restless" --gpu-groups 0+1,1 -- \
+        "$python" "$programs/standin_train.py" --half --stop
+    have_passed 0
+    expect 0 run --resume run --gpu-groups 1,1+0
+    have_passed 2
+    trained_on 'stand-in 1' 'stand-in 1'
+    run -1 grep 'share one card' run/log
+}
+
+# bats test_tags=heavy,live,extra
+@test "several devices: a replacement takes the state of a worker with one" {
+    need_standin
+    passes 2 'standin_train.py --kill' -p "$restless" --gpu-groups 0,0+1 \
+        --on-worker-loss replace
+    have_equal_models
+}
+
+# bats test_tags=heavy,live,extra
+@test "several devices: bsp equals one process" {
+    need_standin
+    passes 2 'standin_train.py --dealt' -p bsp --gpu-groups 0+1,1
+}
+
+# bats test_tags=heavy,live,extra
+@test "several devices: sums are made during the backward pass" {
+    need_standin
+    passes 2 standin_buckets.py -p balance --gpu-groups 0+1,1
+}
+
+# bats test_tags=heavy,live,extra
+@test "several devices: device_map under accelerate and the Trainer" {
+    need_standin
+    CUDA_VISIBLE_DEVICES=0,1,2 passes 2 \
+        'standin_spread.py trainer windows unspread accelerate' \
+        -p balance:leave_out=0 --gpu-groups 0+1,2
+    stderr_has 'the Trainer uses no DataParallel in a run'
+}
+
+# bats test_tags=heavy,live,extra
+@test "a script that chooses its card, or lacks one, is told about groups" {
+    need_standin
+    expect 0 run -p balance -- env CUDA_VISIBLE_DEVICES=0 \
+        "$python" "$programs/standin_train.py"
+    stderr_has 'so worker 1 uses GPU 0 in place of 1'
+    stderr_has 'share one card, GPU 0 (stand-in 0, '
+    expect 1 run -n 1 -p balance --on-worker-loss abort -- "$python" -c '
+import standin, torch, ebsp.torch
+ebsp.torch.join(torch.nn.Linear(1, 1).cuda(), None)
+torch.ones(1).to(1)'
+    stderr_has 'if the script needs more, give --gpu-groups all'
+}
+
 # The check of the gain depends on speeds, and is left out.
 # bats test_tags=heavy,live,slow
 @test "the self-test passes on the stand-in, and names no path" {
@@ -131,8 +191,8 @@ have_equal_models() { cmp <(tail -n 1 model-0) <(tail -n 1 model-1); }
     PYTHONPATH=$PYTHONPATH:$programs/standin_site TMPDIR=$PWD \
         PATH=$EBSP_BUILDDIR:$PATH \
         "$python" -m ebsp.selftest --quick cut whole bfloat16 scaler processor \
-        resume kill memory exchange | tee report
-    grep -qx '9 ok' report
+        spread resume kill memory exchange | tee report
+    grep -qx '10 ok' report
     grep -q '^GPU 1: stand-in 1' report
     [ "$(grep -c / report)" -eq 0 ]
 }

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Gradients that are added up during the backward pass are those of the script
-alone. Each case has parameters of its own in one model, and is one step."""
+alone. Each case has parameters of its own in one model, and is one step. The
+layers alternate between the devices of a worker, three at a time."""
 import argparse
 import os
 import signal
@@ -44,7 +45,8 @@ class Slow(torch.autograd.Function):
     @staticmethod
     def backward(ctx, gradient):
         if device == "cuda":
-            standin.spend(0.005)
+            with torch.cuda.device(gradient.device):
+                standin.spend(0.005)
         return gradient.clone()
 
 
@@ -58,8 +60,9 @@ class Model(nn.Module):
 
     def forward(self, x, layers=slice(None)):
         for layer in self.layers[layers]:
+            x = x.to(layer.weight.device)
             x = x + Slow.apply(layer(x).tanh()) / 4
-        return x
+        return x.to(device)
 
 
 def plain(x, rows):
@@ -127,6 +130,9 @@ def lose_a_member():
 
 torch.manual_seed(0)
 model, data = Model().to(device), torch.randn(12, WIDTH)
+if torch.cuda.device_count() > 1:
+    for i, layer in enumerate(model.layers):
+        layer.to(i // 3 % 2)
 CLOSE = {"rtol": 1e-3, "atol": 1e-4}
 SIZE = sum(x.nbytes for x in model.parameters())
 CASES = [(plain, 12, None), (plain, 1, None), (aliased, 12, None),

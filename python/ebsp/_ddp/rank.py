@@ -17,6 +17,8 @@ from .._error import Error, is_out_of_memory
 from .._libraries import ddp
 from .._lockstep.group import Group, Place, Result
 from .._lockstep.stopwatch import UNTIMED_STEPS
+from ..torch import _cards
+from ..torch._table import list_devices
 from .divisors import Divisors
 from .reading import Batch, Reading
 from .shares import LEAST, Divider
@@ -34,6 +36,8 @@ class Rank:
     def __init__(self, models: Iterable[torch.nn.Module]) -> None:
         # A run needs a tensor, though none travels here.
         client = Client([Entry("unused", (1,))], lockstep=1, least=LEAST)
+        _cards.report(client, list_devices(
+            x for model in models for x in model.parameters()))
         self._n_steps = 0
         self.group = Group(client, lambda: Place(self._n_steps, 0, 0))
         self.divider = Divider(self.group,

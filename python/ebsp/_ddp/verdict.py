@@ -9,7 +9,6 @@ from __future__ import annotations
 import functools
 from typing import Any, Iterable
 
-import torch
 from torch import Tensor
 from torch.nn import Module
 
@@ -21,6 +20,7 @@ from ..torch._generators import TorchGenerators
 from ..torch._lockstep.exact import has_batch_norm
 from ..torch._lockstep.graph import Schedule, Watch
 from ..torch._noise import Noise
+from ..torch._table import list_devices
 from .reading import Batch, Reading
 from .shares import Divider
 
@@ -41,9 +41,8 @@ class Verdict:
     @functools.cached_property
     def _noise(self) -> Noise:
         """Is made at the first pass, when the models are on their device."""
-        devices = (x.device for model in self._models
-                   for x in model.parameters())
-        return Noise(TorchGenerators((), next(devices, torch.device("cpu"))))
+        return Noise(TorchGenerators((), list_devices(
+            x for model in self._models for x in model.parameters())))
 
     # ---- the forward pass ----
 

@@ -54,7 +54,7 @@ def list_names() -> list[Names]:
         present(torch, "_foreach_norm"),
         optional("_foreach_copy_ _orig_mod _iterator "
                  "_saved_reduction _C _storage_Use_Count _cdata "
-                 "_post_accumulate_grad_hooks"),
+                 "_post_accumulate_grad_hooks _is_multithreading_enabled"),
         # These tell schedulers and gradient scalers about an optimizer.
         optional("_with_counter _wrapped_by_lr_sched _step_count _opt_called "
                  "_step_supports_amp_scaling")]
@@ -71,6 +71,22 @@ def list_names() -> list[Names]:
 
 def check() -> None:
     names.check("torch", list_names())
+
+
+def has_backward_threads() -> bool:
+    """Whether a backward pass that this thread begins runs in a thread for
+    each device. PyTorch 1 offers no choice."""
+    ask = getattr(torch._C, "_is_multithreading_enabled", None)
+    return not ask or bool(ask())
+
+
+def keep_backward_in_thread() -> None:
+    """Hooks and collectives then come one at a time, in the same order as on
+    one device. The GPUs still compute side by side."""
+    choose = getattr(torch.autograd, "set_multithreading_enabled", None)
+    if choose and has_backward_threads():
+        choose(False)
+        names.on_undo(lambda: choose(True))
 
 
 def uncompiled(function: _Function) -> Any:

@@ -62,7 +62,7 @@ def list_names(trainer: Any) -> list[Names]:
                     else Convenience.TOKENS),
         later(trainer, "_tr_loss _total_loss_scalar _globalstep_last_logged"
               ).only_for(Convenience.LOSS),
-        optional("_initial_global_step"),
+        optional("_initial_global_step _n_gpu _train_batch_size"),
         optional("_initialized")]  # of the callbacks of trackers
 
 
@@ -156,6 +156,13 @@ def counts_all_ranks(trainer: Any) -> bool:
 def generates_groups(trainer: Any) -> bool:
     """As those of GRPO and RLOO do."""
     return hasattr(trainer.args, "steps_per_generation")
+
+
+def use_one_gpu(trainer: Any) -> None:
+    """The Trainer would wrap the model in DataParallel, and multiply the size
+    of a mini-batch by the number of GPUs, which differs among workers."""
+    trainer.args._n_gpu = 1
+    trainer._train_batch_size = trainer.args.train_batch_size
 
 
 def count_tokens(trainer: Any, batch: Any, device: Any) -> Any:

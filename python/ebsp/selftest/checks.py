@@ -102,6 +102,16 @@ class Checks:
         return self._equal_alone(_SMALL, Worker(self._device, "float16"),
                                  Worker("cpu"))
 
+    def spread(self) -> str:
+        """so does a model on two GPUs beside a worker with one"""
+        if self._n_gpus < 2:
+            raise Skip("it needs two GPUs")
+        spread = Worker(self._device, is_spread=True)
+        outcome = self._runs.train(_SMALL, [spread, self._plain], options=(
+            "--gpu-groups", f"0+1,{self._n_gpus - 1}"))
+        return _compare(outcome, self._runs.train_alone(_SMALL, spread),
+                        "float32")
+
     def resume(self) -> str:
         """so does a run that is stopped and resumed"""
         outcome = self._runs.train(_SMALL, [self._plain] * 2, "pause")
@@ -190,4 +200,5 @@ class Checks:
 
 CHECKS: dict[str, Callable[[Checks], str]] = {x.__name__: x for x in (
     Checks.cut, Checks.whole, Checks.bfloat16, Checks.scaler, Checks.processor,
-    Checks.resume, Checks.kill, Checks.memory, Checks.exchange, Checks.gain)}
+    Checks.spread, Checks.resume, Checks.kill, Checks.memory, Checks.exchange,
+    Checks.gain)}

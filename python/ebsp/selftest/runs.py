@@ -57,7 +57,7 @@ class Runs:
         return self._alone[scene, worker]
 
     def train(self, scene: Scene, workers: Sequence[Worker], fault: str = "",
-              may_rest: bool = False) -> Outcome:
+              may_rest: bool = False, options: Sequence[str] = ()) -> Outcome:
         """With the fault "kill" rank 1 is replaced, and with "pause" the run
         is stopped and resumed."""
         folder = self._make_folder()
@@ -67,7 +67,7 @@ class Runs:
             "--hosts", f"local:{len(workers)}",
             "-p", "balance" if may_rest else "balance:leave_out=0",
             "--on-worker-loss", "replace" if fault == "kill" else "abort",
-            "--", *_SCRIPT, json.dumps([scene, workers, fault])]
+            *options, "--", *_SCRIPT, json.dumps([scene, workers, fault])]
         if fault == "pause":
             self._stop_at_pause(folder, command)
             command = [self._program, "run", "--resume", "run"]

@@ -25,3 +25,4 @@ class Worker(NamedTuple):
     # "float32"; "bfloat16" for the parameters, too; "float16" under autocast
     # and with a GradScaler.
     precision: str = "float32"
+    is_spread: bool = False  # the later layers are on a second GPU

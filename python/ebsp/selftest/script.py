@@ -86,6 +86,8 @@ class _Training:
         self._x = x.to(worker.device, dtype)
         self._y = x.sin().to(worker.device)
         self._model = self._make_model().to(worker.device, dtype)
+        if worker.is_spread:
+            self._spread_model()
         self._opt = torch.optim.SGD(self._model.parameters(), 0.1,
                                     momentum=0.9)
         self._scaler = self._make_scaler()
@@ -99,6 +101,13 @@ class _Training:
         if scene.window:
             layers.append(nn.BatchNorm1d(scene.width))
         return nn.Sequential(*layers, nn.Linear(scene.width, _INPUTS))
+
+    def _spread_model(self) -> None:
+        """Hooks move the activations, as they do under device_map."""
+        second = torch.device(self._device, 1)
+        later = self._model[len(self._model) // 2:].to(second)
+        later[0].register_forward_pre_hook(lambda _, x: x[0].to(second))
+        later[-1].register_forward_hook(lambda _, x, y: y.to(self._device))
 
     def _make_scaler(self) -> Any:
         options = {"init_scale": _FIRST_SCALE, "enabled": self._is_scaled,

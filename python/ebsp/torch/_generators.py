@@ -14,12 +14,13 @@ from ._table import fingerprint
 
 
 class TorchGenerators(Generators):
-    """Those of the process, of a loader, and of the model's device."""
+    """Those of the process, of a loader, and of the model's devices."""
 
     def __init__(self, of_loader: Sequence[torch.Generator] = (),
-                 device: torch.device = torch.device("cpu")) -> None:
-        self.objects = [torch.default_generator, *of_loader,
-                        *_memory.find_generators(device)]
+                 devices: Sequence[torch.device] = ()) -> None:
+        self.objects = [torch.default_generator, *of_loader]
+        for device in devices:
+            self.objects += _memory.find_generators(device)
 
     def save(self) -> dict[str, Any]:
         return {**super().save(), "torch": [

@@ -98,22 +98,25 @@ class Staged:
         return shared, self._buffer
 
 
-def memory_for(client: Client, device: torch.device) -> Direct | Staged:
-    return Direct(client) if device.type == "cpu" else Staged(client, device)
+def memory_for(client: Client, *devices: torch.device) -> Direct | Staged:
+    """No device of a model that needs several has room for the vector."""
+    if len(devices) > 1 or devices[0].type == "cpu":
+        return Direct(client)
+    return Staged(client, *devices)
 
 
-def _find_gpus(device: torch.device) -> Any:
+def find_gpus(device: torch.device) -> Any:
     """Returns torch.cuda or torch.xpu, which serve alike here."""
     return getattr(torch, device.type) if device.type in _GPUS else None
 
 
 def synchronize(device: torch.device) -> None:
-    if gpus := _find_gpus(device):
+    if gpus := find_gpus(device):
         gpus.current_stream(device).synchronize()
 
 
 def find_generators(device: torch.device) -> list[torch.Generator]:
-    gpus = _find_gpus(device)
+    gpus = find_gpus(device)
     if not gpus:
         return []
     gpus.init()  # which makes the generators
@@ -122,7 +125,7 @@ def find_generators(device: torch.device) -> list[torch.Generator]:
 
 def describe_machine(device: torch.device) -> str:
     """Machines with the same description round alike."""
-    gpus, cpu = _find_gpus(device), getattr(torch.backends, "cpu", None)
+    gpus, cpu = find_gpus(device), getattr(torch.backends, "cpu", None)
     name = (gpus.get_device_name(device) if gpus
             else cpu.get_cpu_capability() if cpu else platform.node())
     return f"{torch.__version__} {device.type} {name}"

@@ -32,7 +32,7 @@ from ._survey import survey_samples
 class TorchTrials(Trials):
     def __init__(self, tensors: Tensors, reduction: str, has_loader: bool,
                  is_trainer: bool) -> None:
-        super().__init__(TorchGenerators([], tensors.device), reduction,
+        super().__init__(TorchGenerators([], tensors.devices), reduction,
                          has_loader, is_trainer)
         self._tensors = tensors
         self._start: list[Tensor] = []  # parameters at the first pass

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from typing import Any, Iterator, NamedTuple, NoReturn, Sequence
+from typing import Any, Iterable, Iterator, NamedTuple, NoReturn, Sequence
 
 import torch
 from torch import Tensor, nn
@@ -23,6 +23,13 @@ def as_real(tensor: Tensor) -> Tensor:
     """The numbers of a tensor, which autograd does not watch."""
     data = tensor.data
     return torch.view_as_real(data) if data.is_complex() else data
+
+
+def list_devices(parameters: Iterable[Tensor]) -> list[torch.device]:
+    """GPUs come first, by their index. There is at least one device."""
+    found = {x.device for x in parameters} - {torch.device("meta")}
+    return sorted(found or [torch.device("cpu")],
+                  key=lambda x: (x.type == "cpu", x.index or 0))
 
 
 def list_parameters(opt: Optimizer) -> list[Tensor]:
@@ -102,8 +109,7 @@ class Table:
             if tensor.numel() > 0:
                 self._add_parameter(name, tensor)
         self._add_buffers()
-        self.device = (self.trained[0].device if self.trained
-                       else torch.device("cpu"))
+        self.devices = list_devices(self._names)
 
     def name(self, parameter: Tensor) -> str:
         return self._names[parameter]

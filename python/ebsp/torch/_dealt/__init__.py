@@ -29,6 +29,7 @@ from ..._digest import derive_seed
 from ..._earlier import EarlierModels, find_watched_path
 from ..._libraries import pytorch
 from ..._process import rank, workers
+from .. import _cards
 from . import loader as _loader
 from . import optimizer as _optimizer
 from . import schedule as _schedule
@@ -60,6 +61,7 @@ def join(model: Module | Sequence[Module],
     client = _process.connect(
         table.entries, epochs, constants=table.digest_constants(),
         **optimizer, **_loader.describe(loader, sampling))
+    _cards.report(client, table.devices)
     replica = Replica(client, table)
     worker = Worker(client, replica)
     if workers() > 1:

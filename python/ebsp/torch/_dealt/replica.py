@@ -29,7 +29,7 @@ class Replica:
         self._client = client
         self._table = table
         self._steps_done = 0  # of the run, at the last push
-        self._memory = memory_for(client, table.device)
+        self._memory = memory_for(client, *table.devices)
         self._trained = self._memory.outgoing[:len(table.trained)]
         self._levels = self._memory.outgoing[len(table.trained):]
         self._absent = client.done.absent = (c_uint8 * len(table.entries))()

@@ -16,6 +16,7 @@
     buckets.py     begins that exchange during the pass
     mapped.py      copies tensors to the push and from a sum
     streams.py     does that for CUDA
+    spread.py      and for a model on several devices
     scalers.py     evens out the loss scales of the workers
     optimizers.py  watches the steps of the script's own optimizers
     replica.py     the state for newcomers and checkpoints
@@ -61,6 +62,7 @@ from ..._lockstep.passes import Pass
 from ..._lockstep.run import LockstepRun
 from ..._lockstep.trainings import end_previous
 from ..._lockstep.window import Window
+from .. import _cards
 from .._generators import TorchGenerators
 from .._loaders import find_generators, find_original
 from . import batch_norm, choices, needs
@@ -74,7 +76,7 @@ from .mapped import Mapped
 from .optimizers import Optimizers, StrangerWatch
 from .replica import Replica
 from .saving import guard_saves
-from .streams import map_memory
+from .spread import map_memory
 from .tensors import Tensors, as_list
 from .verdict import Verdict
 
@@ -88,7 +90,7 @@ class TorchRun(LockstepRun):
         self._tensors = tensors
         memory = self._map_memory(client)
         self.generators = generators = TorchGenerators(
-            find_generators(loader), tensors.device)
+            find_generators(loader), tensors.devices)
         replica = Replica(tensors, memory, optimizers, generators, keep)
         self.sources = _loader.make_sources(loader)
         make_feed = functools.partial(_loader.make_feed, loader, self.sources,
@@ -126,7 +128,7 @@ class TorchRun(LockstepRun):
         self._gather = pytorch.uncompiled(self._gather_any)
 
     def _map_memory(self, client: Client) -> Mapped:
-        return map_memory(client, self._tensors.device,
+        return map_memory(client, self._tensors.devices,
                           lambda text: self.group.warn(text))
 
     def _follow_model(self) -> None:
@@ -217,6 +219,9 @@ def start(model: Module | Sequence[Module],
                               least=round_up(tensors.least, grain.unit),
                               **_loader.describe(loader))
     needs.tell(client, tensors.trained, optimizers)
+    _cards.report(client, tensors.devices)
+    if len(tensors.devices) > 1:
+        pytorch.keep_backward_in_thread()
     run = TorchRun(client, tensors, optimizers, loader, kept, reduction)
     run.group.cutter.keep_together(grain)
     _process.enter(run)

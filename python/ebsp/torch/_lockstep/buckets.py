@@ -22,7 +22,8 @@ from torch import Tensor
 
 from ... import _abi
 from ..._client import Part
-from ..._libraries.pytorch import get_version, measure_all, owns_memory
+from ..._libraries.pytorch import (get_version, has_backward_threads,
+                                   measure_all, owns_memory)
 from ..._lockstep.group import Group, Result
 from .._table import as_real
 from .mapped import Mapped, Mark
@@ -66,6 +67,7 @@ class Buckets:
                         in self._client.layout[:len(tensors.trained)]]
         self._n_trained = sum(self._counts)
         self._has_complex = any(x.is_complex() for x in tensors.trained)
+        self._is_spread = len(tensors.devices) > 1
         self._size = _FIRST_FLOATS  # of a bucket in the next pass
         self._fitting_size = _FIRST_FLOATS  # for the time that passes take
         self._wants_few = True  # until the run says otherwise
@@ -134,7 +136,8 @@ class Buckets:
         parameters of `crowded` have another gradient on the device, so their
         new one is moved to the push. In main memory that is worth its time
         only for a large model."""
-        if self._has_repeats or self._is_stale:
+        if self._has_repeats or self._is_stale or (
+                self._is_spread and has_backward_threads()):
             return
         self._weights = weights
         saves = self._memory.is_asynchronous or self._n_trained > _MOST_FLOATS

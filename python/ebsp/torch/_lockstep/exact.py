@@ -243,9 +243,12 @@ class _Recorder:
         self._leaves: set[Tensor] = set()
         self._n_passes = self._depth = 0
         # Beside older gradients a new one is dropped when the next comes, and
-        # the two largest old ones make room for these two.
-        self._older = sorted((x.grad for x in model.parameters()
-                              if x.grad is not None), key=torch.numel)[-2:]
+        # the two largest old ones of each device make room for these two.
+        older = sorted((x.grad for x in model.parameters()
+                        if x.grad is not None), key=torch.numel)
+        self._older: list[Tensor] = []
+        for device in {x.device for x in older}:
+            self._older += [x for x in older if x.device == device][-2:]
         self._last: Tensor | None = None  # that has got a gradient
 
     def weigh(self, weight: float | None) -> None:

@@ -53,7 +53,7 @@ class Gradients:
         self._scalers, self._divisors = scalers, divisors
         self._parameters = tensors.trained
         self._buckets = Buckets(group, tensors, memory)
-        self._queue = Queue(tensors.device)
+        self._queue = Queue(tensors.devices)
         self.partial = PartialGradients(group)
         self._aside: dict[int, Tensor] = {}
         self._new: dict[int, Tensor] = {}  # gradients that are not exchanged
@@ -176,10 +176,11 @@ class Gradients:
         return self._buckets.is_worthwhile()
 
     def is_asynchronous(self) -> bool:
-        return self._tensors.device.type != "cpu"
+        return self._tensors.devices[0].type != "cpu"
 
     def wait_for_device(self) -> None:
-        synchronize(self._tensors.device)
+        for device in self._tensors.devices:
+            synchronize(device)
 
     def _set_aside(self, coming: Pass, keeps: bool) -> None:
         """A pass adds to a gradient in place where that gives the same, so

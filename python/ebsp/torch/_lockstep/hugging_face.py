@@ -8,7 +8,7 @@ import weakref
 from typing import Any, Iterator, NoReturn
 
 from ... import _process
-from ..._error import PACKAGE, Error
+from ..._error import PACKAGE, warn
 from ..._libraries import (names, pytorch, sentence_transformers, signatures,
                            transformers, transformers4, trl)
 from ..._lockstep import trainings
@@ -283,8 +283,11 @@ def join(trainer: Any) -> None:
         transformers4.adapt(trainer)
     transformers.check(trainer)
     if trainer.args.n_gpu > 1:
-        raise Error(f"the Trainer would use {trainer.args.n_gpu} GPUs: start "
-                    "one worker for each, and let it see only that one")
+        warn("the Trainer uses no DataParallel in a run, so a mini-batch has "
+             "per_device_train_batch_size samples, and the model only the "
+             "first GPU of its worker: spread it with device_map, or give "
+             "each GPU a worker")
+        transformers.use_one_gpu(trainer)
     _joined.add(trainer)
     transformers.replace_methods(trainer, _Methods(trainer))
     transformers.stop_counting(trainer)

@@ -41,7 +41,8 @@ class Mark(Protocol):
     def synchronize(self) -> None: ...
 
     def wait(self) -> None:
-        """The device's next work waits for it, and the host does not."""
+        """After `mark_writes`: the device's next work waits for it, and the
+        host does not."""
 
 
 class _Passed:

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Keeps a worker that exchanges nothing one pass ahead of its GPU at most."""
+"""Keeps a worker that exchanges nothing one pass ahead of its GPUs at most."""
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, Sequence
 
 import torch
 
@@ -12,15 +12,13 @@ class Queue:
     and not the device. A wait for the pass before the last leaves the device
     enough to do while the script loads its next mini-batch."""
 
-    def __init__(self, device: torch.device) -> None:
-        self._device = device
-        self._last: Any = None  # an event behind the last pass
+    def __init__(self, devices: Sequence[torch.device]) -> None:
+        self._devices = [x for x in devices if x.type == "cuda"]
+        self._last: list[Any] = []  # an event of each, behind the last pass
 
     def end_pass(self) -> None:
-        if self._device.type != "cuda":
-            return
         cuda: Any = torch.cuda
-        earlier, self._last = self._last, cuda.Event()
-        self._last.record(cuda.current_stream(self._device))
-        if earlier is not None:
-            earlier.synchronize()
+        earlier, self._last = self._last, [
+            cuda.current_stream(x).record_event() for x in self._devices]
+        for event in earlier:
+            event.synchronize()

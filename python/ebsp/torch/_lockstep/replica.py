@@ -19,7 +19,7 @@ from ..._generators import Generators
 from ..._libraries import python
 from ..._libraries.fabric import unwrap_optimizer
 from ..._objects import is_own
-from .. import _bytes, _memory
+from .. import _bytes
 from .._table import as_real, fingerprint, list_parameters
 from . import settings
 from .constants import Constants
@@ -76,8 +76,8 @@ class Replica:
         # The classes of those that were created after ebsp.join, by index.
         self._later: dict[int, str] = {}
         types = sorted({str(x.dtype) for x in tensors.trained})
-        self.machine = f"{_memory.describe_machine(tensors.device)} {types}"
-        self.is_in_main_memory = tensors.device.type == "cpu"
+        self.machine = f"{tensors.describe_devices()} {types}"
+        self.is_in_main_memory = tensors.devices[0].type == "cpu"
         self.steps = [0] * max(len(optimizers), 1)
         self.n_trained = len(tensors.trained)
         self.is_trained = any(float(state.get("step", 1)) > 0

@@ -36,8 +36,9 @@ class _Run(NamedTuple):
 class _Written:
     """A mark of writes, which takes them out of the ring when they arrive."""
 
-    def __init__(self, event: Mark, ring: Ring) -> None:
+    def __init__(self, event: Mark, ring: Ring, device: torch.device) -> None:
         self._event, self._ring, self._position = event, ring, ring.position
+        self._device = device
 
     def query(self) -> bool:
         has_arrived = self._event.query()
@@ -50,7 +51,7 @@ class _Written:
         self.query()
 
     def wait(self) -> None:
-        self._event.wait()
+        _cuda.current_stream(self._device).wait_event(self._event)
 
 
 class _Stages:
@@ -181,7 +182,8 @@ class Streamed(Mapped):
         return event
 
     def mark_writes(self) -> Mark:
-        return _Written(self._down.record_event(), self._down_ring)
+        return _Written(self._down.record_event(), self._down_ring,
+                        self._device)
 
     def finish(self) -> None:
         _cuda.synchronize(self._device)
@@ -222,9 +224,3 @@ class Streamed(Mapped):
                 f"the driver of {_cuda.get_device_name(self._device)} cannot "
                 f"pin {'read-only ' * is_sum}shared memory, so each exchange "
                 "takes one more copy in main memory"))
-
-
-def map_memory(client: Client, device: torch.device,
-               warn: Callable[[str], None]) -> Mapped:
-    return (Streamed(client, device, warn) if device.type == "cuda"
-            else Mapped(client))

@@ -10,10 +10,12 @@ from torch import Tensor, nn
 from torch.optim import Optimizer
 
 from ... import _abi
-from ..._error import Error
+from ..._digest import digest
+from ..._error import Error, get_gpu_advice
 from ..._libraries import pytorch
 from ..._libraries.pytorch import get_version, plain_name
-from .._table import Place, Table, as_real, list_parameters
+from .._memory import describe_machine
+from .._table import Place, Table, as_real, list_devices, list_parameters
 from .vector import TYPES
 
 _requires_grad = attrgetter("requires_grad")
@@ -80,8 +82,8 @@ class Tensors(Table):
     def _add_parameter(self, name: str, tensor: Tensor) -> None:
         if tensor.requires_grad and tensor.is_meta:
             self._refuse(tensor, "has no values: if device_map has offloaded "
-                         "it, mind that a worker sees only one GPU, which has "
-                         "to hold all that is trained")
+                         "it, mind that a worker's GPUs have to hold all that "
+                         "is trained")
         super()._add_parameter(name, tensor)
 
     def adopt(self, opt: Optimizer) -> bool:
@@ -112,6 +114,15 @@ class Tensors(Table):
                 self._add_parameter(name, tensor)
         self._add_buffers()
         self._survey_modules()
+        self.devices = list_devices(self._names)
+
+    def describe_devices(self) -> str:
+        """Workers with the same description round alike. Clipping adds up the
+        norms device by device, so it matters where each parameter is."""
+        parts = list(map(describe_machine, self.devices))
+        if len(parts) > 1:
+            parts.append(f"{digest(x.device for x in self.trained):x}")
+        return " ".join(parts)
 
     def explain_offloading(self) -> str | None:
         """A warning if `device_map` has found no room for some layers."""
@@ -119,9 +130,9 @@ class Tensors(Table):
                   for place in vars(module).get("hf_device_map", {}).values()}
         if len(places) < 2 or places.isdisjoint({"cpu", "disk"}):
             return None
-        return ("a worker sees only one GPU, so device_map has left a part of "
-                "its model in main memory or on disk, which makes it very "
-                "slow: quantize the model, or leave that GPU out")
+        advice = get_gpu_advice() or "quantize it, or leave that GPU out"
+        return ("device_map has left a part of the model in main memory or on "
+                f"disk, which makes it very slow; {advice}")
 
     def is_training(self) -> bool:
         return any(model.training for model in self.models)

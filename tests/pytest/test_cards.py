@@ -1,0 +1,66 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What a worker tells the run about its cards."""
+from types import SimpleNamespace
+from unittest import mock
+
+import pytest
+
+from ebsp._error import is_about_gpus
+
+torch = pytest.importorskip("torch", reason="needs: torch")
+
+from ebsp.torch import _cards  # noqa: E402
+
+
+def report(given, visible, device="cuda:0", is_shared=False, **known):
+    """Returns the names and identities of the cards, and the warnings."""
+    client, card = mock.Mock(), SimpleNamespace(name="T4", total_memory=2**33,
+                                                **known)
+    variables = {"EBSP_GPUS": f"CUDA_VISIBLE_DEVICES={given}",
+                 "CUDA_VISIBLE_DEVICES": visible,
+                 **({"EBSP_GPUS_SHARED": "1"} if is_shared else {})}
+    with mock.patch.dict("os.environ", variables), \
+            mock.patch("torch.cuda.get_device_properties", lambda _: card), \
+            mock.patch.object(_cards, "_reported", set()), \
+            mock.patch.object(_cards, "warn") as warn:
+        for _ in range(2):  # trainings
+            _cards.report(client, [torch.device(device)])
+    return ([x.args[1:] for x in client.report.call_args_list],
+            "".join(x.args[0] for x in warn.call_args_list))
+
+
+def identify(*args, **options):
+    return report(*args, **options)[0][0][1]
+
+
+def test_a_card_is_named_once():
+    assert report("3,5", "3,5", "cuda:1", uuid="0123abcd-ef") == (
+        [("GPU 5 (T4, 8 GiB, UUID 0123abcd)", mock.ANY)], "")
+
+
+def test_another_device_than_the_given_one_draws_a_warning():
+    assert "uses GPU 0 in place of 1" in report("1", "0,1")[1]
+    assert not report("1", "0,1", "cuda:1")[1]
+    assert "computes on the processors" in report("1", "1", "cpu")[1]
+    assert report("", "", "cpu") == ([], "")
+
+
+def test_cards_are_told_apart():
+    assert identify("0", "0", uuid="a") == identify("1", "1", uuid="a")
+    assert identify("0", "0", uuid="a") != identify("0", "0", uuid="b")
+    assert identify("0", "0") != identify("1", "1")
+    assert identify("", "MIG-1", uuid="a") != identify("", "MIG-2", uuid="a")
+
+
+def test_only_the_given_card_is_shared_on_purpose():
+    assert not identify("1", "1", is_shared=True)
+    assert identify("1", "0", is_shared=True)
+
+
+def test_an_error_about_gpus_is_known_by_its_text_or_its_line():
+    assert is_about_gpus(RuntimeError("CUDA error: invalid device ordinal"))
+    assert not is_about_gpus(KeyError("labels"))
+    n_gpus = 0
+    with pytest.raises(ZeroDivisionError) as caught:
+        8 // n_gpus
+    assert is_about_gpus(caught.value)
