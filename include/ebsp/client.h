@@ -583,7 +583,7 @@ enum {
     EBSP_REPORT_NO_MEMORY = 3,
     /* Since 1.12, in lockstep.  It will need `samples` bytes of main memory for
      * itself.  The run warns if a machine has too little. */
-    EBSP_REPORT_OWN_MEMORY = 24,
+    EBSP_REPORT_OWN_MEMORY = 22,
     /* Since 1.5.  The text says what the program is doing, as in "it waits for
      * its data".  The run shows it if the program's next step is overdue.  Any
      * thread may report these two. */
