@@ -19,6 +19,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_auto/loops.py \
 	python/ebsp/_auto/trackers.py \
 	python/ebsp/_checkpoint.py \
+	python/ebsp/_classes.py \
 	python/ebsp/_client.py \
 	python/ebsp/_ddp/__init__.py \
 	python/ebsp/_ddp/divisors.py \
@@ -44,6 +45,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_earlier.py \
 	python/ebsp/_error.py \
 	python/ebsp/_exit.py \
+	python/ebsp/_forms.py \
 	python/ebsp/_generators.py \
 	python/ebsp/_grouped.py \
 	python/ebsp/_keep.py \
@@ -86,6 +88,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_lockstep/figures.py \
 	python/ebsp/_lockstep/files.py \
 	python/ebsp/_lockstep/following.py \
+	python/ebsp/_lockstep/gaps.py \
 	python/ebsp/_lockstep/grants.py \
 	python/ebsp/_lockstep/group.py \
 	python/ebsp/_lockstep/kept.py \
@@ -129,6 +132,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_sketch.py \
 	python/ebsp/_stand_in.py \
 	python/ebsp/_tree.py \
+	python/ebsp/_values.py \
 	python/ebsp/_whereabouts.py \
 	python/ebsp/lightning.py \
 	python/ebsp/selftest/__init__.py \
@@ -139,6 +143,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/selftest/scene.py \
 	python/ebsp/selftest/script.py \
 	python/ebsp/torch/__init__.py \
+	python/ebsp/torch/_anatomy.py \
 	python/ebsp/torch/_bytes.py \
 	python/ebsp/torch/_cards.py \
 	python/ebsp/torch/_conditions.py \
@@ -187,6 +192,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/torch/_lockstep/mapped.py \
 	python/ebsp/torch/_lockstep/needs.py \
 	python/ebsp/torch/_lockstep/nodes.py \
+	python/ebsp/torch/_lockstep/objects.py \
 	python/ebsp/torch/_lockstep/optimizers.py \
 	python/ebsp/torch/_lockstep/pinned.py \
 	python/ebsp/torch/_lockstep/queue.py \
@@ -207,6 +213,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/torch/_seed.py \
 	python/ebsp/torch/_sketch.py \
 	python/ebsp/torch/_survey.py \
+	python/ebsp/torch/_values.py \
 	python/ebsp/torch/_table.py \
 	python/ebsp/transformers.py \
 	python/ebsp/py.typed

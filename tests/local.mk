@@ -329,7 +329,7 @@ BATS_TESTS += $(PYTHON_TESTS) tests/bats/lockstep.bats \
 	tests/bats/divisors.bats tests/bats/draws.bats \
 	tests/bats/limits.bats \
 	tests/bats/lockstep-faults.bats tests/bats/lockstep-links.bats \
-	tests/bats/lost-work.bats tests/bats/soak.bats \
+	tests/bats/lost-work.bats tests/bats/odd-states.bats tests/bats/soak.bats \
 	tests/bats/lockstep-rest.bats
 EXTRA_DIST += tests/bats/python.bash tests/python tests/pytest tests/torch/tools
 

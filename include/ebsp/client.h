@@ -633,6 +633,10 @@ enum {
  * cannot settle this finding, so the run does not offer that command. */
 #define EBSP_FINDING_NO_CHECK 1u
 
+/* Since 1.12, a flag in `samples` of OTHER_CHOICE.  The program cannot make the
+ * steps of the lead, and the text is the whole reason. */
+#define EBSP_CHOICE_FORCED 1u
+
 /* Since 1.2 a program that is dealt mini-batches may call it, too. */
 int32_t ebsp_report(struct ebsp_run *run, uint32_t kind, const char *text,
                     uint64_t samples);

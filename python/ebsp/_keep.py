@@ -3,14 +3,20 @@
 """
 from __future__ import annotations
 
-from typing import Any, MutableMapping, Sequence
+from typing import Any, Callable, Iterator, MutableMapping, Sequence
 
 from . import _tree
-from ._error import Error
+from ._error import PACKAGE, Error
+from ._values import Loader, Saver
 
 
 def _is_tensor(x: Any) -> bool:
     return hasattr(x, "copy_")
+
+
+def _is_dense(x: Any) -> bool:
+    return str(x.layout) == "torch.strided" and not (x.is_nested
+                                                     or x.is_quantized)
 
 
 def _save_one(x: Any) -> Any:
@@ -22,7 +28,7 @@ def _save_one(x: Any) -> Any:
         return {key: _save_inner(value) for key, value in x.items()}
     if isinstance(x, list):
         return list(map(_save_inner, x))
-    if hasattr(x, "shape"):
+    if _is_tensor(x) or hasattr(x, "shape"):
         return x
     if hasattr(x, "__dict__") and not callable(x):
         return _save_one(vars(x))
@@ -41,6 +47,8 @@ def _save_inner(x: Any) -> Any:
 
 
 def _load_inner(own: Any, stored: Any) -> Any:
+    if stored is own or _is_tensor(stored) and not _is_dense(stored):
+        return stored
     if (stored is not None and _is_restored_in_place(own)
             and getattr(own, "shape", None) == getattr(stored, "shape", None)
             or hasattr(own, "get_state")):
@@ -50,6 +58,8 @@ def _load_inner(own: Any, stored: Any) -> Any:
 
 
 def _load_one(x: Any, stored: Any) -> None:
+    if stored is x:
+        return
     if hasattr(x, "state_dict"):
         x.load_state_dict(_tree.fill_in(stored, x.state_dict()))
     elif hasattr(x, "get_state"):
@@ -61,7 +71,7 @@ def _load_one(x: Any, stored: Any) -> None:
         own = [*x, *[None] * len(stored)]
         x[:] = list(map(_load_inner, own, stored))
     elif _is_tensor(x):
-        x.data.copy_(stored)
+        (x.data if _is_dense(x) else x).copy_(stored)
     elif hasattr(x, "shape"):
         x[...] = stored
     else:
@@ -72,9 +82,34 @@ def save(objects: Sequence[object]) -> list[Any]:
     return list(map(_save_one, objects))
 
 
-def load(objects: Sequence[object], stored: Sequence[Any]) -> None:
+def pair(objects: Sequence[object],
+         stored: Sequence[Any]) -> Iterator[tuple[object, Any]]:
     if len(objects) != len(stored):
         raise Error(f"keep= names {len(objects)} objects, but the run has "
                     f"{len(stored)}")
-    for x, state in zip(objects, stored):
-        _load_one(x, _tree.copy(state))
+    return zip(objects, stored)
+
+
+def load(objects: Sequence[object], stored: Sequence[Any]) -> None:
+    """The objects may keep what they are given."""
+    for x, state in pair(objects, stored):
+        _load_one(x, state)
+
+
+def get_title(x: object) -> str:
+    """For a message. This package keeps only the records of trainers."""
+    is_record = type(x).__module__.startswith(f"{PACKAGE}.")
+    return "the trainer" if is_record else f"the {type(x).__name__} in keep="
+
+
+def take_apart(x: object, saver: Saver) -> Any:
+    """Returns the tree for the state of the run."""
+    return saver.attempt(lambda: saver.save(_save_one(x)))
+
+
+def put_together(x: object, tree: Any,
+                 make: Callable[[object, bool], Loader] = Loader) -> None:
+    """An object with `load_state_dict` decides itself what it replaces."""
+    if tree is not _tree.LEFT_OUT:
+        loader = make(x, not hasattr(x, "state_dict"))
+        _load_one(x, loader.load(tree, _save_one(x)))

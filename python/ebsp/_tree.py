@@ -2,7 +2,8 @@
 """Nested containers of numbers, text and arrays, as a safetensors file.
 
 The structure is JSON in the file's metadata, and each array is a tensor.
-Reading it runs no code. An object of any other class is left out.
+Reading it runs no code. An object of any other class is left out, unless
+ebsp._values has taken it apart.
 """
 from __future__ import annotations
 
@@ -10,6 +11,7 @@ import ctypes
 import json
 import math
 import sys
+import weakref
 from collections import Counter, OrderedDict, defaultdict, deque
 from typing import Any, Callable, Iterable, Mapping, NamedTuple, Sequence
 
@@ -59,6 +61,14 @@ class ArrayKind(NamedTuple):
     copy: Callable[[Any], Any]
 
 
+class Tagged:
+    """A value that has been taken apart. Its fields share the arrays that are
+    stored already. Where a tree has it again, a weak reference is read."""
+
+    def __init__(self, tag: str, fields: list[Any]) -> None:
+        self.tag, self.fields = tag, fields
+
+
 class _LeftOut:
     """Stands for an object that cannot be stored, such as a function."""
 
@@ -103,6 +113,18 @@ ARRAY_KINDS = {"numpy": ArrayKind(_is_of_numpy, _save_numpy, _borrow_numpy,
                                   lambda x: x.copy())}
 
 
+def find_array_kind(x: Any) -> ArrayKind | None:
+    return next((kind for kind in ARRAY_KINDS.values() if kind.has(x)), None)
+
+
+def find_container(x: Any) -> Any:
+    """The class with which a container is read again; None for others."""
+    for kind in (list, *_SEQUENCES.values(), *_MAPPINGS.values()):
+        if isinstance(x, Mapping if kind is dict else kind):
+            return kind
+    return None
+
+
 class _Writer:
     """A value is plain JSON, or an object whose only key is its class."""
 
@@ -110,6 +132,8 @@ class _Writer:
         self.header: dict[str, Any] = {}
         self.parts: list[Part] = []
         self._size = 0
+        self._tagged: dict[Tagged, int] = {}
+        self._arrays: dict[int, tuple[Any, Any]] = {}  # by id, with the JSON
 
     def encode(self, x: Any) -> Any:
         if type(x) in _PLAIN:
@@ -126,11 +150,24 @@ class _Writer:
         for name, kind in _MAPPINGS.items():
             if isinstance(x, Mapping if kind is dict else kind):
                 return {name: self.encode([list(item) for item in x.items()])}
-        return self._encode_array(x)
+        if isinstance(x, Tagged):
+            return self._encode_tagged(x)
+        self._arrays[id(x)] = x, self._encode_array(x)
+        return self._arrays[id(x)][1]
+
+    def _encode_tagged(self, x: Tagged) -> Any:
+        if x in self._tagged:
+            return {"again": self._tagged[x]}
+        self._tagged[x] = len(self._tagged)
+        return {"tagged": [x.tag, [
+            self._arrays[id(y)][1] if id(y) in self._arrays else self.encode(y)
+            for y in x.fields]]}
 
     def _encode_array(self, x: Any) -> Any:
         for library, kind in ARRAY_KINDS.items():
-            if kind.has(x) and (saved := kind.save(x)):
+            if kind.has(x):
+                if not (saved := kind.save(x)):
+                    return {"left out": type(x).__name__}
                 name, shape, part = saved
                 return {"array": [library, name, list(shape),
                                   self._add(name, shape, part)]}
@@ -172,58 +209,83 @@ def write(parts: Iterable[Part], address: int) -> None:
         address += part.size
 
 
-def unpack(file: memoryview, borrows: bool = False) -> Any:
-    """The tree, with arrays in memory of their own. With `borrows` they lie in
-    the file and keep it alive; then nothing may write to them."""
-    def decode(x: Any) -> Any:
+class _Reader:
+    def __init__(self, file: memoryview, borrows: bool) -> None:
+        end = 8 + int.from_bytes(file[:8], "little")
+        self.header = json.loads(bytes(file[8:end]))
+        self._data, self._borrows = file[end:], borrows
+        self._arrays: dict[str, Any] = {}
+        self._tagged: list[Tagged] = []
+
+    def decode(self, x: Any) -> Any:
         if isinstance(x, list):
-            return [v if type(v) is int else decode(v) for v in x]
+            return [v if type(v) is int else self.decode(v) for v in x]
         if not isinstance(x, dict):
             return x
         (name, value), = x.items()
         if name == "array":
-            library, kind, shape, key = value
-            first, last = header[key]["data_offsets"]
-            array = ARRAY_KINDS[library].borrow(kind, shape,
-                                                file[end + first:end + last])
-            return array if borrows else ARRAY_KINDS[library].copy(array)
+            return self._read_array(*value)
+        if name == "tagged":
+            self._tagged.append(new := Tagged(value[0], []))
+            new.fields += self.decode(value[1])
+            return new
+        if name == "again":
+            # A cycle would keep the file alive until the garbage is collected.
+            return weakref.ref(self._tagged[value])
         if name in _SEQUENCES:
-            return _SEQUENCES[name](decode(value))
+            return _SEQUENCES[name](self.decode(value))
         if name in _MAPPINGS:
-            return _MAPPINGS[name](dict(decode(value)))
+            return _MAPPINGS[name](dict(self.decode(value)))
         if name == "float":
             return float(value)
         return bytes.fromhex(value) if name == "bytes" else LEFT_OUT
 
+    def _read_array(self, library: str, name: str, shape: list[int],
+                    key: str) -> Any:
+        if key not in self._arrays:
+            kind = ARRAY_KINDS[library]
+            first, last = self.header[key]["data_offsets"]
+            array = kind.borrow(name, shape, self._data[first:last])
+            self._arrays[key] = array if self._borrows else kind.copy(array)
+        return self._arrays[key]
+
+
+def unpack(file: memoryview, borrows: bool = False) -> Any:
+    """The tree, with arrays in memory of their own. With `borrows` they lie in
+    the file and keep it alive; then nothing may write to them."""
     try:
-        end = 8 + int.from_bytes(file[:8], "little")
-        header = json.loads(bytes(file[8:end]))
-        return decode(json.loads(header["__metadata__"][_KEY]))
-    except (KeyError, RuntimeError, TypeError, ValueError) as reason:
-        raise Error("the state of the run is damaged, or is that of another "
-                    f"kind of program: {reason!r}") from None
+        reader = _Reader(file, borrows)
+        return reader.decode(json.loads(reader.header["__metadata__"][_KEY]))
+    except (LookupError, RuntimeError, TypeError, ValueError) as reason:
+        raise damaged(repr(reason)) from None
+
+
+def damaged(reason: str) -> Error:
+    return Error("the state of the run is damaged, or is that of another kind "
+                 f"of program: {reason}")
 
 
 def copy(tree: Any) -> Any:
-    """A tree that shares no container and no array with the given one."""
+    """A tree that shares no container and no array with the given one,
+    except in tagged values, which ebsp._values copies when it loads them."""
     if isinstance(tree, dict):
         return type(tree)({key: copy(x) for key, x in tree.items()})
     if isinstance(tree, (list, *_SEQUENCES.values())):
         return type(tree)(map(copy, tree))
-    return next((kind.copy(tree) for kind in ARRAY_KINDS.values()
-                 if kind.has(tree)), tree)
+    kind = find_array_kind(tree)
+    return kind.copy(tree) if kind else tree
 
 
 def fill_in(stored: Any, own: Any) -> Any:
     """`stored`, with what `own` has in the places that were left out."""
-    if stored is LEFT_OUT:
+    if stored is LEFT_OUT or stored is own:
         return own
     if isinstance(stored, dict) and isinstance(own, Mapping):
         for key in stored:
             stored[key] = fill_in(stored[key], own.get(key))
         if isinstance(own, defaultdict):
             return defaultdict(own.default_factory, stored)
-    elif (isinstance(stored, (list, tuple)) and type(own) is type(stored)
+    elif (type(stored) in (list, tuple) and type(own) is type(stored)
           and len(own) == len(stored)):
         return type(stored)(map(fill_in, stored, own))
     return stored

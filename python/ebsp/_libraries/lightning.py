@@ -244,24 +244,34 @@ def take_folders(trainer: Any, folders: list[str]) -> None:
             callback.dirpath = folder
 
 
+# The entries of a checkpoint that every worker has by itself, or from the run.
+_OF_EACH_WORKER = ("optimizer_states", "lr_schedulers", "hyper_parameters",
+                   "datamodule_hyper_parameters")
+
+
 def _dump(trainer: Any) -> Any:
     return trainer._checkpoint_connector.dump_checkpoint(weights_only=False)
 
 
 def describe(trainer: Any) -> dict[str, Any]:
-    model = {x.data_ptr()
-             for x in trainer.lightning_module.state_dict().values()
-             if isinstance(x, torch.Tensor)}
+    def locate(x: torch.Tensor) -> int:
+        """Tensors without an address of their own all count as 0."""
+        return x.data_ptr() if x.layout == torch.strided else 0
+
+    model = set(map(locate, _nested.find(
+        trainer.lightning_module.state_dict(), torch.is_tensor))) - {0}
 
     def leave_out(x: Any) -> Any:
-        is_known = isinstance(x, torch.Tensor) and x.data_ptr() in model
+        is_known = isinstance(x, torch.Tensor) and locate(x) in model
         return _tree.LEFT_OUT if is_known else x
 
     checkpoint = _nested.convert(_dump(trainer), leave_out,
                                  lambda x: not isinstance(x, dict))
-    return {"checkpoint": {**checkpoint,
-                           "optimizer_states": _tree.LEFT_OUT,
-                           "lr_schedulers": _tree.LEFT_OUT},
+    weights = checkpoint.get("state_dict", {})
+    weights.update({name: _tree.LEFT_OUT for name, x in weights.items()
+                    if torch.is_tensor(x) and not locate(x)})
+    return {"checkpoint": {key: _tree.LEFT_OUT if key in _OF_EACH_WORKER else x
+                           for key, x in checkpoint.items()},
             "metrics": dict(trainer._logger_connector._callback_metrics),
             "totals": {name: [x.value, getattr(x, "cumulated_batch_size", 0)]
                        for name, x in _find_totals(trainer).items()},

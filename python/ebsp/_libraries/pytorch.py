@@ -25,6 +25,7 @@ from .names import Names, later, optional, present, wrap
 
 _Function = Callable[..., Any]
 
+_torch: Any = torch  # for the names that have no annotations
 _VERSION = tuple(map(int, torch.__version__.split(".")[:2]))
 _OPTIMIZERS = sys.modules[Optimizer.__module__]  # has the hooks of all of them
 _HAS_STEP_HOOKS = hasattr(Optimizer, "register_step_post_hook")  # from 2.0 on
@@ -47,7 +48,11 @@ def list_names() -> list[Names]:
                 "nn.modules.batchnorm._NormBase"),
         later(torch.utils.data.dataloader._BaseDataLoaderIter,
               "_index_sampler"),
-        present(Tensor, "_version _base _backward_hooks"),
+        present(Tensor, "_version _base _backward_hooks _indices _values "
+                "_make_subclass _make_wrapper_subclass"),
+        present(torch, "_C._DisableTorchDispatch _C.DisableTorchFunction"),
+        optional("_empty_affine_quantized "
+                 "_empty_per_channel_affine_quantized"),
         present(Module(), "_parameters _buffers _modules _forward_pre_hooks "
                 "_non_persistent_buffers_set"),
         present(_get_scaler(), "scale(...) step(self, optimizer, ...)"),
@@ -103,6 +108,61 @@ get_version: Callable[[Tensor], int] = operator.attrgetter("_version")
 
 def is_view(tensor: Tensor) -> bool:
     return tensor._base is not None
+
+
+def get_base(tensor: Tensor) -> Any:
+    """The tensor of which it is a view, or None."""
+    return tensor._base
+
+
+def get_entries(sparse: Tensor) -> tuple[Tensor, Tensor]:
+    """Its indices and values, also if it is not coalesced."""
+    return sparse._indices(), sparse._values()
+
+
+@contextlib.contextmanager
+def _bypassing_subclasses() -> Iterator[None]:
+    guard = _torch._C._DisableTorchDispatch()  # which holds while it lives
+    try:
+        with _torch._C.DisableTorchFunction(), (
+                guard if hasattr(guard, "__enter__")
+                else contextlib.nullcontext()):
+            yield
+    finally:
+        del guard
+
+
+def has_memory(tensor: Any) -> bool:
+    """False for a wrapper subclass."""
+    if type(tensor).__torch_dispatch__ is Tensor.__torch_dispatch__:
+        return True
+    with _bypassing_subclasses(), contextlib.suppress(RuntimeError):
+        return bool(tensor.data_ptr()
+                    > tensor.storage_offset() * tensor.element_size())
+    return False
+
+
+def change_class(tensor: Tensor, kind: type) -> Tensor:
+    """A new tensor with the same memory. No code of either class runs."""
+    with _bypassing_subclasses():
+        changed: Tensor = _torch.Tensor._make_subclass(kind, tensor)
+    return changed
+
+
+def make_wrapper(kind: type, shape: list[int], **options: Any) -> Any:
+    """A tensor of a subclass, without memory and without attributes."""
+    return _torch.Tensor._make_wrapper_subclass(kind, shape, **options)
+
+
+def make_quantized(shape: list[int], scheme: tuple[Any, ...],
+                   **options: Any) -> Tensor:
+    """`scheme` has a scale and a zero point, or many and their axis."""
+    if len(scheme) == 2:
+        return torch._empty_affine_quantized(
+            shape, scale=scheme[0], zero_point=scheme[1], **options)
+    return torch._empty_per_channel_affine_quantized(
+        shape, scales=scheme[0], zero_points=scheme[1], axis=scheme[2],
+        **options)
 
 
 def find_list_copy() -> _Function | None:

@@ -14,6 +14,7 @@ from torch import Tensor
 from torch.nn import Module
 
 from .. import _keep
+from .._values import OnlyData
 from . import names
 from .names import Convenience, Names, later, optional, present, wrap
 
@@ -350,8 +351,9 @@ def describe(trainer: Any) -> dict[str, Any]:
             "loss": float(getattr(trainer, "_tr_loss", 0)),
             "stops early": (trainer.control.should_training_stop
                             and state.global_step < state.max_steps),
-            "callbacks": {name: _describe_callback(x, trainer.model)
-                          for name, x in _find_callbacks(trainer).items()}}
+            "callbacks": OnlyData(
+                (name, _describe_callback(x, trainer.model))
+                for name, x in _find_callbacks(trainer).items())}
 
 
 def restore(trainer: Any, record: dict[str, Any]) -> None:

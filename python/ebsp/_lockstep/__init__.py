@@ -33,6 +33,7 @@ part itself writes its attributes.
     notes.py       what the lead tells with a push: rates and progress
     kept.py        the numbers of keep= that only the lead changes
     variables.py   what the script holds and the run does not keep
+    gaps.py        what the state cannot hold
     drift.py       finds and repairs models that differ
     datasets.py    finds members whose data differ
     draws.py       which random numbers a worker draws

@@ -18,6 +18,7 @@ from .._generators import Generators
 from .._libraries import names
 from .._stand_in import StandIn
 from . import needs
+from .._values import Gap, Saver
 from .cuts import Grain
 from .datasets import Datasets
 from .feeds import Feed, NumberedFeed, StreamFeed
@@ -42,7 +43,7 @@ class _Replica:
         self.machine = f"{platform.machine()} {np.__version__}"
         self.is_in_main_memory = True
         self.steps = [0]
-        self.is_trained = False
+        self.is_trained = self._was_tried = False
         self.n_trained = len(self.names)
         self.base: dict[str, NDArray[Any]] = {}  # the model before a step
 
@@ -97,14 +98,23 @@ class _Replica:
         """All arrays travel."""
 
     def save(self, with_gradients: bool = False) -> Any:
-        return {"steps": self.steps, "keep": _keep.save(self.keep),
+        gaps: list[Gap] = []
+        kept = [_keep.take_apart(x, Saver(x, _keep.get_title(x), gaps))
+                for x in self.keep]
+        return {"steps": self.steps, "keep": kept, "gaps": gaps,
                 "precise": {name: x for name, x in self._model.items()
                             if x.itemsize > 4}}
+
+    def try_saving(self) -> tuple[Any, int] | None:
+        was_tried, self._was_tried = self._was_tried, True
+        return None if was_tried else (
+            self.save(), sum(x.nbytes for x in self._model.values()))
 
     def load(self, state: Any, may_keep_rates: bool,
              is_early: bool = False) -> None:
         self.steps = list(state["steps"])
-        _keep.load(self.keep, state["keep"])
+        for x, stored in _keep.pair(self.keep, state["keep"]):
+            _keep.put_together(x, stored)
         for name, array in state["precise"].items():
             self._model[name][...] = array
         self.mark()

@@ -353,10 +353,10 @@ class Group:
             self.client.report(kind, reason,
                                0 if can_check else _abi.FINDING_NO_CHECK)
 
-    def withdraw(self, difference: str) -> NoReturn:
-        """This worker has chosen another training than the lead. The run says
-        so, and ends its process."""
-        self.client.report(_abi.REPORT_OTHER_CHOICE, difference)
+    def withdraw(self, difference: str, flags: int = 0) -> NoReturn:
+        """This worker has chosen another training than the lead, or cannot
+        make its steps. The run says so, and ends its process."""
+        self.client.report(_abi.REPORT_OTHER_CHOICE, difference, flags)
         self.call(_abi.COLLECT_END, "its end")
         exit_now(0, f"ebsp: this worker leaves the run: {difference}")
 

@@ -15,6 +15,7 @@ from .draws import Draws
 from .drift import Drift
 from .epochs import Epochs, Progress
 from .feeds import Feed
+from .gaps import Gaps
 from .group import Group, Result
 from .notes import read_progress
 from .passes import Passes
@@ -34,6 +35,7 @@ class Membership:
         self._group, self._replica = group, replica
         self._epochs, self._passes, self._feed = epochs, passes, feed
         self._drift = Drift(group, replica)
+        self._gaps = Gaps(group, replica)
         self.draws = Draws(group, replica.generators, epochs, feed)
         self.datasets = Datasets(group, epochs)
         self.variables = Variables(group, replica)
@@ -113,6 +115,7 @@ class Membership:
         state, self.state = self.state, None
         if state:
             self._passes.set_unstepped(state["unstepped"])
+            self._gaps.judge(state["replica"], not self.is_resumed)
         if state and self._values:
             self._compare_settings(state)
             self._replica.read_values(ctypes.addressof(self._values))
@@ -232,6 +235,7 @@ class Membership:
     def between_steps(self, begins_iteration: bool) -> None:
         """Makes the calls that need a model which is between two steps."""
         group = self._group
+        self._gaps.look_if_due()
         # Steps of an optimizer that was not joined are not counted.
         self._drift.check_if_due(
             is_forced=begins_iteration and self._passes.n_unstepped > 0)
@@ -253,7 +257,7 @@ class Membership:
         group, has_led = self._group, self._group.leads
         n_changes = group.n_changes
         result = give(group, self._replica, _abi.COLLECT_STATE,
-                      "the next mini-batch", self._save)
+                      "the next mini-batch", self._describe)
         if result.flags & _abi.RESULT_TAKES_LEAD:
             state = _tree.unpack(result.state)
             self._replica.load(state["replica"], False)
@@ -299,6 +303,11 @@ class Membership:
             self._group.cutter.abandon()
 
     def _save(self) -> dict[str, Any]:
+        state = self._describe()
+        self._gaps.check(state["replica"])
+        return state
+
+    def _describe(self) -> dict[str, Any]:
         passes, replica = self._passes, self._replica
         progress = self._epochs.describe(max(replica.steps))
         position = passes.ahead.n_computed

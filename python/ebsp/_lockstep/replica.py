@@ -51,7 +51,12 @@ class Replica(Protocol):
     def compare_constants(self, descriptions: list[Any]) -> None:
         """Constants that differ among the first members join the state."""
 
-    def save(self, with_gradients: bool = False) -> Any: ...
+    def save(self, with_gradients: bool = False) -> Any:
+        """Its entry "gaps" lists what could not be saved."""
+
+    def try_saving(self) -> tuple[Any, int] | None:
+        """What `save` returns, and the bytes of the values. None if there is
+        no more to save than at the last call."""
 
     def load(self, state: Any, may_keep_rates: bool,
              is_early: bool = False) -> None:

@@ -11,6 +11,7 @@ import torch
 from torch import Tensor
 
 from .. import _tree
+from ._anatomy import is_dense, is_wrapper, strip
 
 _INTEGERS = {1: torch.int8, 2: torch.int16, 4: torch.int32, 8: torch.int64}
 _PIECE = 1 << 20  # numbers that a device may have to rearrange at once
@@ -36,12 +37,24 @@ def as_integers(x: Tensor) -> Tensor:
 
 
 def _is_in_order(x: Tensor) -> bool:
-    return (x.layout == torch.strided and x.is_contiguous()
-            and not (x.is_conj() or x.is_neg()))
+    return is_dense(x) and x.is_contiguous() and not (x.is_conj()
+                                                      or x.is_neg())
+
+
+def as_dense(x: Tensor) -> Tensor:
+    """The values of a sparse tensor or a wrapper, which has to compute them.
+    """
+    if not is_wrapper(x):
+        return strip(x).to_dense()
+    if type(x).dequantize is not Tensor.dequantize:
+        return x.detach().dequantize().to(x.dtype)
+    dense = torch.empty(x.shape, dtype=x.dtype, device=x.device)
+    dense.copy_(x.detach())
+    return dense
 
 
 def _write(x: Tensor, address: int) -> None:
-    pieces = [x] if _is_in_order(x) else cut(x.to_dense(), _PIECE)
+    pieces = [x] if _is_in_order(x) else cut(as_dense(x), _PIECE)
     for piece in map(as_integers, pieces):
         size = piece.numel() * piece.element_size()
         place = (ctypes.c_char * size).from_address(address)
@@ -51,7 +64,11 @@ def _write(x: Tensor, address: int) -> None:
 
 
 def _save(x: Any) -> tuple[str, Sequence[int], _tree.Part] | None:
-    x = x.detach()
+    """Gives only the values. ebsp.torch._values keeps all the rest."""
+    if x.is_nested or x.is_meta:
+        return None
+    if not is_wrapper(x):
+        x = x.dequantize() if x.is_quantized else strip(x)
     name = str(x.dtype).rpartition(".")[2] + " sparse" * x.is_sparse
     size = x.numel() * x.element_size()
     if x.device.type == "cpu" and _is_in_order(x):
@@ -84,8 +101,18 @@ def copy(x: Tensor, device: torch.device | None = None) -> Tensor:
     if x.is_sparse:
         return x.to(device or x.device, copy=True)
     new = torch.empty(x.shape, dtype=x.dtype, device=device or x.device)
-    as_integers(new).copy_(as_integers(x))
+    fill(new, x)
     return new
+
+
+def can_fill(own: Tensor, x: Tensor) -> bool:
+    return (_is_in_order(own) and is_dense(x)
+            and (own.shape, own.dtype) == (x.shape, x.dtype)
+            and not (own.is_inference() or own.grad_fn))
+
+
+def fill(own: Tensor, x: Tensor) -> None:
+    as_integers(own.data).copy_(as_integers(x))
 
 
 _tree.ARRAY_KINDS["torch"] = _tree.ArrayKind(

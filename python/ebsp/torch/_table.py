@@ -2,7 +2,7 @@
 """Sorts the tensors of a model: trained, running statistic, or constant."""
 from __future__ import annotations
 
-import math
+import re
 from typing import Any, Iterable, Iterator, NamedTuple, NoReturn, Sequence
 
 import torch
@@ -11,11 +11,14 @@ from torch.optim import Optimizer
 
 from .. import _abi
 from .._client import Entry
+from .._digest import digest
 from .._error import Error
 from .._libraries import pytorch
 from .._libraries.pytorch import plain_name
+from ._anatomy import is_dense, is_encoded, list_fields, strip
+from ._bytes import as_integers, cut
 
-_INTEGERS = {1: torch.int8, 2: torch.int16, 4: torch.int32, 8: torch.int64}
+_PACKED = re.compile(r"bits|int[1-7]$|_x2$")  # types that cannot be converted
 _PIECE = 1 << 20  # numbers that a fingerprint adds up at once
 
 
@@ -37,17 +40,23 @@ def list_parameters(opt: Optimizer) -> list[Tensor]:
 
 
 def fingerprint(tensor: Tensor) -> int:
-    """The sum of the bits of its numbers, which is exact on every device. It
-    is made in pieces, because PyTorch first copies all to the type of the sum.
-    """
-    numbers = as_real(tensor)
-    bits = numbers.view(_INTEGERS[numbers.element_size()])
+    """The sum of the bits of its numbers, which is exact on every device."""
+    if not is_dense(tensor):
+        return digest(sorted(
+            str(fingerprint(x) if isinstance(x, Tensor) else x)
+            for x in list_fields(tensor)))
+    bits = as_integers(strip(tensor))
     dtype = torch.promote_types(bits.dtype, torch.int32)
-    if bits.numel() > _PIECE:
-        pieces = bits.chunk(math.ceil(bits.numel() / _PIECE),
-                            bits.shape.index(max(bits.shape)))
-        bits = torch.stack([piece.sum(dtype=dtype) for piece in pieces])
-    return int(bits.sum(dtype=dtype))
+    if bits.dtype == dtype or bits.numel() <= _PIECE:
+        return int(bits.sum(dtype=dtype))
+    # PyTorch would copy all to the type of the sum. A new copy for each piece
+    # would fragment the heap, so one buffer serves them all.
+    wide = bits.new_empty(_PIECE, dtype=dtype)
+    total = bits.new_zeros((), dtype=dtype)
+    for piece in cut(bits, _PIECE):
+        total += wide[:piece.numel()].view(piece.shape).copy_(piece).sum(
+            dtype=dtype)
+    return int(total)
 
 
 def _is_lazy(tensor: Tensor) -> bool:
@@ -57,10 +66,13 @@ def _is_lazy(tensor: Tensor) -> bool:
 
 
 def can_travel(tensor: Tensor) -> bool:
+    """Whether its numbers come back from a vector of floats."""
     return (not _is_lazy(tensor)
             and tensor.layout == torch.strided and tensor.numel() > 0
             and not (tensor.is_complex() or tensor.is_quantized
-                     or tensor.is_meta))
+                     or tensor.is_meta or tensor.is_nested
+                     or is_encoded(tensor)
+                     or _PACKED.search(str(tensor.dtype))))
 
 
 def list_buffers(whole: nn.Module
@@ -130,7 +142,7 @@ class Table:
     def _add_parameter(self, name: str, tensor: Tensor) -> None:
         if not tensor.requires_grad:
             self.frozen[name] = tensor
-        elif tensor.layout != torch.strided:
+        elif tensor.layout != torch.strided or tensor.is_nested:
             self._refuse(tensor, "is not a dense tensor")
         else:
             self.trained.append(tensor)

@@ -20,6 +20,7 @@
     scalers.py     evens out the loss scales of the workers
     optimizers.py  watches the steps of the script's own optimizers
     replica.py     the state for newcomers and checkpoints
+    objects.py     the part of that state which optimizers and objects give
     constants.py   the part of that state which every worker loads itself
     untrained.py   the tensors that the script changes without a gradient
     loader.py      cuts the mini-batches of a DataLoader

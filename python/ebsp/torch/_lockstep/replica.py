@@ -12,7 +12,7 @@ from torch.nn import Module
 from torch.optim import Optimizer
 from torch.optim.lr_scheduler import ReduceLROnPlateau
 
-from ... import _keep, _tree
+from ... import _keep
 from ..._digest import digest
 from ..._error import Error
 from ..._generators import Generators
@@ -24,6 +24,7 @@ from .._table import as_real, fingerprint, list_parameters
 from . import settings
 from .constants import Constants
 from .mapped import Mapped
+from .objects import States
 from .scalers import Scalers, is_scaler
 from .tensors import Tensors
 from .untrained import Untrained
@@ -34,19 +35,6 @@ _SEARCH_SECONDS = 60  # after which schedulers are looked for again
 def _has_state(kind: type) -> bool:
     return not issubclass(kind, (Module, Optimizer)) and any(
         "load_state_dict" in vars(base) for base in kind.__mro__)
-
-
-def _adapt_options(stored: dict[str, Any], own: dict[str, Any]) -> None:
-    """Makes a group of the run's optimizer fit this worker's device. There a
-    rate may have to be a tensor, or must not be one."""
-    for key in stored.keys() & own.keys():
-        if key in settings.OF_THE_DEVICE:
-            stored[key] = own[key]
-        elif isinstance(own[key], Tensor):
-            stored[key] = torch.as_tensor(stored[key], dtype=own[key].dtype,
-                                          device=own[key].device)
-        elif isinstance(own[key], float) and isinstance(stored[key], Tensor):
-            stored[key] = stored[key].item()
 
 
 def _find_scale(helpers: list[tuple[str, Any]]) -> float:
@@ -83,6 +71,8 @@ class Replica:
         self.is_trained = any(float(state.get("step", 1)) > 0
                               for opt in optimizers
                               for state in opt.state.values() if state)
+        self._eager = {id(opt) for opt in optimizers if opt.state}
+        self._tried: object = None  # how much there was to save at that time
         self._constants = Constants(tensors)
         self._untrained = Untrained(tensors)
         self.scalers = Scalers(tensors.trained)
@@ -185,6 +175,8 @@ class Replica:
         self._constants.compare(descriptions)
 
     def save(self, with_gradients: bool = False) -> Any:
+        states = States(self._tensors.whole, self._tensors.trained,
+                        self._eager)
         return {
             "steps": self.steps, **self._constants.save(),
             "precise": {i: x for i, x in enumerate(self._tensors.values())
@@ -192,10 +184,23 @@ class Replica:
             "gradients": [x.grad if with_gradients and self.optimizers
                           else x.grad is not None and not x.grad.is_sparse
                           for x in self._tensors.trained],
-            "optimizers": [opt.state_dict() for opt in self.optimizers],
+            "optimizers": list(map(states.save_optimizer, self.optimizers)),
             "later": self._later, "settings": self._run_settings,
-            "helpers": self._describe_helpers(_SEARCH_SECONDS),
-            "keep": _keep.save(self.keep)}
+            "helpers": [(type(x).__name__, states.save(x, type(x).__name__))
+                        for x in self._find_helpers(_SEARCH_SECONDS)],
+            "keep": [states.save(x, _keep.get_title(x)) for x in self.keep],
+            "extras": states.save_extras(),
+            "gaps": list(dict.fromkeys(states.gaps))}
+
+    def try_saving(self) -> tuple[Any, int] | None:
+        extent = [(id(opt), len(opt.state)) for opt in self.optimizers]
+        if extent == self._tried:
+            return None
+        self._tried, searched = extent, self._searched
+        saved = self.save()
+        self._searched = searched  # the script may yet create a scheduler
+        return saved, sum(x.numel() * x.element_size()
+                          for x in self._tensors.values())
 
     def load(self, state: Any, may_keep_rates: bool,
              is_early: bool = False) -> None:
@@ -203,11 +208,15 @@ class Replica:
         self.steps = list(state["steps"])
         self._run_settings = _get_settings(state)
         self._load_tensors(state)
-        _keep.load(self.keep, state["keep"])
+        states = States(self._tensors.whole, self._tensors.trained,
+                        knows_gaps="gaps" in state)
+        states.load_extras(state.get("extras", {}))
+        for x, stored in _keep.pair(self.keep, state["keep"]):
+            states.load(x, stored)
         later = state.get("later", {})
         if is_early and (later or self._later):
             return
-        self._load_optimizers(state["optimizers"], later)
+        self._load_optimizers(states, state["optimizers"], later)
         helpers = list(self._find_helpers(0)) if state["helpers"] else []
         has_schedulers = any(hasattr(x, "optimizer") for x in helpers)
         for name, stored in state["helpers"]:
@@ -215,7 +224,7 @@ class Replica:
             for x in [x for x in helpers if type(x).__name__ == name][:1]:
                 helpers.remove(x)
                 if stored:
-                    _keep.load([x], [stored])
+                    states.load(x, stored)
                 if isinstance(x, ReduceLROnPlateau):
                     self._loaded_epochs[x] = vars(x)["last_epoch"]
         self._rescale_gradients(state)
@@ -230,7 +239,7 @@ class Replica:
                          settings.read_schedulers(state["helpers"], kind))
         return settings.compare(pairs)
 
-    def _load_optimizers(self, stored: list[Any],
+    def _load_optimizers(self, states: States, stored: list[Any],
                          later: dict[int, str]) -> None:
         """One that the run has not come to yet stays new."""
         for i, name in later.items():
@@ -247,24 +256,7 @@ class Replica:
         self.steps += [max(self.steps)] * (n_own - len(self.steps))
         for i, state in enumerate(stored):
             if i in later or i not in self._later:
-                self._load_optimizer(self.optimizers[i], state)
-
-    def _load_optimizer(self, opt: Optimizer, stored: Any) -> None:
-        """The groups stay the same objects, which a script may refer to."""
-        groups = opt.param_groups
-        if len(groups) != len(stored["param_groups"]):
-            raise Error(f"the optimizer has {len(groups)} groups of "
-                        "parameters, but that of the run has "
-                        f"{len(stored['param_groups'])}: add all of them "
-                        "before ebsp.join")
-        stored = _tree.fill_in(_tree.copy(stored), opt.state_dict())
-        for group, own in zip(stored["param_groups"], groups):
-            _adapt_options(group, own)
-        opt.state.clear()  # or the device would hold the old and the new one
-        opt.load_state_dict(stored)
-        for group, loaded in zip(groups, opt.param_groups):
-            group.update(loaded)
-        opt.param_groups = groups
+                states.load_optimizer(self.optimizers[i], state)
 
     def _load_tensors(self, state: Any) -> None:
         self._constants.load(state)

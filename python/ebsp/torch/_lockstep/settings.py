@@ -48,7 +48,8 @@ def read_schedulers(states: list[tuple[str, Any]],
                     kind: str) -> list[Settings]:
     """Reads the states whose class has this name."""
     return [{key: _simplify(state.get(key)) for key in _OF_A_SCHEDULER}
-            for name, state in states if name == kind and state]
+            for name, state in states
+            if name == kind and isinstance(state, dict) and state]
 
 
 def _list_differences(own: Settings, run: Settings) -> Iterator[str]:

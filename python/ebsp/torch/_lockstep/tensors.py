@@ -5,7 +5,6 @@ from __future__ import annotations
 from operator import attrgetter
 from typing import Any, Sequence
 
-import torch
 from torch import Tensor, nn
 from torch.optim import Optimizer
 
@@ -148,8 +147,8 @@ class Tensors(Table):
                    for name, tensor in self.whole.named_buffers()}
         return {name: tensor
                 for name, tensor in {**self.frozen, **buffers}.items()
-                if name not in levels and tensor.layout == torch.strided
-                and not (tensor.is_quantized or tensor.is_meta)}
+                if name not in levels and not (tensor.is_meta
+                                               or tensor.is_mkldnn)}
 
 
 def _check_optimizer(opt: Any) -> None:

@@ -32,6 +32,8 @@ from torch.utils.data import Dataset
 from ... import _nested, _objects
 from ..._libraries import pytorch
 from ..._script import get_module, is_of_script
+from .. import _bytes
+from .._anatomy import is_dense, is_subclass, strip
 
 # Larger ones hold data or weights, and are no counter or log.
 _MOST_ITEMS, _MOST_NUMBERS = 1 << 14, 1 << 20
@@ -50,6 +52,14 @@ def _has_other_thread() -> bool:
                for thread, top in sys._current_frames().items()
                if thread != threading.get_ident()
                for frame, _ in traceback.walk_stack(top))
+
+
+def _is_restored(kind: type) -> bool:
+    """A library may repack its own kind of parameter in a pass, and note that
+    where it cannot be taken back."""
+    return issubclass(kind, Tensor) and (
+        kind is Parameter or Parameter not in kind.__mro__
+        or is_of_script(kind.__module__))
 
 
 def _list_items(x: Any) -> dict[Any, Any]:
@@ -71,6 +81,8 @@ def _list_holders(x: Any) -> Iterable[Any]:
             return [x.cell_contents]
     if issubclass(kind, type):
         return _objects.list_members(x)
+    if _is_restored(kind) and is_subclass(x):
+        return [vars(x)]
     if issubclass(kind, Module) or (_objects.is_own(x)
                                     and not issubclass(kind, Dataset)):
         return [kind, vars(x)] if kind.__dictoffset__ else [kind]
@@ -103,9 +115,8 @@ def _remember(x: Any) -> Callable[[], None] | None:
 
 
 def _find_memory(x: Any) -> int:
-    """The address of a plain tensor's storage, and 0 for anything else."""
-    if (type(x) not in (Tensor, Parameter) or x.layout is not torch.strided
-            or x.is_meta or x.is_inference() or x.is_quantized):
+    """The address of a dense tensor's storage, and 0 for anything else."""
+    if not _is_restored(type(x)) or not is_dense(x) or x.is_inference():
         return 0
     with contextlib.suppress(RuntimeError):  # under vmap it has none
         return int(x.data_ptr() - x.storage_offset() * x.element_size())
@@ -118,20 +129,21 @@ class _Tensors(TorchFunctionMode):  # type: ignore[misc]
 
     def __init__(self, objects: Iterable[Any]) -> None:
         super().__init__()
-        self._data = {x: x.data for x in objects if _find_memory(x)}
+        self._data = {x: strip(x).data for x in objects if _find_memory(x)}
         self._leaves = {x for x in self._data if x.is_leaf}
         self._copies: dict[Tensor, Tensor] = {}
         self._watched: dict[int, list[Tensor]] = {}  # by their memory
         n_left = _MOST_COPIED
         for x in self._data:
-            if type(x) is Tensor and x.numel() <= min(n_left, _MOST_NUMBERS):
+            if (Parameter not in type(x).__mro__
+                    and x.numel() <= min(n_left, _MOST_NUMBERS)):
                 n_left -= x.numel()
                 self._copy(x)
             else:
                 self._watched.setdefault(_find_memory(x), []).append(x)
 
     def _copy(self, x: Tensor) -> None:
-        self._copies[x] = self._data[x].to("cpu", copy=True)
+        self._copies[x] = _bytes.copy(self._data[x], torch.device("cpu"))
 
     def __torch_function__(self, func: Any, types: Any, args: Any = (),
                            kwargs: Any = None) -> Any:
@@ -150,7 +162,8 @@ class _Tensors(TorchFunctionMode):  # type: ignore[misc]
         data, saved = self._data[x], self._copies.get(x)
         if x.data_ptr() != data.data_ptr() or x.shape != data.shape:
             x.data = data
-        if saved is not None and not torch.equal(data.cpu(), saved):
+        if saved is not None and not torch.equal(
+                _bytes.as_integers(data).cpu(), _bytes.as_integers(saved)):
             with contextlib.suppress(RuntimeError):  # it may be expanded
                 data.copy_(saved)
         if x.grad_fn and x in self._leaves and not pytorch.is_view(x):

@@ -213,7 +213,10 @@ on_report(struct worker_slot *w, const struct frame_head *h, const void *body,
         return 0;
     }
     str_escape(text, sizeof text, m.text, strlen(m.text));
-    lockstep_send_away(w, text);
+    if (m.samples & EBSP_CHOICE_FORCED)
+        coordinator_worker_dismiss(w->coordinator, w, text);
+    else
+        lockstep_send_away(w, text);
     coordinator_settle(w->coordinator);
     return 0;
 }

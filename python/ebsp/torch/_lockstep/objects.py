@@ -1,0 +1,216 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Saves and loads the states of optimizers, and of other objects.
+
+Optimizer.load_state_dict does not give back what was saved. It converts each
+tensor to the type of its parameter, garbles texts and named tuples, and may
+copy everything. A worker would then make other steps than the lead. So a state
+that the optimizer has given as it holds it passes through that call unchanged.
+"""
+from __future__ import annotations
+
+import functools
+from typing import Any, Container, Iterable, Iterator
+
+import torch
+from torch import Tensor
+from torch.nn import Module
+from torch.optim import Optimizer
+from torch.overrides import TorchFunctionMode
+
+from ... import _keep, _nested, _tree
+from ..._error import Error
+from ..._libraries.pytorch import plain_name
+from ..._values import Gap
+from .._table import list_parameters
+from .._values import HOST, Loader, Model, Saver
+from . import settings
+
+# A further entry of such a state, with the types of the parameters.
+_AS_HELD = "ebsp_types"
+
+
+def _adapt_options(stored: dict[str, Any], own: dict[str, Any]) -> None:
+    """Makes a group of the run's optimizer fit this worker's device. There a
+    rate may have to be a tensor, or must not be one."""
+    for key in stored.keys() & own.keys():
+        if key in settings.OF_THE_DEVICE:
+            stored[key] = own[key]
+        elif isinstance(own[key], Tensor):
+            stored[key] = torch.as_tensor(stored[key], dtype=own[key].dtype,
+                                          device=own[key].device)
+        elif isinstance(own[key], float) and isinstance(stored[key], Tensor):
+            stored[key] = stored[key].item()
+
+
+def _find_tensors(x: Any) -> set[int]:
+    return set(map(id, _nested.find(x, torch.is_tensor)))
+
+
+def _list_types(opt: Optimizer) -> list[str]:
+    return sorted({str(x.dtype) for x in list_parameters(opt)})
+
+
+def _find_devices(opt: Optimizer) -> dict[Any, torch.device]:
+    """By the keys under which a state has the parameters."""
+    return {i: x.device for i, x in enumerate(list_parameters(opt))}
+
+
+class _Unconverted(TorchFunctionMode):  # type: ignore[misc]
+    """In this context some tensors are neither converted nor copied."""
+
+    def __init__(self, ids: set[int]) -> None:
+        super().__init__()
+        self._ids = ids
+
+    def __torch_function__(self, func: Any, types: Any, args: Any = (),
+                           kwargs: Any = None) -> Any:
+        if (getattr(func, "__name__", "") in ("to", "__deepcopy__")
+                and id(args[0]) in self._ids):
+            return args[0]
+        return func(*args, **kwargs or {})
+
+
+class _Sealed:
+    """A value that load_state_dict would copy, or take for a list."""
+
+    def __init__(self, value: Any) -> None:
+        self.value = value
+
+    def __deepcopy__(self, memo: Any) -> _Sealed:
+        return self
+
+
+def _is_fragile(x: Any) -> bool:
+    if isinstance(x, Tensor):
+        return type(x).__deepcopy__ is not Tensor.__deepcopy__
+    return (isinstance(x, (Iterable, torch.Generator, Optimizer))
+            and type(x) not in (dict, list, tuple))
+
+
+def _list_entries(states: Any) -> Iterator[tuple[Any, Any, Any]]:
+    return ((state, key, x) for state in states.values()
+            if isinstance(state, dict) for key, x in state.items())
+
+
+def _load_unchanged(opt: Optimizer, loaded: dict[str, Any]) -> None:
+    """Where the count of steps lies depends on this worker's options."""
+    kept = [x for _, key, x in _list_entries(loaded["state"]) if key != "step"]
+    for state, key, x in _list_entries(loaded["state"]):
+        if any(map(_is_fragile, _nested.walk(x))):
+            state[key] = _Sealed(x)
+    with _Unconverted(_find_tensors(kept)):
+        opt.load_state_dict(loaded)
+    for state, key, x in _list_entries(opt.state):
+        if isinstance(x, _Sealed):
+            state[key] = x.value
+
+
+class States:
+    """Serves for saving or loading one state of the run."""
+
+    def __init__(self, whole: Module, trained: list[Tensor],
+                 eager: Container[int] = (), knows_gaps: bool = True) -> None:
+        """`eager` has the ids of the optimizers that begin with a state."""
+        self._eager = eager
+        self._whole, self._model = whole, Model(whole, trained)
+        self.gaps: list[Gap] = []  # of all that it has saved
+        self._knows_gaps = knows_gaps  # an older checkpoint lists none
+
+    def save(self, x: Any, name: str) -> Any:
+        """Takes any object that keep= does."""
+        if isinstance(x, Optimizer):
+            return self.save_optimizer(x)
+        return _keep.take_apart(x, Saver(self._model, x, name, self.gaps))
+
+    def load(self, x: Any, stored: Any) -> None:
+        if isinstance(x, Optimizer):
+            self.load_optimizer(x, stored)
+        else:
+            _keep.put_together(x, stored,
+                               functools.partial(Loader, self._model))
+
+    def _find_extras(self) -> dict[str, Module]:
+        """The modules with a state besides parameters and buffers."""
+        return {plain_name(name): x for name, x in self._whole.named_modules()
+                if not type(x).__module__.startswith("torch.")
+                and type(x).get_extra_state is not Module.get_extra_state
+                and type(x).set_extra_state is not Module.set_extra_state}
+
+    def save_extras(self) -> dict[str, Any]:
+        saved = {}
+        for name, x in self._find_extras().items():
+            saver = Saver(self._model, x, type(x).__name__, self.gaps)
+            saved[name] = saver.attempt(
+                lambda: saver.save(x.get_extra_state()))
+        return saved
+
+    def load_extras(self, stored: dict[str, Any]) -> None:
+        for name, x in self._find_extras().items():
+            if stored.get(name, _tree.LEFT_OUT) is not _tree.LEFT_OUT:
+                x.set_extra_state(Loader(self._model, x, False).load(
+                    stored[name], x.get_extra_state()))
+
+    def save_optimizer(self, opt: Optimizer) -> Any:
+        saver = Saver(self._model, opt, type(opt).__name__, self.gaps, True)
+        return saver.attempt(lambda: self._take_apart(opt, saver))
+
+    def _take_apart(self, opt: Optimizer, saver: Saver) -> Any:
+        rest, devices = dict(opt.state_dict()), _find_devices(opt)
+        if not isinstance(rest.get("state"), dict):
+            return saver.save(rest)
+        states = rest.pop("state")
+        saved = {**saver.save(rest), "state": {}}
+        saver.bases, saver.is_of_steps = _find_tensors(states), True
+        saver.is_late = id(opt) not in self._eager
+        for key, state in states.items():
+            saver.device = devices.get(key, HOST)
+            saved["state"].update(saver.save({key: state}))
+            if isinstance(state, dict) and type(state.get("step")) is Tensor:
+                saved["state"][key]["step"] = state["step"]  # without a place
+        if saver.bases <= _find_tensors(opt.state):
+            saved[_AS_HELD] = _list_types(opt)
+        return saved
+
+    def load_optimizer(self, opt: Optimizer, stored: Any) -> None:
+        """The groups stay the same objects, which a script may refer to."""
+        if stored is _tree.LEFT_OUT:
+            return
+        groups = opt.param_groups
+        if len(groups) != len(stored["param_groups"]):
+            raise Error(f"the optimizer has {len(groups)} groups of "
+                        "parameters, but that of the run has "
+                        f"{len(stored['param_groups'])}: add all of them "
+                        "before ebsp.join")
+        loaded = self._put_together(opt, stored)
+        for group, own in zip(loaded["param_groups"], groups):
+            _adapt_options(group, own)
+        opt.state.clear()
+        if loaded.pop(_AS_HELD, None) == _list_types(opt):
+            _load_unchanged(opt, loaded)
+        else:
+            opt.load_state_dict(loaded)
+        for group, new in zip(groups, opt.param_groups):
+            group.update(new)
+        opt.param_groups = groups
+
+    def _put_together(self, opt: Optimizer, stored: Any) -> Any:
+        """A parameter whose state lacks something begins without one."""
+        own, devices = opt.state_dict(), _find_devices(opt)
+        loader = Loader(self._model, opt, True)
+        if not isinstance(stored.get("state"), dict):
+            return loader.load(stored, own)
+        loaded = loader.load({**stored, "state": {}}, own)
+        loaded = _tree.fill_in(loaded, {**own, "state": {}})
+        for key, state in stored["state"].items():
+            n_holes = loader.n_holes
+            if isinstance(state, dict):  # what is loaded once stays there
+                loader.load_on(HOST, state.get("step"))
+            entry = loader.load_on(devices.get(key, HOST), {key: state},
+                                   own["state"])
+            if loader.n_holes == n_holes:
+                loaded["state"].update(entry)
+            elif not self._knows_gaps:
+                raise Error("the checkpoint lacks a part of the state of "
+                            f"{type(opt).__name__}: start a new run from its "
+                            "model, which ebsp.load gives")
+        return loaded

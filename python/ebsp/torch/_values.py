@@ -1,0 +1,190 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Adds every kind of tensor to ebsp._values.
+
+Workers have different devices, so a tree names none. A tensor is on the
+`device` of the saver or loader, unless the tree says that it is elsewhere.
+"""
+from __future__ import annotations
+
+from typing import Any, Sequence
+
+import torch
+from torch import Tensor
+from torch.nn import Module
+from torch.optim import Optimizer
+from torch.utils.data import DataLoader, Dataset
+
+from .. import _values
+from .._libraries import pytorch
+from .._tree import LEFT_OUT, Tagged
+from . import _bytes
+from ._anatomy import is_dense, is_subclass, is_wrapper, strip
+
+HOST = torch.device("cpu")
+
+
+class Model:
+    """What a state may refer to, and does not hold itself."""
+
+    def __init__(self, whole: Module, trained: Sequence[Tensor]) -> None:
+        self.trained = trained
+        self.device = trained[0].device if trained else HOST
+        self.numbers = {id(x): i for i, x in enumerate(trained)}
+        self.addresses = {x.data_ptr() for x in trained if is_dense(x)}
+        self.shapes = {x.shape for x in trained}
+        self.members = set(map(id, (*whole.parameters(), *whole.buffers())))
+
+
+def _is_paged(x: Tensor) -> bool:
+    """bitsandbytes marks memory that a GPU uses although PyTorch takes it for
+    the host's. The mark must not pass to a copy."""
+    return bool(vars(x).get("is_paged"))
+
+
+class Saver(_values.Saver):
+    def __init__(self, model: Model, *arguments: Any) -> None:
+        super().__init__(*arguments)
+        self._model, self.device = model, HOST
+        self.bases: set[int] = set()  # the ids of tensors that the tree has
+
+    def _save_new(self, x: Any) -> Any:
+        if id(x) in self._model.numbers:
+            return Tagged("parameter", [self._model.numbers[id(x)]])
+        if not isinstance(x, (Tensor, torch.Generator, torch.device)):
+            return super()._save_new(x)
+        device = x if isinstance(x, torch.device) else x.device
+        if device.type != "meta" and (device == HOST) != (self.device == HOST):
+            if not (isinstance(x, Tensor) and _is_paged(x)):
+                usual, self.device = self.device, device
+                saved = Tagged("placed", [self._save_new(x), device != HOST])
+                self.device = usual
+                return saved
+        if isinstance(x, torch.device):
+            return Tagged("device", [x.type == "meta"])
+        if isinstance(x, torch.Generator):
+            return Tagged("generator", [x.get_state(), device == HOST])
+        if x.is_nested or type(x) is Tensor and (_is_paged(x) or not (
+                vars(x) or x.requires_grad and x.is_leaf)):
+            return self._save_memory(x)
+        content = ([list(x.shape), list(x.stride()), x.dtype] if is_wrapper(x)
+                   else strip(x))
+        outer, self._owners = self._owners, (*self._owners, type(x))
+        saved = self._save_object("tensor", x,
+                                  [content, x.requires_grad and x.is_leaf])
+        self._owners = outer
+        return saved
+
+    def _save_memory(self, x: Tensor) -> Any:
+        """Fused kernels need a moment in the layout of its parameter."""
+        if not is_dense(x):
+            return self._save_form(x.detach()) or self._leave_out(x)
+        base = pytorch.get_base(x)
+        if (id(base) in self.bases and is_dense(base) and base.is_contiguous()
+                and base.dtype == x.dtype and not (x.is_conj() or x.is_neg())):
+            return Tagged("view", [self.save(base), list(x.shape), x.stride(),
+                                   x.storage_offset() - base.storage_offset()])
+        if x.is_contiguous():
+            return x
+        order = sorted(range(x.dim()), key=x.stride, reverse=True)
+        return Tagged("permuted", [x.detach().permute(order), order])
+
+    def _has_state(self, x: Any) -> bool:
+        """The run keeps optimizers and their schedulers in other places."""
+        if isinstance(x, Module):
+            return not self._model.members.issuperset(map(id, x.parameters()))
+        return super()._has_state(x) and not (
+            isinstance(x, (Optimizer, Dataset, DataLoader))
+            or hasattr(x, "load_state_dict") and hasattr(x, "optimizer"))
+
+
+class Loader(_values.Loader):
+    def __init__(self, model: Model, owner: object, is_in_place: bool) -> None:
+        """Copies of the weights are filled in place in any case."""
+        super().__init__(owner, is_in_place or isinstance(owner, Module))
+        self._model, self.device = model, HOST
+
+    def load_on(self, device: torch.device, stored: Any,
+                own: Any = LEFT_OUT) -> Any:
+        usual, self.device = self.device, device
+        x = self.load(stored, own)
+        self.device = usual
+        return x
+
+    def _find_device(self, own: Any) -> torch.device:
+        is_placed = isinstance(own, Tensor) and not own.is_meta
+        return own.device if is_placed else self.device
+
+    def _load_array(self, stored: Any, own: Any) -> Any:
+        if not isinstance(stored, Tensor):
+            return super()._load_array(stored, own)
+        if not self._may_fill(own, stored):
+            return _bytes.copy(stored, self._find_device(own))
+        _bytes.fill(strip(own), stored)
+        return own
+
+    def _may_fill(self, own: Any, stored: Tensor) -> bool:
+        return (isinstance(own, Tensor) and _bytes.can_fill(own, stored)
+                and (self._is_in_place or own.numel() > 1
+                     and own.shape in self._model.shapes)
+                and own.data_ptr() not in self._model.addresses
+                and self._claim(own.data_ptr()))
+
+    def build_parameter(self, stored: Tagged, own: Any) -> Any:
+        return self._model.trained[stored.fields[0]]
+
+    def build_placed(self, stored: Tagged, own: Any) -> Any:
+        inner, is_on_device = stored.fields
+        return self.load_on(self._model.device if is_on_device else HOST,
+                            inner, own)
+
+    def build_device(self, stored: Tagged, own: Any) -> torch.device:
+        return (own if isinstance(own, torch.device)
+                else torch.device("meta") if stored.fields[0] else self.device)
+
+    def build_generator(self, stored: Tagged, own: Any) -> torch.Generator:
+        """Another kind of device draws by another algorithm."""
+        state, is_of_host = stored.fields
+        x = (own if isinstance(own, torch.Generator)
+             else torch.Generator(HOST if is_of_host else self.device))
+        if len(state) == len(x.get_state()):
+            x.set_state(_bytes.copy(state))
+        return x
+
+    def build_view(self, stored: Tagged, own: Any) -> Any:
+        base, shape, strides, offset = self.load(
+            stored.fields, [isinstance(own, Tensor) and pytorch.get_base(own)])
+        return base.as_strided(shape, strides, base.storage_offset() + offset)
+
+    def build_permuted(self, stored: Tagged, own: Any) -> Any:
+        data, order = stored.fields
+        fits = (isinstance(own, Tensor) and is_dense(own)
+                and own.dim() == len(order))
+        place = strip(own).permute(order) if fits else LEFT_OUT
+        x = self.load(data, place)
+        return own if x is place else x.permute(
+            sorted(range(len(order)), key=order.__getitem__))
+
+    def build_tensor(self, stored: Tagged, own: Any) -> Any:
+        """One of a subclass, with attributes, or with a gradient."""
+        name, (content, requires_grad), _ = stored.fields
+        kind = self._choose_class(name, own)
+        if not issubclass(kind, Tensor):
+            raise _values.refuse(kind.__name__)
+        if isinstance(content, list):
+            x = self._make_wrapper(kind, own, *self.load(content))
+        else:
+            x = self.load(content, own)
+            if x is not own or type(x) is not kind:
+                x = pytorch.change_class(x, kind)
+        outer, self._owners = self._owners, (*self._owners, kind)
+        self._load_attributes(x, stored, own)
+        self._owners = outer
+        return x.requires_grad_() if requires_grad and x is not own else x
+
+    def _make_wrapper(self, kind: type, own: Any, shape: list[int],
+                      strides: list[int], dtype: torch.dtype) -> Any:
+        if (self._is_in_place and type(own) is kind and is_subclass(own)
+                and list(own.shape) == shape and self._claim(id(own))):
+            return own
+        return pytorch.make_wrapper(kind, shape, strides=strides, dtype=dtype,
+                                    device=self._find_device(own))

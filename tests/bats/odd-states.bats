@@ -1,0 +1,46 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: Apache-2.0
+# bats file_tags=live,extra
+# States with tensor subclasses and objects, and with what cannot be stored.
+# shellcheck disable=SC2154 # setup sets $python and $programs
+load ebsp
+load jobs
+load python
+
+# starts ARGUMENT...: of the script.
+starts() {
+    needs torch
+    bg log ebsp run -r run -n 1 --max-workers 2 -p balance:leave_out=0 --pace 20 -- \
+        "$python" "$programs/odd_states.py" "$@"
+}
+
+says() { while_running grep -q "$1" log || ! cat log; }
+
+stops() {
+    expect 0 ctl run stop
+    finish "${pids[-1]}"
+}
+
+@test "a resumed run with tensor subclasses has the bits of the script alone" {
+    hold 5
+    starts resumed
+    held 0
+    stops
+    release
+    json_true run/summary.json '.samples < 80'
+    expect 0 run --resume run
+    "$python" "$programs/odd_states.py" alone
+    cmp alone resumed
+}
+
+@test "what cannot be stored is named early, and costs only a newcomer and the verdict" {
+    starts resumed iterator
+    says 'will lack the count "turns" of Odd'
+    expect 0 ctl run add-worker local
+    says 'worker 1 .* is removed: it would lack the count'
+    stops
+    bg log ebsp run --resume run
+    says 'the checkpoint has not kept the count'
+    stops
+    grep -q 'the checkpoint has not kept the count' run/summary.json
+}

@@ -1,0 +1,276 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Whatever PyTorch can save comes back from a state, or is named as a gap."""
+import collections
+import ctypes
+import itertools
+import random
+import sys
+import tempfile
+from pathlib import Path
+from types import SimpleNamespace
+from unittest.mock import Mock
+
+import numpy as np
+import pytest
+
+from ebsp import Error, _abi, _tree
+from ebsp._lockstep.gaps import Gaps
+
+torch = pytest.importorskip("torch", reason="needs: torch")
+sys.path.append(str(Path(__file__).parents[1] / "python"))
+
+from ebsp.torch._lockstep.replica import Replica  # noqa: E402
+from ebsp.torch._lockstep.tensors import Tensors  # noqa: E402
+from ebsp.torch._lockstep.traces import leaving_none  # noqa: E402
+from ebsp.torch._table import fingerprint  # noqa: E402
+from fakes import send  # noqa: E402
+from odd_tensors import About, Coded, Odd, Pair, Scaled, Side  # noqa: E402
+
+nn = torch.nn
+pytestmark = pytest.mark.filterwarnings("ignore")
+
+
+def quantize_rows(x):
+    return torch.quantize_per_channel(x, x[:, 0].abs(), torch.zeros(4).long(),
+                                      0, torch.qint8)
+
+
+TENSORS = {
+    "wrapper": Coded.of, "subclass": Scaled,
+    "coo": lambda x: x.relu().to_sparse(),
+    "uncoalesced": lambda x: torch.sparse_coo_tensor([[1, 1, 0, 7]], x[0],
+                                                     [1 << 40]),
+    "csr": lambda x: x.relu().to_sparse_csr(),
+    "csc": lambda x: x.relu().to_sparse_csc(),
+    "bsr": lambda x: x.to_sparse_csr().to_sparse_bsr((2, 2)),
+    "nested": lambda x: torch.nested.nested_tensor([x, x[:1]]),
+    "conj": lambda x: (x * 1j).cdouble().conj(),
+    "neg": lambda x: (x * 1j).conj().imag,
+    "transposed": lambda x: x.t(), "meta": lambda x: x.to("meta"),
+    "empty": lambda x: x[:0], "bool": lambda x: x > 0}
+if hasattr(torch, "quantize_per_tensor"):
+    TENSORS.update(
+        quantized=lambda x: torch.quantize_per_tensor(x, 0.1, 3, torch.qint8),
+        nibbles=lambda x: torch.quantize_per_tensor(x, 0.5, 3, torch.quint4x2),
+        channels=quantize_rows)
+if hasattr(torch, "uint4"):
+    TENSORS.update(
+        jagged=lambda x: torch.nested.nested_tensor([x, x[:1]],
+                                                    layout=torch.jagged),
+        float8=lambda x: x.to(torch.float8_e4m3fn),
+        uint4=lambda x: x.view(torch.uint4),
+        bits=lambda x: x.view(torch.bits8).t())
+
+
+def draw(kind):
+    return TENSORS[kind](torch.randn(4, 4))
+
+
+def show(x):
+    if x.is_nested:
+        return repr([x.layout, x.unbind()])
+    if str(x.dtype) in ("torch.uint4", "torch.bits8"):
+        return repr([x.dtype, x.view(torch.uint8)])
+    return repr(x)
+
+
+@pytest.fixture(autouse=True)
+def without_search(monkeypatch):
+    """A search of all objects for schedulers would take most of the time."""
+    monkeypatch.setattr("ebsp._libraries.python.find_objects", lambda _: [])
+    torch.manual_seed(0)
+
+
+def make(further=dict, keep=(), model=None, dtype=torch.float32):
+    model = (model or nn.Linear(3, 2).to(dtype))
+    opt = Odd([x for x in model.parameters() if x.requires_grad], further)
+    replica = Replica(Tensors(model, [opt]), None, [opt], None, keep)
+    return SimpleNamespace(model=model, opt=opt, replica=replica)
+
+
+def step(worker):
+    for x in worker.opt.param_groups[0]["params"]:
+        x.grad = x.detach().cos()
+    worker.opt.step()
+    worker.replica.count_step(0)
+    return worker
+
+
+def hand_over(lead, other):
+    """The other loads twice from a file, which is wiped afterwards. Returns
+    the state of its weight."""
+    parts = _tree.pack(lead.replica.save())
+    file = ctypes.create_string_buffer(sum(part.size for part in parts))
+    _tree.write(parts, ctypes.addressof(file))
+    before, n_users = file.raw, sys.getrefcount(file)
+    state = _tree.unpack(memoryview(file).cast("B"), borrows=True)
+    for _ in range(2):
+        other.replica.load(state, False)
+    del state
+    n_users_now = sys.getrefcount(file)
+    assert (file.raw, n_users_now) == (before, n_users)
+    ctypes.memset(file, 0x55, len(file))
+    return other.opt.state.get(other.model.weight)
+
+
+@pytest.mark.parametrize("kind", TENSORS)
+def test_every_tensor_comes_back_in_an_optimizer_and_in_keep(kind):
+    x, kept = draw(kind), {"old": draw(kind)}
+    lead = step(make(lambda: {"x": x}, [{"old": x, "new": [x]}]))
+    state = hand_over(lead, make(keep=[kept]))
+    assert lead.replica.save()["gaps"] == []
+    assert [*map(show, (state["x"], kept["old"], *kept["new"]))] == [
+        show(x)] * 3
+
+
+@pytest.mark.parametrize("is_buffer", [False, True])
+@pytest.mark.parametrize("kind", TENSORS)
+def test_every_constant_that_differs_is_taken_from_the_lead(kind, is_buffer):
+    def make_worker():
+        model, x = nn.Linear(3, 2), draw(kind)
+        if is_buffer:
+            model.register_buffer("x", x, kind in ("wrapper", "nested"))
+        else:
+            model.x = x if kind == "subclass" else nn.Parameter(x, False)
+        with leaving_none([model]):
+            return make(model=model)
+
+    lead, other = make_worker(), make_worker()
+    if not (is_buffer or kind in ("meta", "empty")):
+        with pytest.raises(Error, match='the frozen "x.* has other values'):
+            hand_over(lead, other)
+    outlines = send([x.replica.describe_constants() for x in (lead, other)])
+    for worker in lead, other:
+        worker.replica.compare_constants(outlines)
+        worker.replica.measure_untrained()
+    hand_over(lead, other)
+    assert show(other.model.x) == show(lead.model.x)
+    assert fingerprint(other.model.x) == fingerprint(lead.model.x)
+
+
+def test_other_values_come_back_with_their_classes():
+    local = collections.namedtuple("Local", "x")
+    values = dict(enumerate([
+        torch.bfloat16, torch.strided, torch.device("cpu"), torch.Size([2]),
+        1j, "text", b"\0", range(3), slice(2), frozenset([1]), Path("a"),
+        np.float32(2), np.arange(2), np.dtype("f2"), local(1), {Side.LEFT: 1},
+        [Pair(Side.RIGHT, 2)], About(torch.ones(1), 2), SimpleNamespace(a=1),
+        collections.defaultdict(list, a=[1]), collections.OrderedDict(a=1),
+        torch.ones(1, requires_grad=True), nn.Parameter(torch.ones(1))]))
+    state = hand_over(step(make(lambda: {"values": values})), make())
+    assert repr(state["values"]) == repr(values)
+
+
+def test_random_generators_go_on():
+    def draw_all(x):
+        return [torch.rand(1, generator=x[0]), *(y.random() for y in x[1:])]
+
+    own = [torch.Generator().manual_seed(5), random.Random(),
+           np.random.default_rng(), np.random.RandomState()]
+    state = hand_over(step(make(lambda: {"x": own})), make())
+    assert draw_all(state["x"]) == draw_all(own)
+
+
+def test_what_is_shared_stays_shared_and_layouts_stay():
+    flat, other = torch.zeros(6), make()
+    last = torch.rand(2, 3, 4, 5).to(memory_format=torch.channels_last)
+    lead = make(lambda: dict(part=flat[2:4], flat=flat, last=last,
+                             opt=lead.opt, bias=lead.model.bias))
+    state = hand_over(step(lead), other)
+    state["part"] += 1
+    assert other.opt.state[other.model.bias]["flat"].sum() == 2
+    assert state["opt"] is other.opt and state["bias"] is other.model.bias
+    assert state["last"].stride() == last.stride()
+
+
+def test_a_newcomer_makes_the_very_steps_of_the_lead():
+    lead, other = (make(dtype=torch.bfloat16) for _ in range(2))
+    hand_over(step(step(lead)), other)
+    other.model.load_state_dict(lead.model.state_dict())
+    masters = [step(step(step(x))).opt.state[x.model.weight]["master"]
+               for x in (lead, other)]
+    assert masters[1].dtype == torch.float64 and masters[0].equal(masters[1])
+
+
+def test_a_state_is_loaded_into_the_memory_that_the_script_has():
+    lead, other = (step(make(keep=[{"about": About(torch.rand(1), i)}]))
+                   for i in range(2))
+    about = other.replica.keep[0]["about"]
+    codes = other.opt.state[other.model.weight]["moment"].codes
+    assert hand_over(lead, other)["moment"].codes is codes
+    assert about == lead.replica.keep[0]["about"]
+
+
+def test_the_extra_state_of_a_module_is_kept():
+    class Counting(nn.Linear):
+        def get_extra_state(self):
+            return vars(self).get("count")
+
+        def set_extra_state(self, state):
+            self.count = state
+
+    lead, other = (make(model=Counting(1, 1)) for _ in range(2))
+    lead.model.count = 3
+    hand_over(lead, other)
+    assert other.model.count == 3
+
+
+def test_a_further_pass_leaves_no_trace_in_a_subclass():
+    model = nn.Module()
+    model.register_buffer("a", draw("wrapper"))
+    model.b = draw("subclass")
+    before = repr([model.a, model.b])
+    with leaving_none([model]):
+        model.a.codes += 1
+        model.b.data.add_(1)
+    assert repr([model.a, model.b]) == before
+
+
+@pytest.mark.parametrize("tag, fields", [
+    ("object", [["this", "s"], None, {}]),
+    ("object", [["os", "getpid"], None, {}]),
+    ("object", [[tempfile.__name__, "TemporaryDirectory"], None, {}]),
+    ("object", [["torch.nn", "Linear"], None, {}]),
+    ("enum", [["builtins", "int"], "1"]),
+    ("tensor", [["builtins", "dict"], [None, False], {}]), ("other", [])])
+def test_a_state_chooses_no_code(tag, fields):
+    worker = make(keep=[{}])
+    state = {**worker.replica.save(), "keep": [{0: _tree.Tagged(tag, fields)}]}
+    with pytest.raises(Error, match="the state of the run"):
+        worker.replica.load(send(state), False)
+    assert "this" not in sys.modules
+
+
+def look(worker):
+    group = Mock(size=2)
+    gaps = Gaps(group, worker.replica)
+    for _ in range(3):
+        step(worker)
+        gaps.look_if_due()
+    return group, gaps
+
+
+def test_the_lead_tells_the_size_of_its_state_once():
+    group, _ = look(make(keep=[{"x": torch.zeros(10_000), "f": len}]))
+    (kind,), told = group.client.report.call_args
+    assert kind == _abi.REPORT_STATE_SIZE and 40_000 < told["samples"] < 50_000
+    assert len(group.mock_calls) == 1
+
+
+def test_a_gap_in_an_optimizer_keeps_newcomers_out_and_changes_the_verdict():
+    lead = make(lambda: {"turns": itertools.count()})
+    group, gaps = look(lead)
+    assert 'lack the count "turns" of Odd, ' in group.warn.call_args[0][0]
+    assert hand_over(lead, make()) is None
+    for has_members in True, False:
+        gaps.judge(send(lead.replica.save()), has_members)
+    assert [x[0] for x in group.mock_calls[-2:]] == ["withdraw", "differ"]
+
+
+def test_an_object_that_fails_costs_only_the_checkpoints():
+    lead = make(keep=[Mock(state_dict=Mock(side_effect=ValueError("shy")))])
+    group, gaps = look(lead)
+    assert "loses the work: shy" in group.warn.call_args[0][0]
+    assert hand_over(lead, make(keep=lead.replica.keep))
+    gaps.judge(send(lead.replica.save()), True)
+    assert group.mock_calls[-1][0] == "doubt"
