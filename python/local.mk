@@ -66,6 +66,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_libraries/trl.py \
 	python/ebsp/_libraries/transformers.py \
 	python/ebsp/_libraries/transformers4.py \
+	python/ebsp/_libraries/turns.py \
 	python/ebsp/_lockstep/__init__.py \
 	python/ebsp/_lockstep/arrays.py \
 	python/ebsp/_lockstep/broadcasts.py \
@@ -133,6 +134,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_stand_in.py \
 	python/ebsp/_tree.py \
 	python/ebsp/_values.py \
+	python/ebsp/_turns.py \
 	python/ebsp/_whereabouts.py \
 	python/ebsp/lightning.py \
 	python/ebsp/selftest/__init__.py \

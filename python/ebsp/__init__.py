@@ -20,15 +20,16 @@ from ._error import Error, Lost
 from ._process import (epoch, evaluates, gather, mean, no_sync, over,
                        position, rank, share, step, steps, sum, tell, weigh,
                        windows, workers)
+from ._turns import main_process_first
 
 # The functions import NumPy late, because ebsp.torch works without it.
 if TYPE_CHECKING:
     from ._arrays import Arrays
 
 __all__ = ["Batches", "Error", "Lost", "combine", "epoch", "evaluates",
-           "gather", "join", "load", "mean", "no_sync", "over", "position",
-           "rank", "share", "step", "steps", "sum", "tell", "weigh", "windows",
-           "workers"]
+           "gather", "join", "load", "main_process_first", "mean", "no_sync",
+           "over", "position", "rank", "share", "step", "steps", "sum", "tell",
+           "weigh", "windows", "workers"]
 
 _Batch = TypeVar("_Batch")
 

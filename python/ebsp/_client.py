@@ -9,7 +9,7 @@ from math import prod
 from typing import (Any, Callable, Iterable, Mapping, NamedTuple, Sequence,
                     Tuple)
 
-from . import _abi
+from . import _abi, _turns
 from ._error import Error, Lost
 
 # Python handles a signal only between two calls of the library.
@@ -65,6 +65,7 @@ class Client:
         self.memory = _abi.Memory(sizeof(_abi.Memory))
         while self.pinned:
             self.pinned.popitem()[1]()
+        _turns.give_up()
         with self._lock:
             self._lib.ebsp_close(self._run)
             self._check(self._lib.ebsp_open(self._run, self.start,
@@ -194,6 +195,8 @@ class Client:
         result, self.is_waiting = _abi.AGAIN, True
         while result == _abi.AGAIN:
             result = function(self._run, answer, TIMEOUT_MS)
+            if result == _abi.AGAIN:
+                _turns.give_up()
         self.is_waiting = False
         self.n_answers += 1
         return self._check(result)

@@ -7,6 +7,7 @@ import contextlib
 import operator
 import os
 import sys
+import threading
 from typing import (Any, ContextManager, Iterable, Protocol, Sequence,
                     SupportsFloat, TypeVar)
 
@@ -72,6 +73,13 @@ def leads() -> bool:
     if _has_led is not None:
         return _has_led
     return get_rank() == 0 and os.getenv("EBSP_RESTARTS", "0") == "0"
+
+
+def await_lead() -> None:
+    """Lets the lead of a run in lockstep go first, outside of the loop."""
+    if threading.current_thread() is threading.main_thread():
+        with contextlib.suppress(Error):  # a forked child cannot call the run
+            getattr(_run, "await_lead", lambda: None)()
 
 
 def is_lockstep() -> bool:

@@ -15,6 +15,7 @@ it uses. The rest of the package uses only their public interfaces.
     sentence_transformers.py  the losses that compare samples with each other
     safetensors.py   the saving of its files
     trackers.py      the trackers, which only the lead opens
+    turns.py         main_process_first and its like
     python.py        the audit hook, tracing, the exit, and the heap
     names.py         the tested versions, and the check of names
     signatures.py    the check of arguments, and the passing on of new ones

@@ -261,6 +261,9 @@ class LockstepRun:
         return any(self.group.gather("check_trigger()", take_flag(),
                                      _abi.COLLECT_BY_USER).values())
 
+    def await_lead(self) -> None:
+        self._following.await_lead()
+
     def barrier(self) -> None:
         if self.membership.is_live and not self._is_on_its_own():
             self.collectives.meet("barrier()")

@@ -38,6 +38,10 @@ _HOOKS = {
              "wandb": "_auto.trackers", "mlflow": "_auto.trackers",
              "torch": "_auto.alone"}}
 _HOOKS["check"] = {**_HOOKS["auto"], "torch": "_auto.check"}
+_HOOKS["seeds"] = dict.fromkeys(
+    ("transformers.training_args", "accelerate.state",
+     "lightning.fabric.fabric", "lightning_fabric.fabric"), "_libraries.turns")
+_HOOKS["auto"].update(_HOOKS["seeds"])
 # The modules that have a global generator, and the function that seeds it.
 _GENERATORS = {"random": "seed", "numpy.random": "seed",
                "torch": "manual_seed"}

@@ -25,13 +25,15 @@ from .._process import (epoch, evaluates, gather, mean, no_sync, over,
                         position, rank, share, step, steps, sum, tell, weigh,
                         windows, workers)
 from .._proof import finding
+from .._turns import main_process_first
 from . import _dealt, _lockstep, _proof, _seed
 from ._dealt.schedule import Schedule
 from ._table import as_real
 
 __all__ = ["Error", "Lost", "epoch", "evaluates", "gather", "join", "load",
-           "mean", "no_sync", "over", "position", "rank", "share", "step",
-           "steps", "sum", "tell", "weigh", "windows", "workers"]
+           "main_process_first", "mean", "no_sync", "over", "position", "rank",
+           "share", "step", "steps", "sum", "tell", "weigh", "windows",
+           "workers"]
 
 _Loader = TypeVar("_Loader", bound="Iterable[Any] | None")
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import fcntl
 import functools
 import os
 import sys
@@ -19,6 +18,7 @@ from ..._lockstep.choices import Choices
 from ..._lockstep.group import Group
 from ..._lockstep.loop import Left, Loop
 from ..._proof import finding
+from ..._turns import main_process_first
 from .. import _proof
 from .._loaders import find_original, make_proxy
 from . import TorchRun, choices, lightning_evaluation, trainers
@@ -426,7 +426,5 @@ def _agree_on_folders(trainer: Any, group: Group) -> None:
 def _prepare_in_turn(prepare_data: Any) -> None:
     """Lightning promises prepare_data one process on each machine, because it
     downloads. Here each calls it, but one at a time."""
-    with open(__file__, "rb") as lock:
-        with contextlib.suppress(OSError):  # a file system may have no locks
-            fcntl.flock(lock, fcntl.LOCK_EX)
+    with main_process_first():
         prepare_data()
