@@ -19,7 +19,8 @@ UNIT_TESTS += tests/unit/test_base tests/unit/test_adaptive_timeout tests/unit/t
 	tests/unit/test_machine tests/unit/test_gpus tests/unit/test_time_queue
 EXTRA_DIST += tests/unit/made_up_root.h
 UNIT_TESTS += tests/unit/test_number tests/unit/test_text \
-	tests/unit/test_json_place tests/unit/test_rate tests/unit/test_subprocess
+	tests/unit/test_json_place tests/unit/test_rate tests/unit/test_subprocess \
+	tests/unit/test_activity
 FUZZERS += tests/fuzz/fuzz_text tests/fuzz/fuzz_json_set \
 	tests/fuzz/fuzz_table tests/fuzz/fuzz_times
 UNIT_TESTS += tests/unit/test_times tests/unit/test_sniff \
@@ -310,6 +311,7 @@ tests_tools_vast_LDADD =
 UNIT_TESTS += tests/unit/test_dealer tests/unit/test_program tests/unit/test_levels
 UNIT_TESTS += tests/unit/test_scaling
 FUZZERS += tests/fuzz/fuzz_program
+BATS_TESTS += tests/bats/waits.bats
 BATS_TESTS += tests/bats/program.bats tests/bats/program-faults.bats \
 	tests/bats/program-commands.bats tests/bats/program-models.bats
 EXTRA_DIST += tests/bats/program.bash

@@ -80,10 +80,12 @@ fs_read_regular(const char *path, struct buf *to, struct err *err)
 int
 fs_write_all(int fd, const void *data, size_t n, struct err *err)
 {
+    /* A ticker (os/ticker.h) sees only the calls that have returned. */
+    const size_t most = (size_t)256 << 10;
     const char *p = data;
 
     while (n > 0) {
-        ssize_t w = write(fd, p, n);
+        ssize_t w = write(fd, p, n < most ? n : most);
 
         if (w < 0 && errno == EINTR)
             continue;

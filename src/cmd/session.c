@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "base/fs.h"
 #include "base/mem.h"
+#include "base/os/ticker.h"
 #include "cmd/cmd.h"
 #include "cmd/options/cluster.h"
 #include "cmd/options/numbers.h"
@@ -326,6 +327,8 @@ session_check(const struct session_options *o, struct train *t, struct err *err)
 {
     if (cluster_is_spare_task(&t->job, o->run.command, stderr))
         return 1;
+    if (!o->run.quiet)
+        ticker_allow_notes();
     if (cluster_init(&t->cluster, &o->run.cluster, &t->job, err) != 0)
         return -1;
     tunnels_show_notes(t);

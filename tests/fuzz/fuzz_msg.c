@@ -8,6 +8,7 @@
 #include "net/wire/msg_peers.h"
 #include "net/wire/msg_program.h"
 #include "net/wire/msg_servers.h"
+#include "net/wire/msg_wait.h"
 #include "net/wire/msg_windows.h"
 
 #include <stdlib.h>
@@ -280,6 +281,9 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         break;
     case MSG_MEMORY:
         TRY(memory);
+        break;
+    case MSG_BEAT:
+        TRY(wait);
         break;
     case MSG_REPORT:
         TRY(report);

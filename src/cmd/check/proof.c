@@ -4,14 +4,16 @@
  * writes what it has found into a file, and ends the script. */
 #include "cmd/check/options.h"
 
+#include "base/clock.h"
 #include "base/fs.h"
 #include "base/mem.h"
 #include "base/os/subprocess.h"
+#include "base/os/ticker.h"
 #include "base/str.h"
 #include "core/job/program_env.h"
+#include "hosts/launch/activity.h"
 #include "hosts/launch/guard.h"
 
-#include <errno.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
@@ -120,6 +122,32 @@ set_environment(const struct check *c, const char *path, struct err *err)
     return has_hook(&own) ? program_env_add_hook(PROGRAM_HOOK_CHECK, err) : 0;
 }
 
+/* False: the script has shown no work for so many seconds. */
+static bool
+await_end(const struct guard *guard, double limit)
+{
+    struct pollfd end = {.fd = guard->fd, .events = POLLIN};
+    const int64_t since_ns = clock_now_ns();
+    struct activity a = {.worked_ns = since_ns};
+    double next_line = 2 * TICKER_LINE_S;
+    char time[32], size[32];
+
+    while (poll(&end, 1, limit < 1 ? (int)(limit * 1000) : 1000) <= 0) {
+        double seconds = (double)(clock_now_ns() - since_ns) / NS_PER_S;
+
+        if (!activity_look(&a, guard->pid) &&
+            (double)(clock_now_ns() - a.worked_ns) > limit * NS_PER_S)
+            return false;
+        if (seconds < next_line)
+            continue;
+        next_line = 2 * seconds;
+        fprintf(
+            stderr, "ebsp: waiting %s for the script (%s read and written)\n",
+            str_duration(time, seconds), str_bytes(size, (double)a.seen.moved));
+    }
+    return true;
+}
+
 /* This needs a process of its own, because it changes the folder and because a
  * guard tolerates no threads. */
 static enum ending
@@ -127,8 +155,8 @@ run_script(const struct check *c, const char *path)
 {
     struct err err = ERR_INIT;
     struct guard guard;
-    struct pollfd end = {.events = POLLIN};
-    int status, n;
+    bool has_ended;
+    int status;
 
     (void)dup2(STDERR_FILENO, STDOUT_FILENO);
     if (set_environment(c, path, &err) != 0 ||
@@ -136,12 +164,9 @@ run_script(const struct check *c, const char *path)
         fprintf(stderr, "ebsp: %s\n", err.text);
         return FAILED;
     }
-    end.fd = guard.fd;
-    do
-        n = poll(&end, 1, (int)(c->job.program.join_limit * 1000));
-    while (n < 0 && errno == EINTR);
+    has_ended = await_end(&guard, c->job.program.join_limit);
     status = guard_end(&guard);
-    return n == 0 ? TOO_LATE : status == 0 ? ENDED : FAILED;
+    return !has_ended ? TOO_LATE : status == 0 ? ENDED : FAILED;
 }
 
 static int

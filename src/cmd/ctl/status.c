@@ -104,6 +104,7 @@ static void
 print_run(FILE *to, const json_t *v)
 {
     const json_t *models = json_object_get(v, "models");
+    const json_t *waits = json_object_get(v, "waits");
     double rate = json_get_number(v, "samples_per_second");
     char a[CELL], b[CELL], c[CELL], d[CELL];
 
@@ -132,6 +133,8 @@ print_run(FILE *to, const json_t *v)
         print_evaluation(to, v);
     for (size_t m = 0; m < json_array_size(models); m++)
         print_model(to, json_array_get(models, m));
+    for (size_t i = 0; i < json_array_size(waits); i++)
+        print_text(to, "wait        ", json_array_get(waits, i), "text");
     print_text(to, "note        ", v, "note");
     print_text(to, "checkpoint  ", v, "checkpoint");
 }

@@ -201,7 +201,7 @@ int
 top_page_make(struct top_page *p, const struct top_view *v, enum top_column by,
               struct err *err)
 {
-    size_t head = 6 + v->gain.n;
+    size_t head = 6 + v->gain.n + v->n_waits;
     int width = 4;
 
     *p = (struct top_page){.n = 0};
@@ -214,6 +214,8 @@ top_page_make(struct top_page *p, const struct top_view *v, enum top_column by,
     put(p, TOP_PLAIN, v->workers);
     for (unsigned i = 0; i < v->gain.n; i++)
         put(p, TOP_PLAIN, v->gain.line[i]);
+    for (unsigned i = 0; i < v->n_waits; i++)
+        put(p, TOP_WARN, v->wait[i]);
     put(p, TOP_PLAIN, "");
     for (uint32_t i = 0; i < v->n; i++) {
         int w = (int)strlen(v->row[i].host);

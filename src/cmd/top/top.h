@@ -107,6 +107,8 @@ struct top_view {
     enum top_look look;
     char progress[256], training[256], workers[256];
     struct gain_text gain;
+    char wait[4][256]; /* the first of what the run waits for */
+    unsigned n_waits;
     struct top_row *row;
     uint32_t n;
 };

@@ -263,6 +263,21 @@ make_head(struct top_view *v, const struct top_source *s,
                      (unsigned long long)t->stale_max, steps);
 }
 
+static void
+make_waits(struct top_view *v, const struct top_source *s)
+{
+    const json_t *all = json_object_get(s->status.root, "waits");
+
+    for (size_t i = 0; i < ARRAY_LEN(v->wait); i++) {
+        const char *text =
+            json_string_value(json_object_get(json_array_get(all, i), "text"));
+
+        if (text)
+            str_escape(v->wait[v->n_waits++], sizeof *v->wait, text,
+                       strlen(text));
+    }
+}
+
 /* ---- its workers --------------------------------------------------------- */
 
 static const char *const state_names[] = {
@@ -358,6 +373,7 @@ top_view_make(struct top_view *v, const struct top_source *s,
     *v = (struct top_view){.n = 0};
     make_title(v, s);
     make_head(v, s, past);
+    make_waits(v, s);
     v->gain = gain_describe(&s->stats.gain);
     v->row = mem_alloc(s->stats.n, sizeof *v->row);
     if (!v->row)

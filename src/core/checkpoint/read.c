@@ -5,6 +5,7 @@
 #include "base/json.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/os/ticker.h"
 #include "core/checkpoint/checkpoint_impl.h"
 #include "core/checkpoint/manifest.h"
 #include "core/job/models/models.h"
@@ -12,20 +13,42 @@
 #include "net/wire/frame.h"
 #include "nn/tensors.h"
 
+#include <dirent.h>
 #include <inttypes.h>
 #include <math.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 
 /* ---- checking and finding ---- */
+
+static struct ticker *
+show_reading(const char *path)
+{
+    struct ticker_task task = {.what = "reading the checkpoint"};
+    DIR *d = opendir(path);
+    const struct dirent *e;
+    struct stat st;
+
+    if (!d)
+        return NULL;
+    while ((e = readdir(d)))
+        if (fstatat(dirfd(d), e->d_name, &st, 0) == 0 && S_ISREG(st.st_mode))
+            task.total += (uint64_t)st.st_size;
+    closedir(d);
+    return ticker_start(&task);
+}
 
 int
 checkpoint_check(const char *path, struct err *err)
 {
     static const char *const must[] = {CHECKPOINT_MODEL, CHECKPOINT_STATE};
+    struct ticker *ticker = show_reading(path);
     uint64_t version, named;
+    int r = manifest_check(path, must, ARRAY_LEN(must), &version, err);
 
-    if (manifest_check(path, must, ARRAY_LEN(must), &version, err) != 0)
+    ticker_stop(ticker);
+    if (r != 0)
         return -1;
     if (rundir_version_of(path, &named) && version != named)
         return err_set(err, ERR_CONFIG,

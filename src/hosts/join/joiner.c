@@ -7,10 +7,12 @@
 #include "base/rng.h"
 #include "hosts/invite/roster.h"
 #include "net/io/auth.h"
+#include "net/wire/msg_wait.h"
 
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #define BEAT_MS 1000
 /* Workers that have not ended so long after their stdin are killed. */
@@ -147,6 +149,17 @@ on_error(struct own_joiner *j, const void *body, size_t n, struct err *err)
 }
 
 static int
+on_wait(struct own_joiner *j, const void *body, size_t n, struct err *err)
+{
+    struct msg_wait m;
+
+    if (msg_get_wait(&m, body, n, err) != 0)
+        return -1;
+    own_joiner_note(j, "coordinator: %.*s", (int)strcspn(m.text, "\n"), m.text);
+    return 0;
+}
+
+static int
 handle(struct own_joiner *j, const struct frame_head *h, const void *body,
        struct err *err)
 {
@@ -156,6 +169,8 @@ handle(struct own_joiner *j, const struct frame_head *h, const void *body,
         return on_admit(j, body, h->body_len, err);
     if ((h->type == MSG_START || h->type == MSG_KILL) && j->is_admitted)
         return on_process(j, h, body, err);
+    if (h->type == MSG_BEAT && h->body_len > 0)
+        return on_wait(j, body, h->body_len, err);
     if (h->type == MSG_STOP) {
         if (!j->ending_ns)
             own_joiner_note(j, "the run has no more work for this joiner");

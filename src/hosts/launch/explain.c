@@ -3,6 +3,7 @@
 #include "hosts/launch/process.h"
 
 #include "base/buf.h"
+#include "hosts/launch/piped.h"
 #include "hosts/launch/srun.h"
 #include "hosts/launch/ssh.h"
 #include "hosts/launch/tunnel.h"
@@ -42,6 +43,7 @@ add_last_lines(struct buf *to, const struct child *c)
             strncmp(line, JOIN_ANSWER, strlen(JOIN_ANSWER)) != 0 &&
             strncmp(line, TUNNEL_READY, strlen(TUNNEL_READY)) != 0 &&
             strncmp(line, TUNNEL_REACHED, strlen(TUNNEL_REACHED)) != 0 &&
+            strncmp(line, PIPED_PROGRESS, strlen(PIPED_PROGRESS)) != 0 &&
             strncmp(line, JOIN_GPU, strlen(JOIN_GPU)) != 0 &&
             strcmp(line, JOIN_SHARED_FOLDER) != 0)
             shown[n++] = line;

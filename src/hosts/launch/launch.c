@@ -430,8 +430,11 @@ take_own_line(struct process *p, enum child_stream from, const char *line)
         p->tunnel_port = (uint16_t)port;
         return true;
     }
-    return p->step != REMOTE_WORK && (take_note(p, line, JOIN_NOTE, false) ||
-                                      take_note(p, line, JOIN_WARNING, true));
+    return p->step != REMOTE_WORK &&
+           (remotes_take_progress(p->launcher->options.remotes, p->remote,
+                                  line) ||
+            take_note(p, line, JOIN_NOTE, false) ||
+            take_note(p, line, JOIN_WARNING, true));
 }
 
 static void
@@ -700,6 +703,8 @@ launcher_describe(const struct launcher *l, uint32_t rank)
 
     if (!p)
         return "no process";
+    if (p->remote && p->remote->is_busy && *p->remote->progress)
+        return p->remote->progress;
     switch (p->state) {
     case QUEUED:
         return p->wait ? "its sshd refuses connections, it is tried again"

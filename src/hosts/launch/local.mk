@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 libebsp_a_SOURCES += \
+	src/hosts/launch/activity.c src/hosts/launch/activity.h \
 	src/hosts/launch/command.c \
 	src/hosts/launch/explain.c \
 	src/hosts/launch/expand.c src/hosts/launch/expand.h \

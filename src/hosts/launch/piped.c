@@ -85,3 +85,19 @@ piped_wait(struct piped *p)
     piped_close(&p->from);
     return subprocess_wait(p->pid);
 }
+
+static void
+print_progress(const char *line, bool has_advanced)
+{
+    if (has_advanced)
+        dprintf(STDOUT_FILENO, PIPED_PROGRESS "%s\n", line);
+}
+
+struct ticker *
+piped_show_transfer(const char *what, uint64_t n_bytes, bool is_sent)
+{
+    return ticker_start(&(struct ticker_task){.what = what,
+                                              .total = n_bytes,
+                                              .is_written = is_sent,
+                                              .on_line = print_progress});
+}

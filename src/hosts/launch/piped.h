@@ -4,8 +4,11 @@
 #ifndef EBSP_HOSTS_LAUNCH_PIPED_H
 #define EBSP_HOSTS_LAUNCH_PIPED_H
 
+#include "base/os/ticker.h"
+
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 #include <sys/types.h>
 
 struct err;
@@ -25,6 +28,12 @@ int piped_start(struct piped *p, const char *const *argv, bool is_quiet,
 bool piped_pass_lines(const struct piped *p, const char *start);
 /* Closes the pipes and waits for the end; returns a status of waitpid. */
 int piped_wait(struct piped *p);
+
+/* Begins a line of standard output that says how far a transfer has come. */
+#define PIPED_PROGRESS "ebsp-progress "
+/* Prints such lines while so many bytes pass, until ticker_stop. */
+struct ticker *piped_show_transfer(const char *what, uint64_t n_bytes,
+                                   bool is_sent);
 
 /* Closes a descriptor unless it is -1, and sets it to -1. */
 void piped_close(int *fd);

@@ -6,6 +6,7 @@
 #include "base/fs.h"
 #include "base/mem.h"
 #include "base/os/kernel.h"
+#include "base/os/ticker.h"
 #include "base/str.h"
 
 #include <ctype.h>
@@ -62,26 +63,32 @@ proc_words(const char *line, const char **word, size_t n)
 
 struct stat_line {
     char state;
-    long parent;
-    uint64_t start;
+    long parent, session, n_threads;
+    uint64_t start, n_pages;
 };
 
 /* Indexes of words after the name; the first word is the state. */
-#define STAT_PARENT 1
-#define STAT_START  19
+#define STAT_PARENT  1
+#define STAT_SESSION 3
+#define STAT_THREADS 17
+#define STAT_START   19
+#define STAT_PAGES   21
 
 /* "PID (name with anything) S PPID ..." */
 static bool
 read_stat(pid_t pid, struct stat_line *to)
 {
     struct buf b = BUF_INIT(MAX_FILE);
-    const char *word[STAT_START + 1], *at;
+    const char *word[STAT_PAGES + 1], *at;
     bool good = false;
 
     if (read_file(pid, "stat", &b) && (at = strrchr(b.data, ')')) &&
         proc_words(at + 1, word, ARRAY_LEN(word)) == ARRAY_LEN(word)) {
         to->state = *word[0];
         to->parent = strtol(word[STAT_PARENT], NULL, 10);
+        to->session = strtol(word[STAT_SESSION], NULL, 10);
+        to->n_threads = strtol(word[STAT_THREADS], NULL, 10);
+        to->n_pages = strtoull(word[STAT_PAGES], NULL, 10);
         to->start = strtoull(word[STAT_START], NULL, 10);
         good = to->state != 'Z' && to->state != 'X';
     }
@@ -235,6 +242,43 @@ proc_usage(pid_t pid, uint64_t *memory, uint64_t *files)
     *memory = pages * (uint64_t)sysconf(_SC_PAGESIZE);
     *files = count_files(pid);
     return pages > 0 && *files > 0;
+}
+
+struct counting {
+    pid_t leader;
+    struct stat_line of_leader;
+    struct proc_work sum;
+};
+
+/* The counts of a whole process include its children that have ended, such as
+ * the commands of a shell. */
+static void
+add_work(void *ctx, pid_t pid)
+{
+    struct counting *c = ctx;
+    struct io_counts all;
+    struct stat_line s;
+
+    if (!read_stat(pid, &s) || s.start < c->of_leader.start ||
+        !proc_descends(pid, c->leader))
+        return;
+    all = io_counts_read(pid, 0);
+    c->sum.moved +=
+        all.written + (all.read > all.fetched ? all.read : all.fetched);
+    c->sum.resident += s.n_pages * (uint64_t)sysconf(_SC_PAGESIZE);
+    if (s.session == c->leader)
+        c->sum.written +=
+            s.n_threads > 1 ? io_counts_read(pid, pid).written : all.written;
+}
+
+struct proc_work
+proc_count_work(pid_t leader)
+{
+    struct counting c = {.leader = leader};
+
+    if (read_stat(leader, &c.of_leader))
+        each_process(add_work, &c);
+    return c.sum;
 }
 
 bool

@@ -29,6 +29,13 @@ bool proc_descends(pid_t pid, pid_t ancestor);
 void proc_signal_descendants(int signum);
 /* Resident bytes and open descriptors; false: it has ended. */
 bool proc_usage(pid_t pid, uint64_t *memory, uint64_t *files);
+/* Bytes of all descendants of a session's leader. */
+struct proc_work {
+    uint64_t moved;    /* read and written */
+    uint64_t written;  /* by the main threads of that session */
+    uint64_t resident; /* in memory */
+};
+struct proc_work proc_count_work(pid_t leader);
 /* Returns how many bytes a process has sent over TCP, on all its connections,
  * to processes of this machine that have not read them yet. */
 uint64_t proc_unread(pid_t pid);

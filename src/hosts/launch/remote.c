@@ -3,6 +3,8 @@
 
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/str.h"
+#include "hosts/launch/piped.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -127,10 +129,27 @@ remotes_refuse_tunnel(const struct remotes *all, const char *host,
 }
 
 bool
+remotes_take_progress(const struct remotes *all, struct remote *r,
+                      const char *line)
+{
+    if (strncmp(line, PIPED_PROGRESS, strlen(PIPED_PROGRESS)) != 0)
+        return false;
+    str_printf(r->progress, sizeof r->progress, "%s",
+               line + strlen(PIPED_PROGRESS));
+    if (all->on_supply && r->step != REMOTE_FETCH)
+        all->on_supply(all->ctx);
+    else if (++r->n_progress % TICKER_LINE_S == TICKER_SHORT_S)
+        remotes_note(all, false, "%s: %s", r->name, r->progress);
+    return true;
+}
+
+bool
 remotes_finish_step(const struct remotes *all, struct remote *r, int status)
 {
     bool installs = r->step == REMOTE_INSTALL;
 
+    *r->progress = '\0';
+    r->n_progress = 0;
     if (r->step == REMOTE_FETCH ||
         (status != 0 && !(installs && status == BUNDLE_NOT_NEEDED)))
         return false;

@@ -22,6 +22,8 @@ struct remote {
     struct remote *next;
     enum remote_step step; /* the next one */
     bool is_busy;          /* another step than REMOTE_WORK is running */
+    char progress[160];    /* of that step; or "" */
+    unsigned n_progress;   /* such lines so far, one for each second */
     bool is_tunneled;
     char reached[64];    /* its address, as its end of a tunnel says; or "" */
     bool is_unreachable; /* the last ssh that has ended did not get there */
@@ -52,6 +54,8 @@ struct remotes {
     bool has_told;           /* the user knows of tunnels */
     /* For the user; or NULL. */
     void (*on_note)(void *ctx, bool is_warning, const char *text);
+    /* More has been sent to a host.  NULL: notes tell the user of that. */
+    void (*on_supply)(void *ctx);
     void *ctx;
 };
 
@@ -68,6 +72,9 @@ const char *remotes_get_folder(const struct remotes *all,
                                const struct remote *r);
 void remotes_note(const struct remotes *all, bool is_warning, const char *fmt,
                   ...) __attribute__((format(printf, 3, 4)));
+/* Returns whether the line tells the progress of the host's step. */
+bool remotes_take_progress(const struct remotes *all, struct remote *r,
+                           const char *line);
 /* Tells the user, once, what is not sent with the folder. */
 void remotes_note_left_out(struct remotes *all);
 /* Tells the user that a host needs a tunnel, unless another one did before. */

@@ -6,6 +6,7 @@
 #include "base/str.h"
 #include "live/coordinator/coordinator_impl.h"
 #include "live/coordinator/scripted.h"
+#include "live/coordinator/waits/waits.h"
 
 #define STOP_LIMIT_NS (10 * NS_PER_S) /* for BYE, then for the exit */
 #define EXIT_GRACE_NS (3 * NS_PER_S)  /* until a loss is explained */
@@ -94,7 +95,8 @@ log_starting(struct coordinator *co, int64_t now)
     for (uint32_t i = 0; i < co->n_slots; i++) {
         const struct worker_slot *w = &co->slot[i];
 
-        if (!is_late(w, SLOT_EXPECTED, now))
+        if (!is_late(w, SLOT_EXPECTED, now) ||
+            now - waits_get_supplied(co) < QUIET_NS)
             continue;
         if (w->seat)
             str_printf(how, sizeof how, "(%s): it has not connected", w->host);
@@ -166,12 +168,15 @@ deadline_is_stuck(struct coordinator *co, struct worker_slot *w, int64_t now)
         &coordinator_faults(co)->iteration;
     int64_t since_ns =
         w->ordered_ns > w->waited_until_ns ? w->ordered_ns : w->waited_until_ns;
+    int64_t limit_ns;
     char limit[160], why[320];
 
-    if (!slot_owes_answer(w) || w->waited_until_ns > now ||
-        test_lapse_scale(TEST_STUCK, w->pid,
-                         deadline_get_elapsed(co, since_ns, now)) <=
-            adaptive_timeout_limit_ns(&w->steps, b))
+    if (!slot_owes_answer(w) || w->waited_until_ns > now)
+        return false;
+    limit_ns = adaptive_timeout_limit_ns(&w->steps, b);
+    waits_warn_of_excess(w, since_ns, limit_ns, "a step");
+    if (test_lapse_scale(TEST_STUCK, w->pid,
+                         waits_get_idle(w, since_ns, now)) <= limit_ns)
         return false;
     str_printf(
         why, sizeof why, "iteration %llu has taken %.1f s so far (limit %s)",
@@ -193,7 +198,7 @@ deadline_check_ready(struct worker_slot *w, bool may_compute, int64_t now)
             &w->steps, &coordinator_faults(co)->iteration);
         limit = iteration > limit ? iteration : limit;
     }
-    if (deadline_get_elapsed(co, w->since_ns, now) <= limit)
+    if (waits_get_idle(w, w->since_ns, now) <= limit)
         return;
     str_printf(why, sizeof why, "it is not ready after %.0f s: %s",
                seconds(now - w->since_ns),
@@ -298,6 +303,7 @@ check_and_settle(struct coordinator *co, struct worker_slot *w, int64_t now)
     bool was_ready = w->state == SLOT_READY;
 
     scripted_check_hold(w, now);
+    waits_tick(w, now);
     check_worker(co, w, now);
     if (was_ready && w->state != SLOT_READY)
         coordinator_settle(co);

@@ -42,6 +42,8 @@ libebsp_a_SOURCES += \
 	src/live/coordinator/slot_state.c src/live/coordinator/slot_state.h \
 	src/live/coordinator/scripted.c src/live/coordinator/scripted.h \
 	src/live/coordinator/stalls.c src/live/coordinator/stalls.h \
+	src/live/coordinator/waits/list.c src/live/coordinator/waits/list.h \
+	src/live/coordinator/waits/table.h \
 	src/live/coordinator/waits/waits.c src/live/coordinator/waits/waits.h \
 	src/live/coordinator/summary.c \
 	src/live/coordinator/trained_model.c src/live/coordinator/trained_model.h \

@@ -4,6 +4,7 @@
 #include "base/os/shell.h"
 #include "base/str.h"
 #include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/waits/list.h"
 
 #include <string.h>
 
@@ -11,6 +12,7 @@
 /* How long the end waits for a worker: after a signal, and otherwise. */
 #define HASTY_NS     clock_limit(5 * NS_PER_S)
 #define PATIENT_NS   clock_limit(90 * NS_PER_S)
+#define REPORT_NS    (3 * NS_PER_S) /* a program renews its report sooner */
 #define USUAL_STEPS  3    /* so many of its usual steps are no delay */
 #define MOVING_BYTES 1024 /* between two checks: more than heartbeats */
 
@@ -48,11 +50,13 @@ stalls_is_away(const struct worker_slot *w)
     return w->stall.is_away && has_reported(w);
 }
 
-static const char *
-describe_doing(const struct worker_slot *w, char *to, size_t cap)
+const char *
+stalls_describe(const struct worker_slot *w, char *to, size_t cap)
 {
     if (has_reported(w))
         return w->stall.doing;
+    if (w->state == SLOT_STOPPING)
+        return "its program has not ended";
     if (w->owes_model)
         return "it has not sent its model";
     str_printf(to, cap, "it computes its step %llu",
@@ -98,12 +102,34 @@ measure_delay(struct worker_slot *w, int64_t now)
     w->stall.delay_ns = delay_ns;
 }
 
+bool
+stalls_is_unusual(const struct worker_slot *w, int64_t delay_ns)
+{
+    return delay_ns > USUAL_STEPS * adaptive_timeout_median_ns(&w->steps);
+}
+
 static bool
 is_later_than(const struct worker_slot *w, int64_t limit_ns)
 {
     return takes_part(w) && w->stall.delay_ns > limit_ns &&
-           w->stall.delay_ns >
-               USUAL_STEPS * adaptive_timeout_median_ns(&w->steps);
+           stalls_is_unusual(w, w->stall.delay_ns);
+}
+
+bool
+stalls_is_late(const struct worker_slot *w, int64_t *since_ns)
+{
+    int64_t now = clock_now_ns();
+
+    if (w->conn && w->state == SLOT_STOPPING && w->may_finish)
+        *since_ns = w->coordinator->clock.ending_since_ns;
+    else if (is_later_than(w, 0))
+        *since_ns = now - w->stall.delay_ns;
+    else if (w->conn && waits_hold_up_run(w->coordinator) &&
+             stalls_is_away(w) && now - w->stall.reported_ns < REPORT_NS)
+        *since_ns = w->ordered_ns;
+    else
+        return false;
+    return true;
 }
 
 /* ---- naming -------------------------------------------------------------- */
@@ -157,7 +183,7 @@ name_if_stalled(struct worker_slot *w)
     log_warn(w->coordinator->c.log, "run",
              "worker %u (%s) has made no step for %s: %s\n%s", w->rank, w->host,
              show_time(time, w->stall.delay_ns),
-             describe_doing(w, doing, sizeof doing),
+             stalls_describe(w, doing, sizeof doing),
              remedy.bad ? "" : remedy.data);
     buf_release(&remedy);
 }
@@ -168,7 +194,7 @@ stalls_check_finishing(struct worker_slot *w, int64_t now)
     struct coordinator *co = w->coordinator;
     struct buf remedy = BUF_INIT(1 << 16);
     int64_t delay_ns;
-    char time[32];
+    char time[32], doing[64];
 
     if (!w->stall.is_finishing) {
         w->stall.is_finishing = true;
@@ -184,7 +210,7 @@ stalls_check_finishing(struct worker_slot *w, int64_t now)
     log_warn(co->c.log, "run",
              "worker %u (%s) still runs %s after the training: %s\n%s stop",
              w->rank, w->host, show_time(time, delay_ns),
-             has_reported(w) ? w->stall.doing : "its program has not ended",
+             stalls_describe(w, doing, sizeof doing),
              remedy.bad ? "" : remedy.data);
     buf_release(&remedy);
 }
@@ -215,7 +241,7 @@ name_for_stop(struct worker_slot *w)
         co->c.log, "checkpoint",
         "the last checkpoint waits for worker %u (%s): %s\n%s are not "
         "saved yet",
-        w->rank, w->host, describe_doing(w, doing, sizeof doing),
+        w->rank, w->host, stalls_describe(w, doing, sizeof doing),
         trained_model_describe_unsaved(co->model, unsaved, sizeof unsaved));
 }
 
@@ -232,7 +258,7 @@ hurry_stop(struct worker_slot *w, int64_t now)
         has_prompt_other(w)) {
         str_printf(why, sizeof why,
                    "the last checkpoint cannot wait for it: %s",
-                   describe_doing(w, doing, sizeof doing));
+                   stalls_describe(w, doing, sizeof doing));
         coordinator_worker_dismiss(co, w, why);
     } else if (!co->has_named_stop && waited_ns > HASTY_NS &&
                is_later_than(w, HASTY_NS)) {

@@ -36,5 +36,11 @@ void stalls_check_finishing(struct worker_slot *w, int64_t now);
 void stalls_note_doing(struct worker_slot *w, const char *text, bool is_away);
 /* Has the program left its training loop since its last answer? */
 bool stalls_is_away(const struct worker_slot *w);
+/* Is that more than a few of the worker's steps take? */
+bool stalls_is_unusual(const struct worker_slot *w, int64_t delay_ns);
+/* True if its step takes unusually long, or its program does something else. */
+bool stalls_is_late(const struct worker_slot *w, int64_t *since_ns);
+/* Returns a clause that says what it is doing, which may lie in `to`. */
+const char *stalls_describe(const struct worker_slot *w, char *to, size_t cap);
 
 #endif

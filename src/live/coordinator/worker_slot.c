@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/waits/waits.h"
 
 #include <string.h>
 
@@ -57,6 +58,7 @@ slot_attach(struct worker_slot *w, struct conn *c,
     w->coming = (struct pieces){0};
     w->pushed = false;
     w->meter = (struct link_meter){0};
+    waits_forget(w);
     conn_set_handlers(c, &slot_handlers, w);
     slot_set_limits(w);
     CALL_OPTIONAL(w->coordinator->placement->on_attach, w);
@@ -183,7 +185,8 @@ on_beat(struct worker_slot *w, const struct frame_head *h, const void *body,
 {
     int64_t now = clock_now_ns();
 
-    (void)h, (void)body, (void)err;
+    if (h->body_len > 0)
+        return waits_take_beat(w, body, h->body_len, err);
     adaptive_timeout_add(&w->beats, now - w->heard_ns);
     w->heard_ns = now;
     return 0;

@@ -7,6 +7,7 @@
 #include "base/str.h"
 #include "core/job/evaluate.h"
 #include "live/coordinator/coordinator.h"
+#include "live/coordinator/waits/list.h"
 
 #include <math.h>
 #include <stdlib.h>
@@ -15,6 +16,7 @@
 #include <unistd.h>
 
 #define PLAIN_NS (10 * NS_PER_S)
+#define STALE_NS (3 * NS_PER_S) /* until a program's bar may be drawn over */
 #define BAR      16
 #define WIDE     120 /* columns needed for the bar and all values */
 
@@ -57,6 +59,7 @@ progress_yield(struct progress *p, bool is_bar)
 {
     progress_clear(p);
     p->yields = is_bar;
+    p->yielded_ns = clock_now_ns();
 }
 
 static void
@@ -132,8 +135,25 @@ describe_short(const struct progress *p, const struct coordinator_status *st,
              100 * st->waiting_share);
 }
 
+/* A line that is too long loses its middle, because the amounts come last. */
 static void
-draw(struct progress *p, const struct coordinator_status *st)
+add_wait(const struct chosen_wait *c, size_t width, struct buf *b)
+{
+    const char *text = c->wait.text;
+    size_t n = strlen(text), half = width / 2;
+
+    if (n < width || half < 4)
+        buf_adds(b, text);
+    else
+        buf_addf(b, "%.*s...%s", (int)half - 2, text, text + n - (half - 2));
+    if (c->n > 1)
+        buf_addf(b, " (and %u more)", c->n - 1);
+}
+
+/* wait: what holds up the run; or NULL. */
+static void
+draw(struct progress *p, const struct coordinator_status *st,
+     const struct chosen_wait *wait)
 {
     struct buf b = BUF_INIT(1024);
     struct winsize size;
@@ -141,7 +161,9 @@ draw(struct progress *p, const struct coordinator_status *st)
 
     if (ioctl(fileno(p->to), TIOCGWINSZ, &size) == 0 && size.ws_col > 0)
         width = size.ws_col;
-    if (st->phase == COORDINATOR_STARTING) {
+    if (wait) {
+        add_wait(wait, (size_t)width, &b);
+    } else if (st->phase == COORDINATOR_STARTING) {
         buf_addf(&b, "starting: %u of %u workers ready", st->workers_ready,
                  st->workers);
     } else if (st->phase == COORDINATOR_ENDING) {
@@ -202,15 +224,46 @@ progress_print_evaluation(struct progress *p, const char *model,
     fflush(p->to);
 }
 
-void
-progress_tick(struct progress *p, const struct coordinator_status *st)
+static void
+print_wait(struct progress *p, const struct chosen_wait *c)
 {
-    if (!p->to || p->yields || st->phase == COORDINATOR_OVER)
+    struct buf b = BUF_INIT(1024);
+
+    p->drawn |= p->live && p->yields;
+    progress_clear(p);
+    add_wait(c, SIZE_MAX, &b);
+    if (!b.bad)
+        fprintf(p->to, "%s\n", b.data);
+    fflush(p->to);
+    p->wait_shown_ns = clock_now_ns();
+    buf_release(&b);
+}
+
+void
+progress_tick(struct progress *p, const struct coordinator *co,
+              const struct coordinator_status *st)
+{
+    int64_t now = clock_now_ns();
+    bool has_bar = p->yields && now - p->yielded_ns < STALE_NS, is_held;
+    struct chosen_wait c = {0};
+
+    if (!p->to)
         return;
-    if (p->live)
-        draw(p, st);
-    else if (st->phase == COORDINATOR_TRAINING &&
-             clock_now_ns() - p->shown_ns > PLAIN_NS)
+    waits_list(co, waits_choose, &c);
+    is_held = c.n > 0 && waits_hold_up_run(co);
+    if (is_held && p->live && !has_bar) {
+        draw(p, st, &c);
+        return;
+    }
+    if (c.n > 0 && (c.wait.is_advancing || !has_bar) &&
+        waits_is_line_due(&c.wait, now - p->wait_shown_ns))
+        print_wait(p, &c);
+    if (p->yields || st->phase == COORDINATOR_OVER)
+        progress_clear(p);
+    else if (p->live)
+        draw(p, st, NULL);
+    else if (st->phase == COORDINATOR_TRAINING && !is_held &&
+             now - p->shown_ns > PLAIN_NS)
         plain(p, st);
 }
 

@@ -10,6 +10,7 @@
 #include <stdint.h>
 #include <stdio.h>
 
+struct coordinator;
 struct coordinator_status;
 struct dataset;
 
@@ -20,6 +21,8 @@ struct progress {
     bool live;                  /* a terminal */
     bool drawn;                 /* a line without newline is on the terminal */
     int64_t shown_ns;           /* when the last plain line was written */
+    int64_t wait_shown_ns;      /* and the last one about a wait */
+    int64_t yielded_ns;         /* when a program last printed */
     double score;               /* of the last evaluation printed */
     int phase;
     /* With several models: their epochs and accuracies, which take the place
@@ -34,8 +37,10 @@ bool progress_is_live(FILE *to);
 const char *progress_of(char to[32], uint64_t total);
 
 void progress_init(struct progress *p, const struct dataset *data, FILE *to);
-/* Call it periodically: redraws the line, or writes a plain one every 10 s. */
-void progress_tick(struct progress *p, const struct coordinator_status *st);
+/* Call it periodically: redraws the line, or writes a plain one every 10 s.
+ * A long wait takes the place of the figures if it holds up the run. */
+void progress_tick(struct progress *p, const struct coordinator *co,
+                   const struct coordinator_status *st);
 /* Reports a new evaluation or phase. */
 void progress_news(struct progress *p, const struct coordinator_status *st);
 /* Prints an evaluation.  model: its name if the run has several, else NULL. */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Handles what the workers and joiners of a session print, and their ends. */
 #include "base/str.h"
+#include "live/coordinator/waits/waits.h"
 #include "live/run/files.h"
 #include "live/run/output.h"
 #include "live/run/session.h"
@@ -50,6 +51,14 @@ on_output(void *ctx, uint32_t rank, bool is_stderr, const char *bytes, size_t n)
     if (is_shown) /* a move is announced before the new lead's output */
         run_files_note_program(r->files, rank);
     output_add(r->output, rank, is_stderr, is_shown, bytes, n);
+}
+
+static void
+on_supply(void *ctx)
+{
+    const struct running *r = ctx;
+
+    waits_note_supply(r->coordinator);
 }
 
 static void
@@ -199,6 +208,7 @@ running_make_workers(struct running *r, struct err *err)
             return err_nomem(err);
     }
     r->t->cluster.remotes->on_note = on_remote_note;
+    r->t->cluster.remotes->on_supply = on_supply;
     r->t->cluster.remotes->ctx = r;
     r->workers = workers_new(&r->loop, &c, &handlers, r, err);
     if (!r->workers)

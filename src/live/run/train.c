@@ -88,7 +88,7 @@ on_tick(uv_timer_t *t)
     coordinator_get_status(r->coordinator, &st);
     run_models_show(r->t, r->coordinator, &r->progress);
     run_files_watch_lead(r->files);
-    progress_tick(&r->progress, &st);
+    progress_tick(&r->progress, r->coordinator, &st);
 }
 
 void

@@ -35,6 +35,14 @@ pull(struct worker *w, const struct msg_order *o, size_t *have, struct err *err)
     return 0;
 }
 
+static size_t
+count_pulled(const struct worker *w)
+{
+    const struct direct *d = w->placement_state;
+
+    return d->coming.done;
+}
+
 static int
 place_piece(struct worker *w, const struct frame_head *h, const void *body,
             void **bulk, struct err *err)
@@ -186,6 +194,7 @@ const struct placement worker_direct_placement = {
                   MSG_ORDER_PACKED,
     .init = init,
     .pull = pull,
+    .count_pulled = count_pulled,
     .push_early = send_pieces,
     .push = push,
     .get_sending_ns = get_sending_ns,

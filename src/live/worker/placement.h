@@ -55,6 +55,9 @@ struct placement {
      * limit that adapts to the network up to most_ns.  May be NULL. */
     void (*on_beat)(struct worker *w, int64_t now_ns, int64_t limit_ns,
                     int64_t most_ns);
+    /* Optional.  The floats of the order's parameters that have come in pieces.
+     */
+    size_t (*count_pulled)(const struct worker *w);
     /* The coordinator is lost, or the worker ends: stops all transfers, and
      * closes the placement's own connections. */
     void (*detach)(struct worker *w);

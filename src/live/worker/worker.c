@@ -13,6 +13,7 @@
 #include "live/worker/knock.h"
 #include "live/worker/probe/probe.h"
 #include "live/worker/worker_impl.h"
+#include "net/io/conn_wait.h"
 
 static void
 on_connected(void *ctx)
@@ -39,6 +40,35 @@ on_lost(void *ctx)
     w->engine->end_feed(w);
 }
 
+/* The sender cannot tell how much of a frame lies in buffers on the way. */
+static void
+tell_of_slow_frame(struct conn *up)
+{
+    struct msg_wait m = {0};
+    const struct frame_head *h = up ? conn_get_slow_frame(up, &m.done) : NULL;
+
+    if (!h || (h->type != MSG_ORDER && h->type != MSG_RESULT))
+        return;
+    m.kind = h->type == MSG_ORDER ? MSG_WAIT_PARAMS : MSG_WAIT_FRAME;
+    m.total = h->bulk_len;
+    conn_tell_wait(up, &m);
+}
+
+static void
+tell_of_slow_pull(struct worker *w)
+{
+    struct msg_wait m = {.kind = MSG_WAIT_PARAMS};
+    bool is_slow = w->beat_iteration == w->iteration;
+
+    w->beat_iteration = w->iteration;
+    if (!is_slow || !w->ready || !w->placement->count_pulled)
+        return;
+    m.done = w->placement->count_pulled(w) * sizeof(float);
+    m.total = worker_vector_bytes(w);
+    if (m.done > 0 && m.done < m.total)
+        conn_tell_wait(w->up.conn, &m);
+}
+
 static int64_t
 on_beat(void *ctx, int64_t now)
 {
@@ -49,6 +79,8 @@ on_beat(void *ctx, int64_t now)
         w->ready ? &w->model->order->job->faults.silence : &early;
     int64_t limit_ns = adaptive_timeout_limit_ns(&w->silence, b);
 
+    tell_of_slow_frame(w->up.conn);
+    tell_of_slow_pull(w);
     if (w->placement->on_beat)
         w->placement->on_beat(w, now, limit_ns, b->most_ns);
     if (w->engine->on_beat)

@@ -64,9 +64,10 @@ struct worker {
 
     int64_t heard_ns; /* last BEAT */
     struct adaptive_timeout silence;
-    uint64_t iteration;    /* of the last order */
-    uint32_t n_emulations; /* EMULATE frames so far */
-    struct msg_push push;  /* the answer to the last order */
+    uint64_t beat_iteration; /* `iteration` at the last heartbeat */
+    uint64_t iteration;      /* of the last order */
+    uint32_t n_emulations;   /* EMULATE frames so far */
+    struct msg_push push;    /* the answer to the last order */
 
     struct {
         bool is_running;

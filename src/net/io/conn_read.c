@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "net/io/conn_wait.h"
 
 #include <string.h>
 
@@ -247,4 +248,13 @@ conn_on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
         sealed_take(c, buf->base, (size_t)n);
     else
         conn_take(c, buf->base, (size_t)n);
+}
+
+const struct frame_head *
+conn_get_slow_frame(const struct conn *c, uint64_t *done)
+{
+    if (c->phase != PHASE_BULK || clock_now_ns() - c->start_ns < NS_PER_S)
+        return NULL;
+    *done = c->got;
+    return &c->head;
 }

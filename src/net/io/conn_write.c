@@ -3,6 +3,7 @@
 
 #include "base/buf.h"
 #include "base/mem.h"
+#include "net/io/conn_wait.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -152,4 +153,15 @@ conn_beat(struct conn *c)
 {
     if (!conn_is_closing(c) && conn_get_queued(c) == 0)
         (void)conn_send_type(c, MSG_BEAT);
+}
+
+void
+conn_tell_wait(struct conn *c, const struct msg_wait *m)
+{
+    struct buf body = BUF_INIT(2 * WIRE_TEXT_CAP);
+
+    msg_put_wait(&body, m);
+    if (c)
+        (void)conn_send_body(c, MSG_BEAT, &body, NULL);
+    buf_release(&body);
 }

@@ -12,6 +12,7 @@ libebsp_a_SOURCES += \
 	src/net/io/conn_priv.h \
 	src/net/io/conn_read.c \
 	src/net/io/conn_tls.c \
+	src/net/io/conn_wait.h \
 	src/net/io/conn_write.c \
 	src/net/io/connect.c \
 	src/net/io/deliver.c src/net/io/deliver.h \

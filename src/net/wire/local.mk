@@ -12,6 +12,7 @@ libebsp_a_SOURCES += \
 	src/net/wire/msg_program.c src/net/wire/msg_program.h \
 	src/net/wire/msg_servers.c src/net/wire/msg_servers.h \
 	src/net/wire/msg_sums.c src/net/wire/msg_sums.h \
+	src/net/wire/msg_wait.c src/net/wire/msg_wait.h \
 	src/net/wire/msg_windows.c src/net/wire/msg_windows.h \
 	src/net/wire/piece_queue.c src/net/wire/piece_queue.h \
 	src/net/wire/pieces.c src/net/wire/pieces.h \

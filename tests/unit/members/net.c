@@ -2,6 +2,7 @@
 /* The functions of io/conn.h that coordinator and agents call.  Because they
  * are defined here, the linker takes none of the real ones from the library. */
 #include "base/str.h"
+#include "net/io/conn_wait.h"
 #include "rig.h"
 
 #include <string.h>
@@ -317,6 +318,20 @@ void
 conn_beat(struct conn *c)
 {
     (void)c;
+}
+
+const struct frame_head *
+conn_get_slow_frame(const struct conn *c, uint64_t *done)
+{
+    (void)c;
+    *done = 0;
+    return NULL;
+}
+
+void
+conn_tell_wait(struct conn *c, const struct msg_wait *m)
+{
+    (void)c, (void)m;
 }
 
 void

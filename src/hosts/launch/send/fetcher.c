@@ -266,11 +266,15 @@ fetch_take(const struct fetch_task *t, int from, int to,
 
 /* ---- the process --------------------------------------------------------- */
 
+static struct ticker *ticker; /* the process makes one transfer */
+
 static void
 announce(const struct fetch_task *t, uint64_t n_bytes)
 {
     char size[32];
 
+    ticker =
+        piped_show_transfer("fetching the program's files", n_bytes, false);
     if (n_bytes > ANNOUNCED_BYTES)
         dprintf(STDERR_FILENO, JOIN_NOTE "fetching %s from %s\n",
                 str_bytes(size, (double)n_bytes), t->there);
@@ -321,6 +325,7 @@ fetch_run_fetcher(struct fetch_task t, const char *const *ssh, int *status,
     set_alarm();
     if (piped_pass_lines(&giver, JOIN_GREETING))
         r = fetch_take(&t, giver.from, giver.to, &result, err);
+    ticker_stop(ticker);
     fetch_tell(&t, &result);
     buf_release(&result.left);
     *status = piped_wait(&giver);

@@ -123,6 +123,8 @@ write_member(int fd, const char *name, const void *bytes, size_t n,
 static int
 write_bundle(int fd, const struct bundle *b, struct err *lost, struct err *err)
 {
+    struct ticker *ticker =
+        piped_show_transfer("sending ebsp", b->n_bytes, true);
     struct buf bytes = BUF_INIT(MAX_FILE);
     char size[32];
     int r = 0;
@@ -139,6 +141,7 @@ write_bundle(int fd, const struct bundle *b, struct err *lost, struct err *err)
         r = write_member(fd, "ebsp", starter, strlen(starter), lost);
     if (r == 0)
         (void)fs_write_all(fd, zeros, sizeof zeros, NULL); /* the end */
+    ticker_stop(ticker);
     buf_release(&bytes);
     return r;
 }

@@ -7,6 +7,7 @@
 #include "base/err.h"
 #include "base/fs.h"
 #include "base/mem.h"
+#include "base/os/ticker.h"
 #include "base/str.h"
 #include "hosts/invite/invitation.h"
 #include "hosts/launch/send/manifest.h"
@@ -290,10 +291,13 @@ send_list(const char *dir, struct send_limit limit, struct buf *to,
 {
     struct buf bytes = BUF_INIT(SEND_MAX_MANIFEST);
     struct listing l = {.dir = dir, .limit = limit};
+    struct ticker *ticker = ticker_start(
+        &(struct ticker_task){.what = "reading the files to send"});
     int r;
 
     l.m.v = mem_alloc(limit.files + 1, sizeof *l.m.v);
     r = l.m.v ? fill(&l, err) : err_nomem(err);
+    ticker_stop(ticker);
     if (r == 0) {
         name_outer_targets(&l, left_out);
         name_ignored(&l, left_out);

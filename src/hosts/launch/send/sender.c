@@ -45,6 +45,29 @@ send_file(struct sender *s, const struct send_file *f, struct err *err)
     return r == 0 ? send_block(s, "", 0) : -1;
 }
 
+static bool
+is_wanted(const struct sender *s, size_t i)
+{
+    return s->wanted.data[i] == SEND_WANTED && !s->m.v[i].target;
+}
+
+static int
+send_wanted(struct sender *s, struct err *err)
+{
+    struct ticker *ticker;
+    uint64_t n_bytes = 0;
+    int r = 0;
+
+    for (size_t i = 0; i < s->m.n; i++)
+        n_bytes += is_wanted(s, i) ? s->m.v[i].size : 0;
+    ticker = piped_show_transfer("sending the folder", n_bytes, true);
+    for (size_t i = 0; r == 0 && i < s->m.n; i++)
+        if (is_wanted(s, i))
+            r = send_file(s, &s->m.v[i], err);
+    ticker_stop(ticker);
+    return r;
+}
+
 static void
 warn_of_kept(const struct sender *s, const char *there)
 {
@@ -75,11 +98,7 @@ send_all(struct sender *s, const char *there, struct err *err)
         return err_set(err, ERR_PROTO, "the host answers for %zu of %zu files",
                        s->wanted.len, s->m.n);
     warn_of_kept(s, there);
-    for (size_t i = 0; i < s->m.n; i++)
-        if (s->wanted.data[i] == SEND_WANTED && !s->m.v[i].target &&
-            send_file(s, &s->m.v[i], err) != 0)
-            return -1;
-    return 0;
+    return send_wanted(s, err);
 }
 
 int

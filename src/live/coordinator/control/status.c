@@ -9,6 +9,7 @@
 #include "live/coordinator/control/control.h"
 #include "live/coordinator/coordinator_impl.h"
 #include "live/coordinator/joiners/joiners.h"
+#include "live/coordinator/waits/list.h"
 
 #include <math.h>
 #include <string.h>
@@ -129,6 +130,18 @@ put_models(json_t *v, const struct coordinator *co)
     return r;
 }
 
+/* Without memory the wait is left out. */
+static void
+put_wait(void *to, const struct shown_wait *s)
+{
+    (void)json_array_append_new(
+        to, json_pack("{s:o, s:o, s:o, s:o, s:o}", "rank",
+                      s->rank == WAIT_NO_RANK ? json_null() : integer(s->rank),
+                      "seconds", number(s->seconds), "done", integer(s->done),
+                      "total", s->total ? integer(s->total) : json_null(),
+                      "text", text(s->text)));
+}
+
 static int
 put_run(json_t *v, const struct coordinator *co)
 {
@@ -147,6 +160,8 @@ put_run(json_t *v, const struct coordinator *co)
     PUT("max_staleness", integer(st.max_staleness));
     PUT("mean_staleness", number(st.mean_staleness));
     PUT("waiting_share", number(st.waiting_share));
+    PUT("waits", json_array());
+    waits_list(co, put_wait, json_object_get(v, "waits"));
     return co->c.job->models ? r | put_models(v, co) : r;
 }
 

@@ -5,7 +5,9 @@
 #include "base/str.h"
 #include "core/job/for_joiner.h"
 #include "live/coordinator/joiners/joiners_impl.h"
+#include "live/coordinator/waits/list.h"
 #include "net/io/auth.h"
+#include "net/io/conn_wait.h"
 
 #include <math.h>
 
@@ -78,6 +80,32 @@ free_absent(struct joiners *all)
         }
 }
 
+/* A joiner learns nothing about the hosts and scripts of other workers. */
+static void
+tell_wait(struct joiner *j, int64_t now)
+{
+    const struct coordinator *co = j->all->co;
+    struct msg_wait m = {.kind = MSG_WAIT_LINE};
+    struct chosen_wait c = {0};
+    char time[32];
+
+    for (uint32_t i = 0; i < j->n_seats; i++)
+        if (j->seat[i].slot)
+            waits_list_rank(co, j->seat[i].slot->rank, waits_choose, &c);
+    if (c.n > 0) {
+        str_printf(m.text, sizeof m.text, "%s", c.wait.text);
+    } else if (waits_hold_up_run(co)) {
+        waits_list(co, waits_choose, &c);
+        str_printf(m.text, sizeof m.text,
+                   "waiting %s for another machine of the run",
+                   str_duration(time, c.wait.seconds));
+    }
+    if (c.n == 0 || !waits_is_line_due(&c.wait, now - j->told_ns))
+        return;
+    j->told_ns = now;
+    conn_tell_wait(j->conn, &m);
+}
+
 static void
 on_tick(uv_timer_t *t)
 {
@@ -94,8 +122,10 @@ on_tick(uv_timer_t *t)
     for (struct joiner *j = all->first; j; j = j->next)
         check_joiner(j, now);
     for (struct joiner *j = all->first; j; j = j->next) {
-        if (j->conn && beats)
+        if (j->conn && beats) {
             conn_beat(j->conn);
+            tell_wait(j, now);
+        }
         if (j->conn && !conn_is_closing(j->conn))
             seats_fill(j, now);
     }

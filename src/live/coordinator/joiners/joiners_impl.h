@@ -38,6 +38,7 @@ struct joiner {
     struct conn *conn;           /* NULL: it is cut off, or gone */
     uint32_t n_failures;         /* of its workers, lately */
     int64_t failed_ns;           /* when the last of them failed */
+    int64_t told_ns;             /* when it last got a line about a wait */
     struct err verdict;          /* why it is to be sent away */
     uint32_t n_seats;
     struct seat seat[];

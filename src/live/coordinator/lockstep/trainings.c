@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/waits/waits.h"
 
 #include <math.h>
 #include <string.h>
@@ -51,8 +52,13 @@ lockstep_send_away(struct worker_slot *w, const char *difference)
 static bool
 is_overdue(const struct coordinator *co, int64_t since_ns)
 {
-    return (double)deadline_get_elapsed(co, since_ns, clock_now_ns()) >
-           co->c.job->program.join_limit * NS_PER_S;
+    int64_t now_ns = clock_now_ns();
+    int64_t idle_ns = deadline_get_elapsed(co, since_ns, now_ns);
+
+    EACH_SLOT (w, co)
+        if (w->lockstep.goes_on && !w->seat)
+            idle_ns = clamp_ns(waits_get_idle(w, since_ns, now_ns), idle_ns);
+    return (double)idle_ns > co->c.job->program.join_limit * NS_PER_S;
 }
 
 /* ---- the end of a training ----------------------------------------------- */

@@ -117,7 +117,10 @@ on_sent(void *ctx, int status)
         end(e);
         return;
     }
-    e->moved(e->ctx);
+    e->moved(e->ctx,
+             e->source == &e->dataset_sender->teacher ? "the teacher"
+                                                      : "the data set",
+             e->offset, e->source->total);
     if (e->offset == e->source->total || conn_is_closing(e->conn)) {
         end(e);
         return;

@@ -6,6 +6,7 @@
 #define EBSP_LIVE_COORDINATOR_NETWORK_DATASET_SENDER_H
 
 #include <stddef.h>
+#include <stdint.h>
 
 struct conn;
 struct dataset;
@@ -24,7 +25,8 @@ void dataset_sender_free(struct dataset_sender *f);
  * to the end.  `moved` is called each time a chunk is with the kernel, as long
  * as the connection lives.  ERR_PROTO when the request is invalid or an earlier
  * one for the same bytes is still being answered. */
-typedef void dataset_sender_fn(void *ctx);
+typedef void dataset_sender_fn(void *ctx, const char *what, uint64_t done,
+                               uint64_t total);
 int dataset_sender_start(struct dataset_sender *f, struct conn *c,
                          const void *body, size_t n, dataset_sender_fn *moved,
                          void *ctx, struct err *err);

@@ -7,6 +7,7 @@
 #include "live/coordinator/coordinator_impl.h"
 #include "live/coordinator/network/dataset_sender.h"
 #include "live/coordinator/network/network.h"
+#include "live/coordinator/waits/waits.h"
 
 /* ---- the run ------------------------------------------------------------- */
 
@@ -139,13 +140,10 @@ may_fetch(const struct worker_slot *w)
     return slot_is_preparing(w) && w->n_fetches < most;
 }
 
-/* The time limit for READY starts again with each chunk of the data set. */
 static void
-on_data_sent(void *ctx)
+on_data_sent(void *ctx, const char *what, uint64_t done, uint64_t total)
 {
-    struct worker_slot *w = ctx;
-
-    w->since_ns = clock_now_ns();
+    waits_note(ctx, WAIT_TO_WORKER, what, done, total);
 }
 
 int

@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "base/str.h"
 #include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/waits/waits.h"
 
 #include <math.h>
 #include <unistd.h>
@@ -98,8 +99,9 @@ program_check_joined(struct worker_slot *w, int64_t now_ns)
 {
     struct coordinator *co = w->coordinator;
     const struct program *p = &co->c.job->program;
-    int64_t waited_ns = deadline_get_elapsed(co, w->since_ns, now_ns);
-    char who[208], why[320];
+    int64_t waited_ns = waits_get_idle(w, w->since_ns, now_ns);
+    int64_t limit_ns = (int64_t)(p->join_limit * NS_PER_S);
+    char who[208], why[400];
 
     if (w->program.has_trained) {
         deadline_check_ready(w, true, now_ns);
@@ -108,11 +110,13 @@ program_check_joined(struct worker_slot *w, int64_t now_ns)
     } else if (w->program.waiting.handle) {
         w->since_ns = now_ns; /* it is not the one that is late */
         program_retry_model(w);
-    } else if ((double)waited_ns / (double)NS_PER_S > p->join_limit) {
+    } else if (waited_ns <= limit_ns) {
+        waits_warn_of_excess(w, w->since_ns, limit_ns, "--join-limit");
+    } else {
         /* A joiner gets this text, and must not learn the run's command. */
         str_printf(who, sizeof who, "`%.200s`", p->text);
         str_printf(why, sizeof why,
-                   "%s has not joined within %g s: %s "
+                   "%s has not joined within %g s, and shows no work: %s "
                    " --join-limit gives it more time",
                    w->seat ? "its program" : who, p->join_limit,
                    program_ask_about_join(p));

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/waits/waits.h"
 
 #include <ebsp/client.h>
 
@@ -109,6 +110,10 @@ program_take_report(struct worker_slot *w, const struct msg_report *m)
         warn_once(w, m->text);
     else if (m->kind == EBSP_REPORT_BUSY || m->kind == EBSP_REPORT_AWAY)
         stalls_note_doing(w, m->text, m->kind == EBSP_REPORT_AWAY);
+    else if (m->kind == EBSP_REPORT_TASK)
+        waits_name_task(w, m->text, m->samples);
+    else if (m->kind == EBSP_REPORT_PROGRESS)
+        waits_advance(w, WAIT_IN_PROGRAM, m->samples);
     else if (m->kind == EBSP_REPORT_ERROR)
         str_escape(w->error.text, sizeof w->error.text, m->text,
                    strlen(m->text));

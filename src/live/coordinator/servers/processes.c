@@ -7,6 +7,7 @@
 #include "live/coordinator/central/central.h"
 #include "live/coordinator/coordinator_impl.h"
 #include "live/coordinator/servers/param_servers_impl.h"
+#include "live/coordinator/waits/waits.h"
 
 /* ---- workers and servers ------------------------------------------------- */
 
@@ -160,9 +161,13 @@ attach(struct coordinator *co, struct conn *c, const struct msg_hello *hello,
 static void
 check(struct coordinator *co, int64_t now_ns)
 {
+    /* A server starts only when its host has got the files. */
+    int64_t supply_ns =
+        clamp_ns(waits_get_supplied(co) - co->clock.made_ns, INT64_MAX);
+
     param_servers_tick(co->servers, now_ns, co->clock.excused_ns,
                        coordinator_faults(co)->silence.most_ns,
-                       co->c.start_timeout_ms * (NS_PER_S / 1000));
+                       supply_ns + co->c.start_timeout_ms * (NS_PER_S / 1000));
     if (co->servers->is_retired)
         return;
     servers_check_missing(co, now_ns);

@@ -5,79 +5,255 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/waits/table.h"
+#include "net/io/conn_wait.h"
 
 #include <string.h>
 
-struct wait {
-    char what[160];
-    uint64_t done, total;
-    int64_t since_ns; /* 0: there is no such wait */
-};
-
-struct waits {
-    struct wait own;
-    struct wait of[][WAIT_KINDS]; /* by rank */
-};
+#define TOLD_NS       (5 * NS_PER_S / 2) /* two heartbeats lack the wait */
+#define TOGETHER_NS   NS_PER_S           /* between the orders of one round */
+#define TRICKLE_BYTES 1024 /* in a tick; a hostile worker may send less */
 
 struct waits *
 waits_new(uint32_t n_slots)
 {
     return mem_alloc(1, sizeof(struct waits) +
-                            n_slots * sizeof(struct wait[WAIT_KINDS]));
+                            n_slots * sizeof(struct rank_waits));
+}
+
+static struct rank_waits *
+get(const struct worker_slot *w)
+{
+    return &w->coordinator->waits->rank[w->rank];
+}
+
+void
+waits_forget(const struct worker_slot *w)
+{
+    *get(w) = (struct rank_waits){0};
+}
+
+/* ---- signs of work ------------------------------------------------------- */
+
+/* By its mere word a joiner could hold up the steps of the others for ever. */
+static bool
+is_believed(const struct worker_slot *w)
+{
+    return !w->seat || w->state != SLOT_READY ||
+           w->rank == w->coordinator->lead;
 }
 
 static void
+note_work(const struct worker_slot *w)
+{
+    if (is_believed(w))
+        get(w)->worked_ns = clock_now_ns();
+}
+
+/* Programs at the same place of their script wait for each other unseen, as at
+ * the lock of a download.  One that has made steps since holds no such lock. */
+static bool
+may_wait_for(const struct worker_slot *w, const struct worker_slot *busy)
+{
+    if (slot_is_preparing(w) || slot_is_preparing(busy))
+        return slot_is_preparing(w) && slot_is_preparing(busy);
+    return w->state == busy->state &&
+           busy->ordered_ns < w->ordered_ns + TOGETHER_NS;
+}
+
+static void
+note_activity(const struct worker_slot *busy, uint64_t n_bytes)
+{
+    const struct coordinator *co = busy->coordinator;
+
+    get(busy)->active_ns = clock_now_ns();
+    get(busy)->n_bytes = n_bytes;
+    for (uint32_t i = 0; is_believed(busy) && i < co->n_slots; i++)
+        if (may_wait_for(&co->slot[i], busy))
+            co->waits->rank[i].worked_ns = get(busy)->active_ns;
+}
+
+void
+waits_note_supply(const struct coordinator *co)
+{
+    co->waits->supplied_ns = clock_now_ns();
+}
+
+int64_t
+waits_get_supplied(const struct coordinator *co)
+{
+    return co->waits->supplied_ns;
+}
+
+int64_t
+waits_get_idle(const struct worker_slot *w, int64_t since_ns, int64_t now_ns)
+{
+    const struct coordinator *co = w->coordinator;
+    int64_t worked_ns =
+        w->state == SLOT_EXPECTED ? co->waits->supplied_ns : get(w)->worked_ns;
+
+    return deadline_get_elapsed(co, worked_ns > since_ns ? worked_ns : since_ns,
+                                now_ns);
+}
+
+void
+waits_warn_of_excess(const struct worker_slot *w, int64_t since_ns,
+                     int64_t limit_ns, const char *limit)
+{
+    struct rank_waits *r = get(w);
+    char time[32];
+
+    if (r->active_ns - since_ns <= limit_ns || r->excused_ns == since_ns ||
+        !is_believed(w))
+        return;
+    r->excused_ns = since_ns;
+    log_warn(w->coordinator->c.log, "run",
+             "worker %u (%s) takes longer than the %s of %s, but its program "
+             "is at work, so the run goes on waiting",
+             w->rank, w->host, str_duration(time, (double)limit_ns / NS_PER_S),
+             limit);
+}
+
+/* ---- noted waits --------------------------------------------------------- */
+
+/* Returns by how much the wait has advanced.  A count that falls belongs to a
+ * new one. */
+static uint64_t
 advance(struct wait *x, uint64_t done)
 {
-    x->done = done;
-    if (x->total > 0 && done >= x->total)
+    uint64_t before = x->amount.done;
+
+    if (!x->since_ns || done < before) {
+        x->since_ns = x->moved_ns = clock_now_ns();
+        x->first = before = done;
+    } else if (done > before) {
+        x->moved_ns = clock_now_ns();
+    }
+    x->amount.done = done;
+    if (x->amount.total > 0 && done >= x->amount.total)
         x->since_ns = 0;
+    return done - before;
 }
 
 static void
-note(struct wait *x, const char *what, uint64_t done, uint64_t total)
+describe(struct wait *x, const char *what, uint64_t total, bool is_bytes)
 {
-    if (!x->since_ns)
-        x->since_ns = clock_now_ns();
     str_escape(x->what, sizeof x->what, what, strlen(what));
-    x->total = total;
-    advance(x, done);
-}
-
-static struct wait *
-get(const struct worker_slot *w, enum wait_kind kind)
-{
-    return &w->coordinator->waits->of[w->rank][kind];
+    x->amount.total = total;
+    x->amount.is_bytes = is_bytes;
 }
 
 void
 waits_note(const struct worker_slot *w, enum wait_kind kind, const char *what,
            uint64_t done, uint64_t total)
 {
-    note(get(w, kind), what, done, total);
+    describe(&get(w)->of[kind], what, total, kind != WAIT_IN_PROGRAM);
+    waits_advance(w, kind, done);
+}
+
+void
+waits_name_task(const struct worker_slot *w, const char *what, uint64_t total)
+{
+    describe(&get(w)->of[WAIT_IN_PROGRAM], what, total, false);
+    if (!*what)
+        waits_end(w, WAIT_IN_PROGRAM);
 }
 
 void
 waits_advance(const struct worker_slot *w, enum wait_kind kind, uint64_t done)
 {
-    advance(get(w, kind), done);
+    struct wait *x = &get(w)->of[kind];
+
+    if (!*x->what)
+        return;
+    if (done != x->amount.done)
+        note_work(w);
+    (void)advance(x, done);
 }
 
 void
 waits_end(const struct worker_slot *w, enum wait_kind kind)
 {
-    get(w, kind)->since_ns = 0;
+    get(w)->of[kind] = (struct wait){0};
 }
 
 void
 waits_note_own(const struct coordinator *co, const char *what, uint64_t done,
                uint64_t total)
 {
-    note(&co->waits->own, what, done, total);
+    describe(&co->waits->own, what, total, true);
+    (void)advance(&co->waits->own, done);
 }
 
 void
 waits_end_own(const struct coordinator *co)
 {
     co->waits->own.since_ns = 0;
+}
+
+/* ---- waits without an owner ---------------------------------------------- */
+
+int
+waits_take_beat(const struct worker_slot *w, const void *body, size_t n,
+                struct err *err)
+{
+    static const char *const names[] = {[MSG_WAIT_PARAMS] = "the parameters",
+                                        [MSG_WAIT_FRAME] = "a message",
+                                        [MSG_WAIT_SUM] = "the sum's numbers"};
+    struct wait *x = &get(w)->of[WAIT_TOLD];
+    struct msg_wait m;
+
+    if (msg_get_wait(&m, body, n, err) != 0)
+        return -1;
+    if (m.kind >= ARRAY_LEN(names))
+        return err_set(err, ERR_PROTO, "a BEAT has the kind %u", m.kind);
+    if (m.kind == MSG_WAIT_WORK) {
+        note_activity(w, m.done);
+        return 0;
+    }
+    get(w)->told_ns = clock_now_ns();
+    describe(x, names[m.kind], m.total, m.kind != MSG_WAIT_SUM);
+    if (advance(x, m.done) > 0)
+        note_work(w);
+    return 0;
+}
+
+static const char *
+name_frame(uint16_t type)
+{
+    return type == MSG_PUSH      ? "a push"
+           : type == MSG_INITIAL ? "the first values"
+                                 : "a message";
+}
+
+static void
+watch_arrival(const struct worker_slot *w, int64_t now_ns)
+{
+    struct wait *x = &get(w)->of[WAIT_SEEN];
+    uint64_t done = 0;
+    const struct frame_head *h = conn_get_slow_frame(w->conn, &done);
+
+    if (w->coming.done > 0 && w->coming.done < w->coming.n) {
+        describe(x, name_frame(MSG_PUSH), w->coming.n * sizeof(float), true);
+        done += w->coming.done * sizeof(float);
+    } else if (h) {
+        describe(x, name_frame(h->type), h->bulk_len, true);
+    } else {
+        x->since_ns = 0;
+        return;
+    }
+    if (x->since_ns < w->ordered_ns && !h) /* that was an earlier push */
+        x->since_ns = 0;
+    if (advance(x, done) > TRICKLE_BYTES)
+        get(w)->worked_ns = now_ns;
+}
+
+void
+waits_tick(const struct worker_slot *w, int64_t now_ns)
+{
+    if (!w->conn)
+        return;
+    if (now_ns - get(w)->told_ns > TOLD_NS)
+        get(w)->of[WAIT_TOLD].since_ns = 0;
+    watch_arrival(w, now_ns);
 }

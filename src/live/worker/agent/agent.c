@@ -10,6 +10,7 @@
 #include "core/job/program_env.h"
 #include "live/worker/routes/hosts.h"
 #include "live/worker/worker_impl.h"
+#include "net/io/conn_wait.h"
 #include "net/io/gauge.h"
 
 #include <limits.h>
@@ -150,6 +151,20 @@ on_gauge(struct worker *w, const struct frame_head *h, const void *body,
     return gauge_answer(w->up.conn, h, body, err);
 }
 
+/* Tells the coordinator what advances while the program makes no call. */
+static void
+tell_waits(struct agent *a)
+{
+    struct msg_wait sum = {.kind = MSG_WAIT_SUM};
+    struct conn *up = a->w->up.conn;
+
+    if (a->hosts && hosts_route_is_arriving(a->hosts, &sum.done, &sum.total))
+        conn_tell_wait(up, &sum);
+    if (a->guard.pid && activity_look(&a->activity, a->guard.pid))
+        conn_tell_wait(up, &(struct msg_wait){.kind = MSG_WAIT_WORK,
+                                              .done = a->activity.seen.moved});
+}
+
 static void
 on_beat(struct worker *w, int64_t now_ns, int64_t limit_ns)
 {
@@ -157,6 +172,11 @@ on_beat(struct worker *w, int64_t now_ns, int64_t limit_ns)
     int64_t since_ns = now_ns - limit_ns;
 
     mesh_tick(a->mesh, w->up.excused_ns < since_ns ? since_ns : INT64_MIN);
+    if (a->is_prompt)
+        a->activity.worked_ns = now_ns;
+    else
+        tell_waits(a);
+    a->is_prompt = false;
 }
 
 /* ---- emulation ----------------------------------------------------------- */
@@ -315,6 +335,7 @@ init(struct worker *w, struct err *err)
     w->model->engine_state = a;
     job = &a->job;
     a->w = w;
+    a->activity.worked_ns = clock_now_ns();
     a->listen_fd = a->fd = a->deal_fd = -1;
     a->model_text.max = frame_get_max_body(MSG_MODEL);
     a->told.max = a->arrays.max = a->ahead.arrays.max = FRAME_MAX_BODY;

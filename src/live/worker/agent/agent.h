@@ -21,6 +21,7 @@
 
 #include "base/buf.h"
 #include "core/step/order.h"
+#include "hosts/launch/activity.h"
 #include "hosts/launch/guard.h"
 #include "live/worker/agent/packet_in.h"
 #include "live/worker/emulator.h"
@@ -89,10 +90,12 @@ struct agent {
     struct emulator emulator;
 
     struct guard guard;
-    bool has_joined;            /* the run has answered the program */
-    bool has_ended;             /* the program has ended with success */
-    bool may_reopen;            /* it has got EBSP_RESULT_AGAIN */
-    bool has_reopened;          /* it is past its first training */
+    struct activity activity;
+    bool is_prompt;    /* the program has called since the last heartbeat */
+    bool has_joined;   /* the run has answered the program */
+    bool has_ended;    /* the program has ended with success */
+    bool may_reopen;   /* it has got EBSP_RESULT_AGAIN */
+    bool has_reopened; /* it is past its first training */
     int listen_fd, fd, deal_fd; /* -1: none */
     pid_t peer;                 /* process that has connected; 0: none */
     uv_poll_t guard_poll, listen_poll, poll;

@@ -185,6 +185,7 @@ on_packet(struct agent *a, size_t n, struct err *err)
         on_report(a, n);
         return 0;
     }
+    a->is_prompt |= type != PACKET_TELL;
     if (type == PACKET_SIGNAL) {
         agent_on_signal(a, n);
         return 0;

@@ -240,6 +240,22 @@ get_advice(const struct hosts_route *r, bool compresses)
     return r->is_shared ? 0 : EBSP_RESULT_REMOTE;
 }
 
+bool
+hosts_route_is_arriving(const struct hosts_route *r, uint64_t *done,
+                        uint64_t *total)
+{
+    struct sum_status s = sum_node_get_status(r->node);
+
+    if (!s.is_open || s.is_whole || !s.summed->has_any)
+        return false;
+    *done = *total = 0;
+    for (size_t i = 0; i < s.summed->t->n; i++) {
+        *done += s.summed->count[i];
+        *total += s.summed->t->seg[i].count;
+    }
+    return true;
+}
+
 static struct route_status
 get_status(const void *route)
 {

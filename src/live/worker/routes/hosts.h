@@ -19,6 +19,9 @@ void hosts_route_free(struct hosts_route *r); /* NULL is fine */
 int hosts_route_open(struct hosts_route *r, const struct sum_vectors *v,
                      const float *published, struct err *err);
 void hosts_route_close(struct hosts_route *r);
+/* True if only a part of a sum has come.  It counts the numbers. */
+bool hosts_route_is_arriving(const struct hosts_route *r, uint64_t *done,
+                             uint64_t *total);
 
 /* The entries of struct mesh_handlers, with the route as their context.  With
  * the rank WIRE_COORDINATOR the first two take PLAN, REPEAT and PIECES. */

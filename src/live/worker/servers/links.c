@@ -333,6 +333,7 @@ const struct placement worker_servers_placement = {
     .frames = frames,
     .pull_flags = MSG_ORDER_SERVED,
     .check_ready = check_ready,
+    .count_pulled = server_links_count_pulled,
     .pull = server_links_pull,
     .push_early = server_links_push_early,
     .push = server_links_push,

@@ -72,6 +72,7 @@ server_links_of(const struct worker *w)
 /* transfer.c: the frames of a server. */
 int server_link_place_piece(struct server_link *p, const struct frame_head *h,
                             const void *body, void **bulk, struct err *err);
+size_t server_links_count_pulled(const struct worker *w);
 int server_link_on_open(struct server_link *p, const void *body, size_t n,
                         struct err *err);
 int server_link_on_piece(struct server_link *p, const struct frame_head *h,

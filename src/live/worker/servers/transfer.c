@@ -36,6 +36,17 @@ count_arrived(const struct worker *w)
     return n;
 }
 
+size_t
+server_links_count_pulled(const struct worker *w)
+{
+    const struct server_links *all = server_links_of(w);
+    size_t n = 0;
+
+    for (uint32_t k = 0; k < all->n; k++)
+        n += all->link[k].coming.done;
+    return n;
+}
+
 static void send_final(struct worker *w);
 
 int

@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What waits.c has noted, for list.c. */
+#ifndef EBSP_LIVE_COORDINATOR_WAITS_TABLE_H
+#define EBSP_LIVE_COORDINATOR_WAITS_TABLE_H
+
+#include "base/os/ticker.h"
+#include "live/coordinator/waits/waits.h"
+
+/* These kinds have no owner.  The worker tells of the first in its heartbeats,
+ * and the coordinator sees the second on the connection. */
+enum { WAIT_TOLD = WAIT_KINDS, WAIT_SEEN, WAIT_ALL_KINDS };
+
+struct wait {
+    char what[160];
+    struct amount amount;
+    uint64_t first;   /* what was done at since_ns */
+    int64_t since_ns; /* 0: there is no such wait */
+    int64_t moved_ns;
+};
+
+struct rank_waits {
+    struct wait of[WAIT_ALL_KINDS];
+    int64_t told_ns;    /* when WAIT_TOLD was last renewed */
+    int64_t worked_ns;  /* see waits_get_idle */
+    int64_t active_ns;  /* when its agent last saw its own program work */
+    uint64_t n_bytes;   /* that this program had read and written then */
+    int64_t excused_ns; /* the wait whose length a warning has excused */
+};
+
+struct waits {
+    struct wait own;
+    int64_t supplied_ns;
+    struct rank_waits rank[];
+};
+
+#endif

@@ -1,0 +1,140 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: Apache-2.0
+# bats file_tags=live
+# A long wait shows its progress, and work that advances meets no time limit.
+load ebsp
+load jobs
+load join
+load python
+load ../tools/stand-in-ssh
+
+# starts BEFORE BETWEEN OPTION...: waits.py into run/.
+starts() { bg log ebsp run -r run -p balance "${@:3}" -- "$python" "$programs/waits.py" "$1" "$2"; }
+says() { while_running grep -qE -e "$1" "${2:-log}" || ! cat "${2:-log}"; }
+lists() { while_running status_has "any(.waits[]; .text | test(\"$1\"))" || ! cat log; }
+
+ends_with() {
+    finish "${pids[-1]}"
+    cat log
+    [ "$status" -eq "$1" ]
+}
+
+@test "all views show a script's work, and the workers of a machine take turns" {
+    EBSP_TEST_SECOND=250 starts downloads counts -n 2
+    within 30 test -s turns
+    lists 'not ready yet; it is at work'
+    lists 'for worker 0 .* not ready yet'
+    lists 'for worker 1 .* not ready yet'
+    [ "$(wc -l <turns)" -eq 1 ]
+    touch go-0
+    says '^worker . .*: it reads on: [0-9]+ of 100.0k, .* left'
+    status_has 'any(.waits[]; .done > 0 and .total == 100000)'
+    expect 0 ctl run status
+    stdout_has 'it reads on: '
+    expect 0 top run --once
+    stdout_has 'it reads on: '
+    touch go-1
+    ends_with 0
+    [ "$(wc -l <turns)" -eq 2 ]
+}
+
+# bats test_tags=alone
+@test "work goes on beyond the limits, and so does a worker that waits for it" {
+    for way in downloads:balance prints:bsp; do
+        rm -rf run go-*
+        starts "${way%:*}" "${way%:*}" -n 2 -p "${way#*:}" --join-limit 3 \
+            --set faults.max_iteration=3 --set faults.min_iteration=3
+        says 'longer than .* of --join-limit, but its program is at work'
+        while_running status_has '.waits | length == 2 and all(.seconds > 6)'
+        touch go-0
+        says 'longer than .* of a step, but its program is at work'
+        while_running status_has 'any(.waits[]; .seconds > 6)'
+        touch go-1
+        ends_with 0
+        json_true run/summary.json '[.per_worker[].restarts] == [0, 0]'
+    done
+    [ "$(sed -n 3p turns)" = "go-1 True" ] # the lead goes first
+}
+
+# bats test_tags=extra
+@test "a script that hangs is ended, although a thread of it prints" {
+    starts hangs nothing -n 2 --join-limit 2
+    ends_with 3
+    grep 'shows no work' log
+    rm -r run
+    starts nothing hangs -n 1 --on-worker-loss abort --set faults.max_iteration=3 \
+        --set faults.min_iteration=3
+    ends_with 8
+}
+
+# bats test_tags=alone
+@test "ebsp check waits for a script that works" {
+    bg log ebsp check -n 1 -p balance --join-limit 2 -- "$python" "$programs/waits.py" prints nothing
+    says '^90$'
+}
+
+# bats test_tags=extra
+@test "the transfers of a step over a slow link are counted" {
+    SIZE=1000000 starts nothing nothing -n 1 -p bsp --net all:rate=4mbit
+    lists 'the first values from worker 0 .* of 4.0 MB, .* left'
+    lists 'the parameters to worker 0 .* of 4.0 MB, .* left'
+    lists 'a push from worker 0 .* of 4.0 MB, .* left'
+}
+
+# bats test_tags=extra
+@test "a sum over a slow link is counted" {
+    SIZE=1000000 starts nothing nothing -n 2 --net 1:rate=3mbit -p balance:leave_out=0
+    lists 'numbers to worker 1 .* of 1.0M, .* left'
+}
+
+# bats test_tags=extra
+@test "a joiner's terminal shows the wait of its worker" {
+    script=("$python" "$programs/waits.py" nothing counts)
+    invite run -n 1 -p balance -- "${script[@]}"
+    joiner a invitation -- "${script[@]}"
+    says 'it reads on: [0-9]+ of' a.log
+    touch go-1
+    joiner_ends a 0
+}
+
+# bats test_tags=extra
+@test "files that go to a host and come back are counted" {
+    make_ssh
+    cat >slow.py <<'END'
+import os, time
+while block := os.read(0, 50000):
+    time.sleep(len(block) / 2e6)
+    os.write(1, block)
+END
+    cat >slow-ssh <<END
+#!/bin/bash
+exec $PWD/ssh "\$@" < <($python $PWD/slow.py 2>&-) > >($python $PWD/slow.py 2>&-)
+END
+    chmod +x slow-ssh
+    mkdir sent
+    cd sent
+    head -c 14000000 /dev/zero >data
+    bg ../log ebsp run -r ../run --ssh "$PWD/../slow-ssh" --hosts 127.0.0.1:1 --send . -- \
+        sh -c "cp data made; $EBSP_BUILDDIR/tests/tools/client"
+    cd ..
+    ends_with 0
+    grep -E 'sending the folder: .* of 14.0 MB, .* left' log
+    grep -E "fetching the program's files: .* of 14.0 MB, .* left" log
+}
+
+# bats test_tags=extra
+@test "the blocks of the trainers' libraries take turns" {
+    need_newest_python
+    cat >blocks.py <<'END'
+import os
+import accelerate, lightning, transformers
+a = accelerate.Accelerator()
+for block in (a.main_process_first(), accelerate.PartialState().local_main_process_first(),
+              transformers.TrainingArguments().main_process_first(desc="map"),
+              lightning.Fabric().rank_zero_first(local=True)):
+    with block:
+        print("turn", os.environ["EBSP_HOOK_TURN"])
+END
+    expect 3 run -n 1 -p balance -- "$python" blocks.py
+    [ "$(grep -c '^turn 1' <<<"$output")" -eq 4 ]
+}

@@ -1,0 +1,69 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Spends time in the ways of the arguments: one before the join, and one after
+the second step. Each lasts until the file go-0 or go-1 is there."""
+import os
+import sys
+import threading
+import time
+
+import numpy as np
+
+import ebsp
+from ebsp import _process, _progress
+
+
+def count_until(file):
+    n = 0
+    while not os.path.exists(file):
+        time.sleep(0.05)
+        yield (n := n + 1)
+
+
+def nothing(file):
+    pass
+
+
+def prints(file):
+    for n in count_until(file):
+        print(n)
+
+
+def in_thread(function, file):
+    thread = threading.Thread(target=function, args=(file,))
+    thread.start()
+    thread.join()
+
+
+def write(file):
+    with open(os.devnull, "wb") as to:
+        for _ in count_until(file):
+            to.write(bytes(100_000))
+
+
+def downloads(file):
+    with ebsp.main_process_first():
+        with open("turns", "a") as turns:
+            print(file, ebsp.evaluates() if _process._run else "", file=turns)
+        in_thread(write, file)
+
+
+def hangs(file):
+    in_thread(prints, file)
+
+
+def counts(file):
+    with _progress.show(_process._client, "it reads on") as advance:
+        for n in count_until(file):
+            advance(n, 100_000)
+
+
+before, between = (globals()[x] for x in sys.argv[1:3])
+before("go-0")
+w = np.zeros(int(os.getenv("SIZE", 4)), np.float32)
+batches = ebsp.join({"w": w}, 16, batch=8, epochs=2)
+for epoch in range(2):
+    for _ in batches:
+        w += 1
+        ebsp.step()
+    if epoch == 0:
+        between("go-1")
