@@ -24,12 +24,12 @@ held: list[socket.socket] = []
 
 def _list_copies(module: str) -> list[Any]:
     """The start-up hook loads this package under a name of its own."""
-    return [sys.modules.get(f"{x}.{module}") for x in ("ebsp", "_ebsp_of_run")]
+    return [sys.modules.get(x + module) for x in ("ebsp", "_ebsp_of_run")]
 
 
 def give_up() -> None:
     """A worker that waits for the others must not keep them waiting."""
-    for copy in _list_copies("_turns"):
+    for copy in _list_copies("._turns"):
         while copy and copy.held:
             copy.held.pop().close()
 
@@ -66,7 +66,7 @@ def main_process_first() -> Iterator[None]:
     if not os.getenv("EBSP_WORKER") or _INSIDE in os.environ:
         yield
         return
-    for process in _list_copies("_process"):
+    for process in _list_copies("._process"):
         getattr(process, "await_lead", lambda: None)()
     os.environ[_INSIDE] = "1"
     try:

@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # bats file_tags=live
 # A long wait shows its progress, and work that advances meets no time limit.
+# shellcheck disable=SC2154 # variables of the loaded files
 load ebsp
 load jobs
 load join
@@ -22,7 +23,7 @@ ends_with() {
 @test "all views show a script's work, and the workers of a machine take turns" {
     EBSP_TEST_SECOND=250 starts downloads counts -n 2
     within 30 test -s turns
-    lists 'not ready yet; it is at work'
+    lists 'not ready yet; at work'
     lists 'for worker 0 .* not ready yet'
     lists 'for worker 1 .* not ready yet'
     [ "$(wc -l <turns)" -eq 1 ]
@@ -116,7 +117,7 @@ END
     head -c 14000000 /dev/zero >data
     bg ../log ebsp run -r ../run --ssh "$PWD/../slow-ssh" --hosts 127.0.0.1:1 --send . -- \
         sh -c "cp data made; $EBSP_BUILDDIR/tests/tools/client"
-    cd ..
+    cd "$OLDPWD"
     ends_with 0
     grep -E 'sending the folder: .* of 14.0 MB, .* left' log
     grep -E "fetching the program's files: .* of 14.0 MB, .* left" log

@@ -101,7 +101,7 @@ program_check_joined(struct worker_slot *w, int64_t now_ns)
     const struct program *p = &co->c.job->program;
     int64_t waited_ns = waits_get_idle(w, w->since_ns, now_ns);
     int64_t limit_ns = (int64_t)(p->join_limit * NS_PER_S);
-    char who[208], why[400];
+    char who[208], why[WIRE_TEXT_CAP];
 
     if (w->program.has_trained) {
         deadline_check_ready(w, true, now_ns);
@@ -116,8 +116,8 @@ program_check_joined(struct worker_slot *w, int64_t now_ns)
         /* A joiner gets this text, and must not learn the run's command. */
         str_printf(who, sizeof who, "`%.200s`", p->text);
         str_printf(why, sizeof why,
-                   "%s has not joined within %g s, and shows no work: %s "
-                   " --join-limit gives it more time",
+                   "%s has not joined within %g s, and shows no work "
+                   "(--join-limit gives it more time): %s",
                    w->seat ? "its program" : who, p->join_limit,
                    program_ask_about_join(p));
         coordinator_worker_lost(co, w, ERR_CONFIG, why);

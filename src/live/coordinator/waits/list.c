@@ -147,7 +147,7 @@ list_late(struct listing *l, const struct worker_slot *w)
         w->state == SLOT_EXPECTED && is_recent(l, l->co->waits->supplied_ns);
     if (is_recent(l, r->active_ns) && r->active_ns - since_ns > SHORT_NS) {
         s.done = r->n_bytes;
-        str_printf(work, sizeof work, "; it is at work (%s read and written)",
+        str_printf(work, sizeof work, "; at work (%s of I/O)",
                    str_bytes(figure, (double)r->n_bytes));
     }
     str_printf(s.text, sizeof s.text, "waiting %s for worker %u %s%s",
