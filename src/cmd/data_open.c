@@ -2,7 +2,6 @@
 #include "cmd/data_open.h"
 
 #include "base/err.h"
-#include "base/os/ticker.h"
 #include "base/str.h"
 #include "core/job/job.h"
 #include "data/fetch/fetch.h"
@@ -44,18 +43,6 @@ is_wanted(const struct data_set *set, const char *why)
     return answer[0] == '\n' || answer[0] == 'y' || answer[0] == 'Y';
 }
 
-static int
-read_data(const struct job *j, struct dataset **data,
-          struct augment_config *augment, struct err *err)
-{
-    struct ticker *ticker =
-        ticker_start(&(struct ticker_task){.what = "reading the data"});
-    int r = job_open_data(j, NULL, data, augment, err);
-
-    ticker_stop(ticker);
-    return r;
-}
-
 int
 cmd_open_data(const struct job *j, struct dataset **data,
               struct augment_config *augment, struct err *err)
@@ -64,11 +51,13 @@ cmd_open_data(const struct job *j, struct dataset **data,
     struct err why = ERR_INIT;
     const struct data_set *set;
 
-    if (read_data(j, data, augment, &why) == 0)
+    if (job_open_data(j, NULL, data, augment, &why) == 0)
         return 0;
     set = isatty(STDIN_FILENO) && isatty(STDERR_FILENO) ? job_absent_data(j)
                                                         : NULL;
     if (!set || !is_wanted(set, why.text))
         return err_set(err, why.code, "%s", why.text);
-    return fetch_set(set, &o, err) == 0 ? read_data(j, data, augment, err) : -1;
+    return fetch_set(set, &o, err) == 0
+               ? job_open_data(j, NULL, data, augment, err)
+               : -1;
 }
