@@ -21,6 +21,7 @@ dist_example_DATA = \
 # One feature of the Python package each.
 featureexampledir = $(exampledir)/features
 dist_featureexample_DATA = \
+	examples/features/cache.py \
 	examples/features/combine.py \
 	examples/features/best_model.py examples/features/early_stop.py \
 	examples/features/gather.py \

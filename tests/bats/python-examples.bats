@@ -117,6 +117,12 @@ fits_line() {
     stdout_has 'weights [1. 2. 3.]'
 }
 
+@test "the example of main_process_first" {
+    expect 0 run -r run -n 2 -p balance -- "$python" "$examples/features/cache.py"
+    stdout_has 'weights [1. 2. 3.]'
+    [ "$(grep -c 'rank=. preparing the data' run/log)" -eq 1 ]
+}
+
 @test "each function of the package has an example, and each feature a test here" {
     local name
     sed -n '/^__all__/,/]/p' "$EBSP_SRCDIR"/python/ebsp/{.,torch}/__init__.py |
