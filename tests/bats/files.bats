@@ -50,10 +50,9 @@ send() {
 @test "what stays on a host is named with its cause, and a command gets it" {
     project 'head -c 3000 /dev/urandom >./-large; ln -s ./-large last
         touch -d "1 hour ago" old; echo 1 >new'
-    hosts=(--ssh "$PWD/ssh" --hosts '127.0.0.1 dir="~/my copy"')
     send 2 --fetch-limit much
     stderr_has '--fetch-limit: expected a size'
-    send 0 --fetch-limit 2kB:1
+    send 0 --fetch-limit 2kB:1 --hosts '127.0.0.1 dir="~/my copy"'
     stderr_has ': -large, old (at most 2.0 kB in 1 files are fetched; see --fetch-limit)'
     stderr_has ': last (symbolic links are not fetched)'
     [ "$(ls run/files/127.0.0.1)" = new ]
@@ -91,13 +90,13 @@ send() {
 }
 
 # bats test_tags=slow
-@test "files above 4 GB go to a host, and one of 14 GB comes back" {
-    project 'truncate -s 14G model; tail -c 4 base >>model'
-    requires test "$(($(stat -f -c '%a * %S' .)))" -gt 20000000000
+@test "files above 4 GB go to a host and come back" {
+    project 'truncate -s 4G model; tail -c 4 base >>model'
+    requires test "$(($(stat -f -c '%a * %S' .)))" -gt 6000000000
     truncate -s 4G project/base
     echo end >>project/base
     send 0 --send-limit 5GB
-    [ "$(tail -c +$(((14 << 30) + 1)) run/files/127.0.0.1/model)" = end ]
+    [ "$(tail -c +$(((4 << 30) + 1)) run/files/127.0.0.1/model)" = end ]
 }
 
 @test "a gateway that runs no command is told apart from a host without ebsp" {

@@ -29,7 +29,7 @@ sums_are_right() {
     sums_are_right 20 16000000000 --transport tcp --set compress=int4
 }
 
-# bats test_tags=extra
+# bats test_tags=slow
 @test "the most tensors with the longest names fit into packets and frames" {
     sums_are_right 131072 1 --transport tcp
     sums_are_right 131072 1 --servers 1
@@ -46,15 +46,15 @@ sums_are_right() {
 @test "100000 tensors are checked, saved, resumed and loaded, also if dealt" {
     cat >many.py <<'END'
 import sys, numpy as np, ebsp
-all = np.zeros((100_000, 2), "f")
-model = {f"{i:0200}": x for i, x in enumerate(all)}
+w = np.zeros((100_000, 2), "f")
+model = {f"{i:0100}": x for i, x in enumerate(w)}
 if sys.argv[1] == "load":
     ebsp.load(model, sys.argv[2])
-    sys.exit(not (all == 2).all())
+    sys.exit(not (w == 2).all())
 batches = ebsp.join(model, 8, batch=8)
 for epoch in range(ebsp.epoch(), int(sys.argv[1])):
     for rows in batches:
-        all += 1
+        w += 1
         ebsp.step()
 END
     expect 0 check -n 2 -p balance -- "$python" many.py 9

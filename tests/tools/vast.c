@@ -70,6 +70,8 @@ step(uint64_t steps)
 {
     static uint8_t present[MOST_TENSORS], note[16 << 10];
 
+    if (!memory.offset || !memory.push)
+        abort();
     for (size_t i = 1; i < n_tensors; i++) {
         present[i] = 1;
         memory.push[memory.offset[i]] = (float)((i + steps) * 2 * memory.rank);
@@ -85,7 +87,8 @@ step(uint64_t steps)
                                   .note =
                                       &(struct ebsp_bytes){note, sizeof note},
                                   .n_parts = memory.rank});
-    if (memcmp(result.present, present, n_tensors) != 0)
+    if (!result.present || !result.sum ||
+        memcmp(result.present, present, n_tensors) != 0)
         errx(1, "the sum has other tensors");
     for (size_t i = 1; i < n_tensors; i++)
         if (!(fabsf(result.sum[memory.offset[i]] - (float)(i + steps)) < 0.25f))
