@@ -137,6 +137,13 @@ most_bytes() {
 }
 
 # bats test_tags=extra
+@test "gradients of 16 bits take half the push, whoever adds them up" {
+    needs torch
+    passes 2 narrow.py -p balance
+    passes 2 narrow.py -p balance --servers 2
+}
+
+# bats test_tags=extra
 @test "a compressed exchange gets buckets, too" {
     needs torch
     passes 2 "lockstep_buckets.py hidden" -p balance:bits=8 --net 1:rate=1mbit

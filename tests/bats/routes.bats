@@ -48,6 +48,15 @@ agents_on() {
     done
 }
 
+# count_sums I: prints the memory of that machine's sums, in percent of a vector.
+count_sums() {
+    local pid
+    agents_on "$1"
+    for pid in "${agents[@]}"; do
+        find "/proc/$pid/fd" -lname '/memfd:ebsp-pulled*' -exec stat -Lc '%i %b' {} +
+    done | sort -u | awk -v n=$FLOATS '{ all += $2 } END { print int(all * 12800 / n) }'
+}
+
 # count_bytes: sets sent[I], got[I] and inside[I] to what machine I has moved since
 # the last call, in percent of a vector.  The last is that of its loopback.
 count_bytes() {
@@ -127,10 +136,11 @@ has_lost_nobody() {
     has_lost_nobody
 }
 
-@test "no gradient leaves the host that has all workers" {
+@test "no gradient leaves the host that has all workers, and it holds one sum" {
     machines 0 3
     start
     settles "$(carries 1 0)" 'inside[1] < 10'
+    [ "$(count_sums 1)" -eq 100 ]
     ends_well 3
     grep "note: the sums are made on $(netns_address 1)" log
     json_true run/summary.json '.routes | .hosts == 1 and .busiest == null and

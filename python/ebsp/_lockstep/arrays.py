@@ -45,7 +45,8 @@ class _Replica:
         self.steps = [0]
         self.is_trained = self._was_tried = False
         self.n_trained = len(self.names)
-        self.base: dict[str, NDArray[Any]] = {}  # the model before a step
+        # The model before a step, unless all steps have used ebsp.combine.
+        self.base: dict[str, NDArray[Any]] = {}
 
     def count_step(self, optimizer: int) -> None:
         self.steps[optimizer] += 1
@@ -59,7 +60,9 @@ class _Replica:
         return list(self.name_parts(address).values())
 
     def mark(self) -> None:
-        self.base = {name: self._model[name].copy() for name in self.names}
+        for name in self.names:
+            self.base.pop(name, None)
+            self.base[name] = self._model[name].copy()
 
     def write_values(self) -> None:
         for name, view in self.name_parts(self._client.memory.push).items():
@@ -69,10 +72,11 @@ class _Replica:
         for name, view in self.name_parts(address).items():
             array = self._model[name]
             np.copyto(array, view, where=array.astype(np.float32) != view)
-        self.mark()
+        if self.base:
+            self.mark()
 
     def fingerprint(self) -> int:
-        return digest(self._model[name].astype(np.float32).tobytes()
+        return digest(np.ascontiguousarray(self._model[name], np.float32).data
                       for name in self.names)
 
     def measure_untrained(self) -> dict[str, float]:
@@ -155,10 +159,13 @@ class ArrayRun(LockstepRun):
                          has_optimizer=True)
         self._model, self._arrays = model, arrays
         self._has_combined = False  # since the last step
+        self._has_averaged = False  # some step has lacked `combine`
         arrays.mark()
 
     def combine(self, gradients: Arrays) -> None:
         self._has_combined = True
+        if not self._has_averaged:
+            self._arrays.base.clear()
         for name, array in self._add_up(gradients).items():
             if name not in gradients:
                 self.group.fail(f'another worker has a gradient of "{name}", '
@@ -176,8 +183,9 @@ class ArrayRun(LockstepRun):
                     "SGD", "ebsp.step() adds up how far the workers have "
                     "moved, so a weight decay counts once for each; call "
                     "ebsp.combine(gradients) before the update")
-            moved = {}
-            for name, old in self._arrays.base.items():
+            moved, self._has_averaged = {}, True
+            for name in self._arrays.names:
+                old = self._arrays.base.get(name, 0)
                 moved[name] = self._model[name] - old
                 self._model[name][...] = old
             for name, array in (self._add_up(moved) or moved).items():

@@ -140,6 +140,8 @@ class LocalSteps:
         self._begin_round()
         if self.is_on and self._group.size > 1:
             self._mean.begin()
+        else:
+            self._mean.end()
 
     def follow_tensors(self) -> None:
         """Other tensors travel from now on, and the models are equal."""

@@ -25,6 +25,10 @@ class Mean:
         self._replica.write_values()
         self._copy_push("mean")
 
+    def end(self) -> None:
+        """Gives the memory back until the next `begin`."""
+        self._vectors.clear()
+
     def write_moves(self, goes_on: bool) -> bytes:
         """Fills the push, and returns which tensors have moved. With `goes_on`
         the model will move further before it takes the mean."""

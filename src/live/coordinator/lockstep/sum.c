@@ -12,11 +12,10 @@ make_memory(struct coordinator *co, size_t n_bytes, struct err *err)
     struct shm *m = &co->lockstep.shared;
     int inherited = m->base ? -1 : co->program.reserved_fd;
 
-    if (m->base && m->n_bytes >= n_bytes) {
-        if (!shm_shed(m->base, m->n_bytes))
-            memset(m->base, 0, n_bytes); /* for the gaps between the tensors */
+    if (m->base && !shm_shed(m->base, m->n_bytes))
+        memset(m->base, 0, m->n_bytes); /* for the gaps between the tensors */
+    if (m->base && m->n_bytes >= n_bytes)
         return 0;
-    }
     shm_release(m);
     return shm_new_in(m,
                       inherited >= 0 ? fcntl(inherited, F_DUPFD_CLOEXEC, 0)
