@@ -15,7 +15,6 @@
 #define PAGE      ((size_t)4096)
 #define HUGE_PAGE ((size_t)1 << 21)
 #define MAX_AHEAD ((size_t)1 << 30)
-#define FIXED     (F_SEAL_SHRINK | F_SEAL_GROW)
 
 size_t
 shm_stride(size_t n_bytes)
@@ -72,7 +71,9 @@ shm_new_in(struct shm *m, int fd, size_t n_bytes, enum shm_peers peers,
     if (peers == SHM_PEERS_READ &&
         fcntl(m->fd, F_ADD_SEALS, F_SEAL_FUTURE_WRITE) != 0 && errno != EINVAL)
         goto fail;
-    if (fcntl(m->fd, F_ADD_SEALS, FIXED | F_SEAL_SEAL) != 0)
+    if (fcntl(m->fd, F_ADD_SEALS,
+              F_SEAL_SHRINK | F_SEAL_SEAL |
+                  (peers == SHM_PEERS_READ ? F_SEAL_GROW : 0)) != 0)
         goto fail;
     return 0;
 fail:
@@ -89,7 +90,7 @@ shm_attach(struct shm *m, int fd, enum shm_peers peers, struct err *err)
     int seals = fcntl(fd, F_GET_SEALS);
 
     *m = (struct shm){.fd = fd};
-    if (seals < 0 || (seals & FIXED) != FIXED || fstat(fd, &st) != 0 ||
+    if (seals < 0 || !(seals & F_SEAL_SHRINK) || fstat(fd, &st) != 0 ||
         st.st_size <= 0) {
         err_set(err, ERR_PROTO, "descriptor %d is no shared memory of ours",
                 fd);
@@ -131,6 +132,24 @@ bool
 shm_shed(void *first_page, size_t n_bytes)
 {
     return madvise(first_page, n_bytes, MADV_REMOVE) == 0;
+}
+
+int
+shm_renew(struct shm *m, size_t n_bytes, struct err *err)
+{
+    void *p = MAP_FAILED;
+
+    if (!shm_shed(m->base, m->n_bytes))
+        memset(m->base, 0, m->n_bytes);
+    if (n_bytes <= m->n_bytes)
+        return 0;
+    if (ftruncate(m->fd, (off_t)n_bytes) == 0)
+        p = mremap(m->base, m->n_bytes, n_bytes, MREMAP_MAYMOVE);
+    if (p == MAP_FAILED)
+        return err_errno(err, "shared memory of %zu bytes", n_bytes);
+    m->base = p;
+    m->n_bytes = n_bytes;
+    return 0;
 }
 
 /* Allocates the pages in one call, which is much faster than one page fault

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Memory shared by processes of this machine: anonymous, so that nothing is
- * left behind however they end, and of fixed size, so that no access can fail
+ * left behind however they end, and never shrinking, so that no access can fail
  * later (memfd_create(2), fcntl(2) F_ADD_SEALS).
  *
  * Pages are allocated on the first write. */
@@ -40,7 +40,7 @@ int shm_reserve(const char *name);
 int shm_new_in(struct shm *m, int fd, size_t n_bytes, enum shm_peers peers,
                struct err *err);
 /* Maps the memory of another process through an inherited descriptor, and
- * closes the descriptor.  Fails if the size is not fixed. */
+ * closes the descriptor.  Fails if the memory could shrink. */
 int shm_attach(struct shm *m, int fd, enum shm_peers peers, struct err *err);
 
 /* Maps for reading what process `pid` has as descriptor `fd`, if that is memory
@@ -59,6 +59,9 @@ int shm_map_file(struct shm *m, int fd, struct err *err);
 /* Gives the pages of SHM_PEERS_WRITE back, which then are zeros in all
  * processes.  A device that has pinned them would keep the old ones. */
 bool shm_shed(void *first_page, size_t n_bytes);
+/* Makes such memory at least n_bytes zeros without pages, perhaps at another
+ * address.  The others map their descriptors again. */
+int shm_renew(struct shm *m, size_t n_bytes, struct err *err);
 
 void shm_release(struct shm *m); /* an all-zero struct is fine */
 

@@ -3,20 +3,16 @@
 #include "live/coordinator/coordinator_impl.h"
 
 #include <fcntl.h>
-#include <string.h>
 
-/* A later training keeps the memory that workers have inherited, if it fits. */
+/* A later training keeps the memory that workers have inherited. */
 static int
 make_memory(struct coordinator *co, size_t n_bytes, struct err *err)
 {
     struct shm *m = &co->lockstep.shared;
-    int inherited = m->base ? -1 : co->program.reserved_fd;
+    int inherited = co->program.reserved_fd;
 
-    if (m->base && !shm_shed(m->base, m->n_bytes))
-        memset(m->base, 0, m->n_bytes); /* for the gaps between the tensors */
-    if (m->base && m->n_bytes >= n_bytes)
-        return 0;
-    shm_release(m);
+    if (m->base)
+        return shm_renew(m, n_bytes, err);
     return shm_new_in(m,
                       inherited >= 0 ? fcntl(inherited, F_DUPFD_CLOEXEC, 0)
                                      : shm_reserve("ebsp-sum"),

@@ -191,7 +191,7 @@ remove_missing(struct coordinator *co)
 
 /* ---- the next training --------------------------------------------------- */
 
-/* Shared memory is sealed, and a worker can only inherit it. */
+/* A worker keeps the shared memory that it has inherited. */
 static int
 renew_slot(struct worker_slot *w, struct err *err)
 {
@@ -202,9 +202,11 @@ renew_slot(struct worker_slot *w, struct err *err)
     w->lockstep.rank.proven = 0;
     mem_free(w->order.absent);
     w->order.absent = NULL;
-    if (!w->shared.base || w->shared.n_bytes < n_bytes)
+    if (!w->shared.base)
         return slot_free_push(w, err);
-    memset(w->push, 0, n_bytes); /* for the gaps between the tensors */
+    if (shm_renew(&w->shared, n_bytes, err) != 0)
+        return -1;
+    w->push = (void *)w->shared.base;
     return 0;
 }
 

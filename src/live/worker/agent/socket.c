@@ -276,8 +276,6 @@ reopen(struct agent *a, int fd)
     uv_poll_stop(&a->poll);
     agent_forget_model(a);
     shm_release(&a->w->published);
-    if (worker_shares_memory(a->w)) /* its inherited descriptor stays open */
-        (void)shm_shed(a->w->contribution.base, a->w->contribution.n_bytes);
     shm_release(&a->w->contribution);
     a->stage = AGENT_STARTED;
     a->may_reopen = a->w->ready = false;
