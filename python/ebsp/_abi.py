@@ -161,7 +161,8 @@ class Part(Structure):
 class Parts(Structure):
     _fields_ = [("struct_size", c_uint32), ("part_stride", c_uint32),
                 ("part", c_void_p), ("n_parts", c_uint64),
-                ("factor", c_double), ("weight", c_double), ("sum", c_void_p), ("flags", c_uint64)]
+                ("factor", c_double), ("weight", c_double), ("sum", c_void_p),
+                ("flags", c_uint64)]
 
 
 class Pass(Structure):

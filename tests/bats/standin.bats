@@ -4,6 +4,7 @@
 # shellcheck disable=SC2154 # setup sets $python and $programs
 load ebsp
 load python
+load ../tools/stand-in-ssh
 
 restless=$EBSP_BUILDDIR/tests/tools/restless.so
 
@@ -84,6 +85,18 @@ have_equal_models() { cmp <(tail -n 1 model-0) <(tail -n 1 model-1); }
     have_equal_models
     json_true run/summary.json '.workers_lost == 1 and .samples == 240'
     expect 0 chaos --check run
+}
+
+# Rank 1 adds up for its host, then rank 2, and then the replacement of rank 1.
+# bats test_tags=heavy,live,extra
+@test "a device follows the sums of its host from one worker to another" {
+    need_standin
+    make_ssh
+    passes 3 'standin_train.py --kill' -p "$restless" --on-worker-loss replace \
+        --hosts local:1,127.0.0.1:2 --ssh ./ssh
+    have_equal_models
+    cmp <(tail -n 1 model-0) <(tail -n 1 model-2)
+    json_true run/summary.json '.workers_lost == 1 and .routes.hosts == 2'
 }
 
 # bats test_tags=heavy,live,extra

@@ -17,6 +17,8 @@
     mapped.py      copies tensors to the push and from a sum
     streams.py     does that for CUDA
     spread.py      and for a model on several devices
+    pinned.py      main memory that a GPU can copy
+    vector.py      a vector in main memory, as tensors
     scalers.py     evens out the loss scales of the workers
     optimizers.py  watches the steps of the script's own optimizers
     replica.py     the state for newcomers and checkpoints
