@@ -17,7 +17,7 @@ from collections import defaultdict
 from types import ModuleType
 from typing import Any, Callable, Dict, Mapping, NamedTuple
 
-from . import _classes, _tree
+from . import _classes, _objects, _tree
 from ._error import Error
 from ._forms import FORMS
 from ._tree import LEFT_OUT, Tagged
@@ -41,6 +41,15 @@ class OnlyData(Dict[Any, Any]):
     """
 
 
+def _find_named(owner: object) -> set[int]:
+    """The ids of the objects that the script's variables name, such as its
+    settings. An owner only refers to them, unless it is a mere container."""
+    if _tree.find_container(owner):
+        return set()
+    return {id(x) for variables in _objects.read_frames().values()
+            for x in list(variables.values())}
+
+
 class Saver:
     def __init__(self, owner: object, name: str, gaps: list[Gap],
                  steers: bool = False) -> None:
@@ -55,6 +64,10 @@ class Saver:
         self._seen: dict[int, tuple[Any, Any]] = {}
         self._open: set[int] = set()  # the containers around a value
         self._key = ""  # the innermost one that is a text
+
+    @functools.cached_property
+    def _named(self) -> set[int]:
+        return _find_named(self._owner)
 
     def attempt(self, save: Callable[[], Any]) -> Any:
         """An error leaves out the whole state of the owner."""
@@ -79,7 +92,7 @@ class Saver:
         return saved
 
     def _save_new(self, x: Any) -> Any:
-        kind = type(x)
+        kind: type = type(x)
         if _tree.find_array_kind(x):
             is_plain = not (x.dtype.hasobject or x.dtype.names)
             return x if is_plain else self._leave_out(x)
@@ -93,9 +106,12 @@ class Saver:
         if saved := self._save_form(x):
             return saved
         if self._has_objects and _classes.is_plain(kind, self._owners):
-            base = _classes.find_base(kind)
-            return self._save_object(
-                "object", x, base(x) if _tree.find_container(x) else None)
+            if _tree.find_container(x):
+                return self._save_object("object", x,
+                                         _classes.find_base(kind)(x))
+            if self.is_late or id(x) not in self._named:
+                return self._save_object("object", x, None)
+            return LEFT_OUT
         if container := _tree.find_container(x):
             if container is kind or not self.is_late:
                 return self._save_container(x)
@@ -155,6 +171,10 @@ class Loader:
         self._made: dict[int, Any] = {}  # by the id of what is stored
         self._filled: set[int] = set()  # the ids or addresses of own values
         self._find_class = functools.lru_cache(maxsize=None)(_classes.find)
+
+    @functools.cached_property
+    def _named(self) -> set[int]:
+        return _find_named(self._owner)
 
     def load(self, stored: Any, own: Any = LEFT_OUT) -> Any:
         """`own` is what the script has in this place, if anything."""
@@ -229,6 +249,8 @@ class Loader:
         kind = self._choose_class(name, own)
         if not _classes.is_plain(kind, self._owners):
             raise refuse(kind.__name__)
+        if content is None and type(own) is kind and id(own) in self._named:
+            return own
         base = _classes.find_base(kind)
         if base is tuple:
             x = tuple.__new__(kind, self.load(content, own))

@@ -19,6 +19,7 @@ from ebsp._lockstep.gaps import Gaps
 torch = pytest.importorskip("torch", reason="needs: torch")
 sys.path.append(str(Path(__file__).parents[1] / "python"))
 
+from ebsp._libraries.pytorch import copy_all  # noqa: E402
 from ebsp.torch._lockstep.replica import Replica  # noqa: E402
 from ebsp.torch._lockstep.tensors import Tensors  # noqa: E402
 from ebsp.torch._lockstep.traces import leaving_none  # noqa: E402
@@ -148,6 +149,17 @@ def test_every_constant_that_differs_is_taken_from_the_lead(kind, is_buffer):
     assert fingerprint(other.model.x) == fingerprint(lead.model.x)
 
 
+def test_a_trained_wrapper_gives_its_values_and_keeps_its_codes():
+    models = [nn.Module(), nn.Module()]
+    for model in models:
+        model.weight = nn.Parameter(draw("wrapper"))
+    weight, values = models[0].weight.data, torch.empty(4, 4)
+    copy_all([values], [weight])
+    assert values.equal(weight.decode()) and values.equal(send(weight))
+    hand_over(*(make(model=x) for x in models))
+    assert show(models[1].weight) == show(weight)
+
+
 def test_other_values_come_back_with_their_classes():
     local = collections.namedtuple("Local", "x")
     values = dict(enumerate([
@@ -199,6 +211,17 @@ def test_a_state_is_loaded_into_the_memory_that_the_script_has():
     codes = other.opt.state[other.model.weight]["moment"].codes
     assert hand_over(lead, other)["moment"].codes is codes
     assert about == lead.replica.keep[0]["about"]
+
+
+def test_an_object_that_a_variable_names_stays_the_own():
+    def run_script(mine, theirs):
+        lead, other = (make(keep=[SimpleNamespace(a=x, b=About(0, x.shift))])
+                       for x in (theirs, mine))
+        hand_over(lead, other)
+        return other.replica.keep[0]
+
+    kept = run_script(About(0, 1), About(0, 2))
+    assert (kept.a.shift, kept.b.shift) == (1, 2)
 
 
 def test_the_extra_state_of_a_module_is_kept():
@@ -263,7 +286,7 @@ def test_a_gap_in_an_optimizer_keeps_newcomers_out_and_changes_the_verdict():
     assert 'lack the count "turns" of Odd, ' in group.warn.call_args[0][0]
     assert hand_over(lead, make()) is None
     for has_members in True, False:
-        gaps.judge(send(lead.replica.save()), has_members)
+        gaps.take(send(lead.replica.save()), has_members)
     assert [x[0] for x in group.mock_calls[-2:]] == ["withdraw", "differ"]
 
 
@@ -272,5 +295,5 @@ def test_an_object_that_fails_costs_only_the_checkpoints():
     group, gaps = look(lead)
     assert "loses the work: shy" in group.warn.call_args[0][0]
     assert hand_over(lead, make(keep=lead.replica.keep))
-    gaps.judge(send(lead.replica.save()), True)
+    gaps.take(send(lead.replica.save()), True)
     assert group.mock_calls[-1][0] == "doubt"

@@ -34,6 +34,8 @@ class Coded(torch.Tensor):
 
     @classmethod
     def __torch_dispatch__(cls, function, types, args, kwargs=None):
+        if function is aten.copy_.default and type(args[0]) is not cls:
+            return args[0].copy_(args[1].decode())
         if function is not aten.detach.default:
             raise NotImplementedError(function)
         return cls(args[0].codes, args[0].scale)

@@ -269,7 +269,7 @@ def describe(trainer: Any) -> dict[str, Any]:
                                  lambda x: not isinstance(x, dict))
     weights = checkpoint.get("state_dict", {})
     weights.update({name: _tree.LEFT_OUT for name, x in weights.items()
-                    if torch.is_tensor(x) and not locate(x)})
+                    if isinstance(x, torch.Tensor) and not locate(x)})
     return {"checkpoint": {key: _tree.LEFT_OUT if key in _OF_EACH_WORKER else x
                            for key, x in checkpoint.items()},
             "metrics": dict(trainer._logger_connector._callback_metrics),

@@ -165,17 +165,16 @@ def make_quantized(shape: list[int], scheme: tuple[Any, ...],
         **options)
 
 
-def find_list_copy() -> _Function | None:
-    """The function of PyTorch 2 that copies a list of tensors at once."""
-    return getattr(torch, "_foreach_copy_", None)
-
-
 def copy_all(targets: list[Tensor], sources: list[Tensor]) -> None:
-    if copy_list := targets and find_list_copy():
-        copy_list(targets, sources)
-    else:
-        for target, source in zip(targets, sources):
-            target.copy_(source)
+    """PyTorch 2 copies a list of tensors at once."""
+    if copy_list := targets and getattr(torch, "_foreach_copy_", None):
+        try:
+            copy_list(targets, sources)
+            return
+        except Exception:  # a subclass may lack it; any other error recurs
+            pass
+    for target, source in zip(targets, sources):
+        target.copy_(source)
 
 
 def measure_all(tensors: list[Tensor]) -> Tensor:

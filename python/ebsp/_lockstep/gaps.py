@@ -65,7 +65,7 @@ class Gaps:
                              f"{_name(gaps)}, which ebsp cannot store: "
                              f"{_ADVICE}")
 
-    def judge(self, saved: Any, has_members: bool) -> None:
+    def take(self, saved: Any, has_members: bool) -> None:
         """This worker is about to train on from that state. Among members it
         must not make other steps than they do."""
         group, gaps = self._group, _read(saved)

@@ -115,7 +115,7 @@ class Membership:
         state, self.state = self.state, None
         if state:
             self._passes.set_unstepped(state["unstepped"])
-            self._gaps.judge(state["replica"], not self.is_resumed)
+            self._gaps.take(state["replica"], not self.is_resumed)
         if state and self._values:
             self._compare_settings(state)
             self._replica.read_values(ctypes.addressof(self._values))

@@ -115,7 +115,7 @@ def load(model: Module | Sequence[Module],
     whole = model if isinstance(model, Module) else torch.nn.ModuleList(model)
     tensors = {plain_name(name): as_real(tensor)
                for name, tensor in whole.state_dict().items()
-               if isinstance(tensor, torch.Tensor)}
+               if isinstance(tensor, torch.Tensor) and not tensor.is_nested}
     shapes = {name: tensor.shape for name, tensor in tensors.items()}
     for name, data in _checkpoint.read(run, shapes).items():
         stored = torch.frombuffer(data, dtype=torch.float32)

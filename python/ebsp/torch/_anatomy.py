@@ -72,7 +72,7 @@ def _view_storage(x: Any) -> Tensor:
     return torch.empty(0, dtype=torch.uint8, device=x.device).set_(storage)
 
 
-def _split_quantized(x: Tensor) -> list[Any]:
+def _split_quantized(x: Any) -> list[Any]:
     if x.storage_offset() or not x.is_contiguous():
         x = x.clone(memory_format=torch.contiguous_format)
     scheme = ([x.q_scale(), x.q_zero_point()]
@@ -121,7 +121,7 @@ _LAYOUTS = {
                       _build_quantized),
     "jagged": Form(_where(lambda x: x.layout == _JAGGED), _split_jagged,
                    lambda *x: _torch.nested.nested_tensor_from_jagged(*x)),
-    "nested": Form(_where(lambda x: x.is_nested), lambda x: x.unbind(),
+    "nested": Form(_where(lambda x: x.is_nested), lambda x: list(x.unbind()),
                    lambda *rows: _torch.nested.nested_tensor(list(rows))),
 }
 FORMS.update(
@@ -161,9 +161,10 @@ def list_inner(x: Tensor) -> list[Inner]:
             if isinstance(y, Tensor):
                 is_listed, is_open = not is_wrapper(y), is_subclass(y)
             else:
-                is_listed = type(y) in (int, float) and not is_container
-                is_open = (type(y) in (dict, list, tuple)
-                           or _classes.is_plain(type(y), (type(x),)))
+                kind: type = type(y)
+                is_listed = kind in (int, float) and not is_container
+                is_open = (kind in (dict, list, tuple)
+                           or _classes.is_plain(kind, (type(x),)))
             if is_listed and id(y) not in seen:
                 yield Inner(f"{path}.{key}", y, holder, key)
             if is_open and id(y) not in seen:

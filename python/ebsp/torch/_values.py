@@ -18,7 +18,7 @@ from .. import _values
 from .._libraries import pytorch
 from .._tree import LEFT_OUT, Tagged
 from . import _bytes
-from ._anatomy import is_dense, is_subclass, is_wrapper, strip
+from ._anatomy import is_dense, is_wrapper, strip
 
 HOST = torch.device("cpu")
 
@@ -111,8 +111,9 @@ class Loader(_values.Loader):
         return x
 
     def _find_device(self, own: Any) -> torch.device:
-        is_placed = isinstance(own, Tensor) and not own.is_meta
-        return own.device if is_placed else self.device
+        if isinstance(own, Tensor) and not own.is_meta:
+            return own.device
+        return self.device
 
     def _load_array(self, stored: Any, own: Any) -> Any:
         if not isinstance(stored, Tensor):
@@ -181,9 +182,9 @@ class Loader(_values.Loader):
         self._owners = outer
         return x.requires_grad_() if requires_grad and x is not own else x
 
-    def _make_wrapper(self, kind: type, own: Any, shape: list[int],
+    def _make_wrapper(self, kind: Any, own: Any, shape: list[int],
                       strides: list[int], dtype: torch.dtype) -> Any:
-        if (self._is_in_place and type(own) is kind and is_subclass(own)
+        if (self._is_in_place and type(own) is kind
                 and list(own.shape) == shape and self._claim(id(own))):
             return own
         return pytorch.make_wrapper(kind, shape, strides=strides, dtype=dtype,

@@ -35,7 +35,7 @@ class Replica:
         self._absent = client.done.absent = (c_uint8 * len(table.entries))()
         # PyTorch 2 copies a list at once; a fused kernel serves one type.
         types = {tensor.dtype for tensor in table.trained + table.levels()}
-        self._copy_list = (pytorch.find_list_copy()
+        self._copy_list = (pytorch.copy_all
                            if len(types) == 1 and torch.float64 not in types
                            else None)
 

@@ -159,14 +159,15 @@ class States:
         if not isinstance(rest.get("state"), dict):
             return saver.save(rest)
         states = rest.pop("state")
-        saved = {**saver.save(rest), "state": {}}
+        saved: dict[str, Any] = {**saver.save(rest), "state": {}}
         saver.bases, saver.is_of_steps = _find_tensors(states), True
         saver.is_late = id(opt) not in self._eager
         for key, state in states.items():
             saver.device = devices.get(key, HOST)
             saved["state"].update(saver.save({key: state}))
-            if isinstance(state, dict) and type(state.get("step")) is Tensor:
-                saved["state"][key]["step"] = state["step"]  # without a place
+        for state, key, x in _list_entries(saved["state"]):
+            if key == "step" and getattr(x, "tag", None) == "placed":
+                state[key] = x.fields[0]  # load_state_dict places it
         if saver.bases <= _find_tensors(opt.state):
             saved[_AS_HELD] = _list_types(opt)
         return saved
