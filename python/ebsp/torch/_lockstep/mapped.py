@@ -106,7 +106,7 @@ class Mapped:
         view = self.views(address)[i]
         rows = torch.cat([
             ((x != 0) | ~x.signbit()).view(len(x), -1).any(1)
-            for x in view.split(_count_rows(view))]).nonzero().t()
+            for x in torch.split(view, _count_rows(view))]).nonzero().t()
         sparse = torch.sparse_coo_tensor(rows, view[rows[0]], view.shape)
         return sparse.to(like)
 

@@ -100,7 +100,7 @@ class Ring:
             return
         n_rows = most * len(host) // host.numel()
         for i in range(0, len(host), n_rows or 1):
-            rows = slice(i, i + n_rows) if n_rows else i
+            rows: slice | int = slice(i, i + n_rows) if n_rows else i
             yield from self._divide(host[rows], device[rows])
 
     def _take(self, like: Tensor) -> tuple[int, Tensor]:
