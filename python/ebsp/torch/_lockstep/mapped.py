@@ -106,7 +106,8 @@ class Mapped:
         view = self.views(address)[i]
         rows = torch.cat([
             ((x != 0) | ~x.signbit()).view(len(x), -1).any(1)
-            for x in torch.split(view, _count_rows(view))]).nonzero().t()
+            for x in view.chunk(len(view) // _count_rows(view) + 1)
+        ]).nonzero().t()
         sparse = torch.sparse_coo_tensor(rows, view[rows[0]], view.shape)
         return sparse.to(like)
 
