@@ -38,7 +38,7 @@ enum { OPT_DATA_DIR = 0x100, OPT_GPU_GROUPS, OPT_PATIENCE };
 static const struct argp_option options[] = {
     {"workers", 'n', "N", 0, "so many workers on this machine; default 1", 1},
     {"gpu-groups", OPT_GPU_GROUPS, "GROUPS", 0,
-     "a worker for each of these groups of GPUs, as in 0+1,2 or all", 1},
+     "a worker for each of these groups of GPUs, as in 0+1,2 or all", 2},
     {"data-dir", OPT_DATA_DIR, "DIR", 0,
      "the only folder in which the run may look for its data set; default: the "
      "run sends it",

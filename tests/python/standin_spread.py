@@ -5,7 +5,7 @@ import gc
 import sys
 import tempfile
 
-import standin
+import standin  # noqa: F401
 import torch
 import transformers
 from accelerate import Accelerator
@@ -71,5 +71,4 @@ alone = {way: train(way, joins=False) for way in sys.argv[1:]}
 for way, expected in alone.items():
     torch.testing.assert_close(train(way, joins=True), expected, rtol=0,
                                atol=1e-5)
-print("peaks:", [card.peak for card in standin.cards])
 passed()

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Trains on the stand-in, alone and then as a worker, and compares the two. The
-last layer is on the last device that the worker sees.
+"""Trains on the stand-in, alone and then as a worker, and compares the two.
+The last layer is on the last device that the worker sees.
 
 Each worker leaves its device and its parameters in the file "model-RANK".
 """

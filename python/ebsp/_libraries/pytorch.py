@@ -91,7 +91,7 @@ def keep_backward_in_thread() -> None:
     choose = getattr(torch.autograd, "set_multithreading_enabled", None)
     if choose and has_backward_threads():
         choose(False)
-        names.on_undo(lambda: choose(True))
+        names.on_undo(functools.partial(choose, True))
 
 
 def uncompiled(function: _Function) -> Any:
