@@ -30,7 +30,7 @@ extern "C" {
 
 #define EBSP_POLICY_MAGIC     UINT32_C(0x50534245) /* "EBSP", little endian */
 #define EBSP_POLICY_ABI_MAJOR 1
-#define EBSP_POLICY_ABI_MINOR 6
+#define EBSP_POLICY_ABI_MINOR 7
 
 /* True if the struct that p points to is large enough to hold the field. */
 #define EBSP_HAS(p, type, field)                                               \
@@ -415,6 +415,10 @@ struct ebsp_option {
 #define EBSP_BOUND_PEERS (UINT64_C(1) << 3)
 /* After create: with these options its orders may overlap.  It never mixes. */
 #define EBSP_BOUND_OVERLAP (UINT64_C(1) << 4)
+/* In lockstep, since ABI 1.7: it lets workers rest that slow the run down.  So
+ * the host keeps out those whose links cannot pay even with the `fewest_bits`
+ * and `most_steps` below. */
+#define EBSP_BOUND_RESTS (UINT64_C(1) << 5)
 
 struct ebsp_bounds {
     uint32_t struct_size;
@@ -424,6 +428,9 @@ struct ebsp_bounds {
     uint64_t max_gap;       /* clock of a worker after a push minus the least
                              * clock of all workers that have not left (a
                              * newcomer counts from its first release) */
+
+    /* Since ABI 1.7: the extremes of `bits` and `steps` in its releases. */
+    uint32_t fewest_bits, most_steps;
 };
 
 /* What a policy can do beyond the base; see struct ebsp_policy.offers.

@@ -24,7 +24,8 @@
  * have the shares and rests of balance 1.4 to 1.8.  Up to 1.5 a script's worker
  * that is left out always makes its last exchanges with the fewest bits.  Up
  * to 1.7 a plan may change while the routes are unsettled.  Up to 1.8 the
- * coordinator may not plan windows. */
+ * coordinator may not plan windows.  Up to 1.9 one long exchange decides
+ * nothing. */
 #define AUTO_VERSION "1.10"
 
 #define YOUNG_ROUNDS   5   /* after a worker has joined */
@@ -114,6 +115,7 @@ auto_create(const struct ebsp_host *host)
     c->awaits_settling = c->b.knows_trials && !version_is(host, "1.7");
     c->b.knows_plans = c->awaits_settling && !version_is(host, "1.8");
     c->doubts_short_sums = c->b.knows_plans && !version_is(host, "1.9");
+    c->b.counts_time = c->doubts_short_sums;
     c->keeps_bits = c->b.probes;
     c->b.may_overlap = c->problem.may_overlap =
         !c->is_version_1_0 && (host->can & EBSP_CAN_OVERLAP);
@@ -486,6 +488,18 @@ auto_on_event(void *self, const struct ebsp_event *e)
     return balance_end_round(b);
 }
 
+static void
+auto_bounds(void *self, struct ebsp_bounds *bounds)
+{
+    struct chooser *c = self;
+
+    balance_bounds(&c->b, bounds);
+    if (!(bounds->flags & EBSP_BOUND_RESTS))
+        return;
+    bounds->fewest_bits = c->problem.fewest_bits;
+    bounds->most_steps = c->problem.most_steps;
+}
+
 static const struct ebsp_policy policy = {
     EBSP_POLICY_HEAD,
     .needs = EBSP_CAN_LOCAL_STEPS | EBSP_CAN_BITS,
@@ -499,7 +513,7 @@ static const struct ebsp_policy policy = {
     .create = auto_create,
     .destroy = auto_destroy,
     .on_event = auto_on_event,
-    .bounds = balance_bounds,
+    .bounds = auto_bounds,
 };
 
 EBSP_POLICY_EXPORT(policy);

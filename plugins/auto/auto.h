@@ -35,7 +35,7 @@ struct settled {
 };
 
 struct chooser {
-    struct balance b;            /* first, for balance_bounds */
+    struct balance b;
     struct measured *measured;   /* by number */
     struct plan_problem problem; /* of the workers that are present */
     struct plan plan;            /* in force */

@@ -189,8 +189,11 @@ get_usual(const struct chooser *c)
 bool
 measure_is_unsure(const struct chooser *c, uint32_t worker)
 {
-    return (c->b.total > 0 && !cost_is_known(&c->measured[worker].computing)) ||
-           lockstep_puts_off_rests(&c->b);
+    const struct cost *computing = &c->measured[worker].computing;
+    bool is_known = cost_is_known(computing) ||
+                    (computing->n > 0 && machines_dwarf_round(&c->b));
+
+    return (c->b.total > 0 && !is_known) || lockstep_puts_off_rests(&c->b);
 }
 
 /* With routes, keep_lead sees to the lead, and auto.c to the unsure workers. */
@@ -276,7 +279,8 @@ measure_knows_exchange(const struct chooser *c)
 {
     if (!c->awaits_settling || !(c->b.lockstep.machines.kind.cable_ns > 0))
         return true;
-    return !c->is_unsettled && c->settled.n >= LEAST_ROUNDS;
+    return !c->is_unsettled &&
+           (c->settled.n >= LEAST_ROUNDS || machines_dwarf_round(&c->b));
 }
 
 /* Times that scatter around the limit for exact steps would pass it sooner or

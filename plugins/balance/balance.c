@@ -8,7 +8,9 @@
 
 #include <stdlib.h>
 
-/* Before 1.10 the coordinator may not plan windows.
+/* Before 1.11 a program's worker is tried for several steps, however long its
+ * link makes them.
+ * Before 1.10 the coordinator may not plan windows.
  * Before 1.9 the length of a trainer's trial is guessed, and no release tells
  * of a probe.
  * Before 1.8 a program's shares are never changed only to time them.
@@ -19,7 +21,7 @@
  * 1.4 see legacy.c.  Before 1.3 a worker in lockstep rests however little time
  * it has wasted, and before 1.2 any worker rests after every try; for 1.0 see
  * common/split.h. */
-#define BALANCE_VERSION "1.10"
+#define BALANCE_VERSION "1.11"
 
 static void
 balance_destroy(void *self)
@@ -48,6 +50,7 @@ configure(struct balance *b, const struct ebsp_host *host)
     b->probes = b->is_robust && !version_is(host, "1.7");
     b->knows_trials = b->probes && !version_is(host, "1.8");
     b->knows_plans = b->knows_trials && !version_is(host, "1.9");
+    b->counts_time = b->knows_plans && !version_is(host, "1.10");
     if (b->bits != 0 && !(host->can & EBSP_CAN_BITS))
         return "bits does not go with --ddp, where PyTorch carries the "
                "gradients";
@@ -109,7 +112,7 @@ static const struct ebsp_option options[] = {
         .type = EBSP_OPTION_WORD,
     },
     VERSION_OPTION(BALANCE_VERSION,
-                   "1.0|1.1|1.2|1.3|1.4|1.5|1.6|1.7|1.8|1.9|1.10"),
+                   "1.0|1.1|1.2|1.3|1.4|1.5|1.6|1.7|1.8|1.9|1.10|1.11"),
 };
 
 static const struct ebsp_policy balance = {

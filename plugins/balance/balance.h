@@ -50,6 +50,7 @@ struct balance {
     int probes;           /* in lockstep; see probe.c */
     int knows_trials;     /* uses EBSP_SHARE_TRIAL and EBSP_RELEASE_TRIAL */
     int knows_plans;      /* uses EBSP_RELEASE_PLANS */
+    int counts_time;      /* in lockstep; see machines_dwarf_round */
     double gain;          /* sizes change to save this fraction of the time */
     uint32_t steps;       /* of each worker in a round */
     uint32_t overlap;     /* as in a RELEASE */

@@ -56,12 +56,18 @@ describe_work(const struct balance *b, const struct ebsp_event *e)
     return work;
 }
 
+static int
+is_timed(const struct balance *b, const struct ebsp_event *e)
+{
+    return !(e->flags & EBSP_SHARE_UNTIMED) || machines_dwarf_push(b, e);
+}
+
 struct work
 lockstep_get_work(const struct balance *b, const struct ebsp_event *e)
 {
     struct work work = describe_work(b, e);
 
-    if (e->flags & EBSP_SHARE_UNTIMED)
+    if (!is_timed(b, e))
         work.share = 0;
     return work;
 }
@@ -142,7 +148,7 @@ time_push(struct balance *b, const struct ebsp_event *e)
     struct worker *w = &b->workers[e->worker];
     struct member *m = &w->lockstep;
     struct work work = describe_work(b, e);
-    int is_untimed = (e->flags & EBSP_SHARE_UNTIMED) != 0;
+    int is_untimed = !is_timed(b, e);
     int64_t ns = balance_get_time(b, e) / work.times;
     int64_t busy_ns = e->compute_ns + e->data_ns;
 
@@ -269,7 +275,8 @@ lockstep_puts_off_rests(const struct balance *b)
 {
     if (!b->knows_trials)
         return legacy_puts_off_rests(b);
-    return lockstep_is_frozen(b) || b->lockstep.has_other_trial;
+    return lockstep_is_frozen(b) ||
+           (b->lockstep.has_other_trial && !machines_dwarf_round(b));
 }
 
 int

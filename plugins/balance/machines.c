@@ -3,6 +3,7 @@
 #include "common/exposure.h"
 
 #define OTHER_CABLE 0.1 /* a time that differs by more is of another kind */
+#define FAR_LONGER  2
 
 /* ---- what the exchange costs now ----------------------------------------- */
 
@@ -22,6 +23,7 @@ machines_observe(struct balance *b, const struct ebsp_event *e)
                         .lag_ns = (double)machines_find_lag(e),
                         .interval_ns = (double)e->interval_ns,
                         .transfer_ns = (double)e->transfer_ns};
+    b->lockstep.machines.is_unsettled = (e->flags & EBSP_SHARE_UNSETTLED) != 0;
     b->lockstep.machines.sum_bytes = (double)e->sum_bytes;
     b->lockstep.machines.exact_bytes = (double)e->exact_bytes;
 }
@@ -98,6 +100,37 @@ machines_get_usual(const struct machines *m, enum round_time what)
     struct machines sorted = *m;
 
     return median_find(sorted.recent[what], n);
+}
+
+static int
+dwarfs(const struct balance *b, double exchange_ns, double busy_ns)
+{
+    return b->counts_time &&
+           fmin(exchange_ns, b->lockstep.machines.kind.cable_ns) >
+               fmax(NOISY_NS, FAR_LONGER * b->n_present * busy_ns);
+}
+
+/* The interval of a push lacks the time for which its worker was held, so only
+ * the forecast counts here. */
+int
+machines_dwarf_push(const struct balance *b, const struct ebsp_event *e)
+{
+    return machines_are_told(e) &&
+           dwarfs(b, INFINITY, (double)balance_get_busy(e));
+}
+
+int
+machines_dwarf_round(const struct balance *b)
+{
+    const struct machines *m = &b->lockstep.machines;
+    uint64_t k = (m->n_timed - 1) % MACHINES_MEMORY;
+
+    /* A worker that is about to rest has still had a part in that exchange. */
+    for (uint32_t i = 0; i < b->n_workers; i++)
+        if (b->workers[i].state != ABSENT && b->workers[i].lockstep.rests)
+            return 0;
+    return m->n_timed > 0 && !m->is_unsettled &&
+           dwarfs(b, m->recent[ROUND_LOST][k], m->recent[ROUND_BUSY][k]);
 }
 
 static double

@@ -29,6 +29,7 @@ enum round_time {
 
 struct machines {
     double sum_bytes, exact_bytes;
+    int is_unsettled; /* the last push has had EBSP_SHARE_UNSETTLED */
     /* The last round's exchange, as its pushes have predicted it. */
     struct exchange_kind {
         uint32_t n_machines; /* 0: some push has not told its machine */
@@ -59,6 +60,12 @@ void machines_observe(struct balance *b, const struct ebsp_event *e);
 void machines_count_round(struct balance *b);
 /* The median of the recent rounds; 0 if none is timed. */
 double machines_get_usual(const struct machines *m, enum round_time what);
+
+/* True if the last exchange has taken seconds and far longer than all workers
+ * have computed, as the routes had predicted.  Then no further round is worth
+ * its time as evidence, and even a first step is timed well enough. */
+int machines_dwarf_push(const struct balance *b, const struct ebsp_event *e);
+int machines_dwarf_round(const struct balance *b);
 
 /* The next three return times for one share, or 0 if the pushes name no
  * machines.  A loss is the time ROUND_LOST. */

@@ -292,6 +292,9 @@ is_steady(const struct balance *b, const struct loss *l, double price_ns)
 {
     double caution = pow(4, b->lockstep.n_mistakes);
 
+    if (machines_dwarf_round(b) && !(price_ns > 0) &&
+        l->n_steady * l->least_ns >= caution * NOISY_NS)
+        return 1;
     if (l->sum_log < l->n * planned_get_doubt(b, l->n))
         return 0;
     return (l->n >= MANY_ROUNDS &&
@@ -592,7 +595,7 @@ rest_choose(struct balance *b)
     EACH_TAKING_PART (w, b)
         if (c.only)
             w->lockstep.is_needless = w != c.only;
-    if (!grow_shares(b))
+    if (machines_dwarf_round(b) || !grow_shares(b))
         take_choice(b, &c, together_ns);
     return 1;
 }

@@ -314,6 +314,12 @@ balance_bounds(void *self, struct ebsp_bounds *bounds)
     bounds->flags =
         EBSP_BOUND_STALENESS | (b->may_overlap ? EBSP_BOUND_OVERLAP : 0);
     bounds->max_staleness = 0;
+    if (b->leaves_out && b->counts_time && b->lockstep.freeze == 0 &&
+        EBSP_HAS(bounds, struct ebsp_bounds, most_steps)) {
+        bounds->flags |= EBSP_BOUND_RESTS;
+        bounds->fewest_bits = b->bits;
+        bounds->most_steps = b->steps;
+    }
     if (b->leaves_out)
         return;
     bounds->flags |= EBSP_BOUND_GAP;

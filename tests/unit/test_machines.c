@@ -51,6 +51,33 @@ test_poor_link(const char *spec, const char *machines)
        machines);
 }
 
+/* Returns the steps after which only the last machine has left.  Its link takes
+ * a minute, and a trainer's trial is under way for the first ten steps. */
+static uint32_t
+count_hopeless_steps(const char *spec, const char *machines)
+{
+    struct world s = make_world(machines);
+
+    s.cable[strlen(machines)] = 60000;
+    begin(&s, spec);
+    do {
+        s.flags = s.n_steps < 10 ? EBSP_SHARE_TRIAL : 0;
+        play(&s, 1);
+    } while (s.n_rests == 0 && s.n_steps < 50);
+    play(&s, 3);
+    end(&s);
+    return has_only_up_to(&s, s.n - 1) ? s.n_steps - 4 : UINT32_MAX;
+}
+
+static void
+test_hopeless_link(const char *spec, const char *older)
+{
+    is_int(count_hopeless_steps(spec, "12"), 3,
+           "one long exchange is enough to let a worker rest");
+    is_int(count_hopeless_steps(spec, "1234"), 3, "or one of four machines");
+    ok(count_hopeless_steps(older, "12") > 10, "but not for %s", older);
+}
+
 static void
 test_no_rest(const char *spec, const char *machines)
 {
@@ -324,6 +351,8 @@ main(void)
         test_no_rest(spec, "1212");
         test_far_coordinator(i ? "auto" : "balance");
     }
+    test_hopeless_link("balance", "balance:version=1.10");
+    test_hopeless_link(EXACT_AUTO, EXACT_AUTO ",version=1.9");
     test_limits();
     test_scripted_times();
     test_wrong_forecast();

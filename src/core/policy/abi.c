@@ -140,7 +140,9 @@ AT(ebsp_bounds, reserved, 4);
 AT(ebsp_bounds, flags, 8);
 AT(ebsp_bounds, max_staleness, 16);
 AT(ebsp_bounds, max_gap, 24);
-ENDS(max_gap, ebsp_bounds, 32);
+AT(ebsp_bounds, fewest_bits, 32);
+AT(ebsp_bounds, most_steps, 36);
+ENDS(most_steps, ebsp_bounds, 40);
 
 AT(ebsp_policy, magic, 0);
 AT(ebsp_policy, abi_major, 4);
