@@ -309,6 +309,14 @@ enum {
 #define EBSP_COLLECT_IN_EPOCH 16u
 /* ENTER: do not wait while other members train. */
 #define EBSP_COLLECT_IF_FIRST 32u
+/* Since 1.12.  ENTER: only ask where the members are, to catch up with their
+ * data.  The result is BEHIND, unless they cannot go on without the caller.  It
+ * comes when the run wants this worker and the lead has made a STEP after
+ * EBSP_RESULT_WANTS_PLACE, or with IF_FIRST at once. */
+#define EBSP_COLLECT_PREPARES 16777216u
+/* Since 1.12.  ENTER: the result is BEHIND if the members have made more than a
+ * few steps since the call. */
+#define EBSP_COLLECT_IF_SOON 33554432u
 /* STEP, PLAIN: the push is no gradient, but how far the model has moved in
  * local steps (see `steps` of a result). */
 #define EBSP_COLLECT_MOVES 64u
@@ -416,6 +424,9 @@ struct ebsp_member {
 #define EBSP_RESULT_FLEETING 8388608u
 /* Call STATE before the first mini-batch of the next epoch. */
 #define EBSP_RESULT_WANTS_STATE_LATER 128u
+/* Since 1.12.  A worker with EBSP_COLLECT_PREPARES gets the lead's note of the
+ * next STEP. */
+#define EBSP_RESULT_WANTS_PLACE 16777216u
 /* Since 1.5.  The caller of STATE leads from now on, and `state` is the note of
  * the member that has handed over. */
 #define EBSP_RESULT_TAKES_LEAD 256u

@@ -55,6 +55,7 @@ libebsp_a_SOURCES += \
 	src/live/coordinator/control/control.c src/live/coordinator/control/control.h \
 	src/live/coordinator/control/read.c \
 	src/live/coordinator/control/status.c \
+	src/live/coordinator/lockstep/admission.c \
 	src/live/coordinator/lockstep/calls.c \
 	src/live/coordinator/lockstep/engine.c \
 	src/live/coordinator/lockstep/frames.c \
@@ -68,7 +69,10 @@ libebsp_a_SOURCES += \
 	src/live/coordinator/lockstep/lockstep.h \
 	src/live/coordinator/lockstep/members.c \
 	src/live/coordinator/lockstep/needs.c \
+	src/live/coordinator/lockstep/newcomers.h \
+	src/live/coordinator/lockstep/parting.c \
 	src/live/coordinator/lockstep/placement.c \
+	src/live/coordinator/lockstep/preparation.c \
 	src/live/coordinator/lockstep/results.c \
 	src/live/coordinator/lockstep/returns.c \
 	src/live/coordinator/lockstep/shares.c \

@@ -51,3 +51,9 @@ scripted_get_share_seconds(const struct worker_slot *w)
 {
     return (double)get_time(w, true) / 1e9;
 }
+
+bool
+scripted_has_lockstep_times(const struct worker_slot *w)
+{
+    return test_times_get_us(true, w->rank, 1, 1) > 0;
+}

@@ -3,6 +3,7 @@
 #ifndef EBSP_LIVE_COORDINATOR_SCRIPTED_H
 #define EBSP_LIVE_COORDINATOR_SCRIPTED_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 struct policy_host_push;
@@ -17,5 +18,7 @@ void scripted_describe_stated(const struct worker_slot *w,
                               const struct policy_host_push *push);
 /* The stated time of the worker's last share, or 0 if there is none. */
 double scripted_get_share_seconds(const struct worker_slot *w);
+/* Does a test state the times of its steps in lockstep? */
+bool scripted_has_lockstep_times(const struct worker_slot *w);
 
 #endif

@@ -50,7 +50,7 @@ enum {
     MSG_RESULT_SHARED = 1u << 17,  /* a state is in shared memory */
     MSG_RESULT_REFUSED = 1u << 18, /* the notes are the reason, as text */
     MSG_RESULT_ROUTED = 1u << 19,  /* a sum comes by the agent's route */
-    MSG_RESULT_FOR_PROGRAM = 0x1ffff
+    MSG_RESULT_FOR_PROGRAM = 0x101ffff
 };
 
 struct msg_member {

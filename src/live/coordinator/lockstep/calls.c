@@ -247,6 +247,8 @@ complete_sum(struct coordinator *co)
         lockstep_check_step(co);
         lockstep_plan_hiding(co);
         trials_count_step(&l->trials);
+        admission_count_step(co);
+        preparation_count_step(co);
         lockstep_save_before_growth(co);
     }
     if (co->state.phase == COORDINATOR_TRAINING)
@@ -273,7 +275,8 @@ complete_run(struct coordinator *co, struct result *r, struct result *state)
     state->flags |= EBSP_RESULT_OVER;
     EACH_SLOT (w, co)
         if (!co->state.hasty && state->has_sum && w->lockstep.has_called &&
-            !w->lockstep.is_member) {
+            !w->lockstep.is_member && parting_gives_state(w)) {
+            w->lockstep.has_only_final = true;
             slot_set_state(w, SLOT_STOPPING);
             lockstep_send(w, state);
             lockstep_end_call(w);
@@ -483,6 +486,8 @@ lockstep_take_call(struct worker_slot *w)
     lockstep_count_times(w);
     routes_count_traffic(w);
     lockstep_watch_lead(w);
+    if (parting_ignores_call(w))
+        return;
     if (w->state == SLOT_STOPPING || co->state.phase >= COORDINATOR_ENDING)
         lockstep_answer(w, EBSP_RESULT_OVER);
     else if (lockstep_take_call_between(w))

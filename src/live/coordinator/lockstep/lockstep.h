@@ -23,6 +23,7 @@
  *   frames.c     the frames of wire/msg_lockstep.h
  *   calls.c      completes a call, or deals with calls that differ
  *   members.c    workers that enter, rest or are lost
+ *   newcomers.h  whether and when they enter, and how they end if they do not
  *   returns.c    members that come back with their state, when no other has it
  *   trainings.c  from one training of a program to its next
  *   signals.c    members that end after a signal
@@ -47,6 +48,7 @@
 #include "live/coordinator/engine.h"
 #include "live/coordinator/gain/meter.h"
 #include "live/coordinator/lockstep/hiding.h"
+#include "live/coordinator/lockstep/newcomers.h"
 #include "live/coordinator/lockstep/trials.h"
 #include "live/coordinator/lockstep/windows.h"
 #include "live/coordinator/placement.h"
@@ -104,6 +106,7 @@ struct slot_lockstep {
     bool is_newcomer; /* it has entered a run that was under way */
     bool has_rested;  /* it has left to rest, and has not entered again */
     bool goes_on;     /* it has got the end of the last training that ended */
+    bool has_only_final; /* it was no member then, and has got the state */
 
     bool has_called; /* it waits for the result of `call` */
     struct msg_collect call;
@@ -134,6 +137,7 @@ struct slot_lockstep {
     } signal;           /* the last one that the program's handler has got */
 
     struct slot_state_held held;
+    struct slot_newcomer newcomer;
     struct slot_routes routes;
     struct slot_window window;
     struct hiding_member hiding;
@@ -178,6 +182,7 @@ struct run_lockstep {
     struct run_routes routes;
     struct hiding hiding;
     struct trials trials;
+    struct run_newcomers newcomers;
     struct run_windows windows;
     bool has_told_moves;       /* the run has said that steps are local */
     bool has_told_indivisible; /* and that a step cannot be divided */
@@ -299,6 +304,8 @@ void lockstep_turn_away(struct coordinator *co);
 void lockstep_recall(struct coordinator *co);
 /* Handles ENTER. */
 void lockstep_ask_entry(struct worker_slot *w);
+/* Ends an ENTER with the note of the lead's last STEP. */
+void lockstep_answer_behind(struct worker_slot *w);
 /* Answers workers that want to enter, as far as that needs no member's state.
  */
 void lockstep_answer_entries(struct coordinator *co);
@@ -327,8 +334,8 @@ bool lockstep_ends_training(const struct msg_collect *m);
 bool lockstep_has_missed_training(const struct worker_slot *w);
 /* Removes a worker whose training is not the lead's. */
 void lockstep_send_away(struct worker_slot *w, const char *difference);
-/* True while the end of a training waits for a worker that has rested, and is
- * still skipping epochs. */
+/* True while the end of a training waits for a worker that is still skipping
+ * epochs after a rest, or catching up with its data. */
 bool lockstep_awaits_resting(const struct coordinator *co);
 /* Completes such an END.  Workers that wait to enter get `state`. */
 void lockstep_end_training(struct coordinator *co, struct result *state);

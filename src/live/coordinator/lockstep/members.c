@@ -8,12 +8,10 @@
 
 #include <math.h>
 
-#define FIRST_REST_NS clock_limit(30 * NS_PER_S)
-#define MOST_REST_NS  (3600 * NS_PER_S)
-/* A state has the parameters, and two vectors of an optimizer like Adam. */
-#define STATE_VECTORS  3
+#define FIRST_REST_NS  clock_limit(30 * NS_PER_S)
+#define MOST_REST_NS   (3600 * NS_PER_S)
 #define REST_PER_STATE 50 /* times as long as the states hold the run up */
-/* A link that is not measured carries so many bytes in a second. */
+/* A state travels at most so many bytes in a second. */
 #define USUAL_RATE 1e9
 
 uint32_t
@@ -66,10 +64,9 @@ static int64_t
 get_first_rest(const struct worker_slot *w)
 {
     const struct coordinator *co = w->coordinator;
-    double bytes = (double)co->model->t->n_floats * sizeof(float) *
-                   STATE_VECTORS * (coordinator_count(co, SLOT_REMAINING) - 1);
-    double s = REST_PER_STATE * bytes /
-               (w->meter.rate > 0 ? w->meter.rate : USUAL_RATE);
+    double s = REST_PER_STATE * (coordinator_count(co, SLOT_REMAINING) - 1) *
+               fmax(admission_time_state(w),
+                    (double)lockstep_get_state_bytes(co) / USUAL_RATE);
 
     return (int64_t)fmax(fmin(s * NS_PER_S, MOST_REST_NS - 1),
                          (double)FIRST_REST_NS);
@@ -153,11 +150,8 @@ lockstep_is_entering(const struct worker_slot *w)
 {
     const struct slot_lockstep *s = &w->lockstep;
 
-    /* The policy learns from a push that it has to release newcomers at once.
-     */
-    return s->has_called && !s->is_member &&
-           program_is_proven(w->coordinator) && w->state != SLOT_STOPPING &&
-           clock_now_ns() >= s->rank.rest_end_ns;
+    return s->has_called && !s->is_member && admission_allows(w) &&
+           !preparation_only_asks(w);
 }
 
 void
@@ -169,7 +163,8 @@ lockstep_admit(struct worker_slot *w)
     s->entry = co->lockstep.n_entries++;
     s->is_newcomer = w->state != SLOT_READY;
     s->is_member = true;
-    s->has_rested = false;
+    s->has_rested = s->has_only_final = false;
+    s->newcomer = (struct slot_newcomer){0};
     s->hiding = (struct hiding_member){0};
     s->waited_ns = s->rank.rest_end_ns = 0;
     lockstep_choose_lead(co);
@@ -181,8 +176,10 @@ static bool
 is_behind(const struct worker_slot *w)
 {
     const struct msg_collect *m = &w->lockstep.call;
+    bool has_to_wait =
+        (m->flags & EBSP_COLLECT_PREPARES) && !preparation_only_asks(w);
 
-    return (m->flags & EBSP_COLLECT_IF_FIRST) ||
+    return ((m->flags & EBSP_COLLECT_IF_FIRST) && !has_to_wait) ||
            ((m->flags & EBSP_COLLECT_IN_EPOCH) &&
             m->epoch < w->coordinator->lockstep.last_step.epoch);
 }
@@ -192,6 +189,7 @@ lockstep_ask_entry(struct worker_slot *w)
 {
     struct coordinator *co = w->coordinator;
 
+    preparation_note_call(w);
     if (co->state.phase == COORDINATOR_STARTING)
         slot_become_ready(w);
     else if (w->lockstep.is_member && w->rank == co->lead)
@@ -240,6 +238,7 @@ begin_anew(struct coordinator *co, struct worker_slot *first)
     r.flags = r.notes ? EBSP_RESULT_STATE : 0;
     admit_first(co, first);
     lockstep_turn_away(co);
+    admission_judge_first(co, r.flags & EBSP_RESULT_STATE);
     co->lockstep.has_changed = true;
     for (struct worker_slot *w = first; w < co->slot + co->n_slots; w++)
         if (w->lockstep.is_member && w->conn) {
@@ -250,10 +249,17 @@ begin_anew(struct coordinator *co, struct worker_slot *first)
 }
 
 void
+lockstep_answer_behind(struct worker_slot *w)
+{
+    lockstep_send(
+        w, &(struct result){.flags = EBSP_RESULT_OUT | EBSP_RESULT_BEHIND,
+                            .notes = w->coordinator->lockstep.last_step.note});
+    lockstep_end_call(w);
+}
+
+void
 lockstep_answer_entries(struct coordinator *co)
 {
-    const struct result behind = {.flags = EBSP_RESULT_OUT | EBSP_RESULT_BEHIND,
-                                  .notes = co->lockstep.last_step.note};
     bool has_members = lockstep_count_members(co) > 0;
 
     for (struct worker_slot *w = co->slot; w < co->slot + co->n_slots; w++) {
@@ -261,9 +267,10 @@ lockstep_answer_entries(struct coordinator *co)
             w->lockstep.held.may_return)
             continue;
         if (has_members && is_behind(w)) {
-            lockstep_send(w, &behind);
-            lockstep_end_call(w);
-        } else if (!has_members && !lockstep_awaits_return(co) &&
+            lockstep_answer_behind(w);
+        } else if (has_members) {
+            admission_judge(w);
+        } else if (!lockstep_awaits_return(co) &&
                    !checkpoint_writer_is_busy(co->model->writer)) {
             begin_anew(co, w);
             return;

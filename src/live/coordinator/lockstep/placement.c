@@ -138,16 +138,19 @@ lockstep_end_if_done(struct coordinator *co)
 }
 
 /* The members go on to the end of their programs, and so do the workers that
- * have got the final state. */
+ * have got the final state.  The others get STOP. */
 void
 lockstep_let_finish(struct coordinator *co)
 {
     for (struct worker_slot *w = co->slot; w < co->slot + co->n_slots; w++) {
-        if (!w->conn || (!w->lockstep.is_member && w->state != SLOT_STOPPING))
+        bool has_model = w->lockstep.is_member || w->state == SLOT_STOPPING;
+
+        if (!w->conn ||
+            !(has_model || (w->has_sent_ready && !lockstep_is_between(co))))
             continue;
         slot_set_state(w, SLOT_STOPPING);
-        w->may_finish = true;
-        if (w->lockstep.has_called)
+        w->may_finish = has_model;
+        if (has_model && w->lockstep.has_called)
             lockstep_answer(w, EBSP_RESULT_OVER);
     }
 }

@@ -129,6 +129,7 @@ put_body(struct worker_slot *w, const struct result *r)
     struct msg_result m = {
         .flags =
             r->flags | co->lockstep.avoided |
+            (co->lockstep.newcomers.wants_place ? EBSP_RESULT_WANTS_PLACE : 0) |
             (r->has_members && windows_are_planned(co) ? EBSP_RESULT_PLANS
                                                        : 0) |
             (lockstep_shares_sum(w) ? MSG_RESULT_SHARED : 0) |
@@ -269,6 +270,7 @@ lockstep_clear_slot(struct worker_slot *w)
                                 .is_newcomer = s->is_newcomer,
                                 .has_rested = s->has_rested,
                                 .goes_on = s->goes_on,
+                                .has_only_final = s->has_only_final,
                                 .signal = s->signal,
                                 .held = s->held,
                                 .present = s->present,

@@ -71,7 +71,9 @@ lockstep_awaits_resting(const struct coordinator *co)
     if (!lockstep_ends_training(&lead->call) || co->lockstep.stop.asked_ns)
         return false;
     EACH_SLOT (w, co)
-        if (w->lockstep.has_rested && w->conn && !w->lockstep.has_called)
+        if ((w->lockstep.has_rested || w->lockstep.newcomer.is_preparing) &&
+            w->conn && !w->lockstep.has_called &&
+            parting_awaits(w, lead->called_ns))
             return !is_overdue(co, lead->called_ns);
     return false;
 }
@@ -86,7 +88,10 @@ answer_all(struct coordinator *co, struct result *state)
     EACH_SLOT (w, co) {
         struct slot_lockstep *s = &w->lockstep;
 
-        s->goes_on = s->has_called && (s->is_member || state->has_sum);
+        s->goes_on =
+            s->has_called &&
+            (s->is_member || (state->has_sum && parting_gives_state(w)));
+        s->has_only_final = s->goes_on && !s->is_member;
         s->is_newcomer |= !s->is_member;
         if (s->goes_on)
             lockstep_send(w, s->is_member ? &r : state);
@@ -151,25 +156,31 @@ has_arrived(const struct worker_slot *w)
     return w->program.waiting.handle && conn_get_queued(w->conn) == 0;
 }
 
+static bool
+is_expected(const struct worker_slot *w)
+{
+    return w->lockstep.goes_on && slot_is(w, SLOT_REMAINING);
+}
+
 /* The lead may take as long as it likes, unless its host is silent. */
 static bool
 have_all_arrived(struct coordinator *co)
 {
     struct run_lockstep *l = &co->lockstep;
     const struct worker_slot *lead = &co->slot[co->lead];
-    bool has_any = false, lacks_any = false;
+    bool has_any = false;
 
-    EACH_SLOT (w, co) {
-        if (!w->lockstep.goes_on || !slot_is(w, SLOT_REMAINING))
-            continue;
-        has_any |= has_arrived(w);
-        lacks_any |= !has_arrived(w);
-    }
+    EACH_SLOT (w, co)
+        has_any |= is_expected(w) && has_arrived(w);
     if (!has_any || (slot_is(lead, SLOT_REMAINING) && !has_arrived(lead)))
         return false;
     if (l->awaited_ns == 0)
         l->awaited_ns = clock_now_ns();
-    return !lacks_any || is_overdue(co, l->awaited_ns);
+    EACH_SLOT (w, co)
+        if (is_expected(w) && !has_arrived(w) &&
+            (!w->lockstep.has_only_final || parting_awaits(w, l->awaited_ns)))
+            return is_overdue(co, l->awaited_ns);
+    return true;
 }
 
 /* A worker that was removed may still be sending into its old push. */
@@ -178,9 +189,12 @@ remove_missing(struct coordinator *co)
 {
     EACH_SLOT (w, co) {
         if (w->lockstep.goes_on && !has_arrived(w))
-            coordinator_worker_dismiss(co, w,
-                                       "it has not come to the next training; "
-                                       "--join-limit gives it more time");
+            coordinator_worker_dismiss(
+                co, w,
+                w->lockstep.has_only_final
+                    ? "it has rested, and is late for the next training"
+                    : "it has not come to the next training; "
+                      "--join-limit gives it more time");
         else if (!w->lockstep.goes_on && slot_is(w, SLOT_IN_RUN))
             coordinator_worker_dismiss(co, w, MISSED);
         if (!w->lockstep.goes_on)
@@ -267,6 +281,8 @@ admit_all(struct coordinator *co)
         if (w->lockstep.call.uncut > l->from)
             l->from = w->lockstep.call.uncut;
         w->lockstep.is_member = true;
+        w->lockstep.has_only_final = false;
+        w->lockstep.newcomer = (struct slot_newcomer){0};
         w->lockstep.rank.rest_end_ns = 0;
         if (has_stayed)
             slot_set_state(w, SLOT_READY);
@@ -274,6 +290,7 @@ admit_all(struct coordinator *co)
             slot_become_ready(w);
     }
     l->stage = STAGE_TRAINING;
+    l->newcomers = (struct run_newcomers){.began_ns = clock_now_ns()};
     l->n_calls++;
     EACH_MEMBER (w, co) {
         lockstep_send(w, &(struct result){.has_members = true});

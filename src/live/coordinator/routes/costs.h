@@ -75,6 +75,8 @@ void routes_describe_forecast(const struct policy_host_route *r,
                               struct events *e);
 
 /* report.c */
+/* rate: bytes per second. */
+const char *routes_show_rate(char to[32], double rate);
 void routes_report_plan(struct coordinator *co);
 /* All members have made a STEP, and its sum is whole. */
 void routes_report_step(struct coordinator *co);

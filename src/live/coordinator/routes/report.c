@@ -69,13 +69,13 @@ get_busiest_rate(const struct run_routes *r)
                : sum_get_narrow(&r->map.net, r->plan.busiest, r->plan.far_end);
 }
 
-static const char *
-show_rate(char to[NAME_CAP], double rate)
+const char *
+routes_show_rate(char to[32], double rate)
 {
     double mbit = rate * 8 / 1e6;
 
-    (void)str_printf(to, NAME_CAP, "%.3g %cbit/s",
-                     mbit < 999 ? mbit : mbit / 1000, mbit < 999 ? 'M' : 'G');
+    (void)str_printf(to, 32, "%.3g %cbit/s", mbit < 999 ? mbit : mbit / 1000,
+                     mbit < 999 ? 'M' : 'G');
     return to;
 }
 
@@ -121,9 +121,9 @@ add_busiest(struct buf *b, const struct coordinator *co)
         buf_addf(b, "the link between local and %s", name_host(co, 1, name));
     else
         buf_addf(b, "the links of %u hosts", n);
-    buf_addf(b, " (%s", show_rate(rate, least));
+    buf_addf(b, " (%s", routes_show_rate(rate, least));
     if (most > least)
-        buf_addf(b, " to %s", show_rate(rate, most));
+        buf_addf(b, " to %s", routes_show_rate(rate, most));
     buf_adds(b, ")");
 }
 
@@ -136,7 +136,7 @@ add_narrow_path(struct buf *b, const struct coordinator *co)
     buf_addf(b, "the link between %s and %s (%s)",
              name_host(co, r->plan.busiest, one),
              name_host(co, r->plan.far_end, other),
-             show_rate(rate, get_busiest_rate(r)));
+             routes_show_rate(rate, get_busiest_rate(r)));
 }
 
 /* Such hosts load the link of a third one.  Emulated links do not count. */
@@ -382,10 +382,11 @@ routes_blame_link(const struct worker_slot *w, char *to, size_t cap)
             return false;
     if (limit == LIMIT_RATE && is_busiest(r, host))
         return str_printf(to, cap, "%s",
-                          show_rate(rate, r->map.net.host[host].rate));
+                          routes_show_rate(rate, r->map.net.host[host].rate));
     if (limit == LIMIT_RATE && r->plan.far_end != r->plan.busiest &&
         sum_get_narrow(&r->map.net, host, r->map.host_of[co->lead]) > 0)
-        return str_printf(to, cap, "%s", show_rate(rate, get_busiest_rate(r)));
+        return str_printf(to, cap, "%s",
+                          routes_show_rate(rate, get_busiest_rate(r)));
     return limit == LIMIT_LATENCY &&
            2 * routes_get_round_trip(w) >
                routes_get_round_trip(routes_find_farthest(co)) &&

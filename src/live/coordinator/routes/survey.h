@@ -26,6 +26,16 @@ struct survey_map {
 int survey_describe(const struct coordinator *co, struct survey_map *m,
                     struct err *err);
 void survey_map_release(struct survey_map *m); /* accepts a struct of zeros */
+/* These return bytes per second, also for workers that are no members.  The
+ * result is infinite where there is no link, or its rate is not known. */
+double survey_get_cable_rate(const struct coordinator *co, uint32_t rank);
+/* to: a rank, or SURVEY_COORDINATOR. */
+double survey_get_path_rate(const struct coordinator *co, uint32_t rank,
+                            uint32_t to);
+/* True while measurements go on that may tell more about the worker's link. */
+bool survey_lacks_rate(const struct worker_slot *w);
+/* Measures the host of a worker that is no member again, beside the sums. */
+void survey_renew_host(const struct worker_slot *w);
 /* Orders the connections that the present members lack, and returns true while
  * the first try of one is under way.  That ends within seconds, and
  * coordinator_settle follows.  It is cheap if nothing has changed. */

@@ -81,6 +81,58 @@ describe_host(const struct coordinator *co, uint32_t head)
     return h;
 }
 
+/* NULL: the rank has an emulated link, or the run makes no survey. */
+static const struct survey_host *
+find_machine(const struct coordinator *co, uint32_t rank)
+{
+    if (co->survey &&
+        (rank == SURVEY_COORDINATOR ||
+         !(co->slot[rank].has_link || survey_may_report(&co->slot[rank]))))
+        return &co->survey->home;
+    return co->survey ? find_host(co, rank) : NULL;
+}
+
+static double
+or_infinite(double rate)
+{
+    return rate > 0 ? rate : INFINITY;
+}
+
+double
+survey_get_cable_rate(const struct coordinator *co, uint32_t rank)
+{
+    if (rank == SURVEY_COORDINATOR ||
+        !(co->slot[rank].has_link || find_host(co, rank)))
+        return INFINITY;
+    return or_infinite(describe_host(co, rank).rate);
+}
+
+double
+survey_get_path_rate(const struct coordinator *co, uint32_t rank, uint32_t to)
+{
+    const struct survey_host *a = find_machine(co, rank);
+    const struct survey_host *b = find_machine(co, to);
+
+    if (!a || !b)
+        return fmin(survey_get_cable_rate(co, rank),
+                    survey_get_cable_rate(co, to));
+    if (a == b)
+        return INFINITY;
+    return fmin(fmin(or_infinite(survey_get_rate(co->survey, a)),
+                     or_infinite(survey_get_rate(co->survey, b))),
+                or_infinite(survey_get_narrow(co->survey, a, b)));
+}
+
+bool
+survey_lacks_rate(const struct worker_slot *w)
+{
+    const struct coordinator *co = w->coordinator;
+    const struct survey_host *h = find_machine(co, w->rank);
+
+    return h && h != find_machine(co, co->lead) &&
+           (h->partner || h->n_samples == 0);
+}
+
 /* Rates that differ by less than the error of a measurement become the highest
  * of them, so that equal cables get equal parts. */
 static void

@@ -356,6 +356,33 @@ is_in_scope(const struct survey_host *h, enum survey_scope scope)
            (h->has_rested && h->head && h->head->lockstep.is_member);
 }
 
+static void
+forget_rate(struct survey *s, struct survey_host *h)
+{
+    h->former_rate = survey_get_rate(s, h);
+    h->rate = h->second_rate = 0;
+    h->n_samples = h->n_repeats = 0;
+    survey_forget_paths(s, h);
+}
+
+/* The sums would disturb the measurement of a host that has members.  For a
+ * worker of the coordinator's machine, the link is that of the only member. */
+void
+survey_renew_host(const struct worker_slot *w)
+{
+    struct survey *s = w->coordinator->survey;
+    struct survey_host *h = s ? survey_get_host(s, w) : NULL;
+
+    if (s && !h && lockstep_count_members(s->co) == 1)
+        h = survey_get_host(s, &s->co->slot[s->co->lead]);
+    else if (h && h->head != w)
+        return;
+    if (!h || h->partner)
+        return;
+    forget_rate(s, h);
+    s->may_measure = true;
+}
+
 bool
 survey_renew(struct coordinator *co, enum survey_scope scope)
 {
@@ -367,11 +394,8 @@ survey_renew(struct coordinator *co, enum survey_scope scope)
     EACH_HOST (h, s) {
         if (!is_in_scope(h, scope))
             continue;
-        h->former_rate = survey_get_rate(s, h);
-        h->rate = h->second_rate = 0;
-        h->n_samples = h->n_repeats = 0;
+        forget_rate(s, h);
         h->has_rested &= !is_in_scope(h, SURVEY_BACK_FROM_REST);
-        survey_forget_paths(s, h);
         has_any = true;
     }
     if (!has_any)

@@ -1,0 +1,70 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Workers in lockstep that are no members cost the members no time.
+ *   admission.c    keeps out those whose links cannot pay
+ *   preparation.c  lets them catch up with the data before they enter
+ *   parting.c      ends a training without those that would hold it up */
+#ifndef EBSP_LIVE_COORDINATOR_LOCKSTEP_NEWCOMERS_H
+#define EBSP_LIVE_COORDINATOR_LOCKSTEP_NEWCOMERS_H
+
+#include "base/adaptive_timeout.h"
+#include "live/coordinator/ops.h"
+
+enum admission {
+    ADMISSION_OPEN, /* the link or the members' step is not known yet */
+    ADMISSION_GRANTED,
+    ADMISSION_REFUSED
+};
+
+/* This is zero while the worker is a member. */
+struct slot_newcomer {
+    enum admission admission;
+    uint64_t judged_at;   /* 1 + n_calls of the run at that time; 0: never */
+    int64_t measured_ns;  /* when its link began to be measured; 0: not yet */
+    int64_t interval_ns;  /* between two measurements; 0: it was not refused */
+    bool is_preparing;    /* it has made a call with EBSP_COLLECT_PREPARES */
+    bool is_place_asked;  /* the lead has heard of its present call */
+    uint64_t asked_steps; /* of the optimizer, when it made that call */
+    int64_t outlasts_ns;  /* since when it runs after all members; 0: not */
+};
+
+struct run_newcomers {
+    struct adaptive_timeout steps; /* of the optimizer, with so many members: */
+    uint32_t n_members;
+    double step_samples;
+    bool wants_place; /* results have EBSP_RESULT_WANTS_PLACE */
+    int64_t began_ns; /* of a training other than the first */
+};
+
+/* admission.c */
+/* All members have made a STEP. */
+void admission_count_step(struct coordinator *co);
+/* Judges a worker that waits to enter; it is cheap if nothing has changed. */
+void admission_judge(struct worker_slot *w);
+/* Dismisses first members that the others had better begin without. */
+void admission_judge_first(struct coordinator *co, bool has_state);
+/* May this worker, which is no member, have the state now? */
+bool admission_allows(const struct worker_slot *w);
+/* True if the members cannot train without a further worker. */
+bool admission_is_urgent(const struct coordinator *co);
+/* The seconds of a state on the worker's own link; 0 if that is not known. */
+double admission_time_state(const struct worker_slot *w);
+
+/* preparation.c */
+void preparation_note_call(struct worker_slot *w);
+/* True if the worker's ENTER is only a question. */
+bool preparation_only_asks(const struct worker_slot *w);
+/* All members have made a STEP.  Answers the calls that have waited for it. */
+void preparation_count_step(struct coordinator *co);
+
+/* parting.c */
+/* A training ends.  Does this worker, which waits to enter, get the state? */
+bool parting_gives_state(const struct worker_slot *w);
+/* Do the members still wait for this worker, which was none at the end of their
+ * training, after they have done so since that time? */
+bool parting_awaits(const struct worker_slot *w, int64_t since_ns);
+/* True for an ENTER that has crossed the STOP of a worker without the model. */
+bool parting_ignores_call(const struct worker_slot *w);
+/* See engine_ops.check_finishing. */
+void parting_check_finishing(struct worker_slot *w, int64_t now_ns);
+
+#endif

@@ -1,0 +1,104 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A worker that is no member when a training ends gets the final state, and
+ * goes on with its script, as long as that delays the others only briefly.
+ * Otherwise its process is ended inside its call, so its script never saves or
+ * evaluates an old model. */
+#include "base/clock.h"
+#include "base/str.h"
+#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/scripted.h"
+
+#include <math.h>
+
+#define STATE_S  2.0  /* that the final state may take */
+#define SCRIPT_S 10.0 /* by which its script may be behind the members' */
+/* A worker that misses the end of a training is lost to all later ones, which
+ * is worth this part of that training's time. */
+#define PART_OF_TRAINING 0.05
+
+static double
+get_patience(const struct coordinator *co, int64_t until_ns, double least_s)
+{
+    int64_t began_ns = co->lockstep.newcomers.began_ns;
+    int64_t ns = until_ns - (began_ns ? began_ns : co->state.start_ns);
+
+    return fmax(least_s, PART_OF_TRAINING * (double)ns / NS_PER_S);
+}
+
+/* A script whose lead does not hand over may save only in worker 0. */
+static bool
+may_be_saver(const struct worker_slot *w)
+{
+    return w->rank == 0 && !w->coordinator->lockstep.may_hand_over;
+}
+
+static bool
+is_state_quick(const struct worker_slot *w)
+{
+    const struct coordinator *co = w->coordinator;
+    const struct slot_lockstep *lead = &co->slot[co->lead].lockstep;
+
+    return may_be_saver(w) ||
+           admission_time_state(w) <=
+               (lockstep_ends_training(&lead->call)
+                    ? get_patience(co, lead->called_ns, STATE_S)
+                    : STATE_S);
+}
+
+bool
+parting_gives_state(const struct worker_slot *w)
+{
+    char time[32];
+
+    if (is_state_quick(w))
+        return true;
+    log_warn(w->coordinator->c.log, "run",
+             "worker %u (%s) does not get the final model, which would take %s "
+             "over its link: its script is ended where it waits",
+             w->rank, w->host, str_duration(time, admission_time_state(w)));
+    return false;
+}
+
+bool
+parting_ignores_call(const struct worker_slot *w)
+{
+    return w->state == SLOT_STOPPING && !w->may_finish &&
+           w->lockstep.call.kind == EBSP_COLLECT_ENTER;
+}
+
+static bool
+is_late(const struct worker_slot *w, int64_t since_ns, double limit_s)
+{
+    return !may_be_saver(w) && !scripted_has_lockstep_times(w) &&
+           deadline_get_elapsed(w->coordinator, since_ns, clock_now_ns()) >
+               clock_limit(llround(limit_s * NS_PER_S));
+}
+
+bool
+parting_awaits(const struct worker_slot *w, int64_t since_ns)
+{
+    const struct coordinator *co = w->coordinator;
+
+    return (lockstep_is_between(co) || is_state_quick(w)) &&
+           !is_late(w, since_ns, SCRIPT_S + get_patience(co, since_ns, 0));
+}
+
+void
+parting_check_finishing(struct worker_slot *w, int64_t now_ns)
+{
+    struct coordinator *co = w->coordinator;
+    int64_t *since_ns = &w->lockstep.newcomer.outlasts_ns;
+
+    if (*since_ns == 0 && w->lockstep.has_only_final &&
+        lockstep_count_members(co) == 0)
+        *since_ns = now_ns;
+    if (*since_ns == 0 || !is_late(w, *since_ns, SCRIPT_S)) {
+        program_check_finishing(w, now_ns);
+        return;
+    }
+    log_warn(co->c.log, "run",
+             "worker %u (%s) has had no part in the last steps, and the others "
+             "are done: its script is ended",
+             w->rank, w->host);
+    slot_stop(w);
+}
