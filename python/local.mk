@@ -69,11 +69,14 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_libraries/turns.py \
 	python/ebsp/_lockstep/__init__.py \
 	python/ebsp/_lockstep/arrays.py \
+	python/ebsp/_lockstep/bookmarks.py \
 	python/ebsp/_lockstep/broadcasts.py \
+	python/ebsp/_lockstep/chase.py \
 	python/ebsp/_lockstep/choices.py \
 	python/ebsp/_lockstep/claims.py \
 	python/ebsp/_lockstep/collation.py \
 	python/ebsp/_lockstep/collectives.py \
+	python/ebsp/_lockstep/cursor.py \
 	python/ebsp/_lockstep/cuts.py \
 	python/ebsp/_lockstep/datasets.py \
 	python/ebsp/_lockstep/digests.py \

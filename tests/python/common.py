@@ -2,6 +2,8 @@
 """What the programs of tests/bats/python*.bats share."""
 import atexit
 import gc
+import itertools
+import os
 import sys
 import time
 import unittest
@@ -23,6 +25,18 @@ def refused(pattern):
 def warned(pattern):
     """A context that must give this warning."""
     return unittest.TestCase().assertWarnsRegex(UserWarning, pattern)
+
+
+def count_when_let():
+    """Numbers for a stream. Worker 1 gets the third when the file `go` exists.
+    The first is slow, because a newcomer enters a very young stream at once.
+    """
+    time.sleep(0.3)
+    yield from range(2)
+    if os.environ["EBSP_RANK"] == "1":
+        Path("reads").touch()
+        wait_until(Path("go").exists)
+    yield from itertools.count(2)
 
 
 def wait_until(holds):

@@ -30,6 +30,7 @@ part itself writes its attributes.
     exchange.py    the call that adds up the members' pushes
     link.py        warnings about the time that a link costs
     membership.py  entering, and giving and taking the state
+    chase.py       catching up with a stream before entering
     notes.py       what the lead tells with a push: rates and progress
     kept.py        the numbers of keep= that only the lead changes
     variables.py   what the script holds and the run does not keep
@@ -45,6 +46,8 @@ part itself writes its attributes.
     sinks.py       open files whose output is dropped
     claims.py      which files the living workers of this machine write
     feeds.py       the same mini-batches in all workers
+    cursor.py      reads a stream, and moves forward in it
+    bookmarks.py   places in a stream that has a state_dict
     collation.py   whether a share is sliced from the whole, or loaded apart
     loading.py     the random numbers with which all load the whole
     epochs.py      where the run is, and which epochs a newcomer skips

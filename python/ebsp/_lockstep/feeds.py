@@ -5,13 +5,15 @@ from __future__ import annotations
 import itertools
 from collections import deque
 from dataclasses import replace
+from time import monotonic
 from typing import Any, Callable, Iterable, Iterator, Protocol
 
-from .. import _nested, _tree
-from .._digest import digest
+from .. import _nested, _progress, _tree
 from .._error import Error
 from .._generators import Generators, States, are_equal
+from .bookmarks import Bookmark, digest_batch
 from .collation import Collation, Slicer
+from .cursor import Cursor
 from .cuts import Cut, Plan, make_key
 from .group import Group
 from .loading import CommonNumbers
@@ -25,6 +27,7 @@ _KEPT_STATES = 8  # of the loader's generators, for the same purpose
 _HASHED_BYTES, _ARRAY_BYTES = 256 << 10, 2 << 10
 _NOTHING = object()
 _SINGLES = Plan(1, is_whole=False)
+CATCHING_UP = "it reads its stream up to the run's mini-batch"
 
 
 class Feed(Protocol):
@@ -403,22 +406,24 @@ class StreamFeed:
                  stream: Iterable[Any],
                  collator: Collator | None = None) -> None:
         self._group, self._generators = group, generators
-        self.take_stream(stream, collator)
         self._numbers = CommonNumbers(group, generators)
+        self.take_stream(stream, collator)
         self._iteration = self._position = self.first_key = 0
         self._plan = _SINGLES
-        self._batches: Iterator[Any] = iter(())
+        self.opened_at = 0.0
         self._next: Any = _NOTHING
         self._last: list[Cut] = []  # with own rows
         self._seeds: States | None = None  # at the start of the stream
         self._digest: int | None = None  # of the members' first mini-batch
+        self._bookmark: Bookmark | None = None  # of the lead
         self._stride = 1  # between two later ones that are compared
         group.digests.call_on_comparing(self._judge)
 
     def take_stream(self, stream: Iterable[Any],
                     collator: Collator | None) -> None:
         """The iterations from now on read this one."""
-        self._stream, self._collator = stream, collator
+        self.cursor, self._collator = Cursor(stream, self._numbers), collator
+        self._opened: tuple[int, States] | None = None  # iteration and seeds
         self.slicer = Slicer(
             self._group, collator.survey if collator else lambda: _ROWS,
             self._load_rows)
@@ -427,40 +432,99 @@ class StreamFeed:
         return 0
 
     def reset(self) -> None:
-        self._seeds = None
+        self._seeds = self._bookmark = None
 
     def open(self, iteration: int, position: int,
              plan: Plan | None = None) -> None:
         self._iteration, self._position = iteration, position
         self._plan, self._next = plan or _SINGLES, _NOTHING
         self.first_key = make_key(iteration, position)
-        numbers, is_new = self._numbers, self._seeds is None
-        if is_new:
-            self._seeds = self._group.from_lead("the start of an epoch",
-                                                self._generators.save)
-        numbers.begin(self._seeds or self._generators.save())
-        with numbers.drawing():
-            batches = iter(self._stream)
-            first = list(itertools.islice(batches, 1))
-        if is_new:  # alone, all of that is drawn before the first step
+        cursor, is_disturbed = self.cursor, self.cursor.is_disturbed()
+        if self._seeds is None:
+            self._begin_iteration()
+        else:
+            if is_disturbed:
+                cursor.close()
+            elif self._is_open(iteration) and cursor.n_read > position:
+                if not cursor.can_reopen:
+                    self._group.start_again()
+                cursor.undo()
+            self._judge(self._rejoin(iteration))
+        if position > 0:
+            self._next = _NOTHING
+            self._skip(position)
+
+    def _begin_iteration(self) -> None:
+        self._seeds = self._group.from_lead("the start of an epoch",
+                                            self._generators.save)
+        self._digest = self._read_first(self._iteration, is_late=False)
+        if self._digest is not None:
+            told = self._group.gather("the first mini-batch", self._digest)
+            self._judge(len(set(told.values())) == 1)
+
+    def _read_first(self, iteration: int, is_late: bool) -> int | None:
+        """Returns the digest of that mini-batch, if there is one."""
+        numbers, seeds = self._numbers, self._seeds or self._generators.save()
+        self._opened, self.opened_at = (iteration, seeds), monotonic()
+        first = self.cursor.open(seeds, is_late)
+        if not is_late:  # alone, all of that is drawn before the first step
             numbers.merge()
             numbers.begin(numbers.states)
-        if first:
-            self._compare(first[0], is_new)
-        if first and self._collator:
+        if not first:
+            return None
+        self._next, own = first[0], digest_batch(first[0])
+        cost = sum(part.size + _ARRAY_BYTES for part in _tree.pack(first[0]))
+        self._stride = 1 + cost // _HASHED_BYTES
+        if self._collator:
             self._collator.begin_iteration(first[0])
-        self._batches = batches
-        if first and position == 0:
-            self._next = first[0]
-        with numbers.drawing():
-            deque(itertools.islice(batches, max(position - 1, 0)), 0)
+        return own
+
+    def _is_open(self, iteration: int) -> bool:
+        return bool(self.cursor.n_read and self._opened
+                    and self._opened[0] == iteration
+                    and are_equal(self._opened[1], self._seeds))
+
+    def _rejoin(self, iteration: int) -> bool:
+        """Opens an iteration that the run has begun, unless it is open.
+        Returns whether this worker has the members' stream. A jump that fails
+        loses the cursor's place, so it has to promise more than that."""
+        cursor, bookmark, is_same = self.cursor, self._bookmark, True
+        if self._is_open(iteration):
+            self._numbers.begin(self._seeds or {}, self._numbers.states)
+        else:
+            own = self._read_first(iteration, is_late=True)
+            is_same = self._digest in (None, own)
+        if bookmark:
+            cursor.bookmarks.add(bookmark)
+            if not is_same or bookmark.position > 2 * cursor.n_read:
+                is_same |= cursor.jump(bookmark)
+        return is_same
+
+    def _skip(self, position: int) -> None:
+        def goes_on() -> bool:
+            show(self.cursor.n_read, position)
+            return True
+
+        with _progress.show(self._group.client, CATCHING_UP) as show:
+            self.cursor.skip(position, goes_on)
+
+    def prepare(self, iteration: int, epoch: int | None) -> bool:
+        """Opens the cursor after `load`, in a worker that is no member.
+        Returns whether that has the members' stream. `epoch` is what the
+        script has yet to tell the stream, if it does."""
+        def rejoin() -> bool:
+            if not (is_same := self._rejoin(iteration)):
+                self.cursor.undo()
+            return is_same
+
+        return rejoin() or (epoch is not None and self.cursor.set_epoch(epoch)
+                            and rejoin())
 
     def has_next(self) -> bool:
         if self._position >= self._plan.end:
             self._next = _NOTHING
         elif self._next is _NOTHING:
-            with self._numbers.drawing():
-                self._next = next(self._batches, _NOTHING)
+            self._next, = self.cursor.read() or [_NOTHING]
             self._numbers.part()
             self._digest_next()
         if self._next is _NOTHING:
@@ -524,31 +588,26 @@ class StreamFeed:
             return self._collate(cut, rows)
 
     def close(self) -> None:
+        """A worker that rests may go on from its place."""
         self._numbers.merge()
-        self._batches = iter(())
+        if self._group.is_member or self._group.is_over:
+            self.cursor.close()
 
     def redraw(self) -> None:
         if self._numbers.states:
             self._generators.load(self._numbers.states)
 
     def save(self, position: int) -> Any:
-        return self._seeds and {**self._seeds, "digest": self._digest}
+        bookmark = self.cursor.bookmarks.find(position)
+        return self._seeds and {**self._seeds, "digest": self._digest,
+                                "bookmark": bookmark and list(bookmark)}
 
     def load(self, state: Any) -> None:
-        self._seeds = dict(state) if state else None
-        self._digest = self._seeds.pop("digest", None) if self._seeds else None
-
-    def _compare(self, first: Any, is_new: bool) -> None:
-        parts = _tree.pack(first)
-        own = digest(part.read() for part in parts)
-        cost = sum(part.size + _ARRAY_BYTES for part in parts)
-        self._stride = 1 + cost // _HASHED_BYTES
-        found = {own, self._digest or own}
-        if is_new:
-            self._digest = own
-            found = set(self._group.gather("the first mini-batch",
-                                           own).values())
-        self._judge(len(found) == 1)
+        seeds = _tree.copy(state or {})
+        self._digest = seeds.pop("digest", None)
+        bookmark = seeds.pop("bookmark", None)
+        self._bookmark = bookmark and Bookmark(*bookmark)
+        self._seeds = seeds or None
 
     def _digest_next(self) -> None:
         """With a stride, each iteration takes other positions."""
@@ -556,7 +615,7 @@ class StreamFeed:
                 and (self._position + self._iteration) % self._stride == 0):
             self._group.digests.add(
                 make_key(self._iteration, self._position),
-                digest(part.read() for part in _tree.pack(self._next)))
+                digest_batch(self._next))
 
     def _judge(self, are_equal: bool) -> None:
         if not are_equal and self._group.size > 1:

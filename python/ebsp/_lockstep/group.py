@@ -107,6 +107,7 @@ class Group:
         # while it computes. Each comparison of the models finds that out anew.
         self.has_transfers = True
         self.plans_windows = False
+        self.wants_place = False  # see chase.py
         self.wants_state = False
         self.wants_checkpoint = False  # and nothing else needs the state
         self.wants_state_later = False  # at the start of an iteration
@@ -360,6 +361,12 @@ class Group:
         self.call(_abi.COLLECT_END, "its end")
         exit_now(0, f"ebsp: this worker leaves the run: {difference}")
 
+    def start_again(self) -> NoReturn:
+        """A script cannot go back, so another process takes its place."""
+        self.client.report(_abi.REPORT_TOO_FAR)
+        exit_now(1, "ebsp: the run returns to a step that this worker has "
+                 "passed, so its script is started again")
+
     def fail(self, text: str) -> NoReturn:
         """Raises an error that ends the run, because it would recur."""
         self._has_failed = True
@@ -383,6 +390,7 @@ class Group:
                                 and not self.wants_checkpoint)
             self.wants_state_later = bool(
                 flags & _abi.RESULT_WANTS_STATE_LATER)
+            self.wants_place = bool(flags & _abi.RESULT_WANTS_PLACE)
             self.plans_windows = (bool(flags & _abi.RESULT_PLANS)
                                   and self.client.can_take_grants)
             self.lead, self.ahead = members.lead, members.ahead

@@ -381,7 +381,7 @@ class Loop:
         if not self._group.is_member:
             membership.note_astray()
             self._epochs.rewind()
-            membership.enter()
+            membership.catch_up()
         if membership.state:
             membership.jump()
             self._has_asked_position = True
@@ -413,9 +413,9 @@ class Loop:
         if not (group.is_member or epochs.is_behind()):
             if self.has_trainer and not group.is_over:
                 raise Left
-            self._membership.enter(_abi.COLLECT_IN_EPOCH)
+            self._membership.catch_up(_abi.COLLECT_IN_EPOCH)
         if epochs.run.data_vary and not (group.is_member or self.has_trainer):
-            self._membership.enter()
+            self._membership.catch_up()
 
     def _go_live(self) -> None:
         if state := self._membership.state:

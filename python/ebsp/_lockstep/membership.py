@@ -3,18 +3,19 @@
 from __future__ import annotations
 
 import ctypes
-from typing import Any, Callable, NoReturn
+from typing import Any, Callable
 
 from .. import _abi, _tree
 from .._digest import digest
 from .._error import Error, exit_now
+from .chase import Chase
 from .choices import Choices, compare
 from .cuts import make_key
 from .datasets import Datasets
 from .draws import Draws
 from .drift import Drift
 from .epochs import Epochs, Progress
-from .feeds import Feed
+from .feeds import Feed, StreamFeed
 from .gaps import Gaps
 from .group import Group, Result
 from .notes import read_progress
@@ -34,6 +35,8 @@ class Membership:
                  passes: Passes, feed: Feed | None) -> None:
         self._group, self._replica = group, replica
         self._epochs, self._passes, self._feed = epochs, passes, feed
+        self._chase = (Chase(group, epochs, feed)
+                       if isinstance(feed, StreamFeed) else None)
         self._drift = Drift(group, replica)
         self._gaps = Gaps(group, replica)
         self.draws = Draws(group, replica.generators, epochs, feed)
@@ -73,9 +76,21 @@ class Membership:
 
     # ---- entering ----
 
-    def enter(self, flags: int = 0, chosen: Choices | None = None) -> None:
-        """Afterwards it is a member, unless the flags allow otherwise or the
-        run is over."""
+    def catch_up(self, flags: int = 0) -> None:
+        """Enters when it can compute the members' next mini-batch at once."""
+        if self._chase:
+            self._chase.enter(self.enter, flags)
+        else:
+            self.enter(flags)
+
+    def write_place(self) -> Any:
+        return self._chase and self._chase.write_place(
+            self._passes.ahead.n_computed)
+
+    def enter(self, flags: int = 0,
+              chosen: Choices | None = None) -> bytes | None:
+        """Afterwards it is a member, or the run is over. If the flags allow
+        otherwise, it may return the note of the lead's last step instead."""
         group = self._group
         while not group.is_over:
             result = group.call(_abi.COLLECT_ENTER, "", flags=flags,
@@ -87,8 +102,11 @@ class Membership:
                 self._epochs.follow(read_progress(result.state))
             elif result.shares:
                 self._begin_run(result, chosen or {})
-            if group.is_member or result.flags & _abi.RESULT_BEHIND:
+            if result.flags & _abi.RESULT_BEHIND:
+                return bytes(result.state)
+            if group.is_member:
                 break
+        return None
 
     def note_astray(self) -> None:
         """Comes before a worker that has ceased to be a member enters again.
@@ -145,16 +163,10 @@ class Membership:
         if was_behind:
             self.draws.jump()
 
-    def _start_again(self) -> NoReturn:
-        """A script cannot go back, so another process takes its place."""
-        self._group.client.report(_abi.REPORT_TOO_FAR)
-        exit_now(1, "ebsp: the run returns to a step that this worker has "
-                 "passed, so its script is started again")
-
     def _begin_run(self, result: Result, chosen: Choices) -> None:
         """The first members take the lead's model, as it may be unseeded."""
         if self._epochs.next > 0 or any(self._replica.steps):
-            self._start_again()
+            self._group.start_again()
         self.is_founder = True
         self._epochs.follow(Progress(drawn=0,
                                      began_trained=self._replica.is_trained))
@@ -188,7 +200,7 @@ class Membership:
         run, has_members = Progress(**state["progress"]), bool(result.notes)
         self._epochs.follow(run)
         if not has_members and self._epochs.next > run.iteration:
-            self._start_again()
+            self._group.start_again()
         self._drift.load(state["checks"] if has_members else None)
         self._passes.move_to(state["position"], state["lag"])
         group.cutter.load(state["cutter"],

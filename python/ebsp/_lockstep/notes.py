@@ -19,12 +19,18 @@ _encode = json.JSONEncoder(default=float).encode
 _ROUNDING = 1e-5  # of a rate, which may be a tensor of 32 bits
 
 
-def _parse(note: memoryview) -> Any:
+def _parse(note: memoryview | bytes) -> Any:
     return json.loads(str(note, "utf-8")) if note else None
 
 
 def read_progress(note: memoryview) -> Progress:
     return Progress(**_parse(note)[1])
+
+
+def read_place(note: bytes) -> Any:
+    """See Chase.write_place. The note of an older package has none."""
+    parts = _parse(note)
+    return parts[5] if len(parts) > 6 else None
 
 
 def read_figures(result: Result) -> dict[int, Any]:
@@ -37,9 +43,11 @@ def _are_close(a: float | None, b: float | None) -> bool:
 
 class Notes:
     def __init__(self, group: Group, replica: Replica, epochs: Epochs,
-                 kept: KeptNumbers, is_newcomer: Callable[[], bool]) -> None:
+                 kept: KeptNumbers, is_newcomer: Callable[[], bool],
+                 write_place: Callable[[], Any] = lambda: None) -> None:
         self._group, self._replica, self._epochs = group, replica, epochs
         self._kept, self._is_newcomer = kept, is_newcomer
+        self._write_place = write_place
         self._has_lead_part = False
         self._rates: list[Any] = []  # after the last exchange
 
@@ -57,6 +65,7 @@ class Notes:
         progress = self._epochs.describe(max(self._replica.steps))
         note = [self._replica.get_rates() if leads else None, progress.save(),
                 figures, scale, digests if leads else [],
+                self._write_place() if leads else None,
                 self._kept.write() if leads else None]
         return [_tree.Part.of(_encode(note).encode())]
 

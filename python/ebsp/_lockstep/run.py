@@ -71,7 +71,8 @@ class LockstepRun:
         self._kept = kept = KeptNumbers(replica.keep)
         group.call_on_taking_lead(kept.take_over)
         self._notes = Notes(group, replica, epochs, kept, lambda: not (
-            membership.is_founder or membership.is_resumed))
+            membership.is_founder or membership.is_resumed),
+            membership.write_place)
         self._exchange = Exchange(group, replica, epochs, passes, self._notes,
                                   bool(feed))
         self.local = local = LocalSteps(group, replica, passes, membership,
@@ -211,7 +212,7 @@ class LockstepRun:
         if self.membership.has_gone_live or self.epochs.n_skipped > 0:
             return False
         if not self.group.is_member:
-            self.membership.enter()
+            self.membership.catch_up()
         return True
 
     def position(self) -> int:

@@ -197,7 +197,10 @@ class OtherLoaders:
             if (iterator := own(loader)) in self._readings:
                 del self._readings[iterator]  # a persistent one begins anew
             return iterator
-        if self._run.epochs.is_inside:
+        # A newcomer reads the joined stream before its loop does.
+        if self._run.epochs.is_inside or not (
+                self._sources or self._run.group.is_member
+                ) and self._is_joined(None):
             return self._follow(own(loader))
         if self._sources and self._is_derived(loader):
             return self._cut(own, loader, self._sources)

@@ -1,0 +1,151 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Reads a stream, and moves forward in it to a given mini-batch."""
+from __future__ import annotations
+
+import contextlib
+from itertools import islice
+from types import GeneratorType
+from typing import Any, Callable, Iterable, Iterator
+
+from .._generators import States
+from .bookmarks import (N_COMPARED, Attributes, Bookmark, Bookmarks, Change,
+                        digest_batch, find_dataset, find_holder, load_state,
+                        save_state)
+from .loading import CommonNumbers
+
+
+class Cursor:
+    """A list in a result has one mini-batch, or none at the stream's end."""
+
+    def __init__(self, stream: Iterable[Any], numbers: CommonNumbers) -> None:
+        self._stream, self._numbers = stream, numbers
+        self._holder = find_holder(stream)
+        self._batches: Iterator[Any] = iter(())
+        self.n_read = 0
+        self.bookmarks = Bookmarks(None)
+        # How the stream was before this iteration.
+        self._seeds: States = {}
+        self._origin, self._first_state = Attributes(None), b""
+        self._is_misled = False  # by a bookmark, so it tries no further one
+        self._loaded: list[Change] = []  # by the last jump
+        self._digest_after_jump = 0
+        self._watched = Attributes(None)
+
+    @property
+    def has_state(self) -> bool:
+        return self._holder is not None
+
+    @property
+    def can_reopen(self) -> bool:
+        return not isinstance(self._stream, GeneratorType)
+
+    def open(self, seeds: States, is_late: bool) -> list[Any]:
+        """Reads the first mini-batch. `is_late`: a jump may follow."""
+        self.close()
+        self._seeds, self._origin = seeds, Attributes(self._stream)
+        self.bookmarks = Bookmarks(self._holder)
+        first = self._begin(saves=is_late and self.has_state)
+        loaded, self._loaded = self._loaded, []
+        if not (loaded and first
+                and digest_batch(first[0]) == self._digest_after_jump):
+            return first
+        self.undo()  # the stream has begun at the last epoch's bookmark
+        for change in loaded:
+            change.undo()
+        return self.open(seeds, is_late)
+
+    def _begin(self, saves: bool) -> list[Any]:
+        self._numbers.begin(self._seeds)
+        with self._numbers.drawing():
+            self._first_state = (save_state(find_dataset(self._stream))
+                                 if saves else b"")
+            self._batches, self.n_read = iter(self._stream), 1
+            return list(islice(self._batches, 1))
+
+    def read(self) -> list[Any]:
+        with self._numbers.drawing():
+            found = list(islice(self._batches, 1))
+        for batch in found:
+            self.n_read += 1
+            self.bookmarks.note_read(batch, self.n_read, self._numbers.states)
+        return found
+
+    def skip(self, position: int, goes_on: Callable[[], bool]) -> None:
+        """Reads up to this mini-batch, and asks after each one."""
+        with self._numbers.drawing():
+            while self.n_read < position:
+                next(self._batches, None)
+                self.n_read += 1
+                if not goes_on():
+                    return
+
+    def close(self) -> None:
+        """Some streams, such as those of `datasets`, would begin every later
+        epoch at a state that was loaded once."""
+        self._batches, self.n_read = iter(()), 0
+        self._watched = Attributes(None)
+        for change in filter(Change.lingers, self._loaded):
+            change.undo_unless_in_state()
+        self._loaded = list(filter(Change.lingers, self._loaded))
+
+    def undo(self) -> None:
+        """Closes the stream, and makes it what it was before this iteration.
+        """
+        self._batches, self.n_read, self._loaded = iter(()), 0, []
+        if self._first_state:
+            with contextlib.suppress(Exception):
+                load_state(find_dataset(self._stream), self._first_state)
+        for change in self._origin.list_changes():
+            change.undo()
+
+    # ---- bookmarks ----
+
+    def jump(self, bookmark: Bookmark) -> bool:
+        """Returns whether it has come to the bookmark's end. After a failure
+        it is at the stream's second mini-batch."""
+        if self._is_misled or not self.has_state:
+            return False
+        self._batches = iter(())
+        before = Attributes(self._stream)
+        self._is_misled = not self._gives_same_batches(bookmark)
+        if self._is_misled:
+            self.undo()
+            self._begin(saves=True)
+            return False
+        self._numbers.begin(self._seeds, bookmark.numbers[1])
+        self._loaded = before.list_changes() + self._loaded
+        self._digest_after_jump = bookmark.digests[0]
+        self.n_read = bookmark.end
+        return True
+
+    def _gives_same_batches(self, bookmark: Bookmark) -> bool:
+        numbers = self._numbers
+        with contextlib.suppress(Exception):
+            numbers.begin(self._seeds)
+            with numbers.drawing():
+                load_state(self._holder, bookmark.state)
+                self._batches = iter(self._stream)
+            numbers.begin(self._seeds, bookmark.numbers[0])
+            with numbers.drawing():
+                return bookmark.digests == list(
+                    map(digest_batch, islice(self._batches, N_COMPARED)))
+        return False
+
+    # ---- what the script does to the stream ----
+
+    def set_epoch(self, epoch: int) -> bool:
+        """Returns whether the stream has that method."""
+        for x in self._stream, find_dataset(self._stream):
+            if hasattr(x, "set_epoch"):
+                self._is_misled = False
+                x.set_epoch(epoch)
+                return True
+        return False
+
+    def watch(self) -> None:
+        self._watched = Attributes(self._stream)
+
+    def is_disturbed(self) -> bool:
+        """Tells, once, whether the stream has been changed since `watch`."""
+        watched, self._watched = self._watched, Attributes(None)
+        return bool(watched.list_changes())

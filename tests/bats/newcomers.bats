@@ -1,0 +1,118 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: Apache-2.0
+# bats file_tags=live
+# The members of a run in lockstep do not wait for workers that are none.  How a
+# worker finds its place in a stream is in tests/pytest/test_streams.py.
+# shellcheck disable=SC2154 # setup sets $python and $programs; bg sets $pids
+load ebsp
+load python
+
+poor=(--net all:rate=1mbit --net 0:none)
+
+# add_worker 'ARG...' OPTION...: runs latecomer.py, and adds worker 1 in step 5.
+add_worker() {
+    local args
+    read -ra args <<<"$1"
+    hold 5
+    bg log ebsp run -r run -n 1 -p balance "${@:2}" -- \
+        "$python" "$programs/${program:-latecomer.py}" "${args[@]}"
+    held 0
+    expect 0 ctl run add-worker local
+    while_running grep -q 'rank=1 waits to enter' run/log
+    release
+}
+
+count_pushes() { grep -c "\"event\":\"push\",\"rank\":$1," run/events.jsonl; }
+has_pushed() { (($(count_pushes "$1") > ${2:-0})); }
+
+# ends_with WORKERS: so many come to the end of their script.
+ends_with() {
+    touch end
+    finish "${pids[0]}"
+    [ "$status" -eq 0 ]
+    have_passed "$1"
+    json_true run/summary.json '.workers_lost == 0'
+    expect 0 replay run
+}
+
+@test "a newcomer with a hopeless link gets no state, not even the last one" {
+    add_worker 1 "${poor[@]}"
+    while_running grep -qF 'over its link (1 Mbit/s), because the exchange would take 8 s' log
+    ends_with 1
+    grep -F 'does not get the final model' log
+    run ! has_pushed 1
+}
+
+# catches_up 'ARG...' OPTION...
+catches_up() {
+    add_worker "$@"
+    while_running test -e reads
+    while_running has_pushed 0 $(($(count_pushes 0) + 10))
+    touch go
+    while_running has_pushed 1 3
+    ends_with 2
+}
+
+@test "the others train while a newcomer reads its stream" {
+    catches_up stream
+}
+
+# bats test_tags=extra
+@test "so they do with local steps" {
+    catches_up stream -p balance:steps=4,overlap=1
+}
+
+# bats test_tags=extra
+@test "so they do under the Trainer" {
+    need_newest_python
+    program=latecomer_trainers.py catches_up transformers
+}
+
+# bats test_tags=extra
+@test "so they do under Lightning, whose loader has a process" {
+    need_newest_python
+    program=latecomer_trainers.py catches_up lightning
+}
+
+# bats test_tags=extra
+@test "a newcomer that still reads does not hold up the end" {
+    add_worker stream
+    while_running test -e reads
+    ends_with 1
+}
+
+# bats test_tags=extra
+@test "a refused worker enters when its link has become better" {
+    add_worker 1 "${poor[@]}"
+    while_running grep -qF 'cannot make the run faster' log
+    expect 0 ctl run net all:none
+    while_running has_pushed 1
+    ends_with 2
+}
+
+# bats test_tags=extra
+@test "auto refuses a worker only for a state that outlasts the run" {
+    script_lockstep_times 0+10
+    add_worker '1 20' "${poor[@]}" -p auto
+    while_running grep -qF 'because the state would take' log
+    ends_with 1
+}
+
+# bats test_tags=extra
+@test "leave_out=0 admits a worker over any link" {
+    add_worker 0.04 "${poor[@]}" -p balance:leave_out=0
+    while_running has_pushed 1
+    ends_with 2
+}
+
+# bats test_tags=extra
+@test "a run begins without a hopeless worker, unless it needs its memory" {
+    local script=(-- "$python" "$programs/latecomer.py" 0.7)
+    expect 0 run -r run -n 2 -p balance "${poor[@]}" "${script[@]}" 8
+    stderr_has "the run begins without worker 1"
+    run ! has_pushed 1
+    expect 0 chaos --check run
+    rm -r run
+    expect 0 run -r run -n 2 -p balance --max-batch 0:4 "${poor[@]}" "${script[@]}" 1
+    has_pushed 1
+}

@@ -1,0 +1,180 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A worker that comes late to a stream gets the mini-batches of the lead."""
+import random
+from unittest import mock
+
+import pytest
+
+from ebsp._generators import Generators
+from ebsp._lockstep import bookmarks
+from ebsp._lockstep.chase import Race
+from ebsp._lockstep.feeds import StreamFeed
+from fakes import send
+
+LENGTH, PLACE = 40, 30
+
+
+class Plain:
+    def __init__(self):
+        self.decoded, self.start, self.next = [], 0, 0
+
+    def decode(self, i):
+        self.decoded.append(i)
+        return [i, random.random()]
+
+    def __iter__(self):
+        for i in range(self.start, LENGTH):
+            self.next = i + 1
+            yield self.decode(i)
+
+
+class Sticky(Plain):
+    """A loaded state holds for all later epochs, as in `datasets`."""
+
+    def state_dict(self):
+        return {"next": self.next}
+
+    def load_state_dict(self, state):
+        self.start = state["next"]
+
+
+class Offset(Sticky):
+    def decode(self, i):
+        self.next -= self.start
+        return super().decode(i)[:1]
+
+    def state_dict(self):
+        return {"next": self.start + self.next}
+
+
+class Wrapped:
+    def __init__(self):
+        self.dataset = Sticky()
+        self.decoded = self.dataset.decoded
+
+    def __iter__(self):
+        return iter(self.dataset)
+
+
+class Buffered(Sticky):
+    """Its state lacks its shuffle buffer."""
+
+    def __iter__(self):
+        buffer = []
+        for x in super().__iter__():
+            buffer.append(x)
+            if len(buffer) == 5:
+                yield buffer.pop(random.randrange(5))
+        yield from buffer
+
+
+class Unloadable(Sticky):
+    def load_state_dict(self, state):
+        super().load_state_dict(state)
+        raise NotImplementedError
+
+
+class Unsavable(Sticky):
+    def state_dict(self):
+        raise NotImplementedError
+
+
+class Seeded(Plain):
+    epoch = 0
+
+    def set_epoch(self, epoch):
+        self.epoch, self.rng = epoch, random.Random(epoch)
+
+    def decode(self, i):
+        return [*super().decode(i), self.epoch and self.rng.random()]
+
+
+@pytest.fixture(autouse=True)
+def frequent_bookmarks(monkeypatch):
+    monkeypatch.setattr(bookmarks, "_TIME_PER_BOOKMARK", 0)
+
+
+def make_feed(stream):
+    group = mock.Mock(size=2, rank=0, is_over=False,
+                      from_lead=lambda _, make: make(),
+                      gather=lambda _, value: {0: value},
+                      differ=lambda cause, _: pytest.fail(cause))
+    group.start_again.side_effect = SystemExit
+    return StreamFeed(group, Generators(), stream)
+
+
+def read(feed, n=LENGTH):
+    return [x for _ in range(n) for x in feed.cursor.read()]
+
+
+def begin(feed, iteration):
+    feed.close()
+    feed.reset()
+    random.seed(iteration)
+    feed.open(iteration, 0)
+
+
+def lead_to_place(stream):
+    """Returns the feed, its state at PLACE, and the rest of its epoch. It has
+    read ahead when it gives the state."""
+    lead = make_feed(stream)
+    begin(lead, 0)
+    ahead = read(lead, PLACE + 2)[-3:]
+    return lead, send(lead.save(PLACE)), ahead + read(lead)
+
+
+@pytest.mark.parametrize("kind, jumps", [
+    (Plain, False), (Sticky, True), (Offset, True), (Wrapped, True),
+    (Buffered, False), (Unloadable, False), (Unsavable, False)])
+def test_this_epoch_and_the_next_are_those_of_the_lead(kind, jumps):
+    lead, state, rest = lead_to_place(kind())
+    late = make_feed(stream := kind())
+    late.load(state)
+    late.open(0, PLACE)
+    assert read(late) == rest
+    assert (PLACE // 2 not in stream.decoded) == jumps
+    begin(lead, 1)
+    begin(late, 1)
+    assert read(late) == read(lead)
+
+
+@pytest.mark.parametrize("n_read, n_again", [(PLACE - 1, 1), (PLACE, 0),
+                                             (PLACE + 1, PLACE)])
+def test_a_prepared_worker_goes_on_from_its_place(n_read, n_again):
+    _, state, rest = lead_to_place(Plain())
+    late = make_feed(stream := Plain())
+    late.load(state)
+    assert late.prepare(0, None)
+    late.cursor.skip(n_read, lambda: True)
+    late.load(state)
+    late.open(0, PLACE)
+    assert len(stream.decoded) == n_read + n_again
+    assert read(late) == rest
+
+
+def test_a_generator_cannot_go_back():
+    lead, state, _ = lead_to_place(iter(Plain()))
+    lead.load(state)
+    with pytest.raises(SystemExit):
+        lead.open(0, PLACE)
+
+
+def test_the_script_may_set_the_epoch_after_the_preparation():
+    (stream := Seeded()).set_epoch(3)
+    _, state, rest = lead_to_place(stream)
+    late = make_feed(stream := Seeded())
+    late.load(state)
+    assert not late.prepare(0, None) and late.prepare(0, 3)
+    late.cursor.watch()
+    stream.set_epoch(3)
+    late.open(0, PLACE)
+    assert read(late) == rest
+
+
+@pytest.mark.parametrize("leap", [1, 7, 30])
+@pytest.mark.parametrize("speed, loses", [(5, True), (10, True), (11, False)])
+def test_only_a_reader_that_does_not_gain_gives_up(leap, speed, loses):
+    race = Race()
+    assert loses == any(
+        race.find_losing_rates(now, speed * now, 900 + now // leap * leap * 10)
+        for now in range(100))

@@ -1,0 +1,33 @@
+# SPDX-License-Identifier: Apache-2.0
+"""latecomer.py stream|MEGABYTES [STEPS]: a loop over an endless stream, or
+with a model of that size. It ends when the file `end` exists."""
+import os
+import sys
+import time
+
+import numpy as np
+
+import ebsp
+from common import count_when_let, passed
+
+BATCH = 8
+
+
+class Stream:
+    def __iter__(self):
+        return (np.full(BATCH, i) for i in count_when_let())
+
+
+has_stream = sys.argv[1] == "stream"
+w = np.zeros(1 if has_stream else int(float(sys.argv[1]) * 25e4), np.float32)
+steps = int(sys.argv[2]) if sys.argv[2:] else 10_000
+batches = (ebsp.join({"w": w}, Stream()) if has_stream
+           else ebsp.join({"w": w}, BATCH * steps, batch=BATCH, epochs=1))
+for x in batches:
+    assert not has_stream or x[0] == ebsp.steps()
+    time.sleep(0.01)
+    w += 1
+    ebsp.step()
+    if ebsp.sum(int(os.path.exists("end"))):
+        break
+passed()
