@@ -9,8 +9,8 @@ place none), and the data set.  used: pages of the worker that are in memory, it
 own and those it shares with others, but for the files of program and libraries,
 which are told apart.
 
-With --scripts it measures the bytes for each trained parameter that two workers
-add to two scripts alone, in each phase of a run, and the longest pause.
+With --scripts it measures the bytes for each trained parameter that two
+workers add to two scripts alone, in each phase, and the longest pause.
 
   --quick            only lenet, or 30 million parameters of float32
   --scripts [M,...]  millions of parameters; default 30,300, which needs 22 GB

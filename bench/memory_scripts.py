@@ -34,7 +34,8 @@ class Phase(NamedTuple):
 def read_bytes(path: str, key: str) -> int:
     """0 if the process has ended."""
     with contextlib.suppress(OSError):
-        if found := re.search(rf"^{key}:\s+(\d+)", Path(path).read_text(), re.M):
+        text = Path(path).read_text()
+        if found := re.search(rf"^{key}:\s+(\d+)", text, re.M):
             return 1024 * int(found[1])
     return 0
 
@@ -77,7 +78,8 @@ class Training:
 
     def read_steps(self, rank: int) -> list[float]:
         file = self._folder / f"steps.{rank}"
-        return list(map(float, file.read_text().split())) if file.exists() else []
+        text = file.read_text() if file.exists() else ""
+        return list(map(float, text.split()))
 
     def watch(self, is_done: Callable[[], object]) -> None:
         end = time.monotonic() + LIMIT_SECONDS
@@ -139,7 +141,8 @@ def measure_ebsp(folder: Path, script: list[str], ebsp: str,
         return {**phases, "resume": t.end_phase(1)}
 
 
-def measure(ebsp: str, millions: float, dtype: str) -> Iterator[dict[str, Any]]:
+def measure(ebsp: str, millions: float,
+            dtype: str) -> Iterator[dict[str, Any]]:
     os.environ.setdefault("PYTHONPATH", f"{HERE}/../python")
     os.environ.update(OMP_NUM_THREADS="1",
                       EBSP_LIBRARY=str(Path(ebsp).with_name("libebsp.so.1")))

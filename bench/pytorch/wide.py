@@ -28,7 +28,8 @@ class Wide(nn.Module):
     def __init__(self, rows: int, dtype: torch.dtype) -> None:
         super().__init__()
         self.tables = nn.ParameterList(
-            torch.full((rows, WIDTH), 0.01, dtype=dtype) for _ in range(TABLES))
+            torch.full((rows, WIDTH), 0.01, dtype=dtype)
+            for _ in range(TABLES))
 
     def forward(self, x: Tensor) -> Tensor:
         return torch.stack([table[x] for table in self.tables], 1).float()
@@ -48,8 +49,9 @@ def main() -> None:
     loader = DataLoader([i % rows for i in range(10000 * BATCH)], BATCH)
     if "RANK" in os.environ:
         rank = int(os.environ["RANK"])
-        dist.init_process_group("gloo", f"file://{Path.cwd()}/store", rank=rank,
-                                world_size=int(os.environ["WORLD_SIZE"]))
+        dist.init_process_group("gloo", f"file://{Path.cwd()}/store",
+                                world_size=int(os.environ["WORLD_SIZE"]),
+                                rank=rank)
         model = nn.parallel.DistributedDataParallel(model)
         if SAVED.exists():
             resume(model, opt)

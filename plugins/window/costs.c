@@ -2,6 +2,7 @@
 #include "costs.h"
 
 #include "common/median.h"
+#include "window.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -41,7 +42,7 @@ costs_free(struct costs *c)
 /* ---- sizes --------------------------------------------------------------- */
 
 uint64_t
-costs_get_size(const struct ebsp_pass *pass)
+window_get_size(const struct ebsp_pass *pass)
 {
     uint64_t size = 0;
 
@@ -54,7 +55,7 @@ costs_get_size(const struct ebsp_pass *pass)
 struct terms
 costs_get_terms(const struct ebsp_pass *pass)
 {
-    double size = (double)costs_get_size(pass);
+    double size = (double)window_get_size(pass);
     struct terms t = {.at[TERM_FIXED] = 1};
 
     t.at[TERM_SQUARE] = size * size / larger(1, (double)pass->samples);

@@ -46,8 +46,6 @@ struct costs {
 bool costs_init(struct costs *c, uint32_t n_workers);
 void costs_free(struct costs *c);
 
-/* The sum of the elements, which stops at UINT64_MAX. */
-uint64_t costs_get_size(const struct ebsp_pass *pass);
 struct terms costs_get_terms(const struct ebsp_pass *pass);
 /* Call it once for each mini-batch, when its sizes become known. */
 void costs_see(struct costs *c, const struct terms *terms);

@@ -205,7 +205,7 @@ static void
 take_sizes(struct window_planner *p, struct batch *b,
            const struct ebsp_pass *pass)
 {
-    uint64_t size = costs_get_size(pass);
+    uint64_t size = window_get_size(pass);
 
     if (size == 0)
         return;

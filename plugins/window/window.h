@@ -30,6 +30,9 @@ struct window_member {
     int64_t round_trip_ns; /* between its program and the planner */
 };
 
+/* The sum of the elements, which stops at UINT64_MAX. */
+uint64_t window_get_size(const struct ebsp_pass *pass);
+
 /* One message to a member.  Without a batch, it says that `is_closed`,
  * EBSP_GRANT_LAST or `most_size` has changed. */
 struct window_decision {

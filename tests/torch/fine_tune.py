@@ -62,7 +62,7 @@ def compare(alone, other, most):
     wanted = load_file(f"{alone}/last.safetensors")
     moved = measure(load_file("first.safetensors"), wanted)
     apart = measure(load_file(f"{other}/last.safetensors"), wanted)
-    print(f"# the weights have moved by {moved:.3g}, and differ by {apart:.3g}")
+    print(f"# the weights moved by {moved:.3g}, and differ by {apart:.3g}")
     assert apart < float(most) * moved
 
 

@@ -17,12 +17,12 @@ from .._error import Error
 from .._generators import Generators
 from .._libraries import names
 from .._stand_in import StandIn
-from . import needs
 from .._values import Gap, Saver
 from .cuts import Grain
 from .datasets import Datasets
 from .feeds import Feed, NumberedFeed, StreamFeed
 from .group import Group
+from .needs import tell_needs
 from .run import LockstepRun
 from .trainings import end_previous
 
@@ -251,7 +251,7 @@ def join(model: Arrays, whole: Any,
     state = size = sum(x.nbytes for x in model.values())
     with suppress(Exception):  # the first steps say what cannot be kept
         state += sum(part.size for part in _tree.pack(arrays.save()))
-    needs.tell(client, state, state, growth=size)
+    tell_needs(client, state, state, growth=size)
 
     def make_feed(group: Group) -> Feed:
         if not sample:

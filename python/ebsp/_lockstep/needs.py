@@ -18,7 +18,7 @@ def _count_private_bytes() -> int:
     return (int(pages[1]) - int(pages[2])) * mmap.PAGESIZE
 
 
-def tell(client: Client, state: int, trained: int, growth: int) -> None:
+def tell_needs(client: Client, state: int, trained: int, growth: int) -> None:
     """All are bytes. The `trained` values in main memory may not be resident
     before their first update, and the first step will allocate `growth`."""
     client.report(_abi.REPORT_OWN_MEMORY,

@@ -9,7 +9,7 @@ from torch import Tensor
 from torch.optim import Optimizer
 
 from ..._client import Client
-from ..._lockstep import needs
+from ..._lockstep.needs import tell_needs
 
 
 def _count_bytes(x: Tensor) -> int:
@@ -32,7 +32,8 @@ def guess_states(opt: Optimizer) -> dict[Tensor, int]:
 
 def tell(client: Client, trained: Iterable[Tensor],
          optimizers: list[Optimizer]) -> None:
-    moments = {x: n for opt in optimizers for x, n in guess_states(opt).items()}
+    moments = {x: n for opt in optimizers
+               for x, n in guess_states(opt).items()}
     stepped = {x for opt in optimizers for x in opt.state}
     state = on_host = growth = 0
     for x in trained:
@@ -41,4 +42,4 @@ def tell(client: Client, trained: Iterable[Tensor],
         if x.device.type == "cpu":
             on_host += size
             growth += size * (x.grad is None) + moment * (x not in stepped)
-    needs.tell(client, state, on_host, growth)
+    tell_needs(client, state, on_host, growth)

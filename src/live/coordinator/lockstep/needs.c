@@ -47,7 +47,7 @@ add_up(const struct worker_slot *like, const char *hostname, bool is_home)
 {
     const struct coordinator *co = like->coordinator;
     struct need n = {.state = (double)lockstep_get_state_bytes(co)};
-    bool has_sums_apart = false;
+    uint32_t n_all = coordinator_count(co, SLOT_REMAINING), n_hosts = 1;
 
     EACH_SLOT (w, co) {
         const struct slot_needs *of =
@@ -58,10 +58,13 @@ add_up(const struct worker_slot *like, const char *hostname, bool is_home)
         n.n_workers++;
         n.programs += (double)of->program;
         n.exchange += (double)of->push;
-        has_sums_apart |= !lockstep_shares_sum(w);
+        /* Without shared memory a worker is a host of its own. */
+        n_hosts += is_home && (w->has_link || !co->c.share);
     }
-    n.exchange += (is_home + has_sums_apart) * get_vector_bytes(co);
-    if (coordinator_count(co, SLOT_REMAINING) < 2)
+    /* A host has the sums, and the terms that come from other hosts. */
+    n.exchange += (n_hosts > 1 || n.n_workers < n_all ? 2 * n_hosts : 1) *
+                  get_vector_bytes(co);
+    if (n_all < 2)
         n.exchange = 0;
     return n;
 }

@@ -4,7 +4,6 @@
 #include "base/os/test_hooks.h"
 #include "live/coordinator/coordinator_impl.h"
 #include "net/io/alarm.h"
-#include "window/costs.h"
 
 #include <string.h>
 
@@ -344,7 +343,7 @@ static void
 watch_memory(struct worker_slot *w, const struct ebsp_pass *p)
 {
     struct slot_window *s = &w->lockstep.window;
-    uint64_t *failed = &w->lockstep.rank.failed_size, size = costs_get_size(p);
+    uint64_t *failed = &w->lockstep.rank.failed_size, size = window_get_size(p);
 
     if (p->state == EBSP_PASS_BEGUN)
         s->lacks_memory = s->has_new_limit = false;
