@@ -111,6 +111,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_lockstep/singles.py \
 	python/ebsp/_lockstep/sinks.py \
 	python/ebsp/_lockstep/sizes.py \
+	python/ebsp/_lockstep/states.py \
 	python/ebsp/_lockstep/steps.py \
 	python/ebsp/_lockstep/stopwatch.py \
 	python/ebsp/_lockstep/stored.py \

@@ -233,6 +233,7 @@ BATS_TESTS += tests/bats/join.bats tests/bats/join-netns.bats \
 EXTRA_DIST += tests/bats/join.bash
 UNIT_TESTS += tests/unit/test_servers tests/unit/test_param_server
 UNIT_TESTS += tests/unit/test_ranges tests/unit/test_sum tests/unit/test_hiding
+UNIT_TESTS += tests/unit/test_blob
 UNIT_TESTS += tests/unit/test_grants
 tests_unit_test_grants_SOURCES = tests/unit/test_grants.c src/client/grants.c \
 	src/client/client.c src/client/lockstep.c src/client/signals.c
@@ -256,7 +257,7 @@ tests_unit_test_members_SOURCES = tests/unit/test_members.c \
 	tests/unit/members/run.c tests/unit/members/script.c
 tests_unit_test_members_LDFLAGS = $(AM_LDFLAGS) \
 	-Wl,--wrap=clock_now_ns,--wrap=clock_boot_ns,--wrap=uv_queue_work \
-	-Wl,--wrap=shm_attach_named,--wrap=shm_release \
+	-Wl,--wrap=shm_attach_named,--wrap=shm_release,--wrap=machine_get_memory \
 	-Wl,--wrap=snapshot_lend_program_state,--wrap=checkpoint_write \
 	-Wl,--wrap=checkpoint_load,--wrap=checkpoint_read_program_state
 UNIT_TESTS += tests/unit/test_node
@@ -332,7 +333,7 @@ BATS_TESTS += $(PYTHON_TESTS) tests/bats/lockstep.bats \
 	tests/bats/limits.bats \
 	tests/bats/lockstep-faults.bats tests/bats/lockstep-links.bats \
 	tests/bats/lost-work.bats tests/bats/odd-states.bats tests/bats/soak.bats \
-	tests/bats/lockstep-rest.bats tests/bats/newcomers.bats
+	tests/bats/lockstep-rest.bats tests/bats/newcomers.bats tests/bats/states.bats
 EXTRA_DIST += tests/bats/python.bash tests/python tests/pytest tests/torch/tools
 
 # generated scripts

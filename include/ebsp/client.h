@@ -357,6 +357,12 @@ enum {
 /* Since 1.9.  END: the program has become the lead only behind the lines that
  * save, so a replacement runs these on the final state. */
 #define EBSP_COLLECT_UNSAVED 524288u
+/* Since 1.12.  A state in the result is left to ebsp_take_state, and is not
+ * copied to `sum` and `state`. */
+#define EBSP_COLLECT_MAPS 67108864u
+/* Since 1.12.  END of the lead, without a state: the run frees the memory of an
+ * earlier state, and then answers with EBSP_RESULT_WANTS_STATE. */
+#define EBSP_COLLECT_ASKS_ROOM 134217728u
 
 struct ebsp_bytes {
     const void *at;
@@ -395,6 +401,8 @@ struct ebsp_collective {
 #define EBSP_MEMBER_LEADS 1u
 /* It has made this call, and so is no newcomer. */
 #define EBSP_MEMBER_CALLED 2u
+/* Since 1.12.  Its call has EBSP_COLLECT_MAPS. */
+#define EBSP_MEMBER_MAPS 4u
 
 struct ebsp_member {
     uint32_t rank, flags; /* EBSP_MEMBER_* */
@@ -481,6 +489,33 @@ int32_t ebsp_result(struct ebsp_run *run, struct ebsp_result *result,
 /* These tensors of the push are final, and may leave before the next call. */
 int32_t ebsp_send_early(struct ebsp_run *run, const uint32_t *tensor,
                         uint64_t n);
+
+/* The state lacks this tensor.  Only EBSP_COLLECT_TO_ALL allows that. */
+#define EBSP_STATE_ABSENT 255
+/* ebsp_make_state fails if the machine seems to lack the memory. */
+#define EBSP_STATE_IF_ROOM 1u
+
+/* Since 1.12.  A state in memory of its own, which all processes of a machine
+ * share.  It keeps the types of the values, and ebsp makes no copy of it. */
+struct ebsp_state {
+    uint32_t struct_size, flags; /* EBSP_STATE_IF_ROOM */
+    const uint8_t *precision;    /* [n_tensors] EBSP_PRECISION_*, or absent */
+    uint64_t n_note;             /* bytes */
+    void *base;
+    uint64_t n_bytes;
+    const uint64_t *offset; /* [n_tensors], in bytes from `base` */
+    uint64_t note_offset;
+};
+
+/* Maps a new state for `flags`, `precision` and `n_note`, which the lead fills.
+ * Its next call, a STATE or END with `present`, gives this in place of the push
+ * and the note.  Any other call discards it. */
+int32_t ebsp_make_state(struct ebsp_run *run, struct ebsp_state *state);
+/* Maps the state of the last result, once.  EBSP_END: that has none apart from
+ * `sum` and `state`. */
+int32_t ebsp_take_state(struct ebsp_run *run, struct ebsp_state *state);
+/* Ends either mapping, also after ebsp_close.  A child of fork() has none. */
+void ebsp_free_state(struct ebsp_state *state);
 
 /* The first `count` floats of a tensor. */
 struct ebsp_part {

@@ -28,7 +28,9 @@ COLLECT_OPTIONAL, COLLECT_NARROW = 16384, 1 << 23
 COLLECT_PREPARES = RESULT_WANTS_PLACE = 1 << 24
 COLLECT_IF_SOON = 1 << 25
 COLLECT_UNSAVED = 1 << 19
-MEMBER_LEADS, MEMBER_CALLED = 1, 2
+MEMBER_LEADS, MEMBER_CALLED, MEMBER_MAPS = 1, 2, 4
+COLLECT_MAPS, COLLECT_ASKS_ROOM = 1 << 26, 1 << 27
+STATE_ABSENT, STATE_IF_ROOM = 255, 1
 (RESULT_OUT, RESULT_ASTRAY, RESULT_BEHIND, RESULT_STATE, RESULT_WANTS_STATE,
  RESULT_OVER, RESULT_REMOTE,
  RESULT_WANTS_STATE_LATER) = 1, 2, 4, 8, 16, 32, 64, 128
@@ -155,6 +157,13 @@ class Result(Structure):
                 ("overlap", c_uint32), ("reserved2", c_uint32)]
 
 
+class State(Structure):
+    _fields_ = [("struct_size", c_uint32), ("flags", c_uint32),
+                ("precision", POINTER(c_uint8)), ("n_note", c_uint64),
+                ("base", c_void_p), ("n_bytes", c_uint64),
+                ("offset", POINTER(c_uint64)), ("note_offset", c_uint64)]
+
+
 class Part(Structure):
     _fields_ = [("tensor", c_uint32), ("reserved", c_uint32),
                 ("count", c_uint64)]
@@ -219,6 +228,11 @@ def load_library() -> CDLL:
     if hasattr(lib, "ebsp_take_grant"):  # ABI 1.11
         lib.ebsp_tell_passes.argtypes = [run, POINTER(Passes)]
         lib.ebsp_take_grant.argtypes = [run, POINTER(Grant), c_int64]
+    if hasattr(lib, "ebsp_make_state"):  # ABI 1.12
+        lib.ebsp_make_state.argtypes = [run, POINTER(State)]
+        lib.ebsp_take_state.argtypes = [run, POINTER(State)]
+        lib.ebsp_free_state.argtypes = [POINTER(State)]
+        lib.ebsp_free_state.restype = None
     return lib
 
 

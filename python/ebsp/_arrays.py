@@ -128,5 +128,6 @@ def combine(gradients: Arrays) -> None:
 
 def load(model: Arrays, run: str | os.PathLike[str]) -> None:
     shapes = {name: array.shape for name, array in model.items()}
-    for name, data in _checkpoint.read(run, shapes).items():
-        model[name][...] = np.frombuffer(data, "<f4").reshape(shapes[name])
+    for name, stored in _checkpoint.read(run, shapes).items():
+        model[name][...] = _lockstep.view_numbers(*stored).reshape(
+            shapes[name])

@@ -3,23 +3,32 @@
 from __future__ import annotations
 
 import json
+import mmap
 import os
 from math import prod
 from pathlib import Path
-from typing import Mapping, Sequence
+from typing import Mapping, Sequence, Tuple
 
+from . import _abi
 from ._error import Error
 
 _MODEL = "model.safetensors"
 KEPT = "ebsp.keep"  # the names of what ebsp.join keeps beside the model
+_TYPES = {"F32": (_abi.PRECISION_FLOAT32, 4),
+          "BF16": (_abi.PRECISION_BFLOAT16, 2),
+          "F16": (_abi.PRECISION_FLOAT16, 2)}
+
+Stored = Tuple[memoryview, int]  # the bytes of a tensor, and their precision
 
 
 def read(run: str | os.PathLike[str],
-         shapes: Mapping[str, Sequence[int]]) -> dict[str, memoryview]:
-    """The float32 bytes of the model's tensors, which must be in `shapes`."""
+         shapes: Mapping[str, Sequence[int]]) -> dict[str, Stored]:
+    """The model's tensors, which must be in `shapes`."""
     path = _find(Path(run))
     try:
-        tensors = _parse(memoryview(bytearray(path.read_bytes())))
+        with path.open("rb") as file:
+            tensors = _parse(memoryview(
+                mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_COPY)))
     except OSError as reason:
         raise Error(f"{path}: {reason.strerror}") from None
     except (AttributeError, KeyError, TypeError, ValueError):
@@ -45,7 +54,7 @@ def _find(path: Path) -> Path:
     return max(found)
 
 
-def _parse(file: memoryview) -> dict[str, tuple[list[int], memoryview]]:
+def _parse(file: memoryview) -> dict[str, tuple[list[int], Stored]]:
     header_end = 8 + int.from_bytes(file[:8], "little")
     header = json.loads(bytes(file[8:header_end]))
     header.pop("__metadata__", None)
@@ -53,7 +62,8 @@ def _parse(file: memoryview) -> dict[str, tuple[list[int], memoryview]]:
     for name, about in header.items():
         begin, end = about["data_offsets"]
         data = file[header_end:][begin:end]
-        if about["dtype"] != "F32" or len(data) != 4 * prod(about["shape"]):
+        precision, width = _TYPES[about["dtype"]]
+        if len(data) != width * prod(about["shape"]):
             raise ValueError(name)
-        tensors[name] = about["shape"], data
+        tensors[name] = about["shape"], (data, precision)
     return tensors

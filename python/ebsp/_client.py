@@ -2,7 +2,9 @@
 """The calls of the client library, with exceptions in place of results."""
 from __future__ import annotations
 
+import os
 import threading
+import weakref
 from ctypes import (addressof, c_double, c_float, c_int64, c_uint8, c_uint64,
                     c_void_p, sizeof)
 from math import prod
@@ -33,6 +35,13 @@ class Entry(NamedTuple):
                            self.kind, self.group)
 
 
+class State(NamedTuple):
+    """The state of a script. Its memory lives as long as any view of it."""
+
+    values: dict[int, tuple[int, memoryview]]  # precision and bytes, by tensor
+    note: memoryview
+
+
 class Client:
     """An open run. Arrays and tensors refer to its memory, so it stays open
     until the next training or the end of the process."""
@@ -51,6 +60,7 @@ class Client:
         self.is_waiting = False
         self.can_sum_early = hasattr(self._lib, "ebsp_sum_early")
         self.can_take_grants = hasattr(self._lib, "ebsp_take_grant")
+        self.can_map_states = hasattr(self._lib, "ebsp_make_state")
         self.open(entries, **start)
 
     def open(self, entries: Sequence[Entry], **start: Any) -> None:
@@ -136,6 +146,39 @@ class Client:
     def may_pin(self, address: int) -> bool:
         """Tells whether a vector keeps its pages while it is in `pinned`."""
         return address in (self.memory.narrow or self.memory.push, self._sum)
+
+    def make_state(self, precisions: Mapping[int, int], n_note: int,
+                   flags: int) -> State:
+        """Returns memory for these tensors, which the next call gives."""
+        n = self.start.n_tensors
+        made = _abi.State(sizeof(_abi.State), flags, (c_uint8 * n)(
+            *(precisions.get(i, _abi.STATE_ABSENT) for i in range(n))), n_note)
+        result = self._lib.ebsp_make_state(self._run, made)
+        if result == _abi.FAILED:
+            raise MemoryError(self._lib.ebsp_client_error().decode())
+        self._check(result)
+        return self._view_state(made)
+
+    def take_state(self) -> State | None:
+        """Returns that of the last result, if it has memory of its own."""
+        taken = _abi.State(sizeof(_abi.State))
+        if not self.can_map_states or _abi.END == self._check(
+                self._lib.ebsp_take_state(self._run, taken)):
+            return None
+        return self._view_state(taken)
+
+    def _view_state(self, state: _abi.State) -> State:
+        free, pid = self._lib.ebsp_free_state, os.getpid()
+        array = (c_uint8 * state.n_bytes).from_address(state.base)
+        weakref.finalize(
+            array, lambda: os.getpid() == pid and free(state)).atexit = False
+        memory, values = memoryview(array).cast("B"), {}
+        for i, (_, shape) in enumerate(self.layout):
+            precision, at = state.precision[i], state.offset[i]
+            width = 4 if precision == _abi.PRECISION_FLOAT32 else 2
+            if precision != _abi.STATE_ABSENT:
+                values[i] = precision, memory[at:at + width * prod(shape)]
+        return State(values, memory[state.note_offset:][:state.n_note])
 
     def sum_early(self, parts: Iterable[Part], factor: float, weight: float,
                   flags: int = 0) -> None:

@@ -141,8 +141,25 @@ open_temporary(const char *tmp, bool is_secret)
 }
 
 static int
+write_part(int fd, struct fs_part part, _Atomic uint64_t *n_written,
+           struct err *err)
+{
+    const size_t most = (size_t)16 << 20;
+
+    for (size_t at = 0; at < part.n_bytes; at += most) {
+        size_t n = part.n_bytes - at < most ? part.n_bytes - at : most;
+
+        if (fs_write_all(fd, (const char *)part.data + at, n, err) != 0)
+            return -1;
+        if (n_written)
+            *n_written += n;
+    }
+    return 0;
+}
+
+static int
 replace(const char *path, const struct fs_part *part, size_t n, bool is_secret,
-        struct err *err)
+        _Atomic uint64_t *n_written, struct err *err)
 {
     char *tmp = mem_printf("%s.tmp-%ld", path, (long)getpid());
     char *dir = parent_of(path);
@@ -158,7 +175,7 @@ replace(const char *path, const struct fs_part *part, size_t n, bool is_secret,
         goto out;
     }
     for (size_t i = 0; i < n; i++) {
-        if (fs_write_all(fd, part[i].data, part[i].n_bytes, err) != 0) {
+        if (write_part(fd, part[i], n_written, err) != 0) {
             err_wrap(err, "%s", path);
             goto out;
         }
@@ -192,13 +209,20 @@ int
 fs_write_parts(const char *path, const struct fs_part *part, size_t n,
                struct err *err)
 {
-    return replace(path, part, n, false, err);
+    return replace(path, part, n, false, NULL, err);
+}
+
+int
+fs_write_counted(const char *path, const struct fs_part *part, size_t n,
+                 _Atomic uint64_t *n_written, struct err *err)
+{
+    return replace(path, part, n, false, n_written, err);
 }
 
 int
 fs_write_secret(const char *path, const void *data, size_t n, struct err *err)
 {
-    return replace(path, &(struct fs_part){data, n}, 1, true, err);
+    return replace(path, &(struct fs_part){data, n}, 1, true, NULL, err);
 }
 
 int

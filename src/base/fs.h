@@ -28,6 +28,9 @@ struct fs_part {
 };
 int fs_write_parts(const char *path, const struct fs_part *part, size_t n,
                    struct err *err);
+/* The same, and adds the bytes to a counter that another thread may read. */
+int fs_write_counted(const char *path, const struct fs_part *part, size_t n,
+                     _Atomic uint64_t *n_written, struct err *err);
 /* Writes all n bytes to a descriptor. */
 int fs_write_all(int fd, const void *data, size_t n, struct err *err);
 /* Tries to lock an open file (flock(2)) without waiting; closing the descriptor

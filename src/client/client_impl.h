@@ -3,7 +3,7 @@
  * open.c (joining), exchange.c (pushes, orders, numbers), batch.c (data),
  * total.c (sums over workers), lockstep.c (collective calls), early.c (sums
  * ahead of a call), cut.c (shares), grants.c (planned windows), memory.c (the
- * vectors).
+ * vectors), state.c (states).
  *
  * The library lives in the user's process and needs only libc. */
 #ifndef EBSP_CLIENT_CLIENT_IMPL_H
@@ -59,6 +59,8 @@ struct ebsp_run {
     struct ebsp_member member[PACKET_MAX_MEMBERS];
     void *notes; /* their mapping; NULL: they are in the packet */
     size_t n_notes;
+    bool has_state; /* that ebsp_take_state can map from state_fd */
+    int state_fd;
     int64_t called_ns;   /* of ebsp_collect; 0: ebsp_result has followed */
     int64_t ahead_ns;    /* between these two */
     int64_t answered_ns; /* when the last result came */
@@ -112,7 +114,12 @@ int64_t client_now_ns(void);
 int32_t client_check_lockstep(const struct ebsp_run *run);
 /* The program stops to work beside its call, if it has made one. */
 void client_begin_waiting(struct ebsp_run *run);
-/* Unmaps the notes of the last result. */
+/* Like client_receive from the agent, but maps each PACKET_SUMS that comes
+ * first. */
+int32_t client_receive_answer(struct ebsp_run *run, uint32_t type,
+                              int64_t timeout_ms, char *to, size_t *n,
+                              int *fds);
+/* Frees the notes and the state of the last result. */
 void client_forget_notes(struct ebsp_run *run);
 
 /* memory.c */

@@ -18,6 +18,7 @@ libebsp_so_1_SOURCES = \
 	src/client/packet.c \
 	src/client/signals.c \
 	src/client/spin.h \
+	src/client/state.c \
 	src/client/total.c
 libebsp_so_1_CFLAGS = $(PLUGIN_CFLAGS)
 libebsp_so_1_LDFLAGS = -shared -Wl,-soname,libebsp.so.1 -Wl,--as-needed \

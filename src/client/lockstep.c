@@ -185,6 +185,9 @@ client_forget_notes(struct ebsp_run *run)
     if (run->notes)
         munmap(run->notes, run->n_notes);
     run->notes = NULL;
+    if (run->has_state)
+        close(run->state_fd);
+    run->has_state = false;
 }
 
 static bool
@@ -240,6 +243,10 @@ read_result(struct ebsp_run *run, size_t n, int fd, struct ebsp_result *r)
         in.n < fixed + (is_long ? 0 : p.n_notes) ||
         (is_long && !map_notes(run, fd, p.n_notes)))
         return false;
+    if (p.has_state && fd < 0)
+        return false;
+    run->has_state = p.has_state;
+    run->state_fd = fd;
     *r = (struct ebsp_result){
         .flags = p.flags,
         .member_stride = sizeof *run->member,
@@ -275,14 +282,14 @@ spin_for_packet(int fd)
     return true;
 }
 
-static int32_t
-receive_result(struct ebsp_run *run, int64_t timeout_ms, size_t *n, int *fds)
+int32_t
+client_receive_answer(struct ebsp_run *run, uint32_t type, int64_t timeout_ms,
+                      char *to, size_t *n, int *fds)
 {
     for (;;) {
-        int32_t r = client_receive(run->fd, PACKET_RESULT, timeout_ms,
-                                   run->packet, n, fds);
+        int32_t r = client_receive(run->fd, type, timeout_ms, to, n, fds);
 
-        if (r != EBSP_AGAIN || packet_get_type(run->packet, *n) != PACKET_SUMS)
+        if (r != EBSP_AGAIN || packet_get_type(to, *n) != PACKET_SUMS)
             return r;
         if (client_map_sums(run, fds[0]))
             return EBSP_FAILED;
@@ -310,7 +317,8 @@ ebsp_result(struct ebsp_run *run, struct ebsp_result *result,
     run->has_asked = false;
     if (spin_is_due(&run->spin, client_now_ns() - run->answered_ns, timeout_ms))
         spin_count(&run->spin, spin_for_packet(run->fd));
-    r = receive_result(run, timeout_ms, &n, fds);
+    r = client_receive_answer(run, PACKET_RESULT, timeout_ms, run->packet, &n,
+                              fds);
     run->awaits_order = r == EBSP_AGAIN;
     if (r == EBSP_OK)
         run->answered_ns = client_now_ns();
@@ -319,7 +327,7 @@ ebsp_result(struct ebsp_run *run, struct ebsp_result *result,
     else if (r == EBSP_OK)
         r = client_fail("a result has come without its notes; see "
                         "\"ulimit -n\" and \"ulimit -v\"");
-    if (fds[0] >= 0)
+    if (fds[0] >= 0 && !run->has_state)
         close(fds[0]);
     return r;
 }

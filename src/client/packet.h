@@ -20,6 +20,8 @@
  *   EARLY, PARTS         ---------->
  *   ASK_PARTS            ---------->  also after COLLECT
  *                        <----------  PARTS, unless RESULT comes first
+ *   STATE                ---------->
+ *                        <----------  STATE with a descriptor, or REFUSE
  *   COLLECT              ---------->
  *                        <----------  RESULT, or REFUSE  and so on
  *                        <----------  SUMS, before a PARTS or RESULT in it
@@ -85,7 +87,8 @@ enum packet_type {
     /* Only a head, with the descriptor of PACKET_REGION_SUMS.  That holds until
      * the next such packet, or a call ENTER. */
     PACKET_SUMS,
-    PACKET_LAST = PACKET_SUMS
+    PACKET_STATE,
+    PACKET_LAST = PACKET_STATE
 };
 
 struct packet_head {
@@ -224,9 +227,18 @@ struct packet_result {
     uint32_t region, reserved; /* PACKET_FD_* of the sum */
     uint64_t from, n_notes;
     int64_t transfer_ns;
-    uint32_t steps, reserved2;   /* since 1.2 */
-    uint32_t overlap, reserved3; /* since 1.3 */
-    uint64_t offset;             /* since 1.4: bytes into the region */
+    uint32_t steps, reserved2; /* since 1.2 */
+    uint32_t overlap;          /* since 1.3 */
+    uint32_t has_state; /* since 1.12: its descriptor is that of a state */
+    uint64_t offset;    /* since 1.4: bytes into the region */
+};
+
+/* As in struct ebsp_state.  Then the precision of each tensor.  The memory of a
+ * state is described in core/checkpoint/program_state.h. */
+struct packet_state {
+    struct packet_head head;
+    uint32_t flags, reserved;
+    uint64_t n_note;
 };
 
 struct packet_part {

@@ -15,27 +15,67 @@
 _Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__ && sizeof(float) == 4,
                "safetensors are little-endian 32-bit floats");
 
+static int
+begin_image(struct tensors_image *f, const struct segtab *t,
+            const struct tensors_typed *places, const struct tensors_meta *meta,
+            size_t n_meta, struct err *err)
+{
+    *f = (struct tensors_image){
+        .header = BUF_INIT(TENSORS_PREFIX + JSON_MAX_BYTES),
+        .part = mem_alloc(t->n + 1, sizeof *f->part),
+    };
+    if (!f->part ||
+        tensors_header_write(t, places, meta, n_meta, &f->header, err) != 0) {
+        err_nomem(err);
+        tensors_image_release(f);
+        return -1;
+    }
+    f->part[f->n_parts++] = (struct fs_part){f->header.data, f->header.len};
+    return 0;
+}
+
 int
 tensors_image_init(struct tensors_image *f, const struct segtab *t,
                    const float *v, const struct tensors_meta *meta,
                    size_t n_meta, struct err *err)
 {
-    *f = (struct tensors_image){
-        .header = BUF_INIT(TENSORS_PREFIX + JSON_MAX_BYTES),
-        .part = mem_alloc(t->n + 1, sizeof *f->part),
-        .n_parts = t->n + 1,
-    };
-    if (!f->part ||
-        tensors_header_write(t, meta, n_meta, &f->header, err) != 0) {
+    if (begin_image(f, t, &(struct tensors_typed){0}, meta, n_meta, err) != 0)
+        return -1;
+    for (size_t i = 0; i < t->n; i++)
+        f->part[f->n_parts++] = (struct fs_part){
+            v + t->seg[i].offset, t->seg[i].count * sizeof(float)};
+    return 0;
+}
+
+int
+tensors_image_init_typed(struct tensors_image *f, const struct segtab *t,
+                         const struct tensors_typed *v,
+                         const struct tensors_meta *meta, size_t n_meta,
+                         struct err *err)
+{
+    uint64_t *at = mem_alloc(t->n, sizeof *at), end = 0;
+    int r;
+
+    if (!at) {
         err_nomem(err);
-        tensors_image_release(f);
         return -1;
     }
-    f->part[0] = (struct fs_part){f->header.data, f->header.len};
-    for (size_t i = 0; i < t->n; i++)
-        f->part[i + 1] = (struct fs_part){v + t->seg[i].offset,
-                                          t->seg[i].count * sizeof(float)};
-    return 0;
+    for (int type = 0; type < TENSORS_TYPES; type++)
+        for (size_t i = 0; i < t->n; i++)
+            if (v->type[i] == type) {
+                at[i] = end;
+                end += t->seg[i].count * tensors_get_width(v->type[i]);
+            }
+    r = begin_image(f, t, &(struct tensors_typed){NULL, at, v->type}, meta,
+                    n_meta, err);
+    for (int type = 0; r == 0 && type < TENSORS_TYPES; type++)
+        for (size_t i = 0; i < t->n; i++)
+            if (v->type[i] == type)
+                f->part[f->n_parts++] = (struct fs_part){
+                    v->base + v->at[i],
+                    t->seg[i].count * tensors_get_width(v->type[i])};
+    mem_free(at);
+    return r;
 }
 
 void
@@ -74,7 +114,7 @@ tensors_load(const char *path, const struct segtab *t, float *v,
         r = err_nomem(err);
     if (r == 0)
         r = tensors_header_parse(path, s.header, s.len, s.n_data,
-                                 s.is_container, t, at, err);
+                                 s.is_container, t, at, NULL, err);
     if (r == 0)
         memset(v, 0, t->n_floats * sizeof *v); /* gaps */
     for (size_t i = 0; r == 0 && i < t->n; i++)
@@ -82,6 +122,22 @@ tensors_load(const char *path, const struct segtab *t, float *v,
                                 t->seg[i].count * sizeof *v, at[i], err);
     tensors_source_release(&s);
     mem_free(at);
+    return r;
+}
+
+int
+tensors_locate(const char *path, const struct segtab *t, uint64_t *at,
+               uint8_t *type, struct err *err)
+{
+    struct tensors_source s;
+    int r = tensors_source_open(&s, path, err);
+
+    if (r == 0)
+        r = tensors_header_parse(path, s.header, s.len, s.n_data,
+                                 s.is_container, t, at, type, err);
+    for (size_t i = 0; r == 0 && i < t->n; i++)
+        at[i] += s.start;
+    tensors_source_release(&s);
     return r;
 }
 

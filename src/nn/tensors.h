@@ -20,6 +20,22 @@ struct tensors_meta {
     const char *key, *value;
 };
 
+/* Only the model of a user's program may have the types of 16 bits. */
+enum tensors_type { TENSORS_F32, TENSORS_BF16, TENSORS_F16, TENSORS_TYPES };
+
+static inline size_t
+tensors_get_width(uint8_t type)
+{
+    return type == TENSORS_F32 ? 4 : 2;
+}
+
+/* Tensor i has type[i], and begins at base + at[i]. */
+struct tensors_typed {
+    const char *base;
+    const uint64_t *at;
+    const uint8_t *type;
+};
+
 /* The contents of a file, as parts in the order of writing: the header, then
  * each segment of the table, without gaps.  The parts point into v. */
 struct tensors_image {
@@ -31,6 +47,11 @@ struct tensors_image {
 int tensors_image_init(struct tensors_image *f, const struct segtab *t,
                        const float *v, const struct tensors_meta *meta,
                        size_t n_meta, struct err *err);
+/* Here the tensors of float32 come first, so that each is aligned. */
+int tensors_image_init_typed(struct tensors_image *f, const struct segtab *t,
+                             const struct tensors_typed *v,
+                             const struct tensors_meta *meta, size_t n_meta,
+                             struct err *err);
 void tensors_image_release(struct tensors_image *f);
 
 /* Writes the file atomically (temporary file, fsync, rename): every
@@ -43,6 +64,10 @@ int tensors_save(const char *path, const struct segtab *t, const float *v,
  * untrusted. */
 int tensors_load(const char *path, const struct segtab *t, float *v,
                  struct err *err);
+/* Checks a file as tensors_load does, but allows all types.  Finds the type of
+ * each tensor, and the byte of the file at which it begins. */
+int tensors_locate(const char *path, const struct segtab *t, uint64_t *at,
+                   uint8_t *type, struct err *err);
 /* The text of a metadata key (mem_free), or NULL with an error if the file has
  * none. */
 char *tensors_load_meta(const char *path, const char *key, struct err *err);

@@ -12,10 +12,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+static const char *const type_names[TENSORS_TYPES] = {"F32", "BF16", "F16"};
+
 /* ---- writing ---- */
 
 static json_t *
-entry_of(const struct segment *s, uint64_t at)
+entry_of(const struct segment *s, uint8_t type, uint64_t at)
 {
     json_t *shape = json_array();
     int bad = !shape;
@@ -26,13 +28,13 @@ entry_of(const struct segment *s, uint64_t at)
         json_decref(shape);
         return NULL;
     }
-    return json_pack("{s:s, s:o, s:[I, I]}", "dtype", "F32", "shape", shape,
-                     "data_offsets", (json_int_t)at,
-                     (json_int_t)(at + s->count * sizeof(float)));
+    return json_pack("{s:s, s:o, s:[I, I]}", "dtype", type_names[type], "shape",
+                     shape, "data_offsets", (json_int_t)at,
+                     (json_int_t)(at + s->count * tensors_get_width(type)));
 }
 
 static json_t *
-header_of(const struct segtab *t, const uint64_t *place,
+header_of(const struct segtab *t, const struct tensors_typed *places,
           const struct tensors_meta *meta, size_t n_meta)
 {
     json_t *root = json_object(), *texts = n_meta ? json_object() : NULL;
@@ -47,8 +49,10 @@ header_of(const struct segtab *t, const uint64_t *place,
     for (size_t i = 0; i < t->n; i++) {
         const struct segment *s = &t->seg[i];
 
-        bad |= json_object_set_new(root, s->name,
-                                   entry_of(s, place ? place[i] : at)) != 0;
+        bad |= json_object_set_new(
+                   root, s->name,
+                   entry_of(s, places->type ? places->type[i] : TENSORS_F32,
+                            places->at ? places->at[i] : at)) != 0;
         at += s->count * sizeof(float);
     }
     if (!bad)
@@ -57,12 +61,12 @@ header_of(const struct segtab *t, const uint64_t *place,
     return NULL;
 }
 
-int
-tensors_header_dump(const struct segtab *t, const uint64_t *at,
-                    const struct tensors_meta *meta, size_t n_meta,
-                    struct buf *to, struct err *err)
+static int
+dump_header(const struct segtab *t, const struct tensors_typed *places,
+            const struct tensors_meta *meta, size_t n_meta, struct buf *to,
+            struct err *err)
 {
-    json_t *root = header_of(t, at, meta, n_meta);
+    json_t *root = header_of(t, places, meta, n_meta);
     int r = root ? json_dump(root, 0, to, err) : err_nomem(err);
 
     json_decref(root);
@@ -70,11 +74,21 @@ tensors_header_dump(const struct segtab *t, const uint64_t *at,
 }
 
 int
-tensors_header_write(const struct segtab *t, const struct tensors_meta *meta,
-                     size_t n_meta, struct buf *to, struct err *err)
+tensors_header_dump(const struct segtab *t, const uint64_t *at,
+                    const struct tensors_meta *meta, size_t n_meta,
+                    struct buf *to, struct err *err)
+{
+    return dump_header(t, &(struct tensors_typed){.at = at}, meta, n_meta, to,
+                       err);
+}
+
+int
+tensors_header_write(const struct segtab *t, const struct tensors_typed *places,
+                     const struct tensors_meta *meta, size_t n_meta,
+                     struct buf *to, struct err *err)
 {
     struct buf text = BUF_INIT(JSON_MAX_BYTES);
-    int r = tensors_header_dump(t, NULL, meta, n_meta, &text, err);
+    int r = dump_header(t, places, meta, n_meta, &text, err);
 
     while (r == 0 && !text.bad && text.len % 8 != 0)
         buf_u8(&text, ' ');
@@ -158,21 +172,33 @@ shape_text_of(const struct segment *s, char *to, size_t cap)
         snprintf(to + n, cap - n, "]");
 }
 
+/* Returns TENSORS_F32 for an unknown type, which read_entry then refuses. */
+static uint8_t
+find_type(const json_t *e)
+{
+    const char *dtype = json_string_value(json_object_get(e, "dtype"));
+
+    for (int type = 0; dtype && type < TENSORS_TYPES; type++)
+        if (!strcmp(dtype, type_names[type]))
+            return (uint8_t)type;
+    return TENSORS_F32;
+}
+
 static int
 read_entry(const char *name, const json_t *e, const struct segment *s,
-           uint64_t n_data, struct span *span, struct err *err)
+           uint8_t type, uint64_t n_data, struct span *span, struct err *err)
 {
     const char *dtype = json_string_value(json_object_get(e, "dtype"));
     const json_t *offsets = json_object_get(e, "data_offsets");
     const json_t *a = json_array_get(offsets, 0);
     const json_t *b = json_array_get(offsets, 1);
-    uint64_t n_bytes = s->count * sizeof(float);
+    uint64_t n_bytes = s->count * tensors_get_width(type);
     json_int_t begin = json_integer_value(a), end = json_integer_value(b);
     char text[128];
 
     if (!e)
         return err_set(err, ERR_CONFIG, "%s: no tensor \"%s\"", name, s->name);
-    if (!dtype || strcmp(dtype, "F32") != 0) {
+    if (!dtype || strcmp(dtype, type_names[type]) != 0) {
         str_escape(text, 32, dtype ? dtype : "", dtype ? strlen(dtype) : 0);
         return err_set(err, ERR_CONFIG,
                        "%s: tensor \"%s\": expected dtype \"F32\", got \"%s\"",
@@ -248,7 +274,7 @@ check_no_other(const char *name, json_t *root, const struct segtab *t,
 int
 tensors_header_parse(const char *name, const char *text, size_t len,
                      uint64_t n_data, bool has_gaps, const struct segtab *t,
-                     uint64_t *at, struct err *err)
+                     uint64_t *at, uint8_t *type, struct err *err)
 {
     struct json_doc d;
     struct span *span = NULL;
@@ -267,8 +293,11 @@ tensors_header_parse(const char *name, const char *text, size_t len,
     }
     for (size_t i = 0; i < t->n; i++) {
         const struct segment *s = &t->seg[i];
+        const json_t *e = json_object_get(d.root, s->name);
 
-        if (read_entry(name, json_object_get(d.root, s->name), s, n_data,
+        if (type)
+            type[i] = find_type(e);
+        if (read_entry(name, e, s, type ? type[i] : TENSORS_F32, n_data,
                        &span[i], err) != 0)
             goto out;
         at[i] = span[i].begin;

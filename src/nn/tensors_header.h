@@ -19,8 +19,10 @@ int tensors_header_dump(const struct segtab *t, const uint64_t *at,
                         const struct tensors_meta *meta, size_t n_meta,
                         struct buf *to, struct err *err);
 /* Appends length and header, padded so that the data begin at a multiple of 8
- * bytes.  The tensors follow in the order of the table, without gaps. */
+ * bytes.  With `places` of zeros the tensors are float32, and follow in the
+ * order of the table. */
 int tensors_header_write(const struct segtab *t,
+                         const struct tensors_typed *places,
                          const struct tensors_meta *meta, size_t n_meta,
                          struct buf *to, struct err *err);
 /* Length of the header from the first 8 bytes of a file of n_bytes. */
@@ -32,10 +34,10 @@ int tensors_header_doc(struct json_doc *d, const char *name, const char *text,
 /* Checks that the header describes exactly the table, and that its tensors fill
  * the n_data bytes of data without gap or overlap; with `has_gaps` they need
  * only lie within them.  at[i] is the offset of segment i in the data, in
- * bytes. */
+ * bytes.  With `type` NULL all must be float32. */
 int tensors_header_parse(const char *name, const char *text, size_t len,
                          uint64_t n_data, bool has_gaps, const struct segtab *t,
-                         uint64_t *at, struct err *err);
+                         uint64_t *at, uint8_t *type, struct err *err);
 char *tensors_header_meta(const char *name, const char *text, size_t len,
                           const char *key, struct err *err);
 

@@ -266,6 +266,9 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     case MSG_GRANT:
         TRY(grant);
         break;
+    case MSG_BLOB:
+        TRY(blob);
+        break;
     case MSG_RANGE:
         rc = try_range(data, size, &b, &err);
         break;

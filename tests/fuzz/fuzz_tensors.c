@@ -56,7 +56,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         return 0;
     text = (const char *)data + TENSORS_PREFIX;
     if (tensors_header_parse("file", text, len, size - TENSORS_PREFIX - len,
-                             false, &table, at, &err) == 0)
+                             false, &table, at, NULL, &err) == 0)
         check(at, size - TENSORS_PREFIX - len);
     else if (err.code == ERR_OK || err.text[0] == '\0')
         abort();

@@ -89,22 +89,23 @@ def test_a_pass_on_unknown_samples_proves_nothing(group, is_inside, n_new,
 
 
 def check_drift(group, monkeypatch, fingerprint=1, machine="own", norm=1.0):
-    """The arguments describe the lead. Returns this worker's replica."""
+    """The arguments describe the lead."""
     replica = Mock(steps=[1], machine="own", fingerprint=lambda: 1,
                    measure_untrained=lambda: {"count": 1.0},
                    find_difference=lambda *_: "weight")
     lead = iter([[fingerprint, machine + drift._UNTRAINED],
                  {"best": 9.0, "count": norm}])
     group.gather = lambda what, own: {0: next(lead), 1: own}
-    monkeypatch.setattr(drift, "give_values_to_all", Mock())
+    monkeypatch.setattr(drift, "give_values_to_all",
+                        Mock(side_effect=lambda *given: given[-1]({})))
     checks = drift.Drift(group, replica)
     checks.load([1, 1])
     checks.check_if_due(False)
-    return replica
 
 
 def test_only_equal_machines_blame_the_script_for_drift(group, monkeypatch):
-    check_drift(group, monkeypatch, 2, "other").read_values.assert_called()
+    check_drift(group, monkeypatch, 2, "other")
+    drift.give_values_to_all.assert_called()
     assert list_reports(group) == [_abi.REPORT_UNCHECKED, _abi.REPORT_WARNING]
     with pytest.raises(Error, match="more than rounding"):
         check_drift(group, monkeypatch, 2)

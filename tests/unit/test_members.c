@@ -172,6 +172,60 @@ test_next_training(const struct fault *fault)
     ok(is_good, "at every point of two trainings: %s", fault->name);
 }
 
+/* Returns a plan in which the request comes in the first step. */
+static struct plan
+draw_request(const struct setup *setup, const char *request)
+{
+    struct plan plan = draw_order(setup);
+
+    plan.seed |= 1; /* the processes of a host can share memory */
+    plan.incident[0] = (struct incident){
+        find_fault(request), .point = rig_run(&plan).start_point + 1};
+    return plan;
+}
+
+/* The faults take turns, because such a checkpoint has many points. */
+static void
+test_travelling_checkpoint(uint32_t workers, bool is_long)
+{
+    const struct setup setup = {"a large state", workers, 4, .hosts = "12123",
+                                .state_bytes = 100000};
+    struct plan plan = draw_request(&setup, "checkpoint");
+    struct outcome calm = rig_run(&plan);
+    bool is_good = true;
+
+    ok(calm.saw[SAW_STEP_BESIDE_CHECKPOINT],
+       "%u workers step while a checkpoint travels", workers);
+    for (unsigned i = calm.start_point; is_good && i < calm.n_points; i++)
+        for (size_t k = 0; is_good && k < rig_n_faults; k++) {
+            plan.incident[1] = (struct incident){
+                &rig_faults[k], i % 3 ? THE_LEAD : EVERYONE, i};
+            if (is_long || (i + k) % rig_n_faults == 0)
+                is_good = holds(plan);
+        }
+    ok(is_good, "faults while the checkpoint of %u workers travels", workers);
+}
+
+/* Two newcomers arrive together.  The final state also crosses the lead's link.
+ */
+static void
+test_crossings(const char *hosts, unsigned of_lead, unsigned of_second_host)
+{
+    const struct setup setup = {
+        "two newcomers",     1, 3, .hosts = hosts, .slow = 0x01,
+        .state_bytes = 50000};
+    struct plan plan = draw_request(&setup, "newcomer");
+    struct outcome o;
+
+    plan.incident[1] = plan.incident[0];
+    o = rig_run(&plan);
+    ok(!o.broken.code && o.saw[SAW_NEWCOMER] && o.state_bytes[0] == 0 &&
+           o.state_bytes[1] / setup.state_bytes == of_lead &&
+           o.state_bytes[2] / setup.state_bytes == of_second_host,
+       "on the hosts %.3s a state crosses the links %u and %u times", hosts,
+       of_lead, of_second_host);
+}
+
 static void
 test_together(const struct setup *setup, long n)
 {
@@ -357,6 +411,13 @@ test_reach(void)
         [SAW_RESEND] = "a push was sent again",
         [SAW_LATE_CALL] = "a call has waited behind its push",
         [SAW_HELD_RESULT] = "a result has waited for its sum",
+        [SAW_STEP_BESIDE_CHECKPOINT] =
+            "a step was made while a checkpoint travelled",
+        [SAW_CONTINUED_UPLOAD] =
+            "a checkpoint has gone on over a new connection",
+        [SAW_ORPHAN] = "an agent has outlived its script for a checkpoint",
+        [SAW_RELAYED_STATE] = "pieces of a state were passed on as they came",
+        [SAW_SHARED_STATE] = "a worker has mapped the state of a remote lead",
         [SAW_LOST_SUM] =
             "a member with a result has lost its head, and asked for the sum",
     };
@@ -380,6 +441,13 @@ main(int argc, char **argv)
     test_last_calls();
     test_rank_after_end();
     test_trials();
+    test_travelling_checkpoint(1, effort > 1);
+    test_travelling_checkpoint(2, effort > 1);
+    test_crossings("00000", 0, 0);
+    test_crossings("11111", 1, 0);
+    test_crossings("10000", 2, 0);
+    test_crossings("12222", 2, 1);
+    test_crossings("02222", 0, 1);
     for (size_t i = 0; i < rig_n_faults; i++) {
         if (rig_faults[i].needs_hosts)
             continue;

@@ -31,6 +31,14 @@ Arrays = Mapping[str, NDArray[Any]]
 _LISTS_AT_ONCE = 64
 
 
+def view_numbers(data: memoryview, precision: int) -> NDArray[Any]:
+    """NumPy lacks bfloat16, so such numbers are converted."""
+    if precision == _abi.PRECISION_BFLOAT16:
+        return (np.frombuffer(data, "<u2").astype("<u4") << 16).view("<f4")
+    return np.frombuffer(
+        data, "<f2" if precision == _abi.PRECISION_FLOAT16 else "<f4")
+
+
 class _Replica:
     """See replica.Replica."""
 
@@ -69,11 +77,29 @@ class _Replica:
             view[...] = self._model[name]
 
     def read_values(self, address: int) -> None:
-        for name, view in self.name_parts(address).items():
-            array = self._model[name]
-            np.copyto(array, view, where=array.astype(np.float32) != view)
+        self.take_values(dict(enumerate(self.split(address))))
+
+    def list_values(self) -> list[Any]:
+        return [self._model[name] for name in self.names]
+
+    def get_precision(self, values: Any) -> int:
+        return (_abi.PRECISION_FLOAT16 if values.dtype == np.float16
+                else _abi.PRECISION_FLOAT32)
+
+    def view_values(self, data: memoryview, precision: int) -> Any:
+        return view_numbers(data, precision)
+
+    def take_values(self, values: Mapping[int, Any]) -> None:
+        """A number keeps the further digits that it has."""
+        for i, view in values.items():
+            array = self._model[self.names[i]]
+            np.copyto(array, view, where=array.itemsize <= 4
+                      or array.astype(np.float32) != view)
         if self.base:
             self.mark()
+
+    def digest_values(self) -> int:
+        return self.fingerprint()
 
     def fingerprint(self) -> int:
         return digest(np.ascontiguousarray(self._model[name], np.float32).data
@@ -82,8 +108,10 @@ class _Replica:
     def measure_untrained(self) -> dict[str, float]:
         return {}
 
-    def find_difference(self, address: int, tolerance: float) -> str | None:
-        for name, view in self.name_parts(address).items():
+    def find_difference(self, values: Mapping[int, Any],
+                        tolerance: float) -> str | None:
+        for i, given in values.items():
+            name, view = self.names[i], np.asarray(given, np.float32)
             if (np.linalg.norm(self._model[name] - view)
                     > tolerance * np.linalg.norm(view)):
                 return name

@@ -7,7 +7,8 @@ import math
 
 from .. import _abi
 from .group import Group
-from .replica import Replica, give_values_to_all
+from .replica import Replica
+from .states import Values, give_values_to_all
 
 _MOST_STEPS_UNCHECKED = 256
 # The difference from the lead that counts as rounding, as a share of a
@@ -61,13 +62,15 @@ class Drift:
             self._compare_untrained(norms, tolerance)
         if len(set(fingerprints)) == 1 or not group.is_active:
             return
-        result = give_values_to_all(group, replica, "a repair of the model")
-        if not result.counts or group.leads:
-            return
-        if not is_first and (name := replica.find_difference(result.sum,
-                                                             tolerance)):
-            self._explain(name, is_alike)
-        replica.read_values(result.sum)
+        names: list[str | None] = []
+
+        def examine(values: Values) -> None:
+            if not (is_first or any(names)):
+                names.append(replica.find_difference(values, tolerance))
+
+        give_values_to_all(group, replica, "a repair of the model", examine)
+        if names and names[-1]:
+            self._explain(names[-1], is_alike)
 
     def _compare_untrained(self, own: dict[str, float],
                            tolerance: float) -> None:

@@ -17,7 +17,8 @@ from .group import Group
 from .local import LocalSteps
 from .membership import Membership
 from .passes import Passes
-from .replica import Replica, give_values_to_all
+from .replica import Replica
+from .states import give_values_to_all
 
 _SKIPPED = ("this worker has come late and has skipped the epochs that were "
             "done, which are empty")
@@ -55,9 +56,7 @@ class Ending:
             return
         replica.generators.load(found[group.lead][1])
         if len({fingerprint for fingerprint, _ in found.values()}) > 1:
-            given = give_values_to_all(group, replica, "the final model")
-            if given.counts and not group.leads:
-                replica.read_values(given.sum)
+            give_values_to_all(group, replica, "the final model")
 
     def await_lead(self) -> None:
         """Leaves the rest of the script to the lead. Returns if that needs

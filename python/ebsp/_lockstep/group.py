@@ -9,12 +9,13 @@ from time import monotonic_ns
 from typing import Any, Callable, Mapping, NamedTuple, NoReturn, Sequence
 
 from .. import _abi, _advice, _process, _tree
-from .._client import TIMEOUT_MS, Client
+from .._client import TIMEOUT_MS, Client, State
 from .._error import Error, exit_now
 from .cuts import Cutter, Shares
 from .digests import Digests
 
 _AVOIDED = _abi.RESULT_NO_SINGLES | _abi.RESULT_NO_SLICES | _abi.RESULT_NO_CUTS
+_HAS_STATE = _abi.RESULT_STATE | _abi.RESULT_TAKES_LEAD
 
 
 class Place(NamedTuple):
@@ -46,6 +47,7 @@ class Result(NamedTuple):
     present: bytes
     transfer_ns: int
     factor: float = 1.0  # that the sum still has to be multiplied by
+    mapped: State | None = None  # unlike the rest it stays valid
 
     @property
     def counts(self) -> bool:
@@ -65,6 +67,7 @@ class _Members(NamedTuple):
     ranks: frozenset[int]
     lead: int  # -1 for none
     ahead: int
+    mapping: frozenset[int]  # the ranks that have MEMBER_MAPS
 
 
 @lru_cache(maxsize=16)
@@ -79,7 +82,8 @@ def _read_members(table: bytes, stride: int) -> _Members:
          if m.flags & _abi.MEMBER_CALLED},
         frozenset(m.rank for m in members),
         next((m.rank for m in members if m.flags & _abi.MEMBER_LEADS), -1),
-        max((m.ahead for m in members), default=0))
+        max((m.ahead for m in members), default=0),
+        frozenset(m.rank for m in members if m.flags & _abi.MEMBER_MAPS))
 
 
 class Group:
@@ -108,6 +112,9 @@ class Group:
         self.has_transfers = True
         self.plans_windows = False
         self.wants_place = False  # see chase.py
+        # Whether this member and all members have states in memory of their
+        # own. That needs ABI 1.12 in ebsp, its library and this package.
+        self.maps_states = self.all_map_states = False
         self.wants_state = False
         self.wants_checkpoint = False  # and nothing else needs the state
         self.wants_state_later = False  # at the start of an iteration
@@ -222,6 +229,8 @@ class Group:
         self.catch_up()
         steps, mark, iteration = self._locate()
         fields["flags"] = fields.get("flags", 0) | self._get_lead_flags()
+        if self.client.can_map_states:
+            fields["flags"] |= _abi.COLLECT_MAPS
         if kind == _abi.COLLECT_END and steps == self._unsaved_at:
             fields["flags"] |= _abi.COLLECT_UNSAVED
         parts = (_abi.Bytes * len(note))(
@@ -393,6 +402,8 @@ class Group:
             self.wants_place = bool(flags & _abi.RESULT_WANTS_PLACE)
             self.plans_windows = (bool(flags & _abi.RESULT_PLANS)
                                   and self.client.can_take_grants)
+            self.maps_states = self.rank in members.mapping
+            self.all_map_states = members.mapping == members.ranks
             self.lead, self.ahead = members.lead, members.ahead
             self.size, self.steps = len(members.ranks), max(r.steps, 1)
             self.n_changes += len(members.notes) < self.size
@@ -401,4 +412,5 @@ class Group:
             self.overlap = min(r.overlap, self.steps - 1)
         return Result(
             flags, r.from_, members.shares, members.notes, _view(r.state),
-            r.sum, r.present[:self.client.start.n_tensors], r.transfer_ns)
+            r.sum, r.present[:self.client.start.n_tensors], r.transfer_ns,
+            mapped=self.client.take_state() if flags & _HAS_STATE else None)

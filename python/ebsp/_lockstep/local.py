@@ -230,7 +230,7 @@ class LocalSteps:
             return
         group.catch_up()
         if self._membership.is_live and group.wants_checkpoint:
-            self._membership.give_checkpoint(self._mean.write)
+            self._membership.give_checkpoint(self._mean.get_values)
 
     def _follow_policy(self) -> None:
         """Single steps need equal optimizers, so all take those of the lead.

@@ -55,10 +55,8 @@ class Mean:
             elif present[i]:
                 old[...] = new
 
-    def write(self) -> None:
-        """Fills the push with the mean."""
-        ctypes.memmove(self._client.memory.push, self._locate("mean"),
-                       self._size)
+    def get_values(self) -> dict[int, Any]:
+        return dict(enumerate(self._split("mean")))
 
     def take(self) -> None:
         """The model becomes the mean."""

@@ -2,11 +2,9 @@
 """How a worker becomes a member, and how the lead gives it the state."""
 from __future__ import annotations
 
-import ctypes
 from typing import Any, Callable
 
 from .. import _abi, _tree
-from .._digest import digest
 from .._error import Error, exit_now
 from .chase import Chase
 from .choices import Choices, compare
@@ -20,7 +18,8 @@ from .gaps import Gaps
 from .group import Group, Result
 from .notes import read_progress
 from .passes import Passes
-from .replica import Replica, give, give_values_to_all
+from .replica import Replica
+from .states import Values, give, give_rest_to_all, give_values_to_all, take
 from .variables import Variables
 
 _MOST_ASTRAY = 3  # times that a newcomer falls out of step before it gives up
@@ -43,7 +42,7 @@ class Membership:
         self.datasets = Datasets(group, epochs)
         self.variables = Variables(group, replica)
         self.state: dict[str, Any] | None = None  # to be taken when it is live
-        self._values = ctypes.create_string_buffer(0)  # and these with it
+        self._values: Values = {}  # and these with it
         self.has_gone_live = False  # since it last got a state
         self.is_founder = False  # it has been a member since the run began
         self._n_astray = 0
@@ -136,10 +135,11 @@ class Membership:
             self._gaps.take(state["replica"], not self.is_resumed)
         if state and self._values:
             self._compare_settings(state)
-            self._replica.read_values(ctypes.addressof(self._values))
+            self._replica.take_values(self._values)
             self._replica.load(state["replica"], self._epochs.n_skipped == 0)
             self.variables.compare(state, self._passes.n_begun > 0)
-        self._values = ctypes.create_string_buffer(0)
+            del state["replica"]  # others may still refer to the rest
+        self._values = {}
         # A script that extends a run has drawn its data since the final state.
         if state and not (state["final"] and self._epochs.run.data_vary):
             self.draws.take(state["generators"])
@@ -152,7 +152,7 @@ class Membership:
         gets them only when no further epoch will change them."""
         if not (self.state and self.state["final"]):
             return
-        self._replica.read_values(ctypes.addressof(self._values))
+        self._replica.take_values(self._values)
         if self.has_arrived():
             self._replica.load(self.state["replica"], False, is_early=True)
 
@@ -174,28 +174,32 @@ class Membership:
         if self._group.size == 1:
             return
         compare(self._group, chosen)
-        client = self._group.client
-        self._replica.write_values()
         constants, models = zip(*self._group.gather(
             "ebsp.join", [self._replica.describe_constants(),
-                          digest([client.vector(client.memory.push)])]
+                          self._replica.digest_values()]
         ).values())
         self._replica.compare_constants(list(constants))
         if len(set(models)) > 1:
-            given = give_values_to_all(self._group, self._replica, "ebsp.join")
-            if given.counts and not self._group.leads:
-                self._replica.read_values(given.sum)
+            give_values_to_all(self._group, self._replica, "ebsp.join")
         self.take_lead_state("ebsp.join")
 
     def take_lead_state(self, what: str) -> None:
         """All take the state of the lead's replica, but not its values."""
-        state = self._group.from_lead(what, self._replica.save)
-        if state and not self._group.leads:
-            self._replica.load(state, False)
+        give_rest_to_all(self._group, self._replica, what)
+
+    def _read_state(self, result: Result) -> tuple[Values, dict[str, Any]]:
+        """Only the values and the replica stay in the state's memory."""
+        values, state = take(self._group, self._replica, result)
+        if not isinstance(state, dict):
+            raise Error("the state of the run is that of another kind of "
+                        "program")
+        return values, {key: x if key == "replica" else _tree.copy(x)
+                        for key, x in state.items()}
 
     def _take_state(self, result: Result) -> None:
         group, replica = self._group, self._replica
-        state = self.state = _tree.unpack(result.state)
+        self._values, state = self._read_state(result)
+        self.state = state
         self.has_gone_live = self.is_founder = False
         run, has_members = Progress(**state["progress"]), bool(result.notes)
         self._epochs.follow(run)
@@ -218,12 +222,8 @@ class Membership:
                          "script, and lacks the place in its epoch",
                          "for the exact model, start a new run")
         self._compare_settings(state)
-        replica.read_values(result.sum)
-        replica.load(_tree.unpack(result.state)["replica"], False,
-                     is_early=True)
-        size = 4 * group.client.memory.n_floats
-        self._values = ctypes.create_string_buffer(size)
-        ctypes.memmove(self._values, result.sum, size)
+        replica.take_values(self._values)
+        replica.load(state["replica"], False, is_early=True)
 
     def _compare_settings(self, state: dict[str, Any]) -> None:
         """A resumed run may have a new command."""
@@ -258,10 +258,12 @@ class Membership:
         elif self.is_live and group.wants_checkpoint:
             self.give_checkpoint()
 
-    def give_checkpoint(self, write: Callable[[], None] | None = None) -> None:
-        """Changes nothing in any member. See replica.give for `write`."""
+    def give_checkpoint(self,
+                        choose: Callable[[], Values] | None = None) -> None:
+        """Changes nothing in any member. See states.give for `choose`."""
         give(self._group, self._replica, _abi.COLLECT_STATE,
-             "the next mini-batch", self._save, _abi.COLLECT_ONLY_SAVES, write)
+             "the next mini-batch", self._save, _abi.COLLECT_ONLY_SAVES,
+             choose)
 
     def _give_state(self) -> None:
         """The lead may hand over with it. Its successor then draws the random
@@ -271,7 +273,7 @@ class Membership:
         result = give(group, self._replica, _abi.COLLECT_STATE,
                       "the next mini-batch", self._describe)
         if result.flags & _abi.RESULT_TAKES_LEAD:
-            state = _tree.unpack(result.state)
+            _, state = self._read_state(result)
             self._replica.load(state["replica"], False)
             self.draws.take(state["generators"])
         elif has_led and not group.leads:

@@ -1,15 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a run in lockstep needs of the script's model, and how the lead gives
-that model to others."""
+"""What a run in lockstep needs of the script's model."""
 from __future__ import annotations
 
-import contextlib
-from time import monotonic_ns
-from typing import Any, Callable, Iterator, Protocol, Sequence
+from typing import Any, Mapping, Protocol, Sequence
 
-from .. import _abi, _tree
 from .._generators import Generators
-from .group import Group, Result
 
 
 class Replica(Protocol):
@@ -37,8 +32,24 @@ class Replica(Protocol):
         """The norms of the tensors that change although they are not trained.
         """
 
-    def find_difference(self, address: int, tolerance: float) -> str | None:
-        """Names a tensor that differs from the vector by more."""
+    def list_values(self) -> list[Any]:
+        """The tensors of the vector as the model has them, without a copy."""
+
+    def get_precision(self, values: Any) -> int:
+        """The type in which a state has this array."""
+
+    def view_values(self, data: memoryview, precision: int) -> Any:
+        """A flat array over these bytes."""
+
+    def take_values(self, values: Mapping[int, Any]) -> None:
+        """Copies some tensors into the model."""
+
+    def digest_values(self) -> int:
+        """Unlike the fingerprint it also covers levels, and the order."""
+
+    def find_difference(self, values: Mapping[int, Any],
+                        tolerance: float) -> str | None:
+        """Names a trained tensor that differs from these by more."""
 
     def list_layers(self) -> list[object]:
         """Those whose classes the script has written."""
@@ -86,51 +97,3 @@ class Replica(Protocol):
 
     def expect_empty_epoch(self) -> None:
         """The script is about to run an epoch without any step."""
-
-
-def give(group: Group, replica: Replica, kind: int, what: str,
-         save: Callable[[], Any] | None = None, flags: int = 0,
-         write: Callable[[], None] | None = None, **fields: Any) -> Result:
-    """The lead gives its values, or those that `write` puts into the push, and
-    what `save` returns. If it is lost first, the run asks again, and its
-    successor does."""
-    excuse = ("the run ends without a new checkpoint, because the model is no "
-              "longer as joined" if kind == _abi.COLLECT_END
-              else "no checkpoint can be taken, so a failure loses the work"
-              if flags & _abi.COLLECT_ONLY_SAVES else None)
-    if flags & _abi.COLLECT_AGAIN:
-        excuse = ("a training ends without a new checkpoint, because the "
-                  "model is no longer as joined")
-    while True:
-        note: list[_tree.Part] = []
-        present, began_ns = None, monotonic_ns()
-        if group.leads:
-            with _tolerating(group, excuse):
-                (write or replica.write_values)()
-                note = _tree.pack(save()) if save else []
-                present = b"\1" * group.client.start.n_tensors
-        result = group.call(kind, what, note, flags=flags, present=present,
-                            factor=1, weight=1,
-                            exchange_ns=monotonic_ns() - began_ns, **fields)
-        if (result.flags & _abi.RESULT_STATE or not result.counts
-                or not result.flags & _abi.RESULT_WANTS_STATE):
-            return result
-
-
-def give_values_to_all(group: Group, replica: Replica, what: str) -> Result:
-    return give(group, replica, _abi.COLLECT_STATE, what,
-                flags=_abi.COLLECT_TO_ALL)
-
-
-@contextlib.contextmanager
-def _tolerating(group: Group, excuse: str | None) -> Iterator[None]:
-    """After its training a script may do with the model what it likes. And a
-    checkpoint that cannot be taken is no reason to end the training."""
-    try:
-        yield
-    except Exception as reason:
-        if not excuse:
-            raise
-        lack = " is missing" if isinstance(reason, KeyError) else ""
-        group.warn(f"{excuse}: {reason}{lack}; the files that the script "
-                   "saves itself are not affected")

@@ -28,6 +28,7 @@ from .._proof import finding
 from .._turns import main_process_first
 from . import _dealt, _lockstep, _proof, _seed
 from ._dealt.schedule import Schedule
+from ._lockstep.vector import TYPES
 from ._table import as_real
 
 __all__ = ["Error", "Lost", "epoch", "evaluates", "gather", "join", "load",
@@ -117,6 +118,6 @@ def load(model: Module | Sequence[Module],
                for name, tensor in whole.state_dict().items()
                if isinstance(tensor, torch.Tensor) and not tensor.is_nested}
     shapes = {name: tensor.shape for name, tensor in tensors.items()}
-    for name, data in _checkpoint.read(run, shapes).items():
-        stored = torch.frombuffer(data, dtype=torch.float32)
+    for name, (data, precision) in _checkpoint.read(run, shapes).items():
+        stored = torch.frombuffer(data, dtype=TYPES[precision])
         tensors[name].copy_(stored.view(shapes[name]))

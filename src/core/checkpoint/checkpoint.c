@@ -11,7 +11,9 @@
 #include "base/shortage.h"
 #include "core/checkpoint/checkpoint_impl.h"
 #include "core/checkpoint/manifest.h"
+#include "core/checkpoint/program_state.h"
 #include "core/rundir/rundir.h"
+#include "net/io/blob.h"
 #include "net/wire/frame.h"
 #include "nn/tensors.h"
 
@@ -29,7 +31,7 @@ struct snapshot {
     struct checkpoint_state state;
     struct buf assignment; /* JSON */
     struct buf program;    /* members of state.json that only a program has */
-    struct program_state program_state; /* bytes NULL: there is none */
+    struct blob *program_state; /* in lockstep, in place of `params` */
 };
 
 #define SUM(member) offsetof(struct checkpoint_state, member)
@@ -123,6 +125,8 @@ snapshot_new(const struct job *job, struct store *store,
         snapshot_free(s);
         return NULL;
     }
+    if (job->program.is_lockstep)
+        return s;
     s->params =
         store_is_remote(store) ? store_alloc_params(store) : store_ref(store);
     if (s->params)
@@ -141,10 +145,9 @@ snapshot_get_vector(struct snapshot *s, int i)
 }
 
 void
-snapshot_lend_program_state(struct snapshot *s,
-                            const struct program_state *state)
+snapshot_lend_program_state(struct snapshot *s, struct blob *state)
 {
-    s->program_state = *state;
+    s->program_state = blob_ref(state);
 }
 
 void
@@ -159,8 +162,7 @@ snapshot_free(struct snapshot *s)
     mem_free(s->plane);
     buf_release(&s->assignment);
     buf_release(&s->program);
-    if (s->program_state.release)
-        s->program_state.release(s->program_state.ctx);
+    blob_drop(&s->program_state);
     mem_free(s);
 }
 
@@ -249,14 +251,52 @@ write_planes(struct manifest *m, const char *dir, const struct segtab *t,
 }
 
 static int
-write_program_state(struct manifest *m, const char *dir,
-                    const struct snapshot *s, struct err *err)
+write_program_state(struct manifest *m, const char *dir, const struct segtab *t,
+                    const struct blob *b, const struct tensors_meta *meta,
+                    size_t n_meta, struct err *err)
 {
-    struct fs_part part = {s->program_state.bytes, s->program_state.n};
+    struct program_state s;
+    struct tensors_image f;
+    int r;
 
-    return part.data
-               ? manifest_add_file(m, dir, CHECKPOINT_PROGRAM, &part, 1, err)
-               : 0;
+    if (program_state_read(&s, b, t, err) != 0 ||
+        tensors_image_init_typed(&f, t, &s.values, meta, n_meta, err) != 0)
+        return -1;
+    r = manifest_add_file(m, dir, CHECKPOINT_MODEL, f.part, f.n_parts, err);
+    tensors_image_release(&f);
+    if (r != 0)
+        return -1;
+    return manifest_add_file(
+        m, dir, CHECKPOINT_PROGRAM,
+        &(struct fs_part){b->shm.base + s.note_at, s.n_note}, 1, err);
+}
+
+/* *hash gets that of the parameters. */
+static int
+write_numbers(struct manifest *m, const char *dir,
+              const struct checkpoint_place *place, const struct snapshot *s,
+              uint64_t *hash, struct err *err)
+{
+    const struct segtab *t = place->t;
+    const struct blob *state = s->program_state;
+    struct tensors_meta meta[CHECKPOINT_META];
+    size_t n_meta = checkpoint_fill_meta(place, meta);
+    size_t n_bytes = t->n_floats * sizeof(float);
+
+    if (place->progress) {
+        place->progress->total =
+            state ? state->shm.n_bytes : n_bytes * (1 + (size_t)s->n_planes);
+        m->n_written = &place->progress->done;
+    }
+    if (state)
+        return program_state_hash(state, t, hash, err) == 0
+                   ? write_program_state(m, dir, t, state, meta, n_meta, err)
+                   : -1;
+    *hash = wire_hash(s->params->v, n_bytes);
+    if (write_tensors(m, dir, CHECKPOINT_MODEL, t, s->params->v, meta, n_meta,
+                      err) != 0)
+        return -1;
+    return write_planes(m, dir, t, s, err);
 }
 
 /* Without it a resumed run only says that it is not checked, so a lack of
@@ -307,7 +347,7 @@ add_sums(struct buf *b, const struct checkpoint_state *st)
 }
 
 static int
-write_state(struct manifest *m, const char *dir, const struct segtab *t,
+write_state(struct manifest *m, const char *dir, uint64_t params_hash,
             const struct snapshot *s, struct err *err)
 {
     struct buf b = BUF_INIT(JSON_MAX_BYTES);
@@ -322,8 +362,7 @@ write_state(struct manifest *m, const char *dir, const struct segtab *t,
     buf_addf(&b, " \"optimizer_updates\": %" PRIu64 ",\n", s->updates);
     if (s->outer_updates > 0)
         buf_addf(&b, " \"outer_updates\": %" PRIu64 ",\n", s->outer_updates);
-    buf_addf(&b, " \"params_hash\": \"%016" PRIx64 "\",\n",
-             wire_hash(s->params->v, t->n_floats * sizeof(float)));
+    buf_addf(&b, " \"params_hash\": \"%016" PRIx64 "\",\n", params_hash);
     buf_addf(&b, " \"data_hash\": \"%016" PRIx64 "\",\n", s->state.data_hash);
     buf_addf(&b, " \"wall_seconds\": %.9f,\n", s->state.wall_seconds);
     add_sums(&b, &s->state);
@@ -363,18 +402,14 @@ static int
 write_files(const char *dir, const struct checkpoint_place *place,
             const struct snapshot *s, struct err *err)
 {
-    struct tensors_meta meta[CHECKPOINT_META];
-    size_t n_meta = checkpoint_fill_meta(place, meta);
+    uint64_t hash = 0;
     struct manifest m;
     int r = -1;
 
     manifest_init(&m);
     if (fs_mkdir(dir, false, err) == 0 &&
-        write_tensors(&m, dir, CHECKPOINT_MODEL, place->t, s->params->v, meta,
-                      n_meta, err) == 0 &&
-        write_planes(&m, dir, place->t, s, err) == 0 &&
-        write_program_state(&m, dir, s, err) == 0 &&
-        write_state(&m, dir, place->t, s, err) == 0 &&
+        write_numbers(&m, dir, place, s, &hash, err) == 0 &&
+        write_state(&m, dir, hash, s, err) == 0 &&
         (!s->state.is_timed || mark_timed(dir, err) == 0))
         r = manifest_write(&m, dir, s->version, err);
     manifest_release(&m);

@@ -12,7 +12,7 @@
 #include "core/store/store.h"
 
 struct assign;
-struct buf;
+struct blob;
 struct err;
 struct log;
 
@@ -53,15 +53,9 @@ struct snapshot *snapshot_new(const struct job *job, struct store *store,
  * where they belong: the parameters (0), then each plane of the optimizer; NULL
  * after the last. */
 float *snapshot_get_vector(struct snapshot *s, int i);
-/* The state of a program in lockstep, whose bytes ebsp does not read. */
-struct program_state {
-    const char *bytes;
-    size_t n;
-    void (*release)(void *ctx); /* is called by snapshot_free */
-    void *ctx;
-};
-void snapshot_lend_program_state(struct snapshot *s,
-                                 const struct program_state *state);
+/* A snapshot of a program in lockstep has no vectors.  It refers to the lead's
+ * state (program_state.h), which must be whole when it is written. */
+void snapshot_lend_program_state(struct snapshot *s, struct blob *state);
 void snapshot_free(struct snapshot *s);
 /* Fills a store and an assignment of the same network, as checkpoint_load does
  * from a folder.  Call it before taking the first reference to the
@@ -70,6 +64,11 @@ int snapshot_restore(const struct snapshot *s, const struct job *job,
                      struct store *store, struct assign *assign,
                      struct err *err);
 uint64_t snapshot_get_version(const struct snapshot *s);
+
+/* In bytes, for another thread to show. */
+struct checkpoint_progress {
+    _Atomic uint64_t done, total;
+};
 
 /* Where to write.  Everything is borrowed. */
 struct checkpoint_place {
@@ -81,6 +80,7 @@ struct checkpoint_place {
     const struct segtab *t; /* the layout of the parameters */
     uint32_t keep;          /* checkpoints, including the new one; at least 1 */
     const uint64_t *last_good; /* the last one known to be whole, or NULL */
+    struct checkpoint_progress *progress; /* may be NULL */
 };
 
 /* Writes run/checkpoint-VERSION, then removes older ones beyond `keep` and
@@ -105,14 +105,23 @@ int checkpoint_find(const char *run, struct log *log, char **path,
  * folder is taken as a run, which stands for its best model if it keeps one,
  * and else for its newest whole checkpoint. */
 char *checkpoint_find_model(const char *path, struct log *log, struct err *err);
-/* Appends the state of a program in lockstep from a checked checkpoint. */
-int checkpoint_read_program_state(const char *path, struct buf *to,
+struct checkpoint_reading {
+    const struct segtab *t;
+    uint64_t id; /* for the blob */
+    struct checkpoint_progress progress;
+    struct blob *state; /* the caller gets this, and the hash of its values */
+    uint64_t hash;
+};
+/* Reads the state of a program in lockstep, on any thread. */
+int checkpoint_read_program_state(const char *path,
+                                  struct checkpoint_reading *x,
                                   struct err *err);
 /* ERR_CONFIG if it was taken after the first training of a program. */
 int checkpoint_check_resumable(const char *path, struct err *err);
 /* Fills store, assign and state from a checked checkpoint folder.  The caller
  * sets state->data_hash.  Refuses other data, another seed, other shards and
- * parameters whose checksum differs from the saved one. */
+ * parameters whose checksum differs from the saved one.  In lockstep it reads
+ * no parameters. */
 int checkpoint_load(const char *path, const struct job *job,
                     struct store *store, struct assign *assign,
                     struct checkpoint_state *state, struct err *err);

@@ -32,6 +32,12 @@ struct checkpoint_sum {
 #define CHECKPOINT_FIRST_SUMS 9 /* older checkpoints lack the others */
 extern const struct checkpoint_sum checkpoint_sums[CHECKPOINT_SUMS];
 
+/* Like tensors_load, but converts the 16-bit tensors of a program. */
+int checkpoint_load_model(const char *file, const struct job *job, float *v,
+                          struct err *err);
+/* Compares the hash of the parameters with that in the folder's state.json. */
+int checkpoint_check_hash(const char *path, uint64_t hash, struct err *err);
+
 /* "optim-momentum.safetensors"; freed with mem_free. */
 char *checkpoint_plane_name(const char *plane);
 

@@ -5,4 +5,6 @@ libebsp_a_SOURCES += \
 	src/core/checkpoint/checkpoint_impl.h \
 	src/core/checkpoint/manifest.c src/core/checkpoint/manifest.h \
 	src/core/checkpoint/model.c src/core/checkpoint/model.h \
+	src/core/checkpoint/program_read.c \
+	src/core/checkpoint/program_state.c src/core/checkpoint/program_state.h \
 	src/core/checkpoint/read.c

@@ -47,7 +47,7 @@ manifest_add_file(struct manifest *m, const char *dir, const char *name,
         n_bytes += part[i].n_bytes;
     }
     if (r == 0)
-        r = fs_write_parts(path, part, n, err);
+        r = fs_write_counted(path, part, n, m->n_written, err);
     if (r == 0) {
         buf_addf(&m->files,
                  "%s\n  {\"name\": \"%s\", \"bytes\": %" PRIu64

@@ -15,7 +15,8 @@ struct fs_part;
 #define MANIFEST_NAME "manifest.json"
 
 struct manifest {
-    struct buf files; /* JSON of the files added so far */
+    struct buf files;            /* JSON of the files added so far */
+    _Atomic uint64_t *n_written; /* counts their bytes; may be NULL */
 };
 
 void manifest_init(struct manifest *m);

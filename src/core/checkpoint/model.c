@@ -7,7 +7,7 @@
 #include "base/os/installed.h"
 #include "base/shortage.h"
 #include "base/vec.h"
-#include "core/checkpoint/checkpoint.h"
+#include "core/checkpoint/checkpoint_impl.h"
 #include "core/job/models/models.h"
 #include "core/job/share.h"
 #include "nn/tensors.h"
@@ -41,7 +41,7 @@ open_file(struct model *m, struct err *err)
     m->params = mem_alloc_aligned(t->n_floats * sizeof(float));
     if (!m->params)
         return shortage_fail(err, "the parameters of the model");
-    return tensors_load(m->file, t, m->params, err);
+    return checkpoint_load_model(m->file, &m->job, m->params, err);
 }
 
 /* Sets *is for a job file and for the name of an installed job.  A run or

@@ -159,6 +159,13 @@ check_hash(const struct jcur *root, const char *key, uint64_t hash,
 }
 
 static int
+check_params(const struct jcur *root, uint64_t hash, struct err *err)
+{
+    return check_hash(root, "params_hash", hash, "damaged " CHECKPOINT_MODEL,
+                      err);
+}
+
+static int
 read_peak(const struct jcur *root, struct score *to, struct err *err)
 {
     struct jcur at = jcur_key(root, "peak");
@@ -311,9 +318,10 @@ read_state(const struct json_doc *doc, const struct job *job,
                        "%s: seed %" PRId64 " differs from the job's %" PRIu64
                        ": the order of the samples would change",
                        doc->name, seed, job->seed);
-    if (check_hash(&root, "params_hash",
-                   wire_hash(store_peek(store), n_floats * sizeof(float)),
-                   "damaged " CHECKPOINT_MODEL, err) != 0 ||
+    if ((!job->program.is_lockstep &&
+         check_params(&root,
+                      wire_hash(store_peek(store), n_floats * sizeof(float)),
+                      err) != 0) ||
         check_hash(&root, "data_hash", st->data_hash,
                    "the data are not those of the checkpoint", err) != 0 ||
         check_shards(&cursors, job, err) != 0 ||
@@ -377,8 +385,8 @@ checkpoint_load(const char *path, const struct job *job, struct store *store,
 
     if (!model || !state)
         err_nomem(err);
-    else if (tensors_load(model, job_get_segments(job), store_edit(store),
-                          err) == 0 &&
+    else if ((job->program.is_lockstep ||
+              checkpoint_load_model(model, job, store_edit(store), err) == 0) &&
              json_doc_load(&doc, state, err) == 0 &&
              read_state(&doc, job, store, assign, st, err) == 0)
         r = load_planes(path, job, store, err);
@@ -408,11 +416,18 @@ checkpoint_check_resumable(const char *path, struct err *err)
 }
 
 int
-checkpoint_read_program_state(const char *path, struct buf *to, struct err *err)
+checkpoint_check_hash(const char *path, uint64_t hash, struct err *err)
 {
-    char *file = fs_join(path, CHECKPOINT_PROGRAM);
-    int r = file ? fs_read_regular(file, to, err) : err_nomem(err);
+    char *state = fs_join(path, CHECKPOINT_STATE);
+    struct json_doc doc = {0};
+    int r = state ? json_doc_load(&doc, state, err) : err_nomem(err);
 
-    mem_free(file);
+    if (r == 0) {
+        struct jcur root = jcur_root(&doc);
+
+        r = check_params(&root, hash, err);
+    }
+    json_doc_release(&doc);
+    mem_free(state);
     return r;
 }

@@ -693,5 +693,7 @@ ledger_params_hash(const struct ledger *l)
 {
     size_t n = job_get_segments(l->job)->n_floats;
 
+    if (l->job->program.is_lockstep)
+        return l->lockstep_hash;
     return wire_hash(store_peek(l->store), n * sizeof(float));
 }

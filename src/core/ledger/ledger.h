@@ -111,6 +111,9 @@ struct retained {
 };
 
 struct ledger {
+    /* In lockstep the store has no values.  This is the hash of the final ones,
+     * or else of those that the run has last resumed from; 0: unknown. */
+    uint64_t lockstep_hash;
     const struct job *job;
     const struct dataset *data;
     struct store *store;

@@ -3,7 +3,6 @@
 
 #include "base/mem.h"
 #include "base/vec.h"
-#include "net/wire/frame.h"
 
 #include <ebsp/policy.h>
 #include <math.h>
@@ -54,9 +53,7 @@ ledger_models_hash(struct ledger *const *l, uint32_t n)
     uint64_t hash = 0;
 
     for (uint32_t m = 0; m < n; m++)
-        hash = hash * HASH_FACTOR +
-               wire_hash(store_peek(l[m]->store),
-                         job_get_segments(l[m]->job)->n_floats * sizeof(float));
+        hash = hash * HASH_FACTOR + ledger_params_hash(l[m]);
     return hash;
 }
 

@@ -29,6 +29,7 @@ struct checkpoint_writer {
     unsigned failures; /* consecutive */
     unsigned pauses;   /* that these failures have caused */
     struct task next;
+    struct checkpoint_progress progress;
 
     /* While `now` is being written, only the pool thread uses the following
      * members and `place`. */
@@ -142,6 +143,7 @@ begin(struct checkpoint_writer *k, const struct task *t)
     int r;
 
     k->now = *t;
+    k->progress.done = 0;
     r = uv_queue_work(k->loop, &k->work, write_now, on_written);
     assert(r == 0); /* fails only without a callback */
     (void)r;
@@ -173,6 +175,7 @@ checkpoint_writer_new(uv_loop_t *loop, const char *run, const struct job *job,
         .encoding = k->encoding.data,
         .t = job_get_segments(job),
         .keep = job->checkpoint_keep,
+        .progress = &k->progress,
     };
     if (resumed && rundir_version_of(resumed, &k->good))
         k->place.last_good = &k->good;

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/waits/waits.h"
 
 #include <math.h>
 
@@ -218,6 +219,21 @@ trained_model_skip_checkpoint(struct trained_model *m, const char *why)
 }
 
 void
+trained_model_note_travel(struct trained_model *m)
+{
+    m->saved.earlier = m->saved.taken;
+    m->saved.is_travelling = true;
+}
+
+void
+trained_model_end_travel(struct trained_model *m, bool has_arrived)
+{
+    m->saved.is_travelling = false;
+    if (!has_arrived)
+        m->saved.taken = m->saved.earlier;
+}
+
+void
 trained_model_note_rollback(struct trained_model *m)
 {
     m->saved.whole.seconds = training_state_get_seconds(m->state);
@@ -247,6 +263,8 @@ saved(struct trained_model *m, const struct checkpoint_writer_result *r)
     }
     if (r->version == m->saved.taken.version)
         m->saved.whole = m->saved.taken;
+    else if (r->version == m->saved.earlier.version)
+        m->saved.whole = m->saved.earlier;
     log_info(m->c.log, "checkpoint", "%s took=%.3fs", r->path,
              (double)r->cost_ns / (double)NS_PER_S);
     events_begin(m->c.events, clock_now_ns(), "checkpoint");
@@ -294,6 +312,7 @@ on_result(void *ctx, const struct checkpoint_writer_result *r)
 {
     struct trained_model *m = ctx;
 
+    waits_end_own(m->coordinator);
     if (r->err.code == ERR_OK)
         saved(m, r);
     else
@@ -369,7 +388,7 @@ tell_if_late(struct trained_model *m, double now)
     bool is_asked = m->saved.pending != SAVE_NOT_ASKED;
     char unsaved[WIRE_TEXT_CAP];
 
-    if (m->saved.is_late ||
+    if (m->saved.is_late || m->saved.is_travelling ||
         !checkpoint_timer_is_due(&m->saved.clock, now - late))
         return;
     m->saved.is_late = is_asked || has_long_round(m);
@@ -388,7 +407,7 @@ tell_if_late(struct trained_model *m, double now)
 static bool
 may_save_timed(const struct trained_model *m)
 {
-    return trained_model_count_unsaved(m) > 0 &&
+    return trained_model_count_unsaved(m) > 0 && !m->saved.is_travelling &&
            !checkpoint_writer_is_busy(m->writer) &&
            !checkpoint_writer_is_holding_off(m->writer);
 }
@@ -418,6 +437,22 @@ coordinator_save_timed(struct coordinator *co)
         tell_if_late(m, now);
         if (checkpoint_timer_is_due(&m->saved.clock, now) && may_save_timed(m))
             trained_model_save_timed(m);
+    }
+}
+
+/* The last byte counts when the disk has confirmed it. */
+void
+coordinator_show_writing(const struct coordinator *co)
+{
+    for (uint32_t m = 0; m < co->n_models; m++) {
+        const struct checkpoint_writer *k = co->model[m].writer;
+        const struct checkpoint_progress *p =
+            checkpoint_writer_get_place(k)->progress;
+        uint64_t done = p->done, total = p->total;
+
+        if (checkpoint_writer_is_busy(k) && total > 0)
+            waits_note_own(co, "the checkpoint is being written",
+                           done < total ? done : total - 1, total);
     }
 }
 

@@ -174,6 +174,7 @@ struct worker_slot {
     /* Only the folder of an engine or a placement uses its member here. */
     struct slot_program program;
     struct slot_lockstep lockstep;
+    struct slot_blobs blobs;
     struct slot_needs needs;
     struct slot_peering peering;
     uint64_t ranges; /* bits of the servers that have their part of the push */
@@ -508,6 +509,8 @@ void coordinator_notify(struct coordinator *co);
 /* checkpointing.c */
 /* Takes a checkpoint of each model that still trains. */
 void coordinator_save_checkpoints(struct coordinator *co);
+/* Notes how far a checkpoint is written. */
+void coordinator_show_writing(const struct coordinator *co);
 /* Takes the checkpoints that are due by the clock. */
 void coordinator_save_timed(struct coordinator *co);
 /* Sums over all sessions of the run.  What a checkpoint has about its own model

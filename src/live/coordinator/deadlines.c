@@ -375,6 +375,7 @@ coordinator_on_tick(uv_timer_t *t)
     events_flush(co->c.events);
     coordinator_log_refused(co, now);
     send_heartbeats(co, now);
+    coordinator_show_writing(co);
     CALL_OPTIONAL(co->placement->on_tick, co, now);
     link_meter_advance(co);
     if (link_meter_is_wanted(co))

@@ -77,7 +77,13 @@ libebsp_a_SOURCES += \
 	src/live/coordinator/lockstep/returns.c \
 	src/live/coordinator/lockstep/shares.c \
 	src/live/coordinator/lockstep/signals.c \
-	src/live/coordinator/lockstep/state.c \
+	src/live/coordinator/lockstep/state/blobs.c \
+	src/live/coordinator/lockstep/state/offers.c \
+	src/live/coordinator/lockstep/state/recovery.c \
+	src/live/coordinator/lockstep/state/risk.c \
+	src/live/coordinator/lockstep/state/saving.c \
+	src/live/coordinator/lockstep/state/state.h \
+	src/live/coordinator/lockstep/state/uploads.c \
 	src/live/coordinator/lockstep/sum.c \
 	src/live/coordinator/lockstep/trainings.c \
 	src/live/coordinator/models/engine.c \

@@ -84,7 +84,10 @@ struct trained_model {
             uint64_t version, samples;
             double seconds; /* of this session's training */
             bool is_timed;
-        } taken, whole;
+        } taken, whole, earlier;
+        /* The numbers of `taken` are still on their way to the coordinator.  If
+         * they never come, `earlier` is the last snapshot again. */
+        bool is_travelling;
     } saved;
 
     struct eval_thread *eval_thread; /* NULL for a program */
@@ -174,6 +177,10 @@ void trained_model_save_timed(struct trained_model *m);
 void trained_model_save_early(struct trained_model *m);
 /* The placement cannot take the checkpoint that it has put off. */
 void trained_model_skip_checkpoint(struct trained_model *m, const char *why);
+/* The placement passes the snapshot that it is being given to the writer only
+ * when its numbers have arrived, which may never happen. */
+void trained_model_note_travel(struct trained_model *m);
+void trained_model_end_travel(struct trained_model *m, bool has_arrived);
 /* The run has gone back to its last checkpoint, so no work is unsaved. */
 void trained_model_note_rollback(struct trained_model *m);
 /* The samples that the run has used since its last checkpoint, and the seconds

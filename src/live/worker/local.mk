@@ -19,12 +19,14 @@ libebsp_a_SOURCES += \
 	src/live/worker/agent/early_sums.c src/live/worker/agent/early_sums.h \
 	src/live/worker/agent/env.c \
 	src/live/worker/agent/grants.c src/live/worker/agent/grants.h \
+	src/live/worker/agent/blobs.c src/live/worker/agent/blobs.h \
 	src/live/worker/agent/call_times.c src/live/worker/agent/call_times.h \
 	src/live/worker/agent/lockstep.c \
 	src/live/worker/agent/ahead.c \
 	src/live/worker/agent/packet_in.c src/live/worker/agent/packet_in.h \
 	src/live/worker/agent/signal.c \
 	src/live/worker/agent/socket.c \
+	src/live/worker/agent/states.c src/live/worker/agent/states.h \
 	src/live/worker/agent/step.c \
 	src/live/worker/agent/total.c \
 	src/live/worker/agent/trainer.c \

@@ -4,6 +4,7 @@ libebsp_a_SOURCES += \
 	src/net/wire/frame.c src/net/wire/frame.h \
 	src/net/wire/hash_avx2.c src/net/wire/hash_avx2.h \
 	src/net/wire/msg.c src/net/wire/msg.h \
+	src/net/wire/msg_blob.c src/net/wire/msg_blob.h \
 	src/net/wire/msg_emulate.c \
 	src/net/wire/msg_joiner.c src/net/wire/msg_joiner.h \
 	src/net/wire/msg_links.c src/net/wire/msg_links.h \

@@ -82,6 +82,7 @@ static const char *const names[] = {
     [MSG_ECHO] = "ECHO",
     [MSG_PASSES] = "PASSES",
     [MSG_GRANT] = "GRANT",
+    [MSG_BLOB] = "BLOB",
 };
 
 const char *

@@ -94,7 +94,8 @@ enum msg_type {
     MSG_MISSING, /* msg_servers.h */
     MSG_PASSES,  /* from here on: msg_windows.h */
     MSG_GRANT,
-    MSG_LAST = MSG_GRANT
+    MSG_BLOB, /* msg_blob.h */
+    MSG_LAST = MSG_BLOB
 };
 const char *msg_name(uint16_t type); /* "ORDER"; "?" when unknown */
 

@@ -50,6 +50,8 @@ msg_put_collect(struct buf *b, const struct msg_collect *m)
     buf_u64(b, m->n_note);
     buf_u32(b, m->n_tensors);
     buf_add(b, m->present, m->n_tensors);
+    if (m->kind >= EBSP_COLLECT_STATE)
+        msg_put_blob_place(b, &m->state);
 }
 
 void
@@ -131,6 +133,8 @@ msg_get_collect(struct msg_collect *m, const void *p, size_t n, struct err *err)
     m->n_note = in_u64(&in, "note", 0, FRAME_MAX_BULK);
     m->n_tensors = in_u32(&in, "tensors", 1, WIRE_MAX_TENSORS);
     m->present = rd_skip(&in.r, m->n_tensors);
+    m->state = m->kind >= EBSP_COLLECT_STATE ? msg_read_blob_place(&in)
+                                             : (struct msg_blob_place){0};
     return in_end(&in);
 }
 

@@ -3,20 +3,20 @@
  * joins as in msg_program.h, up to READY, and gets no ORDER.
  *
  *   coordinator                      agent
- *              <------------------  RANGE (+ a state)   unless memory is shared
  *              <------------------  COLLECT (+ its note)
- *   RANGE (+ a state) ----------->                      when all have called
- *   RESULT (+ all notes) -------->                      and so on
+ *   RESULT (+ all notes) -------->                      when all have called
  *              <------------------  TELL, REPORT        at any time
  *              <------------------  BYE
  *
- * Pushes and their sums travel by msg_sums.h or msg_servers.h.
+ * Pushes and their sums travel by msg_sums.h or msg_servers.h, and states by
+ * msg_blob.h.
  *
  * Notes are padded with zeros to a multiple of four bytes.  The arrays of a
  * message that was read stay in its body. */
 #ifndef EBSP_NET_WIRE_MSG_LOCKSTEP_H
 #define EBSP_NET_WIRE_MSG_LOCKSTEP_H
 
+#include "net/wire/msg_blob.h"
 #include "net/wire/msg_sums.h"
 
 #define WIRE_MAX_TENSORS 131072
@@ -36,6 +36,7 @@ struct msg_collect {
     uint64_t round;          /* that has its push; 0: none */
     bool reads_early;        /* the program may be reading sums of that round */
     struct msg_traffic traffic;
+    struct msg_blob_place state; /* of STATE and END */
     uint64_t n_note;
     uint32_t n_tensors;
     const uint8_t *present; /* [n_tensors] */
@@ -47,7 +48,7 @@ struct msg_collect {
 
 /* These flags of RESULT follow those of EBSP_RESULT_*. */
 enum {
-    MSG_RESULT_SHARED = 1u << 17,  /* a state is in shared memory */
+    MSG_RESULT_KEEP = 1u << 17,    /* the state of the call still travels */
     MSG_RESULT_REFUSED = 1u << 18, /* the notes are the reason, as text */
     MSG_RESULT_ROUTED = 1u << 19,  /* a sum comes by the agent's route */
     MSG_RESULT_FOR_PROGRAM = 0x101ffff

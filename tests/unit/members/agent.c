@@ -93,11 +93,6 @@ on_pushed(void *process)
 
     if (!a->conn || a->has_ended)
         return;
-    if (a->call.kind >= EBSP_COLLECT_STATE && !a->is_shared &&
-        msg_has_tensors(&a->call)) {
-        msg_put_range(&out, &(struct msg_range){.count = N_FLOATS});
-        send_out(p, MSG_RANGE, a->push, VECTOR_BYTES);
-    }
     a->is_sent = true;
     msg_put_collect(&out, &a->call);
     send_out(p, MSG_COLLECT, a->note, a->call.n_note);
@@ -117,6 +112,11 @@ agent_call(struct process *p, const struct msg_collect *m, const void *note)
     a->call.flags |= a->is_odd ? MSG_COLLECT_ODD : 0;
     a->call.n_tensors = N_TENSORS;
     a->call.present = m->n_note > 0 ? all : none;
+    if (m->kind >= EBSP_COLLECT_STATE && m->n_note > 0) {
+        a->blobs.given = disk_pack(++rig.n_blobs, note, p->script.values);
+        a->call.state = blob_get_place(a->blobs.given);
+        a->call.n_note = 0;
+    }
     send_call(p);
 }
 
@@ -150,6 +150,18 @@ agent_exit_too_far(struct process *p)
     msg_put_report(&out, &(struct msg_report){.kind = EBSP_REPORT_TOO_FAR});
     send_out(p, MSG_REPORT, NULL, 0);
     rig_after(100 * MS, exit_failed, p);
+}
+
+void
+agent_lose_script(struct process *p)
+{
+    struct agent *a = &p->agent;
+
+    a->blobs.is_orphaned = true;
+    if (!a->blobs.kept)
+        rig_end_process(p, ERR_WORKERS);
+    else if (a->conn)
+        agent_blobs_report(&a->blobs, a->conn);
 }
 
 /* ---- sums and results ---------------------------------------------------- */
@@ -218,7 +230,7 @@ take_result(struct process *p)
     const float *sum;
 
     if (!(x->m.flags & MSG_RESULT_ROUTED)) {
-        s = (struct route_status){.is_shared = x->m.flags & MSG_RESULT_SHARED};
+        s = (struct route_status){0};
     } else if (!s.has_sum) {
         rig.outcome.saw[SAW_HELD_RESULT] = true;
         return;
@@ -231,10 +243,13 @@ take_result(struct process *p)
         if (x->m.present[i / TENSOR])
             x->sum[i] =
                 s.is_second || isnan(a->early[i]) ? sum[i] : a->early[i];
+    if (x->m.flags & (EBSP_RESULT_STATE | EBSP_RESULT_TAKES_LEAD))
+        disk_unpack(agent_blobs_get_taken(&a->blobs), &x->notes.state, x->sum);
+    agent_blobs_end_call(&a->blobs, x->m.flags);
     referee_check_answer(p, x);
     end_call(a);
     spoil_sums(p);
-    if (!rig.outcome.broken.code)
+    if (!rig.outcome.broken.code && !a->blobs.is_orphaned)
         script_take(p, x);
 }
 
@@ -261,14 +276,15 @@ awaits_answer(const struct agent *a)
 }
 
 static int
-on_range(struct agent *a, const void *body, size_t n, const void *bulk)
+on_blob(struct process *p, const struct frame_head *h, const void *body,
+        struct err *err)
 {
-    struct msg_range m;
+    struct agent_blobs *b = &p->agent.blobs;
+    int r = agent_blobs_on_frame(b, p->agent.conn, h, body, err);
 
-    if (!awaits_answer(a) || msg_get_range(&m, N_FLOATS, body, n, NULL) != 0)
-        return -1;
-    memcpy(a->pulled + m.first, bulk, m.count * sizeof(float));
-    return 0;
+    if (b->is_orphaned && !b->kept)
+        rig_end_process(p, ERR_WORKERS);
+    return r;
 }
 
 static int
@@ -333,9 +349,11 @@ static int
 on_body(void *process, struct conn *c, const struct frame_head *h,
         const void *body, void **bulk, struct err *err)
 {
-    const struct process *p = process;
+    struct process *p = process;
 
     (void)c;
+    if (h->type == MSG_BLOB)
+        return blob_place(h, body, &p->agent.blobs.landing, bulk, err);
     if (h->type == MSG_PIECES)
         return hosts_route_on_body(p->agent.route, WIRE_COORDINATOR, h, body,
                                    bulk, err);
@@ -363,8 +381,8 @@ on_frame(void *process, struct conn *c, const struct frame_head *h,
     case MSG_REPEAT:
     case MSG_PIECES:
         return hosts_route_on_frame(a->route, WIRE_COORDINATOR, h, body, err);
-    case MSG_RANGE:
-        return on_range(a, body, h->body_len, bulk);
+    case MSG_BLOB:
+        return on_blob(p, h, body, err);
     case MSG_RESULT:
         return on_result(p, body, h->body_len, bulk);
     case MSG_STOP:
@@ -390,6 +408,7 @@ on_closed(void *process, struct conn *c, const struct err *why)
     mesh_close_all(a->mesh, false);
     a->is_in_run = a->is_sent = a->holds_result = false;
     a->is_repeated = true;
+    agent_blobs_cut_off(&a->blobs);
     if (a->is_accepted)
         (void)route->end(a->route, NULL, NULL);
     rig_after(a->away_ns > rig.now_ns ? a->away_ns - rig.now_ns
@@ -422,6 +441,7 @@ try_connect(void *process)
         send_model(p);
     } else {
         send_ready(p);
+        agent_blobs_report(&a->blobs, a->conn);
         send_call(p);
     }
 }
@@ -474,6 +494,7 @@ agent_hang_up(struct process *p, bool flush)
 void
 agent_release(struct process *p)
 {
+    agent_blobs_release(&p->agent.blobs);
     mesh_free(p->agent.mesh);
     hosts_route_free(p->agent.route);
 }

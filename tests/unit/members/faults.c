@@ -198,6 +198,7 @@ const struct fault rig_faults[] = {
      false},
     {"a process is lost for good", kill_for_good, NULL,
      COSTS_STATE | COSTS_RANK, false},
+    {"a script fails", agent_lose_script, NULL, COSTS_STATE, false},
     {"a process hangs", hang, NULL, COSTS_STATE, false},
     {"a connection is reset", reset_connection, NULL, 0, false},
     {"the network is silent for a while", lose_network, NULL, COSTS_STATE,

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The cables of the hosts, and the memory that the agents of a host share. */
+#include "base/os/machine.h"
 #include "net/io/gauge.h"
 #include "rig.h"
 
@@ -97,6 +98,16 @@ gauge_get_sent(const struct gauge *g)
 
 WRAPPED(shm_attach_named);
 WRAPPED(shm_release);
+WRAPPED(machine_get_memory);
+
+/* The real one reads many files, which would take longer than a run. */
+int
+__wrap_machine_get_memory(struct machine_memory *to, struct err *err)
+{
+    (void)err;
+    *to = (struct machine_memory){UINT32_MAX, UINT32_MAX};
+    return 0;
+}
 
 /* In one of four runs the agents cannot map each other's memory. */
 bool
@@ -105,7 +116,9 @@ __wrap_shm_attach_named(struct shm *m, uint32_t pid, uint32_t fd,
 {
     const struct process *p = rig.newest;
 
-    (void)name;
+    if (strstr(name, "state")) /* these blobs are real */
+        return rig.plan->seed % 4 != 0 &&
+               __real_shm_attach_named(m, pid, fd, name);
     while (p->pid != pid)
         p = p->older;
     if (p->is_dead || !p->agent.is_accepted || rig.plan->seed % 4 == 0)

@@ -126,8 +126,14 @@ trace(const struct flying *f)
     rig.outcome.saw[SAW_LOST_SUM] |= f->h.type == MSG_REPEAT &&
                                      f->from->owner &&
                                      f->from->owner->agent.holds_result;
-    rig.outcome.trace = rng_hash(rig.outcome.trace, (uint64_t)rig.now_ns,
-                                 wire_hash(f->body, f->h.body_len));
+    rig.outcome.trace = rng_hash(
+        rig.outcome.trace, (uint64_t)rig.now_ns,
+        f->h.type == MSG_BLOB ? f->h.bulk_len /* its number may be random */
+                              : wire_hash(f->body, f->h.body_len));
+    if (f->h.type == MSG_BLOB)
+        rig.outcome.state_bytes[get_host(f->from->owner) +
+                                get_host(f->from->other->owner)] +=
+            f->h.bulk_len;
     log_debug(rig.co->c.log, "net", "%s from %d to %d", msg_name(f->h.type),
               get_rank(f->from), get_rank(f->from->other));
 }

@@ -141,6 +141,8 @@ check_step(const struct process *p, const struct answer *a)
     must(is_listed, "worker %u has no part in its own step", p->rank);
     if (own->place.step >= n_steps)
         n_steps = own->place.step + 1;
+    rig.outcome.saw[SAW_STEP_BESIDE_CHECKPOINT] |=
+        rig.co->model->saved.is_travelling;
     rig.outcome.saw[SAW_SECOND_SUM] |= a->is_second;
     rig.outcome.saw[SAW_RETURN] |= p->agent.is_repeated;
 }
@@ -229,11 +231,34 @@ referee_is_deserted(void)
     return false;
 }
 
+static void
+watch_states(const struct coordinator *co)
+{
+    const struct upload *u = &co->lockstep.state.upload[UPLOAD_OF_CHECKPOINT];
+    bool *saw = rig.outcome.saw;
+
+    saw[SAW_ORPHAN] |= u->is_orphaned;
+    saw[SAW_CONTINUED_UPLOAD] |= u->in.pace.n_got > 0 &&
+                                 u->in.pace.n_open > 0 &&
+                                 u->in.pace.base_ns == 0;
+    EACH_SLOT (w, co) {
+        const struct offer *o = &w->blobs.offer;
+
+        if (!o->blob || blob_is_whole(o->blob))
+            continue;
+        saw[SAW_RELAYED_STATE] |= o->n_sent > 0;
+        saw[SAW_SHARED_STATE] |= o->stage == OFFER_HELD;
+        must(!o->holds_result || o->stage == OFFER_HELD,
+             "worker %u waits for a state that may never come", w->rank);
+    }
+}
+
 void
 referee_check_members(void)
 {
     const struct coordinator *co = rig.co;
 
+    watch_states(co);
     if (co->state.phase != COORDINATOR_TRAINING)
         return;
     EACH_MEMBER (w, co) {

@@ -19,6 +19,7 @@
 #include "base/mem.h"
 #include "base/rng.h"
 #include "live/coordinator/coordinator_impl.h"
+#include "live/worker/agent/blobs.h"
 #include "net/wire/join.h"
 
 #define MS (NS_PER_S / 1000)
@@ -57,6 +58,7 @@ struct setup {
     bool has_plain_calls; /* one in each step, with the tensors of some members
                            */
     bool compresses;
+    uint32_t state_bytes; /* of zeros behind the note of a state */
     bool is_fickle; /* a script may change its push or its weight in a step */
     uint32_t training;  /* steps after which another one begins; 0: never */
     uint32_t congested; /* the step from which exchanges are long; 0: none */
@@ -111,6 +113,11 @@ enum sight {
     SAW_LATE_CALL,
     SAW_HELD_RESULT,
     SAW_LOST_SUM,
+    SAW_STEP_BESIDE_CHECKPOINT,
+    SAW_CONTINUED_UPLOAD,
+    SAW_ORPHAN,
+    SAW_RELAYED_STATE,
+    SAW_SHARED_STATE,
     N_SIGHTS
 };
 
@@ -118,6 +125,7 @@ struct outcome {
     struct err broken; /* the first rule that did not hold */
     uint64_t trace;    /* a hash of all frames and their times */
     unsigned n_points;
+    uint64_t state_bytes[MAX_HOSTS]; /* that have crossed the link of each */
     /* The last points before the training, and before its first result. */
     unsigned start_point, step_point;
     bool saw[N_SIGHTS];
@@ -173,6 +181,7 @@ struct process {
         struct join join;
         struct mesh *mesh;
         struct hosts_route *route;
+        struct agent_blobs blobs;
         int64_t silence_ns; /* after which it gives a connection up */
         int64_t away_ns;    /* it does not connect again before this time */
         bool is_accepted, is_shared, is_in_run, has_ended;
@@ -209,6 +218,7 @@ extern struct rig {
     struct log log;
     struct rng rng;
     int64_t now_ns;
+    uint64_t n_blobs;
     struct process *process[MAX_RANKS]; /* the last one of each rank, or NULL */
     struct process *newest;
     struct conn *conns;
@@ -218,7 +228,8 @@ extern struct rig {
     unsigned costs;     /* of the faults so far */
     unsigned hit_ranks; /* bits of those whose process a fault has hit */
     bool is_end_hit; /* a fault has hit a process in the last step or later */
-    struct saved saved; /* the last checkpoint */
+    const struct taken *taken; /* the last snapshot */
+    struct saved saved;        /* the last checkpoint */
     struct outcome outcome;
 } rig;
 
@@ -266,6 +277,12 @@ void agent_call(struct process *p, const struct msg_collect *m,
 void agent_reopen(struct process *p); /* for the next training */
 void agent_say_bye(struct process *p);
 void agent_exit_too_far(struct process *p);
+/* The script fails, and the agent ends when it holds no checkpoint. */
+void agent_lose_script(struct process *p);
+
+/* disk.c */
+struct blob *disk_pack(uint64_t id, const struct state *s, const float *values);
+void disk_unpack(const struct blob *b, struct state *s, float *values);
 
 /* script.c */
 void script_begin(struct process *p);

@@ -41,7 +41,15 @@ give_state(struct process *p, uint32_t kind, uint32_t flags)
 {
     struct script *s = &p->script;
 
-    memcpy(s->push, s->values, sizeof s->push);
+    /* In every other run the lead asks for room first. */
+    if (kind == EBSP_COLLECT_END && s->leads && rig.plan->seed % 2 &&
+        !(p->agent.call.flags & EBSP_COLLECT_ASKS_ROOM)) {
+        call(p,
+             (struct msg_collect){.kind = kind,
+                                  .flags = flags | EBSP_COLLECT_ASKS_ROOM},
+             NULL);
+        return;
+    }
     call(p,
          (struct msg_collect){.kind = kind,
                               .flags = flags,
@@ -106,7 +114,8 @@ compute(void *process)
     uint32_t n = s->note.cut[p->rank], from = rig.plan->setup->congested;
     bool is_congested = from > 0 && s->state.place.step >= from;
 
-    if (p->is_dead || p->is_hung || p->agent.has_ended)
+    if (p->is_dead || p->is_hung || p->agent.has_ended ||
+        p->agent.blobs.is_orphaned)
         return;
     s->n_final += is_small ? TENSOR : BUCKET;
     if (has_buckets && s->n_final < N_FLOATS) {
@@ -294,6 +303,8 @@ script_take(struct process *p, const struct answer *a)
         if (a->m.n_notes > 0)
             s->epoch = a->notes.step[0].place.step / EPOCH;
         enter(p, EBSP_COLLECT_IN_EPOCH);
+    } else if (a->m.n_members == 0 && kind == EBSP_COLLECT_END) {
+        go_on(p, flags);
     } else if (a->m.n_members == 0) { /* it wanted to rest, but has to lead */
         begin_step(p);
     } else if (kind == EBSP_COLLECT_ENTER && !take_state(s, a)) {

@@ -2,9 +2,10 @@
 """The state of a PyTorch script, for newcomers and checkpoints."""
 from __future__ import annotations
 
+import ctypes
 import warnings
 from time import monotonic
-from typing import Any, Sequence
+from typing import Any, Iterator, Mapping, Sequence
 
 import torch
 from torch import Tensor
@@ -12,7 +13,7 @@ from torch.nn import Module
 from torch.optim import Optimizer
 from torch.optim.lr_scheduler import ReduceLROnPlateau
 
-from ... import _keep
+from ... import _abi, _keep
 from ..._digest import digest
 from ..._error import Error
 from ..._generators import Generators
@@ -28,8 +29,22 @@ from .objects import States
 from .scalers import Scalers, is_scaler
 from .tensors import Tensors
 from .untrained import Untrained
+from .vector import TYPES
 
 _SEARCH_SECONDS = 60  # after which schedulers are looked for again
+_PIECE = 1 << 20  # numbers that are converted at a time
+
+
+def _cut_floats(tensor: Tensor) -> Iterator[Tensor]:
+    """Its numbers as float32 in main memory, a few at a time."""
+    if type(tensor) is not Tensor:  # a subclass may lack the other operations
+        tensor = torch.empty(tensor.shape, device="cpu").copy_(tensor)
+    return (x.cpu().float() for x in torch.split(tensor.reshape(-1), _PIECE))
+
+
+def _has_more_digits(own: Tensor, given: Tensor) -> bool:
+    return own.dtype == torch.float64 and own.cpu().float().equal(
+        given.float())
 
 
 def _has_state(kind: type) -> bool:
@@ -131,9 +146,8 @@ class Replica:
         values = dict(enumerate(self._tensors.values()))
         self._memory.check_shapes(values)
         for i, view in enumerate(self._memory.views(address)):
-            if values[i].dtype == torch.float64 and (
-                    values[i].cpu().float().equal(view)):
-                del values[i]  # it has more digits than the vector
+            if _has_more_digits(values[i], view):
+                del values[i]
         self._memory.follow_work()
         self._memory.read(address, values)
         self._memory.finish()
@@ -146,14 +160,41 @@ class Replica:
     def measure_untrained(self) -> dict[str, float]:
         return self._untrained.measure_changed()
 
-    def find_difference(self, address: int, tolerance: float) -> str | None:
-        for tensor, view in zip(self._tensors.trained,
-                                self._memory.views(address)):
-            own = as_real(tensor)
+    def list_values(self) -> list[Any]:
+        values = self._tensors.values()
+        self._memory.check_shapes(dict(enumerate(values)))
+        self._memory.finish()
+        return values
+
+    def get_precision(self, values: Any) -> int:
+        return next((precision for precision, dtype in TYPES.items()
+                     if dtype == values.dtype), _abi.PRECISION_FLOAT32)
+
+    def view_values(self, data: memoryview, precision: int) -> Any:
+        return torch.frombuffer(data, dtype=TYPES[precision])
+
+    def take_values(self, values: Mapping[int, Any]) -> None:
+        own = self.list_values()
+        for i, given in values.items():
+            if not _has_more_digits(own[i], given):
+                own[i].copy_(given)
+
+    def digest_values(self) -> int:
+        return digest(ctypes.string_at(x.data_ptr(), 4 * len(x))
+                      for tensor in self.list_values()
+                      for x in map(Tensor.contiguous, _cut_floats(tensor)))
+
+    def find_difference(self, values: Mapping[int, Any],
+                        tolerance: float) -> str | None:
+        for i in (i for i in values if i < self.n_trained):
+            own = as_real(self._tensors.trained[i])
             limit = max(tolerance, 4 * torch.finfo(own.dtype).eps)
-            distance = torch.dist(own.cpu().float(), view)
-            if distance > limit * view.square().sum().sqrt():
-                return self._tensors.name(tensor)
+            distance = norm = 0.0  # both are squared
+            for x, given in zip(_cut_floats(own), _cut_floats(values[i])):
+                distance += float((x - given).square().sum())
+                norm += float(given.square().sum())
+            if distance > limit ** 2 * norm:
+                return self._tensors.name(self._tensors.trained[i])
         return None
 
     # ---- the state ----

@@ -208,13 +208,16 @@ get_wishes(const struct coordinator *co)
 {
     uint32_t flags = 0;
 
+    if (!saving_has_room(co))
+        return 0;
     if (co->lockstep.stop.asked_ns || lockstep_find_successor(co))
         return EBSP_RESULT_WANTS_STATE;
     EACH_SLOT (w, co)
         if (lockstep_is_entering(w))
             flags |= may_enter(w) ? EBSP_RESULT_WANTS_STATE
                                   : EBSP_RESULT_WANTS_STATE_LATER;
-    if (co->lockstep.wants_checkpoint && !(flags & EBSP_RESULT_WANTS_STATE))
+    if (co->lockstep.state.wants_checkpoint &&
+        !(flags & EBSP_RESULT_WANTS_STATE))
         flags |= EBSP_RESULT_WANTS_STATE | EBSP_RESULT_ONLY_SAVES;
     return flags;
 }
@@ -260,6 +263,8 @@ complete_sum(struct coordinator *co)
         return;
     }
     co->placement->start_due(co);
+    if (l->stop.asked_ns)
+        (void)saving_make_room(co);
     r.flags |= get_wishes(co);
     answer_members(co, &r, NULL);
     notes_unref(r.notes);
@@ -269,12 +274,12 @@ complete_sum(struct coordinator *co)
 static void
 complete_run(struct coordinator *co, struct result *r, struct result *state)
 {
-    if (state->has_sum)
-        lockstep_keep_final_state(co, state->notes);
+    if (state->blob)
+        lockstep_keep_final_state(co, state->blob);
     r->flags = EBSP_RESULT_OVER;
     state->flags |= EBSP_RESULT_OVER;
     EACH_SLOT (w, co)
-        if (!co->state.hasty && state->has_sum && w->lockstep.has_called &&
+        if (!co->state.hasty && state->blob && w->lockstep.has_called &&
             !w->lockstep.is_member && parting_gives_state(w)) {
             w->lockstep.has_only_final = true;
             slot_set_state(w, SLOT_STOPPING);
@@ -302,7 +307,7 @@ complete_training(struct coordinator *co, struct result *r,
 /* No program has evaluated and saved.  The members end, and the replacement of
  * the lost lead does it from a checkpoint of the final state. */
 static void
-complete_without_saver(struct coordinator *co, struct notes *state)
+complete_without_saver(struct coordinator *co, struct blob *state)
 {
     lockstep_keep_state(co, state);
     EACH_SLOT (w, co)
@@ -316,20 +321,24 @@ pass_state_on(struct coordinator *co, struct result *r, struct result *state)
 {
     struct worker_slot *successor;
 
-    if (co->lockstep.wants_checkpoint)
-        lockstep_keep_state(co, state->notes);
+    if (co->lockstep.state.wants_checkpoint)
+        lockstep_keep_state(co, state->blob);
     EACH_SLOT (w, co)
-        if (may_enter(w) && lockstep_count_members(co) < WIRE_MAX_MEMBERS)
+        if (may_enter(w) && offer_is_safe(w, state->blob) &&
+            lockstep_count_members(co) < WIRE_MAX_MEMBERS)
             lockstep_admit(w);
     lockstep_turn_away(co);
-    successor = lockstep_hand_over(co);
+    successor = lockstep_find_successor(co);
+    successor = successor && offer_is_safe(successor, state->blob)
+                    ? lockstep_hand_over(co)
+                    : NULL;
     r->flags = get_wishes(co) & EBSP_RESULT_WANTS_STATE_LATER;
     state->flags |= r->flags;
     if (successor && successor->conn) {
         lockstep_send(successor, &(struct result){
                                      .flags = r->flags | EBSP_RESULT_TAKES_LEAD,
                                      .has_members = true,
-                                     .notes = state->notes});
+                                     .blob = state->blob});
         lockstep_end_call(successor);
     }
     answer_members(co, r, state);
@@ -340,12 +349,13 @@ static void
 complete_save(struct coordinator *co, struct result *r,
               const struct result *state)
 {
-    if (state->has_sum)
-        lockstep_keep_state(co, state->notes);
-    else
+    if (state->blob) {
+        lockstep_keep_state(co, state->blob);
+    } else {
         trained_model_skip_checkpoint(co->model,
                                       "the program could not give its state");
-    co->lockstep.wants_checkpoint = false;
+        co->lockstep.state.wants_checkpoint = false;
+    }
     r->flags = get_wishes(co) & EBSP_RESULT_WANTS_STATE_LATER;
     answer_members(co, r, NULL);
 }
@@ -373,14 +383,13 @@ complete_state(struct coordinator *co)
 {
     struct run_lockstep *l = &co->lockstep;
     const struct slot_lockstep *lead = &get_lead(co)->lockstep;
+    const struct upload *u = l->is_lead_told ? uploads_find(co) : NULL;
     bool is_end = lead->call.kind == EBSP_COLLECT_END;
     bool goes_on = lockstep_ends_training(&lead->call);
     struct result r = {.has_members = true};
     struct result state = {.flags = EBSP_RESULT_STATE,
                            .has_members = true,
-                           .has_sum =
-                               l->is_lead_told && lockstep_take_values(co),
-                           .notes = notes_ref(lead->note)};
+                           .blob = u ? blob_ref(u->in.blob) : NULL};
 
     routes_end_round(co, false);
     l->lacks_saver |=
@@ -388,7 +397,7 @@ complete_state(struct coordinator *co)
     if (l->is_lead_told && !is_end &&
         (lead->call.flags & EBSP_COLLECT_ONLY_SAVES)) {
         complete_save(co, &r, &state);
-    } else if (!l->is_lead_told || (!state.has_sum && !is_end)) {
+    } else if (!l->is_lead_told || (!state.blob && !is_end)) {
         l->lacks_saver |= is_end && !goes_on;
         r.flags = EBSP_RESULT_WANTS_STATE;
         answer_members(co, &r, NULL);
@@ -397,14 +406,14 @@ complete_state(struct coordinator *co)
         answer_members(co, &state, NULL);
     } else if (goes_on) {
         complete_training(co, &r, &state);
-    } else if (is_end && l->lacks_saver && state.has_sum) {
-        complete_without_saver(co, state.notes);
+    } else if (is_end && l->lacks_saver && state.blob) {
+        complete_without_saver(co, state.blob);
     } else if (is_end || l->stop.asked_ns) {
         complete_run(co, &r, &state);
     } else {
         pass_state_on(co, &r, &state);
     }
-    notes_unref(state.notes);
+    blob_drop(&state.blob);
 }
 
 static void
@@ -432,6 +441,105 @@ complete(struct coordinator *co)
         lockstep_require_room(co, awaited);
 }
 
+/* ---- waiting for a state ------------------------------------------------- */
+
+bool
+lockstep_may_lack_state(const struct msg_collect *m)
+{
+    return m->kind == EBSP_COLLECT_END || (m->flags & EBSP_COLLECT_ONLY_SAVES);
+}
+
+static bool
+has_signalled_member(const struct coordinator *co)
+{
+    EACH_SLOT (w, co)
+        if (lockstep_is_signalled(w))
+            return true;
+    return false;
+}
+
+/* Workers that would only get a final state are not worth any traffic before
+ * the run knows that they do. */
+static bool
+will_take_state(const struct worker_slot *w, const struct worker_slot *lead,
+                bool is_final)
+{
+    if (lead->lockstep.call.flags & EBSP_COLLECT_TO_ALL)
+        return w->lockstep.is_member;
+    if (is_final)
+        return w->lockstep.has_called && !w->lockstep.is_member &&
+               blobs_are_neighbours(w, lead);
+    return may_enter(w) || (w->lockstep.is_member &&
+                            w == lockstep_find_successor(w->coordinator));
+}
+
+static bool
+awaits_upload(struct coordinator *co, struct upload *u)
+{
+    const struct msg_collect *m = &get_lead(co)->lockstep.call;
+    bool is_end = m->kind == EBSP_COLLECT_END;
+    bool is_for_all = m->flags & EBSP_COLLECT_TO_ALL;
+    bool is_final = is_end || (co->lockstep.stop.asked_ns && !is_for_all);
+    bool is_new = !saving_needs(u->giver, u->place.id), waits = false;
+
+    if (!is_end && (m->flags & EBSP_COLLECT_ONLY_SAVES))
+        return is_new && saving_await(co);
+    EACH_SLOT (w, co)
+        if (w->conn && will_take_state(w, u->giver, is_final))
+            waits |= offer_delays_call(w, u);
+    u->is_awaited |= is_final;
+    if (is_final)
+        return waits || !upload_is_whole(u);
+    return waits || (!is_for_all && is_new &&
+                     co->lockstep.state.wants_checkpoint && saving_await(co));
+}
+
+/* Returns false if the run has failed. */
+static bool
+open_upload(struct coordinator *co)
+{
+    struct msg_collect *m = &get_lead(co)->lockstep.call;
+    struct err err = ERR_INIT;
+
+    if (uploads_open(co, &err) == 0)
+        return true;
+    m->state = (struct msg_blob_place){0};
+    if (lockstep_may_lack_state(m))
+        log_warn(co->c.log, "checkpoint",
+                 "this machine cannot take a checkpoint: %s", err.text);
+    else
+        coordinator_fail(co, &err);
+    return lockstep_may_lack_state(m);
+}
+
+/* All members have called.  A checkpoint that travels is the last one if the
+ * programs end after a signal or without a state. */
+static bool
+awaits_state(struct coordinator *co)
+{
+    const struct msg_collect *m = &get_lead(co)->lockstep.call;
+    bool is_end = m->kind == EBSP_COLLECT_END;
+    struct upload *u;
+
+    if (m->kind < EBSP_COLLECT_STATE)
+        return false;
+    if (is_end && has_signalled_member(co) && saving_await(co))
+        return true;
+    if (!co->lockstep.is_lead_told)
+        return false;
+    if (is_end && (m->flags & EBSP_COLLECT_ASKS_ROOM)) {
+        if (saving_make_room(co))
+            lockstep_answer(get_lead(co), EBSP_RESULT_WANTS_STATE);
+        return true;
+    }
+    if (!open_upload(co))
+        return true;
+    u = uploads_find(co);
+    return u ? awaits_upload(co, u) : is_end && saving_await(co);
+}
+
+/* ---- all that is due ----------------------------------------------------- */
+
 /* Admitting a worker settles the coordinator, which calls this again; so does
  * the loop, until the members stay the same. */
 void
@@ -451,9 +559,10 @@ lockstep_advance(struct coordinator *co)
         lockstep_answer_returns(co);
         lockstep_answer_entries(co);
         if (settle_differences(co) && !lockstep_awaits_resting(co) &&
-            !lockstep_awaits_sum(co))
+            !lockstep_awaits_sum(co) && !awaits_state(co))
             complete(co);
     } while (l->has_changed && co->state.phase == COORDINATOR_TRAINING);
+    blobs_advance(co);
     EACH_SLOT (w, co)
         if (w->lockstep.has_called) /* it is not the one that is stuck */
             w->ordered_ns = co->clock.now_ns;

@@ -55,7 +55,6 @@ lockstep_release_slot(struct worker_slot *w)
 
     lockstep_clear_slot(w);
     mem_free(s->present);
-    s->coming = (struct range_in){0};
     s->present = NULL;
 }
 
@@ -67,7 +66,7 @@ lockstep_release(struct coordinator *co)
     for (uint32_t i = 0; co->slot && i < co->n_slots; i++)
         lockstep_release_slot(&co->slot[i]);
     notes_unref(l->last_step.note);
-    notes_unref(l->state);
+    blobs_release(co);
     gain_meter_release(&l->gain.meter);
     lockstep_close_sum(co);
     routes_release(co);
@@ -92,7 +91,7 @@ check_limits(const struct coordinator *co, struct err *err)
     return lockstep_check_room(co, m->batch, err);
 }
 
-/* The store has no values to begin with, even if a checkpoint has filled it:
+/* The store has no values to begin with, even in a resumed run:
  * the last checkpoint of a run needs the state of its lead. */
 bool
 lockstep_delays_start(struct coordinator *co)
@@ -101,7 +100,7 @@ lockstep_delays_start(struct coordinator *co)
 
     co->model->has_params = false;
     if (check_limits(co, &err) == 0)
-        return false;
+        return co->placement->save && !lockstep_prepare_recovery(co);
     coordinator_fail(co, &err);
     return true;
 }
@@ -134,6 +133,7 @@ lockstep_forget(struct worker_slot *w)
 {
     w->lockstep.goes_on = false;
     lockstep_on_cut(w);
+    blobs_forget(w);
     w->lockstep.held = (struct slot_state_held){0};
     w->lockstep.has_rested = false;
     program_forget(w);
@@ -159,10 +159,17 @@ lockstep_accept_push(struct worker_slot *w, struct err *err)
     return 0;
 }
 
+static void
+close_engine(struct coordinator *co)
+{
+    windows_reset(co);
+    blobs_close(co);
+}
+
 const struct engine_ops lockstep_engine = {
     LOCKSTEP_COMMON_OPS,
     .open = lockstep_open,
-    .close = windows_reset,
+    .close = close_engine,
     .on_ending = lockstep_on_ending,
     .let_finish = lockstep_let_finish,
     .frames = lockstep_frames,

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The frames of an agent whose program runs in lockstep. */
-#include "base/clock.h"
 #include "base/mem.h"
 #include "base/str.h"
 #include "live/coordinator/coordinator_impl.h"
@@ -72,32 +71,6 @@ lockstep_may_call(const struct worker_slot *w)
     return w->has_sent_ready && !w->lockstep.has_called;
 }
 
-static void
-note_first_frame(struct worker_slot *w)
-{
-    if (w->lockstep.began_ns == 0)
-        w->lockstep.began_ns = clock_now_ns();
-}
-
-static int
-place_range(struct worker_slot *w, const struct frame_head *h, const void *body,
-            void **bulk, struct err *err)
-{
-    struct run_lockstep *l = &w->coordinator->lockstep;
-    struct range_in *in = &w->lockstep.coming;
-
-    note_first_frame(w);
-    *in = (struct range_in){.range = l->sum.range, .v = w->push};
-    return range_in_place(in, h, body, bulk, err);
-}
-
-static int
-on_range(struct worker_slot *w, const struct frame_head *h, const void *body,
-         struct err *err)
-{
-    return range_in_add(&w->lockstep.coming, h, body, err);
-}
-
 /* A lead that has lost its connection repeats its call. */
 static bool
 may_give_state(const struct worker_slot *w)
@@ -125,7 +98,6 @@ lockstep_place_note(struct worker_slot *w, const struct frame_head *h,
                        "%s passes %llu bytes to the others, but the limit is "
                        "64 MiB",
                        m->what, (unsigned long long)m->n_note);
-    note_first_frame(w);
     m->present = memcpy(s->present, m->present, m->n_tensors);
     notes_unref(s->note);
     s->note = m->n_note > 0 ? notes_new(m->n_note) : NULL;
@@ -270,10 +242,18 @@ on_bye(struct worker_slot *w, const struct frame_head *h, const void *body,
     return 0;
 }
 
+/* Pieces may still come when their training has ended, or their worker is
+ * removed. */
+static bool
+may_move_blob(const struct worker_slot *w)
+{
+    return w->program.has_trained || w->has_sent_ready;
+}
+
 const struct slot_frame lockstep_frames[] = {
     {MSG_COLLECT, lockstep_may_call, lockstep_place_note, lockstep_on_collect},
     {MSG_PASSES, lockstep_may_call, NULL, windows_on_passes},
-    {MSG_RANGE, lockstep_may_call, place_range, on_range},
+    {MSG_BLOB, may_move_blob, blobs_place, blobs_on_frame},
     {MSG_PIECES, routes_may_send, routes_place_pieces, routes_on_pieces},
     {MSG_RECEIPT, routes_may_send, NULL, routes_on_receipt},
     {MSG_REPEAT, routes_may_send, NULL, routes_on_repeat},

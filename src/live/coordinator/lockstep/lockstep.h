@@ -33,22 +33,22 @@
  *   verdict.c    whether the run trains what its script trains alone
  *   needs.c      whether each machine has the memory for the run
  *   gain.c       what the run gains over its fastest worker alone
- *   sum.c        who adds up the pushes, and the vector of a state
+ *   sum.c        who adds up the pushes
  *   hiding.c     whether sums ahead of the calls are worth their cost
  *   trials.c     whose trial of speeds is under way
  *   results.c    sends results
- *   state.c      the lead's state, into and out of checkpoints */
+ *   state/       the lead's state, for checkpoints and other workers */
 #ifndef EBSP_LIVE_COORDINATOR_LOCKSTEP_LOCKSTEP_H
 #define EBSP_LIVE_COORDINATOR_LOCKSTEP_LOCKSTEP_H
 
 #include "base/buf.h"
 #include "base/os/shm.h"
-#include "core/sum/range_in.h"
 #include "core/sum/sum.h"
 #include "live/coordinator/engine.h"
 #include "live/coordinator/gain/meter.h"
 #include "live/coordinator/lockstep/hiding.h"
 #include "live/coordinator/lockstep/newcomers.h"
+#include "live/coordinator/lockstep/state/state.h"
 #include "live/coordinator/lockstep/trials.h"
 #include "live/coordinator/lockstep/windows.h"
 #include "live/coordinator/placement.h"
@@ -64,8 +64,6 @@
     EACH_SLOT (w, co)                                                          \
         if ((w)->lockstep.is_member)
 
-struct snapshot;
-
 /* Notes of programs, which live until the last frame with them is sent. */
 struct notes {
     unsigned refs;
@@ -77,11 +75,11 @@ struct notes {
 struct result {
     uint32_t flags;   /* EBSP_RESULT_*, MSG_RESULT_* */
     bool has_members; /* else it says nothing about them */
-    bool has_sum;     /* that is a state, unless it has MSG_RESULT_ROUTED */
-    /* Those of the members, and then a state; only a state with
-     * EBSP_RESULT_STATE, with EBSP_RESULT_TAKES_LEAD or without members.  NULL:
-     * none. */
+    bool has_sum;
+    /* Those of the members, or one note in a result without members; or NULL.
+     */
     struct notes *notes;
+    struct blob *blob; /* of EBSP_RESULT_STATE and EBSP_RESULT_TAKES_LEAD */
 };
 
 /* How far the run has come. */
@@ -113,7 +111,6 @@ struct slot_lockstep {
     uint8_t *present;   /* [tensors] of the call */
     struct notes *note; /* of the call; NULL: none */
     int64_t called_ns;
-    int64_t began_ns;  /* when the first frame of its call came; 0: none has */
     int64_t waited_ns; /* in other calls since its last STEP */
     int64_t behind_ns; /* in all calls since then, until the last member came */
     int64_t silent_ns; /* since then, in which it gave no sign of life */
@@ -141,9 +138,7 @@ struct slot_lockstep {
     struct slot_routes routes;
     struct slot_window window;
     struct hiding_member hiding;
-    struct range_in coming; /* receives states */
-    struct ranges *ranges;  /* sends states; NULL: none so far */
-    struct buf result; /* the body of RESULT, while it waits for `ranges` */
+    struct buf result; /* the body of RESULT, while it waits for its state */
     struct notes *result_notes;
 
     /* This outlives the rank's process. */
@@ -208,8 +203,7 @@ struct run_lockstep {
         bool is_compared, is_watched;
     } next_step; /* how the verdict has counted it already */
 
-    bool wants_checkpoint;
-    struct notes *state; /* the lead's, while a checkpoint is being taken */
+    struct run_state state;
     struct {
         int64_t asked_ns; /* 0: not asked */
         bool is_due;      /* nothing is waited for any longer */
@@ -283,6 +277,8 @@ int lockstep_on_report(struct worker_slot *w, const struct frame_head *h,
                        const void *body, struct err *err);
 
 /* calls.c */
+/* True for a STATE or END that can be completed without a state. */
+bool lockstep_may_lack_state(const struct msg_collect *m);
 /* Takes a call that has arrived with its tensors and its note. */
 void lockstep_take_call(struct worker_slot *w);
 /* Does all that is due: completes the call that all members have made, and
@@ -424,8 +420,6 @@ int lockstep_open_sum(struct coordinator *co, struct err *err);
 void lockstep_close_sum(struct coordinator *co); /* but keeps its memory */
 /* Notes which tensors the members' call has, and returns whether it has any. */
 bool lockstep_find_present(struct coordinator *co);
-/* Puts the values of a state into the sum, and returns whether it has any. */
-bool lockstep_take_values(struct coordinator *co);
 /* All members have called.  True while the hosts are still adding up. */
 bool lockstep_awaits_sum(struct coordinator *co);
 /* Says in the result of a call that is no state what its sum is. */
@@ -444,6 +438,8 @@ void notes_unref(struct notes *x);
 int lockstep_join_notes(const struct coordinator *co, struct notes **all);
 /* Sends the result of the worker's call.  The caller then ends the call. */
 void lockstep_send(struct worker_slot *w, const struct result *r);
+/* Sends the result that has waited until the worker has its state. */
+void lockstep_send_held(struct worker_slot *w);
 void lockstep_end_call(struct worker_slot *w);
 /* These send a result that has only flags, or the reason why the call fails,
  * and end the call. */
@@ -451,29 +447,6 @@ void lockstep_answer(struct worker_slot *w, uint32_t flags);
 void lockstep_refuse(struct worker_slot *w, const char *why);
 /* Forgets what was being sent, and the call. */
 void lockstep_clear_slot(struct worker_slot *w);
-
-/* state.c */
-/* Takes a checkpoint of the lead's state, whose values are in the sum. */
-void lockstep_keep_state(struct coordinator *co, struct notes *state);
-/* All members have made a STEP.  Asks for a checkpoint if a share grows: its
- * worker may run out of memory, and then so may those that take over. */
-void lockstep_save_before_growth(struct coordinator *co);
-/* Keeps the lead's state for the last checkpoint, which the run's end takes. */
-void lockstep_keep_final_state(struct coordinator *co, struct notes *state);
-int lockstep_save(struct trained_model *m, struct snapshot *snapshot,
-                  bool is_final, struct err *err);
-/* The run goes back to where it had used so many samples.  Returns how many are
- * undone. */
-uint64_t lockstep_go_back(struct coordinator *co, uint64_t samples);
-/* A member is lost.  Takes back its samples if the policy has counted them
- * while their sum was still being made. */
-void lockstep_take_back(const struct worker_slot *w);
-/* Returns the newest checkpoint of the training under way, or NULL. */
-const char *lockstep_find_checkpoint(const struct coordinator *co);
-/* Goes back to the newest checkpoint: fills the sum with its values.  *state is
- * NULL if there is none, and then the run begins again. */
-int lockstep_recover(struct coordinator *co, struct notes **state,
-                     struct err *err);
 
 /* placement.c */
 bool lockstep_defer(struct coordinator *co, enum snapshot_request what,

@@ -45,6 +45,7 @@ lockstep_on_cut(struct worker_slot *w)
     lockstep_take_back(w);
     lockstep_note_cut(w);
     routes_forget(w);
+    blobs_on_cut(w);
     program_drop_model(w);
     lockstep_clear_slot(w);
     remove_member(w);
@@ -230,12 +231,11 @@ begin_anew(struct coordinator *co, struct worker_slot *first)
     struct result r = {.has_members = true};
     struct err err = ERR_INIT;
 
-    if (lockstep_recover(co, &r.notes, &err) != 0) {
+    if (lockstep_recover(co, &r.blob, &err) != 0) {
         coordinator_fail(co, &err);
         return;
     }
-    r.has_sum = r.notes != NULL;
-    r.flags = r.notes ? EBSP_RESULT_STATE : 0;
+    r.flags = r.blob ? EBSP_RESULT_STATE : 0;
     admit_first(co, first);
     lockstep_turn_away(co);
     admission_judge_first(co, r.flags & EBSP_RESULT_STATE);
@@ -245,7 +245,7 @@ begin_anew(struct coordinator *co, struct worker_slot *first)
             lockstep_send(w, &r);
             lockstep_end_call(w);
         }
-    notes_unref(r.notes);
+    blob_drop(&r.blob);
 }
 
 void
@@ -271,7 +271,7 @@ lockstep_answer_entries(struct coordinator *co)
         } else if (has_members) {
             admission_judge(w);
         } else if (!lockstep_awaits_return(co) &&
-                   !checkpoint_writer_is_busy(co->model->writer)) {
+                   lockstep_prepare_recovery(co)) {
             begin_anew(co, w);
             return;
         }

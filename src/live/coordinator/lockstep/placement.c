@@ -32,6 +32,7 @@ lockstep_on_ending(struct coordinator *co)
 
     windows_end(co);
     lockstep_conclude(co);
+    saving_give_up(co, "the run ends");
     if (m->has_params || trained_model_count_unsaved(m) == 0)
         return;
     if (!checkpoint_writer_is_busy(m->writer))
@@ -86,8 +87,8 @@ lockstep_defer(struct coordinator *co, enum snapshot_request what,
 
     if (what == REQUEST_STOP)
         return defer_stop(co, why);
-    l->wants_checkpoint = !l->state;
-    return l->wants_checkpoint;
+    l->state.wants_checkpoint = !l->state.saved;
+    return l->state.wants_checkpoint;
 }
 
 /* An evaluation comes to an end, and so does the transfer of a state.  The step
@@ -96,14 +97,10 @@ static void
 extend_stop(struct coordinator *co, int64_t now)
 {
     const struct worker_slot *lead = &co->slot[co->lead];
-    bool is_sending = lead->lockstep.began_ns > 0 &&
-                      !lead->lockstep.has_called &&
-                      now - lead->lockstep.began_ns > NS_PER_S &&
-                      now - lead->stall.moved_ns < NS_PER_S;
     bool is_away = stalls_is_away(lead) &&
                    now - co->clock.stop_waits_ns < STOP_AWAY_NS - STOP_NS;
 
-    if (is_sending || is_away)
+    if (blobs_are_moving(co) || is_away)
         co->lockstep.stop.asked_ns = now;
 }
 
@@ -182,6 +179,7 @@ on_tick(struct coordinator *co, int64_t now_ns)
     if (co->survey && co->state.phase == COORDINATOR_TRAINING)
         routes_name_silent(co, now_ns);
     survey_on_tick(co, now_ns);
+    blobs_on_tick(co, now_ns);
 }
 
 const struct placement_ops programs_placement = {
@@ -201,4 +199,5 @@ const struct placement_ops programs_placement = {
 
     .defer = lockstep_defer,
     .save = lockstep_save,
+    .on_ending = lockstep_hash_final_state,
 };

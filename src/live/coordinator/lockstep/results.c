@@ -5,7 +5,6 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "live/coordinator/coordinator_impl.h"
-#include "net/io/ranges.h"
 
 #include <string.h>
 
@@ -83,9 +82,6 @@ static void
 put_members(const struct coordinator *co, const struct result *r, uint32_t n,
             struct buf *b)
 {
-    bool has_notes =
-        r->notes && !(r->flags & (EBSP_RESULT_STATE | EBSP_RESULT_TAKES_LEAD));
-
     for (const struct worker_slot *w = co->slot; w < co->slot + co->n_slots;
          w++) {
         const struct slot_lockstep *s = &w->lockstep;
@@ -97,11 +93,12 @@ put_members(const struct coordinator *co, const struct result *r, uint32_t n,
             .rank = w->rank,
             .flags =
                 (w->rank == co->lead ? EBSP_MEMBER_LEADS : 0) |
+                (s->call.flags & EBSP_COLLECT_MAPS ? EBSP_MEMBER_MAPS : 0) |
                 (s->call.kind != EBSP_COLLECT_ENTER ? EBSP_MEMBER_CALLED : 0),
             .share = lockstep_get_share(w, n),
             .most = s->rank.most,
             .ahead = w->program.ahead,
-            .n_note = has_notes && s->note ? s->note->n : 0};
+            .n_note = r->notes && s->note ? s->note->n : 0};
         msg_put_member(b, &m);
     }
 }
@@ -132,7 +129,7 @@ put_body(struct worker_slot *w, const struct result *r)
             (co->lockstep.newcomers.wants_place ? EBSP_RESULT_WANTS_PLACE : 0) |
             (r->has_members && windows_are_planned(co) ? EBSP_RESULT_PLANS
                                                        : 0) |
-            (lockstep_shares_sum(w) ? MSG_RESULT_SHARED : 0) |
+            (saving_needs(w, w->lockstep.call.state.id) ? MSG_RESULT_KEEP : 0) |
             (co->lockstep.hiding.wants_few_parts ? EBSP_RESULT_FEW_PARTS : 0),
         .from = co->lockstep.from,
         .held_ns = clock_now_ns() - w->lockstep.called_ns -
@@ -159,10 +156,9 @@ on_sent(void *ctx, int status)
     notes_unref(ctx);
 }
 
-static void
-send_frame(void *ctx)
+void
+lockstep_send_held(struct worker_slot *w)
 {
-    struct worker_slot *w = ctx;
     const struct buf *body = &w->lockstep.result;
     struct notes *x = w->lockstep.result_notes;
 
@@ -177,21 +173,6 @@ send_frame(void *ctx)
     }
 }
 
-static bool
-open_ranges(struct worker_slot *w)
-{
-    static const struct ranges_handlers handlers = {NULL, send_frame};
-    struct slot_lockstep *s = &w->lockstep;
-
-    if (!s->ranges)
-        s->ranges =
-            ranges_new(w->conn, (void *)w->coordinator->lockstep.shared.base,
-                       &handlers, w);
-    if (!s->ranges)
-        conn_close(w->conn, false);
-    return s->ranges != NULL;
-}
-
 void
 lockstep_send(struct worker_slot *w, const struct result *r)
 {
@@ -203,12 +184,11 @@ lockstep_send(struct worker_slot *w, const struct result *r)
     put_body(w, r);
     notes_unref(w->lockstep.result_notes);
     w->lockstep.result_notes = notes_ref(r->notes);
-    if (!r->has_sum || lockstep_shares_sum(w) ||
-        (r->flags & MSG_RESULT_ROUTED)) {
-        send_frame(w);
-    } else if (open_ranges(w)) {
-        sum_offer(&co->lockstep.sum, w->lockstep.ranges);
-        ranges_flush(w->lockstep.ranges);
+    if (r->blob) {
+        offer_make(w, r->blob);
+        w->blobs.offer.holds_result = true;
+    } else {
+        lockstep_send_held(w);
     }
 }
 
@@ -227,7 +207,7 @@ lockstep_end_call(struct worker_slot *w)
     else
         s->notes_ns = 0;
     s->has_called = false;
-    s->began_ns = s->routes.moving_ns = 0;
+    s->routes.moving_ns = 0;
     notes_unref(s->note);
     s->note = NULL;
 }
@@ -261,7 +241,6 @@ lockstep_clear_slot(struct worker_slot *w)
     struct notes *arriving =
         w->conn && !s->has_called ? notes_ref(s->note) : NULL;
 
-    ranges_close(s->ranges);
     notes_unref(s->note);
     notes_unref(s->result_notes);
     buf_release(&s->result);
@@ -275,6 +254,5 @@ lockstep_clear_slot(struct worker_slot *w)
                                 .held = s->held,
                                 .present = s->present,
                                 .note = arriving,
-                                .coming = s->coming,
                                 .rank = s->rank};
 }

@@ -152,17 +152,24 @@ lockstep_get_last_share(const struct worker_slot *w)
 }
 
 /* A STEP brings the times of the one before, so it is given the bytes of that
- * one, too. */
+ * one, too.  States do not count; their bytes are known a little earlier or
+ * later than those of the connection. */
 static void
 count_bytes(struct worker_slot *w)
 {
     struct slot_lockstep *s = &w->lockstep;
-    uint64_t n_received = w->sums.bytes_pushed + conn_get_received(w->conn);
-    uint64_t n_sent = w->sums.bytes_pulled + conn_get_sent(w->conn);
+    uint64_t n_received =
+        w->sums.bytes_pushed + conn_get_received(w->conn) - w->blobs.n_received;
+    uint64_t n_sent =
+        w->sums.bytes_pulled + conn_get_sent(w->conn) - w->blobs.n_sent;
     /* The coordinator does not see what goes to parameter servers. */
     bool is_known =
         (!w->shared.base || w->has_link) && w->coordinator->c.servers == 0;
 
+    if ((int64_t)(n_received - s->n_received) < 0)
+        n_received = s->n_received;
+    if ((int64_t)(n_sent - s->n_sent) < 0)
+        n_sent = s->n_sent;
     s->n_moved =
         is_known && s->n_sent > 0 ? s->n_pushed + (n_sent - s->n_sent) : 0;
     s->n_pushed =

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The sum of a call.  Here only that of a state is made, of the lead's push. */
+/* The sum of a call. */
 #include "live/coordinator/coordinator_impl.h"
 
 #include <fcntl.h>
@@ -49,15 +49,13 @@ lockstep_close_sum(struct coordinator *co)
 static size_t
 list_terms(const struct coordinator *co, struct sum_term *term)
 {
-    uint32_t kind = co->slot[co->lead].lockstep.call.kind;
     size_t n = 0;
 
     for (const struct worker_slot *w = co->slot; w < co->slot + co->n_slots;
          w++) {
         const struct msg_collect *m = &w->lockstep.call;
 
-        if (w->lockstep.is_member && m->weight > 0 &&
-            (kind < EBSP_COLLECT_STATE || w->rank == co->lead))
+        if (w->lockstep.is_member && m->weight > 0)
             term[n++] =
                 (struct sum_term){w->push, m->present, m->factor, m->weight};
     }
@@ -70,17 +68,6 @@ lockstep_find_present(struct coordinator *co)
     struct sum_term term[WIRE_MAX_MEMBERS];
 
     return sum_find_present(&co->lockstep.sum, term, list_terms(co, term));
-}
-
-bool
-lockstep_take_values(struct coordinator *co)
-{
-    struct sum_term term[WIRE_MAX_MEMBERS];
-
-    if (!lockstep_find_present(co))
-        return false;
-    sum_add_up(&co->lockstep.sum, term, list_terms(co, term));
-    return true;
 }
 
 bool

@@ -88,9 +88,8 @@ answer_all(struct coordinator *co, struct result *state)
     EACH_SLOT (w, co) {
         struct slot_lockstep *s = &w->lockstep;
 
-        s->goes_on =
-            s->has_called &&
-            (s->is_member || (state->has_sum && parting_gives_state(w)));
+        s->goes_on = s->has_called &&
+                     (s->is_member || (state->blob && parting_gives_state(w)));
         s->has_only_final = s->goes_on && !s->is_member;
         s->is_newcomer |= !s->is_member;
         if (s->goes_on)
@@ -115,8 +114,8 @@ end_membership(struct worker_slot *w, bool is_in_step)
 void
 lockstep_end_training(struct coordinator *co, struct result *state)
 {
-    if (state->has_sum)
-        lockstep_keep_state(co, state->notes);
+    if (state->blob)
+        lockstep_keep_state(co, state->blob);
     answer_all(co, state);
     co->lockstep.stage = STAGE_OPENING;
     co->lockstep.awaited_ns = 0;
@@ -126,7 +125,7 @@ lockstep_end_training(struct coordinator *co, struct result *state)
         if (w->lockstep.goes_on)
             lockstep_end_call(w);
         if (w->lockstep.is_member)
-            end_membership(w, !state->has_sum);
+            end_membership(w, !state->blob);
     }
 }
 
@@ -318,8 +317,8 @@ void
 lockstep_advance_trainings(struct coordinator *co)
 {
     give_up_if_deserted(co);
-    /* The thread that writes a checkpoint reads the table of tensors. */
-    if (!lockstep_is_between(co) ||
+    /* The threads that write and read checkpoints use the table of tensors. */
+    if (!lockstep_is_between(co) || co->lockstep.state.reading ||
         checkpoint_writer_is_busy(co->model->writer) || !have_all_arrived(co))
         return;
     remove_missing(co);

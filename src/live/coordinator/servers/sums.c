@@ -61,6 +61,7 @@ const struct placement_ops sums_placement = {
     .on_over = servers_on_over,
     .release = servers_release,
     .advance = lockstep_advance,
+    .on_tick = blobs_on_tick,
     .start_due = central_start_due,
     .on_failure = servers_on_failure,
     .add_sums = servers_add_sums,
@@ -79,4 +80,5 @@ const struct placement_ops sums_placement = {
 
     .defer = lockstep_defer,
     .save = lockstep_save,
+    .on_ending = lockstep_hash_final_state,
 };

@@ -267,27 +267,38 @@ add_gpu_advice(const struct agent *a, struct err *err)
 }
 
 static void
-on_program_end(uv_poll_t *p, int status, int events)
+end_with_program(struct agent *a)
 {
-    struct agent *a = p->data;
     struct uplink *up = &a->w->up;
-    struct err err = ERR_INIT;
 
-    (void)status;
-    (void)events;
-    uv_close((uv_handle_t *)p, NULL);
-    if (judge_end(a, guard_end(&a->guard), &err) != 0)
-        add_gpu_advice(a, &err);
-    /* Its last packets may say why it has failed. */
-    while (a->fd >= 0 && !up->ending && agent_read(a))
-        continue;
-    if (err.code != ERR_OK) {
-        uplink_end(up, &err);
+    if (a->failure.code != ERR_OK) {
+        uplink_end(up, &a->failure);
         return;
     }
     a->has_ended = true;
     if (up->conn && !up->ending && !(a->way->outlives && a->way->outlives(a)))
         worker_send_bye(a->w);
+}
+
+static void
+on_program_end(uv_poll_t *p, int status, int events)
+{
+    struct agent *a = p->data;
+    struct uplink *up = &a->w->up;
+
+    (void)status;
+    (void)events;
+    uv_close((uv_handle_t *)p, NULL);
+    if (judge_end(a, guard_end(&a->guard), &a->failure) != 0)
+        add_gpu_advice(a, &a->failure);
+    /* Its last packets may say why it has failed. */
+    while (a->fd >= 0 && !up->ending && agent_read(a))
+        continue;
+    a->blobs.is_orphaned = true;
+    if (!a->blobs.kept || up->ending)
+        end_with_program(a);
+    else if (a->w->ready) /* a checkpoint is still to be delivered */
+        agent_blobs_report(&a->blobs, up->conn);
 }
 
 /* The coordinator has no objection to the script.  A joiner does not look at
@@ -302,6 +313,30 @@ on_script(struct worker *w, const struct frame_head *h, const void *body,
     (void)h, (void)body, (void)err;
     if (!uv_is_closing((uv_handle_t *)&a->guard_poll))
         uv_poll_start(&a->guard_poll, UV_READABLE, on_program_end);
+    return 0;
+}
+
+/* ---- states -------------------------------------------------------------- */
+
+static int
+place_blob(struct worker *w, const struct frame_head *h, const void *body,
+           void **bulk, struct err *err)
+{
+    struct agent *a = w->model->engine_state;
+
+    return blob_place(h, body, &a->blobs.landing, bulk, err);
+}
+
+static int
+on_blob(struct worker *w, const struct frame_head *h, const void *body,
+        struct err *err)
+{
+    struct agent *a = w->model->engine_state;
+
+    if (agent_blobs_on_frame(&a->blobs, w->up.conn, h, body, err) != 0)
+        return -1;
+    if (a->blobs.is_orphaned && !a->blobs.kept)
+        end_with_program(a);
     return 0;
 }
 
@@ -430,6 +465,7 @@ agent_free(struct agent *a)
     close_socket(a->listen_fd);
     close_socket(a->fd);
     agent_forget_model(a);
+    agent_blobs_release(&a->blobs);
     mesh_free(a->mesh);
     hosts_route_free(a->hosts);
     job_release(&a->job);
@@ -473,7 +509,7 @@ static const struct worker_frame frames[] = {
     {MSG_TRAINER, agent_on_trainer_declined, NULL},
     {MSG_ACCEPT, on_accept, NULL},
     {MSG_INITIAL, on_initial, NULL},
-    {MSG_RANGE, agent_on_range, agent_place_range},
+    {MSG_BLOB, on_blob, place_blob},
     {MSG_PLAN, agent_on_routed, agent_place_routed},
     {MSG_REPEAT, agent_on_routed, agent_place_routed},
     {MSG_PIECES, agent_on_routed, agent_place_routed},

@@ -15,7 +15,8 @@
  *               worker's model, and the program steps a copy of it
  *   lockstep.c  it runs in lockstep: from a collective call to its result
  *               (early_sums.c: the parts of a sum that come before it;
- *               grants.c: windows that the coordinator plans) */
+ *               grants.c: windows that the coordinator plans;
+ *               states.c and blobs.c: the state of the program) */
 #ifndef EBSP_LIVE_WORKER_AGENT_AGENT_H
 #define EBSP_LIVE_WORKER_AGENT_AGENT_H
 
@@ -23,6 +24,7 @@
 #include "core/step/order.h"
 #include "hosts/launch/activity.h"
 #include "hosts/launch/guard.h"
+#include "live/worker/agent/blobs.h"
 #include "live/worker/agent/packet_in.h"
 #include "live/worker/emulator.h"
 #include "live/worker/routes/mesh.h"
@@ -91,11 +93,12 @@ struct agent {
 
     struct guard guard;
     struct activity activity;
-    bool is_prompt;    /* the program has called since the last heartbeat */
-    bool has_joined;   /* the run has answered the program */
-    bool has_ended;    /* the program has ended with success */
-    bool may_reopen;   /* it has got EBSP_RESULT_AGAIN */
-    bool has_reopened; /* it is past its first training */
+    bool is_prompt;     /* the program has called since the last heartbeat */
+    bool has_joined;    /* the run has answered the program */
+    bool has_ended;     /* the program has ended with success */
+    struct err failure; /* or with this */
+    bool may_reopen;    /* it has got EBSP_RESULT_AGAIN */
+    bool has_reopened;  /* it is past its first training */
     int listen_fd, fd, deal_fd; /* -1: none */
     pid_t peer;                 /* process that has connected; 0: none */
     uv_poll_t guard_poll, listen_poll, poll;
@@ -117,6 +120,7 @@ struct agent {
     int packet_fd; /* that has come with it, for a handler to take; or -1 */
 
     struct lockstep *lockstep; /* lockstep.c has its state here */
+    struct agent_blobs blobs;
     struct mesh *mesh;         /* connections to other agents */
     struct hosts_route *hosts; /* in lockstep, from the first training on */
     uint64_t token;            /* in the names of `pulled` and `pushed` */
@@ -216,10 +220,6 @@ const float *agent_ahead_add(const struct agent *a, const float *params);
 void agent_ahead_merge(struct agent *a, struct packet_push *p);
 
 /* lockstep.c: entries of struct worker_frame. */
-int agent_place_range(struct worker *w, const struct frame_head *h,
-                      const void *body, void **bulk, struct err *err);
-int agent_on_range(struct worker *w, const struct frame_head *h,
-                   const void *body, struct err *err);
 int agent_place_routed(struct worker *w, const struct frame_head *h,
                        const void *body, void **bulk, struct err *err);
 int agent_on_routed(struct worker *w, const struct frame_head *h,

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The agent of a program in lockstep: passes its collective calls to the
  * coordinator and the results back.  Pushes and their sums take a route
- * (routes/route.h), and a state goes over the connection unless memory is
- * shared.
+ * (routes/route.h), and a state is a blob (states.h).
  *
  * After a lost connection the program waits in its call, which the agent
  * repeats over the next connection.  So its state stays as the run knows it,
@@ -11,15 +10,14 @@
  */
 #include "base/mem.h"
 #include "base/os/machine.h"
-#include "core/sum/range_in.h"
 #include "live/worker/agent/agent.h"
 #include "live/worker/agent/call_times.h"
 #include "live/worker/agent/early_sums.h"
 #include "live/worker/agent/grants.h"
+#include "live/worker/agent/states.h"
 #include "live/worker/routes/hosts.h"
 #include "live/worker/routes/mesh.h"
 #include "live/worker/worker_impl.h"
-#include "net/io/ranges.h"
 
 #include <ebsp/client.h>
 
@@ -48,6 +46,7 @@ struct lockstep {
     bool is_queued; /* the call is on its way over this connection */
     bool has_call;  /* the program waits for a result */
     bool is_sent;   /* and the coordinator will get the call */
+    bool leads;     /* by the last result that has listed this worker */
     struct msg_collect call;
     uint8_t present[PACKET_MAX_TENSORS];
     struct route route;
@@ -55,9 +54,7 @@ struct lockstep {
     char out[PACKET_MAX_INLINE + 4]; /* the note of the call, if it is short */
     struct long_note *long_out;      /* NULL: it is short */
     struct note in;
-    struct ranges *ranges;  /* sends a state; NULL: none over this connection */
-    struct range_in coming; /* receives one */
-    struct buf held;        /* the body of a RESULT that waits for its sum */
+    struct buf held; /* the body of a RESULT that waits for its sum */
     struct call_times times;
     struct grants grants;
 };
@@ -74,15 +71,6 @@ get_status(const struct lockstep *l)
     return l->route.ops->get_status(l->route.self);
 }
 
-static bool
-is_remote(const struct lockstep *l)
-{
-    const struct worker *w = l->agent->w;
-
-    return !worker_shares_memory(w) ||
-           (w->up.conn && conn_has_link(w->up.conn));
-}
-
 static void
 unref_note(struct long_note *note)
 {
@@ -96,15 +84,16 @@ unref_note(struct long_note *note)
 
 static void
 send_result(struct lockstep *l, struct packet_result *p,
-            const struct buf *arrays)
+            const struct buf *arrays, int state_fd)
 {
     struct agent *a = l->agent;
 
     p->head = (struct packet_head){PACKET_RESULT, sizeof *p};
     p->flags |= get_status(l).advice;
     /* Fails only if it has ended. */
-    (void)packet_send(a->fd, &p->head, arrays->data, arrays->len, &l->in.shm.fd,
-                      p->n_notes > PACKET_MAX_INLINE);
+    (void)packet_send(a->fd, &p->head, arrays->data, arrays->len,
+                      p->has_state ? &state_fd : &l->in.shm.fd,
+                      p->has_state || p->n_notes > PACKET_MAX_INLINE);
 }
 
 static void
@@ -129,7 +118,7 @@ answer_out(struct lockstep *l)
 
     for (size_t i = 0; i < get_tensors(l)->n; i++)
         buf_u8(&none, 0);
-    send_result(l, &p, &none);
+    send_result(l, &p, &none, -1);
     buf_release(&none);
     end_call(l);
 }
@@ -154,6 +143,44 @@ locate_second(const struct lockstep *l, struct packet_result *p,
     return -1;
 }
 
+/* Returns the place for the notes of a result, or NULL. */
+static char *
+place_notes(struct lockstep *l, uint64_t n_bytes, struct err *err)
+{
+    shm_release(&l->in.shm);
+    if (n_bytes <= PACKET_MAX_INLINE)
+        return l->in.bytes;
+    (void)shm_new(&l->in.shm, "ebsp-notes", msg_pad_note(n_bytes),
+                  SHM_PEERS_READ, err);
+    return l->in.shm.base;
+}
+
+/* Returns the descriptor of the result's state, or -1. */
+static int
+add_state(struct lockstep *l, struct msg_result *m, struct packet_result *p,
+          struct err *err)
+{
+    struct program_state s;
+    int fd = states_take(l->agent, &s, err);
+    char *note;
+
+    p->has_state = (l->call.flags & EBSP_COLLECT_MAPS) != 0;
+    if (fd < 0 || p->has_state)
+        return fd;
+    note = place_notes(l, s.n_note, err);
+    if (!note)
+        return -1;
+    p->n_notes = m->n_notes = s.n_note;
+    states_copy_note(l->agent, &s, note);
+    if (!(m->flags & EBSP_RESULT_STATE))
+        return fd;
+    states_copy_values(l->agent, &s);
+    for (size_t i = 0; i < m->n_tensors; i++)
+        l->present[i] = s.values.type[i] != PROGRAM_STATE_ABSENT;
+    m->present = l->present;
+    return fd;
+}
+
 static int
 pass_result(struct lockstep *l, struct msg_result *m,
             const struct route_status *sum, struct err *err)
@@ -169,7 +196,11 @@ pass_result(struct lockstep *l, struct msg_result *m,
                               .steps = m->way.steps,
                               .overlap = m->way.overlap};
     struct buf *arrays = &l->agent->arrays;
+    int state_fd = -1;
 
+    if ((m->flags & (EBSP_RESULT_STATE | EBSP_RESULT_TAKES_LEAD)) &&
+        (state_fd = add_state(l, m, &p, err)) < 0)
+        return -1;
     if (sum->is_second && locate_second(l, &p, err) != 0)
         return -1;
     buf_clear(arrays);
@@ -178,6 +209,8 @@ pass_result(struct lockstep *l, struct msg_result *m,
         struct packet_member member = {x.rank,  x.flags, x.share, x.most,
                                        x.ahead, 0,       x.n_note};
 
+        if (x.rank == l->agent->w->join.rank)
+            l->leads = x.flags & EBSP_MEMBER_LEADS;
         buf_add(arrays, &member, sizeof member);
     }
     buf_add(arrays, m->present, m->n_tensors);
@@ -185,7 +218,7 @@ pass_result(struct lockstep *l, struct msg_result *m,
         buf_add(arrays, l->in.bytes, m->n_notes);
     if (buf_ok(arrays, err) != 0)
         return -1;
-    send_result(l, &p, arrays);
+    send_result(l, &p, arrays, state_fd);
     return 0;
 }
 
@@ -202,25 +235,6 @@ begin_answer(struct worker *w)
     if (l->times.first_ns == 0)
         l->times.first_ns = conn_get_frame_start(w->up.conn);
     return l;
-}
-
-int
-agent_place_range(struct worker *w, const struct frame_head *h,
-                  const void *body, void **bulk, struct err *err)
-{
-    struct lockstep *l = begin_answer(w);
-
-    return l ? range_in_place(&l->coming, h, body, bulk, err)
-             : worker_refuse(h, err);
-}
-
-int
-agent_on_range(struct worker *w, const struct frame_head *h, const void *body,
-               struct err *err)
-{
-    struct agent *a = w->model->engine_state;
-
-    return range_in_add(&a->lockstep->coming, h, body, err);
 }
 
 int
@@ -257,14 +271,8 @@ agent_place_notes(struct worker *w, const struct frame_head *h,
     if (h->bulk_len != msg_pad_note(m.n_notes) ||
         m.n_tensors != get_tensors(l)->n)
         return worker_refuse(h, err);
-    *bulk = l->in.bytes;
-    if (m.n_notes <= PACKET_MAX_INLINE)
-        return 0;
-    if (shm_new(&l->in.shm, "ebsp-notes", h->bulk_len, SHM_PEERS_READ, err) !=
-        0)
-        return -1;
-    *bulk = l->in.shm.base;
-    return 0;
+    *bulk = place_notes(l, m.n_notes, err);
+    return *bulk ? 0 : -1;
 }
 
 /* A result is held until the route has brought its sum. */
@@ -279,7 +287,7 @@ take_result(struct lockstep *l, struct err *err)
     if (msg_get_result(&m, l->held.data, l->held.len, err) != 0)
         return -1;
     if (!(m.flags & MSG_RESULT_ROUTED))
-        sum = (struct route_status){.is_shared = m.flags & MSG_RESULT_SHARED};
+        sum = (struct route_status){0};
     else if (!sum.has_sum)
         return 0;
     a->has_joined = true;
@@ -296,6 +304,7 @@ take_result(struct lockstep *l, struct err *err)
                           m.n_notes <= PACKET_MAX_INLINE ? m.n_notes : 0, NULL,
                           0);
     }
+    agent_blobs_end_call(&a->blobs, m.flags);
     end_call(l);
     return 0;
 }
@@ -345,9 +354,8 @@ send_frame(struct lockstep *l, const struct buf *body)
 }
 
 static void
-send_collect(void *ctx)
+send_collect(struct lockstep *l)
 {
-    struct lockstep *l = ctx;
     struct buf body = BUF_INIT(FRAME_MAX_BODY);
 
     msg_put_collect(&body, &l->call);
@@ -355,25 +363,6 @@ send_collect(void *ctx)
     if (body.bad || send_frame(l, &body) != 0)
         conn_close(l->agent->w->up.conn, false);
     buf_release(&body);
-}
-
-static void
-send_state(struct lockstep *l)
-{
-    static const struct ranges_handlers handlers = {NULL, send_collect};
-    const struct segtab *t = get_tensors(l);
-    struct worker *w = l->agent->w;
-
-    if (!l->ranges)
-        l->ranges = ranges_new(w->up.conn, w->model->state.push, &handlers, l);
-    if (!l->ranges) {
-        conn_close(w->up.conn, false);
-        return;
-    }
-    for (size_t i = 0; i < t->n; i++)
-        if (l->present[i])
-            ranges_add(l->ranges, t->seg[i].offset, segtab_get_span(t, i));
-    ranges_flush(l->ranges);
 }
 
 /* Sends the call, unless it has to wait for a connection. */
@@ -405,14 +394,9 @@ static void
 on_pushed(void *ctx)
 {
     const struct agent *a = ctx;
-    struct lockstep *l = a->lockstep;
 
-    if (!a->w->up.conn)
-        return;
-    if (l->call.kind >= EBSP_COLLECT_STATE && is_remote(l))
-        send_state(l);
-    else
-        send_collect(l);
+    if (a->w->up.conn)
+        send_collect(a->lockstep);
 }
 
 static void
@@ -524,7 +508,9 @@ on_collect(struct lockstep *l, size_t n, struct err *err)
         return -1;
     if (m->kind == EBSP_COLLECT_ENTER) /* it may have to be sent again */
         m->n_note = 0;
-    if (take_note(l, m->present + m->n_tensors, err) != 0)
+    if (take_note(l, m->present + m->n_tensors, err) != 0 ||
+        states_give(l->agent, m, l->leads,
+                    l->long_out ? l->long_out->shm.base : l->out, err) != 0)
         return -1;
     m->present = memcpy(l->present, m->present, m->n_tensors);
     if (m->kind == EBSP_COLLECT_ENTER) /* see PACKET_SUMS */
@@ -615,6 +601,8 @@ on_packet(struct agent *a, uint32_t type, size_t n, struct err *err)
         return on_passes(a->lockstep, n, err);
     if (type == PACKET_COLLECT && !a->lockstep->has_call)
         return on_collect(a->lockstep, n, err);
+    if (type == PACKET_STATE && !a->lockstep->has_call)
+        return states_on_packet(a, n, err);
     if (type == PACKET_EARLY && !a->lockstep->has_call)
         on_early(a->lockstep, n);
     else if (type == PACKET_PARTS && !a->lockstep->has_call)
@@ -643,6 +631,7 @@ on_ready(struct agent *a)
     conn_set_limits(w->up.conn, FRAME_MAX_BODY, FRAME_MAX_BULK);
     if (w->placement->open_route && !a->has_reopened)
         w->placement->open_route(w, &route_handlers, a, &a->lockstep->route);
+    agent_blobs_report(&a->blobs, w->up.conn);
     send_call(a->lockstep);
 }
 
@@ -702,8 +691,6 @@ on_accepted(struct agent *a, struct err *err)
     l->agent = a;
     grants_init(&l->grants, a, &l->times);
     l->route = (struct route){&hosts_route_ops, a->hosts};
-    l->coming = (struct range_in){.range.count = worker_vector_floats(a->w),
-                                  .v = a->w->model->pulled};
     l->held.max = FRAME_MAX_BODY;
     a->lockstep = l;
     a->stage = AGENT_WAITING;
@@ -719,8 +706,7 @@ on_lost(struct agent *a)
 
     if (!l)
         return;
-    ranges_close(l->ranges);
-    l->ranges = NULL;
+    agent_blobs_cut_off(&a->blobs);
     l->is_in_run = l->is_queued = l->is_sent = false;
     (void)l->route.ops->end(l->route.self, NULL, NULL);
     buf_clear(&l->held);
@@ -749,7 +735,6 @@ release(struct agent *a)
     if (!l)
         return;
     hosts_route_close(a->hosts);
-    ranges_close(l->ranges);
     early_sums_release(&l->early);
     grants_release(&l->grants);
     buf_release(&l->held);

@@ -1,0 +1,165 @@
+# SPDX-License-Identifier: Apache-2.0
+"""How the lead gives its state, and how others read it. The lead copies from
+its device straight into memory that the whole machine shares."""
+from __future__ import annotations
+
+import contextlib
+import ctypes
+from time import monotonic_ns
+from typing import Any, Callable, Iterator, Mapping
+
+from .. import _abi, _tree
+from .._client import State
+from .group import Group, Result
+from .replica import Replica
+
+Values = Mapping[int, Any]  # arrays, by the numbers of their tensors
+
+_PIECE = 16 << 20  # so many values go to all members in one call
+_SMALL_BYTES = 16 << 20  # such a state needs no room to be made for it
+_NO_CHECKPOINT = "no checkpoint can be taken, so a failure loses the work"
+
+
+def give(group: Group, replica: Replica, kind: int, what: str,
+         save: Callable[[], Any] | None = None, flags: int = 0,
+         choose: Callable[[], Values] | None = None, **fields: Any) -> Result:
+    """The lead gives its values, or those that `choose` returns, and what
+    `save` returns. If it is lost first, the run asks again, and its successor
+    does."""
+    excuse, may_ask_room = _find_excuse(kind, flags), kind == _abi.COLLECT_END
+    group.catch_up()
+    while True:
+        note: list[_tree.Part] = []
+        present, asks, began_ns = None, 0, monotonic_ns()
+        if group.leads:
+            with _tolerating(group, excuse):
+                values = (choose() if choose
+                          else dict(enumerate(replica.list_values())))
+                parts = _tree.pack(save()) if save else []
+                if may_ask_room and _needs_room(group, parts):
+                    asks, may_ask_room = _abi.COLLECT_ASKS_ROOM, False
+                else:
+                    note = _write(group, replica, values, parts, bool(excuse))
+                    present = b"\1" * group.client.start.n_tensors
+        result = group.call(kind, what, note, flags=flags | asks,
+                            present=present, factor=1, weight=1,
+                            exchange_ns=monotonic_ns() - began_ns, **fields)
+        if (result.flags & _abi.RESULT_STATE or not result.counts
+                or not result.flags & _abi.RESULT_WANTS_STATE):
+            return result
+
+
+def take(group: Group, replica: Replica, result: Result) -> tuple[Values, Any]:
+    """The values and the tree of a result's state. Their arrays lie in its
+    memory, and keep that alive."""
+    state = result.mapped or _copy_from_sum(group, result)
+    return (_view(group, replica, state),
+            _tree.unpack(state.note, borrows=True) if state.note else None)
+
+
+def give_values_to_all(group: Group, replica: Replica, what: str,
+                       examine: Callable[[Values], None] | None = None
+                       ) -> None:
+    """All take the lead's values, a few tensors at a time, so that this needs
+    little memory. `examine` sees them before."""
+    for piece in _cut_tensors(group):
+        if group.is_active:
+            _give_piece(group, replica, what, piece, examine)
+
+
+def give_rest_to_all(group: Group, replica: Replica, what: str) -> None:
+    """All take the state of the lead's replica, but not its values."""
+    state = None
+    if not (group.all_map_states and group.is_active and group.size > 1):
+        state = group.from_lead(what, replica.save)
+    elif (result := give(group, replica, _abi.COLLECT_STATE, what,
+                         replica.save, _abi.COLLECT_TO_ALL, dict)).mapped:
+        _, state = take(group, replica, result)
+    if state and not group.leads:
+        replica.load(state, False)
+
+
+def _cut_tensors(group: Group) -> list[slice]:
+    firsts, layout = [0], group.client.layout
+    for i, (part, _) in enumerate(layout):
+        if (group.all_map_states and i > 0
+                and part.stop - layout[firsts[-1]][0].start > _PIECE):
+            firsts.append(i)
+    return list(map(slice, firsts, [*firsts[1:], len(layout)]))
+
+
+def _give_piece(group: Group, replica: Replica, what: str, piece: slice,
+                examine: Callable[[Values], None] | None) -> None:
+    result = give(
+        group, replica, _abi.COLLECT_STATE, what, None, _abi.COLLECT_TO_ALL,
+        lambda: dict(enumerate(replica.list_values()[piece], piece.start)))
+    if result.counts and not group.leads:
+        values, _ = take(group, replica, result)
+        if examine:
+            examine(values)
+        replica.take_values(values)
+
+
+def _needs_room(group: Group, note: list[_tree.Part]) -> bool:
+    n_values: int = group.client.memory.n_floats
+    return group.maps_states and (
+        4 * n_values + sum(part.size for part in note) > _SMALL_BYTES)
+
+
+def _view(group: Group, replica: Replica, state: State) -> Values:
+    layout = group.client.layout
+    return {i: replica.view_values(data, precision).reshape(layout[i][1])
+            for i, (precision, data) in state.values.items()}
+
+
+def _write(group: Group, replica: Replica, values: Values,
+           note: list[_tree.Part], may_fail: bool) -> list[_tree.Part]:
+    """Returns what is left to be the note of the call."""
+    client = group.client
+    if not group.maps_states:
+        for i, view in enumerate(replica.split(client.memory.push)):
+            view[...] = values[i]
+        return note
+    state = client.make_state(
+        {i: replica.get_precision(x) for i, x in values.items()},
+        sum(part.size for part in note), may_fail * _abi.STATE_IF_ROOM)
+    for i, view in _view(group, replica, state).items():
+        view[...] = values[i]
+    if note:
+        first = ctypes.c_char.from_buffer(state.note)
+        _tree.write(note, ctypes.addressof(first))
+    return []
+
+
+def _copy_from_sum(group: Group, result: Result) -> State:
+    vector = group.client.vector(result.sum)
+    return State(
+        {i: (_abi.PRECISION_FLOAT32, memoryview(bytearray(vector[part])))
+         for i, (part, _) in enumerate(group.client.layout)
+         if result.present[i]}, memoryview(bytearray(result.state)))
+
+
+def _find_excuse(kind: int, flags: int) -> str | None:
+    if flags & _abi.COLLECT_AGAIN:
+        return "a training ends without a new checkpoint"
+    if kind == _abi.COLLECT_END:
+        return "the run ends without a new checkpoint"
+    if flags & _abi.COLLECT_ONLY_SAVES:
+        return _NO_CHECKPOINT
+    return None
+
+
+@contextlib.contextmanager
+def _tolerating(group: Group, excuse: str | None) -> Iterator[None]:
+    """After its training a script may do with the model what it likes. And a
+    checkpoint that cannot be taken is no reason to end the training."""
+    try:
+        yield
+    except Exception as reason:
+        if not excuse:
+            raise
+        if excuse != _NO_CHECKPOINT and not isinstance(reason, MemoryError):
+            excuse += ", because the model is no longer as joined"
+        lack = " is missing" if isinstance(reason, KeyError) else ""
+        group.warn(f"{excuse}: {reason}{lack}; the files that the script "
+                   "saves itself are not affected")

@@ -1,0 +1,288 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Checkpoints of the lead's state.  Their counts are taken at the call, and
+ * they are written when the blob is whole. */
+#include "base/clock.h"
+#include "base/mem.h"
+#include "core/checkpoint/program_state.h"
+#include "live/coordinator/coordinator_impl.h"
+
+/* The memory of such a state does not count, nor does the time to hash it. */
+#define SMALL_BYTES ((uint64_t)16 << 20)
+/* The next state waits for so many bytes, rather than being put off. */
+#define FEW_BYTES ((uint64_t)256 << 10)
+
+static struct upload *
+get_upload(struct coordinator *co)
+{
+    return &co->lockstep.state.upload[UPLOAD_OF_CHECKPOINT];
+}
+
+/* ---- taking -------------------------------------------------------------- */
+
+void
+lockstep_keep_state(struct coordinator *co, struct blob *state)
+{
+    const struct slot_lockstep *lead = &co->slot[co->lead].lockstep;
+    struct run_state *s = &co->lockstep.state;
+
+    if (get_upload(co)->in.blob == state)
+        return;
+    saving_give_up(co, NULL);
+    co->model->saved.prepared_ns =
+        clamp_ns(lead->call.exchange_ns, lead->called_ns - co->state.start_ns);
+    s->saved = blob_ref(state);
+    trained_model_save_checkpoint(co->model, false);
+    blob_drop(&s->saved);
+}
+
+/* Returns whether a member is about to get a larger share than ever. */
+static bool
+note_growth(struct coordinator *co)
+{
+    uint32_t n = lockstep_count_members(co);
+    double sum = 0;
+    bool grows = false;
+
+    EACH_MEMBER (w, co)
+        sum += lockstep_get_share(w, n);
+    EACH_MEMBER (w, co) {
+        double part = lockstep_get_share(w, n) / sum;
+
+        if (part > w->lockstep.rank.largest_part) {
+            grows |= w->lockstep.rank.largest_part > 0;
+            w->lockstep.rank.largest_part = part;
+        }
+    }
+    return grows;
+}
+
+void
+lockstep_save_before_growth(struct coordinator *co)
+{
+    if (!co->lockstep.is_whole && !co->c.job->program.is_ddp && note_growth(co))
+        trained_model_save_early(co->model);
+}
+
+int
+lockstep_save(struct trained_model *m, struct snapshot *snapshot, bool is_final,
+              struct err *err)
+{
+    struct run_state *s = &m->coordinator->lockstep.state;
+
+    (void)err;
+    snapshot_lend_program_state(snapshot, s->saved);
+    s->n_saved = s->saved->shm.n_bytes;
+    s->read_id = 0;
+    if (blob_is_whole(s->saved)) {
+        checkpoint_writer_submit(m->writer, snapshot, is_final);
+    } else {
+        s->snapshot = snapshot;
+        s->upload[UPLOAD_OF_CHECKPOINT] = s->upload[UPLOAD_OF_CALL];
+        s->upload[UPLOAD_OF_CHECKPOINT].is_awaited = false;
+        s->upload[UPLOAD_OF_CALL] = (struct upload){0};
+        trained_model_note_travel(m);
+    }
+    blob_drop(&s->saved);
+    return 0;
+}
+
+/* ---- a checkpoint that travels ------------------------------------------- */
+
+static void
+send_done(const struct worker_slot *w, uint64_t id)
+{
+    if (w->conn)
+        blob_send(w->conn,
+                  &(struct msg_blob){.verb = BLOB_DONE, .blob.id = id});
+}
+
+static struct snapshot *
+end_travel(struct coordinator *co, bool has_arrived)
+{
+    struct snapshot *snapshot = co->lockstep.state.snapshot;
+    struct upload *u = get_upload(co);
+
+    send_done(u->giver, u->place.id);
+    upload_end(u);
+    co->lockstep.state.snapshot = NULL;
+    trained_model_end_travel(co->model, has_arrived);
+    return snapshot;
+}
+
+void
+saving_give_up(struct coordinator *co, const char *why)
+{
+    bool is_timed = co->model->saved.taken.is_timed;
+
+    if (!get_upload(co)->giver)
+        return;
+    log_info(co->c.log, "checkpoint", "one that travels is given up: %s",
+             why ? why : "a later state takes its place");
+    snapshot_free(end_travel(co, false));
+    if (!why || co->state.phase != COORDINATOR_TRAINING)
+        return;
+    if (is_timed)
+        trained_model_save_timed(co->model);
+    else
+        trained_model_save_checkpoint(co->model, false);
+}
+
+bool
+saving_await(struct coordinator *co)
+{
+    struct upload *u = get_upload(co);
+
+    if (u->giver && !upload_is_connected(u))
+        saving_give_up(co, "its worker has no connection");
+    u->is_awaited = u->giver != NULL;
+    return u->is_awaited;
+}
+
+bool
+saving_needs(const struct worker_slot *w, uint64_t id)
+{
+    const struct upload *u = get_upload(w->coordinator);
+
+    return u->giver == w && u->place.id == id;
+}
+
+void
+saving_on_kept(const struct worker_slot *w, const struct msg_blob *m)
+{
+    struct upload *u = get_upload(w->coordinator);
+
+    if (!saving_needs(w, m->blob.id))
+        send_done(w, m->blob.id);
+    else if (m->verb == BLOB_ORPHANED)
+        u->is_orphaned = u->is_awaited = true;
+}
+
+/* A member that goes on can give a newer state, and need not wait for this one.
+ */
+static bool
+is_outdone(const struct upload *u)
+{
+    EACH_MEMBER (w, u->giver->coordinator)
+        if (u->giver->silence.is_kept ||
+            (u->is_orphaned && w != u->giver && w->lockstep.has_called &&
+             w->lockstep.call.kind != EBSP_COLLECT_END &&
+             !lockstep_is_signalled(w)))
+            return true;
+    return false;
+}
+
+void
+saving_advance(struct coordinator *co)
+{
+    const struct upload *u = get_upload(co);
+
+    if (!u->giver)
+        return;
+    if (upload_is_whole(u))
+        checkpoint_writer_submit(co->model->writer, end_travel(co, true),
+                                 false);
+    else if (!slot_is(u->giver, SLOT_IN_RUN) || is_outdone(u))
+        saving_give_up(co, "the run goes on without its worker");
+}
+
+/* ---- one state at a time ------------------------------------------------- */
+
+static bool
+holds_memory(const struct coordinator *co)
+{
+    const struct run_state *s = &co->lockstep.state;
+
+    return s->n_saved > SMALL_BYTES &&
+           (s->snapshot || checkpoint_writer_is_busy(co->model->writer) ||
+            blob_is_any_being_freed());
+}
+
+bool
+saving_has_room(const struct coordinator *co)
+{
+    const struct blob_in *in =
+        &co->lockstep.state.upload[UPLOAD_OF_CHECKPOINT].in;
+
+    return !holds_memory(co) && (co->lockstep.stop.asked_ns ||
+                                 in->n_bytes - in->pace.n_got <= FEW_BYTES);
+}
+
+bool
+saving_make_room(struct coordinator *co)
+{
+    if (holds_memory(co))
+        saving_give_up(co, NULL);
+    return !holds_memory(co);
+}
+
+/* ---- the final state ----------------------------------------------------- */
+
+void
+lockstep_keep_final_state(struct coordinator *co, struct blob *state)
+{
+    saving_give_up(co, NULL);
+    co->lockstep.state.saved = blob_ref(state);
+    co->model->has_params = true;
+}
+
+struct hashing {
+    uv_work_t work;
+    struct coordinator *co; /* NULL: it is closed */
+    const struct segtab *t;
+    struct blob *state;
+    uint64_t hash;
+};
+
+/* The writer of the checkpoint reports a state that is malformed. */
+static void
+hash_state(uv_work_t *work)
+{
+    struct hashing *h = work->data;
+
+    (void)program_state_hash(h->state, h->t, &h->hash, NULL);
+}
+
+static void
+on_hashed(uv_work_t *work, int status)
+{
+    struct hashing *h = work->data;
+
+    (void)status;
+    if (h->co) {
+        h->co->lockstep.state.hashing = NULL;
+        h->co->model->ledger.lockstep_hash = h->hash;
+        coordinator_take_final_params(h->co);
+    }
+    blob_drop(&h->state);
+    mem_free(h);
+}
+
+bool
+lockstep_hash_final_state(struct coordinator *co)
+{
+    struct run_state *s = &co->lockstep.state;
+    struct trained_model *m = co->model;
+
+    if (!s->saved)
+        return false;
+    if (s->saved->shm.n_bytes > SMALL_BYTES)
+        s->hashing = mem_alloc(1, sizeof *s->hashing);
+    if (!s->hashing) {
+        (void)program_state_hash(s->saved, m->t, &m->ledger.lockstep_hash,
+                                 NULL);
+        return false;
+    }
+    *s->hashing = (struct hashing){.work.data = s->hashing,
+                                   .co = co,
+                                   .t = m->t,
+                                   .state = blob_ref(s->saved)};
+    (void)uv_queue_work(co->loop, &s->hashing->work, hash_state, on_hashed);
+    return true;
+}
+
+void
+saving_close(struct coordinator *co)
+{
+    if (co->lockstep.state.hashing)
+        co->lockstep.state.hashing->co = NULL;
+}

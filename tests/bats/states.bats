@@ -1,0 +1,98 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: Apache-2.0
+# bats file_tags=live
+# Large states in lockstep: they travel beside the training, and leave no memory.
+load ebsp
+load jobs
+load python
+
+# starts MB OPTION...: into run/, as process $pid.
+starts() {
+    bg log ebsp run -r run -p balance:leave_out=0 "${@:2}" -- \
+        "$python" "$programs/large_state.py" "$1"
+    pid=${pids[-1]}
+    awaits '"event":"commit"'
+}
+
+ends_with() {
+    finish "$pid" 60
+    cat log
+    [ "$status" -eq "$1" ]
+}
+
+awaits() { while_running grep -qs -e "$1" run/events.jsonl log || ! cat log; }
+asks_for_checkpoint() { bg answer ebsp ctl run checkpoint && awaits '"event":"snapshot"'; }
+steps_on() { [ "$(sed '1,/"snapshot"/d' run/events.jsonl | grep -c '"commit"')" -gt 5 ]; }
+
+list_states() {
+    local child
+    cat "/proc/$1/maps" <(ls -l "/proc/$1/fd") | grep ebsp-state
+    for child in $(pgrep -P "$1"); do list_states "$child"; done
+}
+holds_no_state() { [ -z "$(list_states "$pid")" ]; }
+
+@test "a run trains while a checkpoint travels, and keeps it when the script fails" {
+    EBSP_TEST_SECOND=200 starts 20 -n 1 --net 0:rate=200kbit --on-worker-loss abort
+    asks_for_checkpoint
+    awaits 'a checkpoint of .* of work are at risk'
+    while_running steps_on
+    run ! holds_no_state
+    touch fail
+    awaits AssertionError
+    [ ! -s answer ]
+    [ -z "$(find run -name 'checkpoint-*')" ]
+    ebsp ctl run net 0:rate=1gbit
+    ends_with 1
+    grep -aq '"half": *{"dtype": *"F16"' run/checkpoint-*/model.safetensors
+    expect 0 inspect run
+    mv fail end
+    expect 0 run --resume run --net 0:none
+    "$python" -c 'import ebsp, numpy
+model = {"half": numpy.zeros(3), "full": numpy.zeros(2)}
+ebsp.load(model, "run")
+assert model["half"][2] == model["full"][1] % 1000 and model["full"][1] > 1'
+}
+
+@test "a checkpoint and a newcomer give their memory back" {
+    starts 20 -n 1
+    ebsp ctl run checkpoint
+    while_running holds_no_state
+    ebsp ctl run add-worker local
+    awaits '"event":"push".*"rank":1'
+    while_running holds_no_state
+    touch end
+    ends_with 0
+    json_true run/summary.json ".bytes_pushed + .bytes_pulled < 1e7 and
+        .params_hash == $(jq -s 'last.params_hash' run/checkpoint-*/state.json)"
+}
+
+# bats test_tags=extra
+@test "the checkpoint of a lost lead is asked of its successor" {
+    starts 20 -n 2 --net 0:rate=1gbit --on-worker-loss drop
+    ebsp ctl run net 0:rate=200kbit
+    asks_for_checkpoint
+    kill -KILL "$(ebsp ctl run status --json | jq '.workers[0].pid')"
+    wait_for answer checkpoint-
+    while_running holds_no_state
+    ebsp ctl run stop
+    ends_with 0
+    expect 0 chaos --check run
+}
+
+# bats test_tags=extra
+@test "the last state takes the place of a checkpoint that travels" {
+    starts 20 -n 1 --net 0:rate=200kbit -v
+    asks_for_checkpoint
+    touch end
+    awaits 'a later state takes its place'
+    ebsp ctl run net 0:rate=1gbit
+    ends_with 0
+    [ "$(grep -c '"event":"checkpoint"' run/events.jsonl)" -eq 1 ]
+}
+
+# bats test_tags=extra
+@test "the first members take a large model of the lead in pieces" {
+    touch end
+    expect 0 run -r run -n 2 -p balance:leave_out=0 -- \
+        "$python" "$programs/large_state.py" 1 9
+}
