@@ -92,16 +92,20 @@ lockstep_defer(struct coordinator *co, enum snapshot_request what,
 }
 
 /* An evaluation comes to an end, and so does the transfer of a state.  The step
- * that follows either gets the usual time. */
+ * that follows either gets the usual time, and so does a sum that was overdue
+ * and is made again. */
 static void
 extend_stop(struct coordinator *co, int64_t now)
 {
     const struct worker_slot *lead = &co->slot[co->lead];
+    const struct routes_wait *sum = &co->lockstep.routes.wait;
     bool is_away = stalls_is_away(lead) &&
                    now - co->clock.stop_waits_ns < STOP_AWAY_NS - STOP_NS;
 
     if (blobs_are_moving(co) || is_away)
         co->lockstep.stop.asked_ns = now;
+    else if (sum->trusts_none && sum->round_ns > co->lockstep.stop.asked_ns)
+        co->lockstep.stop.asked_ns = sum->round_ns;
 }
 
 static bool
