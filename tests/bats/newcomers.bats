@@ -5,7 +5,13 @@
 # worker finds its place in a stream is in tests/pytest/test_streams.py.
 # shellcheck disable=SC2154 # setup sets $python and $programs; bg sets $pids
 load ebsp
+load jobs
 load python
+load routes
+load ../tools/netns
+load ../tools/sshd
+
+teardown() { sshd_teardown; }
 
 poor=(--net all:rate=1mbit --net 0:none)
 
@@ -115,4 +121,48 @@ catches_up() {
     rm -r run
     expect 0 run -r run -n 2 -p balance --max-batch 0:4 "${poor[@]}" "${script[@]}" 1
     has_pushed 1
+}
+
+# bats test_tags=extra
+@test "the next training does not wait for a state over a poor link" {
+    THEN=trains add_worker 1 "${poor[@]}"
+    touch end
+    finish "${pids[0]}"
+    [ "$status" -eq 0 ]
+    have_passed 1
+    grep -F 'is removed: it has missed the end of a training' log
+}
+
+# bats test_tags=extra
+@test "the script of a worker that has rested does not outlast the others' for long" {
+    real_times
+    THEN=lingers expect 0 run -r run -n 2 -p "$EBSP_BUILDDIR/tests/tools/restless.so:rest=4" \
+        -- "$python" "$programs/latecomer.py" 0.001 20
+    stderr_has "the others are done: its script is ended"
+    have_passed 1
+}
+
+# bats test_tags=alone
+@test "a host and a joiner are judged by their real links, and measured again" {
+    local script=(-- "$python" "$programs/latecomer.py" 2)
+    need_netns
+    real_times
+    machines 1 0 0
+    netns_rate 1 5mbit
+    netns_rate 2 5mbit
+    launch -r run -p balance -n 1 --hosts local --invite invitation "${script[@]}"
+    while_running has_pushed 0 5
+    expect 0 ctl run add-worker "$(netns_address 1)"
+    while_running grep -q 'worker 1 .* cannot make the run faster' log
+    bg joiner.log nsenter --net="$(netns_address 2)" "$EBSP" join invitation -n 1 "${script[@]}"
+    while_running grep -q 'worker 2 .* cannot make the run faster' log
+    netns_rate 1 none
+    while_running has_pushed 1
+    touch end
+    finish "${pids[-1]}"
+    [ "$status" -eq 0 ]
+    finish "$run"
+    [ "$status" -eq 0 ]
+    [ ! -e passed-2 ]
+    run ! has_pushed 2
 }

@@ -1,7 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """latecomer.py stream|MEGABYTES [STEPS]: a loop over an endless stream, or
-with a model of that size. It ends when the file `end` exists."""
+with a model of that size. It ends when the file `end` exists. With
+THEN=trains a second training follows, and with THEN=lingers worker 1 never
+ends."""
 import os
+import signal
 import sys
 import time
 
@@ -30,4 +33,9 @@ for x in batches:
     ebsp.step()
     if ebsp.sum(int(os.path.exists("end"))):
         break
+if os.getenv("THEN") == "trains":
+    for x in ebsp.join({"w": w}, BATCH, batch=BATCH):
+        ebsp.step()
+if os.getenv("THEN") == "lingers" and ebsp.rank() == 1:
+    signal.pause()
 passed()

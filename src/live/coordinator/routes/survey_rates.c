@@ -380,6 +380,7 @@ survey_renew_host(const struct worker_slot *w)
     if (!h || h->partner)
         return;
     forget_rate(s, h);
+    h->has_rested = false; /* so the sums need not pause when it enters */
     s->may_measure = true;
 }
 
