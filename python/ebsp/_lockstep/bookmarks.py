@@ -89,8 +89,8 @@ class Bookmarks:
 
     def find(self, position: int) -> Bookmark | None:
         """The last one from which a reader can come to this mini-batch."""
-        return max((x for x in self._done if x.end <= position),
-                   key=lambda x: x.position, default=None)
+        found = [x for x in self._done if x.end <= position]
+        return max(found, key=lambda x: x.position) if found else None
 
     def note_read(self, batch: Any, n_read: int, numbers: States) -> None:
         if self._holder is None:
