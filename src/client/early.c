@@ -78,10 +78,9 @@ ebsp_sum_early(struct ebsp_run *run, const struct ebsp_parts *parts)
 static int32_t
 read_sums(struct ebsp_run *run)
 {
-    char packet[PACKET_MAX_BYTES];
     int fds[PACKET_FDS] = {-1, -1, -1, -1};
     size_t n;
-    int32_t r = client_receive(run->fd, PACKET_SUMS, 0, packet, &n, fds);
+    int32_t r = client_receive(run->fd, PACKET_SUMS, 0, run->scratch, &n, fds);
 
     if (r == EBSP_OK)
         r = client_map_sums(run, fds[0]);

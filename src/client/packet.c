@@ -2,6 +2,7 @@
 #include "client/packet.h"
 
 #include <errno.h>
+#include <stdbool.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/un.h>
@@ -34,6 +35,27 @@ packet_read(void *to, size_t size, const void *bytes, size_t n)
     return (struct packet_arrays){(const char *)bytes + h.size, n - h.size};
 }
 
+/* A system may give its sockets less room than the longest packet needs.  If
+ * it has no more, the peer sees the end of the socket, and does not wait. */
+static int
+send_message(int fd, const struct msghdr *m)
+{
+    const int room = PACKET_MAX_BYTES; /* the kernel doubles it */
+    bool is_widened = false;
+
+    while (sendmsg(fd, m, MSG_NOSIGNAL) < 0) {
+        if (errno == EMSGSIZE && !is_widened) {
+            (void)setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &room, sizeof room);
+            is_widened = true;
+        } else if (errno != EINTR) {
+            if (errno == EMSGSIZE || errno == ENOBUFS || errno == ENOMEM)
+                (void)shutdown(fd, SHUT_WR);
+            return -1;
+        }
+    }
+    return 0;
+}
+
 int
 packet_send(int fd, const struct packet_head *head, const void *arrays,
             size_t n_bytes, const int *fds, size_t n_fds)
@@ -54,10 +76,7 @@ packet_send(int fd, const struct packet_head *head, const void *arrays,
         c->cmsg_len = CMSG_LEN(n_fds * sizeof *fds);
         memcpy(CMSG_DATA(c), fds, n_fds * sizeof *fds);
     }
-    while (sendmsg(fd, &m, MSG_NOSIGNAL) < 0)
-        if (errno != EINTR)
-            return -1;
-    return 0;
+    return send_message(fd, &m);
 }
 
 ptrdiff_t
