@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "core/job/job.h"
 #include "core/store/store.h"
+#include "live/coordinator/program/model_text.h"
 #include "live/worker/agent/packet_in.h"
 #include "net/codec/codec.h"
 #include "net/wire/msg_program.h"
@@ -15,6 +16,9 @@
 #include <ebsp/policy.h>
 
 #include <math.h>
+#include <stdlib.h>
+#include <sys/socket.h>
+#include <unistd.h>
 
 static void
 test_versions(void)
@@ -165,6 +169,55 @@ test_store(void)
     job_release(&j);
 }
 
+static void
+test_small_socket(void)
+{
+    static char bytes[4 * PACKET_MAX_BYTES];
+    const struct packet_head head = {PACKET_RESULT, sizeof head};
+    int fd[2], room = 4096;
+
+    if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_NONBLOCK, 0, fd) != 0 ||
+        setsockopt(fd[0], SOL_SOCKET, SO_SNDBUF, &room, sizeof room) != 0)
+        abort();
+    (void)packet_send(fd[0], &head, bytes, PACKET_MAX_BYTES - sizeof head, NULL,
+                      0);
+    ok(packet_receive(fd[1], bytes, NULL) == PACKET_MAX_BYTES,
+       "the longest packet passes a socket with a small buffer");
+    ok(packet_send(fd[0], &head, bytes, sizeof bytes, NULL, 0) == -1 &&
+           packet_receive(fd[1], bytes, NULL) == -1,
+       "nobody waits for a packet that cannot pass");
+    close(fd[0]);
+    close(fd[1]);
+}
+
+static bool
+is_parsed(const char *begin, const char *item, int n, const char *end)
+{
+    struct buf text = BUF_INIT(JSON_MAX_BYTES);
+    struct json_doc doc;
+    bool is;
+
+    buf_adds(&text, begin);
+    while (n-- > 0)
+        buf_adds(&text, item);
+    buf_adds(&text, end);
+    is = model_text_parse(&doc, text.data, text.len, NULL) == 0;
+    if (is)
+        json_doc_release(&doc);
+    buf_release(&text);
+    return is;
+}
+
+static void
+test_many_values(void)
+{
+    ok(!is_parsed("[\"\\\\\",", "{},", 300000, "0]") &&
+           !is_parsed("[", "0,0,0,0,0,0,", 300000, "0]"),
+       "a MODEL with too many values is not parsed");
+    ok(is_parsed("[\"\\\"", "{", 300000, "\"]"),
+       "the characters of names are no values");
+}
+
 int
 main(void)
 {
@@ -172,5 +225,7 @@ main(void)
     test_precision();
     test_bytes();
     test_store();
+    test_small_socket();
+    test_many_values();
     return done();
 }

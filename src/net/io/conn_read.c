@@ -25,9 +25,10 @@ conn_reserve_body(struct conn *c, size_t n)
     /* The room for a long MODEL is given back with the next frame. */
     if (n <= c->body_cap && c->body_cap <= FRAME_MAX_BODY)
         return 0;
-    p = mem_resize(c->body, c->body_cap, n, 1);
+    p = mem_alloc(n, 1); /* a large one takes memory only as its bytes come */
     if (!p)
         return -1;
+    mem_free(c->body);
     c->body = p;
     c->body_cap = n;
     return 0;

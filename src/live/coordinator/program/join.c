@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/vec.h"
 #include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/program/model_text.h"
 
 #include <string.h>
 
@@ -97,7 +98,7 @@ program_renew_model(const struct worker_slot *w, struct err *err)
     struct jcur root;
     int r;
 
-    if (json_doc_parse(&doc, "MODEL", text->data, text->len, err) != 0)
+    if (model_text_parse(&doc, text->data, text->len, err) != 0)
         return -1;
     root = jcur_root(&doc);
     r = take_next(w->coordinator, &root, err);
@@ -157,7 +158,7 @@ program_read_model(struct worker_slot *w, const struct frame_head *h,
     int64_t ahead = 0;
     int r;
 
-    if (json_doc_parse(&doc, "MODEL", body, h->body_len, err) != 0)
+    if (model_text_parse(&doc, body, h->body_len, err) != 0)
         return -1;
     root = jcur_root(&doc);
     r = jcur_int(&root, "ahead", 0, UINT32_MAX, &ahead, err);
