@@ -59,6 +59,40 @@ send() {
     eval "$(sed -n 's/.*to get them: //p' <<<"$stderr")"
     cmp run/files/127.0.0.1/last 'home/my copy/-large'
     [ -e run/files/127.0.0.1/old ]
+    # The list stays if a later session does not reach the host.
+    run -1 "$EBSP" worker --fetch run/files/127.0.0.1 there 0 1GB tar false
+    [ -s run/files/127.0.0.1.left ]
+}
+
+@test "files and folders that cannot be read are named" {
+    local as_user=(env)
+    ((EUID > 0)) || as_user=(setpriv '--bounding-set=-all' '--inh-caps=-all')
+    requires "${as_user[@]}" true
+    mkdir -p there/{closed,listed}
+    touch -d 2020-01-01 there/{model,secret,{closed,listed}{/x,}}
+    chmod 0 there/{secret,closed}
+    chmod 400 there/listed
+    run timeout 60 "$EBSP" worker --fetch here "$PWD/there" 1000000 1GB tar \
+        "${as_user[@]}" "$EBSP" worker --give
+    chmod 700 there/*
+    [[ $output == *': closed, listed, secret (they cannot be read there)'* ]]
+    [ "$(ls -A here)" = model ]
+}
+
+@test "a host with a full disk refuses the folder" {
+    project true
+    mkdir home/copy
+    requires unshare -m mount -t tmpfs none home/copy
+    mv ssh plain-ssh
+    cat >ssh <<END
+#!/bin/sh
+exec unshare -m sh -ec 'mount -t tmpfs -o size=1m none "$there"
+    exec "$PWD/plain-ssh" "\$@"' sh "\$@"
+END
+    chmod +x ssh
+    head -c 2000000 /dev/urandom >project/base
+    send 3
+    stderr_has '2.0 MB are to come, but the disk has room for'
 }
 
 @test "a file that changes, or that the disk cannot hold, does not stop the others" {

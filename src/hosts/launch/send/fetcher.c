@@ -314,7 +314,7 @@ int
 fetch_run_fetcher(struct fetch_task t, const char *const *ssh, int *status,
                   struct err *err)
 {
-    struct fetch_result result = {0};
+    struct fetch_result result;
     struct piped giver;
     int r = 0;
 
@@ -323,11 +323,12 @@ fetch_run_fetcher(struct fetch_task t, const char *const *ssh, int *status,
     if (piped_start(&giver, ssh, false, err) != 0)
         return -1;
     set_alarm();
-    if (piped_pass_lines(&giver, JOIN_GREETING))
+    if (piped_pass_lines(&giver, JOIN_GREETING)) {
         r = fetch_take(&t, giver.from, giver.to, &result, err);
-    ticker_stop(ticker);
-    fetch_tell(&t, &result);
-    buf_release(&result.left);
+        ticker_stop(ticker);
+        fetch_tell(&t, &result);
+        buf_release(&result.left);
+    }
     *status = piped_wait(&giver);
     return r;
 }

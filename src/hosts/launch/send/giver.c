@@ -110,6 +110,15 @@ is_skipped(const FTSENT *folder)
            send_is_private_folder(folder->fts_path, folder->fts_pathlen);
 }
 
+/* A folder that cannot be entered is offered in place of its files. */
+static bool
+is_closed(const FTSENT *e)
+{
+    return e->fts_info == FTS_DNR ||
+           (e->fts_info == FTS_D && access(e->fts_path, R_OK) == 0 &&
+            access(e->fts_path, X_OK) != 0);
+}
+
 static int
 make_offer(struct giver *g, struct err *err)
 {
@@ -123,7 +132,7 @@ make_offer(struct giver *g, struct err *err)
         if (e->fts_info == FTS_D && e->fts_level > 0 && is_skipped(e))
             (void)fts_set(walk, e, FTS_SKIP);
         else if ((e->fts_info == FTS_F || e->fts_info == FTS_SL ||
-                  e->fts_info == FTS_DNR) &&
+                  is_closed(e)) &&
                  e->fts_level > 0 &&
                  is_new(g, e->fts_path + strlen("./"), e->fts_statp))
             r = add_file(&g->offer, e->fts_path + strlen("./"), e, err);

@@ -31,18 +31,16 @@ send_limit_parse(struct send_limit *to, const char *text, struct err *err)
     return 0;
 }
 
-/* Some network file systems tell no size at all. */
+/* Some network file systems tell no size at all.  The reserve is a part of what
+ * is free, so that a large disk that is nearly full still takes small files. */
 uint64_t
 send_get_room(int folder)
 {
     struct statvfs st;
-    uint64_t n_free, reserve;
+    uint64_t n_free;
 
     if (fstatvfs(folder, &st) != 0 || st.f_blocks == 0)
         return UINT64_MAX;
     n_free = (uint64_t)st.f_bavail * st.f_frsize;
-    reserve = (uint64_t)st.f_blocks * st.f_frsize / 1000;
-    if (reserve > MOST_RESERVE)
-        reserve = MOST_RESERVE;
-    return n_free > reserve ? n_free - reserve : 0;
+    return n_free - (n_free / 20 < MOST_RESERVE ? n_free / 20 : MOST_RESERVE);
 }
