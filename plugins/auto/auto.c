@@ -25,7 +25,7 @@
  * that is left out always makes its last exchanges with the fewest bits.  Up
  * to 1.7 a plan may change while the routes are unsettled.  Up to 1.8 the
  * coordinator may not plan windows.  Up to 1.9 one long exchange decides
- * nothing. */
+ * nothing, and some short sums can end local steps. */
 #define AUTO_VERSION "1.10"
 
 #define YOUNG_ROUNDS   5   /* after a worker has joined */

@@ -6,8 +6,9 @@
 #include "base/shortage.h"
 #include "net/codec/impl.h"
 
-/* The sparse codecs count the positions in a part with 32 bits.  So a longer
- * part is cut into several of this length, which is a multiple of any block. */
+/* The sparse codecs count the positions in a part with 32 bits.  So a part of
+ * 2^32 numbers or more is cut into several of this length, which is a multiple
+ * of any block.  Shorter parts stay whole: a cut would change their bytes. */
 #define CUT_PART ((size_t)1 << 22)
 
 struct codec {
