@@ -7,6 +7,7 @@ import pytest
 
 from ebsp import Error
 from ebsp._error import is_out_of_memory
+from ebsp._lockstep import membership
 
 torch = pytest.importorskip("torch", reason="needs: torch")
 
@@ -57,6 +58,24 @@ def test_other_frozen_weights_are_taken_in_the_own_type():
     assert join(lead, own) == ["weight", "bias"]
     assert model.weight.dtype == torch.float32
     assert model.weight.equal(given.weight.float())
+
+
+def test_many_constants_are_compared_in_several_calls(monkeypatch):
+    monkeypatch.setattr(membership, "_CONSTANTS_IN_CALL", 2)
+    own, other = (make_constants(torch.float32, seed)[1] for seed in (0, 1))
+    notes = [[{name: other.describe()[name]}, 7, n_left]
+             for n_left, name in enumerate(["bias", "mask", "weight"])]
+    sizes = []
+
+    def gather(what, value):
+        sizes.append(len(value[0]))
+        return send({0: value, 1: notes.pop()})
+
+    replica = SimpleNamespace(describe_constants=own.describe,
+                              compare_constants=own.compare,
+                              digest_values=lambda: 7)
+    assert membership.compare_models(SimpleNamespace(gather=gather), replica)
+    assert sizes == [2, 1, 0] and list(own.describe()) == ["mask"]
 
 
 def test_a_checkpoint_without_types_is_compared_by_its_fingerprints():

@@ -23,6 +23,21 @@ from .states import Values, give, give_rest_to_all, give_values_to_all, take
 from .variables import Variables
 
 _MOST_ASTRAY = 3  # times that a newcomer falls out of step before it gives up
+_CONSTANTS_IN_CALL = 40_000  # each takes about 500 bytes of a note's 64 MiB
+
+
+def compare_models(group: Group, replica: Replica) -> bool:
+    """Lets the replica compare any number of constants with those of the other
+    members. Returns whether all have the same values."""
+    values = replica.digest_values()
+    left = list((replica.describe_constants() or {}).items())
+    while True:
+        piece, left = left[:_CONSTANTS_IN_CALL], left[_CONSTANTS_IN_CALL:]
+        pieces, digests, n_left = zip(*group.gather(
+            "ebsp.join", [dict(piece), values, len(left)]).values())
+        replica.compare_constants(list(pieces))
+        if not any(n_left):
+            return len(set(digests)) == 1
 
 
 class Membership:
@@ -174,12 +189,7 @@ class Membership:
         if self._group.size == 1:
             return
         compare(self._group, chosen)
-        constants, models = zip(*self._group.gather(
-            "ebsp.join", [self._replica.describe_constants(),
-                          self._replica.digest_values()]
-        ).values())
-        self._replica.compare_constants(list(constants))
-        if len(set(models)) > 1:
+        if not compare_models(self._group, self._replica):
             give_values_to_all(self._group, self._replica, "ebsp.join")
         self.take_lead_state("ebsp.join")
 
