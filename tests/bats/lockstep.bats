@@ -85,6 +85,12 @@ EOF
     passes 2 "lockstep_arrays.py unshared" -p balance
 }
 
+@test "a step of NumPy without ebsp.combine may follow one with it" {
+    local restless=$EBSP_BUILDDIR/tests/tools/restless.so
+    passes 2 "lockstep_arrays.py mixed" -p "$restless"
+    passes 2 "lockstep_arrays.py skipped" -p "$restless"
+}
+
 # all_equal_alone WORKERS: every case, and one with a limit for the last worker.
 all_equal_alone() {
     local name

@@ -47,6 +47,27 @@ def moved(x, y, w):
     return w
 
 
+def mixed(x, y, w, reduction="mean"):
+    """One step of each epoch lacks ebsp.combine."""
+    batches = ebsp.join({"w": w}, 64, batch=16, reduction=reduction)
+    for epoch in range(5):
+        for n, i in enumerate(batches, ebsp.position()):
+            gradient = x[i].T @ (x[i] @ w - y[i])
+            gradient /= len(i) if reduction == "mean" else 16
+            if n != 1:
+                ebsp.combine({"w": gradient})
+            elif reduction == "sum":
+                gradient[...] = 0
+            w -= 0.01 * gradient
+            ebsp.step()
+    return w
+
+
+def skipped(x, y, w):
+    """The moves are added up, and a step without ebsp.combine makes none."""
+    return mixed(x, y, w, "sum")
+
+
 def unshared(x, y, w):
     """Each worker picks its own samples, so their movements differ."""
     ebsp.join({"w": w})

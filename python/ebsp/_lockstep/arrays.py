@@ -53,7 +53,7 @@ class _Replica:
         self.steps = [0]
         self.is_trained = self._was_tried = False
         self.n_trained = len(self.names)
-        # The model before a step, unless all steps have used ebsp.combine.
+        # The model before this step, unless the last has used ebsp.combine.
         self.base: dict[str, NDArray[Any]] = {}
 
     def count_step(self, optimizer: int) -> None:
@@ -134,6 +134,7 @@ class _Replica:
         kept = [_keep.take_apart(x, Saver(x, _keep.get_title(x), gaps))
                 for x in self.keep]
         return {"steps": self.steps, "keep": kept, "gaps": gaps,
+                "combines": not self.base,
                 "precise": {name: x for name, x in self._model.items()
                             if x.itemsize > 4}}
 
@@ -149,7 +150,9 @@ class _Replica:
             _keep.put_together(x, stored)
         for name, array in state["precise"].items():
             self._model[name][...] = array
-        self.mark()
+        self.base.clear()
+        if not state.get("combines"):
+            self.mark()
 
     def compare_settings(self, state: Any) -> None:
         """The settings are the script's."""
@@ -187,13 +190,11 @@ class ArrayRun(LockstepRun):
                          has_optimizer=True)
         self._model, self._arrays = model, arrays
         self._has_combined = False  # since the last step
-        self._has_averaged = False  # some step has lacked `combine`
         arrays.mark()
 
     def combine(self, gradients: Arrays) -> None:
         self._has_combined = True
-        if not self._has_averaged:
-            self._arrays.base.clear()
+        self._arrays.base.clear()
         for name, array in self._add_up(gradients).items():
             if name not in gradients:
                 self.group.fail(f'another worker has a gradient of "{name}", '
@@ -211,9 +212,10 @@ class ArrayRun(LockstepRun):
                     "SGD", "ebsp.step() adds up how far the workers have "
                     "moved, so a weight decay counts once for each; call "
                     "ebsp.combine(gradients) before the update")
-            moved, self._has_averaged = {}, True
-            for name in self._arrays.names:
-                old = self._arrays.base.get(name, 0)
+            if not self._arrays.base:
+                self._agree_on_base()
+            moved = {}
+            for name, old in self._arrays.base.items():
                 moved[name] = self._model[name] - old
                 self._model[name][...] = old
             for name, array in (self._add_up(moved) or moved).items():
@@ -221,6 +223,23 @@ class ArrayRun(LockstepRun):
             self._arrays.mark()
         self._has_combined = False
         self.stepping.count_step(0)
+
+    def _agree_on_base(self) -> None:
+        """No copy has the model from before this step, so the lead's model
+        stands in for it. The mean of the moves from there gives the same."""
+        arrays, group = self._arrays, self.group
+        arrays.mark()
+        if not self.membership.is_live or self.stepping.are_local:
+            return
+        found = self.collectives.exchange(
+            "a step without ebsp.combine",
+            arrays.base if group.leads else None)
+        arrays.base.update(next(filter(None, found.values()), {}))
+        adds_moves = self.stepping.is_sum or self.passes.is_in_window
+        if adds_moves and not all(np.array_equal(x, self._model[name])
+                                  for name, x in arrays.base.items()):
+            group.differ("only some steps call ebsp.combine",
+                         "call it before each update")
 
     def _add_up(self, arrays: Arrays) -> Arrays:
         steps = self.stepping
