@@ -61,6 +61,15 @@ counts() {
     json_true run/summary.json '.workers_lost == 2'
 }
 
+# bats test_tags=extra
+@test "a lost worker does not scale what a sum has accumulated" {
+    needs torch
+    expect 0 run -r run -n 2 -p balance --on-worker-loss drop -- \
+        "$python" "$programs/lost_sum_accumulated.py"
+    have_passed 1
+    json_true run/summary.json '.workers_lost == 1'
+}
+
 @test "with local steps, a lost worker's samples since the last mean return" {
     order die 1 6
     order await 0 11

@@ -337,11 +337,12 @@ class Gradients:
 
     def _take_other(self, i: int, result: Result) -> Tensor | None:
         """The parameter has no dense new gradient on the device. Returns a
-        tensor for its sum, or takes the sum itself."""
+        tensor for its sum, or takes the sum itself. An older gradient is set
+        aside if Result.factor would change it."""
         parameter = self._parameters[i]
         gradient = parameter.grad
         if gradient is not None and i not in self._new:
-            if not gradient.is_sparse:
+            if not gradient.is_sparse and result.factor == 1:
                 self._scalers.unscale(gradient)
                 self._memory.add(result.sum, i, as_real(gradient))
                 return None
