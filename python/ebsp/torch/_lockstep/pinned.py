@@ -50,6 +50,10 @@ def get_bus_type(tensor: Tensor) -> torch.dtype:
     return tensor.dtype if tensor.element_size() == 2 else torch.float32
 
 
+def _get_bus_size(tensor: Tensor) -> int:
+    return 2 if tensor.element_size() == 2 else 4
+
+
 class _Copy(NamedTuple):
     first: int  # a position of the ring
     done: Mark
@@ -94,7 +98,7 @@ class Ring:
 
     def _divide(self, host: Tensor,
                 device: Tensor) -> Iterator[tuple[Tensor, Tensor]]:
-        most = self._size // _N_PARTS // min(device.element_size(), 4)
+        most = self._size // _N_PARTS // _get_bus_size(device)
         if host.numel() <= most:
             yield host, device
             return
@@ -108,7 +112,7 @@ class Ring:
             with torch.inference_mode(False):
                 self._bytes = torch.empty(self._size, dtype=torch.uint8,
                                           device="cpu", pin_memory=True)
-        size, first = like.numel() * min(like.element_size(), 4), self.position
+        size, first = like.numel() * _get_bus_size(like), self.position
         if first % self._size + size > self._size:
             first += -first % self._size
         self.position = first + size + -size % _ALIGNMENT
