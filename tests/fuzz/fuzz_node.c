@@ -16,6 +16,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 #define N_RANKS   4
 #define N_TENSORS 3
+#define NARROW    120 /* from this number on, GIVE reads a narrow push */
 
 enum { PLAN, BEGIN, PIECES, GIVE, AHEAD, END, DROP, WRITE, INHERIT, N_KINDS };
 
@@ -99,7 +100,8 @@ take_pieces(struct sum_node *n, const struct step *s)
 static void
 take_step(struct sum_node *n, const struct step *s)
 {
-    static const struct sum_weights w = {.factor = 2, .weight = 1};
+    struct sum_weights w = {
+        .factor = 2, .weight = 1, .is_narrow = s->number >= NARROW};
     bool is_open = sum_node_get_status(n).is_open;
 
     if (s->kind <= BEGIN)
