@@ -55,8 +55,8 @@ struct server_links {
         struct prefixes sent;           /* of its push */
         struct range_codec pushed, pulled;
         struct narrow_push narrow;
-        bool is_narrow; /* the push is */
-        float *widened; /* [PIECE_MAX] of it */
+        bool is_narrow; /* see EBSP_COLLECT_NARROW */
+        float *widened; /* [PIECE_MAX]: a range of such a push */
         uint64_t n_packed;
     } sums;
     struct server_link link[];
