@@ -39,8 +39,8 @@ def check_step(factor, n_passes=1):
 
 
 def measure_push():
-    """Returns the bytes in the larger one of its two mappings."""
-    return 1024 * max(map(int, re.findall(
+    """Returns the bytes that are in memory, in all its mappings."""
+    return 1024 * sum(map(int, re.findall(
         r"memfd:ebsp-push.*?Rss: +(\d+)",
         Path("/proc/self/smaps").read_text(), re.DOTALL)))
 
