@@ -227,10 +227,10 @@ struct packet_result {
     uint32_t region, reserved; /* PACKET_FD_* of the sum */
     uint64_t from, n_notes;
     int64_t transfer_ns;
-    uint32_t steps, reserved2; /* since 1.2 */
-    uint32_t overlap;          /* since 1.3 */
-    uint32_t has_state; /* since 1.12: its descriptor is that of a state */
-    uint64_t offset;    /* since 1.4: bytes into the region */
+    uint32_t steps, reserved2;   /* since 1.2 */
+    uint32_t overlap, reserved3; /* since 1.3 */
+    uint64_t offset;             /* since 1.4: bytes into the region */
+    uint64_t has_state; /* since 1.12: its descriptor is that of a state */
 };
 
 /* As in struct ebsp_state.  Then the precision of each tensor.  The memory of a

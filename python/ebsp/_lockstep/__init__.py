@@ -38,8 +38,8 @@ part itself writes its attributes.
     drift.py       finds and repairs models that differ
     datasets.py    finds members whose data differ
     draws.py       which random numbers a worker draws
-    replica.py     what the run needs of a model
     states.py      how the lead gives its state, and how others read it
+    replica.py     what the run needs of a model
     figures.py     what a trainer logs, on its way to all members
     totals.py      sums and means over the workers
     stored.py      mini-batches that the script computes again

@@ -17,7 +17,6 @@ Values = Mapping[int, Any]  # arrays, by the numbers of their tensors
 
 _PIECE = 16 << 20  # so many values go to all members in one call
 _SMALL_BYTES = 16 << 20  # such a state needs no room to be made for it
-_NO_CHECKPOINT = "no checkpoint can be taken, so a failure loses the work"
 
 
 def give(group: Group, replica: Replica, kind: int, what: str,
@@ -26,20 +25,21 @@ def give(group: Group, replica: Replica, kind: int, what: str,
     """The lead gives its values, or those that `choose` returns, and what
     `save` returns. If it is lost first, the run asks again, and its successor
     does."""
-    excuse, may_ask_room = _find_excuse(kind, flags), kind == _abi.COLLECT_END
+    may_ask_room = kind == _abi.COLLECT_END
     group.catch_up()
     while True:
         note: list[_tree.Part] = []
         present, asks, began_ns = None, 0, monotonic_ns()
         if group.leads:
-            with _tolerating(group, excuse):
+            with _tolerating(group, kind, flags):
                 values = (choose() if choose
                           else dict(enumerate(replica.list_values())))
                 parts = _tree.pack(save()) if save else []
                 if may_ask_room and _needs_room(group, parts):
                     asks, may_ask_room = _abi.COLLECT_ASKS_ROOM, False
                 else:
-                    note = _write(group, replica, values, parts, bool(excuse))
+                    note = _write(group, replica, values, parts,
+                                  _may_fail(kind, flags))
                     present = b"\1" * group.client.start.n_tensors
         result = group.call(kind, what, note, flags=flags | asks,
                             present=present, factor=1, weight=1,
@@ -139,27 +139,24 @@ def _copy_from_sum(group: Group, result: Result) -> State:
          if result.present[i]}, memoryview(bytearray(result.state)))
 
 
-def _find_excuse(kind: int, flags: int) -> str | None:
-    if flags & _abi.COLLECT_AGAIN:
-        return "a training ends without a new checkpoint"
-    if kind == _abi.COLLECT_END:
-        return "the run ends without a new checkpoint"
-    if flags & _abi.COLLECT_ONLY_SAVES:
-        return _NO_CHECKPOINT
-    return None
+def _may_fail(kind: int, flags: int) -> bool:
+    return kind == _abi.COLLECT_END or bool(flags & _abi.COLLECT_ONLY_SAVES)
 
 
 @contextlib.contextmanager
-def _tolerating(group: Group, excuse: str | None) -> Iterator[None]:
+def _tolerating(group: Group, kind: int, flags: int) -> Iterator[None]:
     """After its training a script may do with the model what it likes. And a
     checkpoint that cannot be taken is no reason to end the training."""
     try:
         yield
     except Exception as reason:
-        if not excuse:
+        if not _may_fail(kind, flags):
             raise
-        if excuse != _NO_CHECKPOINT and not isinstance(reason, MemoryError):
-            excuse += ", because the model is no longer as joined"
+        what = "a training" if flags & _abi.COLLECT_AGAIN else "the run"
+        excuse = ("no checkpoint can be taken, so a failure loses the work"
+                  if kind != _abi.COLLECT_END or type(reason) is MemoryError
+                  else f"{what} ends without a new checkpoint, because the "
+                  "model is no longer as joined")
         lack = " is missing" if isinstance(reason, KeyError) else ""
         group.warn(f"{excuse}: {reason}{lack}; the files that the script "
                    "saves itself are not affected")
