@@ -132,7 +132,7 @@ saving_await(struct coordinator *co)
 {
     struct upload *u = get_upload(co);
 
-    if (u->giver && !upload_is_connected(u))
+    if (!upload_is_connected(u))
         saving_give_up(co, "its worker has no connection");
     u->is_awaited = u->giver != NULL;
     return u->is_awaited;

@@ -57,7 +57,7 @@ upload_is_whole(const struct upload *u)
 bool
 upload_is_connected(const struct upload *u)
 {
-    return u->giver->conn && u->giver->has_sent_ready &&
+    return u->giver && u->giver->conn && u->giver->has_sent_ready &&
            !conn_is_closing(u->giver->conn);
 }
 
