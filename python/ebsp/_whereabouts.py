@@ -97,9 +97,10 @@ def _report_place(client: Client, thread: int, is_away: bool) -> None:
 def _report_error(client: Client, pid: int) -> None:
     """The message is left out, because it may differ among workers."""
     error = _exit.find_failure()
-    if error is None or not error.__traceback__ or os.getpid() != pid:
+    if error is None or os.getpid() != pid:
         return
     with contextlib.suppress(Error):
-        client.report(_abi.REPORT_ERROR, name_error(error))
+        if error.__traceback__:
+            client.report(_abi.REPORT_ERROR, name_error(error))
         if (advice := get_gpu_advice()) and is_about_gpus(error):
             client.report(_abi.REPORT_WARNING, advice)

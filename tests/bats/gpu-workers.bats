@@ -74,12 +74,29 @@ have_seen() { diff <(printf '%s\n' "$@") <(cat gpus-*); }
     have_seen 7,3 5
 }
 
-@test "a program that fails before its join learns of GPUs that it lacks" {
+@test "a script that fails before its join learns of GPUs only if it lacks some" {
+    local advice="sees 1 of its host's 2 GPUs: if the script needs more, give --gpu-groups"
     export CUDA_VISIBLE_DEVICES=3,5
-    expect 1 run -p balance -- false
-    stderr_has "sees 1 of its host's 2 GPUs: if the script needs more, give --gpu-groups"
-    expect 1 run -p balance --gpu-groups all -- false
+    printf '%s\n' 'import os, sys, ebsp' \
+        'device_count = len(os.environ["CUDA_VISIBLE_DEVICES"].split(","))' \
+        'sys.exit(1)' >count.py
+    expect 1 run -p balance -- "$python" count.py
+    stderr_has "$advice"
+    run_ebsp check -p balance -- "$python" count.py
+    stderr_has "$advice"
+    expect 1 run -p balance --gpu-groups all -- "$python" count.py
     [[ $stderr != *--gpu-groups* ]]
+    expect 1 run -p balance -- "$python" -c 'import ebsp; n_gpus'
+    [[ $stderr != *--gpu-groups* ]]
+}
+
+@test "another host has its own groups of GPUs" {
+    need_sshd
+    start_sshd 127.0.0.1
+    printf '%s\n' local '127.0.0.1 gpu_groups=2+0,1' >hosts
+    train --ssh "$sshd_client" --hosts ./hosts --gpu-groups all \
+        --env EBSP_LIBRARY --env CUDA_VISIBLE_DEVICES=3,5,7
+    have_seen 3,5,7 7,3 5
 }
 
 @test "ebsp check reports on all hosts if one cannot be asked for its GPUs" {

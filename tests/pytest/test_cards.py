@@ -59,7 +59,11 @@ def test_only_the_given_card_is_shared_on_purpose():
 
 def test_an_error_about_gpus_is_known_by_its_text_or_its_line():
     assert is_about_gpus(RuntimeError("CUDA error: invalid device ordinal"))
+    assert is_about_gpus(RuntimeError("CUDA error: out of memory"))
+    assert is_about_gpus(ValueError("Device 1 is not recognized"))
     assert not is_about_gpus(KeyError("labels"))
+    assert not is_about_gpus(NameError("name 'gpu' is not defined"))
+    assert not is_about_gpus(RuntimeError("CUDA error: device-side assert"))
     n_gpus = 0
     with pytest.raises(ZeroDivisionError) as caught:
         8 // n_gpus

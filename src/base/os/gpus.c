@@ -348,6 +348,27 @@ is_rocr_deciding(void)
            (!within || strcmp(rocr, within) == 0);
 }
 
+/* Lets the Python package compare the GPUs that a script uses with those that
+ * it has got, and advise one that fails for want of the others. */
+static int
+tell_package(const struct gpus *g, size_t k)
+{
+    char text[2 * GPUS_CAP_LIST];
+    struct gpu_group own;
+
+    str_printf(text, sizeof text, "%s=%s", g->variable, getenv(g->variable));
+    if (setenv("EBSP_GPUS", text, true) != 0 ||
+        (gpus_is_shared(g, k) && setenv("EBSP_GPUS_SHARED", "1", true) != 0))
+        return -1;
+    gpu_groups_get(g->groups, g->n, k, &own);
+    str_printf(text, sizeof text,
+               "the worker sees %zu of its host's %zu GPUs: if the script "
+               "needs more, give --gpu-groups all%s, and start one worker for "
+               "each group",
+               own.n, g->n, g->n > 2 ? " or groups such as 0+1,2" : "");
+    return own.n < g->n ? setenv("EBSP_GPUS_ADVICE", text, true) : 0;
+}
+
 int
 gpus_take(const struct gpus *g, size_t k)
 {
@@ -363,7 +384,7 @@ gpus_take(const struct gpus *g, size_t k)
     }
     if (g->n > 0 && !getenv(g->variable))
         r |= narrow(g, g->variable, g->list, k);
-    return r;
+    return r == 0 && g->n > 0 ? tell_package(g, k) : r;
 }
 
 /* An empty list hides the GPUs only from CUDA.  HIP ends its list at an entry

@@ -91,6 +91,22 @@ set_variables(const struct variable *v, size_t n, struct err *err)
     return 0;
 }
 
+/* The script sees the GPUs of this machine's first worker, if there is one. */
+static int
+take_gpus(const struct check *c, struct err *err)
+{
+    const char *groups = hosts_get_gpu_groups(
+        &c->cluster.hosts, c->node[0].name, c->job.program.gpu_groups);
+    struct gpus g;
+
+    if (c->job.program.is_ddp || c->node[0].workers == 0)
+        return 0;
+    gpus_find("", &g);
+    if (gpus_set_groups(&g, groups, err) != 0)
+        return -1;
+    return gpus_take(&g, 0) == 0 ? 0 : err_nomem(err);
+}
+
 /* The script sees itself as the only worker of a run in lockstep.  With --ddp
  * it is also the only rank, whose store takes any free port. */
 static int
@@ -116,6 +132,7 @@ set_environment(const struct check *c, const char *path, struct err *err)
 
     if (program_env_enter(&own, c->program_env.data, PROGRAM_AT_HOME, NULL,
                           err) != 0 ||
+        take_gpus(c, err) != 0 ||
         set_variables(of_worker, ARRAY_LEN(of_worker), err) != 0 ||
         (own.is_ddp && set_variables(of_rank, ARRAY_LEN(of_rank), err) != 0))
         return -1;

@@ -254,18 +254,6 @@ judge_end(const struct agent *a, int status, struct err *err)
     return 0;
 }
 
-/* Nothing tells why a program has ended before its join.  Afterwards the Python
- * package gives this advice, if the error calls for it. */
-static void
-add_gpu_advice(const struct agent *a, struct err *err)
-{
-    const char *advice = agent_get_gpu_advice();
-    size_t n = strlen(err->text);
-
-    if (advice && !a->has_joined && err->code != ERR_WORKERS)
-        (void)str_printf(err->text + n, sizeof err->text - n, " (%s)", advice);
-}
-
 static void
 end_with_program(struct agent *a)
 {
@@ -289,8 +277,7 @@ on_program_end(uv_poll_t *p, int status, int events)
     (void)status;
     (void)events;
     uv_close((uv_handle_t *)p, NULL);
-    if (judge_end(a, guard_end(&a->guard), &a->failure) != 0)
-        add_gpu_advice(a, &a->failure);
+    (void)judge_end(a, guard_end(&a->guard), &a->failure);
     /* Its last packets may say why it has failed. */
     while (a->fd >= 0 && !up->ending && agent_read(a))
         continue;

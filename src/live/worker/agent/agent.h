@@ -154,10 +154,7 @@ void agent_forget_model(struct agent *a);
 /* Sets ERR_PROTO for a packet that must not come now, and returns -1. */
 int agent_fail_unexpected(uint32_t type, struct err *err);
 
-/* env.c: returns what helps a program that needs the GPUs that are hidden from
- * it, or NULL if none is. */
-const char *agent_get_gpu_advice(void);
-/* Prepares this process for the program to inherit from. */
+/* env.c: prepares this process for the program to inherit from. */
 int agent_set_environment(struct job *job, const struct join *j,
                           struct err *err);
 

@@ -16,10 +16,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#define THREADS     "OMP_NUM_THREADS"
-#define GPUS_GIVEN  "EBSP_GPUS"
-#define GPUS_SHARED "EBSP_GPUS_SHARED"
-#define GPUS_ADVICE "EBSP_GPUS_ADVICE"
+#define THREADS "OMP_NUM_THREADS"
 
 static int
 set_count(const char *name, size_t value, bool replace)
@@ -41,31 +38,6 @@ share_processors(const struct job *job, const struct join *j)
     return set_count(THREADS, n ? n : 1, false);
 }
 
-/* Lets the program compare the GPUs that it uses with those that it has got. */
-static int
-describe_gpus(const struct gpus *g, size_t k)
-{
-    char text[2 * GPUS_CAP_LIST];
-    struct gpu_group own;
-
-    str_printf(text, sizeof text, "%s=%s", g->variable, getenv(g->variable));
-    if (setenv(GPUS_GIVEN, text, true) != 0 ||
-        (gpus_is_shared(g, k) && setenv(GPUS_SHARED, "1", true) != 0))
-        return -1;
-    gpu_groups_get(g->groups, g->n, k, &own);
-    str_printf(text, sizeof text,
-               "the worker sees %zu of its host's %zu GPUs: if the script "
-               "needs more, give --gpu-groups all%s",
-               own.n, g->n, g->n > 2 ? ", or groups such as 0+1,2" : "");
-    return own.n < g->n ? setenv(GPUS_ADVICE, text, true) : 0;
-}
-
-const char *
-agent_get_gpu_advice(void)
-{
-    return getenv(GPUS_ADVICE);
-}
-
 /* Gives the program its GPUs or none, and tells the coordinator which. */
 static int
 choose_gpus(const struct join *j, struct err *err)
@@ -81,10 +53,7 @@ choose_gpus(const struct join *j, struct err *err)
                 j->hides_gpus ? GPUS_NONE : gpus_name(&g, j->local_rank, name));
     if (j->hides_gpus)
         return gpus_hide(&g) == 0 ? 0 : err_nomem(err);
-    if (gpus_take(&g, j->local_rank) != 0 ||
-        (g.n > 0 && describe_gpus(&g, j->local_rank) != 0))
-        return err_nomem(err);
-    return 0;
+    return gpus_take(&g, j->local_rank) == 0 ? 0 : err_nomem(err);
 }
 
 /* As under torchrun, an error of NCCL ends the rank instead of blocking it,
