@@ -179,7 +179,7 @@ have_equal_models() { cmp <(tail -n 1 model-0) <(tail -n 1 model-1); }
     CUDA_VISIBLE_DEVICES=0,1,2 passes 2 \
         'standin_spread.py trainer windows unspread accelerate' \
         -p balance:leave_out=0 --gpu-groups 0+1,2
-    stderr_has 'the Trainer uses no DataParallel in a run'
+    stderr_has 'differs from the script alone, because the Trainer uses no DataParallel'
 }
 
 # bats test_tags=heavy,live,extra

@@ -8,7 +8,7 @@ import weakref
 from typing import Any, Iterator, NoReturn
 
 from ... import _process
-from ..._error import PACKAGE, warn
+from ..._error import PACKAGE
 from ..._libraries import (names, pytorch, sentence_transformers, signatures,
                            transformers, transformers4, trl)
 from ..._lockstep import trainings
@@ -35,6 +35,9 @@ class _Methods:
 
     def __init__(self, trainer: Any) -> None:
         self._trainer = trainer
+        self._had_more_gpus = trainer.args.n_gpu > 1
+        if self._had_more_gpus:
+            transformers.use_one_gpu(trainer)
 
     # ---- the start ----
 
@@ -87,6 +90,11 @@ class _Methods:
         self._run, self._loop, loader = trainers.join(
             model, trainer.optimizer, loader, self._record, chosen,
             trl.find_grain(trainer))
+        if self._had_more_gpus:
+            self._run.group.differ(
+                "the Trainer uses no DataParallel in a run",
+                "a mini-batch has per_device_train_batch_size samples; spread "
+                "the model with device_map, or give each GPU a worker")
         sentence_transformers.gather_in_losses(trainer, self._run.gathers)
         self._run.membership.variables.watch(
             [trainer, *trainer.callback_handler.callbacks])
@@ -282,12 +290,6 @@ def join(trainer: Any) -> None:
     if transformers4.is_needed(trainer):
         transformers4.adapt(trainer)
     transformers.check(trainer)
-    if trainer.args.n_gpu > 1:
-        warn("the Trainer uses no DataParallel in a run, so a mini-batch has "
-             "per_device_train_batch_size samples, and the model only the "
-             "first GPU of its worker: spread it with device_map, or give "
-             "each GPU a worker")
-        transformers.use_one_gpu(trainer)
     _joined.add(trainer)
     transformers.replace_methods(trainer, _Methods(trainer))
     transformers.stop_counting(trainer)
