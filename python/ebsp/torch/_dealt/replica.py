@@ -10,6 +10,7 @@ from torch import Tensor
 from ..._client import Client
 from ..._libraries import pytorch
 from .._memory import memory_for
+from .._table import list_devices
 from .table import DealtTable
 
 
@@ -29,7 +30,7 @@ class Replica:
         self._client = client
         self._table = table
         self._steps_done = 0  # of the run, at the last push
-        self._memory = memory_for(client, *table.devices)
+        self._memory = memory_for(client, *list_devices(table.trained))
         self._trained = self._memory.outgoing[:len(table.trained)]
         self._levels = self._memory.outgoing[len(table.trained):]
         self._absent = client.done.absent = (c_uint8 * len(table.entries))()
