@@ -37,8 +37,10 @@ program_note_card(struct worker_slot *w, const struct msg_report *m)
              w->host, name);
     if (owner && owner != w)
         log_warn(log, "program",
-                 "workers %u (%s) and %u (%s) share one card, %s: give each "
-                 "its own with --gpu-groups, and let the script set no list of "
-                 "visible devices",
-                 owner->rank, owner->host, w->rank, w->host, name);
+                 "workers %u (%s) and %u (%s) share one card, %s: %s",
+                 owner->rank, owner->host, w->rank, w->host, name,
+                 w->coordinator->c.job->program.is_ddp
+                     ? "let the script choose its device by LOCAL_RANK"
+                     : "give each its own with --gpu-groups, and let the "
+                       "script set no list of visible devices");
 }
