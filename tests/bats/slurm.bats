@@ -195,15 +195,21 @@ EOF
         "rank=0 n1: rank=1 n2: rank=2 n2:" ]
 }
 
-# gpus_of ALLOCATION...: the GPU that the program of each rank sees.
+# gpus_of ALLOCATION...: the GPUs that the program of each rank sees. $groups may
+# group them.
 gpus_of() {
     rm -rf run gpu-*
     within 30 slurm_has_no_jobs
     # shellcheck disable=SC2016 # the program expands them
-    salloc --quiet "$@" "$EBSP" run -r run sh -c \
+    salloc --quiet "$@" "$EBSP" run -r run ${groups:+--gpu-groups "$groups"} sh -c \
         'echo "$SLURMD_NODENAME:$CUDA_VISIBLE_DEVICES" >gpu-$EBSP_RANK
         exec ./client' >out 2>&1 || cat out
     cat gpu-* | xargs
+}
+
+# bats test_tags=extra
+@test "a task with two GPUs gives both to its worker" {
+    [ "$(groups=1+0 gpus_of -N2 -n2 --gpus-per-task=2)" = "n1:1,0 n2:1,0" ]
 }
 
 @test "workers share out the GPUs of their node, however the job asks for them" {
