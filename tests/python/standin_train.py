@@ -69,8 +69,10 @@ def train(batch, joins):
     opt = torch.optim.AdamW(model.parameters(), 0.01, eps=1e-2)
     scaler = torch.amp.GradScaler(init_scale=FIRST_SCALE, enabled=options.half,
                                   backoff_factor=SCALE / FIRST_SCALE)
+    sums = {}  # a newcomer has none yet that would show their devices
     if joins:
-        loader = ebsp.join(model, opt, loader, epochs=EPOCHS)
+        loader = ebsp.join(model, opt, loader, epochs=EPOCHS,
+                           keep=[] if options.dealt else [sums])
     for _ in range(EPOCHS):
         for tensors in loader:
             if joins and options.kill:
@@ -85,6 +87,8 @@ def train(batch, joins):
             scaler.scale((output.float() - y).square().mean()).backward()
             scaler.step(opt)
             scaler.update()
+            for name, x in model.state_dict().items():
+                sums[name] = sums.get(name, 0) + x
     assert scaler.get_scale() == (SCALE if options.half else 1)
     return torch.cat([x.detach().cpu().flatten() for x in model.parameters()])
 

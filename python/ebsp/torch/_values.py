@@ -2,7 +2,8 @@
 """Adds every kind of tensor to ebsp._values.
 
 Workers have different devices, so a tree names none. A tensor is on the
-`device` of the saver or loader, unless the tree says that it is elsewhere.
+`device` of the saver or loader, unless the tree says that it is in main
+memory, or beside some parameter.
 """
 from __future__ import annotations
 
@@ -28,10 +29,14 @@ class Model:
 
     def __init__(self, whole: Module, trained: Sequence[Tensor]) -> None:
         self.trained = trained
-        self.device = trained[0].device if trained else HOST
         self.numbers = {id(x): i for i, x in enumerate(trained)}
         self.addresses = {x.data_ptr() for x in trained if is_dense(x)}
-        self.shapes = {x.shape for x in trained}
+        # The numbers of the parameters of each shape, and one on each device.
+        self.shapes: dict[torch.Size, list[int]] = {}
+        self.devices: dict[torch.device, int] = {}
+        for i, x in enumerate(trained):
+            self.shapes.setdefault(x.shape, []).append(i)
+            self.devices.setdefault(x.device, i)
         self.members = set(map(id, (*whole.parameters(), *whole.buffers())))
 
 
@@ -46,6 +51,20 @@ class Saver(_values.Saver):
         super().__init__(*arguments)
         self._model, self.device = model, HOST
         self.bases: set[int] = set()  # the ids of tensors that the tree has
+        self._n_placed: dict[Any, int] = {}  # tensors of each shape
+
+    def _find_neighbour(self, x: Any, device: torch.device) -> int | None:
+        """The number of a parameter whose device it gets in another worker, or
+        None for main memory. That worker may spread its model otherwise, so
+        tensors of one shape go with the parameters of that shape in turn."""
+        if device == HOST:
+            return None
+        if isinstance(x, Tensor) and not x.is_nested and (
+                alike := self._model.shapes.get(x.shape)):
+            k = self._n_placed[x.shape] = self._n_placed.get(x.shape, -1) + 1
+            if self._model.trained[alike[k % len(alike)]].device == device:
+                return alike[k % len(alike)]
+        return self._model.devices.get(device, 0)
 
     def _save_new(self, x: Any) -> Any:
         if id(x) in self._model.numbers:
@@ -56,7 +75,8 @@ class Saver(_values.Saver):
         if device.type != "meta" and (device == HOST) != (self.device == HOST):
             if not (isinstance(x, Tensor) and _is_paged(x)):
                 usual, self.device = self.device, device
-                saved = Tagged("placed", [self._save_new(x), device != HOST])
+                saved = Tagged("placed", [self._save_new(x),
+                                          self._find_neighbour(x, device)])
                 self.device = usual
                 return saved
         if isinstance(x, torch.device):
@@ -134,9 +154,9 @@ class Loader(_values.Loader):
         return self._model.trained[stored.fields[0]]
 
     def build_placed(self, stored: Tagged, own: Any) -> Any:
-        inner, is_on_device = stored.fields
-        return self.load_on(self._model.device if is_on_device else HOST,
-                            inner, own)
+        (inner, neighbour), trained = stored.fields, self._model.trained
+        return self.load_on(HOST if neighbour is None or not trained
+                            else trained[neighbour].device, inner, own)
 
     def build_device(self, stored: Tagged, own: Any) -> torch.device:
         return (own if isinstance(own, torch.device)
