@@ -96,3 +96,17 @@ assert model["half"][2] == model["full"][1] % 1000 and model["full"][1] > 1'
     expect 0 run -r run -n 2 -p balance:leave_out=0 -- \
         "$python" "$programs/large_state.py" 1 9
 }
+
+@test "the join warns once, with both figures, if a machine lacks the memory" {
+    local script='import ebsp, numpy, sys
+state = {"rows": numpy.broadcast_to(numpy.uint8(0), (int(sys.argv[1]), 10**6))}
+loop = ebsp.join({"w": numpy.zeros(10**6, "f4")}, 4, batch=4, epochs=1, keep=[state])
+state.clear()
+for _ in loop:
+    ebsp.step()'
+    expect 0 run -r run -n 1 -p balance -- "$python" -c "$script" 50000000
+    [ "$(grep -c 'needs about' run/log)" -eq 1 ]
+    grep 'needs about 100.0 TB .* which has [0-9.]* [GT]B: .* 50.* TB during a check' run/log
+    expect 0 run -r small -n 1 -p balance -- "$python" -c "$script" 1
+    run ! grep 'needs about' small/log
+}

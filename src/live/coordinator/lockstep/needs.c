@@ -41,13 +41,29 @@ is_on(const struct worker_slot *w, const char *hostname)
     return w->conn && !strcmp(w->hostname, hostname);
 }
 
+/* Counts the vectors of float32 on a machine with so many workers. */
+static double
+count_vectors(const struct coordinator *co, uint32_t n_workers,
+              uint32_t n_hosts)
+{
+    uint32_t n_all = coordinator_count(co, SLOT_REMAINING);
+
+    /* Each worker has a sum, and brings a push and a part of a sum to a server.
+     */
+    if (co->placement->servers)
+        return n_workers * (2 + 1.0 / n_all);
+    /* A host has the sums, and the terms that come from other hosts. */
+    return n_hosts > 1 || n_workers < n_all ? 2 * n_hosts : 1;
+}
+
 /* A program that has not joined yet is taken to need what `like` does. */
 static struct need
 add_up(const struct worker_slot *like, const char *hostname, bool is_home)
 {
     const struct coordinator *co = like->coordinator;
     struct need n = {.state = (double)lockstep_get_state_bytes(co)};
-    uint32_t n_all = coordinator_count(co, SLOT_REMAINING), n_hosts = 1;
+    uint32_t n_hosts = 1;
+    double pushes = 0;
 
     EACH_SLOT (w, co) {
         const struct slot_needs *of =
@@ -57,15 +73,13 @@ add_up(const struct worker_slot *like, const char *hostname, bool is_home)
             continue;
         n.n_workers++;
         n.programs += (double)of->program;
-        n.exchange += (double)of->push;
+        pushes += (double)of->push;
         /* Without shared memory a worker is a host of its own. */
         n_hosts += is_home && (w->has_link || !co->c.share);
     }
-    /* A host has the sums, and the terms that come from other hosts. */
-    n.exchange += (n_hosts > 1 || n.n_workers < n_all ? 2 * n_hosts : 1) *
-                  get_vector_bytes(co);
-    if (n_all < 2)
-        n.exchange = 0;
+    if (coordinator_count(co, SLOT_REMAINING) > 1)
+        n.exchange = pushes + count_vectors(co, n.n_workers, n_hosts) *
+                                  get_vector_bytes(co);
     return n;
 }
 

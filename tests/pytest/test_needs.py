@@ -1,0 +1,26 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The memory that the join foresees, against what the first step allocates."""
+from functools import partial
+
+import pytest
+
+torch = pytest.importorskip("torch", reason="needs: torch")
+
+from torch.optim import SGD, AdamW, RMSprop  # noqa: E402
+
+from ebsp.torch._lockstep.needs import guess_states  # noqa: E402
+
+
+@pytest.mark.parametrize("dtype", [torch.float32, torch.bfloat16])
+@pytest.mark.parametrize("make", [
+    SGD, partial(SGD, momentum=0.9), AdamW, partial(AdamW, amsgrad=True),
+    RMSprop, partial(RMSprop, momentum=0.9)])
+def test_the_guess_is_the_state_of_the_first_step(make, dtype):
+    x = torch.ones(100, dtype=dtype, requires_grad=True)
+    opt = make([x], lr=0.1)
+    guessed = guess_states(opt)[x]
+    x.sum().backward()
+    opt.step()
+    assert guessed == sum(v.numel() * v.element_size()
+                          for v in opt.state[x].values()
+                          if torch.is_tensor(v) and v.dim())
