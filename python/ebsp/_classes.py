@@ -96,9 +96,11 @@ def read_attributes(x: Any) -> dict[str, Any]:
 
 
 def write_attributes(x: Any, attributes: dict[str, Any]) -> None:
+    """Libraries trust special names: NumPy reads memory at the address that
+    `__array_interface__` has. So an object gets none of these."""
     slots = dict(_list_slots(type(x)))
     for name, value in attributes.items():
         if name in slots:
             slots[name].__set__(x, value)
-        else:
+        elif not str(name).startswith("__"):
             vars(x)[name] = value

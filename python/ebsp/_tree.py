@@ -256,7 +256,8 @@ def unpack(file: memoryview, borrows: bool = False) -> Any:
     try:
         reader = _Reader(file, borrows)
         return reader.decode(json.loads(reader.header["__metadata__"][_KEY]))
-    except (LookupError, RuntimeError, TypeError, ValueError) as reason:
+    except (ArithmeticError, AttributeError, LookupError, RuntimeError,
+            TypeError, ValueError) as reason:
         raise damaged(repr(reason)) from None
 
 

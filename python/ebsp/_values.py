@@ -160,7 +160,11 @@ class Saver:
 
 
 class Loader:
-    """A tag is that of a form, or has a method whose name ends with it."""
+    """A tag is that of a form, or has a method whose name ends with it.
+
+    A state can put what is built into further places. That must not happen to
+    the script's functions, or the state could choose what is called. So a tag
+    that merely leads to another value is followed anew each time."""
 
     def __init__(self, owner: object, is_in_place: bool) -> None:
         """With `is_in_place` the script's own arrays and objects take the
@@ -189,11 +193,17 @@ class Loader:
             others = iter(own if isinstance(own, (list, tuple)) else ())
             return type(stored)([self.load(x, next(others, LEFT_OUT))
                                  for x in stored])
-        if id(stored) not in self._made:
-            build = (getattr(self, f"build_{stored.tag}", self._load_form)
-                     if isinstance(stored, Tagged) else self._load_array)
-            self._made[id(stored)] = build(stored, own)
-        return self._made[id(stored)]
+        if id(stored) in self._made:
+            return self._made[id(stored)]
+        if not isinstance(stored, Tagged):
+            x = self._load_array(stored, own)
+        elif follow := getattr(self, f"follow_{stored.tag}", None):
+            return follow(stored, own)
+        else:
+            x = getattr(self, f"build_{stored.tag}", self._load_form)(stored,
+                                                                      own)
+        self._made[id(stored)] = x
+        return x
 
     def _load_mapping(self, stored: dict[Any, Any], own: Any) -> Any:
         others = own if isinstance(own, Mapping) else {}
@@ -229,7 +239,7 @@ class Loader:
         form.update(own, *fields)
         return own
 
-    def build_same(self, stored: Tagged, own: Any) -> Any:
+    def follow_same(self, stored: Tagged, own: Any) -> Any:
         first, = stored.fields
         return self.load(first() if isinstance(first, weakref.ref) else first,
                          own)
@@ -268,11 +278,21 @@ class Loader:
         return type(own) if is_own else self._find_class(*name)
 
     def _load_attributes(self, x: Any, stored: Tagged, own: Any) -> Any:
+        """Through an own value of another class, such as a module, a state
+        would reach all that the process has."""
         self._made[id(stored)] = x
-        attributes = self.load(stored.fields[2], _classes.read_attributes(own))
+        attributes = self._load_mapping(
+            expect(stored.fields[2], dict),
+            type(own) is type(x) and _classes.read_attributes(own))
         _classes.write_attributes(x, {name: y for name, y in attributes.items()
                                       if y is not LEFT_OUT})
         return x
+
+
+def expect(x: Any, kind: type) -> Any:
+    if not isinstance(x, kind):
+        raise refuse(f"{type(x).__name__} in the place of a {kind.__name__}")
+    return x
 
 
 def refuse(what: str) -> Error:

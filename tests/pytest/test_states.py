@@ -254,6 +254,8 @@ def test_a_further_pass_leaves_no_trace_in_a_subclass():
     ("object", [["os", "getpid"], None, {}]),
     ("object", [[tempfile.__name__, "TemporaryDirectory"], None, {}]),
     ("object", [["torch.nn", "Linear"], None, {}]),
+    ("permuted", [_tree.LEFT_OUT, []]), ("view", [{}, [], [], 0]),
+    ("jagged", [torch.ones(2, 2), torch.tensor([0, 3]), None, 1]),
     ("enum", [["builtins", "int"], "1"]),
     ("tensor", [["builtins", "dict"], [None, False], {}]), ("other", [])])
 def test_a_state_chooses_no_code(tag, fields):
@@ -262,6 +264,20 @@ def test_a_state_chooses_no_code(tag, fields):
     with pytest.raises(Error, match="the state of the run"):
         worker.replica.load(send(state), False)
     assert "this" not in sys.modules
+
+
+def test_a_state_moves_no_function_and_names_no_address():
+    def namespace(**attributes):
+        return _tree.Tagged("object", [["types", "SimpleNamespace"], None,
+                                       attributes])
+
+    kept = {"f": len, "module": random}
+    worker, own = make(keep=[kept]), _tree.Tagged("same", [_tree.LEFT_OUT])
+    worker.replica.load(send({**worker.replica.save(), "keep": [{
+        "f": own, "module": namespace(seed=_tree.LEFT_OUT),
+        "new": namespace(g=_tree.Tagged("same", [own]),
+                         __array_interface__={})}]}), False)
+    assert kept == dict(f=len, module=SimpleNamespace(), new=SimpleNamespace())
 
 
 def look(worker):

@@ -15,6 +15,7 @@ from torch.nn import Parameter
 from .. import _classes
 from .._forms import FORMS, Form, of_type
 from .._libraries import pytorch
+from .._tree import damaged
 
 _torch: Any = torch  # for what PyTorch 1 lacks
 _JAGGED = getattr(torch, "jagged", None)
@@ -96,6 +97,17 @@ def _split_jagged(x: Any) -> list[Any]:
     return [x.values(), x.offsets(), x.lengths(), ragged]
 
 
+def _build_jagged(values: Tensor, offsets: Tensor, lengths: Tensor | None,
+                  ragged: int) -> Any:
+    """PyTorch does not check that the rows lie within the values."""
+    sizes = offsets.diff() if lengths is None else lengths
+    if not all(0 <= first <= first + n <= values.shape[ragged - 1]
+               for first, n in zip(offsets.tolist(), sizes.tolist())):
+        raise damaged("a nested tensor has rows outside of its values")
+    return _torch.nested.nested_tensor_from_jagged(values, offsets, lengths,
+                                                   ragged)
+
+
 def _find_constant(name: str) -> Any:
     return {str(x): x for x in vars(torch).values()
             if type(x) in _CONSTANTS}[name]
@@ -120,7 +132,7 @@ _LAYOUTS = {
     "quantized": Form(_where(lambda x: x.is_quantized), _split_quantized,
                       _build_quantized),
     "jagged": Form(_where(lambda x: x.layout == _JAGGED), _split_jagged,
-                   lambda *x: _torch.nested.nested_tensor_from_jagged(*x)),
+                   _build_jagged),
     "nested": Form(_where(lambda x: x.is_nested), lambda x: list(x.unbind()),
                    lambda *rows: _torch.nested.nested_tensor(list(rows))),
 }

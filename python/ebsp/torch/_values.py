@@ -86,6 +86,8 @@ class Saver(_values.Saver):
         if x.is_nested or type(x) is Tensor and (_is_paged(x) or not (
                 vars(x) or x.requires_grad and x.is_leaf)):
             return self._save_memory(x)
+        if hasattr(type(x), "__del__"):  # it would run on stored attributes
+            return self._leave_out(x)
         content = ([list(x.shape), list(x.stride()), x.dtype] if is_wrapper(x)
                    else strip(x))
         outer, self._owners = self._owners, (*self._owners, type(x))
@@ -153,7 +155,7 @@ class Loader(_values.Loader):
     def build_parameter(self, stored: Tagged, own: Any) -> Any:
         return self._model.trained[stored.fields[0]]
 
-    def build_placed(self, stored: Tagged, own: Any) -> Any:
+    def follow_placed(self, stored: Tagged, own: Any) -> Any:
         (inner, neighbour), trained = stored.fields, self._model.trained
         return self.load_on(HOST if neighbour is None or not trained
                             else trained[neighbour].device, inner, own)
@@ -174,14 +176,17 @@ class Loader(_values.Loader):
     def build_view(self, stored: Tagged, own: Any) -> Any:
         base, shape, strides, offset = self.load(
             stored.fields, [isinstance(own, Tensor) and pytorch.get_base(own)])
-        return base.as_strided(shape, strides, base.storage_offset() + offset)
+        if not is_dense(_values.expect(base, Tensor)):
+            raise _values.refuse("view of a tensor without memory")
+        return Tensor.as_strided(base, shape, strides,
+                                 Tensor.storage_offset(base) + offset)
 
     def build_permuted(self, stored: Tagged, own: Any) -> Any:
         data, order = stored.fields
         fits = (isinstance(own, Tensor) and is_dense(own)
                 and own.dim() == len(order))
         place = strip(own).permute(order) if fits else LEFT_OUT
-        x = self.load(data, place)
+        x = self.load(_values.expect(data, Tensor), place)
         return own if x is place else x.permute(
             sorted(range(len(order)), key=order.__getitem__))
 
@@ -189,7 +194,7 @@ class Loader(_values.Loader):
         """One of a subclass, with attributes, or with a gradient."""
         name, (content, requires_grad), _ = stored.fields
         kind = self._choose_class(name, own)
-        if not issubclass(kind, Tensor):
+        if not issubclass(kind, Tensor) or hasattr(kind, "__del__"):
             raise _values.refuse(kind.__name__)
         if isinstance(content, list):
             x = self._make_wrapper(kind, own, *self.load(content))
