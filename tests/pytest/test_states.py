@@ -204,6 +204,23 @@ def test_a_newcomer_makes_the_very_steps_of_the_lead():
     assert masters[1].dtype == torch.float64 and masters[0].equal(masters[1])
 
 
+def test_each_worker_keeps_the_types_that_it_has_chosen():
+    def make_worker(first, second):
+        model = nn.Linear(3, 2).to(first)
+        model.bias.data = model.bias.data.to(second)
+        return make(model=model, keep=[
+            {"type": first, "about": About(torch.ones(1, dtype=first), 0)}])
+
+    lead = make_worker(torch.bfloat16, torch.float16)
+    other = make_worker(torch.float16, torch.bfloat16)
+    lead.opt.state[lead.model.weight].update(
+        moment=torch.ones_like(lead.model.weight), way="add")
+    state, kept = hand_over(lead, other), other.replica.keep[0]
+    assert state["way"] == "add"
+    assert {state["moment"].dtype, kept["type"],
+            kept["about"].scale.dtype} == {torch.float16}
+
+
 def test_a_state_is_loaded_into_the_memory_that_the_script_has():
     lead, other = (step(make(keep=[{"about": About(torch.rand(1), i)}]))
                    for i in range(2))

@@ -138,8 +138,9 @@ _LAYOUTS = {
 }
 FORMS.update(
     _LAYOUTS, size=Form(of_type(torch.Size), list, lambda *x: torch.Size(x)),
+    # A script may choose a type by its device, so it keeps its own.
     constant=Form(lambda x: type(x) in _CONSTANTS, lambda x: [str(x)],
-                  _find_constant))
+                  _find_constant, lambda *_: None))
 
 
 def list_fields(x: Tensor) -> list[Any]:

@@ -22,6 +22,7 @@ from . import _bytes
 from ._anatomy import is_dense, is_wrapper, strip
 
 HOST = torch.device("cpu")
+_HALVES = {torch.float16, torch.bfloat16}  # a script chooses one by its device
 
 
 class Model:
@@ -140,6 +141,8 @@ class Loader(_values.Loader):
     def _load_array(self, stored: Any, own: Any) -> Any:
         if not isinstance(stored, Tensor):
             return super()._load_array(stored, own)
+        if isinstance(own, Tensor) and {own.dtype, stored.dtype} == _HALVES:
+            stored = stored.to(own.dtype)
         if not self._may_fill(own, stored):
             return _bytes.copy(stored, self._find_device(own))
         _bytes.fill(strip(own), stored)

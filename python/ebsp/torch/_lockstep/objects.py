@@ -5,10 +5,12 @@ Optimizer.load_state_dict does not give back what was saved. It converts each
 tensor to the type of its parameter, garbles texts and named tuples, and may
 copy everything. A worker would then make other steps than the lead. So a state
 that the optimizer has given as it holds it passes through that call unchanged.
+Tensors are converted only if their parameter has another type in the lead.
 """
 from __future__ import annotations
 
 import functools
+from collections import deque
 from typing import Any, Container, Iterable, Iterator
 
 import torch
@@ -47,7 +49,7 @@ def _find_tensors(x: Any) -> set[int]:
 
 
 def _list_types(opt: Optimizer) -> list[str]:
-    return sorted({str(x.dtype) for x in list_parameters(opt)})
+    return [str(x.dtype) for x in list_parameters(opt)]
 
 
 def _find_devices(opt: Optimizer) -> dict[Any, torch.device]:
@@ -92,10 +94,17 @@ def _list_entries(states: Any) -> Iterator[tuple[Any, Any, Any]]:
             if isinstance(state, dict) for key, x in state.items())
 
 
-def _load_unchanged(opt: Optimizer, loaded: dict[str, Any]) -> None:
+def _load_unchanged(opt: Optimizer, loaded: dict[str, Any],
+                    types: list[str]) -> None:
     """Where the count of steps lies depends on this worker's options."""
-    kept = [x for _, key, x in _list_entries(loaded["state"]) if key != "step"]
+    converted = {id(loaded["state"].get(i)) for i, (own, stored)
+                 in enumerate(zip(_list_types(opt), types)) if own != stored}
+    kept = []
     for state, key, x in _list_entries(loaded["state"]):
+        if key == "step" or id(state) in converted and _find_tensors(
+                list(x) if isinstance(x, deque) else x):
+            continue
+        kept.append(x)
         if any(map(_is_fragile, _nested.walk(x))):
             state[key] = _Sealed(x)
     with _Unconverted(_find_tensors(kept)):
@@ -186,8 +195,8 @@ class States:
         for group, own in zip(loaded["param_groups"], groups):
             _adapt_options(group, own)
         opt.state.clear()
-        if loaded.pop(_AS_HELD, None) == _list_types(opt):
-            _load_unchanged(opt, loaded)
+        if types := loaded.pop(_AS_HELD, None):
+            _load_unchanged(opt, loaded, types)
         else:
             opt.load_state_dict(loaded)
         for group, new in zip(groups, opt.param_groups):
