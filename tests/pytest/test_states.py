@@ -160,6 +160,23 @@ def test_a_trained_wrapper_gives_its_values_and_keeps_its_codes():
     assert show(models[1].weight) == show(weight)
 
 
+def test_a_wrapper_that_takes_floats_is_in_the_vector_as_in_stored_runs():
+    class Recoded(Coded):
+        @classmethod
+        def __torch_dispatch__(cls, function, types, args, kwargs=None):
+            if "copy_" in str(function) and type(args[0]) is cls:
+                args[0].codes.random_()
+                return args[0]
+            return super().__torch_dispatch__(function, types, args, kwargs)
+
+    model = nn.Module()
+    model.register_buffer("a", Recoded.of(torch.randn(4, 4)))
+    model.register_buffer("b", draw("wrapper"))
+    before = show(model.a), torch.get_rng_state().tolist()
+    assert [x.name for x in Tensors(model, []).entries] == ["a"]
+    assert (show(model.a), torch.get_rng_state().tolist()) == before
+
+
 def test_other_values_come_back_with_their_classes():
     local = collections.namedtuple("Local", "x")
     values = dict(enumerate([

@@ -17,6 +17,7 @@ from .._libraries import pytorch
 from .._libraries.pytorch import plain_name
 from ._anatomy import is_dense, is_encoded, list_fields, strip
 from ._bytes import as_integers, cut
+from ._values import put_together, take_apart
 
 _PACKED = re.compile(r"bits|int[1-7]$|_x2$")  # types that cannot be converted
 _PIECE = 1 << 20  # numbers that a fingerprint adds up at once
@@ -65,13 +66,27 @@ def _is_lazy(tensor: Tensor) -> bool:
                                      nn.parameter.UninitializedBuffer))
 
 
+def _can_copy(wrapper: Tensor) -> bool:
+    """Whether it gives and takes floats. That may change its codes and draw
+    random numbers, so a duplicate is tried."""
+    try:
+        with torch.random.fork_rng([wrapper.device] * wrapper.is_cuda):
+            own = [put_together(take_apart(wrapper), wrapper).data]
+            floats = [torch.empty(wrapper.shape, device="cpu").float()]
+            pytorch.copy_all(floats, own)
+            pytorch.copy_all(own, floats)
+    except Exception:  # each subclass refuses in its own way
+        return False
+    return True
+
+
 def can_travel(tensor: Tensor) -> bool:
     """Whether its numbers come back from a vector of floats."""
     return (not _is_lazy(tensor)
             and tensor.layout == torch.strided and tensor.numel() > 0
             and not (tensor.is_complex() or tensor.is_quantized
                      or tensor.is_meta or tensor.is_nested
-                     or is_encoded(tensor)
+                     or is_encoded(tensor) and not _can_copy(tensor)
                      or _PACKED.search(str(tensor.dtype))))
 
 

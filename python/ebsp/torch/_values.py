@@ -217,3 +217,16 @@ class Loader(_values.Loader):
             return own
         return pytorch.make_wrapper(kind, shape, strides=strides, dtype=dtype,
                                     device=self._find_device(own))
+
+
+def take_apart(x: Tensor) -> Any:
+    """The tree of a single tensor, which refers to no model."""
+    saver = Saver(Model(Module(), []), None, "", [])
+    saver.device = x.device
+    return saver.save(x)
+
+
+def put_together(tree: Any, like: Tensor) -> Any:
+    """A new tensor with the device and the functions of `like`."""
+    return Loader(Model(Module(), []), None, False).load_on(like.device, tree,
+                                                            like)

@@ -15,7 +15,6 @@ from typing import Any, NamedTuple
 
 import torch
 from torch import Tensor
-from torch.nn import Module
 
 from ... import _classes
 from ..._error import Error
@@ -24,7 +23,7 @@ from .. import _bytes
 from .._anatomy import (Inner, is_dense, is_encoded, is_subclass, is_wrapper,
                         list_inner, strip)
 from .._table import fingerprint, list_buffers
-from .._values import Loader, Model, Saver
+from .._values import put_together, take_apart
 from .tensors import Tensors
 
 _SAMPLES = 16  # numbers by which tensors of different types are compared
@@ -151,8 +150,7 @@ class Constants:
         elif isinstance(stored, Tensor):
             _replace_dense(name, own, stored)
         else:
-            loader = Loader(Model(Module(), []), None, False)
-            self._assign(own, loader.load_on(own.device, stored))
+            self._assign(own, put_together(stored, own))
 
     def _assign(self, own: Tensor, new: Tensor) -> None:
         """`data` can be assigned only in some layouts."""
@@ -171,11 +169,7 @@ class Constants:
 
 
 def _take_apart(x: Tensor) -> Any:
-    if is_dense(x):
-        return x
-    saver = Saver(Model(Module(), []), None, "", [])
-    saver.device = x.device
-    return saver.save(strip(x))
+    return x if is_dense(x) else take_apart(strip(x))
 
 
 def _replace_dense(name: str, own: Tensor, stored: Tensor) -> None:
