@@ -184,6 +184,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/torch/_lockstep/exact.py \
 	python/ebsp/torch/_lockstep/graph.py \
 	python/ebsp/torch/_lockstep/untrained.py \
+	python/ebsp/torch/_lockstep/updates.py \
 	python/ebsp/torch/_lockstep/vector.py \
 	python/ebsp/torch/_lockstep/verdict.py \
 	python/ebsp/torch/_lockstep/forward.py \

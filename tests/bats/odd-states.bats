@@ -44,3 +44,29 @@ stops() {
     stops
     grep -q 'the checkpoint has not kept the count' run/summary.json
 }
+
+@test "an optimizer that draws random numbers keeps the models equal" {
+    needs torch
+    cat >langevin.py <<'END'
+import torch
+import ebsp.torch as ebsp
+
+class Langevin(torch.optim.SGD):
+    def step(self):
+        super().step()
+        model.weight.data += torch.randn(4, 4) / 10
+
+torch.manual_seed(ebsp.rank())
+model = torch.nn.Linear(4, 4)
+opt = Langevin(model.parameters(), 0.1)
+schedule = torch.optim.lr_scheduler.StepLR(opt, 5)
+data = torch.arange(320.0).view(80, 4).sin()
+for x in ebsp.join(model, opt, torch.utils.data.DataLoader(data, 8)):
+    opt.zero_grad()
+    torch.nn.functional.mse_loss(model(x), x).backward()
+    opt.step()
+    schedule.step()
+END
+    expect 0 run -r run -n 2 -p balance:leave_out=0 -- "$python" langevin.py
+    grep -q 'the random numbers that its optimizer draws' run/summary.json
+}

@@ -19,10 +19,12 @@ from ebsp._lockstep.gaps import Gaps
 torch = pytest.importorskip("torch", reason="needs: torch")
 sys.path.append(str(Path(__file__).parents[1] / "python"))
 
-from ebsp._libraries.pytorch import copy_all  # noqa: E402
+from ebsp._libraries.pytorch import copy_all, enclose_updates  # noqa: E402
+from ebsp.torch._generators import TorchGenerators  # noqa: E402
 from ebsp.torch._lockstep.replica import Replica  # noqa: E402
 from ebsp.torch._lockstep.tensors import Tensors  # noqa: E402
 from ebsp.torch._lockstep.traces import leaving_none  # noqa: E402
+from ebsp.torch._lockstep.updates import Updates  # noqa: E402
 from ebsp.torch._table import fingerprint  # noqa: E402
 from fakes import send  # noqa: E402
 from odd_tensors import About, Coded, Odd, Pair, Scaled, Side  # noqa: E402
@@ -312,6 +314,33 @@ def test_a_state_moves_no_function_and_names_no_address():
         "new": namespace(g=_tree.Tagged("same", [own]),
                          __array_interface__={})}]}), False)
     assert kept == dict(f=len, module=SimpleNamespace(), new=SimpleNamespace())
+
+
+@pytest.mark.parametrize("n_passes", [0, 1, 2])
+@pytest.mark.parametrize("noise", [lambda: float(torch.rand(1)), random.random,
+                                   np.random.rand])
+def test_members_draw_the_same_in_a_step_and_their_own_elsewhere(noise,
+                                                                 n_passes):
+    def train(seed, size=2, update=noise):
+        def step(closure=None):
+            own.extend(closure() for _ in range(n_passes))
+            common.append(update())
+
+        own, common, opt = [], [], SimpleNamespace(step=step)
+        group = Mock(size=size)
+        replica = Mock(generators=TorchGenerators(), seed=0, steps=[0])
+        updates = Updates(group, Mock(are_local=False), replica, 0)
+        enclose_updates(opt, updates.begin, updates.pause, updates.end)
+        replica.generators.seed_each(seed)
+        for replica.steps[0] in range(2):
+            opt.step(noise if n_passes else None)
+            own.append(noise())
+        return own, common, group.judge.called
+
+    own, common, is_named = train(1)
+    assert is_named and common == train(2)[1] and common[0] != common[1]
+    assert train(1, 2, int) == train(1, 1, int) == (own, [0, 0], False)
+    assert train(1, 1)[1][0] == own[n_passes]
 
 
 def look(worker):

@@ -349,6 +349,10 @@ def wrap_save(wrapper: _Function) -> None:
 
 # ---- optimizers ----
 
+def _is_of_pytorch(opt: Any) -> bool:
+    return type(opt).__module__.startswith("torch.optim")
+
+
 def _wrap_step(opt: Any, wrapper: _Function) -> None:
     own, held = opt.step, names.guard(wrapper)
 
@@ -361,12 +365,15 @@ def _wrap_step(opt: Any, wrapper: _Function) -> None:
 
 
 def _call_before_update(function: Callable[[], None], args: tuple[Any, ...],
-                        options: dict[str, Any]) -> tuple[Any, Any]:
+                        options: dict[str, Any],
+                        before_closure: Callable[[], None] = lambda: None
+                        ) -> tuple[Any, Any]:
     """Calls it at once, or after the closure if the step has one. Returns the
     arguments for the step."""
     closure: Any = args[0] if args else options.get("closure")
 
     def extended(*arguments: Any, **named: Any) -> Any:
+        before_closure()
         loss = closure(*arguments, **named)
         function()
         return loss
@@ -406,14 +413,31 @@ def _hook_steps(opt: Any, before_update: Callable[[], None],
     names.on_undo(lambda: handles and handles.pop().remove())
 
 
+def enclose_updates(opt: Any, begin: Callable[[], None],
+                    pause: Callable[[], None],
+                    end: Callable[[], None]) -> None:
+    """Calls `begin` and `end` around each step. If that has a closure, `pause`
+    comes before each call of it, and `begin` only after it. PyTorch's own
+    optimizers are left alone, because they draw no random numbers."""
+    def step(own: _Function, *args: Any, **options: Any) -> Any:
+        args, options = _call_before_update(begin, args, options, pause)
+        try:
+            return own(*args, **options)
+        finally:
+            end()
+
+    if not _is_of_pytorch(opt):
+        begin, pause, end = map(uncompiled, (begin, pause, end))
+        _wrap_step(opt, step)
+
+
 def watch_steps(opt: Any, before_update: Callable[[], None],
                 after_step: Callable[[], None],
                 wrap_closure: Callable[[Any], Any] | None) -> None:
     """PyTorch's hooks serve for its own optimizers. Others may lack them, or
     run them twice because their step calls that of their parent."""
     before_update, after_step = map(uncompiled, (before_update, after_step))
-    if (_KEEPS_STEP_HOOKS and not wrap_closure
-            and type(opt).__module__.startswith("torch.optim")):
+    if _KEEPS_STEP_HOOKS and not wrap_closure and _is_of_pytorch(opt):
         _hook_steps(opt, before_update, after_step)
         return
 

@@ -21,6 +21,7 @@
     vector.py      a vector in main memory, as tensors
     scalers.py     evens out the loss scales of the workers
     optimizers.py  watches the steps of the script's own optimizers
+    updates.py     the random numbers that these steps draw
     replica.py     the state for newcomers and checkpoints
     objects.py     the part of that state which optimizers and objects give
     constants.py   the part of that state which every worker loads itself

@@ -19,6 +19,7 @@ from .._table import list_parameters
 from .gradients import Gradients
 from .replica import Replica
 from .tensors import Tensors
+from .updates import Updates
 
 _WINDOW_ADVICE = ("step after the loop over a window has come to its end, and "
                   "not inside it")
@@ -93,6 +94,9 @@ class Optimizers:
             seen = n_exchanges
             self._count_step(opt, index)
 
+        # This wrapper is the inner one, so no state is saved within it.
+        updates = Updates(self._group, self._steps, self._replica, index)
+        pytorch.enclose_updates(opt, updates.begin, updates.pause, updates.end)
         pytorch.watch_steps(
             opt, before_update, after_step,
             self._agree_on_loss if isinstance(opt, LBFGS) else None)

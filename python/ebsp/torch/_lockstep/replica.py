@@ -74,6 +74,8 @@ class Replica:
         self._tensors, self._memory = tensors, memory
         self.optimizers, self.keep = optimizers, keep
         self.generators = generators
+        # For the steps of optimizers. All take the lead's with its state.
+        self.seed = digest([bytes(torch.get_rng_state().tolist())])
         # When this script joined, and when the first one of the run did.
         self._own_settings = self._run_settings = settings.read(optimizers)
         # The classes of those that were created after ebsp.join, by index.
@@ -219,7 +221,7 @@ class Replica:
         states = States(self._tensors.whole, self._tensors.trained,
                         self._eager)
         return {
-            "steps": self.steps, **self._constants.save(),
+            "steps": self.steps, "seed": self.seed, **self._constants.save(),
             "precise": {i: x for i, x in enumerate(self._tensors.values())
                         if x.dtype == torch.float64},
             "gradients": [x.grad if with_gradients and self.optimizers
@@ -246,7 +248,7 @@ class Replica:
     def load(self, state: Any, may_keep_rates: bool,
              is_early: bool = False) -> None:
         rates = self.get_rates()
-        self.steps = list(state["steps"])
+        self.steps, self.seed = list(state["steps"]), state.get("seed", 0)
         self._run_settings = _get_settings(state)
         self._load_tensors(state)
         states = States(self._tensors.whole, self._tensors.trained,
