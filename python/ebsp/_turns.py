@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Lets the workers of a machine run a block one after the other.
+"""Lets one worker of a machine run a block before the others.
 
 The lock is the name of a socket. So it needs no file, belongs to one machine
-even on a shared file system, and is free again when its holder dies.
+even on a shared file system, and is free again when its holder dies. Further
+such names mark the blocks that a worker has finished.
 """
 from __future__ import annotations
 
@@ -13,13 +14,20 @@ import os
 import socket
 import sys
 import time
-from typing import Any, Iterator
+import traceback
+import zlib
+from collections import Counter
+from typing import Any, ContextManager, Iterator
 
+_RUN = "EBSP_TURNS"
 # A block within a block, also in a child process, must not wait for the outer.
 _INSIDE = "EBSP_HOOK_TURN"
 _LOOK_SECONDS = 0.05
+_MAX_MARKS = 32  # an older block is again run by one worker first
 
 held: list[socket.socket] = []
+_marks: list[socket.socket] = []
+_n_visits: Counter[int] = Counter()
 
 
 def _list_copies(module: str) -> list[Any]:
@@ -34,23 +42,73 @@ def give_up() -> None:
             copy.held.pop().close()
 
 
-def _take() -> None:
-    run = os.getenv("EBSP_SCRIPT_SEED", os.getpid())  # each run draws one
-    held.append(lock := socket.socket(socket.AF_UNIX))
-    while True:
-        try:
-            lock.bind(f"\0ebsp-turn-{os.getuid()}-{run}")
-            # _lockstep/following.py looks for locks before it awaits the lead.
-            return fcntl.flock(lock, fcntl.LOCK_EX)
-        except OSError as error:
-            if error.errno != errno.EADDRINUSE:
-                return
-        time.sleep(_LOOK_SECONDS)
+def _make_address(what: str) -> str:
+    return f"\0ebsp-{os.getuid()}-{os.getenv(_RUN)}-{what}"
+
+
+def _open() -> socket.socket:
+    return socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
+
+
+def _name_block() -> str:
+    """Workers that have come to a block in the same way get the same name."""
+    lines = [(frame.f_code.co_filename, line)
+             for frame, line in traceback.walk_stack(sys._getframe())]
+    place = zlib.crc32(ascii((os.stat(".").st_ino, lines)).encode())
+    _n_visits[place] += 1
+    return f"{place}-{_n_visits[place]}"
+
+
+def _mark_done(block: str) -> None:
+    if len(_marks) == _MAX_MARKS:
+        _marks.pop(0).close()
+    with contextlib.suppress(OSError):  # another worker has the mark
+        _marks.append(_open())
+        _marks[-1].bind(_make_address(block))
+
+
+def _is_done(block: str) -> bool:
+    with _open() as probe:
+        return probe.connect_ex(_make_address(block)) == 0
+
+
+def _try_lock() -> bool:
+    """Where the system has no such lock, the worker goes on without it."""
+    held.append(lock := _open())
+    try:
+        lock.bind(_make_address("turn"))
+        # _lockstep/following.py looks for locks before it awaits the lead.
+        fcntl.flock(lock, fcntl.LOCK_EX)
+    except OSError as error:
+        if error.errno == errno.EADDRINUSE:
+            give_up()
+            return False
+    return True
 
 
 @contextlib.contextmanager
-def main_process_first() -> Iterator[None]:
-    """Lets the workers of each machine run the block one after the other.
+def take_turn(only_first: bool = False) -> Iterator[None]:
+    """With `only_first`, nobody waits once a worker has finished the block."""
+    if _RUN not in os.environ or _INSIDE in os.environ:
+        yield
+        return
+    for process in _list_copies("._process"):
+        getattr(process, "await_lead", lambda: None)()
+    block = _name_block()
+    os.environ[_INSIDE] = "1"
+    try:
+        while not (_is_done(block) or _try_lock()):
+            time.sleep(_LOOK_SECONDS)
+        yield
+        if only_first:
+            _mark_done(block)
+    finally:
+        os.environ.pop(_INSIDE, None)
+        give_up()
+
+
+def main_process_first() -> ContextManager[None]:
+    """Lets one worker of each machine run the block, and then all the others.
 
     So the first one downloads or prepares the data, and the others find them
     in its cache. If that worker dies, the next one does the work.
@@ -63,18 +121,7 @@ def main_process_first() -> Iterator[None]:
         with ebsp.main_process_first():
             data = MNIST("data", download=True)
     """
-    if not os.getenv("EBSP_WORKER") or _INSIDE in os.environ:
-        yield
-        return
-    for process in _list_copies("._process"):
-        getattr(process, "await_lead", lambda: None)()
-    os.environ[_INSIDE] = "1"
-    try:
-        _take()
-        yield
-    finally:
-        os.environ.pop(_INSIDE, None)
-        give_up()
+    return take_turn(only_first=True)
 
 
 os.register_at_fork(after_in_child=give_up)

@@ -39,6 +39,14 @@ ends_with() {
     [ "$(wc -l <turns)" -eq 2 ]
 }
 
+@test "after the first worker the others run a block together, which may have a collective call" {
+    EBSP_TEST_SECOND=250 starts meets sums -n 3 -p balance:leave_out=0
+    while_running status_has '.waits | length == 3'
+    touch go-0
+    ends_with 0
+    [ "$(grep -c 'rank=. first$' run/log)" -eq 1 ]
+}
+
 # bats test_tags=alone
 @test "work goes on beyond the limits, and so does a worker that waits for it" {
     for way in downloads:balance prints:bsp; do

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The workers of a machine take turns in main_process_first."""
+"""One worker of a machine goes first in main_process_first."""
 import contextlib
 import os
 import subprocess
@@ -33,8 +33,7 @@ def refuse_to_wait(seconds):
 
 @pytest.fixture(autouse=True)
 def worker(monkeypatch):
-    monkeypatch.setenv("EBSP_WORKER", "x")
-    monkeypatch.setenv("EBSP_SCRIPT_SEED", os.urandom(8).hex())
+    monkeypatch.setenv("EBSP_TURNS", os.urandom(8).hex())
     monkeypatch.setenv("PYTHONPATH", str(PACKAGE.parent))
     monkeypatch.setattr(_turns, "time",
                         types.SimpleNamespace(sleep=refuse_to_wait))
@@ -63,12 +62,30 @@ def test_a_worker_waits_until_the_first_one_has_died():
         assert enters()
 
 
+@pytest.mark.parametrize("block, expected", [
+    (main_process_first, [True, False]), (_turns.take_turn, [False, False])])
+def test_only_a_finished_block_needs_no_turn(block, expected):
+    for other, n_visits in (contextlib.nullcontext, 1), (other_worker, 2):
+        _turns._n_visits.clear()  # as in another worker
+        with other():
+            entered = [enters(block) for _ in range(n_visits)]
+    assert entered == expected
+
+
+def test_a_block_that_has_failed_is_not_finished():
+    for other, error in ((contextlib.nullcontext, KeyError),
+                         (other_worker, Waits)):
+        _turns._n_visits.clear()
+        with other(), pytest.raises(error), main_process_first():
+            raise KeyError
+
+
 def test_another_run_and_a_script_alone_do_not_wait(monkeypatch):
     with other_worker():
         with monkeypatch.context() as patch:
-            patch.setenv("EBSP_SCRIPT_SEED", "other")
+            patch.setenv("EBSP_TURNS", "other")
             assert enters()
-        monkeypatch.delenv("EBSP_WORKER")
+        monkeypatch.delenv("EBSP_TURNS")
         assert enters()
 
 

@@ -47,6 +47,27 @@ def downloads(file):
         in_thread(write, file)
 
 
+def meets(file):
+    """The two later ones of three workers are in the block at once."""
+    os.environ.pop("EBSP_SCRIPT_SEED")  # as `import ebsp.torch` does
+    with ebsp.main_process_first():
+        if not os.path.exists("cache"):
+            print("first")
+            list(count_until(file))
+            os.mkdir("cache")
+            return
+        try:
+            os.mkdir("second")
+            list(count_until("third"))
+        except FileExistsError:
+            os.mkdir("third")
+
+
+def sums(file):
+    with ebsp.main_process_first():
+        print("sum", ebsp.sum(1))
+
+
 def hangs(file):
     in_thread(prints, file)
 

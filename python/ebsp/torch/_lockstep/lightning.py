@@ -18,7 +18,7 @@ from ..._lockstep.choices import Choices
 from ..._lockstep.group import Group
 from ..._lockstep.loop import Left, Loop
 from ..._proof import finding
-from ..._turns import main_process_first
+from ..._turns import take_turn
 from .. import _proof
 from .._loaders import find_original, make_proxy
 from . import TorchRun, choices, lightning_evaluation, trainers
@@ -426,5 +426,5 @@ def _agree_on_folders(trainer: Any, group: Group) -> None:
 def _prepare_in_turn(prepare_data: Any) -> None:
     """Lightning promises prepare_data one process on each machine, because it
     downloads. Here each calls it, but one at a time."""
-    with main_process_first():
+    with take_turn():
         prepare_data()
