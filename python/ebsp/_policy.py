@@ -8,6 +8,8 @@ import socket
 import struct
 from pathlib import Path
 
+from . import _turns
+
 _PACKET_TRAINER = 18  # as in src/client/packet.h
 _HEAD = struct.Struct("II")
 
@@ -30,6 +32,7 @@ def ask_for_lockstep(advice: str = "") -> None:
     """
     if os.environ.get("EBSP_HOOK") != "auto":  # the run expects no trainer
         return
+    _turns.give_up()  # the answer may wait for the other workers
     with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as agent, \
             contextlib.suppress(ConnectionError):
         agent.settimeout(None)  # the script may have set a default
