@@ -47,12 +47,17 @@ ends_with() {
     [ "$(grep -c 'rank=. first$' run/log)" -eq 1 ]
 }
 
+# bats test_tags=extra
+@test "a trainer inside a block can ask for lockstep" {
+    expect 0 run -n 2 -- "$python" "$programs/waits.py" asks nothing
+}
+
 # bats test_tags=alone
 @test "work goes on beyond the limits, and so does a worker that waits for it" {
     for way in downloads:balance prints:bsp; do
         rm -rf run go-*
         starts "${way%:*}" "${way%:*}" -n 2 -p "${way#*:}" --join-limit 3 \
-            --set faults.max_iteration=3 --set faults.min_iteration=3
+            --set faults.min_iteration=3
         says 'longer than .* of --join-limit, but its program is at work'
         while_running status_has '.waits | length == 2 and all(.seconds > 6)'
         touch go-0
@@ -66,14 +71,34 @@ ends_with() {
 }
 
 # bats test_tags=extra
-@test "a script that hangs is ended, although a thread of it prints" {
+@test "a script that hangs is ended, although a thread or a tracker of it prints" {
     starts hangs nothing -n 2 --join-limit 2
     ends_with 3
     grep 'shows no work' log
     rm -r run
-    starts nothing hangs -n 1 --on-worker-loss abort --set faults.max_iteration=3 \
-        --set faults.min_iteration=3
+    starts tracks hangs -n 1 --on-worker-loss abort --set faults.min_iteration=3
     ends_with 8
+}
+
+# bats test_tags=extra
+@test "a user's own limit ends a step that prints for ever" {
+    starts nothing prints -n 1 --on-worker-loss abort --set faults.max_iteration=3
+    ends_with 8
+}
+
+# bats test_tags=slow
+@test "a stop waits for a script that saves, but not for one that only prints" {
+    for way in write prints; do
+        bg "$way.log" ebsp run -r "$way" -n 1 -p bsp -- \
+            "$python" "$programs/waits.py" nothing nothing "$way"
+        wait_for "$way/log" 'ending: '
+        expect 0 ctl "$way" stop
+    done
+    finish "${pids[1]}"
+    grep 'after the stop' prints.log
+    touch go-2
+    finish "${pids[0]}"
+    run ! grep 'after the stop' write.log
 }
 
 # bats test_tags=alone
@@ -104,6 +129,15 @@ ends_with() {
     says 'it reads on: [0-9]+ of' a.log
     touch go-1
     joiner_ends a 0
+}
+
+# bats test_tags=extra
+@test "a joiner that does not lead cannot put off the limit of a step" {
+    script=(sh -c "exec $python $programs/waits.py nothing \${WAY:-nothing}")
+    invite run -n 2 --hosts local -p balance:leave_out=0 --on-worker-loss drop \
+        --set faults.min_iteration=3 -- "${script[@]}"
+    WAY=prints joiner a invitation -- "${script[@]}"
+    wait_for log 'has taken .* so far' 60
 }
 
 # bats test_tags=extra

@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Spends time in the ways of the arguments: one before the join, and one after
-the second step. Each lasts until the file go-0 or go-1 is there."""
+"""Spends time in the ways of the arguments: one before the join, one after the
+first epoch, and perhaps one at the end. Each lasts until the file go-0, go-1
+or go-2 is there."""
 import os
+import subprocess
 import sys
 import threading
 import time
@@ -9,7 +11,7 @@ import time
 import numpy as np
 
 import ebsp
-from ebsp import _process, _progress
+from ebsp import _policy, _process, _progress
 
 
 def count_until(file):
@@ -68,8 +70,18 @@ def sums(file):
         print("sum", ebsp.sum(1))
 
 
+def asks(file):
+    with ebsp.main_process_first():
+        if not _process.is_lockstep():
+            _policy.ask_for_lockstep()
+
+
 def hangs(file):
     in_thread(prints, file)
+
+
+def tracks(file):
+    subprocess.Popen(["sh", "-c", "while sleep 0.5; do echo >>beats; done"])
 
 
 def counts(file):
@@ -78,13 +90,15 @@ def counts(file):
             advance(n, 100_000)
 
 
-before, between = (globals()[x] for x in sys.argv[1:3])
+before, between, *after = (globals()[x] for x in sys.argv[1:])
 before("go-0")
 w = np.zeros(int(os.getenv("SIZE", 4)), np.float32)
-batches = ebsp.join({"w": w}, 16, batch=8, epochs=2)
+batches = ebsp.join({"w": w}, 160, batch=8, epochs=2)
 for epoch in range(2):
     for _ in batches:
         w += 1
         ebsp.step()
     if epoch == 0:
         between("go-1")
+for way in after:
+    way("go-2")

@@ -15,7 +15,7 @@ count_signs(struct proc_work rise, int period)
     for (int second = 1; second <= 600; second++) {
         uint64_t k = (uint64_t)(second / period);
         struct proc_work now = {k * rise.moved, k * rise.written,
-                                k * rise.resident};
+                                k * rise.resident, 0};
 
         n += activity_judge(&a, now, second * NS_PER_S);
     }

@@ -69,9 +69,9 @@ io_counts_read(long pid, long thread)
         text[fread(text, 1, sizeof text - 1, f)] = '\0';
         (void)fclose(f);
     }
-    return (struct io_counts){find_count(text, "rchar:"),
-                              find_count(text, "wchar:"),
-                              find_count(text, "read_bytes:")};
+    return (struct io_counts){
+        find_count(text, "rchar:"), find_count(text, "wchar:"),
+        find_count(text, "read_bytes:"), find_count(text, "write_bytes:")};
 }
 
 static uint64_t

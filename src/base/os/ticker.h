@@ -24,8 +24,8 @@ const char *amount_describe(char to[AMOUNT_CAP], const struct amount *a);
 
 /* What /proc has counted for a process or thread; zeros where it has not. */
 struct io_counts {
-    uint64_t read, written; /* by system calls, without send and recv */
-    uint64_t fetched;       /* from storage, also through mapped files */
+    uint64_t read, written;   /* by system calls, without send and recv */
+    uint64_t fetched, stored; /* of storage, also mapped or within a call */
 };
 /* thread: 0 for the whole process, with the children that it has waited for. */
 struct io_counts io_counts_read(long pid, long thread);

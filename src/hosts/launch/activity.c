@@ -46,7 +46,7 @@ activity_look(struct activity *a, pid_t guard)
 
     if (now_ns < a->next_ns)
         return false;
-    work = proc_count_work(guard);
+    work = proc_count_work(guard, a->foreground);
     a->next_ns = now_ns + REST_FACTOR * (get_processor_ns() - before_ns);
     return activity_judge(a, work, now_ns);
 }

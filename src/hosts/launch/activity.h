@@ -11,9 +11,10 @@
 
 /* Begins as zeros, but for `worked_ns`. */
 struct activity {
-    struct proc_work seen; /* at the last sign of work */
-    int64_t worked_ns;     /* the time of that sign, or of the start */
-    int64_t next_ns;       /* an earlier look would cost too much */
+    struct proc_foreground foreground; /* the caller may narrow it */
+    struct proc_work seen;             /* at the last sign of work */
+    int64_t worked_ns; /* the time of that sign, or of the start */
+    int64_t next_ns;   /* an earlier look would cost too much */
 };
 
 /* Returns whether these counts show work since the last sign of it. */

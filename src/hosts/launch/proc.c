@@ -2,6 +2,7 @@
 #include "hosts/launch/proc.h"
 
 #include "base/buf.h"
+#include "base/clock.h"
 #include "base/err.h"
 #include "base/fs.h"
 #include "base/mem.h"
@@ -247,8 +248,24 @@ proc_usage(pid_t pid, uint64_t *memory, uint64_t *files)
 struct counting {
     pid_t leader;
     struct stat_line of_leader;
+    struct proc_foreground foreground;
     struct proc_work sum;
 };
+
+/* A younger process may be a command that a tracker runs again and again. */
+#define BRIEF_NS (2 * NS_PER_S)
+
+static bool
+is_in_foreground(const struct counting *c, pid_t pid, const struct stat_line *s)
+{
+    int64_t tick_ns = NS_PER_S / sysconf(_SC_CLK_TCK);
+    int64_t start_ns = (int64_t)s->start * tick_ns;
+
+    return pid == c->foreground.pid ||
+           (s->session == c->leader &&
+            start_ns + tick_ns > c->foreground.since_ns &&
+            (s->parent == c->leader || clock_boot_ns() - start_ns > BRIEF_NS));
+}
 
 /* The counts of a whole process include its children that have ended, such as
  * the commands of a shell. */
@@ -257,24 +274,26 @@ add_work(void *ctx, pid_t pid)
 {
     struct counting *c = ctx;
     struct io_counts all;
+    uint64_t saved;
     struct stat_line s;
 
     if (!read_stat(pid, &s) || s.start < c->of_leader.start ||
         !proc_descends(pid, c->leader))
         return;
     all = io_counts_read(pid, 0);
-    c->sum.moved +=
-        all.written + (all.read > all.fetched ? all.read : all.fetched);
+    saved = all.written > all.stored ? all.written : all.stored;
+    c->sum.saved += saved;
+    c->sum.moved += saved + (all.read > all.fetched ? all.read : all.fetched);
     c->sum.resident += s.n_pages * (uint64_t)sysconf(_SC_PAGESIZE);
-    if (s.session == c->leader)
+    if (is_in_foreground(c, pid, &s))
         c->sum.written +=
             s.n_threads > 1 ? io_counts_read(pid, pid).written : all.written;
 }
 
 struct proc_work
-proc_count_work(pid_t leader)
+proc_count_work(pid_t leader, struct proc_foreground f)
 {
-    struct counting c = {.leader = leader};
+    struct counting c = {.leader = leader, .foreground = f};
 
     if (read_stat(leader, &c.of_leader))
         each_process(add_work, &c);

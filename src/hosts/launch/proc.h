@@ -32,10 +32,17 @@ bool proc_usage(pid_t pid, uint64_t *memory, uint64_t *files);
 /* Bytes of all descendants of a session's leader. */
 struct proc_work {
     uint64_t moved;    /* read and written */
-    uint64_t written;  /* by the main threads of that session */
+    uint64_t written;  /* by the main threads of the foreground */
     uint64_t resident; /* in memory */
+    uint64_t saved;    /* written by any thread */
 };
-struct proc_work proc_count_work(pid_t leader);
+/* The foreground of a session has this process, and those that have started
+ * since this time of clock_boot_ns.  With zeros it has all. */
+struct proc_foreground {
+    pid_t pid;
+    int64_t since_ns;
+};
+struct proc_work proc_count_work(pid_t leader, struct proc_foreground f);
 /* Returns how many bytes a process has sent over TCP, on all its connections,
  * to processes of this machine that have not read them yet. */
 uint64_t proc_unread(pid_t pid);

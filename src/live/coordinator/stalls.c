@@ -5,6 +5,7 @@
 #include "base/str.h"
 #include "live/coordinator/coordinator_impl.h"
 #include "live/coordinator/waits/list.h"
+#include "live/coordinator/waits/waits.h"
 
 #include <string.h>
 
@@ -255,7 +256,7 @@ hurry_stop(struct worker_slot *w, int64_t now)
     char why[WIRE_TEXT_CAP], doing[64];
 
     if (waited_ns > limit_ns && is_later_than(w, limit_ns) &&
-        has_prompt_other(w)) {
+        has_prompt_other(w) && (co->state.hasty || !waits_is_saving(w, now))) {
         str_printf(why, sizeof why,
                    "the last checkpoint cannot wait for it: %s",
                    stalls_describe(w, doing, sizeof doing));

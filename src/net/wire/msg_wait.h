@@ -6,7 +6,7 @@
 #include "net/wire/msg.h"
 
 enum msg_wait_kind {
-    MSG_WAIT_WORK,   /* the program works, and has read and written `done` */
+    MSG_WAIT_WORK,   /* the program has moved `done`, and written `total` */
     MSG_WAIT_PARAMS, /* so many bytes of the parameters have arrived */
     MSG_WAIT_FRAME,  /* or of the notes of a RESULT */
     MSG_WAIT_SUM,    /* so many numbers of a sum have arrived */

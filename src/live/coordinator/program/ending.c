@@ -2,6 +2,7 @@
 /* How programs end: early by themselves, or after the run has ended. */
 #include "base/clock.h"
 #include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/waits/waits.h"
 
 #define FINISH_S 30 /* seconds for a program to finish after a user's stop */
 
@@ -152,6 +153,18 @@ program_end_if_done(struct coordinator *co)
     return co->state.phase != COORDINATOR_TRAINING;
 }
 
+/* The last checkpoint may have taken long since the user has asked. */
+static bool
+has_outstayed_stop(const struct worker_slot *w, int64_t now)
+{
+    const struct coordinator *co = w->coordinator;
+    int64_t asked = co->clock.stop_asked_ns, ended = co->clock.ending_since_ns;
+
+    return deadline_get_elapsed(co, asked > ended ? asked : ended, now) >
+               FINISH_S * NS_PER_S &&
+           !waits_is_saving(w, now);
+}
+
 /* After the training a program tests and saves, for as long as it likes unless
  * a user has asked for the end. */
 void
@@ -163,8 +176,7 @@ program_check_finishing(struct worker_slot *w, int64_t now)
     program_answer_totals(co); /* an ending run is no longer settled */
     if (co->state.hasty) {
         slot_stop(w);
-    } else if (asked &&
-               deadline_get_elapsed(co, asked, now) > FINISH_S * NS_PER_S) {
+    } else if (asked && has_outstayed_stop(w, now)) {
         log_warn(co->c.log, "run",
                  "worker %u (%s): its program is ended: it still runs %d s "
                  "after the stop",

@@ -24,6 +24,8 @@ struct rank_waits {
     int64_t worked_ns;  /* see waits_get_idle */
     int64_t active_ns;  /* when its agent last saw its own program work */
     uint64_t n_bytes;   /* that this program had read and written then */
+    uint64_t n_written; /* the written ones among these */
+    int64_t saved_ns;   /* when it last wrote more than a log does */
     int64_t excused_ns; /* the wait whose length a warning has excused */
 };
 

@@ -12,7 +12,9 @@
 
 #define TOLD_NS       (5 * NS_PER_S / 2) /* two heartbeats lack the wait */
 #define TOGETHER_NS   NS_PER_S           /* between the orders of one round */
-#define TRICKLE_BYTES 1024 /* in a tick; a hostile worker may send less */
+#define TRICKLE_BYTES 1024  /* in a tick; a hostile worker may send less */
+#define SAVING_PER_S  256e3 /* bytes */
+#define SAVING_NS     clock_limit(30 * NS_PER_S) /* a pause between two files */
 
 struct waits *
 waits_new(uint32_t n_slots)
@@ -35,11 +37,11 @@ waits_forget(const struct worker_slot *w)
 
 /* ---- signs of work ------------------------------------------------------- */
 
-/* By its mere word a joiner could hold up the steps of the others for ever. */
+/* By its mere word a joiner could hold up the steps or a stop for ever. */
 static bool
 is_believed(const struct worker_slot *w)
 {
-    return !w->seat || w->state != SLOT_READY ||
+    return !w->seat || (w->state != SLOT_READY && w->state != SLOT_STOPPING) ||
            w->rank == w->coordinator->lead;
 }
 
@@ -61,16 +63,39 @@ may_wait_for(const struct worker_slot *w, const struct worker_slot *busy)
            busy->ordered_ns < w->ordered_ns + TOGETHER_NS;
 }
 
+/* A user's own limit also ends a program that prints in an endless loop. */
+static bool
+has_firm_limit(const struct worker_slot *w)
+{
+    const json_t *job = w->coordinator->c.job->doc.root;
+
+    return json_object_get(json_object_get(job, "faults"), "max_iteration") &&
+           slot_owes_answer(w);
+}
+
 static void
-note_activity(const struct worker_slot *busy, uint64_t n_bytes)
+note_activity(const struct worker_slot *busy, const struct msg_wait *m)
 {
     const struct coordinator *co = busy->coordinator;
+    struct rank_waits *r = get(busy);
+    int64_t now_ns = clock_now_ns();
+    double seconds = (double)(now_ns - r->active_ns) / NS_PER_S;
 
-    get(busy)->active_ns = clock_now_ns();
-    get(busy)->n_bytes = n_bytes;
+    if ((double)m->total - (double)r->n_written > SAVING_PER_S * seconds)
+        r->saved_ns = now_ns;
+    r->active_ns = now_ns;
+    r->n_bytes = m->done;
+    r->n_written = m->total;
     for (uint32_t i = 0; is_believed(busy) && i < co->n_slots; i++)
-        if (may_wait_for(&co->slot[i], busy))
-            co->waits->rank[i].worked_ns = get(busy)->active_ns;
+        if (may_wait_for(&co->slot[i], busy) && !has_firm_limit(&co->slot[i]))
+            co->waits->rank[i].worked_ns = now_ns;
+}
+
+bool
+waits_is_saving(const struct worker_slot *w, int64_t now_ns)
+{
+    return is_believed(w) && get(w)->saved_ns &&
+           now_ns - get(w)->saved_ns < SAVING_NS;
 }
 
 void
@@ -104,7 +129,7 @@ waits_warn_of_excess(const struct worker_slot *w, int64_t since_ns,
     char time[32];
 
     if (r->active_ns - since_ns <= limit_ns || r->excused_ns == since_ns ||
-        !is_believed(w))
+        r->worked_ns < r->active_ns)
         return;
     r->excused_ns = since_ns;
     log_warn(w->coordinator->c.log, "run",
@@ -208,7 +233,7 @@ waits_take_beat(const struct worker_slot *w, const void *body, size_t n,
     if (m.kind >= ARRAY_LEN(names))
         return err_set(err, ERR_PROTO, "a BEAT has the kind %u", m.kind);
     if (m.kind == MSG_WAIT_WORK) {
-        note_activity(w, m.done);
+        note_activity(w, &m);
         return 0;
     }
     get(w)->told_ns = clock_now_ns();

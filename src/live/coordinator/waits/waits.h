@@ -5,6 +5,7 @@
 #ifndef EBSP_LIVE_COORDINATOR_WAITS_WAITS_H
 #define EBSP_LIVE_COORDINATOR_WAITS_WAITS_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -44,8 +45,9 @@ void waits_advance(const struct worker_slot *w, enum wait_kind kind,
  * has advanced, or its program has worked, or one that it may wait for. */
 int64_t waits_get_idle(const struct worker_slot *w, int64_t since_ns,
                        int64_t now_ns);
-/* Warns once if the worker's program is at work beyond the limit of this name.
- */
+/* Has the worker's program lately written as much as one that saves a model? */
+bool waits_is_saving(const struct worker_slot *w, int64_t now_ns);
+/* Warns once if the worker's program works beyond the limit of this name. */
 void waits_warn_of_excess(const struct worker_slot *w, int64_t since_ns,
                           int64_t limit_ns, const char *limit);
 /* More of the files for some host have left.  That is a sign of work for all

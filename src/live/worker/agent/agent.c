@@ -162,7 +162,8 @@ tell_waits(struct agent *a)
         conn_tell_wait(up, &sum);
     if (a->guard.pid && activity_look(&a->activity, a->guard.pid))
         conn_tell_wait(up, &(struct msg_wait){.kind = MSG_WAIT_WORK,
-                                              .done = a->activity.seen.moved});
+                                              .done = a->activity.seen.moved,
+                                              .total = a->activity.seen.saved});
 }
 
 static void

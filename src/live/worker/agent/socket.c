@@ -2,6 +2,7 @@
 /* The connection between an agent and its program.  The socket has a random
  * abstract name, because launchers close inherited descriptors; only a
  * descendant with the same user gets in.  It passes memory, never the key. */
+#include "base/clock.h"
 #include "base/rng.h"
 #include "base/str.h"
 #include "core/sum/node.h"
@@ -185,7 +186,12 @@ on_packet(struct agent *a, size_t n, struct err *err)
         on_report(a, n);
         return 0;
     }
-    a->is_prompt |= type != PACKET_TELL;
+    if (type != PACKET_TELL) {
+        a->is_prompt = true;
+        /* A child that runs beside the steps is a tracker or a loader. */
+        a->activity.foreground =
+            (struct proc_foreground){a->peer, clock_boot_ns()};
+    }
     if (type == PACKET_SIGNAL) {
         agent_on_signal(a, n);
         return 0;
