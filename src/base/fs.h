@@ -28,7 +28,7 @@ struct fs_part {
 };
 int fs_write_parts(const char *path, const struct fs_part *part, size_t n,
                    struct err *err);
-/* The same, and adds the bytes to a counter that another thread may read. */
+/* This one adds the bytes to a counter that another thread may read. */
 int fs_write_counted(const char *path, const struct fs_part *part, size_t n,
                      _Atomic uint64_t *n_written, struct err *err);
 /* Writes all n bytes to a descriptor. */

@@ -249,9 +249,9 @@ struct packet_part {
 /* As in struct ebsp_parts.  Then struct packet_part[]. */
 struct packet_parts {
     struct packet_head head;
-    uint32_t region; /* PACKET_FD_* of the sum */
-    uint32_t flags;  /* since 1.12 */
+    uint32_t region, reserved; /* PACKET_FD_* of the sum */
     double factor, weight;
+    uint32_t flags, reserved2; /* since 1.12 */
 };
 
 /* The program has put off the signal `number`.  The agent sends it again,

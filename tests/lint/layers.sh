@@ -31,7 +31,7 @@ core/speed       base table plugins
 core/job         base nn codec sets text policy speed io/link.h table/foreign.h wire/frame.h ebsp
 core/rundir      base sets policy/host.h job wire/msg_windows.h plugins
 core/store       base wire nn job/liars/aggregate.h
-core/checkpoint  base nn policy job rundir store wire/frame.h codec/precision.h io/blob.h
+core/checkpoint  base nn policy job rundir store wire/frame.h codec/precision.h io/blob/blob.h
 core/sum         base wire io nn codec job store
 core/ledger      base wire nn codec sets text policy job checkpoint store ebsp
 core/step        base wire nn codec sets job

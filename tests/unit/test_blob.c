@@ -3,7 +3,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "core/checkpoint/program_state.h"
-#include "net/io/blob_flow.h"
+#include "net/io/blob/flow.h"
 #include "tap.h"
 
 #include <math.h>

@@ -13,7 +13,7 @@
 #include "core/checkpoint/manifest.h"
 #include "core/checkpoint/program_state.h"
 #include "core/rundir/rundir.h"
-#include "net/io/blob.h"
+#include "net/io/blob/blob.h"
 #include "net/wire/frame.h"
 #include "nn/tensors.h"
 

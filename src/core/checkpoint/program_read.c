@@ -5,7 +5,7 @@
 #include "base/mem.h"
 #include "core/checkpoint/checkpoint_impl.h"
 #include "core/checkpoint/program_state.h"
-#include "net/io/blob.h"
+#include "net/io/blob/blob.h"
 
 #include <errno.h>
 #include <fcntl.h>

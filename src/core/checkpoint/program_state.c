@@ -3,7 +3,7 @@
 
 #include "base/err.h"
 #include "net/codec/precision.h"
-#include "net/io/blob.h"
+#include "net/io/blob/blob.h"
 #include "net/wire/frame.h"
 
 #include <string.h>

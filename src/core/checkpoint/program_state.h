@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The state of a program in lockstep, as one blob (io/blob.h).  It has the
+/* The state of a program in lockstep, as one blob (io/blob/blob.h).  It has the
  * values of the tensors in their own types, and a note that ebsp does not read.
  *
  *   uint64_t    where the note begins, and its length

@@ -19,7 +19,7 @@ struct activity {
 
 /* Returns whether these counts show work since the last sign of it. */
 bool activity_judge(struct activity *a, struct proc_work now, int64_t now_ns);
-/* The same for the descendants of a guard. */
+/* This does so for the descendants of a guard. */
 bool activity_look(struct activity *a, pid_t guard);
 
 #endif

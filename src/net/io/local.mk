@@ -4,9 +4,9 @@ libebsp_a_SOURCES += \
 	src/net/io/admission.c src/net/io/admission.h \
 	src/net/io/alarm.c src/net/io/alarm.h \
 	src/net/io/auth.c src/net/io/auth.h \
-	src/net/io/blob.c src/net/io/blob.h \
-	src/net/io/blob_flow.c src/net/io/blob_flow.h \
-	src/net/io/blob_pace.c src/net/io/blob_pace.h \
+	src/net/io/blob/blob.c src/net/io/blob/blob.h \
+	src/net/io/blob/flow.c src/net/io/blob/flow.h \
+	src/net/io/blob/pace.c src/net/io/blob/pace.h \
 	src/net/io/child.c src/net/io/child.h \
 	src/net/io/conn.c src/net/io/conn.h \
 	src/net/io/conn_close.c \

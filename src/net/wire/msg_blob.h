@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* BLOB moves the state of a program in lockstep (io/blob.h).  The receiver asks
- * for each piece, and so it alone decides how fast they come.
+/* BLOB moves the state of a program in lockstep (io/blob/blob.h).  The receiver
+ * asks for each piece, and so it alone decides how fast they come.
  *
  *   coordinator                      the lead's agent
  *              <------------------  COLLECT names a blob

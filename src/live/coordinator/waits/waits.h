@@ -28,7 +28,7 @@ void waits_note(const struct worker_slot *w, enum wait_kind kind,
                 const char *what, uint64_t done, uint64_t total);
 void waits_end(const struct worker_slot *w, enum wait_kind kind);
 
-/* The same for one piece of work of the coordinator itself, in bytes.  `what`
+/* These note one piece of work of the coordinator itself, in bytes.  `what`
  * is a clause, as "the checkpoint is being written". */
 void waits_note_own(const struct coordinator *co, const char *what,
                     uint64_t done, uint64_t total);

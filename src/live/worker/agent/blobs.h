@@ -4,7 +4,7 @@
 #define EBSP_LIVE_WORKER_AGENT_BLOBS_H
 
 #include "base/err.h"
-#include "net/io/blob_flow.h"
+#include "net/io/blob/flow.h"
 
 /* All zeros: it holds none. */
 struct agent_blobs {

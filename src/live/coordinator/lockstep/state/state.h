@@ -16,7 +16,7 @@
 #define EBSP_LIVE_COORDINATOR_LOCKSTEP_STATE_STATE_H
 
 #include "live/coordinator/ops.h"
-#include "net/io/blob_flow.h"
+#include "net/io/blob/flow.h"
 
 struct snapshot;
 

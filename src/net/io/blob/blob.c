@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "net/io/blob.h"
+#include "net/io/blob/blob.h"
 
 #include "base/err.h"
 #include "base/fs.h"

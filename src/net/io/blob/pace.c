@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "net/io/blob_pace.h"
+#include "net/io/blob/pace.h"
 
 #include "net/wire/msg_blob.h"
 

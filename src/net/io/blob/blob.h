@@ -3,8 +3,8 @@
  * never changes after that.  It has a random number, by which the processes of
  * a machine map the same pages.  These are allocated as they are filled, and
  * freed with the last reference of the last process. */
-#ifndef EBSP_NET_IO_BLOB_H
-#define EBSP_NET_IO_BLOB_H
+#ifndef EBSP_NET_IO_BLOB_BLOB_H
+#define EBSP_NET_IO_BLOB_BLOB_H
 
 #include "base/os/shm.h"
 #include "net/wire/msg_blob.h"

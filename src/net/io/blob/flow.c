@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "net/io/blob_flow.h"
+#include "net/io/blob/flow.h"
 
 #include "base/buf.h"
 #include "base/clock.h"

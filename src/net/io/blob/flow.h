@@ -4,8 +4,8 @@
 #ifndef EBSP_NET_IO_BLOB_FLOW_H
 #define EBSP_NET_IO_BLOB_FLOW_H
 
-#include "net/io/blob.h"
-#include "net/io/blob_pace.h"
+#include "net/io/blob/blob.h"
+#include "net/io/blob/pace.h"
 #include "net/io/conn.h"
 
 /* The bytes of a frame BLOB without its bulk. */
