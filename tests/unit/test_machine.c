@@ -51,7 +51,7 @@ smallest_on_the_way_up_counts(void)
     put("/sys/fs/cgroup/system.slice", "memory.max", "1073741824\n");
     put("/sys/fs/cgroup/system.slice", "memory.current", "1000000000\n");
     put("/sys/fs/cgroup/system.slice", "memory.stat",
-        "anon 7\nactive_file 9\ninactive_file 100000000\n");
+        "anon 7\nactive_file 70000000\ninactive_file 30000000\n");
     put("/sys/fs/cgroup/system.slice/job", "memory.max", "536870912\n");
     put("/sys/fs/cgroup/system.slice/job", "memory.current", "1048576\n");
     cgroup_read(root, &l);
@@ -59,6 +59,10 @@ smallest_on_the_way_up_counts(void)
     is_int(l.memory, 512 * MIB, "memory: of the group above");
     is_int(l.available, 1073741824 - 900000000,
            "what is left is less in another one, cached files not counted");
+    put("/sys/fs/cgroup/system.slice", "memory.swap.max", "500\n");
+    put("/sys/fs/cgroup/system.slice", "memory.swap.current", "200\n");
+    cgroup_read(root, &l);
+    is_int(l.with_swap, l.available + 300, "the swap that is left");
     put("/sys/fs/cgroup/system.slice/job", "memory.high", "max\n");
     put("/sys/fs/cgroup/system.slice/job/step", "memory.high", "4194304\n");
     cgroup_read(root, &l);
@@ -114,6 +118,10 @@ version_1_has_a_tree_for_each_controller(void)
     ok(l.cpus == 6, "processors");
     is_int(l.memory, 2 * MIB, "memory");
     is_int(l.available, MIB, "what is left of it");
+    put("/sys/memory/slurm/job_7", "memory.memsw.limit_in_bytes", "4194304\n");
+    put("/sys/memory/slurm/job_7", "memory.memsw.usage_in_bytes", "3145728\n");
+    cgroup_read(root, &l);
+    is_int(l.with_swap, 3 * MIB, "and with the swap");
     put("/sys/memory/slurm/job_7", "memory.stat", "total_inactive_file 0\n");
     cgroup_read(root, &l);
     is_int(l.available, 0, "never less than nothing");

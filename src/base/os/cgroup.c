@@ -18,15 +18,27 @@
 struct names {
     const char *quota; /* "QUOTA PERIOD", or QUOTA and the next file */
     const char *period;
-    const char *memory, *used, *reclaimable;
+    const char *memory, *used, *reclaimable[3];
     const char *throttle; /* a limit above which processes are slowed down */
+    const char *swap, *swap_used; /* in version 1 these include the memory */
 };
-static const struct names v1 = {
-    "cpu.cfs_quota_us",      "cpu.cfs_period_us",   "memory.limit_in_bytes",
-    "memory.usage_in_bytes", "total_inactive_file", NULL};
-static const struct names v2 = {"cpu.max",       NULL,
-                                "memory.max",    "memory.current",
-                                "inactive_file", "memory.high"};
+static const struct names v1 = {"cpu.cfs_quota_us",
+                                "cpu.cfs_period_us",
+                                "memory.limit_in_bytes",
+                                "memory.usage_in_bytes",
+                                {"total_inactive_file", "total_active_file"},
+                                NULL,
+                                "memory.memsw.limit_in_bytes",
+                                "memory.memsw.usage_in_bytes"};
+static const struct names v2 = {
+    "cpu.max",
+    NULL,
+    "memory.max",
+    "memory.current",
+    {"inactive_file", "active_file", "slab_reclaimable"},
+    "memory.high",
+    "memory.swap.max",
+    "memory.swap.current"};
 
 /* ---- files --------------------------------------------------------------- */
 
@@ -117,19 +129,26 @@ read_memory(const char *root, const char *dir, const struct names *f,
             struct cgroup_limits *to)
 {
     double limit = read_number(root, dir, f->memory, INFINITY), used;
+    double cached = 0, with_swap;
     uint64_t left;
 
     if (f->throttle)
         limit = fmin(limit, read_number(root, dir, f->throttle, INFINITY));
     if (limit >= 0x1p62) /* version 1: a huge number means no limit */
         return;
-    used = read_number(root, dir, f->used, 0) -
-           read_stat(root, dir, f->reclaimable);
+    for (size_t i = 0; i < ARRAY_LEN(f->reclaimable) && f->reclaimable[i]; i++)
+        cached += read_stat(root, dir, f->reclaimable[i]);
+    used = read_number(root, dir, f->used, 0) - cached;
     left = to_bytes(limit - fmax(used, 0));
     if (to_bytes(limit) < to->memory)
         to->memory = to_bytes(limit);
     if (left < to->available)
         to->available = left;
+    with_swap = read_number(root, dir, f->swap, INFINITY) -
+                read_number(root, dir, f->swap_used, 0) +
+                (f == &v1 ? cached : (double)left);
+    if (to_bytes(with_swap) < to->with_swap)
+        to->with_swap = to_bytes(with_swap);
 }
 
 /* Reads the group PATH below the mount point, and all groups above it. */
@@ -258,7 +277,7 @@ cgroup_read(const char *root, struct cgroup_limits *to)
     char *groups = read_text(root, "/proc/self", "cgroup");
     char *mounts = read_text(root, "/proc/self", "mountinfo");
 
-    *to = (struct cgroup_limits){INFINITY, UINT64_MAX, UINT64_MAX};
+    *to = (struct cgroup_limits){INFINITY, UINT64_MAX, UINT64_MAX, UINT64_MAX};
     for (char *p = mounts, *next; groups && p; p = next) {
         next = strchr(p, '\n');
         if (next)

@@ -93,6 +93,8 @@ machine_get_memory(struct machine_memory *to, struct err *err)
         to->total = smaller(find_kib(&text, "MemTotal:"), limits.memory);
         to->available =
             smaller(find_kib(&text, "MemAvailable:"), limits.available);
+        to->with_swap = smaller(to->available + find_kib(&text, "SwapFree:"),
+                                limits.with_swap);
     }
     buf_release(&text);
     return r;

@@ -23,6 +23,7 @@ void machine_name_network(char to[MACHINE_CAP_NETWORK]);
 
 struct machine_memory {
     uint64_t total, available; /* bytes */
+    uint64_t with_swap;        /* what is available if the free swap counts */
 };
 
 int machine_get_memory(struct machine_memory *to, struct err *err);

@@ -105,7 +105,7 @@ int
 __wrap_machine_get_memory(struct machine_memory *to, struct err *err)
 {
     (void)err;
-    *to = (struct machine_memory){UINT32_MAX, UINT32_MAX};
+    *to = (struct machine_memory){UINT32_MAX, UINT32_MAX, UINT32_MAX};
     return 0;
 }
 

@@ -38,37 +38,32 @@ blob_draw_id(uint64_t *id, struct err *err)
     return 0;
 }
 
-/* Takes over the descriptor. */
-static struct blob *
-map_blob(uint64_t id, int fd, struct err *err)
-{
-    struct blob *b = mem_alloc(1, sizeof *b);
-
-    if (b && shm_attach(&b->shm, fcntl(fd, F_DUPFD_CLOEXEC, 0), SHM_PEERS_WRITE,
-                        err) == 0) {
-        b->refs = 1;
-        b->id = id;
-        b->shm.fd = fd;
-        return b;
-    }
-    err_nomem(err);
-    mem_free(b);
-    close(fd);
-    return NULL;
-}
-
 struct blob *
 blob_new(uint64_t id, uint64_t n_bytes, struct err *err)
 {
+    struct blob *b = mem_alloc(1, sizeof *b);
+    void *base = MAP_FAILED;
     char name[NAME_CAP];
-    int fd = shm_reserve(name_blob(name, id));
+    int fd;
 
+    if (!b) {
+        err_nomem(err);
+        return NULL;
+    }
+    fd = shm_reserve(name_blob(name, id));
     if (fd >= 0 && ftruncate(fd, (off_t)n_bytes) == 0 &&
         fcntl(fd, F_ADD_SEALS, F_SEAL_SHRINK | F_SEAL_GROW) == 0)
-        return map_blob(id, fd, err);
+        base = mmap(NULL, n_bytes, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+    if (base != MAP_FAILED) {
+        *b = (struct blob){.refs = 1,
+                           .id = id,
+                           .shm = {.base = base, .n_bytes = n_bytes, .fd = fd}};
+        return b;
+    }
     err_errno(err, "shared memory of %" PRIu64 " bytes", n_bytes);
     if (fd >= 0)
         close(fd);
+    mem_free(b);
     return NULL;
 }
 
@@ -170,12 +165,12 @@ blob_check_room(uint64_t n_bytes, struct err *err)
     char needed[32], left[32];
 
     if (n_bytes <= LARGE_BYTES || blob_is_any_being_freed() ||
-        machine_get_memory(&m, NULL) != 0 || n_bytes <= m.available)
+        machine_get_memory(&m, NULL) != 0 || n_bytes <= m.with_swap)
         return 0;
     return err_set(err, ERR_NOMEM,
                    "the state needs %s of main memory, but only %s are free",
                    str_bytes(needed, (double)n_bytes),
-                   str_bytes(left, (double)m.available));
+                   str_bytes(left, (double)m.with_swap));
 }
 
 bool
