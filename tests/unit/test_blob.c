@@ -9,7 +9,7 @@
 #include <math.h>
 #include <sys/stat.h>
 
-#define SECONDS 30.0
+#define SECONDS 25.0
 #define WARM    5.0 /* the first seconds do not count */
 
 /* One queue serves the blob and the sums.  Times are in seconds. */
@@ -24,8 +24,9 @@ struct shares {
     double delay;   /* that the blob adds to a sum, on average */
 };
 
+/* The path becomes `later` after WARM.  Only the time after `warm` counts. */
 static struct shares
-simulate(struct path p)
+simulate_change(struct path p, struct path later, double warm)
 {
     struct blob_pace pace = {0};
     struct {
@@ -37,9 +38,11 @@ simulate(struct path p)
     struct shares s = {0};
     uint64_t n;
 
-    while (now < SECONDS) {
+    while (now < warm + SECONDS) {
         size_t next = n_got % BLOB_PACE_REQUESTS;
 
+        if (now > WARM)
+            p = later;
         while ((n = blob_pace_ask(&pace, WIRE_MAX_BLOB, p.is_urgent,
                                   llround(now * 1e9))) > 0) {
             idle = fmax(idle, now) + (double)n / p.rate;
@@ -48,17 +51,36 @@ simulate(struct path p)
         }
         now = fmin(sum_at, piece[next].arrival);
         if (sum_at < piece[next].arrival) {
-            s.delay += (now > WARM) * fmax(idle - now, 0);
-            n_sums += now > WARM;
+            s.delay += (now > warm) * fmax(idle - now, 0);
+            n_sums += now > warm;
             idle = fmax(idle, now) + p.exchange;
             sum_at = idle + p.round_trip + p.compute;
         } else {
             blob_pace_take(&pace, piece[next].n, llround(now * 1e9));
-            s.of_blob += (now > WARM) * (double)piece[next].n / p.rate;
+            s.of_blob += (now > warm) * (double)piece[next].n / p.rate;
             n_got++;
         }
     }
-    return (struct shares){s.of_blob / (now - WARM), s.delay / n_sums};
+    return (struct shares){s.of_blob / (now - warm), s.delay / n_sums};
+}
+
+static struct shares
+simulate(struct path p)
+{
+    return simulate_change(p, p, WARM);
+}
+
+static void
+test_change(double mbit, double round_trip)
+{
+    struct shares s = simulate_change(
+        (struct path){100e6 / 8, 0.01, 0.1, 0, false},
+        (struct path){mbit * 1e6 / 8, round_trip, 0.1, 0, false}, 80);
+
+    ok(s.of_blob > 0.9 && s.delay < 0.03,
+       "after a change to %g Mbit/s and %g s it gets %.2f, and delays by %.3f "
+       "s",
+       mbit, round_trip, s.of_blob, s.delay);
 }
 
 static void
@@ -152,6 +174,8 @@ main(void)
     test_path(100, 0.04);
     test_path(1000, 0.0005);
     test_path(1000, 0.1);
+    test_change(100, 0.06);
+    test_change(3, 0.01);
     test_huge();
     test_tables();
     return done();

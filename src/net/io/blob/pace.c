@@ -9,6 +9,7 @@
 #define URGENT_QUEUE_NS 50e6
 #define ROUND_NS        20e6 /* in less a shaper's burst would pass for its rate */
 #define MOST_OWED_NS    250e6
+#define STALE_NS        30e9
 #define LEAST_SHARE     (1.0 / 16)
 #define FLAT_ROUNDS     3 /* without a better rate end the search for one */
 #define LEAST_WINDOW    4096.0
@@ -51,6 +52,8 @@ blob_pace_ask(struct blob_pace *p, uint64_t total, bool is_urgent,
                  4 * 4;
     unsigned next = (p->oldest + p->n_open) % BLOB_PACE_REQUESTS;
 
+    if (is_urgent || p->base_ns == 0)
+        p->calm_ns = now_ns;
     if (n > total - p->n_asked)
         n = total - p->n_asked;
     if (n == 0 || p->n_open == BLOB_PACE_REQUESTS ||
@@ -80,6 +83,22 @@ steer(struct blob_pace *p, double rate)
     p->window = fmax(fmin(factor * get_window(p, false), most), LEAST_WINDOW);
 }
 
+/* A queue that never ends may be a path that has become longer or slower.  So
+ * the transfer lets its own bytes drain, and measures the path anew. */
+static void
+forget_if_stale(struct blob_pace *p, int64_t now_ns)
+{
+    if ((double)(p->round.least_ns - p->base_ns) <= get_allowed_queue(p))
+        p->calm_ns = now_ns;
+    if ((double)(now_ns - p->calm_ns) < STALE_NS)
+        return;
+    p->calm_ns = now_ns;
+    p->base_ns = 0;
+    p->peak = 0;
+    p->n_due = 0;
+    p->window = LEAST_WINDOW;
+}
+
 static void
 end_round(struct blob_pace *p, int64_t now_ns)
 {
@@ -89,6 +108,7 @@ end_round(struct blob_pace *p, int64_t now_ns)
     steer(p, (double)(p->n_got - p->round.n_got) / ns);
     p->n_due = (uint64_t)fmin(due + LEAST_SHARE * p->peak * ns,
                               (double)p->n_got + p->peak * MOST_OWED_NS);
+    forget_if_stale(p, now_ns);
     begin_round(p, now_ns);
 }
 

@@ -6,7 +6,7 @@
  * the cable.  Only the time from a request to its answer shows them all.  In
  * the background the window is what the path holds, plus a few milliseconds of
  * queue (as in BBR), and it shrinks while others queue (as in LEDBAT).  The
- * transfer still keeps a sixteenth of the link. */
+ * transfer still keeps a sixteenth of the best rate that it has seen. */
 #ifndef EBSP_NET_IO_BLOB_PACE_H
 #define EBSP_NET_IO_BLOB_PACE_H
 
@@ -32,6 +32,7 @@ struct blob_pace {
     int64_t base_ns; /* the shortest round trip; 0: there was none */
     double peak;     /* the best rate of a round, in bytes per nanosecond */
     unsigned n_flat; /* rounds since that has clearly risen */
+    int64_t calm_ns; /* when the queue was last as short as wanted */
     double window;
     uint64_t n_due; /* by the least share of the link */
 };
