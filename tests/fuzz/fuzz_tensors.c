@@ -27,16 +27,16 @@ static const struct segtab table = {segments, 3, 64, 20};
 /* What is accepted can be read: no tensor leaves the data, none overlaps
  * another. */
 static void
-check(const uint64_t at[3], uint64_t n_data)
+check(const uint64_t at[3], const uint8_t type[3], uint64_t n_data)
 {
     for (size_t i = 0; i < table.n; i++) {
-        uint64_t end = at[i] + segments[i].count * sizeof(float);
+        uint64_t end = at[i] + segments[i].count * tensors_get_width(type[i]);
 
         if (at[i] > n_data || end > n_data)
             abort();
         for (size_t k = 0; k < i; k++)
             if (at[k] < end &&
-                at[i] < at[k] + segments[k].count * sizeof(float))
+                at[i] < at[k] + segments[k].count * tensors_get_width(type[k]))
                 abort();
     }
 }
@@ -48,6 +48,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     const char *text;
     char *meta;
     uint64_t at[3];
+    uint8_t type[3] = {0};
     size_t len;
 
     if (size < TENSORS_PREFIX)
@@ -57,9 +58,12 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     text = (const char *)data + TENSORS_PREFIX;
     if (tensors_header_parse("file", text, len, size - TENSORS_PREFIX - len,
                              false, &table, at, NULL, &err) == 0)
-        check(at, size - TENSORS_PREFIX - len);
+        check(at, type, size - TENSORS_PREFIX - len);
     else if (err.code == ERR_OK || err.text[0] == '\0')
         abort();
+    if (tensors_header_parse("file", text, len, size - TENSORS_PREFIX - len,
+                             false, &table, at, type, NULL) == 0)
+        check(at, type, size - TENSORS_PREFIX - len);
     meta = tensors_header_meta("file", text, len, "format", NULL);
     mem_free(meta);
     return 0;

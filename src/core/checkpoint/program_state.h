@@ -27,7 +27,8 @@ struct program_state {
 struct blob *program_state_new(struct program_state *s, uint64_t id,
                                const struct segtab *t, const uint8_t *type,
                                uint64_t n_note, struct err *err);
-/* Checks the tables of a whole blob, which are hostile.  ERR_PROTO. */
+/* Checks the tables of a whole blob, which are hostile.  ERR_PROTO.  Only a
+ * process of the same user and machine could change them afterwards. */
 int program_state_read(struct program_state *s, const struct blob *b,
                        const struct segtab *t, struct err *err);
 
