@@ -349,7 +349,9 @@ enum {
  * puts off its own trials of speeds.  One member may say it for all. */
 #define EBSP_COLLECT_TRIAL 8192u
 /* Since 1.9.  PLAIN: the program cannot know that all members make this call.
- * If they do not, its result is empty, and the worker stays a member. */
+ * If they do not, its result is empty, and the worker stays a member.
+ * Since 1.12, in STATE of the lead: if the call has no tensors, the run goes on
+ * without that state. */
 #define EBSP_COLLECT_OPTIONAL 16384u
 /* Since 1.9.  END: only a training has ended, and the program has another one,
  * perhaps with other tensors.  See EBSP_RESULT_AGAIN. */
@@ -360,8 +362,8 @@ enum {
 /* Since 1.12.  A state in the result is left to ebsp_take_state, and is not
  * copied to `sum` and `state`. */
 #define EBSP_COLLECT_MAPS 67108864u
-/* Since 1.12.  END of the lead, without a state: the run frees the memory of an
- * earlier state, and then answers with EBSP_RESULT_WANTS_STATE. */
+/* Since 1.12.  STATE or END of the lead, without a state: the run frees the
+ * memory of an earlier state, and then answers with EBSP_RESULT_WANTS_STATE. */
 #define EBSP_COLLECT_ASKS_ROOM 134217728u
 
 struct ebsp_bytes {

@@ -30,6 +30,13 @@ list_states() {
     for child in $(pgrep -P "$1"); do list_states "$child"; done
 }
 holds_no_state() { [ -z "$(list_states "$pid")" ]; }
+fails_to_save() { ! ebsp ctl run checkpoint; }
+
+has_most_of_state() {
+    grep -q '"event":"checkpoint"' run/events.jsonl ||
+        find "/proc/$pid/fd" -lname '*ebsp-state*' -exec stat -Lc %b {} + |
+        awk '$1 * 512 > 11e6 { has = 1 } END { exit !has }'
+}
 
 @test "a run trains while a checkpoint travels, and keeps it when the script fails" {
     EBSP_TEST_SECOND=200 starts 20 -n 1 --net 0:rate=200kbit --on-worker-loss abort
@@ -109,4 +116,43 @@ for _ in loop:
     grep 'needs about 100.0 TB .* which has [0-9.]* [GT]B: .* 50.* TB during a check' run/log
     expect 0 run -r small -n 1 -p balance -- "$python" -c "$script" 1
     run ! grep 'needs about' small/log
+}
+
+# bats test_tags=extra
+@test "a lead without memory for the state of a newcomer or a stop does not fail" {
+    touch full
+    EBSP_TEST_SECOND=200 starts 20 -n 1 --on-worker-loss abort
+    ebsp ctl run add-worker local
+    awaits 'no worker can get the state of the lead'
+    rm full
+    awaits '"event":"push".*"rank":1'
+    touch full
+    while_running fails_to_save
+    ebsp ctl run stop
+    ends_with 0
+    grep -q 'the run ends without a new checkpoint' log
+}
+
+# bats test_tags=extra
+@test "the state for a newcomer takes the place of a checkpoint that travels" {
+    starts 20 -n 1 --net 0:rate=200kbit -v
+    asks_for_checkpoint
+    ebsp ctl run add-worker local
+    awaits 'the state for a newcomer takes its place'
+    ebsp ctl run net 0:rate=1gbit
+    awaits '"event":"push".*"rank":1'
+    wait_for answer checkpoint-
+    touch end
+    ends_with 0
+}
+
+# bats test_tags=extra
+@test "a stop completes a checkpoint that has nearly arrived" {
+    starts 20 -n 1 --net 0:rate=30mbit
+    asks_for_checkpoint
+    while_running has_most_of_state
+    ebsp ctl run stop
+    awaits '"event":"checkpoint"'
+    ends_with 0
+    [ "$(grep -c '"event":"checkpoint"' run/events.jsonl)" -eq 2 ]
 }

@@ -5,9 +5,11 @@
 
 MILLIONS adds two tensors of that size, which at first differ by worker.
 The loop ends when the file "end" exists, and fails when "fail" does. Each step
-checks that the state is that of its number.
+checks that the state is that of its number. While "full" exists, the process
+has no address space for a copy of its state.
 """
 import os
+import resource
 import sys
 import time
 
@@ -20,12 +22,22 @@ model = {"half": np.zeros(3, np.float16), "full": np.zeros(2, np.float32)}
 for name in "ab":
     model[name] = np.full(int(millions * 1e6), os.getpid(), np.float32)
 marks = np.zeros((int(megabytes * 1000), 250), np.int32)
+usual, most = resource.getrlimit(resource.RLIMIT_AS)
+
+
+def limit_memory():
+    with open("/proc/self/statm") as file:
+        used = int(file.read().split()[0]) * resource.getpagesize()
+    limit = used + marks.nbytes // 2 if os.path.exists("full") else usual
+    resource.setrlimit(resource.RLIMIT_AS, (limit, most))
+
 
 for _ in ebsp.join(model, 400000, batch=4, epochs=1, keep=[marks]):
     steps = ebsp.steps()
     assert (marks[:, 0] == steps).all() and (model["full"] == steps).all()
     assert (model["half"] == steps % 1000).all()
     assert not os.path.exists("fail")
+    limit_memory()
     time.sleep(0.02)
     ends = np.full(2, os.path.exists("end"), np.float32)
     ebsp.combine({"full": ends})

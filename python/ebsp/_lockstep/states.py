@@ -25,12 +25,15 @@ def give(group: Group, replica: Replica, kind: int, what: str,
     """The lead gives its values, or those that `choose` returns, and what
     `save` returns. If it is lost first, the run asks again, and its successor
     does."""
-    may_ask_room = kind == _abi.COLLECT_END
+    is_for_others = kind == _abi.COLLECT_STATE and not flags
+    may_ask_room = is_for_others or kind == _abi.COLLECT_END
     group.catch_up()
     while True:
         note: list[_tree.Part] = []
         present, asks, began_ns = None, 0, monotonic_ns()
         if group.leads:
+            if is_for_others and group.maps_states:
+                flags |= _abi.COLLECT_OPTIONAL
             with _tolerating(group, kind, flags):
                 values = (choose() if choose
                           else dict(enumerate(replica.list_values())))
@@ -140,13 +143,14 @@ def _copy_from_sum(group: Group, result: Result) -> State:
 
 
 def _may_fail(kind: int, flags: int) -> bool:
-    return kind == _abi.COLLECT_END or bool(flags & _abi.COLLECT_ONLY_SAVES)
+    return kind == _abi.COLLECT_END or bool(
+        flags & (_abi.COLLECT_ONLY_SAVES | _abi.COLLECT_OPTIONAL))
 
 
 @contextlib.contextmanager
 def _tolerating(group: Group, kind: int, flags: int) -> Iterator[None]:
     """After its training a script may do with the model what it likes. And a
-    checkpoint that cannot be taken is no reason to end the training."""
+    state that cannot be made is no reason to end the training."""
     try:
         yield
     except Exception as reason:

@@ -7,6 +7,9 @@
 
 #include <string.h>
 
+/* After a state could not be made, workers wait so long for the next try. */
+#define RETRY_NS clock_limit(30 * NS_PER_S)
+
 static struct worker_slot *
 get_lead(const struct coordinator *co)
 {
@@ -203,20 +206,37 @@ may_enter(const struct worker_slot *w)
             m->epoch <= get_lead(w->coordinator)->lockstep.call.epoch);
 }
 
+/* The start of an epoch is too rare to be missed for a checkpoint. */
 static uint32_t
-get_wishes(const struct coordinator *co)
+get_wishes_of_workers(const struct coordinator *co, bool has_room)
 {
     uint32_t flags = 0;
 
-    if (!saving_has_room(co))
+    if (co->clock.now_ns < co->lockstep.state.retry_ns)
         return 0;
-    if (co->lockstep.stop.asked_ns || lockstep_find_successor(co))
+    if (has_room && lockstep_find_successor(co))
         return EBSP_RESULT_WANTS_STATE;
-    EACH_SLOT (w, co)
-        if (lockstep_is_entering(w))
-            flags |= may_enter(w) ? EBSP_RESULT_WANTS_STATE
-                                  : EBSP_RESULT_WANTS_STATE_LATER;
-    if (co->lockstep.state.wants_checkpoint &&
+    EACH_SLOT (w, co) {
+        if (!lockstep_is_entering(w))
+            continue;
+        if (!may_enter(w))
+            flags |= EBSP_RESULT_WANTS_STATE_LATER;
+        else if (has_room || saving_yields_to(w))
+            flags |= EBSP_RESULT_WANTS_STATE;
+    }
+    return flags;
+}
+
+static uint32_t
+get_wishes(const struct coordinator *co)
+{
+    bool has_room = saving_has_room(co);
+    uint32_t flags;
+
+    if (co->lockstep.stop.asked_ns)
+        return has_room ? EBSP_RESULT_WANTS_STATE : 0;
+    flags = get_wishes_of_workers(co, has_room);
+    if (has_room && co->lockstep.state.wants_checkpoint &&
         !(flags & EBSP_RESULT_WANTS_STATE))
         flags |= EBSP_RESULT_WANTS_STATE | EBSP_RESULT_ONLY_SAVES;
     return flags;
@@ -351,13 +371,37 @@ complete_save(struct coordinator *co, struct result *r,
 {
     if (state->blob) {
         lockstep_keep_state(co, state->blob);
-    } else {
+    } else if (co->lockstep.state.wants_checkpoint) {
         trained_model_skip_checkpoint(co->model,
                                       "the program could not give its state");
         co->lockstep.state.wants_checkpoint = false;
     }
     r->flags = get_wishes(co) & EBSP_RESULT_WANTS_STATE_LATER;
     answer_members(co, r, NULL);
+}
+
+static void
+complete_without_state(struct coordinator *co, struct result *r,
+                       struct result *state)
+{
+    struct run_state *s = &co->lockstep.state;
+
+    if (co->lockstep.stop.asked_ns) {
+        complete_run(co, r, state);
+        return;
+    }
+    log_line(co->c.log, s->retry_ns ? LOG_INFO : LOG_WARN, "run",
+             "no worker can get the state of the lead: the members train on, "
+             "and the run tries again now and then");
+    s->retry_ns = clock_now_ns() + RETRY_NS;
+    complete_save(co, r, state);
+}
+
+static bool
+may_lack_state(const struct msg_collect *m)
+{
+    return m->kind == EBSP_COLLECT_END ||
+           (m->flags & (EBSP_COLLECT_ONLY_SAVES | EBSP_COLLECT_OPTIONAL));
 }
 
 /* All members have come to their end.  A signal before it makes that a stop.
@@ -397,10 +441,13 @@ complete_state(struct coordinator *co)
     if (l->is_lead_told && !is_end &&
         (lead->call.flags & EBSP_COLLECT_ONLY_SAVES)) {
         complete_save(co, &r, &state);
-    } else if (!l->is_lead_told || (!state.blob && !is_end)) {
+    } else if (!l->is_lead_told ||
+               (!state.blob && !may_lack_state(&lead->call))) {
         l->lacks_saver |= is_end && !goes_on;
         r.flags = EBSP_RESULT_WANTS_STATE;
         answer_members(co, &r, NULL);
+    } else if (!state.blob && !is_end) {
+        complete_without_state(co, &r, &state);
     } else if (lead->call.flags & EBSP_COLLECT_TO_ALL) {
         state.flags |= get_wishes(co);
         answer_members(co, &state, NULL);
@@ -442,12 +489,6 @@ complete(struct coordinator *co)
 }
 
 /* ---- waiting for a state ------------------------------------------------- */
-
-bool
-lockstep_may_lack_state(const struct msg_collect *m)
-{
-    return m->kind == EBSP_COLLECT_END || (m->flags & EBSP_COLLECT_ONLY_SAVES);
-}
 
 static bool
 has_signalled_member(const struct coordinator *co)
@@ -494,6 +535,19 @@ awaits_upload(struct coordinator *co, struct upload *u)
                      co->lockstep.state.wants_checkpoint && saving_await(co));
 }
 
+/* False if only workers on the lead's machine need the state of its call. */
+static bool
+will_fetch_state(const struct coordinator *co)
+{
+    const struct worker_slot *lead = get_lead(co);
+
+    EACH_SLOT (w, co)
+        if (will_take_state(w, lead, false) && !blobs_are_neighbours(w, lead))
+            return true;
+    return !(lead->lockstep.call.flags & EBSP_COLLECT_OPTIONAL) ||
+           co->lockstep.stop.asked_ns || co->lockstep.state.wants_checkpoint;
+}
+
 /* Returns false if the run has failed. */
 static bool
 open_upload(struct coordinator *co)
@@ -501,15 +555,15 @@ open_upload(struct coordinator *co)
     struct msg_collect *m = &get_lead(co)->lockstep.call;
     struct err err = ERR_INIT;
 
-    if (uploads_open(co, &err) == 0)
+    if (uploads_open(co, may_lack_state(m) && will_fetch_state(co), &err) == 0)
         return true;
     m->state = (struct msg_blob_place){0};
-    if (lockstep_may_lack_state(m))
+    if (may_lack_state(m))
         log_warn(co->c.log, "checkpoint",
                  "this machine cannot take a checkpoint: %s", err.text);
     else
         coordinator_fail(co, &err);
-    return lockstep_may_lack_state(m);
+    return may_lack_state(m);
 }
 
 /* All members have called.  A checkpoint that travels is the last one if the
@@ -527,7 +581,7 @@ awaits_state(struct coordinator *co)
         return true;
     if (!co->lockstep.is_lead_told)
         return false;
-    if (is_end && (m->flags & EBSP_COLLECT_ASKS_ROOM)) {
+    if (m->flags & EBSP_COLLECT_ASKS_ROOM) {
         if (saving_make_room(co))
             lockstep_answer(get_lead(co), EBSP_RESULT_WANTS_STATE);
         return true;
@@ -535,7 +589,9 @@ awaits_state(struct coordinator *co)
     if (!open_upload(co))
         return true;
     u = uploads_find(co);
-    return u ? awaits_upload(co, u) : is_end && saving_await(co);
+    if (u)
+        return awaits_upload(co, u);
+    return (is_end || co->lockstep.stop.asked_ns) && saving_await(co);
 }
 
 /* ---- all that is due ----------------------------------------------------- */

@@ -277,8 +277,6 @@ int lockstep_on_report(struct worker_slot *w, const struct frame_head *h,
                        const void *body, struct err *err);
 
 /* calls.c */
-/* True for a STATE or END that can be completed without a state. */
-bool lockstep_may_lack_state(const struct msg_collect *m);
 /* Takes a call that has arrived with its tensors and its note. */
 void lockstep_take_call(struct worker_slot *w);
 /* Does all that is due: completes the call that all members have made, and

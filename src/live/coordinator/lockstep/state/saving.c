@@ -207,11 +207,34 @@ saving_has_room(const struct coordinator *co)
                                  in->n_bytes - in->pace.n_got <= FEW_BYTES);
 }
 
+/* A program without EBSP_COLLECT_MAPS would not ask for room. */
+bool
+saving_yields_to(const struct worker_slot *w)
+{
+    const struct coordinator *co = w->coordinator;
+    const struct worker_slot *lead = &co->slot[co->lead];
+
+    return get_upload(w->coordinator)->giver == lead && holds_memory(co) &&
+           (lead->lockstep.call.flags & EBSP_COLLECT_MAPS) &&
+           !blobs_are_neighbours(w, lead);
+}
+
+/* A run that is being stopped may soon be killed, so it first secures a
+ * checkpoint of which the greater part has come. */
 bool
 saving_make_room(struct coordinator *co)
 {
-    if (holds_memory(co))
+    const struct blob_in *in = &get_upload(co)->in;
+    bool stops = co->lockstep.stop.asked_ns != 0;
+
+    if (!holds_memory(co))
+        return true;
+    if (stops && in->pace.n_got > in->n_bytes / 2)
+        (void)saving_await(co);
+    else if (stops || co->slot[co->lead].lockstep.call.kind == EBSP_COLLECT_END)
         saving_give_up(co, NULL);
+    else
+        saving_give_up(co, "the state for a newcomer takes its place");
     return !holds_memory(co);
 }
 

@@ -68,7 +68,9 @@ enum upload_use {
 struct run_state {
     struct upload upload[UPLOADS];
     bool wants_checkpoint;
-    struct blob *saved;        /* while a snapshot of it is being taken */
+    int64_t retry_ns;   /* until then no worker is to get a state; 0: none has
+                           failed */
+    struct blob *saved; /* while a snapshot of it is being taken */
     struct snapshot *snapshot; /* that waits for UPLOAD_OF_CHECKPOINT */
     uint64_t n_saved;          /* bytes of the last snapshot's blob */
     struct hashing *hashing;   /* of the final values; NULL: none */
@@ -107,8 +109,9 @@ void blobs_release(struct coordinator *co);
 /* uploads.c */
 /* Returns the upload of the state in the lead's call, or NULL. */
 struct upload *uploads_find(struct coordinator *co);
-/* Opens that upload if the call has a state. */
-int uploads_open(struct coordinator *co, struct err *err);
+/* Opens that upload if the call has a state.  With `if_room` it fails if this
+ * machine lacks the memory. */
+int uploads_open(struct coordinator *co, bool if_room, struct err *err);
 bool upload_is_whole(const struct upload *u);
 bool upload_is_connected(const struct upload *u);
 void upload_end(struct upload *u);
@@ -143,7 +146,10 @@ int lockstep_save(struct trained_model *m, struct snapshot *snapshot,
 bool lockstep_hash_final_state(struct coordinator *co);
 /* True if no earlier state is in the way of a further one. */
 bool saving_has_room(const struct coordinator *co);
-/* A last state is about to be made, and takes the place of a large checkpoint
+/* True if a state for this worker had better replace the checkpoint that
+ * travels, because it will cross the same link at full speed. */
+bool saving_yields_to(const struct worker_slot *w);
+/* A state is about to be made, and takes the place of a large checkpoint
  * that still travels.  False: it has to wait for memory. */
 bool saving_make_room(struct coordinator *co);
 /* Hurries the checkpoint that travels.  False: there is none. */

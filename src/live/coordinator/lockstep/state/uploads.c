@@ -24,9 +24,8 @@ uploads_find(struct coordinator *co)
     return NULL;
 }
 
-/* Only a checkpoint can be left out for lack of memory. */
 int
-uploads_open(struct coordinator *co, struct err *err)
+uploads_open(struct coordinator *co, bool if_room, struct err *err)
 {
     struct upload *u = &co->lockstep.state.upload[UPLOAD_OF_CALL];
     struct worker_slot *lead = &co->slot[co->lead];
@@ -37,8 +36,7 @@ uploads_open(struct coordinator *co, struct err *err)
         return 0;
     upload_end(u);
     b = blobs_is_at_home(lead) ? blob_attach(&m->state) : NULL;
-    if (!b && (!lockstep_may_lack_state(m) ||
-               blob_check_room(m->state.n_bytes, err) == 0))
+    if (!b && (!if_room || blob_check_room(m->state.n_bytes, err) == 0))
         b = blob_new(m->state.id, m->state.n_bytes, err);
     if (!b)
         return -1;
