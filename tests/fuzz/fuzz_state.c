@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The state of a program in lockstep, as a hostile lead may send it. */
 #include "core/checkpoint/program_state.h"
-#include "net/io/blob.h"
+#include "net/io/blob/blob.h"
 
 #include <stdlib.h>
 #include <string.h>
