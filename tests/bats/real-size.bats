@@ -14,7 +14,7 @@ load ../tools/netns
 MODEL=HuggingFaceTB/SmolLM2-135M-Instruct
 BITSANDBYTES=bitsandbytes==0.51.0
 script=$EBSP_SRCDIR/tests/torch/fine_tune.py
-export EBSP_TEST_PATIENCE=10 USE_HUB_KERNELS=NO
+export EBSP_TEST_PATIENCE=10 USE_HUB_KERNELS=NO HF_HUB_DISABLE_PROGRESS_BARS=1
 
 prepare() {
     local i
@@ -33,7 +33,6 @@ has_checkpoint() { compgen -G 'run/checkpoint-*/manifest.json'; }
 # survives WAY MOST: after a checkpoint the run loses its lead, and then its
 # coordinator.  The resumed run ends within MOST of the script alone.
 survives() {
-    local lead
     "$python" "$script" "$model" "$1" alone
     hold 3
     launch -r run -p balance:leave_out=0 --hosts "$names" --checkpoint-minutes 0 -- \
@@ -44,8 +43,7 @@ survives() {
     hold 5
     held 0 1
     while_running has_checkpoint
-    lead=$(pid_of 0)
-    kill -KILL "$lead"
+    kill -KILL "$(pid_of 0)"
     hold 7
     held 1
     kill -KILL "$run"
@@ -53,8 +51,10 @@ survives() {
     release
 
     launch --resume run
-    wait "$run" || ! cat log
-    grep 'as the script alone' log
+    finish "$run" 60
+    cat run/log log
+    [ "$status" -eq 0 ]
+    grep 'result: no difference found' log
     json_true run/summary.json '.samples == 64'
     "$python" "$script" compare alone together "$2" >&3
 }
