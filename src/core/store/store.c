@@ -62,9 +62,10 @@ params_new(struct store *s)
     if (s->n_used < s->n_slots) {
         p->slot = s->n_used++;
         p->v = (float *)(void *)(s->shared.base + p->slot * stride(s));
-    } else {
-        /* Programs in lockstep leave it unused. */
+    } else if (s->is_remote) { /* programs in lockstep leave it unused */
         p->v = mem_reserve(s->t->n_floats * sizeof(float));
+    } else {
+        p->v = mem_alloc_aligned(s->t->n_floats * sizeof(float));
     }
     if (p->sum && p->v)
         return p;
