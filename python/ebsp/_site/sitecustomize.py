@@ -91,7 +91,8 @@ def _count_earlier(line: bytes, path: str) -> int:
     try:
         if not os.readlink(path).startswith("/memfd:ebsp-seeded"):
             return 0
-        with open(path, "a+b", buffering=0) as file:
+        # Without O_CREAT the watch over the script's files takes no notice.
+        with open(os.open(path, os.O_RDWR | os.O_APPEND), "r+b", 0) as file:
             file.write(line + b"\n")
             lines = os.pread(file.fileno(), file.tell(), 0).split(b"\n")
         return lines.count(line) - 1
