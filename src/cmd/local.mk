@@ -40,7 +40,7 @@ libebsp_a_SOURCES += \
 	src/cmd/complete/set.c \
 	src/cmd/complete/usage.c \
 	src/cmd/ctl/ctl.c src/cmd/ctl/ctl.h \
-	src/cmd/ctl/status.c \
+	src/cmd/ctl/follow.c src/cmd/ctl/status.c \
 	src/cmd/data/columns.c \
 	src/cmd/data/data.c src/cmd/data/data.h \
 	src/cmd/data/fetch.c \

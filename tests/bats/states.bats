@@ -46,7 +46,7 @@ has_most_of_state() {
     run ! holds_no_state
     touch fail
     awaits AssertionError
-    [ ! -s answer ]
+    run ! grep checkpoint- answer
     [ -z "$(find run -name 'checkpoint-*')" ]
     ebsp ctl run net 0:rate=1gbit
     ends_with 1
@@ -155,4 +155,16 @@ for _ in loop:
     awaits '"event":"checkpoint"'
     ends_with 0
     [ "$(grep -c '"event":"checkpoint"' run/events.jsonl)" -eq 2 ]
+}
+
+# bats test_tags=extra
+@test "ctl checkpoint shows the transfer, and waits for as long as that advances" {
+    has_outlasted_limit() { [ "$(grep -c 'sending a checkpoint.* of 20' answer)" -gt 13 ]; }
+    starts 20 -n 1 --net 0:rate=2mbit
+    EBSP_TEST_SECOND=200 asks_for_checkpoint
+    while_running has_outlasted_limit
+    ebsp ctl run net 0:rate=1gbit
+    wait_for answer checkpoint-
+    touch end
+    ends_with 0
 }

@@ -30,8 +30,7 @@
 #define DEFAULT_S 60.0 /* --timeout */
 /* The coordinator itself applies --timeout to requests that take long, and
  * reports why the time was too short.  This much later ebsp ctl gives up. */
-#define GRACE_S    5.0
-#define MAX_ANSWER ((size_t)16 << 20)
+#define GRACE_S 5.0
 
 enum { OPT_JSON = 0x100, OPT_SLOTS, OPT_WAIT, OPT_EXPIRES, OPT_USES };
 
@@ -40,7 +39,7 @@ struct ctl {
     struct emulation emulation;   /* parsed arg of slow and net, with traces */
     double timeout_s, expires_s;
     uint64_t slots, rank, uses;
-    bool json, wait, has_slots;
+    bool json, wait, has_slots, has_timeout;
     bool no_listener; /* no process listens at the run's socket */
 };
 
@@ -64,17 +63,24 @@ make_status(const struct ctl *c)
     return json_pack("{s:s}", "do", "status");
 }
 
+/* Without --timeout only ctl_follow ends the wait. */
+static double
+get_wait(const struct ctl *c)
+{
+    return c->has_timeout ? c->timeout_s : CONTROL_MAX_WAIT;
+}
+
 static json_t *
 make_checkpoint(const struct ctl *c)
 {
-    return json_pack("{s:s, s:f}", "do", "checkpoint", "wait", c->timeout_s);
+    return json_pack("{s:s, s:f}", "do", "checkpoint", "wait", get_wait(c));
 }
 
 static json_t *
 make_stop(const struct ctl *c)
 {
     return json_pack("{s:s, s:f}", "do", "stop", "wait",
-                     c->wait ? c->timeout_s : 0.0);
+                     c->wait ? get_wait(c) : 0.0);
 }
 
 static json_t *
@@ -291,6 +297,16 @@ dial(struct ctl *c, int64_t deadline_ns, struct err *err)
     return fd >= 0 ? fd : not_running(c->run, why, err);
 }
 
+static int
+follow(const struct ctl *c, int fd, struct err *err)
+{
+    char *path = fs_join(c->run, CONTROL_SOCKET);
+    int rc = path ? ctl_follow(path, fd, c->timeout_s, err) : err_nomem(err);
+
+    mem_free(path);
+    return rc;
+}
+
 /* Appends the answer to `to`, and parses it into *doc.  Returns 0 when it is
  * {"ok": true}, else -1 with the coordinator's error in err. */
 static int
@@ -312,7 +328,13 @@ send_request(struct ctl *c, const struct verb *v, struct buf *to,
     if (fd >= 0) {
         struct err why = ERR_INIT;
 
-        rc = local_ask(fd, q.data, q.len, deadline, to, &why);
+        rc = local_send(fd, q.data, q.len, deadline, &why);
+        if (rc == 0 && v->waits && !c->has_timeout) {
+            rc = follow(c, fd, &why);
+            deadline = clock_now_ns() + (int64_t)(GRACE_S * (double)NS_PER_S);
+        }
+        if (rc == 0)
+            rc = local_read(fd, deadline, to, &why);
         if (rc < 0)
             err_set(err, why.code, "%s: %s%s", c->run, why.text,
                     v->make != make_status && clock_now_ns() >= deadline
@@ -344,6 +366,7 @@ parse(int key, char *arg, struct argp_state *state)
     case 't':
         cmd_positive(state, "timeout", arg, NUMBER_SECONDS, CONTROL_MAX_WAIT,
                      &c->timeout_s);
+        c->has_timeout = true;
         return 0;
     case OPT_SLOTS:
         c->has_slots = true;
@@ -514,7 +537,7 @@ static int
 run(int argc, char **argv, struct err *err)
 {
     struct ctl c = {.timeout_s = DEFAULT_S, .slots = 1};
-    struct buf answer = BUF_INIT(MAX_ANSWER);
+    struct buf answer = BUF_INIT(CTL_MAX_ANSWER);
     struct json_doc doc = {0};
     const struct verb *v;
     int rc = -1;

@@ -11,6 +11,7 @@
 #ifndef EBSP_NET_IO_LOCAL_H
 #define EBSP_NET_IO_LOCAL_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>
@@ -75,5 +76,11 @@ int local_connect(const char *path, int64_t deadline_ns, struct err *err);
  * newline.  The deadline is a time of clock_now_ns. */
 int local_ask(int fd, const char *request, size_t n, int64_t deadline_ns,
               struct buf *answer, struct err *err);
+/* These are the steps of local_ask, for a caller that works in between. */
+int local_send(int fd, const char *request, size_t n, int64_t deadline_ns,
+               struct err *err);
+bool local_has_answer(int fd, int64_t deadline_ns);
+int local_read(int fd, int64_t deadline_ns, struct buf *answer,
+               struct err *err);
 
 #endif

@@ -127,8 +127,23 @@ send_request(int fd, const char *p, size_t n, int64_t deadline_ns,
     return 0;
 }
 
-static int
-read_answer(int fd, int64_t deadline_ns, struct buf *answer, struct err *err)
+int
+local_send(int fd, const char *request, size_t n, int64_t deadline_ns,
+           struct err *err)
+{
+    return send_request(fd, request, n, deadline_ns, err) < 0
+               ? -1
+               : send_request(fd, "\n", 1, deadline_ns, err);
+}
+
+bool
+local_has_answer(int fd, int64_t deadline_ns)
+{
+    return wait_ready(fd, POLLIN, deadline_ns, NULL) == 0;
+}
+
+int
+local_read(int fd, int64_t deadline_ns, struct buf *answer, struct err *err)
 {
     char part[4096];
 
@@ -162,8 +177,7 @@ int
 local_ask(int fd, const char *request, size_t n, int64_t deadline_ns,
           struct buf *answer, struct err *err)
 {
-    if (send_request(fd, request, n, deadline_ns, err) < 0 ||
-        send_request(fd, "\n", 1, deadline_ns, err) < 0)
+    if (local_send(fd, request, n, deadline_ns, err) < 0)
         return -1;
-    return read_answer(fd, deadline_ns, answer, err);
+    return local_read(fd, deadline_ns, answer, err);
 }
