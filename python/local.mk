@@ -104,6 +104,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_lockstep/membership.py \
 	python/ebsp/_lockstep/needs.py \
 	python/ebsp/_lockstep/notes.py \
+	python/ebsp/_lockstep/overtime.py \
 	python/ebsp/_lockstep/passes.py \
 	python/ebsp/_lockstep/replica.py \
 	python/ebsp/_lockstep/rows.py \

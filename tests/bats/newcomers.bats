@@ -14,6 +14,7 @@ load ../tools/sshd
 teardown() { sshd_teardown; }
 
 poor=(--net all:rate=1mbit --net 0:none)
+resting=$EBSP_BUILDDIR/tests/tools/restless.so:rest=4
 
 # add_worker 'ARG...' OPTION...: runs latecomer.py, and adds worker 1 in step 5.
 add_worker() {
@@ -39,6 +40,14 @@ ends_with() {
     have_passed "$1"
     json_true run/summary.json '.workers_lost == 0'
     expect 0 replay run
+}
+
+# rest_on_poor_link RANK: the state would take more than 3 seconds.
+rest_on_poor_link() {
+    bg log ebsp run -r run -n 2 -p "$resting,who=$1" --net "$1:rate=1gbit" -- \
+        "$python" "$programs/latecomer.py" 0.4
+    while_running grep -q "worker $1 .* it rests" log
+    expect 0 ctl run net "$1:rate=1mbit"
 }
 
 @test "a newcomer with a hopeless link gets no state, not even the last one" {
@@ -134,12 +143,25 @@ catches_up() {
 }
 
 # bats test_tags=extra
-@test "the script of a worker that has rested does not outlast the others' for long" {
-    real_times
-    THEN=lingers expect 0 run -r run -n 2 -p "$EBSP_BUILDDIR/tests/tools/restless.so:rest=4" \
-        -- "$python" "$programs/latecomer.py" 0.001 20
-    stderr_has "the others are done: its script is ended"
-    have_passed 1
+@test "the script of a worker that has rested is ended, unless it writes files" {
+    local args=(-n 2 -p "$resting" -- "$python" "$programs/overtime.py")
+    expect 0 run -r one "${args[@]}" lingers
+    grep -rF "the others are done, so its script ends here" one
+    expect 1 run -r two "${args[@]}" writes
+    [ -e second.npy ]
+}
+
+# bats test_tags=extra
+@test "a worker that is ended in its rest loses nothing that it has written" {
+    rest_on_poor_link 1
+    ends_with 1
+    [ -s steps-1 ]
+}
+
+# bats test_tags=extra
+@test "worker 0 gets the final model over any link if the last lines ask for the rank" {
+    rest_on_poor_link 0
+    ends_with 2
 }
 
 # bats test_tags=alone

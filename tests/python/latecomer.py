@@ -1,10 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """latecomer.py stream|MEGABYTES [STEPS]: a loop over an endless stream, or
 with a model of that size. It ends when the file `end` exists. With
-THEN=trains a second training follows, and with THEN=lingers worker 1 never
-ends."""
+THEN=trains a second training follows."""
 import os
-import signal
 import sys
 import time
 
@@ -26,7 +24,9 @@ w = np.zeros(1 if has_stream else int(float(sys.argv[1]) * 25e4), np.float32)
 steps = int(sys.argv[2]) if sys.argv[2:] else 10_000
 batches = (ebsp.join({"w": w}, Stream()) if has_stream
            else ebsp.join({"w": w}, BATCH * steps, batch=BATCH, epochs=1))
+log = open(f"steps-{os.environ['EBSP_RANK']}", "w")
 for x in batches:
+    print(ebsp.steps(), file=log)
     assert not has_stream or x[0] == ebsp.steps()
     time.sleep(0.01)
     w += 1
@@ -36,6 +36,4 @@ for x in batches:
 if os.getenv("THEN") == "trains":
     for x in ebsp.join({"w": w}, BATCH, batch=BATCH):
         ebsp.step()
-if os.getenv("THEN") == "lingers" and ebsp.rank() == 1:
-    signal.pause()
 passed()

@@ -11,6 +11,7 @@ part itself writes its attributes.
     failure.py     refusals, and failures over the lead's files
     following.py   how the other workers keep out of the lead's files
     ending.py      the end of a training, and of the process
+    overtime.py    ends a script that only repeats the lead's last lines
     extent.py      the extent of a script's loop over its epochs
     evaluation.py  a trainer's evaluation, which the fastest member makes
     sizes.py       shares on which the script fails

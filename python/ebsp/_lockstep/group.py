@@ -11,6 +11,7 @@ from typing import Any, Callable, Mapping, NamedTuple, NoReturn, Sequence
 from .. import _abi, _advice, _process, _tree
 from .._client import TIMEOUT_MS, Client, State
 from .._error import Error, exit_now
+from .._script import tells_workers_apart
 from .cuts import Cutter, Shares
 from .digests import Digests
 
@@ -180,9 +181,13 @@ class Group:
         it trains on, a replacement has to run them."""
         self._unsaved_at = self.count_steps()
 
-    def _get_lead_flags(self) -> int:
+    def _get_lead_flags(self, kind: int) -> int:
+        """The last lines of a script may save only in worker 0. Its source is
+        read before the end, when Python no longer knows its file."""
+        needs_first = self.leads and self.rank > 0 and tells_workers_apart()
         if (not self._allows_handover or self._keeps_lead
-                or _process.has_told_rank()):
+                or _process.has_told_rank()
+                or needs_first and kind == _abi.COLLECT_END):
             return 0
         return _abi.COLLECT_MAY_HAND_OVER | (
             _abi.COLLECT_HAS_SAVED if self._has_saved else 0)
@@ -228,7 +233,7 @@ class Group:
               n_batches: int, fields: dict[str, Any]) -> None:
         self.catch_up()
         steps, mark, iteration = self._locate()
-        fields["flags"] = fields.get("flags", 0) | self._get_lead_flags()
+        fields["flags"] = fields.get("flags", 0) | self._get_lead_flags(kind)
         if self.client.can_map_states:
             fields["flags"] |= _abi.COLLECT_MAPS
         if kind == _abi.COLLECT_END and steps == self._unsaved_at:

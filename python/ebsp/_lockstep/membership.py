@@ -6,6 +6,7 @@ from typing import Any, Callable
 
 from .. import _abi, _tree
 from .._error import Error, exit_now
+from .._exit import flush_files
 from .chase import Chase
 from .choices import Choices, compare
 from .cuts import make_key
@@ -17,6 +18,7 @@ from .feeds import Feed, StreamFeed
 from .gaps import Gaps
 from .group import Group, Result
 from .notes import read_progress
+from .overtime import limit_overtime
 from .passes import Passes
 from .replica import Replica
 from .states import Values, give, give_rest_to_all, give_values_to_all, take
@@ -112,6 +114,8 @@ class Membership:
                                           self._epochs.not_before))
             if result.flags & _abi.RESULT_STATE:
                 self._take_state(result)
+                if group.is_over and not group.goes_on:
+                    limit_overtime()
             elif result.flags & _abi.RESULT_BEHIND and result.state:
                 self._epochs.follow(read_progress(result.state))
             elif result.shares:
@@ -295,6 +299,7 @@ class Membership:
         """A worker without a share leaves, and waits until it is wanted."""
         group = self._group
         if self.is_live and not group.leads and group.cutter.is_idle():
+            flush_files()  # the run may end this process while it waits
             self.enter(flags)
 
     def end(self, entries: dict[str, Any], flags: int = 0) -> bool:

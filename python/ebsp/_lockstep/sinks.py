@@ -10,13 +10,16 @@ import tempfile
 from typing import Iterator
 
 
-def list_outputs() -> Iterator[tuple[int, str]]:
-    """The files that Python has opened only for writing, such as logs."""
+def list_outputs(of_any_kind: bool = False) -> Iterator[tuple[int, str]]:
+    """The files that Python has opened only for writing, such as logs.
+    `of_any_kind` adds those of compiled code, and those that are also read."""
     for fd in map(int, os.listdir("/proc/self/fd")):
         with contextlib.suppress(OSError):
             mode = fcntl.fcntl(fd, fcntl.F_GETFL) & os.O_ACCMODE
-            if (mode == os.O_WRONLY and not os.get_inheritable(fd)
-                    and stat.S_ISREG(os.fstat(fd).st_mode)):
+            status = os.fstat(fd)
+            if stat.S_ISREG(status.st_mode) and (
+                    mode != os.O_RDONLY and status.st_nlink if of_any_kind
+                    else mode == os.O_WRONLY and not os.get_inheritable(fd)):
                 yield fd, os.readlink(f"/proc/self/fd/{fd}")
 
 

@@ -301,7 +301,6 @@ complete_run(struct coordinator *co, struct result *r, struct result *state)
     EACH_SLOT (w, co)
         if (!co->state.hasty && state->blob && w->lockstep.has_called &&
             !w->lockstep.is_member && parting_gives_state(w)) {
-            w->lockstep.has_only_final = true;
             slot_set_state(w, SLOT_STOPPING);
             lockstep_send(w, state);
             lockstep_end_call(w);

@@ -70,8 +70,8 @@ lockstep_watch_lead(const struct worker_slot *w)
     struct coordinator *co = w->coordinator;
     const struct msg_collect *m = &w->lockstep.call;
 
-    if (w->rank != co->lead ||
-        (m->kind != EBSP_COLLECT_STEP && m->kind != EBSP_COLLECT_STATE))
+    if (w->rank != co->lead || m->kind == EBSP_COLLECT_ENTER ||
+        m->kind == EBSP_COLLECT_PLAIN)
         return;
     co->lockstep.may_hand_over = m->flags & EBSP_COLLECT_MAY_HAND_OVER;
     co->lockstep.has_lead_saved = m->flags & EBSP_COLLECT_HAS_SAVED;

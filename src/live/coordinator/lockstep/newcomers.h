@@ -24,7 +24,6 @@ struct slot_newcomer {
     bool is_preparing;    /* it has made a call with EBSP_COLLECT_PREPARES */
     bool is_place_asked;  /* the lead has heard of its present call */
     uint64_t asked_steps; /* of the optimizer, when it made that call */
-    int64_t outlasts_ns;  /* since when it runs after all members; 0: not */
 };
 
 struct run_newcomers {
@@ -64,7 +63,5 @@ bool parting_gives_state(const struct worker_slot *w);
 bool parting_awaits(const struct worker_slot *w, int64_t since_ns);
 /* True for an ENTER that has crossed the STOP of a worker without the model. */
 bool parting_ignores_call(const struct worker_slot *w);
-/* See engine_ops.check_finishing. */
-void parting_check_finishing(struct worker_slot *w, int64_t now_ns);
 
 #endif

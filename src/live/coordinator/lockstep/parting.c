@@ -7,6 +7,7 @@
 #include "base/str.h"
 #include "live/coordinator/coordinator_impl.h"
 #include "live/coordinator/scripted.h"
+#include "live/coordinator/waits/waits.h"
 
 #include <math.h>
 
@@ -66,39 +67,19 @@ parting_ignores_call(const struct worker_slot *w)
            w->lockstep.call.kind == EBSP_COLLECT_ENTER;
 }
 
-static bool
-is_late(const struct worker_slot *w, int64_t since_ns, double limit_s)
-{
-    return !may_be_saver(w) && !scripted_has_lockstep_times(w) &&
-           deadline_get_elapsed(w->coordinator, since_ns, clock_now_ns()) >
-               clock_limit(llround(limit_s * NS_PER_S));
-}
-
+/* A script that visibly works between two trainings may be replacing the lead's
+ * files, so that time does not count. */
 bool
 parting_awaits(const struct worker_slot *w, int64_t since_ns)
 {
     const struct coordinator *co = w->coordinator;
+    double limit_s = SCRIPT_S + get_patience(co, since_ns, 0);
+    int64_t waited_ns = deadline_get_elapsed(co, since_ns, clock_now_ns());
 
-    return (lockstep_is_between(co) || is_state_quick(w)) &&
-           !is_late(w, since_ns, SCRIPT_S + get_patience(co, since_ns, 0));
-}
-
-void
-parting_check_finishing(struct worker_slot *w, int64_t now_ns)
-{
-    struct coordinator *co = w->coordinator;
-    int64_t *since_ns = &w->lockstep.newcomer.outlasts_ns;
-
-    if (*since_ns == 0 && w->lockstep.has_only_final &&
-        lockstep_count_members(co) == 0)
-        *since_ns = now_ns;
-    if (*since_ns == 0 || !is_late(w, *since_ns, SCRIPT_S)) {
-        program_check_finishing(w, now_ns);
-        return;
-    }
-    log_warn(co->c.log, "run",
-             "worker %u (%s) has had no part in the last steps, and the others "
-             "are done: its script is ended",
-             w->rank, w->host);
-    slot_stop(w);
+    if (!lockstep_is_between(co) && !is_state_quick(w))
+        return false;
+    if (lockstep_is_between(co) && !w->seat)
+        waited_ns = waits_get_idle(w, since_ns, clock_now_ns());
+    return may_be_saver(w) || scripted_has_lockstep_times(w) ||
+           waited_ns <= clock_limit(llround(limit_s * NS_PER_S));
 }
