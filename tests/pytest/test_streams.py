@@ -152,8 +152,20 @@ def test_a_prepared_worker_goes_on_from_its_place(n_read, n_again):
     assert read(late) == rest
 
 
-def test_a_generator_cannot_go_back():
-    lead, state, _ = lead_to_place(iter(Plain()))
+@pytest.mark.parametrize("kind, leads, doubts", [
+    (Sticky, True, True), (Sticky, False, False), (Buffered, True, False)])
+def test_a_lead_that_has_jumped_is_not_checked(kind, leads, doubts):
+    late = make_feed(kind())
+    late._group.leads = leads
+    late.load(lead_to_place(kind())[1])
+    late.open(0, PLACE)
+    assert late.has_next()
+    assert doubts == ("state_dict" in str(late._group.judge.mock_calls))
+
+
+@pytest.mark.parametrize("wrap", [iter, lambda x: map(list, x)])
+def test_an_iterator_cannot_go_back(wrap):
+    lead, state, _ = lead_to_place(wrap(Plain()))
     lead.load(state)
     with pytest.raises(SystemExit):
         lead.open(0, PLACE)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 from itertools import islice
-from types import GeneratorType
 from typing import Any, Callable, Iterable, Iterator
 
 from .._generators import States
@@ -22,6 +21,7 @@ class Cursor:
         self._holder = find_holder(stream)
         self._batches: Iterator[Any] = iter(())
         self.n_read = 0
+        self.has_jumped = False  # in any iteration
         self.bookmarks = Bookmarks(None)
         # How the stream was before this iteration.
         self._seeds: States = {}
@@ -37,7 +37,9 @@ class Cursor:
 
     @property
     def can_reopen(self) -> bool:
-        return not isinstance(self._stream, GeneratorType)
+        """An iterator of the script's own class may rewind in __iter__."""
+        return (hasattr(self._stream, "__dict__")
+                or not isinstance(self._stream, Iterator))
 
     def open(self, seeds: States, is_late: bool) -> list[Any]:
         """Reads the first mini-batch. `is_late`: a jump may follow."""
@@ -115,7 +117,7 @@ class Cursor:
         self._numbers.begin(self._seeds, bookmark.numbers[1])
         self._loaded = before.list_changes() + self._loaded
         self._digest_after_jump = bookmark.digests[0]
-        self.n_read = bookmark.end
+        self.n_read, self.has_jumped = bookmark.end, True
         return True
 
     def _gives_same_batches(self, bookmark: Bookmark) -> bool:

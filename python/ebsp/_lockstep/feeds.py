@@ -8,7 +8,7 @@ from dataclasses import replace
 from time import monotonic
 from typing import Any, Callable, Iterable, Iterator, Protocol
 
-from .. import _nested, _progress, _tree
+from .. import _abi, _nested, _progress, _tree
 from .._error import Error
 from .._generators import Generators, States, are_equal
 from .bookmarks import Bookmark, digest_batch
@@ -527,6 +527,7 @@ class StreamFeed:
             self._next, = self.cursor.read() or [_NOTHING]
             self._numbers.part()
             self._digest_next()
+            self._judge_jump()
         if self._next is _NOTHING:
             self._numbers.merge()
         return self._next is not _NOTHING
@@ -616,6 +617,13 @@ class StreamFeed:
             self._group.digests.add(
                 make_key(self._iteration, self._position),
                 digest_batch(self._next))
+
+    def _judge_jump(self) -> None:
+        """The other members compare their mini-batches with the lead's."""
+        if self.cursor.has_jumped and self._group.leads:
+            self._group.judge(
+                _abi.REPORT_UNCHECKED, "the stream has gone on from its "
+                "state_dict, which may be incomplete", can_check=False)
 
     def _judge(self, are_equal: bool) -> None:
         if not are_equal and self._group.size > 1:
