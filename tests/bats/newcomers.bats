@@ -30,16 +30,17 @@ add_worker() {
 }
 
 count_pushes() { grep -c "\"event\":\"push\",\"rank\":$1," run/events.jsonl; }
-has_pushed() { (($(count_pushes "$1") > ${2:-0})); }
+has_pushed() { [ -e run/events.jsonl ] && (($(count_pushes "$1") > ${2:-0})); }
 
-# ends_with WORKERS: so many come to the end of their script.
+# ends_with WORKERS [OPTION]: so many come to the end of their script.  The option
+# is for the replay.
 ends_with() {
     touch end
     finish "${pids[0]}"
     [ "$status" -eq 0 ]
     have_passed "$1"
     json_true run/summary.json '.workers_lost == 0'
-    expect 0 replay run
+    expect 0 replay "${@:2}" run
 }
 
 # rest_on_poor_link RANK: the state would take more than 3 seconds.
@@ -133,6 +134,31 @@ catches_up() {
 }
 
 # bats test_tags=extra
+@test "a worker that may be fastest alone begins with the others over any link" {
+    expect 0 run -r run -n 2 -p balance --slow '0:constant(9)' "${poor[@]}" -- \
+        "$python" "$programs/latecomer.py" 0.7 1
+    has_pushed 1
+}
+
+# bats test_tags=extra
+@test "a trainer resumes at its place in a stream" {
+    local trainer
+    need_newest_python
+    for trainer in transformers lightning; do
+        rm -rf run end
+        hold 8
+        bg log ebsp run -r run -n 1 -p balance -- "$python" "$programs/latecomer_trainers.py" $trainer
+        held 0
+        expect 0 ctl run stop
+        finish "${pids[-1]}"
+        rm -f passed-0
+        touch end
+        expect 0 run --resume run
+        have_passed 1
+    done
+}
+
+# bats test_tags=extra
 @test "the next training does not wait for a state over a poor link" {
     THEN=trains add_worker 1 "${poor[@]}"
     touch end
@@ -146,22 +172,22 @@ catches_up() {
 @test "the script of a worker that has rested is ended, unless it writes files" {
     local args=(-n 2 -p "$resting" -- "$python" "$programs/overtime.py")
     expect 0 run -r one "${args[@]}" lingers
-    grep -rF "the others are done, so its script ends here" one
+    grep -F "the others are done, so its script ends here" one/log
     expect 1 run -r two "${args[@]}" writes
-    [ -e second.npy ]
+    ls ./*/second.npy
 }
 
 # bats test_tags=extra
 @test "a worker that is ended in its rest loses nothing that it has written" {
     rest_on_poor_link 1
-    ends_with 1
+    ends_with 1 --follow
     [ -s steps-1 ]
 }
 
 # bats test_tags=extra
 @test "worker 0 gets the final model over any link if the last lines ask for the rank" {
     rest_on_poor_link 0
-    ends_with 2
+    ends_with 2 --follow
 }
 
 # bats test_tags=alone
@@ -187,4 +213,40 @@ catches_up() {
     [ "$status" -eq 0 ]
     [ ! -e passed-2 ]
     run ! has_pushed 2
+}
+
+# bats test_tags=alone
+@test "so is a host behind a tunnel" {
+    need_netns
+    need_sshd
+    real_times
+    machines 1 0
+    netns_rate 1 5mbit
+    start_sshd --netns "$(netns_pid 1)" "$(netns_address 1)"
+    launch -r run -p balance -n 1 --hosts local --tunnel always --ssh "$sshd_client" -- \
+        env "PYTHONPATH=$PYTHONPATH" "EBSP_LIBRARY=$EBSP_LIBRARY" "$python" "$programs/latecomer.py" 2
+    while_running has_pushed 0 5
+    expect 0 ctl run add-worker "$(netns_address 1)"
+    while_running grep -q 'worker 1 .* cannot make the run faster' log
+    touch end
+    finish "$run"
+    [ "$status" -eq 0 ]
+    run ! has_pushed 1
+}
+
+# bats test_tags=alone
+@test "a worker of the run's machine is measured again beside several remote members" {
+    need_netns
+    real_times
+    machines 0 2
+    netns_rate 0 5mbit
+    launch -r run -p balance -n 2 --max-batch all:4 --hosts "$names" -- "$python" "$programs/latecomer.py" 0.5
+    while_running has_pushed 0 5
+    expect 0 ctl run add-worker local
+    while_running grep -q 'worker 2 .* cannot make the run faster' log
+    netns_rate 0 none
+    while_running has_pushed 2
+    touch end
+    finish "$run"
+    [ "$status" -eq 0 ]
 }

@@ -1,8 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """overtime.py lingers|writes: what a worker that does not lead does after the
 training. The script must not ask for its rank."""
+import os
 import signal
 import sys
+import tempfile
 import threading
 from unittest import mock
 
@@ -10,6 +12,7 @@ import numpy as np
 
 import ebsp
 
+os.chdir(tempfile.mkdtemp(dir="."))  # as on another host
 with mock.patch("threading.Timer") as timer:
     for _ in ebsp.join({"w": np.zeros(1, np.float32)}, 160, batch=8):
         ebsp.step()

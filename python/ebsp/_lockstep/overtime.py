@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A worker that has rested gets the final model when the lead's script has
-ended. Its own script then only repeats that one, so it may not take long."""
+ended. Its own script then only repeats that one, so it may not take long.
+following.py ends most such scripts at once; the others are ended here."""
 from __future__ import annotations
 
 import os
@@ -19,8 +20,8 @@ _CHANGES = "open", "os.mkdir", "os.remove", "os.rename", "subprocess.Popen"
 
 
 class Overtime:
-    """A script that has begun to change files runs to its end, because it may
-    be replacing those of the lead."""
+    """A script that has begun to change files runs to its end, so that none of
+    them stays half written."""
 
     def __init__(self) -> None:
         self._lock = threading.RLock()  # no change begins during the exit

@@ -5,12 +5,14 @@
  * are left to the policy, which tries the worker. */
 #include "base/clock.h"
 #include "base/str.h"
+#include "core/job/emulation.h"
 #include "live/coordinator/coordinator_impl.h"
 #include "live/coordinator/scripted.h"
 
 #include <ebsp/policy.h>
 
 #include <math.h>
+#include <string.h>
 
 /* A try takes a state and about so many exchanges.  If that is short, it is
  * better than a forecast. */
@@ -144,7 +146,7 @@ count_steps_left(const struct coordinator *co)
            co->lockstep.newcomers.step_samples;
 }
 
-/* Counts the members that are not refused. */
+/* Members that are about to be dismissed give no room. */
 bool
 admission_is_urgent(const struct coordinator *co)
 {
@@ -177,6 +179,19 @@ may_be_refused(const struct worker_slot *w)
            (w->seat || !co->slot[co->lead].seat);
 }
 
+/* A worker that takes over the lead and trains alone needs no exchange.  Only a
+ * try can tell whether it is faster, unless its device is plainly no better. */
+static bool
+may_replace_lead(const struct worker_slot *w)
+{
+    const struct coordinator *co = w->coordinator;
+    const struct worker_slot *lead = &co->slot[co->lead];
+
+    return !w->seat && (w->program.n_cards > 0 || co->c.emulation->slow ||
+                        (lead->program.n_cards == 0 &&
+                         strcmp(w->hostname, lead->hostname) != 0));
+}
+
 /* ---- a worker that waits to enter ---------------------------------------- */
 
 static enum admission
@@ -197,6 +212,18 @@ refuse(struct worker_slot *w, double rate, const char *why)
              "because %s: it rests, and its link is measured now and then",
              w->rank, w->host, routes_show_rate(shown, rate), why);
     return ADMISSION_REFUSED;
+}
+
+/* Only a lead that has come late hands over to a newcomer (lead.c).  A worker
+ * with a pause has had its try. */
+static bool
+may_train_alone(const struct worker_slot *w)
+{
+    const struct coordinator *co = w->coordinator;
+
+    return co->slot[co->lead].lockstep.is_newcomer &&
+           co->lockstep.may_hand_over && w->lockstep.rank.pause_ns == 0 &&
+           may_replace_lead(w);
 }
 
 static enum admission
@@ -234,6 +261,8 @@ decide(struct worker_slot *w)
     if (measure_if_due(w))
         return w->lockstep.newcomer.admission;
     p = get_price(w);
+    if (may_train_alone(w))
+        p.exchange_s = 0;
     if (p.state_s + TRY_EXCHANGES * p.exchange_s < SHORT_TRY_S)
         return ADMISSION_GRANTED;
     if (w->coordinator->lockstep.newcomers.steps.n < KNOWN_STEPS)
@@ -271,13 +300,6 @@ admission_allows(const struct worker_slot *w)
 }
 
 /* ---- the first members --------------------------------------------------- */
-
-/* A GPU may be fastest by itself, and only a first member can take the lead. */
-static bool
-may_replace_lead(const struct worker_slot *w)
-{
-    return w->program.n_cards > 0 && !w->seat;
-}
 
 /* Only the worker's own cable counts: hosts that are far from the lead may be
  * close to each other, and take over together. */

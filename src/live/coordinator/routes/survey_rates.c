@@ -365,19 +365,17 @@ forget_rate(struct survey *s, struct survey_host *h)
     survey_forget_paths(s, h);
 }
 
-/* The sums would disturb the measurement of a host that has members.  For a
- * worker of the coordinator's machine, the link is that of the only member. */
+/* Only its head renews a host, so several workers cause one measurement. */
 void
 survey_renew_host(const struct worker_slot *w)
 {
     struct survey *s = w->coordinator->survey;
-    struct survey_host *h = s ? survey_get_host(s, w) : NULL;
+    struct survey_host *h;
 
-    if (s && !h && lockstep_count_members(s->co) == 1)
-        h = survey_get_host(s, &s->co->slot[s->co->lead]);
-    else if (h && h->head != w)
+    if (!s || w->has_link)
         return;
-    if (!h || h->partner)
+    h = survey_get_host(s, w) ? survey_get_host(s, w) : &s->home;
+    if (h->partner || (h != &s->home && h->head != w))
         return;
     forget_rate(s, h);
     h->has_rested = false; /* so the sums need not pause when it enters */
