@@ -11,7 +11,6 @@ part itself writes its attributes.
     failure.py     refusals, and failures over the lead's files
     following.py   how the other workers keep out of the lead's files
     ending.py      the end of a training, and of the process
-    overtime.py    ends a script that only repeats the lead's last lines
     extent.py      the extent of a script's loop over its epochs
     evaluation.py  a trainer's evaluation, which the fastest member makes
     sizes.py       shares on which the script fails
@@ -32,6 +31,7 @@ part itself writes its attributes.
     link.py        warnings about the time that a link costs
     membership.py  entering, and giving and taking the state
     chase.py       catching up with a stream before entering
+    overtime.py    ends a script that only repeats the lead's last lines
     notes.py       what the lead tells with a push: rates and progress
     kept.py        the numbers of keep= that only the lead changes
     variables.py   what the script holds and the run does not keep
