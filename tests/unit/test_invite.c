@@ -159,7 +159,7 @@ test_hostile_start(void)
                               .shared = true,
                               .program_env = env};
     const struct endpoint at = {"here", 2};
-    struct task_terms terms = {&at, command, NULL, 2, 0, 1};
+    struct task_terms terms = {&at, command, NULL, 2, 0, 1, NULL};
     struct buf bytes = BUF_INIT(JOIN_MAX_BYTES);
     struct join j;
 

@@ -21,6 +21,7 @@ from ..._libraries import python
 from ..._libraries.fabric import unwrap_optimizer
 from ..._objects import is_own
 from .. import _bytes
+from .._bytes import cut
 from .._table import as_real, fingerprint, list_parameters
 from . import settings
 from .constants import Constants
@@ -39,7 +40,7 @@ def _cut_floats(tensor: Tensor) -> Iterator[Tensor]:
     """Its numbers as float32 in main memory, a few at a time."""
     if type(tensor) is not Tensor:  # a subclass may lack the other operations
         tensor = torch.empty(tensor.shape, device="cpu").copy_(tensor)
-    return (x.cpu().float() for x in torch.split(tensor.reshape(-1), _PIECE))
+    return (x.cpu().float().reshape(-1) for x in cut(tensor, _PIECE))
 
 
 def _has_more_digits(own: Tensor, given: Tensor) -> bool:
