@@ -347,7 +347,7 @@ skip_in() {
     rm distcheck.trs
     run tree/quickstart check-all
     [ "$status" -eq 1 ]
-    [ "${lines[-1]}" = "22 passed, 1 failed" ]
+    [ "${lines[-1]}" = "23 passed, 1 failed" ]
 }
 
 @test "lint comes first, and a failed lint or build ends the check" {
@@ -420,12 +420,12 @@ END
     instead_of distro 'echo "$1: fine"; echo "3 passed, 0 failed, 1 skipped"'
     run -0 tree/quickstart check-all
     [[ $output == *"trixie: fine"* ]]
-    [ "${lines[-1]}" = "41 passed, 0 failed, 6 skipped" ]
+    [ "${lines[-1]}" = "42 passed, 0 failed, 6 skipped" ]
     # one that cannot be tried
     local end='echo "0 passed, 0 failed, 1 skipped"; exit 77'
     instead_of distro "echo 'distro: skipped: no right to mount here (?)'; $end"
     run -0 tree/quickstart check-all
-    [ "${lines[-1]}" = "23 passed, 0 failed, 6 skipped" ]
+    [ "${lines[-1]}" = "24 passed, 0 failed, 6 skipped" ]
     instead_of distro "echo 'distro: skipped: no mirror answers'; $end"
     run -1 tree/quickstart check-all trixie
     [ "${lines[-1]}" = "0 passed, 1 failed" ]
@@ -436,13 +436,13 @@ END
     fake_project
     instead_of distro 'echo "7 passed, 2 failed"; exit 1'
     run -1 tree/quickstart check-all
-    [ "${lines[-1]}" = "65 passed, 12 failed" ]
+    [ "${lines[-1]}" = "66 passed, 12 failed" ]
     instead_of distro 'echo "no end"; kill -KILL $$'
     run -1 tree/quickstart check-all
-    [ "${lines[-1]}" = "23 passed, 6 failed" ]
+    [ "${lines[-1]}" = "24 passed, 6 failed" ]
     instead_of distro 'echo "7 passed, 0 failed"; exit 5'
     run -1 tree/quickstart check-all
-    [ "${lines[-1]}" = "65 passed, 6 failed" ]
+    [ "${lines[-1]}" = "66 passed, 6 failed" ]
 }
 
 @test "tagged names the files in which bats finds a case with these tags" {
