@@ -19,7 +19,7 @@ from ._error import PACKAGE
 # These ask for a length only to draw a bar, or to pass it on.
 LIBRARIES = ("ebsp", PACKAGE, "rich", "torch", "tqdm")
 
-INSTALLED = re.compile(r"/(site|dist)-packages/")
+_SITE = re.compile(r"/(site|dist)-packages/")
 LENGTH = re.compile(r"\blen\([\w.]+\)")
 DIVISION = re.compile(r"/=? *len\([\w.]+\)")
 DIVISION_BY_SAMPLES = re.compile(r"/=? *len\([\w.]+\.(dataset|sampler)\)")
@@ -28,10 +28,33 @@ _RANK = re.compile(rb'ebsp[\w.]*(\.| import .*)\brank\b|'
                    rb'EBSP_RANK(?!", "0"\) == "0")')
 
 
+@functools.lru_cache(maxsize=None)
+def _list_recorded(folder: str) -> frozenset[str]:
+    """The Python files that an installer has put below this folder."""
+    lines: list[str] = []
+    with contextlib.suppress(OSError, ValueError):
+        for record in Path(folder).glob("*.dist-info/RECORD"):
+            lines += record.read_text("utf-8").splitlines()
+    return frozenset(x.partition(",")[0] for x in lines if ".py," in x)
+
+
+@functools.lru_cache(maxsize=None)
+def is_installed_file(file: str) -> bool:
+    """Packages may lie in any folder, as after `pip install --target`."""
+    if _SITE.search(file):
+        return True
+    with contextlib.suppress(OSError):  # the current folder may be gone
+        file = os.path.abspath(file)
+        folders = (os.path.abspath(str(x)) + os.sep for x in sys.path)
+        return any(file.startswith(x) and file[len(x):] in _list_recorded(x)
+                   for x in folders)
+    return False
+
+
 def _is_editable(module: str, file: str) -> bool:
     """Whether the code is neither of a library nor installed with Python, as
     the command of a tool is."""
-    return not (module.partition(".")[0] in LIBRARIES or INSTALLED.search(file)
+    return not (module.partition(".")[0] in LIBRARIES or is_installed_file(file)
                 or file.startswith(("<", os.path.dirname(os.__file__)))
                 or os.path.dirname(file) == os.path.dirname(sys.executable))
 
@@ -63,7 +86,7 @@ def find_caller(frame: FrameType) -> FrameType:
 def is_installed(frame: FrameType) -> bool:
     """Whether the code belongs to another installed package, such as a tool.
     """
-    return (bool(INSTALLED.search(frame.f_code.co_filename))
+    return (is_installed_file(frame.f_code.co_filename)
             and not is_library(frame))
 
 

@@ -43,3 +43,11 @@ def test_a_script_on_the_command_line_is_the_users(monkeypatch):
 def test_a_module_and_its_lines_have_one_owner(monkeypatch, file, is_own):
     monkeypatch.setitem(sys.modules, file, SimpleNamespace(__file__=file))
     assert is_of_script(file) == is_users(place(file, file, 1)[0]) == is_own
+
+
+def test_a_package_may_be_installed_beside_the_script(monkeypatch, tmp_path):
+    (tmp_path / "tool-1.dist-info").mkdir()
+    (tmp_path / "tool-1.dist-info/RECORD").write_text("tool/a.py,sha256=x,1")
+    monkeypatch.syspath_prepend(tmp_path)
+    assert not is_users(place("tool.a", f"{tmp_path}/tool/a.py", 1)[0])
+    assert is_users(place("own.a", f"{tmp_path}/own/a.py", 1)[0])

@@ -59,7 +59,7 @@ def _find(name: str, folders: set[str]) -> list[str]:
     """Leaves out what is installed with Python."""
     paths = (os.path.join(folder, name) for folder in folders)
     return [os.path.realpath(path) for path in paths
-            if os.path.isfile(path) and not _script.INSTALLED.search(path)]
+            if os.path.isfile(path) and not _script.is_installed_file(path)]
 
 
 def _find_module(name: str, folders: set[str]) -> list[str]:
