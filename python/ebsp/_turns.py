@@ -3,7 +3,8 @@
 
 The lock is the name of a socket. So it needs no file, belongs to one machine
 even on a shared file system, and is free again when its holder dies. Further
-such names mark the blocks that a worker has finished.
+such names mark the blocks that a worker has finished. The agent of worker
+0 holds one until its script joins.
 """
 from __future__ import annotations
 
@@ -23,11 +24,14 @@ _RUN = "EBSP_TURNS"
 # A block within a block, also in a child process, must not wait for the outer.
 _INSIDE = "EBSP_HOOK_TURN"
 _LOOK_SECONDS = 0.05
+_LOOKS_UNTIL_NOTE = 60
+_LOOKS_FOR_SHOWN = 200  # worker 0 may never come to the block
 _MAX_MARKS = 32  # an older block is again run by one worker first
 
 held: list[socket.socket] = []
 _marks: list[socket.socket] = []
 _n_visits: Counter[int] = Counter()
+_has_gone_first = False
 
 
 def _list_copies(module: str) -> list[Any]:
@@ -67,9 +71,9 @@ def _mark_done(block: str) -> None:
         _marks[-1].bind(_make_address(block))
 
 
-def _is_done(block: str) -> bool:
+def _is_marked(what: str) -> bool:
     with _open() as probe:
-        return probe.connect_ex(_make_address(block)) == 0
+        return probe.connect_ex(_make_address(what)) == 0
 
 
 def _try_lock() -> bool:
@@ -86,6 +90,28 @@ def _try_lock() -> bool:
     return True
 
 
+def _expects_shown_worker() -> bool:
+    """The user sees the output of worker 0, such as a progress bar."""
+    return (os.getenv("EBSP_RANK") != "0" and not _has_gone_first
+            and _is_marked("shown"))
+
+
+def _await_turn(block: str, only_first: bool) -> None:
+    global _has_gone_first
+    n_looks = 0
+    while not _is_marked(block):
+        defers = (only_first and n_looks < _LOOKS_FOR_SHOWN
+                  and _expects_shown_worker())
+        if not defers and _try_lock():
+            _has_gone_first = True
+            return
+        if (n_looks := n_looks + 1) == _LOOKS_UNTIL_NOTE:
+            print(f"ebsp: note: worker {os.getenv('EBSP_RANK')} waits for its "
+                  "turn, because another worker of its machine goes first",
+                  file=sys.stderr)
+        time.sleep(_LOOK_SECONDS)
+
+
 @contextlib.contextmanager
 def take_turn(only_first: bool = False) -> Iterator[None]:
     """With `only_first`, nobody waits once a worker has finished the block."""
@@ -97,8 +123,7 @@ def take_turn(only_first: bool = False) -> Iterator[None]:
     block = _name_block()
     os.environ[_INSIDE] = "1"
     try:
-        while not (_is_done(block) or _try_lock()):
-            time.sleep(_LOOK_SECONDS)
+        _await_turn(block, only_first)
         yield
         if only_first:
             _mark_done(block)

@@ -48,6 +48,15 @@ ends_with() {
 }
 
 # bats test_tags=extra
+@test "the worker whose output is shown goes first, although it comes last" {
+    starts lags nothing -n 3
+    wait_for run/log 'waits for its turn'
+    touch go-0
+    ends_with 0
+    grep -x first log
+}
+
+# bats test_tags=extra
 @test "a trainer inside a block can ask for lockstep" {
     expect 0 run -n 2 -- "$python" "$programs/waits.py" asks nothing
 }

@@ -72,6 +72,18 @@ def test_only_a_finished_block_needs_no_turn(block, expected):
     assert entered == expected
 
 
+def test_worker_0_is_waited_for_but_only_once_in_vain(monkeypatch, capsys):
+    monkeypatch.setattr(_turns, "_has_gone_first", False)
+    monkeypatch.setenv("EBSP_RANK", "1")
+    _turns._mark_done("shown")  # as the agent of worker 0 does
+    assert not enters()
+    _turns.time.sleep = lambda seconds: None
+    assert enters()
+    assert capsys.readouterr().err.count("worker 1 waits for its turn") == 1
+    _turns.time.sleep = refuse_to_wait
+    assert enters()
+
+
 def test_a_block_that_has_failed_is_not_finished():
     for other, error in ((contextlib.nullcontext, KeyError),
                          (other_worker, Waits)):

@@ -49,6 +49,12 @@ def downloads(file):
         in_thread(write, file)
 
 
+def lags(file):
+    if os.environ["EBSP_RANK"] == "0":
+        list(count_until(file))
+    meets(file)
+
+
 def meets(file):
     """The two later ones of three workers are in the block at once."""
     os.environ.pop("EBSP_SCRIPT_SEED")  # as `import ebsp.torch` does

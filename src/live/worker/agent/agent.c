@@ -359,7 +359,7 @@ init(struct worker *w, struct err *err)
     job = &a->job;
     a->w = w;
     a->activity.worked_ns = clock_now_ns();
-    a->listen_fd = a->fd = a->deal_fd = -1;
+    a->listen_fd = a->fd = a->deal_fd = a->turn_fd = -1;
     a->model_text.max = frame_get_max_body(MSG_MODEL);
     a->told.max = a->arrays.max = a->ahead.arrays.max = FRAME_MAX_BODY;
     emulator_init(&a->emulator, j->rank, j->seed, w->zero_ns);
@@ -373,7 +373,10 @@ init(struct worker *w, struct err *err)
     if (!a->mesh)
         return err_nomem(err);
     a->way = job->program.is_lockstep ? &agent_lockstep_way : &agent_dealt_way;
-    return guard_start(&a->guard, job->program.argv, err);
+    if (guard_start(&a->guard, job->program.argv, err) != 0)
+        return -1;
+    agent_claim_first_turn(a); /* the guard must not inherit that socket */
+    return 0;
 }
 
 static void
@@ -451,6 +454,7 @@ agent_free(struct agent *a)
     /* This comes first, or the program would report that the run is lost. */
     (void)guard_end(&a->guard);
     close_socket(a->listen_fd);
+    close_socket(a->turn_fd);
     close_socket(a->fd);
     agent_forget_model(a);
     agent_blobs_release(&a->blobs);

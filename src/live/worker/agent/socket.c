@@ -34,6 +34,23 @@ refuse(int fd, const char *why)
 
 /* ---- joining ------------------------------------------------------------- */
 
+void
+agent_claim_first_turn(struct agent *a)
+{
+    const struct join *j = &a->w->join;
+    struct sockaddr_un at = {.sun_family = AF_UNIX};
+    char *name = at.sun_path + 1;
+
+    if (j->rank != 0 || j->life > 0)
+        return;
+    str_printf(name, sizeof at.sun_path - 1, "ebsp-%u-%zu-shown", getuid(),
+               (size_t)j->script_seeds.generators);
+    a->turn_fd = socket(AF_UNIX, SOCK_DGRAM | FLAGS, 0);
+    if (a->turn_fd >= 0)
+        (void)bind(a->turn_fd, (const struct sockaddr *)&at,
+                   (socklen_t)(sizeof at.sun_family + 1 + strlen(name)));
+}
+
 static int
 check_way(const struct agent *a, struct err *err)
 {
@@ -67,6 +84,9 @@ take_model(struct agent *a, struct err *err)
                        a->model_text.max >> 20);
     a->w->model->order = &a->order;
     a->w->model->state.lie = lie_find(a->job.lies, a->w->join.rank);
+    if (a->turn_fd >= 0)
+        close(a->turn_fd);
+    a->turn_fd = -1;
     a->stage = AGENT_DESCRIBED;
     agent_send(a, MSG_MODEL, &a->model_text);
     return 0;
