@@ -7,6 +7,7 @@
 #include <math.h>
 
 #define MAX_DECIMALS 6
+#define WINDOW_NS    (4 * NS_PER_S) /* a window spans once to twice this time */
 
 static const struct rate_rise *
 get_rise(const struct rate_meter *m, uint64_t i)
@@ -14,13 +15,36 @@ get_rise(const struct rate_meter *m, uint64_t i)
     return &m->rise[i % RATE_RISES];
 }
 
+/* Moves all rises, so that the last one becomes this one. */
+static void
+skip_to(struct rate_meter *m, int64_t now_ns, uint64_t count)
+{
+    const struct rate_rise last = *get_rise(m, m->n - 1);
+
+    for (size_t i = 0; i < RATE_RISES; i++) {
+        m->rise[i].ns += now_ns - last.ns;
+        m->rise[i].count += count - last.count;
+    }
+}
+
 void
 rate_meter_take(struct rate_meter *m, int64_t now_ns, uint64_t count)
 {
     if (m->n > 0 && count < get_rise(m, m->n - 1)->count)
         m->n = 0;
-    if (m->n == 0 || count > get_rise(m, m->n - 1)->count)
+    if (m->n > 0 && count == get_rise(m, m->n - 1)->count)
+        return;
+    if (m->n > 0 && m->is_paused)
+        skip_to(m, now_ns, count);
+    else
         m->rise[m->n++ % RATE_RISES] = (struct rate_rise){now_ns, count};
+    m->is_paused = false;
+}
+
+void
+rate_meter_pause(struct rate_meter *m)
+{
+    m->is_paused = m->was_paused = true;
 }
 
 double
@@ -34,6 +58,8 @@ rate_meter_get(const struct rate_meter *m, int64_t now_ns)
         return NAN;
     first = get_rise(m, oldest);
     last = get_rise(m, m->n - 1);
+    if (m->is_paused)
+        now_ns = last->ns;
     span = (double)(last->ns - first->ns);
     if (span <= 0 || (double)(now_ns - last->ns) > 2 * span)
         return 0;
@@ -41,6 +67,26 @@ rate_meter_get(const struct rate_meter *m, int64_t now_ns)
     span_if_rising = (double)(now_ns - get_rise(m, oldest + 1)->ns);
     return (double)(last->count - first->count) * (double)NS_PER_S /
            fmax(span, span_if_rising);
+}
+
+void
+rate_window_take(struct rate_window *w, int64_t now_ns, uint64_t count)
+{
+    const struct rate_rise now = {now_ns, count};
+
+    if (w->newer.ns == 0)
+        *w = (struct rate_window){now, now};
+    else if (now_ns - w->newer.ns >= WINDOW_NS)
+        *w = (struct rate_window){w->newer, now};
+}
+
+double
+rate_window_get(const struct rate_window *w, int64_t now_ns, uint64_t count)
+{
+    if (now_ns <= w->older.ns)
+        return 0;
+    return (double)(count - w->older.count) * (double)NS_PER_S /
+           (double)(now_ns - w->older.ns);
 }
 
 int

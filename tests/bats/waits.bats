@@ -128,6 +128,7 @@ ends_with() {
 @test "a sum over a slow link is counted" {
     SIZE=1000000 starts nothing nothing -n 2 --net 1:rate=3mbit -p balance:leave_out=0
     lists 'numbers to worker 1 .* of 1.0M, .* left'
+    lists 'numbers from worker 1 '
 }
 
 # bats test_tags=extra

@@ -60,6 +60,34 @@ test_often(void)
 }
 
 static void
+test_pause(void)
+{
+    struct rate_meter m = {0};
+
+    rate_meter_take(&m, NS_PER_S, 0);
+    rate_meter_take(&m, 2 * NS_PER_S, 10);
+    rate_meter_pause(&m);
+    ok(rate_meter_get(&m, 60 * NS_PER_S) == 10, "a pause keeps the rate");
+    rate_meter_take(&m, 61 * NS_PER_S, 20);
+    rate_meter_take(&m, 62 * NS_PER_S, 50);
+    ok(rate_meter_get(&m, 62 * NS_PER_S) == 20, "and does not count later");
+}
+
+static void
+test_window(void)
+{
+    struct rate_window w = {0};
+    uint64_t count = 0;
+
+    for (int64_t s = 1; s <= 30; s++) {
+        count += s <= 20 ? 1000 : 10;
+        rate_window_take(&w, s * NS_PER_S, count);
+    }
+    ok(rate_window_get(&w, 30 * NS_PER_S, count) == 10,
+       "a window forgets an earlier speed");
+}
+
+static void
 test_texts(void)
 {
     static const struct {
@@ -79,6 +107,8 @@ main(void)
 {
     test_seldom();
     test_often();
+    test_pause();
+    test_window();
     test_texts();
     return done();
 }

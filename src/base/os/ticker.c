@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "base/rate.h"
 #include "base/str.h"
 
 #include <poll.h>
@@ -91,13 +92,16 @@ tick(void *ctx)
     struct pollfd stop = {.fd = t->stop_fd, .events = POLLIN};
     struct amount a = {.total = t->task.total, .is_bytes = true};
     char line[STR_SHOWN], amount[AMOUNT_CAP];
+    struct rate_window recent = {0};
 
+    rate_window_take(&recent, t->since_ns, 0);
     for (unsigned n = 1; poll(&stop, 1, 1000) == 0; n++) {
         uint64_t earlier = a.done;
 
         a.done = count_bytes(t) - t->before;
-        a.per_second =
-            (double)a.done * NS_PER_S / (double)(clock_now_ns() - t->since_ns);
+        if (a.done > earlier)
+            rate_window_take(&recent, clock_now_ns(), a.done);
+        a.per_second = rate_window_get(&recent, clock_now_ns(), a.done);
         str_printf(line, sizeof line, "%s: %s", t->task.what,
                    amount_describe(amount, &a));
         if (t->task.on_line)

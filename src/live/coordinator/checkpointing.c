@@ -440,7 +440,7 @@ coordinator_save_timed(struct coordinator *co)
     }
 }
 
-/* The last byte counts when the disk has confirmed it. */
+/* Nothing tells how long the disk will take to confirm what was written. */
 void
 coordinator_show_writing(const struct coordinator *co)
 {
@@ -450,9 +450,12 @@ coordinator_show_writing(const struct coordinator *co)
             checkpoint_writer_get_place(k)->progress;
         uint64_t done = p->done, total = p->total;
 
-        if (checkpoint_writer_is_busy(k) && total > 0)
-            waits_note_own(co, "the checkpoint is being written",
-                           done < total ? done : total - 1, total);
+        if (!checkpoint_writer_is_busy(k) || total == 0)
+            continue;
+        if (done < total)
+            waits_note_own(co, "the checkpoint is being written", done, total);
+        else
+            waits_note_own(co, "the checkpoint waits for the disk", done, 0);
     }
 }
 

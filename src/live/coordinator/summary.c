@@ -63,9 +63,11 @@ recent_rate(const struct coordinator *co, const struct coordinator_status *st)
 {
     double rate = rate_meter_get(&co->rate, clock_now_ns());
 
-    return isnan(rate) || co->state.phase != COORDINATOR_TRAINING
-               ? mean_rate(st)
-               : rate;
+    if (co->state.phase != COORDINATOR_TRAINING)
+        return mean_rate(st);
+    if (isnan(rate)) /* the mean would include a pause */
+        return co->rate.was_paused ? 0 : mean_rate(st);
+    return rate;
 }
 
 /* Fills in all but what is about samples, updates and evaluations.  s: the

@@ -89,11 +89,11 @@ add_eta(const struct coordinator_status *st, struct buf *b)
         buf_addf(b, "  ETA %s", str_duration(eta, left / st->rate));
 }
 
-/* A slow run may take minutes until its first update tells the rate. */
+/* A slow run may take minutes until an update tells the rate. */
 static double
 get_rate(const struct coordinator_status *st)
 {
-    return st->samples_session > 0 ? st->rate : NAN;
+    return st->rate > 0 ? st->rate : NAN;
 }
 
 static void

@@ -5,6 +5,9 @@
 #include "base/clock.h"
 #include "live/coordinator/coordinator_impl.h"
 
+#include <float.h>
+#include <math.h>
+
 /* A sum is never overdue before so many times the time of its plan. */
 #define SLACK 10
 
@@ -66,4 +69,27 @@ routes_end_wait(struct coordinator *co)
     adaptive_timeout_add(&r->waits,
                          r->wait.round ? clock_now_ns() - r->wait.round_ns : 0);
     r->wait = (struct routes_wait){0};
+}
+
+/* Even a link that was not measured is slower than shared memory. */
+static double
+get_link_rate(const struct worker_slot *w)
+{
+    if (w->lockstep.routes.is_shared)
+        return INFINITY;
+    return fmin(
+        survey_get_path_rate(w->coordinator, w->rank, SURVEY_COORDINATOR),
+        DBL_MAX);
+}
+
+const struct worker_slot *
+routes_find_bottleneck(const struct worker_slot *w)
+{
+    const struct worker_slot *slowest = w;
+
+    EACH_SLOT (other, w->coordinator)
+        if (other->lockstep.is_member &&
+            get_link_rate(other) < get_link_rate(slowest))
+            slowest = other;
+    return get_link_rate(slowest) < get_link_rate(w) / 2 ? slowest : w;
 }

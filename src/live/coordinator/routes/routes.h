@@ -64,6 +64,9 @@ bool routes_have_members(const struct coordinator *co);
 int routes_update_plan(struct coordinator *co, uint32_t bits, struct err *err);
 
 /* overdue.c */
+/* The member whose link holds up this worker's sum.  That is the worker itself,
+ * unless another one has a clearly slower link. */
+const struct worker_slot *routes_find_bottleneck(const struct worker_slot *w);
 /* All members wait for this round.  True: it is to be repeated. */
 bool routes_check_wait(struct coordinator *co, uint64_t round);
 void routes_end_wait(struct coordinator *co);

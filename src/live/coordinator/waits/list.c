@@ -67,7 +67,7 @@ add_noted(struct listing *l, uint32_t rank, const char *subject,
     char amount[AMOUNT_CAP], time[32];
 
     if (s.is_advancing)
-        a.per_second = (double)(a.done - x->first) / s.seconds;
+        a.per_second = rate_window_get(&x->recent, l->now_ns, a.done);
     str_duration(time, count_seconds(l, x->moved_ns));
     str_printf(s.text, sizeof s.text, "%s: %s%s%s", subject,
                amount_describe(amount, &a),
@@ -84,16 +84,21 @@ list_noted(struct listing *l, const struct worker_slot *w)
                                                          "from",
                                                      [WAIT_TOLD] = "to",
                                                      [WAIT_SEEN] = "from"};
+    const struct rank_waits *r = &l->co->waits->rank[w->rank];
     char subject[256];
 
     for (int kind = 0; kind < WAIT_ALL_KINDS; kind++) {
-        const struct wait *x = &l->co->waits->rank[w->rank].of[kind];
+        const struct wait *x = &r->of[kind];
+        const struct worker_slot *named = w;
 
         if (!is_long(l, x->since_ns))
             continue;
+        if (kind == WAIT_TOLD && r->is_told_of_sum)
+            named = routes_find_bottleneck(w);
         if (ways[kind])
             str_printf(subject, sizeof subject, "sending %s %s worker %u (%s)",
-                       x->what, ways[kind], w->rank, w->host);
+                       x->what, named == w ? ways[kind] : "from", named->rank,
+                       named->host);
         else
             str_printf(subject, sizeof subject, "worker %u (%s): %s", w->rank,
                        w->host, x->what);

@@ -4,6 +4,7 @@
 #define EBSP_LIVE_COORDINATOR_WAITS_TABLE_H
 
 #include "base/os/ticker.h"
+#include "base/rate.h"
 #include "live/coordinator/waits/waits.h"
 
 /* These kinds have no owner.  The worker tells of the first in its heartbeats,
@@ -13,14 +14,15 @@ enum { WAIT_TOLD = WAIT_KINDS, WAIT_SEEN, WAIT_ALL_KINDS };
 struct wait {
     char what[160];
     struct amount amount;
-    uint64_t first;   /* what was done at since_ns */
+    struct rate_window recent;
     int64_t since_ns; /* 0: there is no such wait */
     int64_t moved_ns;
 };
 
 struct rank_waits {
     struct wait of[WAIT_ALL_KINDS];
-    int64_t told_ns;    /* when WAIT_TOLD was last renewed */
+    int64_t told_ns; /* when WAIT_TOLD was last renewed */
+    bool is_told_of_sum;
     int64_t worked_ns;  /* see waits_get_idle */
     int64_t active_ns;  /* when its agent last saw its own program work */
     uint64_t n_bytes;   /* that this program had read and written then */

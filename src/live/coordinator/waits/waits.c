@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/waits/list.h"
 #include "live/coordinator/waits/table.h"
 #include "net/io/conn_wait.h"
 
@@ -150,10 +151,12 @@ advance(struct wait *x, uint64_t done)
 
     if (!x->since_ns || done < before) {
         x->since_ns = x->moved_ns = clock_now_ns();
-        x->first = before = done;
+        x->recent = (struct rate_window){0};
+        before = done;
     } else if (done > before) {
         x->moved_ns = clock_now_ns();
     }
+    rate_window_take(&x->recent, x->moved_ns, done);
     x->amount.done = done;
     if (x->amount.total > 0 && done >= x->amount.total)
         x->since_ns = 0;
@@ -237,6 +240,7 @@ waits_take_beat(const struct worker_slot *w, const void *body, size_t n,
         return 0;
     }
     get(w)->told_ns = clock_now_ns();
+    get(w)->is_told_of_sum = m.kind == MSG_WAIT_SUM;
     describe(x, names[m.kind], m.total, m.kind != MSG_WAIT_SUM);
     if (advance(x, m.done) > 0)
         note_work(w);
@@ -281,4 +285,9 @@ waits_tick(const struct worker_slot *w, int64_t now_ns)
     if (now_ns - get(w)->told_ns > TOLD_NS)
         get(w)->of[WAIT_TOLD].since_ns = 0;
     watch_arrival(w, now_ns);
+    /* A worker gets a state only once, so that says nothing about later steps.
+     */
+    if (get(w)->of[WAIT_TO_WORKER].since_ns &&
+        waits_hold_up_run(w->coordinator))
+        rate_meter_pause(&w->coordinator->rate);
 }
