@@ -102,7 +102,6 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_lockstep/loop.py \
 	python/ebsp/_lockstep/means.py \
 	python/ebsp/_lockstep/membership.py \
-	python/ebsp/_lockstep/needs.py \
 	python/ebsp/_lockstep/notes.py \
 	python/ebsp/_lockstep/overtime.py \
 	python/ebsp/_lockstep/passes.py \
@@ -123,6 +122,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_lockstep/way.py \
 	python/ebsp/_lockstep/window.py \
 	python/ebsp/_lockstep/windows.py \
+	python/ebsp/_needs.py \
 	python/ebsp/_nested.py \
 	python/ebsp/_objects.py \
 	python/ebsp/_policy.py \
@@ -198,7 +198,6 @@ nobase_dist_hook_DATA = \
 	python/ebsp/torch/_lockstep/lightning_windows.py \
 	python/ebsp/torch/_lockstep/loader.py \
 	python/ebsp/torch/_lockstep/mapped.py \
-	python/ebsp/torch/_lockstep/needs.py \
 	python/ebsp/torch/_lockstep/nodes.py \
 	python/ebsp/torch/_lockstep/objects.py \
 	python/ebsp/torch/_lockstep/optimizers.py \
@@ -216,6 +215,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/torch/_lockstep/traces.py \
 	python/ebsp/torch/_lockstep/trainers.py \
 	python/ebsp/torch/_memory.py \
+	python/ebsp/torch/_needs.py \
 	python/ebsp/torch/_noise.py \
 	python/ebsp/torch/_proof.py \
 	python/ebsp/torch/_seed.py \

@@ -629,7 +629,7 @@ enum {
     EBSP_REPORT_HOPELESS = 2,
     /* It is about to fail because a share of `samples` was too large. */
     EBSP_REPORT_NO_MEMORY = 3,
-    /* Since 1.12, in lockstep.  It will need `samples` bytes of main memory for
+    /* Since 1.12.  It will need `samples` bytes of main memory for
      * itself.  The run warns if a machine has too little. */
     EBSP_REPORT_OWN_MEMORY = 22,
     /* Since 1.5.  The text says what the program is doing, as in "it waits for

@@ -119,6 +119,17 @@ for _ in loop:
 }
 
 # bats test_tags=extra
+@test "a run that deals mini-batches warns about memory, too" {
+    local script='import ebsp, ebsp._needs, numpy
+ebsp._needs._count_private_bytes = lambda: 10**14
+for _ in ebsp.join({"w": numpy.zeros(10**6, "f4")}, 4, batch=4, epochs=1):
+    ebsp.step()'
+    expect 0 run -r run -n 1 -p bsp -- "$python" -c "$script"
+    [ "$(grep -c 'needs about' run/log)" -eq 1 ]
+    grep 'needs about 100.0 TB .* 12.0 MB for the exchange, and 4.0 MB during' run/log
+}
+
+# bats test_tags=extra
 @test "a lead without memory for the state of a newcomer or a stop does not fail" {
     touch full
     EBSP_TEST_SECOND=200 starts 20 -n 1 --on-worker-loss abort

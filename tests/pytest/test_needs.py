@@ -8,7 +8,7 @@ torch = pytest.importorskip("torch", reason="needs: torch")
 
 from torch.optim import SGD, AdamW, RMSprop  # noqa: E402
 
-from ebsp.torch._lockstep.needs import guess_states  # noqa: E402
+from ebsp.torch._needs import guess_states  # noqa: E402
 
 
 @pytest.mark.parametrize("dtype", [torch.float32, torch.bfloat16])

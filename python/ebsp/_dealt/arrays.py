@@ -10,6 +10,7 @@ from numpy.typing import NDArray
 
 from .. import _process
 from .._client import Client, Entry
+from .._needs import tell_needs
 from .loop import Loop
 from .run import DealtRun
 from .sources import DealtSource, OwnSource, Plan
@@ -63,6 +64,8 @@ def join(model: Arrays, whole: Any, plan: Callable[[int, int], Plan] | None,
     names = [name for name, array in model.items() if array.size]
     client = _process.connect(
         [Entry(name, model[name].shape) for name in names], epochs, **start)
+    size = sum(model[name].nbytes for name in names)
+    tell_needs(client, size, size, growth=0)
     worker = Worker(client, _Replica(client, model, names))
     if plan:
         loop = Loop(worker, DealtSource(client, plan, lambda indices: indices))

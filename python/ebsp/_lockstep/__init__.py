@@ -54,7 +54,6 @@ part itself writes its attributes.
     loading.py     the random numbers with which all load the whole
     epochs.py      where the run is, and which epochs a newcomer skips
     passes.py      a backward pass, and those that an exchange stands for
-    needs.py       the main memory that the script will need
     stopwatch.py   the times that a step reports
     choices.py     workers that have chosen another training than the lead
     group.py       the collective calls

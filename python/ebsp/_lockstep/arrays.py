@@ -16,13 +16,13 @@ from .._digest import digest
 from .._error import Error
 from .._generators import Generators
 from .._libraries import names
+from .._needs import tell_needs
 from .._stand_in import StandIn
 from .._values import Gap, Saver
 from .cuts import Grain
 from .datasets import Datasets
 from .feeds import Feed, NumberedFeed, StreamFeed
 from .group import Group
-from .needs import tell_needs
 from .run import LockstepRun
 from .trainings import end_previous
 

@@ -12,6 +12,7 @@
 #include "net/wire/msg.h"
 
 struct events;
+struct memory_need;
 struct policy_host_push;
 struct policy_host_release;
 
@@ -52,6 +53,8 @@ struct engine_ops {
     uint32_t (*get_epochs)(const struct trained_model *m);
     /* Converts a learning rate of the ledger to the one that users see. */
     double (*show_rate)(const struct coordinator *co, double lr);
+    /* Optional.  Sets `exchange` and `state` from the other members. */
+    void (*add_need)(const struct coordinator *co, struct memory_need *n);
 
     /* ---- a worker's process and connection ---- */
 

@@ -117,6 +117,7 @@ libebsp_a_SOURCES += \
 	src/live/coordinator/program/models.c \
 	src/live/coordinator/program/model_text.c \
 	src/live/coordinator/program/model_text.h \
+	src/live/coordinator/program/needs.c \
 	src/live/coordinator/program/orders.c \
 	src/live/coordinator/program/program.h \
 	src/live/coordinator/program/pushes.c \

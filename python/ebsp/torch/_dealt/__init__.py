@@ -29,7 +29,7 @@ from ..._digest import derive_seed
 from ..._earlier import EarlierModels, find_watched_path
 from ..._libraries import pytorch
 from ..._process import rank, workers
-from .. import _cards
+from .. import _cards, _needs
 from . import loader as _loader
 from . import optimizer as _optimizer
 from . import schedule as _schedule
@@ -62,6 +62,7 @@ def join(model: Module | Sequence[Module],
         table.entries, epochs, constants=table.digest_constants(),
         **optimizer, **_loader.describe(loader, sampling))
     _cards.report(client, table.devices)
+    _needs.tell(client, table.trained, optimizers=[])
     replica = Replica(client, table)
     worker = Worker(client, replica)
     if workers() > 1:

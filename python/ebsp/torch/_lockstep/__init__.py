@@ -3,7 +3,6 @@
 
     tensors.py     which tensors of the model travel
     choices.py     the settings that the workers compare
-    needs.py       estimates the memory of the training at the join
     forward.py     watches the first forward pass of a loop without a loader
     queue.py       how far a worker without exchanges runs ahead of its GPU
     gradients.py   the exchange at the end of a backward pass
@@ -66,10 +65,10 @@ from ..._lockstep.passes import Pass
 from ..._lockstep.run import LockstepRun
 from ..._lockstep.trainings import end_previous
 from ..._lockstep.window import Window
-from .. import _cards
+from .. import _cards, _needs
 from .._generators import TorchGenerators
 from .._loaders import find_generators, find_original
-from . import batch_norm, choices, needs
+from . import batch_norm, choices
 from . import loader as _loader
 from .derived import OtherLoaders
 from .divisors import Divisors
@@ -144,7 +143,7 @@ class TorchRun(LockstepRun):
         self.ending.end_tensors()
         self._tensors.grow()
         client.open(self._tensors.entries, **client.described)
-        needs.tell(client, self._tensors.trained, self._replica.optimizers)
+        _needs.tell(client, self._tensors.trained, self._replica.optimizers)
         memory = self._map_memory(client)
         self._replica.take_memory(memory)
         self._gradients.take_memory(memory)
@@ -222,7 +221,7 @@ def start(model: Module | Sequence[Module],
     client = _process.connect(tensors.entries, epochs, lockstep=1,
                               least=round_up(tensors.least, grain.unit),
                               **_loader.describe(loader))
-    needs.tell(client, tensors.trained, optimizers)
+    _needs.tell(client, tensors.trained, optimizers)
     _cards.report(client, tensors.devices)
     if len(tensors.devices) > 1:
         pytorch.keep_backward_in_thread()

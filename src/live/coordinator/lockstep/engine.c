@@ -172,6 +172,7 @@ const struct engine_ops lockstep_engine = {
     .close = close_engine,
     .on_ending = lockstep_on_ending,
     .let_finish = lockstep_let_finish,
+    .add_need = lockstep_add_need,
     .frames = lockstep_frames,
     .is_idle_until_ready = true,
     .check_finishing = program_check_finishing,

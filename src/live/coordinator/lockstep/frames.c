@@ -112,7 +112,7 @@ lockstep_on_collect(struct worker_slot *w, const struct frame_head *h,
 {
     (void)h, (void)body, (void)err;
     w->program.has_trained = true;
-    lockstep_check_needs(w);
+    program_check_needs(w);
     lockstep_take_call(w);
     coordinator_settle(w->coordinator);
     return 0;
@@ -149,7 +149,6 @@ take_report(struct worker_slot *w, const struct msg_report *m)
              EBSP_RESULT_NO_CUTS);
     if (m->kind == MSG_REPORT_SIGNAL)
         lockstep_note_signal(w, m->samples);
-    lockstep_note_need(w, m);
     lockstep_judge_report(w->coordinator, m);
     w->is_too_far |= m->kind == EBSP_REPORT_TOO_FAR && w->lockstep.is_member;
     if (m->kind == EBSP_REPORT_TOO_FAR && w->lockstep.is_member &&

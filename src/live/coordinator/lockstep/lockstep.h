@@ -31,7 +31,7 @@
  *   shares.c     steps as pushes for the policy; shares and their limits
  *   windows.c    offers and grants of whole mini-batches
  *   verdict.c    whether the run trains what its script trains alone
- *   needs.c      whether each machine has the memory for the run
+ *   needs.c      the main memory that lockstep adds
  *   gain.c       what the run gains over its fastest worker alone
  *   sum.c        who adds up the pushes
  *   hiding.c     whether sums ahead of the calls are worth their cost
@@ -152,13 +152,6 @@ struct slot_lockstep {
     } rank;
 };
 
-/* What a worker has reported about main memory, in bytes; 0: nothing. */
-struct slot_needs {
-    uint64_t machine, program, push, state;
-    bool has_joined; /* it has made a call since, so these are complete */
-    bool was_warned; /* about its machine */
-};
-
 enum lockstep_stage {
     STAGE_TRAINING,
     STAGE_OPENING, /* the programs describe their next training */
@@ -217,7 +210,6 @@ struct run_lockstep {
     bool starts_again;      /* the members do, after a failure on a share */
     bool has_lacked_memory; /* some program has */
     bool was_warned;        /* about a slow evaluation */
-    bool was_home_warned;   /* about the memory of the coordinator's machine */
 };
 
 /* The entries of struct engine_ops that the engine of ddp/ has, too. */
@@ -401,10 +393,7 @@ void lockstep_conclude(struct coordinator *co);
 /* needs.c */
 /* The size of the lead's state with its values, as far as it is known. */
 uint64_t lockstep_get_state_bytes(const struct coordinator *co);
-/* Takes a report if it is about memory. */
-void lockstep_note_need(struct worker_slot *w, const struct msg_report *m);
-/* Follows each call.  Warns once for each machine that has too little. */
-void lockstep_check_needs(struct worker_slot *w);
+void lockstep_add_need(const struct coordinator *co, struct memory_need *n);
 
 /* gain.c */
 /* Counts the times of a call that all members have made. */

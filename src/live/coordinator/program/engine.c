@@ -156,6 +156,7 @@ const struct engine_ops program_engine = {
     .let_finish = program_let_finish,
     .get_epochs = program_get_epochs,
     .show_rate = program_show_rate,
+    .add_need = program_add_need,
 
     .frames = program_frames,
     .max_body = FRAME_MAX_BODY,

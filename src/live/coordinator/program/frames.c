@@ -121,6 +121,7 @@ program_take_report(struct worker_slot *w, const struct msg_report *m)
         program_note_card(w, m);
     else if (m->kind == MSG_REPORT_SIGNAL)
         program_note_signal(w);
+    program_note_need(w, m);
     w->error.ahead = w->program.ahead;
     w->error.is_out_of_memory |= m->kind == EBSP_REPORT_NO_MEMORY;
     w->is_hopeless |= m->kind == EBSP_REPORT_HOPELESS;
@@ -135,6 +136,8 @@ on_report(struct worker_slot *w, const struct frame_head *h, const void *body,
     if (msg_get_report(&m, body, h->body_len, err) != 0)
         return -1;
     program_take_report(w, &m);
+    if (m.kind == EBSP_REPORT_OWN_MEMORY) /* it may not live to be ready */
+        program_check_needs(w);
     return 0;
 }
 
@@ -189,6 +192,14 @@ program_on_ready(struct worker_slot *w, const struct frame_head *h,
     return 0;
 }
 
+static int
+on_ready(struct worker_slot *w, const struct frame_head *h, const void *body,
+         struct err *err)
+{
+    program_check_needs(w);
+    return program_on_ready(w, h, body, err);
+}
+
 static bool
 is_giver(const struct worker_slot *w)
 {
@@ -224,7 +235,7 @@ const struct slot_frame program_frames[] = {
     {MSG_SCRIPT, program_is_joined, NULL, program_on_script},
     {MSG_TRAINER, program_is_joined, NULL, program_on_trainer},
     {MSG_MODEL, program_is_joined, NULL, program_on_model},
-    {MSG_READY, program_may_be_ready, NULL, program_on_ready},
+    {MSG_READY, program_may_be_ready, NULL, on_ready},
     {MSG_INITIAL, is_giver, place_values, program_on_values},
     {MSG_BYE, program_may_say_bye, NULL, program_on_bye},
     {0},

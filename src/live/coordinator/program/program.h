@@ -5,6 +5,7 @@
  *   join.c    the programs' tensors and initial values
  *   compare.c programs that differ from the run's
  *   cards.c   the GPUs on which they compute
+ *   needs.c   whether each machine has the memory for the run
  *   orders.c  orders and mini-batches, to the last order
  *   models.c  work that stays in a worker's own model, which its agent holds
  *   pushes.c  what a push stands for; the mini-batches of a bad one
@@ -64,6 +65,23 @@ struct slot_program {
     struct waiting_model waiting;
 };
 
+/* What a worker has reported about main memory, in bytes; 0: nothing. */
+struct slot_needs {
+    uint64_t machine, program, push, state;
+    bool has_joined; /* these are complete */
+    bool was_warned; /* about its machine */
+};
+
+/* The main memory that a run needs on one machine, in bytes. */
+struct memory_need {
+    bool is_home; /* the coordinator runs there */
+    uint32_t n_workers;
+    uint32_t n_unshared; /* those that share no memory with the coordinator */
+    double vector;       /* the parameters as float32 */
+    double programs, pushes; /* the sums of the workers' reports */
+    double exchange, state;  /* what ebsp adds always, and at a checkpoint */
+};
+
 #define PROGRAM_EPOCHS_COMPARED 64
 
 struct run_program {
@@ -77,6 +95,7 @@ struct run_program {
     uint8_t notice[WIRE_MAX_NOTICE]; /* the lead's last one */
     uint32_t notice_size;
     bool was_warned;      /* about an accuracy outside of 0 to 1 */
+    bool was_home_warned; /* about the memory of the coordinator's machine */
     bool has_local_work;  /* an order has left its work with a worker */
     bool lead_has_ended;  /* no successor may overwrite what it has saved */
     bool lacks_saver;     /* the lead was lost, and no other has taken over */
@@ -150,6 +169,14 @@ void program_drop_model(struct worker_slot *w);
 
 /* cards.c: handles EBSP_REPORT_CARD. */
 void program_note_card(struct worker_slot *w, const struct msg_report *m);
+
+/* needs.c */
+/* Takes a report if it is about memory. */
+void program_note_need(struct worker_slot *w, const struct msg_report *m);
+/* The worker has made these reports.  Warns once for each machine that has too
+ * little. */
+void program_check_needs(struct worker_slot *w);
+void program_add_need(const struct coordinator *co, struct memory_need *n);
 
 /* orders.c */
 /* The queues exist from when the first program has described its model. */

@@ -9,7 +9,6 @@
  * need no coordinator to train, so their agents answer such calls themselves.
  */
 #include "base/mem.h"
-#include "base/os/machine.h"
 #include "live/worker/agent/agent.h"
 #include "live/worker/agent/call_times.h"
 #include "live/worker/agent/early_sums.h"
@@ -636,19 +635,15 @@ on_ready(struct agent *a)
 }
 
 static void
-report_memory(const struct agent *a)
+report_push_size(const struct agent *a)
 {
     const struct segtab *t = a->order.tensors;
     struct msg_report push = {.kind = MSG_REPORT_PUSH_SIZE};
-    struct machine_memory m = {0};
 
-    (void)machine_get_memory(&m, NULL);
     for (size_t i = 0; i < t->n; i++)
         push.samples +=
             t->seg[i].count *
             (a->model.precision[i] ? sizeof(uint16_t) : sizeof(float));
-    agent_send_report(
-        a, &(struct msg_report){.kind = MSG_REPORT_MEMORY, .samples = m.total});
     agent_send_report(a, &push);
 }
 
@@ -694,7 +689,7 @@ on_accepted(struct agent *a, struct err *err)
     l->held.max = FRAME_MAX_BODY;
     a->lockstep = l;
     a->stage = AGENT_WAITING;
-    report_memory(a);
+    report_push_size(a);
     on_waiting(a);
     return 0;
 }

@@ -3,6 +3,7 @@
  * abstract name, because launchers close inherited descriptors; only a
  * descendant with the same user gets in.  It passes memory, never the key. */
 #include "base/clock.h"
+#include "base/os/machine.h"
 #include "base/rng.h"
 #include "base/str.h"
 #include "core/sum/node.h"
@@ -145,6 +146,7 @@ agent_give_memory(struct agent *a, bool is_shared, struct err *err)
                               .seed = a->job.seed,
                               .last_type = PACKET_LAST};
     int fds[PACKET_FDS], pair[2];
+    struct machine_memory m = {0};
 
     if (make_memory(a, is_shared && a->w->join.shared, fds, err) != 0)
         return -1;
@@ -156,6 +158,9 @@ agent_give_memory(struct agent *a, bool is_shared, struct err *err)
     (void)packet_send(a->fd, &p.head, NULL, 0, fds, PACKET_FDS);
     close(pair[1]);
     a->stage = AGENT_ACCEPTED;
+    (void)machine_get_memory(&m, NULL);
+    agent_send_report(
+        a, &(struct msg_report){.kind = MSG_REPORT_MEMORY, .samples = m.total});
     return a->way->on_accepted ? a->way->on_accepted(a, err) : 0;
 }
 

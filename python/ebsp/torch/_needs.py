@@ -8,8 +8,8 @@ from typing import Any, Iterable, Mapping
 from torch import Tensor
 from torch.optim import Optimizer
 
-from ..._client import Client
-from ..._lockstep.needs import tell_needs
+from .._client import Client
+from .._needs import tell_needs
 
 
 def _count_bytes(x: Tensor) -> int:

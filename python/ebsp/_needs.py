@@ -5,8 +5,8 @@ from __future__ import annotations
 import mmap
 from pathlib import Path
 
-from .. import _abi
-from .._client import Client
+from . import _abi
+from ._client import Client
 
 
 def _count_private_bytes() -> int:
