@@ -54,7 +54,8 @@ def is_installed_file(file: str) -> bool:
 def _is_editable(module: str, file: str) -> bool:
     """Whether the code is neither of a library nor installed with Python, as
     the command of a tool is."""
-    return not (module.partition(".")[0] in LIBRARIES or is_installed_file(file)
+    return not (module.partition(".")[0] in LIBRARIES
+                or is_installed_file(file)
                 or file.startswith(("<", os.path.dirname(os.__file__)))
                 or os.path.dirname(file) == os.path.dirname(sys.executable))
 

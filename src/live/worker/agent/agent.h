@@ -162,8 +162,8 @@ int agent_set_environment(struct job *job, const struct join *j,
 /* socket.c */
 /* Listens, and names the socket in the environment. */
 int agent_listen(struct agent *a, struct err *err);
-/* Until the program joins, the other scripts of the machine let it go first in
- * main_process_first, if its output is shown (python/ebsp/_turns.py). */
+/* Until the program connects, the other scripts of the machine let it go first
+ * in main_process_first, if its output is shown (python/ebsp/_turns.py). */
 void agent_claim_first_turn(struct agent *a);
 void agent_on_peer(uv_poll_t *p, int status, int events);
 /* Handles the next packet; false: none is there. */

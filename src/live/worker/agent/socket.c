@@ -85,9 +85,6 @@ take_model(struct agent *a, struct err *err)
                        a->model_text.max >> 20);
     a->w->model->order = &a->order;
     a->w->model->state.lie = lie_find(a->job.lies, a->w->join.rank);
-    if (a->turn_fd >= 0)
-        close(a->turn_fd);
-    a->turn_fd = -1;
     a->stage = AGENT_DESCRIBED;
     agent_send(a, MSG_MODEL, &a->model_text);
     return 0;
@@ -340,6 +337,9 @@ agent_on_peer(uv_poll_t *p, int status, int events)
         close(fd);
         return;
     }
+    if (a->turn_fd >= 0)
+        close(a->turn_fd);
+    a->turn_fd = -1;
     a->fd = fd;
     a->poll.data = a;
     uv_poll_init(p->loop, &a->poll, fd);
