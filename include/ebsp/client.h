@@ -672,6 +672,11 @@ enum {
     /* Since 1.9, in lockstep.  It has chosen another training than the lead, as
      * the text says.  The run ends this program, and does not replace it. */
     EBSP_REPORT_OTHER_CHOICE = 16,
+    /* Since 1.12, in lockstep.  The tensors that a STEP has will take `samples`
+     * bytes in their own types. */
+    EBSP_REPORT_GRADIENT_SIZE = 28,
+    /* Since 1.12, in lockstep.  The training will end after `samples` steps. */
+    EBSP_REPORT_LAST_STEP = 29,
     /* Since 1.12, in lockstep.  Its state, with the values, has or will have
      * `samples` bytes.  A later report corrects an earlier one. */
     EBSP_REPORT_STATE_SIZE = 17

@@ -46,7 +46,8 @@ add_reason(struct text *t, const struct plan_problem *p)
     double speed = 0, samples = p->samples;
 
     if (!(exact.exchange_ns > 0)) {
-        add(t, "an exchange takes next to no time");
+        add(t, p->n == 1 ? "there is only one worker"
+                         : "an exchange takes next to no time");
         return;
     }
     add(t, "a full exchange takes ");

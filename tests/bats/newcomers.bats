@@ -115,6 +115,85 @@ catches_up() {
 }
 
 # bats test_tags=extra
+@test "under auto the first exact exchanges count, too" {
+    script_lockstep_times 0+10
+    add_worker '1 200' "${poor[@]}" -p auto
+    while_running grep -qF 'with the first exchanges' log
+    ends_with 1
+    run ! grep -F 'next to no time' log
+}
+
+# bats test_tags=extra
+@test "in a run of unknown length a slow state travels later" {
+    script_lockstep_times 0+10
+    KEPT=0.3 EPOCHS=0 add_worker 0.001 "${poor[@]}"
+    while_running grep -qF 'if the run is half done' log
+    while_running has_pushed 1
+    ends_with 2
+}
+
+# bats test_tags=extra
+@test "a Trainer's length is known, and its constant buffer keeps no worker out" {
+    need_newest_python
+    script_lockstep_times 0+10
+    KEPT=0.4 program=latecomer_trainers.py catches_up transformers "${poor[@]}"
+    run ! grep -F 'cannot make the run faster' log
+}
+
+# begin_transfer MEGABYTES OPTION...: each takes 8 of the run's 800 seconds.
+begin_transfer() {
+    script_lockstep_times 0+10
+    KEPT=$1 add_worker 0.001 "${poor[@]}" "${@:2}"
+    while_running grep -q '"event":"ready","rank":1[,}]' run/events.jsonl
+}
+
+# bats test_tags=extra
+@test "a stop does not wait for the state of a newcomer" {
+    begin_transfer 30 -p balance:leave_out=0
+    expect 0 ctl run stop
+    ends_with 1
+    grep -F 'the run stops before its state has arrived' log
+    ls -d run/checkpoint-*
+}
+
+# bats test_tags=extra
+@test "a newcomer whose link drops under its state enters when that is better" {
+    EBSP_TEST_SECOND=200 begin_transfer 60
+    expect 0 ctl run net 1:rate=300kbit
+    while_running grep -qF 'go on without worker 1' log
+    while_running has_pushed 0 $(($(count_pushes 0) + 10))
+    expect 0 ctl run net all:none
+    while_running has_pushed 1 3
+    ends_with 2
+}
+
+# bats test_tags=extra
+@test "a newcomer that freezes before its first step enters when it wakes" {
+    local script
+    EBSP_TEST_SECOND=200 begin_transfer 30
+    script=$(pgrep -P "$(pgrep -P "$(pid_of 1)")") # below its guard
+    kill -STOP "$script"
+    expect 0 ctl run net 1:rate=1gbit
+    while_running grep -qF 'does not come to its first step' log
+    while_running has_pushed 0 $(($(count_pushes 0) + 10))
+    kill -CONT "$script"
+    while_running has_pushed 1 3
+    ends_with 2
+}
+
+# bats test_tags=extra
+@test "a run resumes without a worker whose state would outlast it" {
+    export KEPT=30
+    hold 50
+    bg log ebsp run -r run -n 2 -p balance -- "$python" "$programs/latecomer.py" 0.001 60
+    held 0
+    expect 0 ctl run stop
+    finish "${pids[0]}"
+    expect 0 run --resume run "${poor[@]}"
+    stderr_has "the run begins without worker 1"
+}
+
+# bats test_tags=extra
 @test "leave_out=0 admits a worker over any link" {
     add_worker 0.04 "${poor[@]}" -p balance:leave_out=0
     while_running has_pushed 1
@@ -213,6 +292,29 @@ catches_up() {
     [ "$status" -eq 0 ]
     [ ! -e passed-2 ]
     run ! has_pushed 2
+}
+
+# bats test_tags=alone
+@test "the workers of a machine enter together, though one starts later" {
+    need_netns
+    real_times
+    machines 1 0
+    netns_rate 1 20mbit
+    # shellcheck disable=SC2016 # each worker expands them
+    launch -r run -p balance -n 1 --hosts local -- env KEPT=4 sh -c \
+        'until [ "$EBSP_RANK" != 2 ] || [ -e go ]; do sleep 0.1; done; exec "$@"' \
+        sh "$python" "$programs/latecomer.py" 0.001
+    while_running has_pushed 0 5
+    expect 0 ctl run add-worker "$(netns_address 1)" --slots 2
+    while_running grep -q 'rank=1 waits to enter' run/log
+    while_running has_pushed 0 $(($(count_pushes 0) + 200))
+    run ! has_pushed 1
+    touch go
+    while_running has_pushed 2
+    while_running has_pushed 1
+    touch end
+    finish "$run"
+    [ "$status" -eq 0 ]
 }
 
 # bats test_tags=alone

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""latecomer_trainers.py transformers|lightning: as `latecomer.py stream`."""
+"""latecomer_trainers.py transformers|lightning: as `latecomer.py stream`.
+KEPT has the megabytes of a constant buffer."""
 import os
 import sys
 import time
@@ -20,6 +21,11 @@ class Stream(IterableDataset):
 
 
 class Model(torch.nn.Linear):
+    def __init__(self, *sizes):
+        super().__init__(*sizes)
+        if megabytes := float(os.getenv("KEPT", 0)):
+            self.register_buffer("mask", torch.ones(int(megabytes * 25e4)))
+
     def forward(self, x):
         assert x[0] == ebsp.steps()
         time.sleep(0.05)

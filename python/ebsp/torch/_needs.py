@@ -8,6 +8,7 @@ from typing import Any, Iterable, Mapping
 from torch import Tensor
 from torch.optim import Optimizer
 
+from .. import _abi
 from .._client import Client
 from .._needs import tell_needs
 
@@ -35,11 +36,13 @@ def tell(client: Client, trained: Iterable[Tensor],
     moments = {x: n for opt in optimizers
                for x, n in guess_states(opt).items()}
     stepped = {x for opt in optimizers for x in opt.state}
-    state = on_host = growth = 0
+    state = gradient = on_host = growth = 0
     for x in trained:
         size, moment = _count_bytes(x), moments.get(x, 0)
         state += size + moment
+        gradient += size
         if x.device.type == "cpu":
             on_host += size
             growth += size * (x.grad is None) + moment * (x not in stepped)
     tell_needs(client, state, on_host, growth)
+    client.report(_abi.REPORT_GRADIENT_SIZE, samples=gradient)

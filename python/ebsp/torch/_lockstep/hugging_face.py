@@ -169,6 +169,8 @@ class _Methods:
             if state and not state["final"]:
                 self._restore()  # the lead had begun this epoch already
                 position += run.passes.ahead.n_computed
+            trainers.tell_steps_left(
+                run, trainer.state.max_steps - trainer.state.global_step)
             with contextlib.suppress(Left):
                 self._train_from(position, own, options)
                 self._epoch += 1

@@ -327,6 +327,9 @@ class Strategy(_Base):  # type: ignore[misc]
             self._totals = record["totals"]
         if state and trainer.current_epoch == 0:  # else Lightning does it
             lightning.begin_loader(trainer)
+        if trainer.max_steps > 0:
+            trainers.tell_steps_left(
+                run, trainer.max_steps - trainer.global_step)
 
     def _train_epoch(self, run: TorchRun, own: Any) -> None:
         loop = self.lightning_module.trainer.fit_loop

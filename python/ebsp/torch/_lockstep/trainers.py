@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import Any, Callable, Iterator
 
-from ... import _policy, _process
+from ... import _abi, _policy, _process
 from ..._comparison import Cause
 from ..._error import Error
 from ..._libraries import names
@@ -117,6 +117,12 @@ class Planner:
         rows, = window.make_whole() or [window.slicer.load_together(
             window.cut, range(self._checks.count_fitting(window.largest)))]
         return own.prepare(rows)
+
+
+def tell_steps_left(run: TorchRun, n: int) -> None:
+    """The run judges by them whether a newcomer is worth its state."""
+    run.group.client.report(_abi.REPORT_LAST_STEP,
+                            samples=run.group.count_steps() + max(n, 0))
 
 
 def check_policy(what: str) -> None:

@@ -19,12 +19,21 @@
 #define TRY_EXCHANGES 7
 #define SHORT_TRY_S   2.0
 
+/* A policy times so many exchanges before it makes them cheaper. */
+#define TIMED_EXCHANGES 2
+
+/* If a state takes longer than the first time, a worker waits for the others of
+ * its machine, for the second time and that of the state. */
+#define SHARED_STATE_S 0.5
+#define STARTING_S     10.0
+
 #define KNOWN_STEPS 3    /* their median is not that of a first step */
 #define HYSTERESIS  1.25 /* a refused worker's times count so much longer */
 
 #define MEASURING_NS      (10 * NS_PER_S) /* a worker waits for that at most */
 #define FIRST_INTERVAL_NS clock_limit(30 * NS_PER_S)
 #define MOST_INTERVAL_NS  clock_limit(480 * NS_PER_S)
+#define MOST_DOUBLINGS    7
 
 /* Before any step is timed, an exchange seems hopeless if it takes longer than
  * both of these, and the lead's link is so many times as fast. */
@@ -37,6 +46,7 @@ struct price {
     double rate;       /* bytes per second, of the exchange */
     double exchange_s; /* for each step of the optimizer, at best */
     double state_s;
+    double timing_s; /* that the first exchanges take beyond exchange_s */
 };
 
 /* ---- links --------------------------------------------------------------- */
@@ -59,25 +69,38 @@ admission_time_state(const struct worker_slot *w)
 {
     const struct coordinator *co = w->coordinator;
 
+    if (w->lockstep.newcomer.seen_state_s > 0)
+        return w->lockstep.newcomer.seen_state_s;
     if (!is_judged(w) || isinf(get_rate(w, co->lead)))
         return 0;
     return (double)lockstep_get_state_bytes(co) /
            get_rate(w, SURVEY_COORDINATOR);
 }
 
+/* Only a gradient is sure to travel, and other tensors may be constant.  With 0
+ * bits the numbers are exact. */
 static double
-time_exchange(const struct worker_slot *w, double rate)
+count_exchanged_bytes(const struct worker_slot *w, uint32_t bits)
 {
     const struct coordinator *co = w->coordinator;
-    const struct ebsp_bounds *b = policy_host_get_bounds(co->host);
     double bytes = co->lockstep.routes.costs.exact_bytes;
 
     if (w->needs.push > 0)
         bytes = fmin(bytes, (double)w->needs.push);
-    if (b->fewest_bits > 0)
-        bytes =
-            fmin(bytes, (double)co->model->t->n_floats * b->fewest_bits / 8);
-    return bytes / rate / fmax(b->most_steps, 1);
+    if (bits > 0)
+        bytes = fmin(bytes, (double)co->model->t->n_floats * bits / 8);
+    if (w->needs.gradient > 0 && w->needs.gradient < w->needs.push)
+        bytes *= (double)w->needs.gradient / (double)w->needs.push;
+    return bytes;
+}
+
+static double
+time_exchange(const struct worker_slot *w, double rate)
+{
+    const struct ebsp_bounds *b = policy_host_get_bounds(w->coordinator->host);
+
+    return count_exchanged_bytes(w, b->fewest_bits) / rate /
+           fmax(b->most_steps, 1);
 }
 
 /* The sums can take the best path to any member.  The state passes through the
@@ -87,10 +110,14 @@ get_price(const struct worker_slot *w)
 {
     const struct coordinator *co = w->coordinator;
     struct price p = {.state_s = admission_time_state(w)};
+    struct msg_way way = lockstep_get_way(co);
 
     EACH_MEMBER (member, co)
         p.rate = fmax(p.rate, get_rate(w, member->rank));
     p.exchange_s = time_exchange(w, p.rate);
+    p.timing_s =
+        TIMED_EXCHANGES * fmax(0, count_exchanged_bytes(w, way.bits) / p.rate -
+                                      way.steps * p.exchange_s);
     p.state_s = fmax(p.state_s, (double)lockstep_get_state_bytes(co) /
                                     get_rate(w, co->lead));
     return p;
@@ -109,8 +136,10 @@ measure_if_due(struct worker_slot *w)
         n->interval_ns = clamp_ns(2 * n->interval_ns, MOST_INTERVAL_NS);
     if (is_stale || n->measured_ns == 0)
         n->measured_ns = now_ns;
-    if (is_stale)
+    if (is_stale) {
+        n->seen_state_s = 0;
         survey_renew_host(w);
+    }
     return survey_lacks_rate(w) && now_ns - n->measured_ns < MEASURING_NS;
 }
 
@@ -124,6 +153,10 @@ admission_count_step(struct coordinator *co)
     double n_steps = lockstep_get_way(co).steps;
     uint32_t n_members = lockstep_count_members(co);
 
+    EACH_MEMBER (w, co) {
+        w->lockstep.newcomer.is_on_probation = false;
+        w->lockstep.rank.n_let_go = 0;
+    }
     if (n_members != r->n_members)
         r->steps.n = 0;
     r->n_members = n_members;
@@ -133,22 +166,56 @@ admission_count_step(struct coordinator *co)
                          llround(step->seconds / n_steps * NS_PER_S));
 }
 
-/* Infinite if the program has not told its length. */
+/* Negative if the program has not told its length. */
 static double
 count_steps_left(const struct coordinator *co)
 {
     const struct ledger *l = &co->model->ledger;
-    uint64_t done = l->samples - co->lockstep.began.samples;
+    const struct run_newcomers *r = &co->lockstep.newcomers;
+    uint64_t last_step = co->slot[co->lead].needs.last_step;
+    double done = (double)(l->samples - co->lockstep.began.samples);
 
-    if (ledger_get_total(l) == 0 || ledger_get_total(l) < done)
-        return INFINITY;
-    return (double)(ledger_get_total(l) - done) /
-           co->lockstep.newcomers.step_samples;
+    if (last_step > 0)
+        return (double)last_step - (double)l->steps;
+    if (ledger_get_total(l) == 0)
+        return -1;
+    return ((double)ledger_get_total(l) - done) /
+           (r->steps.n > 0 ? r->step_samples
+                           : fmax(done / fmax((double)l->steps, 1), 1));
+}
+
+/* A training of unknown length is expected to be half done. */
+static double
+expect_steps_left(const struct coordinator *co)
+{
+    double n = count_steps_left(co);
+
+    return n < 0 ? (double)co->model->ledger.steps : n;
+}
+
+/* Until a resumed run has timed a step, one worker is taken to do the work that
+ * all have done before. */
+double
+admission_time_step(const struct coordinator *co)
+{
+    const struct adaptive_timeout *steps = &co->lockstep.newcomers.steps;
+    const struct checkpoint_state *before = &co->model->before;
+
+    if (steps->n > 0)
+        return (double)adaptive_timeout_median_ns(steps) / NS_PER_S;
+    return before->wall_seconds / fmax((double)before->steps, 1) *
+           co->c.job->workers;
+}
+
+double
+admission_time_rest(const struct coordinator *co)
+{
+    return expect_steps_left(co) * admission_time_step(co);
 }
 
 /* Members that are about to be dismissed give no room. */
-bool
-admission_is_urgent(const struct coordinator *co)
+static bool
+lacks_room(const struct coordinator *co, const struct worker_slot *without)
 {
     const struct run_lockstep *l = &co->lockstep;
     uint64_t total = l->total ? l->total : co->c.job->program.model.batch;
@@ -157,7 +224,8 @@ admission_is_urgent(const struct coordinator *co)
     EACH_MEMBER (w, co) {
         uint32_t most = w->lockstep.rank.most;
 
-        if (w->lockstep.newcomer.admission == ADMISSION_REFUSED ||
+        if (w == without ||
+            w->lockstep.newcomer.admission == ADMISSION_REFUSED ||
             w->lockstep.rank.failed_size > 0)
             continue;
         room = (l->is_whole ? 0 : room) + most;
@@ -165,6 +233,12 @@ admission_is_urgent(const struct coordinator *co)
             return false;
     }
     return true;
+}
+
+bool
+admission_is_urgent(const struct coordinator *co)
+{
+    return lacks_room(co, NULL);
 }
 
 /* A joiner that leads has to hand over, because its files stay on its machine.
@@ -190,6 +264,35 @@ may_replace_lead(const struct worker_slot *w)
     return !w->seat && (w->program.n_cards > 0 || co->c.emulation->slow ||
                         (lead->program.n_cards == 0 &&
                          strcmp(w->hostname, lead->hostname) != 0));
+}
+
+/* A first member that is let go could never take the lead, so a guess at the
+ * length of the run is not enough for that. */
+bool
+admission_may_let_go(const struct worker_slot *w)
+{
+    const struct coordinator *co = w->coordinator;
+
+    if (lacks_room(co, w))
+        return false;
+    return co->lockstep.stop.asked_ns ||
+           (may_be_refused(w) &&
+            (w->lockstep.is_newcomer || !may_replace_lead(w) ||
+             count_steps_left(co) >= 0));
+}
+
+void
+admission_put_off(struct worker_slot *w)
+{
+    struct slot_lockstep *s = &w->lockstep;
+
+    s->has_rested = true;
+    s->newcomer.admission = ADMISSION_REFUSED;
+    s->newcomer.measured_ns = clock_now_ns();
+    s->newcomer.interval_ns = FIRST_INTERVAL_NS;
+    s->rank.rest_end_ns =
+        s->newcomer.measured_ns + (FIRST_INTERVAL_NS << s->rank.n_let_go);
+    s->rank.n_let_go += s->rank.n_let_go < MOST_DOUBLINGS;
 }
 
 /* ---- a worker that waits to enter ---------------------------------------- */
@@ -230,22 +333,28 @@ static enum admission
 compare(struct worker_slot *w, const struct price *p)
 {
     const struct coordinator *co = w->coordinator;
-    double step_s =
-        (double)adaptive_timeout_median_ns(&co->lockstep.newcomers.steps) /
-        NS_PER_S;
+    double step_s = admission_time_step(co);
+    double entry_s = p->state_s + p->timing_s;
     double caution = w->lockstep.newcomer.interval_ns > 0 ? HYSTERESIS : 1;
-    double saved_s = count_steps_left(co) * (step_s - p->exchange_s);
-    char why[160], cost[32], use[32];
+    double saved_s = expect_steps_left(co) * (step_s - p->exchange_s);
+    char why[256], cost[32], use[32];
 
     if (caution * p->exchange_s >= step_s)
         str_printf(why, sizeof why,
                    "the exchange would take %.3g s in each step, and the "
                    "others need %.3g s for a whole step",
                    p->exchange_s, step_s);
-    else if (p->state_s > SHORT_TRY_S && caution * p->state_s >= saved_s)
-        str_printf(why, sizeof why,
-                   "the state would take %s, and at most %s are left to save",
-                   str_duration(cost, p->state_s), str_duration(use, saved_s));
+    else if (entry_s > SHORT_TRY_S && caution * entry_s >= saved_s)
+        str_printf(
+            why, sizeof why,
+            "the state would take %s%s, and at most %s are left to save%s",
+            str_duration(cost, entry_s),
+            p->timing_s > SHORT_TRY_S ? " with the first exchanges" : "",
+            str_duration(use, saved_s),
+            count_steps_left(co) < 0
+                ? " if the run is half done (it can enter later, or sooner if "
+                  "ebsp.join gets epochs=)"
+                : "");
     else
         return ADMISSION_GRANTED;
     return refuse(w, p->rate, why);
@@ -262,8 +371,8 @@ decide(struct worker_slot *w)
         return w->lockstep.newcomer.admission;
     p = get_price(w);
     if (may_train_alone(w))
-        p.exchange_s = 0;
-    if (p.state_s + TRY_EXCHANGES * p.exchange_s < SHORT_TRY_S)
+        p.exchange_s = p.timing_s = 0;
+    if (p.state_s + p.timing_s + TRY_EXCHANGES * p.exchange_s < SHORT_TRY_S)
         return ADMISSION_GRANTED;
     if (w->coordinator->lockstep.newcomers.steps.n < KNOWN_STEPS)
         return w->lockstep.newcomer.admission;
@@ -276,17 +385,53 @@ is_pausing(const struct worker_slot *w)
     return clock_now_ns() < w->lockstep.rank.rest_end_ns;
 }
 
+/* A worker has the name of its host only when it has connected. */
+static bool
+is_starting_beside(const struct worker_slot *other, const struct worker_slot *w)
+{
+    const struct coordinator_config *c = &w->coordinator->c;
+    const struct slot_lockstep *s = &other->lockstep;
+
+    if (other->state == SLOT_EXPECTED)
+        return !w->has_link &&
+               !strcmp(w->host, other->seat ? other->host
+                                            : c->starter->get_host(
+                                                  c->starter_ctx, other->rank));
+    return other->state == SLOT_JOINED && !s->has_called &&
+           !is_pausing(other) && blobs_are_neighbours(other, w);
+}
+
+/* Workers of one machine that enter together need only one transfer. */
+static bool
+awaits_neighbours(const struct worker_slot *w)
+{
+    double state_s = admission_time_state(w);
+    double waited_s =
+        (double)(clock_now_ns() - w->lockstep.called_ns) / NS_PER_S;
+
+    if (state_s < SHARED_STATE_S || waited_s > STARTING_S + state_s)
+        return false;
+    EACH_SLOT (other, w->coordinator)
+        if (is_starting_beside(other, w))
+            return true;
+    return false;
+}
+
 void
 admission_judge(struct worker_slot *w)
 {
     struct slot_newcomer *n = &w->lockstep.newcomer;
     uint64_t now = 1 + w->coordinator->lockstep.n_calls;
+    bool was_granted = n->admission == ADMISSION_GRANTED;
 
     if (is_pausing(w) ||
         (n->judged_at == now && n->admission != ADMISSION_OPEN))
         return;
     n->judged_at = now;
     n->admission = decide(w);
+    if (n->admission == ADMISSION_GRANTED && !was_granted &&
+        awaits_neighbours(w))
+        n->admission = ADMISSION_OPEN;
 }
 
 /* The policy learns from a push that it has to release newcomers at once. */
@@ -316,7 +461,8 @@ seems_hopeless(const struct worker_slot *w, bool has_state)
         return false;
     if (has_state && before->steps > 0 &&
         admission_time_state(w) > FIRST_EXCHANGE_S &&
-        exchange_s > before->wall_seconds / (double)before->steps)
+        (exchange_s > before->wall_seconds / (double)before->steps ||
+         admission_time_state(w) > admission_time_rest(co)))
         return true;
     return exchange_s > fmax(FIRST_EXCHANGE_S,
                              FIRST_VALUE_S * (double)co->model->t->n_floats);

@@ -612,6 +612,7 @@ lockstep_advance(struct coordinator *co)
         if (lockstep_is_between(co))
             break;
         lockstep_answer_returns(co);
+        probation_check(co);
         lockstep_answer_entries(co);
         if (settle_differences(co) && !lockstep_awaits_resting(co) &&
             !lockstep_awaits_sum(co) && !awaits_state(co))

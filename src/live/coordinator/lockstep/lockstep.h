@@ -149,6 +149,7 @@ struct slot_lockstep {
         uint64_t failed_size; /* the least that it had no memory for, or 0 */
         int64_t pause_ns;     /* the length of its last rest; 0: it had none */
         int64_t rest_end_ns;  /* it does not enter before */
+        int n_let_go;         /* probations that it has failed in a row */
     } rank;
 };
 

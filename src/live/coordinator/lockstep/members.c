@@ -165,7 +165,7 @@ lockstep_admit(struct worker_slot *w)
     s->is_newcomer = w->state != SLOT_READY;
     s->is_member = true;
     s->has_rested = s->has_only_final = false;
-    s->newcomer = (struct slot_newcomer){0};
+    s->newcomer = (struct slot_newcomer){.is_on_probation = true};
     s->hiding = (struct hiding_member){0};
     s->waited_ns = s->rank.rest_end_ns = 0;
     lockstep_choose_lead(co);

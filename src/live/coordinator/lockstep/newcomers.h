@@ -2,6 +2,7 @@
 /* Workers in lockstep that are no members cost the members no time.
  *   admission.c    keeps out those whose links cannot pay
  *   preparation.c  lets them catch up with the data before they enter
+ *   probation.c    lets go of those that take too long to their first step
  *   parting.c      ends a training without those that would hold it up */
 #ifndef EBSP_LIVE_COORDINATOR_LOCKSTEP_NEWCOMERS_H
 #define EBSP_LIVE_COORDINATOR_LOCKSTEP_NEWCOMERS_H
@@ -15,7 +16,7 @@ enum admission {
     ADMISSION_REFUSED
 };
 
-/* This is zero while the worker is a member. */
+/* This is cleared when the worker becomes a member. */
 struct slot_newcomer {
     enum admission admission;
     uint64_t judged_at;   /* 1 + n_calls of the run at that time; 0: never */
@@ -24,6 +25,11 @@ struct slot_newcomer {
     bool is_preparing;    /* it has made a call with EBSP_COLLECT_PREPARES */
     bool is_place_asked;  /* the lead has heard of its present call */
     uint64_t asked_steps; /* of the optimizer, when it made that call */
+    double seen_state_s;  /* at the rate of a transfer that was given up */
+
+    bool is_on_probation; /* it is a member, and has made no step yet */
+    int64_t paid_ns;      /* when its state last came fast enough; 0: not yet */
+    double paid_bytes;    /* that were sent until then */
 };
 
 struct run_newcomers {
@@ -47,6 +53,17 @@ bool admission_allows(const struct worker_slot *w);
 bool admission_is_urgent(const struct coordinator *co);
 /* The seconds of a state on the worker's own link; 0 if that is not known. */
 double admission_time_state(const struct worker_slot *w);
+/* The seconds that the members need for a step, and for the rest of their
+ * training. */
+double admission_time_step(const struct coordinator *co);
+double admission_time_rest(const struct coordinator *co);
+/* Can the others go on without this member, and may they? */
+bool admission_may_let_go(const struct worker_slot *w);
+/* Keeps a worker out for a time, after which its link is measured again. */
+void admission_put_off(struct worker_slot *w);
+
+/* probation.c */
+void probation_check(struct coordinator *co);
 
 /* preparation.c */
 void preparation_note_call(struct worker_slot *w);

@@ -133,6 +133,10 @@ program_note_need(struct worker_slot *w, const struct msg_report *m)
         n->program = m->samples;
     else if (m->kind == EBSP_REPORT_STATE_SIZE)
         n->state = m->samples;
+    else if (m->kind == EBSP_REPORT_GRADIENT_SIZE)
+        n->gradient = m->samples;
+    else if (m->kind == EBSP_REPORT_LAST_STEP)
+        n->last_step = m->samples;
     else
         return;
     if (n->has_joined)

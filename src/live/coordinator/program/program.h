@@ -65,9 +65,10 @@ struct slot_program {
     struct waiting_model waiting;
 };
 
-/* What a worker has reported about main memory, in bytes; 0: nothing. */
+/* What a worker has reported about its training; 0: nothing. */
 struct slot_needs {
-    uint64_t machine, program, push, state;
+    uint64_t machine, program, push, gradient, state; /* bytes */
+    uint64_t last_step;
     bool has_joined; /* these are complete */
     bool was_warned; /* about its machine */
 };
@@ -171,7 +172,7 @@ void program_drop_model(struct worker_slot *w);
 void program_note_card(struct worker_slot *w, const struct msg_report *m);
 
 /* needs.c */
-/* Takes a report if it is about memory. */
+/* Takes a report if it belongs to slot_needs. */
 void program_note_need(struct worker_slot *w, const struct msg_report *m);
 /* The worker has made these reports.  Warns once for each machine that has too
  * little. */

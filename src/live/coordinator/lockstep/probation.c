@@ -1,0 +1,136 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A member that enters with a state is on probation until its first step.  It
+ * has nothing that the others lack, so they go on without it as soon as waiting
+ * for it no longer pays. */
+#include "base/clock.h"
+#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/waits/waits.h"
+
+#include <math.h>
+
+#define SHORT_S 2.0 /* so much of a transfer is always waited for */
+/* A transfer may be too slow for this time, and for a part of the time that it
+ * has gone well.  A stop only takes the time to measure it. */
+#define HICCUP_S      5.0
+#define HICCUP_PART   0.1
+#define STOP_HICCUP_S 1.0
+/* A program may keep the others waiting for this time and so many steps. */
+#define SILENT_S     10.0
+#define SILENT_STEPS 10
+
+static double
+to_seconds(int64_t ns)
+{
+    return (double)ns / NS_PER_S;
+}
+
+static void
+let_go(struct worker_slot *w, const char *why)
+{
+    log_line(w->coordinator->c.log,
+             w->lockstep.rank.n_let_go == 0 ? LOG_WARN : LOG_INFO, "run",
+             "the others go on without worker %u (%s), because %s%s", w->rank,
+             w->host, why,
+             w->coordinator->lockstep.stop.asked_ns
+                 ? ""
+                 : ": it rests, and is tried again later");
+    admission_put_off(w);
+    windows_lose(w);
+    lockstep_dismiss(w, "it rests");
+}
+
+/* ---- while its state travels --------------------------------------------- */
+
+static bool
+awaits_state(const struct worker_slot *w)
+{
+    return w->blobs.offer.holds_result &&
+           w->lockstep.call.kind == EBSP_COLLECT_ENTER;
+}
+
+/* The workers of a machine wait for the same transfer.  Their results have not
+ * left, so their calls still stand. */
+static void
+end_transfer(const struct worker_slot *receiver, double state_s)
+{
+    const struct coordinator *co = receiver->coordinator;
+
+    EACH_MEMBER (w, co) {
+        if (!awaits_state(w) || !blobs_are_neighbours(w, receiver) ||
+            !admission_may_let_go(w))
+            continue;
+        w->blobs.offer.holds_result = false;
+        w->lockstep.has_called = true;
+        w->lockstep.newcomer.seen_state_s = state_s;
+        let_go(w, co->lockstep.stop.asked_ns
+                      ? "the run stops before its state has arrived"
+                      : "its state would take longer than the run is expected "
+                        "to last");
+    }
+}
+
+/* The rate is that since the last moment at which the transfer has paid. */
+static void
+check_transfer(struct worker_slot *w, int64_t now_ns)
+{
+    const struct coordinator *co = w->coordinator;
+    const struct offer *o = &w->blobs.offer;
+    struct slot_newcomer *n = &w->lockstep.newcomer;
+    bool stops = co->lockstep.stop.asked_ns != 0;
+    double all = (double)o->blob->shm.n_bytes, sent = (double)o->n_sent;
+    double since_s = to_seconds(now_ns - n->paid_ns);
+    double moved = sent - n->paid_bytes;
+    double worth_s = fmax(SHORT_S, stops ? 0 : admission_time_rest(co));
+    double hiccup_s =
+        HICCUP_S + HICCUP_PART * to_seconds(n->paid_ns - w->ordered_ns);
+
+    if (n->paid_ns == 0 || (all - sent) * since_s <= worth_s * moved) {
+        n->paid_ns = now_ns;
+        n->paid_bytes = sent;
+    } else if (to_seconds(deadline_get_elapsed(co, n->paid_ns, now_ns)) >
+               (stops ? STOP_HICCUP_S : hiccup_s)) {
+        end_transfer(w, all * since_s / fmax(moved, 1));
+    }
+}
+
+/* ---- when it has the state ----------------------------------------------- */
+
+/* The patience doubles with each try, so a slow start succeeds in the end.  The
+ * agent gives up its part in the present sum with its connection. */
+static void
+check_program(struct worker_slot *w, int64_t now_ns)
+{
+    const struct coordinator *co = w->coordinator;
+    const struct slot_lockstep *lead = &co->slot[co->lead].lockstep;
+    double idle_s = fmin(to_seconds(waits_get_idle(w, lead->called_ns, now_ns)),
+                         to_seconds(w->stall.delay_ns));
+    double limit_s = fmax(admission_time_state(w),
+                          SILENT_S + SILENT_STEPS * admission_time_step(co) *
+                                         lockstep_get_way(co).steps);
+
+    if (!lead->has_called || co->lockstep.stop.asked_ns ||
+        idle_s <= ldexp(limit_s, w->lockstep.rank.n_let_go) ||
+        !admission_may_let_go(w))
+        return;
+    let_go(w, "its program does not come to its first step");
+    if (w->conn)
+        conn_close(w->conn, false);
+}
+
+void
+probation_check(struct coordinator *co)
+{
+    if (co->slot[co->lead].blobs.offer.holds_result)
+        return;
+    EACH_MEMBER (w, co) {
+        const struct slot_lockstep *s = &w->lockstep;
+
+        if (!s->newcomer.is_on_probation || s->has_called ||
+            w->rank == co->lead)
+            continue;
+        if (awaits_state(w) && w->blobs.offer.stage == OFFER_SENDING)
+            check_transfer(w, clock_now_ns());
+        else if (!awaits_state(w) && s->is_newcomer)
+            check_program(w, clock_now_ns());
+    }
+}
