@@ -10,6 +10,7 @@ from typing import Any, Callable, Iterator, Mapping
 
 from .. import _abi, _tree
 from .._client import State
+from .._digest import digest
 from .group import Group, Result
 from .replica import Replica
 
@@ -17,6 +18,8 @@ Values = Mapping[int, Any]  # arrays, by the numbers of their tensors
 
 _PIECE = 16 << 20  # so many values go to all members in one call
 _SMALL_BYTES = 16 << 20  # such a state needs no room to be made for it
+_WORTH_COMPARING = 1 << 20  # bytes of kept objects
+_COMPARE = "compare"  # is given in place of a state with so many
 
 
 def give(group: Group, replica: Replica, kind: int, what: str,
@@ -71,15 +74,44 @@ def give_values_to_all(group: Group, replica: Replica, what: str,
 
 
 def give_rest_to_all(group: Group, replica: Replica, what: str) -> None:
-    """All take the state of the lead's replica, but not its values."""
+    """All take the state of the lead's replica, but not its values. Large
+    kept objects travel only if they differ."""
     state = None
     if not (group.all_map_states and group.is_active and group.size > 1):
         state = group.from_lead(what, replica.save)
-    elif (result := give(group, replica, _abi.COLLECT_STATE, what,
-                         replica.save, _abi.COLLECT_TO_ALL, dict)).mapped:
-        _, state = take(group, replica, result)
+    elif (state := _give_tree(group, replica, what,
+                              lambda: _save_if_small(replica))) == _COMPARE:
+        own = replica.save()
+        found = group.gather(what, [digest(_read(x)) for x in own["keep"]])
+        for i, digests in enumerate(zip(*found.values())):
+            if len(set(digests)) == 1:
+                own["keep"][i] = _tree.LEFT_OUT
+        state = group.is_active and _give_tree(group, replica, what,
+                                               lambda: own)
     if state and not group.leads:
         replica.load(state, False)
+
+
+def _give_tree(group: Group, replica: Replica, what: str,
+               save: Callable[[], Any]) -> Any:
+    result = give(group, replica, _abi.COLLECT_STATE, what, save,
+                  _abi.COLLECT_TO_ALL, dict)
+    return take(group, replica, result)[1] if result.mapped else None
+
+
+def _save_if_small(replica: Replica) -> Any:
+    state = replica.save()
+    size = sum(part.size for part in _tree.pack(state["keep"]))
+    return state if size < _WORTH_COMPARING else _COMPARE
+
+
+def _read(tree: Any) -> Iterator[memoryview]:
+    """At most one array at a time is copied from its device."""
+    parts = [part for part in _tree.pack(tree) if part.size]
+    while parts:
+        part = parts.pop()
+        yield memoryview((ctypes.c_char * part.size).from_address(
+            part.address))
 
 
 def _cut_tensors(group: Group) -> list[slice]:
