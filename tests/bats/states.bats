@@ -179,3 +179,120 @@ for _ in ebsp.join({"w": numpy.zeros(10**6, "f4")}, 4, batch=4, epochs=1):
     touch end
     ends_with 0
 }
+
+# trains SCRIPT OPTION...: as `starts`, with a script that may call train().
+trains() {
+    bg log ${in_group:+"$in_group"} "$EBSP" run -r run -p balance:leave_out=0 "${@:2}" -- "$python" -c '
+import ebsp, numpy, os, time
+def train(width, megabytes, step=lambda: None, keep=()):
+    keep = [numpy.ones(megabytes * 10**6, "u1"), *keep]
+    loop = ebsp.join({"w": numpy.zeros(width, "f4")}, 4, batch=4, epochs=3, keep=keep)
+    for _ in range(3):
+        for _ in loop:
+            step()
+            ebsp.step()
+def wait():
+    print("has come to the wait", flush=True)
+    while not os.path.exists("end"):
+        time.sleep(0.02)
+'"$1"
+    pid=${pids[-1]}
+}
+
+# limit_memory MIB: for `trains`.
+limit_memory() {
+    local group file=memory.limit_in_bytes
+    group=/sys/fs/cgroup/memory$(sed -n 's/^.*:memory://p' /proc/self/cgroup)
+    if [ -e /sys/fs/cgroup/cgroup.controllers ]; then
+        group=/sys/fs/cgroup$(sed -n 's/^0:://p' /proc/self/cgroup) file=memory.max
+    fi
+    group=${group%/}/ebsp-test-$$ in_group=./in-group
+    [ "$(wc -l </proc/swaps)" -le 1 ] || skip "this machine has swap"
+    requires mkdir "$group"
+    echo "${1}M" >"$group/$file" || { rmdir "$group" && skip "memory cannot be limited"; }
+    cat >in-group <<END
+#!/bin/bash
+trap 'rmdir "$group"' EXIT
+(echo 0 >"$group/cgroup.procs" && exec "\$@")
+END
+    chmod +x in-group
+}
+
+# bats test_tags=extra
+@test "the training waits for a checkpoint that fits only between two steps" {
+    limit_memory 260
+    trains 'train(2, 80, lambda: numpy.ones(110 * 10**6, "u1"))' -n 1 --checkpoint-every 1 --on-worker-loss abort
+    ends_with 0
+    [ "$(grep -c 'the training waits until the checkpoint is written' log)" -eq 1 ]
+    [ "$(grep -c '"event":"checkpoint"' run/events.jsonl)" -ge 2 ]
+}
+
+# bats test_tags=extra
+@test "a kill for lack of memory is named" {
+    limit_memory 100
+    trains 'train(2, 200)' -n 1 --on-worker-loss abort
+    ends_with 8
+    grep -q 'the kernel has ended it for lack of main memory' log
+}
+
+# bats test_tags=extra
+@test "a script that ends well without room for its state has lost nothing" {
+    limit_memory 150
+    trains 'train(2, 80)' -n 1
+    ends_with 0
+    grep -q 'only in the files that the script has saved' log
+}
+
+# bats test_tags=extra
+@test "the checkpoint of a training travels beside the next, and keeps its tensors" {
+    trains 'train(2, 20); train(5, 0); wait()' -n 1 --net 0:rate=200kbit
+    awaits 'has come to the wait'
+    [ -z "$(find run -name 'checkpoint-*')" ]
+    ebsp ctl run net 0:rate=1gbit
+    awaits '"event":"checkpoint"'
+    touch end
+    ends_with 0
+    "$python" -c 'import ebsp, glob, numpy
+first, second = sorted(glob.glob("run/checkpoint-*"))
+ebsp.load({"w": numpy.zeros(2)}, first)
+ebsp.load({"w": numpy.zeros(5)}, second)'
+    expect 0 chaos --check run
+    expect 0 replay run
+}
+
+# bats test_tags=extra
+@test "only the kept objects that differ travel at the start" {
+    trains 'own = numpy.full(3, os.getpid())
+def compare():
+    assert numpy.ptp(ebsp.gather([int(own[0])])) == 0
+train(2, 20, compare, [own])' -n 2 --net 1:rate=1gbit
+    ends_with 0
+    json_true run/summary.json '.bytes_pulled < 1e7'
+}
+
+# bats test_tags=extra
+@test "a last checkpoint that cannot be written lets the scripts end" {
+    trains 'import atexit
+atexit.register(lambda: (wait(), os.mkdir("ended")))
+train(2, 0)
+os.rename("run", "moved")' -n 1
+    wait_for moved/events.jsonl checkpoint_failed
+    mv moved run
+    touch end
+    ends_with 5
+    [ -d ended ]
+}
+
+# bats test_tags=extra
+@test "a lead that falls silent during the last state gets no more time than usual" {
+    EBSP_TEST_SECOND=300 trains 'train(2, 20); wait()' -n 2 --net 0:rate=1gbit
+    awaits 'has come to the wait'
+    ebsp ctl run net 0:rate=200kbit
+    touch end
+    awaits 'sending the state from worker 0'
+    kill -STOP "$(ebsp ctl run status --json | jq '.workers[0].pid')"
+    awaits 'so the run waits for it'
+    grep 'only its script evaluates and saves, .* up to 4.5s' log
+    ebsp ctl run net 0:rate=1gbit
+    ends_with 0
+}

@@ -46,7 +46,7 @@ study/chaos      base io sets job rundir launch
 study/report     base job rundir
 apply/predict    base nn sets image table text job
 apply/export     base nn sets image table text job predict/model_signature.h
-live/coordinator base wire io invite nn codec sets policy job step sum ledger checkpoint rundir speed store ebsp
+live/coordinator base wire io invite nn codec sets policy job step sum ledger checkpoint rundir speed store ebsp launch/proc.h
 live/paramserver base wire io nn codec job store sum ebsp
 live/worker      base wire io nn codec sets job step sum speed checkpoint/program_state.h client/packet.h launch/activity.h launch/guard.h launch/proc.h paramserver/param_server.h
 live/metrics     base io job rundir

@@ -68,6 +68,11 @@ smallest_on_the_way_up_counts(void)
     cgroup_read(root, &l);
     ok(l.memory == 4 * MIB && l.available == 4 * MIB,
        "the limit above which the kernel throttles counts, too");
+    put("/sys/fs/cgroup/system.slice/job", "memory.events", "oom_kill 5\n");
+    put("/sys/fs/cgroup/system.slice/job/step", "memory.events",
+        "oom 3\noom_kill 2\n");
+    cgroup_read(root, &l);
+    is_int(l.n_kills, 2, "only the kills in its own group count");
 }
 
 static void

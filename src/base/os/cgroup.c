@@ -21,6 +21,7 @@ struct names {
     const char *memory, *used, *reclaimable[3];
     const char *throttle; /* a limit above which processes are slowed down */
     const char *swap, *swap_used; /* in version 1 these include the memory */
+    const char *events;
 };
 static const struct names v1 = {"cpu.cfs_quota_us",
                                 "cpu.cfs_period_us",
@@ -29,7 +30,8 @@ static const struct names v1 = {"cpu.cfs_quota_us",
                                 {"total_inactive_file", "total_active_file"},
                                 NULL,
                                 "memory.memsw.limit_in_bytes",
-                                "memory.memsw.usage_in_bytes"};
+                                "memory.memsw.usage_in_bytes",
+                                "memory.oom_control"};
 static const struct names v2 = {
     "cpu.max",
     NULL,
@@ -38,7 +40,8 @@ static const struct names v2 = {
     {"inactive_file", "active_file", "slab_reclaimable"},
     "memory.high",
     "memory.swap.max",
-    "memory.swap.current"};
+    "memory.swap.current",
+    "memory.events"};
 
 /* ---- files --------------------------------------------------------------- */
 
@@ -100,11 +103,11 @@ read_cpus(const char *root, const char *dir, const struct names *f,
     mem_free(text);
 }
 
-/* The value of a line "KEY VALUE" of memory.stat. */
+/* The value of a line "KEY VALUE" of a file like memory.stat. */
 static double
-read_stat(const char *root, const char *dir, const char *key)
+read_stat(const char *root, const char *dir, const char *name, const char *key)
 {
-    char *text = read_text(root, dir, "memory.stat");
+    char *text = read_text(root, dir, name);
     size_t n = strlen(key);
     double v = 0;
 
@@ -137,7 +140,7 @@ read_memory(const char *root, const char *dir, const struct names *f,
     if (limit >= 0x1p62) /* version 1: a huge number means no limit */
         return;
     for (size_t i = 0; i < ARRAY_LEN(f->reclaimable) && f->reclaimable[i]; i++)
-        cached += read_stat(root, dir, f->reclaimable[i]);
+        cached += read_stat(root, dir, "memory.stat", f->reclaimable[i]);
     used = read_number(root, dir, f->used, 0) - cached;
     left = to_bytes(limit - fmax(used, 0));
     if (to_bytes(limit) < to->memory)
@@ -159,6 +162,8 @@ read_way_up(const char *root, const char *mount, const char *path,
     char *dir = mem_printf("%s%s", mount, strcmp(path, "/") != 0 ? path : "");
     size_t top = strlen(mount);
 
+    if (dir)
+        to->n_kills += to_bytes(read_stat(root, dir, f->events, "oom_kill"));
     while (dir) {
         char *slash = strrchr(dir, '/');
 
@@ -277,7 +282,8 @@ cgroup_read(const char *root, struct cgroup_limits *to)
     char *groups = read_text(root, "/proc/self", "cgroup");
     char *mounts = read_text(root, "/proc/self", "mountinfo");
 
-    *to = (struct cgroup_limits){INFINITY, UINT64_MAX, UINT64_MAX, UINT64_MAX};
+    *to =
+        (struct cgroup_limits){INFINITY, UINT64_MAX, UINT64_MAX, UINT64_MAX, 0};
     for (char *p = mounts, *next; groups && p; p = next) {
         next = strchr(p, '\n');
         if (next)

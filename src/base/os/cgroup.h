@@ -12,6 +12,7 @@ struct cgroup_limits {
     uint64_t memory;    /* bytes; UINT64_MAX: no limit */
     uint64_t available; /* bytes free, including what the kernel can reclaim */
     uint64_t with_swap; /* the same, plus the swap that it may still use */
+    uint64_t n_kills;   /* for lack of memory, in the innermost group */
 };
 
 /* Reads ROOT/proc/self/... and ROOT/sys/...; root is "" except in tests.  What

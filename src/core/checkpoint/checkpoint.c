@@ -32,6 +32,8 @@ struct snapshot {
     struct buf assignment; /* JSON */
     struct buf program;    /* members of state.json that only a program has */
     struct blob *program_state; /* in lockstep, in place of `params` */
+    char *job_text;             /* NULL: the place has it, and the tensors */
+    struct segtab t;
 };
 
 #define SUM(member) offsetof(struct checkpoint_state, member)
@@ -150,6 +152,19 @@ snapshot_lend_program_state(struct snapshot *s, struct blob *state)
     s->program_state = blob_ref(state);
 }
 
+int
+snapshot_copy_layout(struct snapshot *s, const struct checkpoint_place *place,
+                     struct err *err)
+{
+    s->t = *place->t;
+    s->t.seg = mem_alloc(s->t.n, sizeof *s->t.seg);
+    s->job_text = mem_strdup(place->job_text);
+    if (!s->t.seg || !s->job_text)
+        return err_nomem(err);
+    memcpy(s->t.seg, place->t->seg, s->t.n * sizeof *s->t.seg);
+    return 0;
+}
+
 void
 snapshot_free(struct snapshot *s)
 {
@@ -163,6 +178,8 @@ snapshot_free(struct snapshot *s)
     buf_release(&s->assignment);
     buf_release(&s->program);
     blob_drop(&s->program_state);
+    mem_free(s->job_text);
+    mem_free(s->t.seg);
     mem_free(s);
 }
 
@@ -402,13 +419,16 @@ static int
 write_files(const char *dir, const struct checkpoint_place *place,
             const struct snapshot *s, struct err *err)
 {
+    const struct checkpoint_place own = {
+        .job_text = s->job_text, .t = &s->t, .progress = place->progress};
     uint64_t hash = 0;
     struct manifest m;
     int r = -1;
 
     manifest_init(&m);
     if (fs_mkdir(dir, false, err) == 0 &&
-        write_numbers(&m, dir, place, s, &hash, err) == 0 &&
+        write_numbers(&m, dir, s->job_text ? &own : place, s, &hash, err) ==
+            0 &&
         write_state(&m, dir, hash, s, err) == 0 &&
         (!s->state.is_timed || mark_timed(dir, err) == 0))
         r = manifest_write(&m, dir, s->version, err);

@@ -83,6 +83,11 @@ struct checkpoint_place {
     struct checkpoint_progress *progress; /* may be NULL */
 };
 
+/* The snapshot will be written with the tensors and the job that the place has
+ * now, even if a program has begun another training by then. */
+int snapshot_copy_layout(struct snapshot *s,
+                         const struct checkpoint_place *place, struct err *err);
+
 /* Writes run/checkpoint-VERSION, then removes older ones beyond `keep` and
  * those between last_good and the new one (a resume skipped them as damaged).
  * An existing whole one of this version is kept.

@@ -7,12 +7,14 @@
 #include "base/fs.h"
 #include "base/mem.h"
 #include "base/os/kernel.h"
+#include "base/os/machine.h"
 #include "base/os/ticker.h"
 #include "base/str.h"
 
 #include <ctype.h>
 #include <dirent.h>
 #include <errno.h>
+#include <math.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -243,6 +245,55 @@ proc_usage(pid_t pid, uint64_t *memory, uint64_t *files)
     *memory = pages * (uint64_t)sysconf(_SC_PAGESIZE);
     *files = count_files(pid);
     return pages > 0 && *files > 0;
+}
+
+struct proc_peak
+proc_get_peak(pid_t pid)
+{
+    struct buf b = BUF_INIT(MAX_FILE);
+    struct proc_peak p = {0};
+    const char *most, *now;
+
+    if (read_file(pid, "status", &b) && (most = strstr(b.data, "\nVmHWM:")) &&
+        (now = strstr(b.data, "\nVmRSS:"))) {
+        p.most = 1024 * strtoll(most + strlen("\nVmHWM:"), NULL, 10);
+        p.swing = p.most - 1024 * strtoll(now + strlen("\nVmRSS:"), NULL, 10);
+    }
+    buf_release(&b);
+    return p;
+}
+
+struct swings {
+    pid_t except;
+    int64_t sum;
+};
+
+static void
+add_swing(void *ctx, pid_t pid)
+{
+    static const char marker[] = "EBSP_RANK=";
+    struct swings *s = ctx;
+    struct buf b = BUF_INIT(MAX_FILE);
+
+    if (pid != s->except && read_file(pid, "environ", &b) &&
+        memmem(b.data, b.len, marker, strlen(marker)))
+        s->sum += proc_get_peak(pid).swing;
+    buf_release(&b);
+}
+
+/* This is kept free for page tables and for files that are being written. */
+#define RESERVE_BYTES 32e6
+
+double
+proc_get_spare_memory(pid_t except)
+{
+    struct swings s = {.except = except};
+    struct machine_memory m;
+
+    each_process(add_swing, &s);
+    return machine_get_memory(&m, NULL) == 0
+               ? (double)m.with_swap - (double)s.sum - RESERVE_BYTES
+               : (double)INFINITY;
 }
 
 struct counting {

@@ -29,6 +29,15 @@ bool proc_descends(pid_t pid, pid_t ancestor);
 void proc_signal_descendants(int signum);
 /* Resident bytes and open descriptors; false: it has ended. */
 bool proc_usage(pid_t pid, uint64_t *memory, uint64_t *files);
+/* The most resident bytes that a process has had, and how far it is below. */
+struct proc_peak {
+    int64_t most, swing;
+};
+struct proc_peak proc_get_peak(pid_t pid);
+/* Returns the memory that is left if the programs of all workers on this
+ * machine return to their peaks, but for the process `except`.  It may be
+ * negative. */
+double proc_get_spare_memory(pid_t except);
 /* Bytes of all descendants of a session's leader. */
 struct proc_work {
     uint64_t moved;    /* read and written */

@@ -14,6 +14,13 @@ checkpoint_timer_note(struct checkpoint_timer *t, double now, double cost)
     t->cost[0] = cost;
 }
 
+void
+checkpoint_timer_add_cost(struct checkpoint_timer *t, double cost)
+{
+    t->last += cost;
+    t->cost[0] += cost;
+}
+
 /* The lower of two, because a machine that sleeps during one checkpoint says
  * nothing about the next. */
 double

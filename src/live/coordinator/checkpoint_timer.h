@@ -17,6 +17,8 @@ struct checkpoint_timer {
 
 /* A checkpoint was taken, and has held up the training for `cost`. */
 void checkpoint_timer_note(struct checkpoint_timer *t, double now, double cost);
+/* The training has stood still for so much longer. */
+void checkpoint_timer_add_cost(struct checkpoint_timer *t, double cost);
 double checkpoint_timer_get_cost(const struct checkpoint_timer *t);
 double checkpoint_timer_get_interval(const struct checkpoint_timer *t);
 bool checkpoint_timer_is_due(const struct checkpoint_timer *t, double now);

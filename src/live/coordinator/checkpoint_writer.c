@@ -187,6 +187,18 @@ checkpoint_writer_new(uv_loop_t *loop, const char *run, const struct job *job,
     return k;
 }
 
+int
+checkpoint_writer_renew(struct checkpoint_writer *k, const struct job *job,
+                        struct err *err)
+{
+    int r;
+
+    buf_clear(&k->job_text);
+    r = job_dump_shared(job, &k->job_text, err);
+    k->place.job_text = k->job_text.data;
+    return r;
+}
+
 /* Called from on_result, it only queues the snapshot: on_written then starts
  * what waits. */
 void

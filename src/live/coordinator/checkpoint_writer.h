@@ -39,6 +39,10 @@ checkpoint_writer_new(uv_loop_t *loop, const char *run, const struct job *job,
                       const json_t *encoding, const char *resumed,
                       const struct checkpoint_writer_handlers *h, void *ctx,
                       struct err *err);
+/* The job has other tensors now.  Snapshots that are under way must have their
+ * own (snapshot_copy_layout). */
+int checkpoint_writer_renew(struct checkpoint_writer *k, const struct job *job,
+                            struct err *err);
 /* Takes over the snapshot.  It replaces a waiting one, for which no result is
  * reported.  final: no other snapshot follows. */
 void checkpoint_writer_submit(struct checkpoint_writer *k, struct snapshot *s,

@@ -246,10 +246,14 @@ check_run_over(struct trained_model *m)
     coordinator_check_over(m->coordinator);
 }
 
+/* Programs may finish and save even if the last checkpoint has failed. */
 static void
 fail_run(struct trained_model *m, const struct err *why)
 {
-    coordinator_fail(m->coordinator, why);
+    if (m->c.job->program.argv && m->state->concluded)
+        coordinator_remember_failure(m->coordinator, why);
+    else
+        coordinator_fail(m->coordinator, why);
 }
 
 void

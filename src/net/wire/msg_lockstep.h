@@ -45,6 +45,8 @@ struct msg_collect {
 /* The agent sets this flag of COLLECT in every other call.  So the coordinator
  * can tell a call that is repeated over a new connection from the next one. */
 #define MSG_COLLECT_ODD (1u << 16)
+/* It sets this one if its machine has no room for a step beside the state. */
+#define MSG_COLLECT_TIGHT (1u << 17)
 
 /* These flags of RESULT follow those of EBSP_RESULT_*. */
 enum {

@@ -162,7 +162,10 @@ check_entry(const struct process *p, const struct answer *a)
     }
     if (has_giver)
         return;
-    must(step == rig.saved.state.place.step,
+    /* A training may begin before the checkpoint of the last one is written. */
+    must(step == rig.saved.state.place.step ||
+             (!(a->m.flags & EBSP_RESULT_STATE) &&
+              step > rig.saved.state.place.step),
          "the run does not go on from its last checkpoint");
     must(step == n_steps || may_cost(COSTS_STATE),
          "the run goes back although no state was lost");

@@ -513,6 +513,27 @@ will_take_state(const struct worker_slot *w, const struct worker_slot *lead,
                             w == lockstep_find_successor(w->coordinator));
 }
 
+/* True if the call ends a training, and the run goes on with another. */
+static bool
+begins_next_training(const struct coordinator *co)
+{
+    return lockstep_ends_training(&get_lead(co)->lockstep.call) &&
+           !co->lockstep.stop.asked_ns && !*co->lockstep.stop.why &&
+           !has_signalled_member(co);
+}
+
+/* The last state of a training travels beside the next one, unless a worker on
+ * another machine needs it to get there. */
+static bool
+may_travel_behind(const struct coordinator *co)
+{
+    EACH_SLOT (w, co)
+        if (w->lockstep.has_called && !w->lockstep.is_member &&
+            !blobs_are_neighbours(w, get_lead(co)) && parting_is_state_quick(w))
+            return false;
+    return begins_next_training(co);
+}
+
 static bool
 awaits_upload(struct coordinator *co, struct upload *u)
 {
@@ -527,6 +548,8 @@ awaits_upload(struct coordinator *co, struct upload *u)
     EACH_SLOT (w, co)
         if (w->conn && will_take_state(w, u->giver, is_final))
             waits |= offer_delays_call(w, u);
+    if (may_travel_behind(co))
+        return waits;
     u->is_awaited |= is_final;
     if (is_final)
         return waits || !upload_is_whole(u);
@@ -580,6 +603,8 @@ awaits_state(struct coordinator *co)
         return true;
     if (!co->lockstep.is_lead_told)
         return false;
+    if (begins_next_training(co) && saving_await_if_overdue(co))
+        return true;
     if (m->flags & EBSP_COLLECT_ASKS_ROOM) {
         if (saving_make_room(co))
             lockstep_answer(get_lead(co), EBSP_RESULT_WANTS_STATE);
@@ -590,7 +615,8 @@ awaits_state(struct coordinator *co)
     u = uploads_find(co);
     if (u)
         return awaits_upload(co, u);
-    return (is_end || co->lockstep.stop.asked_ns) && saving_await(co);
+    return (is_end || co->lockstep.stop.asked_ns) &&
+           !begins_next_training(co) && saving_await(co);
 }
 
 /* ---- all that is due ----------------------------------------------------- */

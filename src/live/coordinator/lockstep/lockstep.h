@@ -94,7 +94,8 @@ struct slot_state_held {
     bool was_lead;          /* at that moment */
     struct run_place known; /* after the last result that it has surely got */
     struct run_place sent;  /* after the last result that it was sent */
-    bool was_odd;           /* the call of that result had MSG_COLLECT_ODD */
+    bool was_at_end; /* it was cut off as the lead, after its script's end */
+    bool was_odd;    /* the call of that result had MSG_COLLECT_ODD */
 };
 
 /* The state of the program that has a rank. */
@@ -138,6 +139,7 @@ struct slot_lockstep {
     struct slot_routes routes;
     struct slot_window window;
     struct hiding_member hiding;
+    int64_t paused_ns; /* since then its result waits for a checkpoint; or 0 */
     struct buf result; /* the body of RESULT, while it waits for its state */
     struct notes *result_notes;
 

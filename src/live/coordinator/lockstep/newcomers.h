@@ -75,6 +75,8 @@ void preparation_count_step(struct coordinator *co);
 /* parting.c */
 /* A training ends.  Does this worker, which waits to enter, get the state? */
 bool parting_gives_state(const struct worker_slot *w);
+/* Answers that question without a warning. */
+bool parting_is_state_quick(const struct worker_slot *w);
 /* Do the members still wait for this worker, which was none at the end of their
  * training, after they have done so since that time? */
 bool parting_awaits(const struct worker_slot *w, int64_t since_ns);

@@ -33,8 +33,8 @@ may_be_saver(const struct worker_slot *w)
     return w->rank == 0 && !w->coordinator->lockstep.may_hand_over;
 }
 
-static bool
-is_state_quick(const struct worker_slot *w)
+bool
+parting_is_state_quick(const struct worker_slot *w)
 {
     const struct coordinator *co = w->coordinator;
     const struct slot_lockstep *lead = &co->slot[co->lead].lockstep;
@@ -51,7 +51,7 @@ parting_gives_state(const struct worker_slot *w)
 {
     char time[32];
 
-    if (is_state_quick(w))
+    if (parting_is_state_quick(w))
         return true;
     log_warn(w->coordinator->c.log, "run",
              "worker %u (%s) does not get the final model, which would take %s "
@@ -76,7 +76,7 @@ parting_awaits(const struct worker_slot *w, int64_t since_ns)
     double limit_s = SCRIPT_S + get_patience(co, since_ns, 0);
     int64_t waited_ns = deadline_get_elapsed(co, since_ns, clock_now_ns());
 
-    if (!lockstep_is_between(co) && !is_state_quick(w))
+    if (!lockstep_is_between(co) && !parting_is_state_quick(w))
         return false;
     if (lockstep_is_between(co) && !w->seat)
         waited_ns = waits_get_idle(w, since_ns, clock_now_ns());

@@ -23,6 +23,16 @@ lockstep_end_run(struct coordinator *co)
     coordinator_begin_ending(co, *l->stop.why ? l->stop.why : NULL);
 }
 
+static bool
+has_script_ended_well(const struct coordinator *co)
+{
+    const struct slot_lockstep *lead = &co->slot[co->lead].lockstep;
+
+    return lead->is_member && lead->call.kind == EBSP_COLLECT_END &&
+           !co->lockstep.stop.asked_ns && !*co->lockstep.stop.why &&
+           !co->lockstep.lacks_saver;
+}
+
 /* The lead gives its state with the last call, if it gets that far. */
 void
 lockstep_on_ending(struct coordinator *co)
@@ -33,9 +43,14 @@ lockstep_on_ending(struct coordinator *co)
     windows_end(co);
     lockstep_conclude(co);
     saving_give_up(co, "the run ends");
+    saving_end_pause(co);
     if (m->has_params || trained_model_count_unsaved(m) == 0)
         return;
-    if (!checkpoint_writer_is_busy(m->writer))
+    if (has_script_ended_well(co))
+        log_warn(co->c.log, "checkpoint",
+                 "the run ends without a new checkpoint, so the trained model "
+                 "is only in the files that the script has saved");
+    else if (!checkpoint_writer_is_busy(m->writer))
         log_warn(co->c.log, "checkpoint",
                  "the run ends without a new checkpoint: %s are lost",
                  trained_model_describe_unsaved(m, unsaved, sizeof unsaved));
@@ -46,10 +61,12 @@ lockstep_on_ending(struct coordinator *co)
             (unsigned long long)(m->ledger.samples - m->saved.taken.samples));
 }
 
+/* Between two trainings the checkpoint of the earlier one may still travel. */
 static bool
 can_get_state(const struct coordinator *co)
 {
-    return lockstep_count_members(co) > 0 || lockstep_awaits_return(co);
+    return lockstep_count_members(co) > 0 || lockstep_awaits_return(co) ||
+           (lockstep_is_between(co) && co->lockstep.state.snapshot);
 }
 
 /* A failure that spoils the model ends the run at once, and does not come here.

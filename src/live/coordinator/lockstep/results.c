@@ -187,6 +187,8 @@ lockstep_send(struct worker_slot *w, const struct result *r)
     if (r->blob) {
         offer_make(w, r->blob);
         w->blobs.offer.holds_result = true;
+    } else if (co->lockstep.state.paused_ns && w->lockstep.is_member) {
+        w->lockstep.paused_ns = clock_now_ns();
     } else {
         lockstep_send_held(w);
     }

@@ -57,6 +57,9 @@ lockstep_note_cut(struct worker_slot *w)
         return;
     w->lockstep.held.may_return = true;
     w->lockstep.held.was_lead = w->rank == co->lead;
+    w->lockstep.held.was_at_end =
+        w->rank == co->lead && w->lockstep.call.kind == EBSP_COLLECT_END &&
+        !(w->lockstep.call.flags & (EBSP_COLLECT_AGAIN | EBSP_COLLECT_UNSAVED));
 }
 
 static bool
@@ -88,6 +91,17 @@ lockstep_awaits_return(const struct coordinator *co)
     return false;
 }
 
+/* Its script has ended, and another worker has given the last checkpoint. */
+static bool
+has_nothing_to_give(const struct worker_slot *w)
+{
+    const struct coordinator *co = w->coordinator;
+
+    return w->lockstep.held.may_return && w->lockstep.held.was_at_end &&
+           co->lockstep.lacks_saver &&
+           trained_model_count_unsaved(co->model) == 0;
+}
+
 /* Waiting for longer than the work that is at stake would cost more than doing
  * that work again. */
 int64_t
@@ -97,7 +111,8 @@ lockstep_get_rejoin_limit(const struct worker_slot *w, int64_t usual_ns)
     double at_stake = trained_model_get_unsaved_seconds(co->model) -
                       (double)(clock_now_ns() - w->since_ns) / NS_PER_S;
 
-    if (lockstep_count_members(co) > 0 || !is_of_use(w))
+    if (lockstep_count_members(co) > 0 || !is_of_use(w) ||
+        has_nothing_to_give(w))
         return usual_ns;
     return (int64_t)fmax(LEAST_REJOINS * (double)usual_ns,
                          fmin(at_stake, JOIN_ABSENCE_S) * NS_PER_S);
@@ -212,9 +227,13 @@ tell_of_wait(struct coordinator *co)
         str_duration(time,
                      (double)lockstep_get_rejoin_limit(w, usual_ns) / NS_PER_S);
         log_warn(co->c.log, "run",
-                 "worker %u (%s): %s\nno other worker has its state, so the "
+                 "worker %u (%s): %s\n%s, so the "
                  "run waits for it up to %s",
-                 w->rank, w->host, w->why, time);
+                 w->rank, w->host, w->why,
+                 co->lockstep.lacks_saver && w->lockstep.held.was_lead
+                     ? "only its script evaluates and saves"
+                     : "no other worker has its state",
+                 time);
     }
 }
 

@@ -317,9 +317,9 @@ void
 lockstep_advance_trainings(struct coordinator *co)
 {
     give_up_if_deserted(co);
-    /* The threads that write and read checkpoints use the table of tensors. */
+    /* The thread that reads a checkpoint uses the table of tensors. */
     if (!lockstep_is_between(co) || co->lockstep.state.reading ||
-        checkpoint_writer_is_busy(co->model->writer) || !have_all_arrived(co))
+        !have_all_arrived(co))
         return;
     remove_missing(co);
     if (co->state.phase != COORDINATOR_TRAINING)

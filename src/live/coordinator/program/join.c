@@ -46,7 +46,9 @@ take_model(struct coordinator *co, const struct jcur *model, struct err *err)
     }
     ledger_release(&old);
     program_model_release(&before);
-    return trained_model_open_writer(co->model, err);
+    return coordinator_is_past_first_training(co)
+               ? checkpoint_writer_renew(co->model->writer, co->c.job, err)
+               : trained_model_open_writer(co->model, err);
 }
 
 static int
@@ -140,7 +142,9 @@ program_send_accept(struct worker_slot *w, struct err *err)
         (!w->program.is_accepted && !w->shared.base && alloc_push(w, err) != 0))
         return err_nomem(err);
     w->program.is_accepted = true;
-    slot_set_limits(w);
+    /* Pieces of an earlier training's checkpoint may still be coming. */
+    if (!coordinator_is_past_first_training(w->coordinator))
+        slot_set_limits(w);
     buf_u8(&body, w->shared.base != NULL);
     conn_send_or_close(w->conn, MSG_ACCEPT, &body);
     buf_release(&body);

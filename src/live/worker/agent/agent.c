@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "base/os/cgroup.h"
 #include "base/os/limits.h"
 #include "base/os/test_hooks.h"
 #include "base/str.h"
@@ -235,6 +236,15 @@ explain_status(const struct agent *a, int status, struct err *err)
     return -1;
 }
 
+static uint64_t
+count_memory_kills(void)
+{
+    struct cgroup_limits limits;
+
+    cgroup_read("", &limits);
+    return limits.n_kills;
+}
+
 /* Turns the way the program ended into an error. After a signal a replacement
  * may succeed, but after an exception it will not, so the error codes
  * differ. */
@@ -245,8 +255,12 @@ judge_end(const struct agent *a, int status, struct err *err)
 
     if (WIFSIGNALED(status))
         return err_set(err, ERR_WORKERS,
-                       "`%.200s` was killed by signal %d (%s)", command,
-                       WTERMSIG(status), strsignal(WTERMSIG(status)));
+                       "`%.200s` was killed by signal %d (%s)%s", command,
+                       WTERMSIG(status), strsignal(WTERMSIG(status)),
+                       WTERMSIG(status) == SIGKILL &&
+                               count_memory_kills() > a->memory.n_kills
+                           ? ": the kernel has ended it for lack of main memory"
+                           : "");
     if (WEXITSTATUS(status) != 0)
         return explain_status(a, WEXITSTATUS(status), err);
     if (!a->has_joined)
@@ -373,6 +387,7 @@ init(struct worker *w, struct err *err)
     if (!a->mesh)
         return err_nomem(err);
     a->way = job->program.is_lockstep ? &agent_lockstep_way : &agent_dealt_way;
+    a->memory.n_kills = count_memory_kills();
     if (guard_start(&a->guard, job->program.argv, err) != 0)
         return -1;
     agent_claim_first_turn(a); /* the guard must not inherit that socket */
@@ -436,6 +451,7 @@ agent_forget_model(struct agent *a)
     if (a->way && a->way->release)
         a->way->release(a);
     a->lockstep = NULL;
+    a->memory.copy_peak = 0;
     step_order_release(&a->order);
     a->order = (struct step_order){0};
     a->w->model->pulled = NULL; /* it was lent to the worker */

@@ -122,6 +122,11 @@ struct agent {
 
     struct lockstep *lockstep; /* lockstep.c has its state here */
     struct agent_blobs blobs;
+    struct {
+        int64_t swing;     /* bytes that the program takes only within a step */
+        int64_t copy_peak; /* its peak after it has last copied its state */
+        uint64_t n_kills;  /* in the control group, before it started */
+    } memory;
     struct mesh *mesh;         /* connections to other agents */
     struct hosts_route *hosts; /* in lockstep, from the first training on */
     uint64_t token;            /* in the names of `pulled` and `pushed` */

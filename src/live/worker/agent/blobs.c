@@ -98,7 +98,10 @@ agent_blobs_on_frame(struct agent_blobs *b, struct conn *c,
     case BLOB_PIECE:
         return on_piece(b, c, &m, err);
     case BLOB_DROP:
-        drop_taken(b);
+        if (is_named(b->given, &m))
+            blob_drop(&b->given);
+        else if (m.blob.id == 0)
+            drop_taken(b);
         return 0;
     case BLOB_DONE:
         if (is_named(b->kept, &m))

@@ -357,6 +357,8 @@ send_collect(struct lockstep *l)
 {
     struct buf body = BUF_INIT(FRAME_MAX_BODY);
 
+    if (!l->agent->blobs.given) /* it may have been dropped since the call */
+        l->call.state = (struct msg_blob_place){0};
     msg_put_collect(&body, &l->call);
     l->is_sent = true;
     if (body.bad || send_frame(l, &body) != 0)

@@ -2,6 +2,7 @@
 #include "live/worker/agent/states.h"
 
 #include "base/clock.h"
+#include "hosts/launch/proc.h"
 #include "live/worker/agent/agent.h"
 #include "live/worker/worker_impl.h"
 
@@ -43,6 +44,30 @@ copy_bytes(const struct agent *a, char *to, const void *from, size_t n)
 
 /* ---- from the program ---------------------------------------------------- */
 
+/* A peak that only the copy of a state has caused says nothing about a step. */
+static void
+measure_swing(struct agent *a)
+{
+    struct proc_peak p = proc_get_peak(a->peer);
+
+    if (p.most > a->memory.copy_peak)
+        a->memory.swing = p.swing;
+}
+
+/* The blob is filled.  A next training will also build a state of its own. */
+static void
+judge_room(struct agent *a, struct msg_collect *m)
+{
+    double next = m->flags & EBSP_COLLECT_AGAIN ? (double)m->state.n_bytes : 0;
+
+    if (m->state.n_bytes <= BLOB_SMALL_BYTES ||
+        (m->flags & EBSP_COLLECT_TO_ALL))
+        return;
+    a->memory.copy_peak = proc_get_peak(a->peer).most;
+    if (proc_get_spare_memory(a->peer) < (double)a->memory.swing + next)
+        m->flags |= MSG_COLLECT_TIGHT;
+}
+
 static int
 make_blob(struct agent *a, struct program_state *s, const void *types,
           uint64_t n_note, struct err *err)
@@ -50,6 +75,7 @@ make_blob(struct agent *a, struct program_state *s, const void *types,
     uint64_t id;
 
     blob_drop(&a->blobs.given);
+    measure_swing(a);
     if (blob_draw_id(&id, err) != 0)
         return -1;
     a->blobs.given =
@@ -125,6 +151,7 @@ states_give(struct agent *a, struct msg_collect *m, bool leads,
     if (a->blobs.given) {
         blob_seal(a->blobs.given);
         m->state = blob_get_place(a->blobs.given);
+        judge_room(a, m);
     }
     return 0;
 }

@@ -9,6 +9,9 @@
 #include "base/os/shm.h"
 #include "net/wire/msg_blob.h"
 
+/* The memory of such a blob does not count, nor does the time to hash it. */
+#define BLOB_SMALL_BYTES ((uint64_t)16 << 20)
+
 struct blob {
     unsigned refs;
     uint64_t id;

@@ -3,11 +3,11 @@
  * they are written when the blob is whole. */
 #include "base/clock.h"
 #include "base/mem.h"
+#include "base/str.h"
 #include "core/checkpoint/program_state.h"
+#include "hosts/launch/proc.h"
 #include "live/coordinator/coordinator_impl.h"
 
-/* The memory of such a state does not count, nor does the time to hash it. */
-#define SMALL_BYTES ((uint64_t)16 << 20)
 /* The next state waits for so many bytes, rather than being put off. */
 #define FEW_BYTES ((uint64_t)256 << 10)
 
@@ -15,6 +15,91 @@ static struct upload *
 get_upload(struct coordinator *co)
 {
     return &co->lockstep.state.upload[UPLOAD_OF_CHECKPOINT];
+}
+
+static bool
+holds_memory(const struct coordinator *co)
+{
+    const struct run_state *s = &co->lockstep.state;
+
+    return s->n_saved > BLOB_SMALL_BYTES &&
+           (s->snapshot || checkpoint_writer_is_busy(co->model->writer) ||
+            blob_is_any_being_freed());
+}
+
+/* ---- a checkpoint that leaves no room for a step ------------------------- */
+
+/* Returns the name of a machine on which that is so, or NULL. */
+static const char *
+find_tight_machine(const struct worker_slot *lead, const struct blob *state)
+{
+    double to_come = (double)(state->shm.n_bytes - state->n_filled);
+
+    if (lead->lockstep.call.flags & MSG_COLLECT_TIGHT)
+        return lead->host;
+    if (state->shm.n_bytes <= BLOB_SMALL_BYTES || blobs_is_at_home(lead))
+        return NULL;
+    EACH_MEMBER (w, lead->coordinator)
+        if (blobs_is_at_home(w))
+            return proc_get_spare_memory(0) < to_come ? w->host : NULL;
+    return NULL;
+}
+
+/* An agent otherwise holds the state of its call until the result comes. */
+static void
+send_drop(const struct worker_slot *w, uint64_t id)
+{
+    if (w->conn && w->coordinator->lockstep.state.paused_ns)
+        blob_send(w->conn,
+                  &(struct msg_blob){.verb = BLOB_DROP, .blob.id = id});
+}
+
+static void
+pause_if_tight(struct coordinator *co, const struct blob *state)
+{
+    const char *machine = find_tight_machine(&co->slot[co->lead], state);
+    struct run_state *s = &co->lockstep.state;
+    char size[32];
+
+    if (!machine)
+        return;
+    log_line(co->c.log, s->has_told_pause ? LOG_INFO : LOG_WARN, "checkpoint",
+             "the training waits until the checkpoint is written, because %s "
+             "may lack the main memory for a step beside its %s",
+             machine, str_bytes(size, (double)state->shm.n_bytes));
+    s->has_told_pause = true;
+    s->paused_ns = clock_now_ns();
+    if (blob_is_whole(state))
+        send_drop(&co->slot[co->lead], state->id);
+}
+
+void
+saving_end_pause(struct coordinator *co)
+{
+    struct run_state *s = &co->lockstep.state;
+    int64_t now_ns = clock_now_ns();
+
+    if (s->paused_ns == 0)
+        return;
+    checkpoint_timer_add_cost(&co->model->saved.clock,
+                              (double)(now_ns - s->paused_ns) / NS_PER_S);
+    s->paused_ns = 0;
+    EACH_SLOT (w, co)
+        if (w->lockstep.paused_ns) {
+            w->lockstep.waited_ns += now_ns - w->lockstep.paused_ns;
+            w->lockstep.paused_ns = 0;
+            lockstep_send_held(w);
+        }
+}
+
+static void
+advance_pause(struct coordinator *co)
+{
+    EACH_SLOT (w, co)
+        if (w->lockstep.paused_ns) /* this time is not the program's */
+            w->ordered_ns = w->waited_until_ns = clock_now_ns();
+    if (!saving_await(co) && !holds_memory(co))
+        saving_end_pause(co);
 }
 
 /* ---- taking -------------------------------------------------------------- */
@@ -33,6 +118,7 @@ lockstep_keep_state(struct coordinator *co, struct blob *state)
     s->saved = blob_ref(state);
     trained_model_save_checkpoint(co->model, false);
     blob_drop(&s->saved);
+    pause_if_tight(co, state);
 }
 
 /* Returns whether a member is about to get a larger share than ever. */
@@ -69,7 +155,9 @@ lockstep_save(struct trained_model *m, struct snapshot *snapshot, bool is_final,
 {
     struct run_state *s = &m->coordinator->lockstep.state;
 
-    (void)err;
+    if (snapshot_copy_layout(snapshot, checkpoint_writer_get_place(m->writer),
+                             err) != 0)
+        return -1;
     snapshot_lend_program_state(snapshot, s->saved);
     s->n_saved = s->saved->shm.n_bytes;
     s->read_id = 0;
@@ -103,6 +191,7 @@ end_travel(struct coordinator *co, bool has_arrived)
     struct upload *u = get_upload(co);
 
     send_done(u->giver, u->place.id);
+    send_drop(u->giver, u->place.id);
     upload_end(u);
     co->lockstep.state.snapshot = NULL;
     trained_model_end_travel(co->model, has_arrived);
@@ -136,6 +225,17 @@ saving_await(struct coordinator *co)
         saving_give_up(co, "its worker has no connection");
     u->is_awaited = u->giver != NULL;
     return u->is_awaited;
+}
+
+/* Short trainings would otherwise replace each other's checkpoints for ever. */
+bool
+saving_await_if_overdue(struct coordinator *co)
+{
+    double wanted = co->model->saved.clock.wanted;
+
+    return wanted > 0 &&
+           trained_model_get_unsaved_seconds(co->model) > wanted &&
+           saving_await(co);
 }
 
 bool
@@ -176,6 +276,8 @@ saving_advance(struct coordinator *co)
 {
     const struct upload *u = get_upload(co);
 
+    if (co->lockstep.state.paused_ns)
+        advance_pause(co);
     if (!u->giver)
         return;
     if (upload_is_whole(u))
@@ -186,16 +288,6 @@ saving_advance(struct coordinator *co)
 }
 
 /* ---- one state at a time ------------------------------------------------- */
-
-static bool
-holds_memory(const struct coordinator *co)
-{
-    const struct run_state *s = &co->lockstep.state;
-
-    return s->n_saved > SMALL_BYTES &&
-           (s->snapshot || checkpoint_writer_is_busy(co->model->writer) ||
-            blob_is_any_being_freed());
-}
 
 bool
 saving_has_room(const struct coordinator *co)
@@ -288,7 +380,7 @@ lockstep_hash_final_state(struct coordinator *co)
 
     if (!s->saved)
         return false;
-    if (s->saved->shm.n_bytes > SMALL_BYTES)
+    if (s->saved->shm.n_bytes > BLOB_SMALL_BYTES)
         s->hashing = mem_alloc(1, sizeof *s->hashing);
     if (!s->hashing) {
         (void)program_state_hash(s->saved, m->t, &m->ledger.lockstep_hash,

@@ -68,6 +68,8 @@ enum upload_use {
 struct run_state {
     struct upload upload[UPLOADS];
     bool wants_checkpoint;
+    int64_t paused_ns; /* since then the members wait for a checkpoint; or 0 */
+    bool has_told_pause;
     int64_t retry_ns;   /* until then no worker is to get a state; 0: none has
                            failed */
     struct blob *saved; /* while a snapshot of it is being taken */
@@ -154,6 +156,10 @@ bool saving_yields_to(const struct worker_slot *w);
 bool saving_make_room(struct coordinator *co);
 /* Hurries the checkpoint that travels.  False: there is none. */
 bool saving_await(struct coordinator *co);
+/* Hurries it only if the last one on the disk is older than the interval. */
+bool saving_await_if_overdue(struct coordinator *co);
+/* Sends the results that have waited for the memory of a checkpoint. */
+void saving_end_pause(struct coordinator *co);
 /* Gives that checkpoint up; with a reason it asks for another. */
 void saving_give_up(struct coordinator *co, const char *why);
 /* Does that checkpoint need this blob of the worker? */
