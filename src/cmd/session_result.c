@@ -2,6 +2,7 @@
 #include "cmd/session_result.h"
 #include "base/buf.h"
 #include "base/fs.h"
+#include "base/mem.h"
 #include "base/os/shell.h"
 #include "base/rate.h"
 #include "base/str.h"
@@ -9,6 +10,7 @@
 #include "core/job/evaluate.h"
 #include "core/job/outcome/baseline.h"
 #include "core/rundir/gain.h"
+#include "core/rundir/rundir.h"
 #include "core/rundir/verdict.h"
 #include "live/coordinator/coordinator.h"
 #include "study/sim/whatif.h"
@@ -227,6 +229,18 @@ print_told(const struct train *t, const json_t *summary)
     warn_of_setback(t, summary);
 }
 
+static bool
+has_checkpoint(const char *run)
+{
+    struct err ignored = ERR_INIT;
+    uint64_t *versions = NULL;
+    size_t n = 0;
+    int r = rundir_list_checkpoints(run, &versions, &n, &ignored);
+
+    mem_free(versions);
+    return r != 0 || n > 0;
+}
+
 static void
 print(const struct train *t, const char *run, const struct json_doc *doc,
       const struct train_session *s)
@@ -282,7 +296,11 @@ print(const struct train *t, const char *run, const struct json_doc *doc,
         return;
     train_add_command(t, run, summary, &command);
     if (!command.bad && (t->data || *why)) /* a program has its own epochs */
-        printf("to go on: %s\n", command.data);
+        printf("%s: %s\n",
+               t->models || has_checkpoint(run)
+                   ? "to go on"
+                   : "there is no checkpoint; to begin again",
+               command.data);
     buf_release(&command);
 }
 
