@@ -49,6 +49,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_generators.py \
 	python/ebsp/_grouped.py \
 	python/ebsp/_keep.py \
+	python/ebsp/_kinds.py \
 	python/ebsp/_libraries/__init__.py \
 	python/ebsp/_libraries/accelerate.py \
 	python/ebsp/_libraries/collectives.py \
@@ -165,6 +166,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/torch/_dealt/table.py \
 	python/ebsp/torch/_dealt/watch.py \
 	python/ebsp/torch/_generators.py \
+	python/ebsp/torch/_kinds.py \
 	python/ebsp/torch/_layout.py \
 	python/ebsp/torch/_loaders.py \
 	python/ebsp/torch/_lockstep/__init__.py \
@@ -188,6 +190,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/torch/_lockstep/updates.py \
 	python/ebsp/torch/_lockstep/vector.py \
 	python/ebsp/torch/_lockstep/verdict.py \
+	python/ebsp/torch/_lockstep/wrappers.py \
 	python/ebsp/torch/_lockstep/forward.py \
 	python/ebsp/torch/_lockstep/gradients.py \
 	python/ebsp/torch/_lockstep/hugging_face.py \

@@ -7,12 +7,12 @@ import mmap
 import os
 from math import prod
 from pathlib import Path
-from typing import Mapping, Sequence, Tuple
+from typing import Any, Container, Mapping, Sequence, Tuple
 
-from . import _abi
+from . import _abi, _tree
 from ._error import Error
 
-_MODEL = "model.safetensors"
+_MODEL, _PROGRAM = "model.safetensors", "program.safetensors"
 KEPT = "ebsp.keep"  # the names of what ebsp.join keeps beside the model
 _TYPES = {"F32": (_abi.PRECISION_FLOAT32, 4),
           "BF16": (_abi.PRECISION_BFLOAT16, 2),
@@ -21,20 +21,35 @@ _TYPES = {"F32": (_abi.PRECISION_FLOAT32, 4),
 Stored = Tuple[memoryview, int]  # the bytes of a tensor, and their precision
 
 
-def read(run: str | os.PathLike[str],
-         shapes: Mapping[str, Sequence[int]]) -> dict[str, Stored]:
+def _map(path: Path) -> memoryview:
+    with path.open("rb") as file:
+        return memoryview(mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_COPY))
+
+
+def read_resized(run: str | os.PathLike[str]) -> dict[str, Any]:
+    """The buffers that have got another shape after the join. The model file
+    has zeros in their place. Only states of PyTorch scripts list any."""
+    try:
+        state = _tree.unpack(_map(_find(Path(run)).with_name(_PROGRAM)),
+                             borrows=True)["replica"]
+        return {name: _tree.copy(state["constants"][name])
+                for name in state["resized"]}
+    except (Error, ImportError, KeyError, OSError, TypeError, ValueError):
+        return {}
+
+
+def read(run: str | os.PathLike[str], shapes: Mapping[str, Sequence[int]],
+         skipped: Container[str] = ()) -> dict[str, Stored]:
     """The model's tensors, which must be in `shapes`."""
     path = _find(Path(run))
     try:
-        with path.open("rb") as file:
-            tensors = _parse(memoryview(
-                mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_COPY)))
+        tensors = _parse(_map(path))
     except OSError as reason:
         raise Error(f"{path}: {reason.strerror}") from None
     except (AttributeError, KeyError, TypeError, ValueError):
         raise Error(f"{path}: damaged, or not a model of ebsp") from None
     tensors = {name: x for name, x in tensors.items()
-               if not name.startswith(f"{KEPT}.")}
+               if not (name.startswith(f"{KEPT}.") or name in skipped)}
     for name, (shape, _) in tensors.items():
         if name not in shapes:
             raise Error(f'{path}: the model has no "{name}"')

@@ -62,7 +62,7 @@ def _build_generator(state: Any) -> Any:
                        state)
 
 
-_FACTORIES = {x.__name__: x for x in (dict, float, int, list, set)}
+FACTORIES = {x.__name__: x for x in (dict, float, int, list, set)}
 
 # By the tags that checkpoints have. ebsp.torch adds its own.
 FORMS = {
@@ -85,9 +85,9 @@ FORMS = {
                           lambda x: [list(x), x.maxlen], deque),
     "defaultdict": Form(
         lambda x: (type(x) is defaultdict
-                   and x.default_factory in _FACTORIES.values()),
+                   and x.default_factory in FACTORIES.values()),
         lambda x: [x.default_factory.__name__, dict(x)],
-        lambda name, items: defaultdict(_FACTORIES[name], items)),
+        lambda name, items: defaultdict(FACTORIES[name], items)),
     "random": Form(of_type(random.Random), lambda x: [x.getstate()],
                    lambda state: _set_random(random.Random(), state),
                    _set_random),

@@ -114,11 +114,16 @@ ARRAY_KINDS = {"numpy": ArrayKind(_is_of_numpy, _save_numpy, _borrow_numpy,
 
 
 def find_array_kind(x: Any) -> ArrayKind | None:
-    return next((kind for kind in ARRAY_KINDS.values() if kind.has(x)), None)
+    for kind in ARRAY_KINDS.values():
+        if kind.has(x):
+            return kind
+    return None
 
 
 def find_container(x: Any) -> Any:
     """The class with which a container is read again; None for others."""
+    if type(x) in (dict, list, tuple):
+        return type(x)
     for kind in (list, *_SEQUENCES.values(), *_MAPPINGS.values()):
         if isinstance(x, Mapping if kind is dict else kind):
             return kind
@@ -142,6 +147,13 @@ class _Writer:
             return float(x) if math.isfinite(x) else {"float": str(float(x))}
         if isinstance(x, list):
             return [v if type(v) is int else self.encode(v) for v in x]
+        if type(x) is dict:
+            return {"dict": [[self.encode(key), self.encode(value)]
+                             for key, value in x.items()]}
+        for library, arrays in ARRAY_KINDS.items():
+            if arrays.has(x):
+                self._arrays[id(x)] = x, self._encode_array(x, library)
+                return self._arrays[id(x)][1]
         if isinstance(x, bytes):
             return {"bytes": x.hex()}
         for name, kind in _SEQUENCES.items():
@@ -152,8 +164,9 @@ class _Writer:
                 return {name: self.encode([list(item) for item in x.items()])}
         if isinstance(x, Tagged):
             return self._encode_tagged(x)
-        self._arrays[id(x)] = x, self._encode_array(x)
-        return self._arrays[id(x)][1]
+        if getattr(x, "shape", None) == () and hasattr(x, "item"):
+            return self.encode(x.item())  # a scalar of NumPy
+        return {"left out": type(x).__name__}
 
     def _encode_tagged(self, x: Tagged) -> Any:
         if x in self._tagged:
@@ -163,17 +176,12 @@ class _Writer:
             self._arrays[id(y)][1] if id(y) in self._arrays else self.encode(y)
             for y in x.fields]]}
 
-    def _encode_array(self, x: Any) -> Any:
-        for library, kind in ARRAY_KINDS.items():
-            if kind.has(x):
-                if not (saved := kind.save(x)):
-                    return {"left out": type(x).__name__}
-                name, shape, part = saved
-                return {"array": [library, name, list(shape),
-                                  self._add(name, shape, part)]}
-        if getattr(x, "shape", None) == () and hasattr(x, "item"):
-            return self.encode(x.item())  # a scalar of NumPy
-        return {"left out": type(x).__name__}
+    def _encode_array(self, x: Any, library: str) -> Any:
+        if not (saved := ARRAY_KINDS[library].save(x)):
+            return {"left out": type(x).__name__}
+        name, shape, part = saved
+        return {"array": [library, name, list(shape),
+                          self._add(name, shape, part)]}
 
     def _add(self, name: str, shape: Sequence[int], part: Part) -> str:
         key = str(len(self.parts))

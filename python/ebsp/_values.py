@@ -22,10 +22,10 @@ from ._error import Error
 from ._forms import FORMS
 from ._tree import LEFT_OUT, Tagged
 
-_SCALARS = {type(None), bool, int, float, str, bytes, type(LEFT_OUT)}
+SCALARS = {type(None), bool, int, float, str, bytes, type(LEFT_OUT)}
 # These never change, or they serve only their own process.
-_STATELESS = (int, str, io.IOBase, logging.Logger, ModuleType,
-              type(threading.Lock()), type(threading.RLock()))
+STATELESS = (int, str, io.IOBase, logging.Logger, ModuleType,
+             type(threading.Lock()), type(threading.RLock()))
 
 
 class Gap(NamedTuple):
@@ -80,7 +80,7 @@ class Saver:
             return LEFT_OUT
 
     def save(self, x: Any) -> Any:
-        if type(x) in _SCALARS:
+        if type(x) in SCALARS:
             return x
         if type(x) in (dict, list, tuple):
             return self._save_container(x)
@@ -137,7 +137,7 @@ class Saver:
         outer_key, had_objects = self._key, self._has_objects
         self._has_objects &= type(x) is not OnlyData
         items: Any = {}
-        if isinstance(x, Mapping):
+        if isinstance(x, (dict, Mapping)):  # the first test is quicker
             for key, value in x.items():
                 self._key = key if isinstance(key, str) else outer_key
                 items[self.save(key)] = self.save(value)
@@ -148,7 +148,7 @@ class Saver:
         return _tree.find_container(x)(items)
 
     def _has_state(self, x: Any) -> bool:
-        return not (callable(x) or isinstance(x, _STATELESS))
+        return not (callable(x) or isinstance(x, STATELESS))
 
     def _leave_out(self, x: Any) -> Any:
         if self._has_objects and (self.is_late or self._has_state(x)):
@@ -185,7 +185,7 @@ class Loader:
         if stored is LEFT_OUT:
             self.n_holes += own is LEFT_OUT
             return own
-        if type(stored) in _SCALARS:
+        if type(stored) in SCALARS:
             return stored
         if isinstance(stored, dict):
             return self._load_mapping(stored, own)

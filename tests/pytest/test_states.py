@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Whatever PyTorch can save comes back from a state, or is named as a gap."""
 import collections
+import copy
 import ctypes
 import itertools
 import random
@@ -20,6 +21,7 @@ torch = pytest.importorskip("torch", reason="needs: torch")
 sys.path.append(str(Path(__file__).parents[1] / "python"))
 
 from ebsp._libraries.pytorch import copy_all, enclose_updates  # noqa: E402
+from ebsp.torch import load  # noqa: E402
 from ebsp.torch._generators import TorchGenerators  # noqa: E402
 from ebsp.torch._lockstep.replica import Replica  # noqa: E402
 from ebsp.torch._lockstep.tensors import Tensors  # noqa: E402
@@ -84,9 +86,11 @@ def without_search(monkeypatch):
     torch.manual_seed(0)
 
 
-def make(further=dict, keep=(), model=None, dtype=torch.float32):
+def make(further=dict, keep=(), model=None, dtype=torch.float32,
+         wrap=lambda opt: opt):
     model = (model or nn.Linear(3, 2).to(dtype))
     opt = Odd([x for x in model.parameters() if x.requires_grad], further)
+    opt = wrap(opt)
     replica = Replica(Tensors(model, [opt]), None, [opt], None, keep)
     return SimpleNamespace(model=model, opt=opt, replica=replica)
 
@@ -354,9 +358,9 @@ def look(worker):
 
 def test_the_lead_tells_the_size_of_its_state_once():
     group, _ = look(make(keep=[{"x": torch.zeros(10_000), "f": len}]))
-    (kind,), told = group.client.report.call_args
+    (_, (kind,), told), = [x for x in group.mock_calls
+                           if x.args[0] != _abi.REPORT_TASK]
     assert kind == _abi.REPORT_STATE_SIZE and 40_000 < told["samples"] < 50_000
-    assert len(group.mock_calls) == 1
 
 
 def test_a_gap_in_an_optimizer_keeps_newcomers_out_and_changes_the_verdict():
@@ -376,3 +380,157 @@ def test_an_object_that_fails_costs_only_the_checkpoints():
     assert hand_over(lead, make(keep=lead.replica.keep))
     gaps.take(send(lead.replica.save()), True)
     assert group.mock_calls[-1][0] == "doubt"
+
+
+class Sharing(torch.optim.Optimizer):
+    """Its state_dict lacks the state of the inner optimizer."""
+
+    def __init__(self, inner):
+        super().__init__(inner.param_groups, {})
+        self.inner, self.param_groups = inner, inner.param_groups
+
+    def step(self):
+        self.inner.step()
+
+
+class Delegating(torch.optim.Optimizer):
+    param_groups = property(lambda self: self.inner.param_groups)
+
+    def __init__(self, inner):
+        self.inner, self.state = inner, {"own": {}}
+
+    def step(self):
+        self.inner.step()
+
+    def state_dict(self):
+        return self.inner.state_dict()
+
+    def load_state_dict(self, state):
+        assert self.state
+        self.inner.load_state_dict(state)
+
+
+class Nesting(Delegating):
+    def state_dict(self):
+        return [{"base": self.inner.state_dict()}]
+
+    def load_state_dict(self, state):
+        self.inner.load_state_dict(state[0]["base"])
+
+
+@pytest.mark.parametrize("wrapper", [Sharing, Delegating, Nesting])
+def test_a_wrapper_goes_on_with_the_groups_of_its_inner_optimizer(wrapper):
+    lead, other = (make(wrap=lambda opt: wrapper(torch.optim.Adam(
+        opt.param_groups[0]["params"]))) for _ in range(2))
+    groups = [x.opt.param_groups[0] for x in (lead, other)]
+    groups[0]["lr"] = 0.5
+    hand_over(step(lead), other)
+    other.model.load_state_dict(lead.model.state_dict())
+    for group in groups:
+        group["lr"] /= 2
+    assert step(other).model.weight.equal(step(lead).model.weight)
+    assert lead.replica.has_inner_steps()
+
+
+def compare(lead, other, has_members=False):
+    """What the other reports when it goes on from the lead's state."""
+    group = Mock(size=2)
+    hand_over(lead, other)
+    Gaps(group, other.replica).compare(send(lead.replica.save()), has_members,
+                                       False)
+    return [(name, args[0].partition(" differ in ")[2])
+            for name, args, _ in group.mock_calls]
+
+
+def test_values_that_were_kept_after_the_join_have_their_classes():
+    def begin(**further):
+        return dict(gone=1, total=torch.tensor(0), pair=[], number={},
+                    counts=collections.Counter("ab"), **further)
+
+    given, kept = begin(), begin(unknown=1)
+    lead, other = make(keep=[given]), make(keep=[kept])
+    del given["gone"]
+    given.update(total=torch.tensor(0.5), pair=(1, 2), number=np.float64(2),
+                 new=[{"x": collections.Counter("aab")}],
+                 lists=collections.defaultdict(list, a=[1]),
+                 torch=torch.Generator().manual_seed(7),
+                 numpy=np.random.RandomState(1))
+    assert compare(lead, other) == []
+    assert kept.pop("torch").initial_seed() == 7 and given.pop("torch")
+    assert kept.pop("numpy").rand() == given.pop("numpy").rand()
+    assert kept.pop("unknown") and repr(kept) == repr(given)
+
+
+@pytest.mark.parametrize("first", [lambda _: None, lambda x: x,
+                                   nn.Module.state_dict])
+def test_a_kept_copy_of_the_model_comes_back_apart_from_the_model(first):
+    given, kept = {}, {}
+    lead, other = make(keep=[given]), make(keep=[kept])
+    given["best"] = copy.deepcopy(lead.model).eval()
+    kept["best"], before = first(other.model), other.model.weight.clone()
+    assert compare(lead, other) == []
+    assert kept["best"].weight.equal(lead.model.weight)
+    assert other.model.weight.equal(before) and not kept["best"].training
+
+
+@pytest.mark.parametrize("x", [nn.Linear(1, 1), lambda: 0,
+                               collections.defaultdict(lambda: 1)])
+def test_a_kept_value_that_cannot_be_made_is_named(x):
+    assert compare(make(keep=[{"x": x}]), make(keep=[{"x": None}])) == [
+        ("doubt", f"the {type(x).__name__} at ['x'] of the dict in keep=")]
+
+
+def test_a_tensor_that_only_one_side_has_is_named():
+    from torch.nn.utils import prune
+    lead, other = make(), make()
+    prune.random_unstructured(lead.model, "weight", 3)
+    names = '"weight" and "weight_mask" and more'
+    assert compare(lead, other) == compare(other, lead) == [("differ", names)]
+    assert compare(lead, other, True) == [("withdraw", names)]
+    prune.identity(other.model, "weight")
+    assert compare(lead, other) == []
+    assert other.model.weight_mask.equal(lead.model.weight_mask)
+    lead.model.register_buffer("count", torch.ones(1))
+    assert compare(lead, other, True) == [("doubt", '"count"')]
+
+
+@pytest.mark.parametrize("size", [0, 1])
+def test_a_resized_buffer_is_kept(size):
+    models = [nn.Linear(3, 2), nn.Linear(3, 2)]
+    for model in models:
+        model.register_buffer("scale", torch.ones(size))
+    lead, other = (make(model=x) for x in models)
+    lead.model.scale.resize_(3).fill_(2 * size)
+    assert compare(lead, other) == []
+    assert other.model.scale.equal(lead.model.scale)
+
+
+def test_load_takes_a_resized_buffer_from_the_state(tmp_path):
+    lead, model = make(model=nn.BatchNorm1d(1)), nn.BatchNorm1d(1)
+    lead.model.running_mean = torch.rand(3)
+    states = {"model": None, "program": {"replica": lead.replica.save()}}
+    for name, tree in states.items():
+        (tmp_path / f"{name}.safetensors").write_bytes(
+            _tree.join(_tree.pack(tree)))
+    load(model, tmp_path)
+    assert model.running_mean.equal(lead.model.running_mean)
+
+
+def test_a_resized_parameter_is_named_in_the_first_steps():
+    lead = make()
+    lead.model.bias.data = torch.ones(5)
+    group, _ = look(lead)
+    assert '"bias" of the shape [2] has become' in group.warn.call_args[0][0]
+
+
+@pytest.mark.parametrize("choose, wanted", [
+    (lambda x: x, ["0.weight", "1.weight"]), (lambda x: x[1:], [0]),
+    (lambda x: {"0.weight": x[0]}, ["0.weight"])])
+def test_a_kept_tensor_is_placed_beside_a_frozen_one_too(monkeypatch, choose,
+                                                         wanted):
+    monkeypatch.setattr("ebsp.torch._values.HOST", torch.device("meta"))
+    model = nn.Sequential(nn.PReLU().requires_grad_(False), nn.PReLU())
+    kept = choose([x.detach().clone() for x in model.parameters()])
+    tree, = make(model=model, keep=[kept]).replica.save()["keep"]
+    placed = tree.values() if isinstance(tree, dict) else tree
+    assert [x.fields[1] for x in placed] == wanted

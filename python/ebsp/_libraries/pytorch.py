@@ -208,6 +208,8 @@ def multiply_all(tensors: list[Tensor], factor: float) -> None:
 
 def plain_name(name: str) -> str:
     """A name without the wrappers of torch.compile."""
+    if "_orig_mod" not in name:
+        return name
     return ".".join(part for part in name.split(".") if part != "_orig_mod")
 
 

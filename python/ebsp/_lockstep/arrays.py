@@ -18,6 +18,7 @@ from .._generators import Generators
 from .._libraries import names
 from .._needs import tell_needs
 from .._stand_in import StandIn
+from .._kinds import Kinds
 from .._values import Gap, Saver
 from .cuts import Grain
 from .datasets import Datasets
@@ -51,6 +52,7 @@ class _Replica:
         self.machine = f"{platform.machine()} {np.__version__}"
         self.is_in_main_memory = True
         self.steps = [0]
+        self._outlines = _keep.Outlines(self.keep)
         self.is_trained = self._was_tried = False
         self.n_trained = len(self.names)
         # The model before this step, unless the last has used ebsp.combine.
@@ -117,6 +119,9 @@ class _Replica:
                 return name
         return None
 
+    def has_inner_steps(self) -> bool:
+        return False
+
     def list_layers(self) -> list[object]:
         return []
 
@@ -134,6 +139,7 @@ class _Replica:
         kept = [_keep.take_apart(x, Saver(x, _keep.get_title(x), gaps))
                 for x in self.keep]
         return {"steps": self.steps, "keep": kept, "gaps": gaps,
+                **self._outlines.save(self.keep, Kinds()),
                 "combines": not self.base,
                 "precise": {name: x for name, x in self._model.items()
                             if x.itemsize > 4}}
@@ -146,13 +152,17 @@ class _Replica:
     def load(self, state: Any, may_keep_rates: bool,
              is_early: bool = False) -> None:
         self.steps = list(state["steps"])
-        for x, stored in _keep.pair(self.keep, state["keep"]):
-            _keep.put_together(x, stored)
+        for kept in self._outlines.pair(self.keep, Kinds(), state, is_early):
+            _keep.put_together(*kept)
         for name, array in state["precise"].items():
             self._model[name][...] = array
         self.base.clear()
         if not state.get("combines"):
             self.mark()
+
+    def find_mismatches(self, state: Any, is_final: bool) -> list[Gap]:
+        return [Gap(what, False)
+                for what in self._outlines.compare(self.keep, Kinds(), state)]
 
     def compare_settings(self, state: Any) -> None:
         """The settings are the script's."""

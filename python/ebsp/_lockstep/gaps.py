@@ -13,9 +13,12 @@ from .._error import Error
 from .._values import Gap
 from .group import Group
 from .replica import Replica
+from .states import collecting
 
 _MOST_NAMED = 2
 _ADVICE = "let a state_dict() give tensors, numbers and texts in its place"
+_MISMATCH_ADVICE = ("create it before ebsp.join, or before the loop if "
+                    "ebsp.steps() is past the step that creates it")
 
 
 def _read(saved: Any) -> list[Gap]:
@@ -42,11 +45,12 @@ class Gaps:
             return
         self._due = 2 * steps
         try:
-            if not (tried := self._replica.try_saving()):
-                return
-            saved, n_bytes = tried
-            self.check(saved)
-            n_bytes += sum(part.size for part in _tree.pack(saved))
+            with collecting(group, "it checks that its state can be saved"):
+                if not (tried := self._replica.try_saving()):
+                    return
+                saved, n_bytes = tried
+                self.check(saved)
+                n_bytes += sum(part.size for part in _tree.pack(saved))
         except Exception as reason:
             group.warn("no checkpoint can be taken, so a failure loses the "
                        f"work: {reason}; the files that the script saves "
@@ -79,3 +83,17 @@ class Gaps:
         elif gaps:
             group.doubt(f"a worker has gone on without {_name(gaps)}", _ADVICE,
                         can_check=False)
+
+    def compare(self, saved: Any, has_members: bool, is_final: bool) -> None:
+        """This worker has loaded that state. A final one may have what a
+        script does after its training, so a mismatch proves nothing there."""
+        group = self._group
+        if not (found := self._replica.find_mismatches(saved, is_final)):
+            return
+        cause = f"the script and the run's state differ in {_name(found)}"
+        if is_final or not any(x.steers for x in found):
+            group.doubt(cause, _MISMATCH_ADVICE, can_check=False)
+        elif has_members and group.size > 1:
+            group.withdraw(cause, _abi.CHOICE_FORCED)
+        else:
+            group.differ(cause, _MISMATCH_ADVICE)

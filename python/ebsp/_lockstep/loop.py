@@ -323,7 +323,8 @@ class Loop:
                 "them or to take statistics, read it under torch.no_grad(); "
                 "to train, do not store the mini-batches or test their size")
         elif (passes.has_optimizer and passes.n_unstepped
-              >= max(self._ahead.n_computed, _FEW_PASSES)):
+              >= max(self._ahead.n_computed, _FEW_PASSES)
+              and not self._replica.has_inner_steps()):
             self._group.warn(
                 "an epoch had no step of a joined optimizer: that is fine if "
                 "it only measures gradients; if another optimizer steps, pass "

@@ -156,6 +156,8 @@ class Membership:
             self._compare_settings(state)
             self._replica.take_values(self._values)
             self._replica.load(state["replica"], self._epochs.n_skipped == 0)
+            self._gaps.compare(state["replica"], not self.is_resumed,
+                               state["final"])
             self.variables.compare(state, self._passes.n_begun > 0)
             del state["replica"]  # others may still refer to the rest
         self._values = {}
@@ -174,6 +176,8 @@ class Membership:
         self._replica.take_values(self._values)
         if self.has_arrived():
             self._replica.load(self.state["replica"], False, is_early=True)
+            if self.is_resumed:
+                self._gaps.compare(self.state["replica"], False, True)
 
     def jump(self) -> None:
         """The script begins its loop where the run is."""
@@ -289,6 +293,7 @@ class Membership:
         if result.flags & _abi.RESULT_TAKES_LEAD:
             _, state = self._read_state(result)
             self._replica.load(state["replica"], False)
+            self._gaps.compare(state["replica"], False, False)
             self.draws.take(state["generators"])
         elif has_led and not group.leads:
             self.draws.take()

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any, Mapping, Protocol, Sequence
 
 from .._generators import Generators
+from .._values import Gap
 
 
 class Replica(Protocol):
@@ -73,6 +74,13 @@ class Replica(Protocol):
              is_early: bool = False) -> None:
         """With `may_keep_rates` the script may have set them meanwhile. With
         `is_early` it may still lack objects, and gets the state again."""
+
+    def find_mismatches(self, state: Any, is_final: bool) -> list[Gap]:
+        """What only the state has after `load`, or only the script."""
+
+    def has_inner_steps(self) -> bool:
+        """Whether an optimizer inside a joined one has stepped. SAM's
+        second_step does that without a step that counts."""
 
     def compare_settings(self, state: Any) -> str | None:
         """The settings of this script that `load` will override, if any."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import contextlib
 import ctypes
+import gc
 from time import monotonic_ns
 from typing import Any, Callable, Iterator, Mapping
 
@@ -22,6 +23,21 @@ _WORTH_COMPARING = 1 << 20  # bytes of kept objects
 _COMPARE = "compare"  # is given in place of a state with so many
 
 
+@contextlib.contextmanager
+def collecting(group: Group, task: str) -> Iterator[None]:
+    """The run shows the task if it takes long. A tree has several containers
+    for each tensor, and Python would search them for garbage many times."""
+    was_enabled = gc.isenabled()
+    group.client.report(_abi.REPORT_TASK, task)
+    gc.disable()
+    try:
+        yield
+    finally:
+        if was_enabled:
+            gc.enable()
+        group.client.report(_abi.REPORT_TASK)
+
+
 def give(group: Group, replica: Replica, kind: int, what: str,
          save: Callable[[], Any] | None = None, flags: int = 0,
          choose: Callable[[], Values] | None = None, **fields: Any) -> Result:
@@ -37,7 +53,8 @@ def give(group: Group, replica: Replica, kind: int, what: str,
         if group.leads:
             if is_for_others and group.maps_states:
                 flags |= _abi.COLLECT_OPTIONAL
-            with _tolerating(group, kind, flags):
+            with collecting(group, "it copies its state"), _tolerating(
+                    group, kind, flags):
                 values = (choose() if choose
                           else dict(enumerate(replica.list_values())))
                 parts = _tree.pack(save()) if save else []

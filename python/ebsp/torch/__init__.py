@@ -118,6 +118,11 @@ def load(model: Module | Sequence[Module],
                for name, tensor in whole.state_dict().items()
                if isinstance(tensor, torch.Tensor) and not tensor.is_nested}
     shapes = {name: tensor.shape for name, tensor in tensors.items()}
-    for name, (data, precision) in _checkpoint.read(run, shapes).items():
+    resized = _checkpoint.read_resized(run)
+    found = _checkpoint.read(run, shapes, resized.keys() & shapes.keys())
+    for name, buffer in whole.named_buffers():
+        if plain_name(name) in resized:
+            buffer.data = resized[plain_name(name)].to(buffer)
+    for name, (data, precision) in found.items():
         stored = torch.frombuffer(data, dtype=TYPES[precision])
         tensors[name].copy_(stored.view(shapes[name]))

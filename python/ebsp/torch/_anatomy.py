@@ -42,6 +42,13 @@ def is_dense(x: Tensor) -> bool:
         x.is_quantized or x.is_meta or x.is_nested or is_wrapper(x))
 
 
+def is_ordinary(x: Any) -> bool:
+    """A quick test for the usual tensor, which is dense and in order."""
+    return (type(x) is Tensor and x.layout is torch.strided
+            and not (x.is_quantized or x.is_meta or x.is_nested or x.is_conj()
+                     or x.is_neg()) and x.is_contiguous())
+
+
 def strip(x: Tensor) -> Tensor:
     """A mere Tensor with the same memory. It must not be a wrapper."""
     return pytorch.change_class(x, Tensor) if is_subclass(x) else x.detach()

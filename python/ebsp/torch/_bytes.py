@@ -11,7 +11,7 @@ import torch
 from torch import Tensor
 
 from .. import _tree
-from ._anatomy import is_dense, is_wrapper, strip
+from ._anatomy import is_dense, is_ordinary, is_wrapper, strip
 
 _INTEGERS = {1: torch.int8, 2: torch.int16, 4: torch.int32, 8: torch.int64}
 _PIECE = 1 << 20  # numbers that a device may have to rearrange at once
@@ -65,13 +65,15 @@ def _write(x: Tensor, address: int) -> None:
 
 def _save(x: Any) -> tuple[str, Sequence[int], _tree.Part] | None:
     """Gives only the values. ebsp.torch._values keeps all the rest."""
-    if x.is_nested or x.is_meta:
+    if is_usual := is_ordinary(x):
+        x = x.detach()
+    elif x.is_nested or x.is_meta:
         return None
-    if not is_wrapper(x):
+    elif not is_wrapper(x):
         x = x.dequantize() if x.is_quantized else strip(x)
     name = str(x.dtype).rpartition(".")[2] + " sparse" * x.is_sparse
     size = x.numel() * x.element_size()
-    if x.device.type == "cpu" and _is_in_order(x):
+    if x.is_cpu and (is_usual or _is_in_order(x)):
         return name, x.shape, _tree.Part(x.data_ptr(), size, x)
     return name, x.shape, _tree.Part(0, size, x, functools.partial(_write, x))
 

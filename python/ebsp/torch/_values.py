@@ -3,11 +3,13 @@
 
 Workers have different devices, so a tree names none. A tensor is on the
 `device` of the saver or loader, unless the tree says that it is in main
-memory, or beside some parameter.
+memory, or beside some tensor of the model.
 """
 from __future__ import annotations
 
-from typing import Any, Sequence
+import functools
+import itertools
+from typing import Any, Callable, Iterable, Sequence
 
 import torch
 from torch import Tensor
@@ -19,7 +21,7 @@ from .. import _values
 from .._libraries import pytorch
 from .._tree import LEFT_OUT, Tagged
 from . import _bytes
-from ._anatomy import is_dense, is_wrapper, strip
+from ._anatomy import is_dense, is_ordinary, is_wrapper, strip
 
 HOST = torch.device("cpu")
 _HALVES = {torch.float16, torch.bfloat16}  # a script chooses one by its device
@@ -29,16 +31,57 @@ class Model:
     """What a state may refer to, and does not hold itself."""
 
     def __init__(self, whole: Module, trained: Sequence[Tensor]) -> None:
-        self.trained = trained
+        self._whole, self.trained = whole, trained
         self.numbers = {id(x): i for i, x in enumerate(trained)}
-        self.addresses = {x.data_ptr() for x in trained if is_dense(x)}
-        # The numbers of the parameters of each shape, and one on each device.
-        self.shapes: dict[torch.Size, list[int]] = {}
-        self.devices: dict[torch.device, int] = {}
-        for i, x in enumerate(trained):
-            self.shapes.setdefault(x.shape, []).append(i)
-            self.devices.setdefault(x.device, i)
-        self.members = set(map(id, (*whole.parameters(), *whole.buffers())))
+
+    @functools.cached_property
+    def addresses(self) -> set[int]:
+        return {x.data_ptr() for x in self.trained if is_dense(x)}
+
+    @functools.cached_property
+    def named(self) -> dict[str, Tensor]:
+        """All parameters and buffers, in the order of a state_dict."""
+        return {pytorch.plain_name(name): x
+                for path, module in self._whole.named_modules()
+                for name, x in (*module.named_parameters(path, False),
+                                *module.named_buffers(path, False))}
+
+    @functools.cached_property
+    def members(self) -> set[int]:
+        return set(map(id, self.named.values()))
+
+    @functools.cached_property
+    def devices(self) -> dict[Any, torch.device]:
+        """By the names of all tensors, and the numbers of the trained ones."""
+        return {key: x.device for key, x in (*enumerate(self.trained),
+                                             *self.named.items())}
+
+    @functools.cached_property
+    def residents(self) -> dict[torch.device, Any]:
+        """The first key in `devices` of each device."""
+        return {x: key for key, x in reversed(self.devices.items())}
+
+    @functools.cached_property
+    def shapes(self) -> dict[Any, list[Any]]:
+        """The numbers of the trained parameters of each shape."""
+        return _sort_by_shape(enumerate(self.trained))
+
+    @functools.cached_property
+    def series(self) -> list[dict[Any, list[Any]]]:
+        """As `shapes`, for each series of tensors that a script may copy."""
+        parameters = ((pytorch.plain_name(name), x)
+                      for name, x in self._whole.named_parameters())
+        return [_sort_by_shape(self.named.items()), _sort_by_shape(parameters),
+                self.shapes]
+
+
+def _sort_by_shape(tensors: Iterable[tuple[Any, Tensor]]
+                   ) -> dict[Any, list[Any]]:
+    found: dict[Any, list[Any]] = {}
+    for key, x in tensors:
+        if not x.is_nested:
+            found.setdefault(x.shape, []).append(key)
+    return found
 
 
 def _is_paged(x: Tensor) -> bool:
@@ -52,34 +95,59 @@ class Saver(_values.Saver):
         super().__init__(*arguments)
         self._model, self.device = model, HOST
         self.bases: set[int] = set()  # the ids of tensors that the tree has
-        self._n_placed: dict[Any, int] = {}  # tensors of each shape
+        # The tensors of each shape that only their order can place.
+        self._unnamed: dict[Any, list[tuple[Tagged, torch.device]]] = {}
 
-    def _find_neighbour(self, x: Any, device: torch.device) -> int | None:
-        """The number of a parameter whose device it gets in another worker, or
-        None for main memory. That worker may spread its model otherwise, so
-        tensors of one shape go with the parameters of that shape in turn."""
+    def attempt(self, save: Callable[[], Any]) -> Any:
+        saved = super().attempt(save)
+        for shape in self._unnamed:
+            self._place_in_turn(shape)
+        return saved
+
+    def _place_in_turn(self, shape: torch.Size) -> None:
+        """Another worker may spread its model otherwise. So tensors of one
+        shape go in turn with those of the series that fits them best."""
+        def match(keys: list[Any]) -> list[tuple[Tagged, Any]]:
+            return [(x, key) for (x, device), key
+                    in zip(placed, itertools.cycle(keys))
+                    if model.devices.get(key) == device]
+
+        model, placed = self._model, self._unnamed[shape]
+        series = [model.shapes] * self._steers + model.series
+        best = max((x.get(shape, [None]) for x in series), key=lambda keys: (
+            len(match(keys)), len(placed) % len(keys) == 0))
+        for x, key in match(best):
+            x.fields[1] = key
+
+    def _save_placed(self, x: Any, device: torch.device) -> Tagged:
+        """With the key of a tensor of the model whose device it gets in
+        another worker, or None for main memory."""
+        usual, self.device = self.device, device
+        saved = Tagged("placed", [self._save_new(x), None])
+        self.device = usual
         if device == HOST:
-            return None
-        if isinstance(x, Tensor) and not x.is_nested and (
-                alike := self._model.shapes.get(x.shape)):
-            k = self._n_placed[x.shape] = self._n_placed.get(x.shape, -1) + 1
-            if self._model.trained[alike[k % len(alike)]].device == device:
-                return alike[k % len(alike)]
-        return self._model.devices.get(device, 0)
+            return saved
+        name = pytorch.plain_name(self._key)
+        if self._model.devices.get(name) == device:
+            saved.fields[1] = name
+            return saved
+        saved.fields[1] = self._model.residents.get(device, 0)
+        if isinstance(x, Tensor) and not x.is_nested:
+            self._unnamed.setdefault(x.shape, []).append((saved, device))
+        return saved
 
     def _save_new(self, x: Any) -> Any:
         if id(x) in self._model.numbers:
             return Tagged("parameter", [self._model.numbers[id(x)]])
+        if (is_ordinary(x) and x.device == self.device and not vars(x)
+                and not x.requires_grad and pytorch.get_base(x) is None):
+            return x
         if not isinstance(x, (Tensor, torch.Generator, torch.device)):
             return super()._save_new(x)
         device = x if isinstance(x, torch.device) else x.device
         if device.type != "meta" and (device == HOST) != (self.device == HOST):
             if not (isinstance(x, Tensor) and _is_paged(x)):
-                usual, self.device = self.device, device
-                saved = Tagged("placed", [self._save_new(x),
-                                          self._find_neighbour(x, device)])
-                self.device = usual
-                return saved
+                return self._save_placed(x, device)
         if isinstance(x, torch.device):
             return Tagged("device", [x.type == "meta"])
         if isinstance(x, torch.Generator):
@@ -159,9 +227,12 @@ class Loader(_values.Loader):
         return self._model.trained[stored.fields[0]]
 
     def follow_placed(self, stored: Tagged, own: Any) -> Any:
-        (inner, neighbour), trained = stored.fields, self._model.trained
-        return self.load_on(HOST if neighbour is None or not trained
-                            else trained[neighbour].device, inner, own)
+        inner, neighbour = stored.fields
+        devices = self._model.devices
+        device = HOST if neighbour is None else devices.get(neighbour)
+        if device is None or device.type == "meta":
+            device = devices.get(0, HOST)
+        return self.load_on(device, inner, own)
 
     def build_device(self, stored: Tagged, own: Any) -> torch.device:
         return (own if isinstance(own, torch.device)

@@ -24,6 +24,7 @@
     replica.py     the state for newcomers and checkpoints
     objects.py     the part of that state which optimizers and objects give
     constants.py   the part of that state which every worker loads itself
+    wrappers.py    optimizers that have others inside
     untrained.py   the tensors that the script changes without a gradient
     loader.py      cuts the mini-batches of a DataLoader
     source.py      draws and loads them, also through a subclass

@@ -80,6 +80,8 @@ class Constants:
         # A constant belongs to the state once it is no longer in here.
         self._outlines = {name: _outline(x.tensor)
                           for name, x in constants.items() if x.root in roots}
+        # Further zeros do not change a fingerprint.
+        self._sizes = {name: x.tensor.numel() for name, x in constants.items()}
 
     def _list(self) -> dict[str, _Constant]:
         """Of the tensors in the vector it has what their values lack."""
@@ -117,6 +119,7 @@ class Constants:
         self._outlines = outlines = {
             name: own for name, own in self._outlines.items()
             if name in constants
+            and constants[name].numel() == self._sizes[name]
             and own.fingerprint == fingerprint(constants[name])}
         return {"constants": {name: outlines[name].fingerprint
                               if name in outlines else _take_apart(tensor)
@@ -124,7 +127,9 @@ class Constants:
                 "types": {name: own[1:] for name, own in outlines.items()}}
 
     def load(self, state: Any) -> None:
-        constants = self._list()
+        """The state also has the levels that the lead has resized."""
+        constants = {**{x.name: _Constant(x.get(), x.name)
+                        for x in self._tensors.buffers}, **self._list()}
         for name, stored in state["constants"].items():
             if name not in constants:
                 continue

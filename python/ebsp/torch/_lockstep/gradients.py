@@ -358,7 +358,7 @@ class Gradients:
         views, n = self._memory.views(result.sum), len(self._parameters)
         targets = {}
         for i, level in enumerate(self._tensors.buffers, n):
-            if not result.present[i]:
+            if not result.present[i] or level.is_resized():
                 continue
             own = level.get()
             if level.is_statistic:

@@ -141,10 +141,10 @@ class Mapped:
         that a script has shrunk. Sizes are quicker to compare than shapes."""
         choice = self._choose(address, tuple(tensors))
         if list(map(Tensor.numel, tensors.values())) != choice.sizes:
-            self.check_shapes(tensors)
+            self._check_shapes(tensors)
         return choice
 
-    def check_shapes(self, tensors: Mapping[int, Tensor]) -> None:
+    def _check_shapes(self, tensors: Mapping[int, Tensor]) -> None:
         for i, tensor in tensors.items():
             if tensor.shape != self._shapes[i]:
                 raise Error(

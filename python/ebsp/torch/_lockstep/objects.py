@@ -26,9 +26,12 @@ from ..._values import Gap
 from .._table import list_parameters
 from .._values import HOST, Loader, Model, Saver
 from . import settings
+from .wrappers import keeping_containers, list_nested, list_states
 
 # A further entry of such a state, with the types of the parameters.
 _AS_HELD = "ebsp_types"
+# And one with the inner optimizers that a wrapper leaves out, by their index.
+_INNER = "ebsp_inner"
 
 
 def _adapt_options(stored: dict[str, Any], own: dict[str, Any]) -> None:
@@ -44,8 +47,44 @@ def _adapt_options(stored: dict[str, Any], own: dict[str, Any]) -> None:
             stored[key] = stored[key].item()
 
 
-def _find_tensors(x: Any) -> set[int]:
-    return set(map(id, _nested.find(x, torch.is_tensor)))
+def _adapt_groups(stored: Any, own: Any) -> None:
+    """A wrapper may have the groups anywhere in its state."""
+    if isinstance(stored, (list, tuple)) and isinstance(own, (list, tuple)):
+        stored, own = dict(enumerate(stored)), dict(enumerate(own))
+    if not (isinstance(stored, dict) and isinstance(own, dict)):
+        return
+    for key in (stored.keys() & own.keys()) - {"state"}:
+        if key != "param_groups":
+            _adapt_groups(stored[key], own[key])
+        elif len(stored[key]) != len(own[key]):
+            raise Error(f"the optimizer has {len(own[key])} groups of "
+                        "parameters, but that of the run has "
+                        f"{len(stored[key])}: add all of them before "
+                        "ebsp.join")
+        else:
+            for group, own_group in zip(stored[key], own[key]):
+                _adapt_options(group, own_group)
+
+
+def _has_usual_keys(state: Any) -> bool:
+    return (isinstance(state, dict) and isinstance(state.get("state"), dict)
+            and "param_groups" in state)
+
+
+def _find_tensors(tree: Any) -> set[int]:
+    """Is quicker than _nested.find for the many dictionaries of a state."""
+    def search(values: Iterable[Any]) -> None:
+        for x in values:
+            if type(x) is Tensor:
+                found.add(id(x))
+            elif isinstance(x, (dict, list)):
+                search(x.values() if isinstance(x, dict) else x)
+            else:
+                found.update(map(id, _nested.find(x, torch.is_tensor)))
+
+    found: set[int] = set()
+    search([tree])
+    return found
 
 
 def _list_types(opt: Optimizer) -> list[str]:
@@ -109,9 +148,10 @@ def _load_unchanged(opt: Optimizer, loaded: dict[str, Any],
             state[key] = _Sealed(x)
     with _Unconverted(_find_tensors(kept)):
         opt.load_state_dict(loaded)
-    for state, key, x in _list_entries(opt.state):
-        if isinstance(x, _Sealed):
-            state[key] = x.value
+    for states in list_states(opt):
+        for state, key, x in _list_entries(states):
+            if isinstance(x, _Sealed):
+                state[key] = x.value
 
 
 class States:
@@ -131,11 +171,12 @@ class States:
             return self.save_optimizer(x)
         return _keep.take_apart(x, Saver(self._model, x, name, self.gaps))
 
-    def load(self, x: Any, stored: Any) -> None:
+    def load(self, x: Any, stored: Any,
+             filler: _keep.Filler = _keep.Filler()) -> None:
         if isinstance(x, Optimizer):
             self.load_optimizer(x, stored)
         else:
-            _keep.put_together(x, stored,
+            _keep.put_together(x, stored, filler,
                                functools.partial(Loader, self._model))
 
     def _find_extras(self) -> dict[str, Module]:
@@ -159,55 +200,72 @@ class States:
                 x.set_extra_state(Loader(self._model, x, False).load(
                     stored[name], x.get_extra_state()))
 
-    def save_optimizer(self, opt: Optimizer) -> Any:
-        saver = Saver(self._model, opt, type(opt).__name__, self.gaps, True)
-        return saver.attempt(lambda: self._take_apart(opt, saver))
+    def _make_saver(self, opt: Optimizer) -> Saver:
+        return Saver(self._model, opt, type(opt).__name__, self.gaps, True)
 
-    def _take_apart(self, opt: Optimizer, saver: Saver) -> Any:
-        rest, devices = dict(opt.state_dict()), _find_devices(opt)
-        if not isinstance(rest.get("state"), dict):
-            return saver.save(rest)
+    def save_optimizer(self, opt: Optimizer) -> Any:
+        saver = self._make_saver(opt)
+        return saver.attempt(lambda: self._take_all_apart(opt, saver))
+
+    def _take_all_apart(self, opt: Optimizer, saver: Saver) -> Any:
+        whole, nested = opt.state_dict(), list_nested(opt)
+        saved = self._take_apart(opt, whole, saver)
+        given = _find_tensors(whole) if nested[1:] else set()
+        for i, inner in enumerate(nested[1:], 1):
+            held = _find_tensors(vars(inner).get("state"))
+            if held and held.isdisjoint(given) and isinstance(saved, dict):
+                given |= held
+                saved.setdefault(_INNER, {})[i] = self._take_apart(
+                    inner, inner.state_dict(), self._make_saver(inner))
+        return saved
+
+    def _take_apart(self, opt: Optimizer, whole: Any, saver: Saver) -> Any:
+        if not _has_usual_keys(whole):
+            saver.is_of_steps = True
+            return saver.save(whole)
+        rest, devices = dict(whole), _find_devices(opt)
         states = rest.pop("state")
         saved: dict[str, Any] = {**saver.save(rest), "state": {}}
         saver.bases, saver.is_of_steps = _find_tensors(states), True
         saver.is_late = id(opt) not in self._eager
         for key, state in states.items():
             saver.device = devices.get(key, HOST)
-            saved["state"].update(saver.save({key: state}))
+            if type(key) is int:
+                saved["state"][key] = saver.save(state)
+            else:  # the key may name a gap
+                saved["state"].update(saver.save({key: state}))
         for state, key, x in _list_entries(saved["state"]):
             if key == "step" and getattr(x, "tag", None) == "placed":
                 state[key] = x.fields[0]  # load_state_dict places it
-        if saver.bases <= _find_tensors(opt.state):
+        if saver.bases <= _find_tensors(list_states(opt)):
             saved[_AS_HELD] = _list_types(opt)
         return saved
 
     def load_optimizer(self, opt: Optimizer, stored: Any) -> None:
-        """The groups stay the same objects, which a script may refer to."""
         if stored is _tree.LEFT_OUT:
             return
-        groups = opt.param_groups
-        if len(groups) != len(stored["param_groups"]):
-            raise Error(f"the optimizer has {len(groups)} groups of "
-                        "parameters, but that of the run has "
-                        f"{len(stored['param_groups'])}: add all of them "
-                        "before ebsp.join")
+        types, inner = None, {}
+        if isinstance(stored, dict):
+            stored = dict(stored)
+            types, inner = stored.pop(_AS_HELD, None), stored.pop(_INNER, {})
         loaded = self._put_together(opt, stored)
-        for group, own in zip(loaded["param_groups"], groups):
-            _adapt_options(group, own)
-        opt.state.clear()
-        if types := loaded.pop(_AS_HELD, None):
-            _load_unchanged(opt, loaded, types)
-        else:
-            opt.load_state_dict(loaded)
-        for group, new in zip(groups, opt.param_groups):
-            group.update(new)
-        opt.param_groups = groups
+        _adapt_groups(loaded, opt.state_dict())
+        if getattr(type(opt), "load_state_dict",
+                   None) is Optimizer.load_state_dict:
+            opt.state.clear()  # for its memory; another class may need it
+        with keeping_containers(opt):
+            if types:
+                _load_unchanged(opt, loaded, types)
+            else:
+                opt.load_state_dict(loaded)
+        for i, x in enumerate(list_nested(opt)):
+            self.load_optimizer(x, inner.get(i, _tree.LEFT_OUT))
 
     def _put_together(self, opt: Optimizer, stored: Any) -> Any:
         """A parameter whose state lacks something begins without one."""
         own, devices = opt.state_dict(), _find_devices(opt)
         loader = Loader(self._model, opt, True)
-        if not isinstance(stored.get("state"), dict):
+        if not _has_usual_keys(stored):
             return loader.load(stored, own)
         loaded = loader.load({**stored, "state": {}}, own)
         loaded = _tree.fill_in(loaded, {**own, "state": {}})

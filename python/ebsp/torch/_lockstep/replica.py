@@ -20,8 +20,10 @@ from ..._generators import Generators
 from ..._libraries import python
 from ..._libraries.fabric import unwrap_optimizer
 from ..._objects import is_own
+from ..._values import Gap
 from .. import _bytes
 from .._bytes import cut
+from .._kinds import Kinds
 from .._table import as_real, fingerprint, list_parameters
 from . import settings
 from .constants import Constants
@@ -31,6 +33,7 @@ from .scalers import Scalers, is_scaler
 from .tensors import Tensors
 from .untrained import Untrained
 from .vector import TYPES
+from .wrappers import list_nested, list_states
 
 _SEARCH_SECONDS = 60  # after which schedulers are looked for again
 _PIECE = 1 << 20  # numbers that are converted at a time
@@ -86,10 +89,13 @@ class Replica:
         self.is_in_main_memory = tensors.devices[0].type == "cpu"
         self.steps = [0] * max(len(optimizers), 1)
         self.n_trained = len(tensors.trained)
-        self.is_trained = any(float(state.get("step", 1)) > 0
+        self.is_trained = any(float(x.get("step", 1)) > 0
                               for opt in optimizers
-                              for state in opt.state.values() if state)
-        self._eager = {id(opt) for opt in optimizers if opt.state}
+                              for x in getattr(opt, "state", {}).values()
+                              if isinstance(x, dict) and x)
+        self._eager = {id(x) for opt in optimizers for x in list_nested(opt)
+                       if any(list_states(x))}
+        self._outlines = _keep.Outlines(keep)
         self._tried: object = None  # how much there was to save at that time
         self._constants = Constants(tensors)
         self._untrained = Untrained(tensors)
@@ -120,6 +126,10 @@ class Replica:
     def count_step(self, optimizer: int) -> None:
         self.steps[optimizer] += 1
 
+    def has_inner_steps(self) -> bool:
+        return any(any(list_states(x)) for opt in self.optimizers
+                   for x in list_nested(opt)[1:])
+
     def expect_empty_epoch(self) -> None:
         """A scheduler may step in an empty epoch; its state is taken later."""
         warnings.filterwarnings("ignore", r"Detected call of `lr_scheduler")
@@ -141,13 +151,11 @@ class Replica:
 
     def write_values(self) -> None:
         values = dict(enumerate(self._tensors.values()))
-        self._memory.check_shapes(values)
         self._memory.write(self._memory.push, values)
         self._memory.finish()
 
     def read_values(self, address: int) -> None:
         values = dict(enumerate(self._tensors.values()))
-        self._memory.check_shapes(values)
         for i, view in enumerate(self._memory.views(address)):
             if _has_more_digits(values[i], view):
                 del values[i]
@@ -165,7 +173,6 @@ class Replica:
 
     def list_values(self) -> list[Any]:
         values = self._tensors.values()
-        self._memory.check_shapes(dict(enumerate(values)))
         self._memory.finish()
         return values
 
@@ -209,7 +216,7 @@ class Replica:
         whole = self._tensors.whole
         return [*self.keep, *whole.parameters(), *whole.buffers(),
                 *(x for x in whole.modules() if not is_own(x)),
-                *(opt.state for opt in self.optimizers),
+                *(x for opt in self.optimizers for x in list_states(opt)),
                 *self.generators.objects]
 
     def describe_constants(self) -> Any:
@@ -221,6 +228,9 @@ class Replica:
     def save(self, with_gradients: bool = False) -> Any:
         states = States(self._tensors.whole, self._tensors.trained,
                         self._eager)
+        helpers = self._find_helpers(_SEARCH_SECONDS)
+        if not any(self.steps):  # the script may yet create a scheduler
+            self._searched = -float("inf")
         return {
             "steps": self.steps, "seed": self.seed, **self._constants.save(),
             "precise": {i: x for i, x in enumerate(self._tensors.values())
@@ -231,20 +241,24 @@ class Replica:
             "optimizers": list(map(states.save_optimizer, self.optimizers)),
             "later": self._later, "settings": self._run_settings,
             "helpers": [(type(x).__name__, states.save(x, type(x).__name__))
-                        for x in self._find_helpers(_SEARCH_SECONDS)],
+                        for x in helpers],
             "keep": [states.save(x, _keep.get_title(x)) for x in self.keep],
+            **self._outlines.save(self.keep, Kinds(self._tensors.whole)),
+            "resized": self._tensors.list_resized(),
+            "names": list(self._tensors.list_saved()),
             "extras": states.save_extras(),
             "gaps": list(dict.fromkeys(states.gaps))}
 
     def try_saving(self) -> tuple[Any, int] | None:
-        extent = [(id(opt), len(opt.state)) for opt in self.optimizers]
+        values = self._tensors.values()  # fails if they no longer fit
+        extent = [(id(opt), *map(len, list_states(opt)))
+                  for opt in self.optimizers]
         if extent == self._tried:
             return None
         self._tried, searched = extent, self._searched
         saved = self.save()
         self._searched = searched  # the script may yet create a scheduler
-        return saved, sum(x.numel() * x.element_size()
-                          for x in self._tensors.values())
+        return saved, sum(x.numel() * x.element_size() for x in values)
 
     def load(self, state: Any, may_keep_rates: bool,
              is_early: bool = False) -> None:
@@ -255,8 +269,9 @@ class Replica:
         states = States(self._tensors.whole, self._tensors.trained,
                         knows_gaps="gaps" in state)
         states.load_extras(state.get("extras", {}))
-        for x, stored in _keep.pair(self.keep, state["keep"]):
-            states.load(x, stored)
+        for kept in self._outlines.pair(self.keep, Kinds(self._tensors.whole),
+                                        state, is_early):
+            states.load(*kept)
         later = state.get("later", {})
         if is_early and (later or self._later):
             return
@@ -274,6 +289,24 @@ class Replica:
         self._rescale_gradients(state)
         if may_keep_rates and not has_schedulers:
             self.set_rates(rates)
+
+    def find_mismatches(self, state: Any, is_final: bool) -> list[Gap]:
+        """A trained parameter under another name is used in another way, as
+        after pruning. Older checkpoints list no names."""
+        tensors, own = self._tensors, self._tensors.list_saved()
+        names = own.keys() ^ set(state.get("names", own))
+        names |= set(tensors.list_resized()) - state["constants"].keys()
+        trained = set(tensors.trained)
+        others = list(self._outlines.compare(self.keep, Kinds(tensors.whole),
+                                             state))
+        if not is_final:
+            kinds = dict(state["helpers"]).keys() ^ {
+                type(x).__name__ for x in self._find_helpers(0)}
+            # A script may use a gradient scaler only on some devices.
+            others += [f"the {x}" for x in sorted(kinds) if "Scaler" not in x]
+            self._searched = -float("inf")
+        return [*(Gap(f'"{x}"', own.get(x) in trained) for x in sorted(names)),
+                *(Gap(what, False) for what in others)]
 
     def compare_settings(self, state: Any) -> str | None:
         pairs = list(zip(self._own_settings, _get_settings(state)))

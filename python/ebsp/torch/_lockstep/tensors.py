@@ -14,7 +14,8 @@ from ..._error import Error, get_gpu_advice
 from ..._libraries import pytorch
 from ..._libraries.pytorch import get_version, plain_name
 from .._memory import describe_machine
-from .._table import Place, Table, as_real, list_devices, list_parameters
+from .._table import (Place, Table, as_real, list_buffers, list_devices,
+                      list_parameters)
 from .vector import TYPES
 
 _requires_grad = attrgetter("requires_grad")
@@ -34,7 +35,17 @@ class Buffer:
         self.name, self.get = place.name, place.get
         self._module: Any = place.module
         self.is_statistic = pytorch.has_running_statistics(place.module)
+        self._shape = self.get().shape
         self.remember()
+
+    def is_resized(self) -> bool:
+        """Then it no longer fits into the vector, and counts as a constant."""
+        return self.get().shape != self._shape
+
+    def get_values(self) -> Tensor:
+        """What the vector has in its place."""
+        own = self.get()
+        return own.new_zeros(self._shape) if self.is_resized() else own
 
     def remember(self) -> None:
         self._seen = self.get(), get_version(self.get())
@@ -42,9 +53,9 @@ class Buffer:
     def has_changed(self) -> bool:
         """Normalization changes its statistics without counting a version."""
         if self.is_statistic:
-            return bool(self._module.training)
+            return bool(self._module.training) and not self.is_resized()
         tensor, (seen, version) = self.get(), self._seen
-        return (tensor.shape == seen.shape
+        return (tensor.shape == self._shape
                 and (tensor is not seen or get_version(tensor) != version))
 
 
@@ -138,11 +149,26 @@ class Tensors(Table):
 
     def values(self) -> list[Tensor]:
         """The tensors of `entries`."""
-        return [as_real(x) for x in (*self.trained, *self.levels())]
+        values = list(map(as_real, self.trained))
+        for x, entry in zip(values, self.entries):
+            if x.shape != entry.shape:
+                raise Error(f'"{entry.name}" of the shape {list(entry.shape)} '
+                            f"has become {list(x.shape)}")
+        return values + [as_real(x.get_values()) for x in self.buffers]
+
+    def list_resized(self) -> list[str]:
+        return [x.name for x in self.buffers if x.is_resized()]
+
+    def list_saved(self) -> dict[str, Tensor]:
+        """The parameters and the persistent buffers that the model has now."""
+        return {**{name: x for name, x, module, key in list_buffers(self.whole)
+                   if pytorch.is_persistent(module, key)},
+                **{plain_name(name): x
+                   for name, x in self.whole.named_parameters()}}
 
     def constants(self) -> dict[str, Tensor]:
         """Frozen parameters, and the buffers that are no levels."""
-        levels = {place.name for place in self.places}
+        levels = {x.name for x in self.buffers if not x.is_resized()}
         buffers = {plain_name(name): tensor
                    for name, tensor in self.whole.named_buffers()}
         return {name: tensor
