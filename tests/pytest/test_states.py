@@ -358,8 +358,9 @@ def look(worker):
 
 def test_the_lead_tells_the_size_of_its_state_once():
     group, _ = look(make(keep=[{"x": torch.zeros(10_000), "f": len}]))
+    waits = _abi.REPORT_TASK, _abi.REPORT_PROGRESS
     (_, (kind,), told), = [x for x in group.mock_calls
-                           if x.args[0] != _abi.REPORT_TASK]
+                           if x.args[0] not in waits]
     assert kind == _abi.REPORT_STATE_SIZE and 40_000 < told["samples"] < 50_000
 
 

@@ -29,6 +29,7 @@ def collecting(group: Group, task: str) -> Iterator[None]:
     for each tensor, and Python would search them for garbage many times."""
     was_enabled = gc.isenabled()
     group.client.report(_abi.REPORT_TASK, task)
+    group.client.report(_abi.REPORT_PROGRESS)  # the wait begins with a count
     gc.disable()
     try:
         yield
