@@ -27,7 +27,8 @@ map(const struct ebsp_run *run, struct region *to, int fd, int prot)
     p = mmap(NULL, (size_t)st.st_size, prot, MAP_SHARED, fd, 0);
     if (p == MAP_FAILED)
         return client_fail("shared memory: %s", strerror(errno));
-    *to = (struct region){p, (size_t)st.st_size};
+    to->base = p;
+    to->n_bytes = (size_t)st.st_size;
     return EBSP_OK;
 }
 
@@ -119,9 +120,12 @@ shed_sums(struct ebsp_run *run)
 {
     for (struct mapped_sums *s = run->sums; s && !s->is_shed; s = s->older) {
         s->is_shed = s->is_outdated;
-        if (s->is_shed && s->region.base)
-            (void)mmap(s->region.base, s->region.n_bytes, PROT_READ,
-                       MAP_FIXED | MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+        if (!s->is_shed || !s->region.base)
+            continue;
+        s->region.base = mmap(s->region.base, s->region.n_bytes, PROT_READ,
+                              MAP_FIXED | MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+        if (s->region.base == MAP_FAILED)
+            s->region.base = NULL; /* the address may be free for others now */
     }
 }
 

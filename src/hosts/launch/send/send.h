@@ -22,8 +22,8 @@ struct buf;
 struct err;
 struct send_file;
 
-#define SEND_BLOCK ((size_t)256 << 10) /* the most bytes of a file in a block  \
-                                        */
+/* The most bytes of a file in one block. */
+#define SEND_BLOCK ((size_t)256 << 10)
 
 enum send_answer {
     SEND_EQUAL,
