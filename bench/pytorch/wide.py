@@ -57,7 +57,7 @@ def main() -> None:
             resume(model, opt)
     else:
         loader = ebsp.join(model, opt, loader)
-        rank = ebsp.rank()
+        rank = min(ebsp.rank(), 1)  # a newcomer stands in for worker 1
     steps = os.open(f"steps.{rank}", os.O_WRONLY | os.O_CREAT | os.O_APPEND)
     for x in loader:
         model(x).square().mean().backward()
