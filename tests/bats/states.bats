@@ -296,3 +296,14 @@ os.rename("run", "moved")' -n 1
     ebsp ctl run net 0:rate=1gbit
     ends_with 0
 }
+
+# bats test_tags=extra
+@test "a worker that has left for good leaves no gradient in memory" {
+    has_pushes() { [ "$(grep -c ebsp-push "/proc/$pid/maps")" -eq "$1" ]; }
+    starts 1 -n 2
+    has_pushes 2
+    ebsp ctl run remove-worker 1
+    within 5 has_pushes 1
+    touch end
+    ends_with 0
+}

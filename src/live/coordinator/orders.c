@@ -234,7 +234,7 @@ slot_alloc_push(struct worker_slot *w, struct err *err)
         shm_new_in(&w->shared, w->shared.fd, vector_bytes(w), SHM_PEERS_WRITE,
                    NULL) == 0)
         w->push = (float *)(void *)w->shared.base;
-    /* In lockstep only the lead's state arrives here. */
+    /* In lockstep nothing arrives here. */
     if (!w->push)
         w->push = mem_reserve(vector_bytes(w));
     return w->push ? 0 : shortage_fail(err, "the gradients of a worker");

@@ -650,6 +650,7 @@ lockstep_advance(struct coordinator *co)
             w->ordered_ns = co->clock.now_ns;
         else if (windows_is_waiting(w))
             w->waited_until_ns = clock_now_ns();
+    lockstep_free_absent(co);
     l->is_advancing = false;
 }
 

@@ -289,6 +289,8 @@ void lockstep_dismiss(struct worker_slot *w, const char *why);
 /* Lets the workers rest that were just admitted but are not wanted by the
  * policy, before they get any state. */
 void lockstep_turn_away(struct coordinator *co);
+/* Gives back the gradients of the workers that have left for good. */
+void lockstep_free_absent(struct coordinator *co);
 /* Ends the pauses of the workers that rest. */
 void lockstep_recall(struct coordinator *co);
 /* Handles ENTER. */

@@ -51,6 +51,15 @@ lockstep_on_cut(struct worker_slot *w)
     remove_member(w);
 }
 
+/* The store holds no push of lockstep, so this cannot fail. */
+void
+lockstep_free_absent(struct coordinator *co)
+{
+    EACH_SLOT (w, co)
+        if (w->state == SLOT_ABSENT && !w->conn && w->shared.base)
+            (void)slot_free_push(w, NULL);
+}
+
 void
 lockstep_dismiss(struct worker_slot *w, const char *why)
 {
