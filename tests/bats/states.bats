@@ -60,6 +60,7 @@ ebsp.load(model, "run")
 assert model["half"][2] == model["full"][1] % 1000 and model["full"][1] > 1'
 }
 
+# bats test_tags=sanitized
 @test "a checkpoint and a newcomer give their memory back" {
     starts 20 -n 1
     ebsp ctl run checkpoint
