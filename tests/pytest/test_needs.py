@@ -8,6 +8,8 @@ torch = pytest.importorskip("torch", reason="needs: torch")
 
 from torch.optim import SGD, AdamW, RMSprop  # noqa: E402
 
+from ebsp._libraries.pytorch import measure_all  # noqa: E402
+from ebsp._needs import _count_private_bytes  # noqa: E402
 from ebsp.torch._needs import guess_states  # noqa: E402
 
 
@@ -24,3 +26,14 @@ def test_the_guess_is_the_state_of_the_first_step(make, dtype):
     assert guessed == sum(v.numel() * v.element_size()
                           for v in opt.state[x].values()
                           if torch.is_tensor(v) and v.dim())
+
+
+@pytest.mark.newest
+def test_measuring_gradients_of_16_bits_leaves_no_copy_in_the_heap():
+    if torch.__version__ < "2.4":
+        pytest.skip("needs: the newest PyTorch")
+    gradients = [torch.full((300_000,), -2, dtype=torch.bfloat16)
+                 for _ in range(100)]
+    before = _count_private_bytes()
+    assert measure_all(gradients).tolist() == [600_000] * 100
+    assert _count_private_bytes() - before < 30e6

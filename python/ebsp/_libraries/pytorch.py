@@ -32,6 +32,7 @@ _HAS_STEP_HOOKS = hasattr(Optimizer, "register_step_post_hook")  # from 2.0 on
 # In the first versions of PyTorch 2, torch.compile switches these hooks off.
 _KEEPS_STEP_HOOKS = _VERSION >= (2, 5)
 _HAS_WIDE_NORMS = _VERSION >= (2, 4)
+_PIECE = 1 << 18  # numbers that are converted at a time
 _NARROW = torch.float16, torch.bfloat16, torch.float32
 _DRAWS = {torch: ("rand", "randn", "randint", "rand_like", "randn_like",
                   "randint_like", "normal", "bernoulli"),
@@ -177,6 +178,14 @@ def copy_all(targets: list[Tensor], sources: list[Tensor]) -> None:
         target.copy_(source)
 
 
+def _measure_in_pieces(tensor: Tensor) -> float:
+    """The processor first converts 16 bits to a copy of float32. A small
+    tensor with the result would keep the heap from using that memory again."""
+    flat = tensor.reshape(-1)
+    return sum(float(flat[at:at + _PIECE].abs().float().sum())
+               for at in range(0, len(flat), _PIECE))
+
+
 def measure_all(tensors: list[Tensor]) -> Tensor:
     """Returns the sum of the magnitudes in each of some dense tensors, on the
     device of the first. It takes a few kernels, and does not wait for them."""
@@ -185,6 +194,10 @@ def measure_all(tensors: list[Tensor]) -> Tensor:
     wide = {"dtype": torch.float32} if _HAS_WIDE_NORMS and all(
         x.dtype in _NARROW for x in tensors) else {}
     with torch.no_grad():
+        if (wide and all(x.is_cpu for x in tensors)
+                and any(x.element_size() == 2 for x in tensors)):
+            return torch.tensor(list(map(_measure_in_pieces, tensors)),
+                                dtype=torch.float32, device="cpu")
         norms = measure(tensors, 1, **wide)
         device = norms[0].device
         return torch.stack([x if x.device == device else x.to(device)
