@@ -52,7 +52,8 @@ memory memory_scripts policies growth zipline codecs codecs_cached own_data" ]
     local script options=0
     for script in "$bench"/run "$bench"/*.sh "$bench"/*.py; do
         # The others import or start these.
-        [[ $script != */@(script|race_@(delay|heat|job|networks|routes|scenes|turns)|pages).py ]] || continue
+        [[ $script != */@(script|memory_scripts|pages).py ]] || continue
+        [[ $script != */race_@(delay|heat|job|networks|routes|scenes|turns).py ]] || continue
         run "$script" --help
         [ "$status" -eq 0 ] || { echo "$script --help: $status" && return 1; }
         # shellcheck disable=SC2154 # set by run
