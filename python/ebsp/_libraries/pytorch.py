@@ -194,7 +194,7 @@ def measure_all(tensors: list[Tensor]) -> Tensor:
     wide = {"dtype": torch.float32} if _HAS_WIDE_NORMS and all(
         x.dtype in _NARROW for x in tensors) else {}
     with torch.no_grad():
-        if (wide and all(x.is_cpu for x in tensors)
+        if (wide and all(x.device.type == "cpu" for x in tensors)
                 and any(x.element_size() == 2 for x in tensors)):
             return torch.tensor(list(map(_measure_in_pieces, tensors)),
                                 dtype=torch.float32, device="cpu")
