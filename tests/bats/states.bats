@@ -219,7 +219,7 @@ END
     chmod +x in-group
 }
 
-# bats test_tags=extra
+# bats test_tags=extra,plain
 @test "the training waits for a checkpoint that fits only between two steps" {
     limit_memory 260
     trains 'train(2, 80, lambda: numpy.ones(110 * 10**6, "u1"))' -n 1 --checkpoint-every 1 --on-worker-loss abort
@@ -228,7 +228,7 @@ END
     [ "$(grep -c '"event":"checkpoint"' run/events.jsonl)" -ge 2 ]
 }
 
-# bats test_tags=extra
+# bats test_tags=extra,plain
 @test "a kill for lack of memory is named" {
     limit_memory 100
     trains 'train(2, 200)' -n 1 --on-worker-loss abort
@@ -236,7 +236,7 @@ END
     grep -q 'the kernel has ended it for lack of main memory' log
 }
 
-# bats test_tags=extra
+# bats test_tags=extra,plain
 @test "a script that ends well without room for its state has lost nothing" {
     limit_memory 150
     trains 'train(2, 80)' -n 1

@@ -165,7 +165,7 @@ deliver_bulk(void *ctx)
     if (!carries(f->from))
         return;
     must(f->place || f->h.bulk_len == 0, "a bulk has no place");
-    if (f->place)
+    if (f->place && f->h.bulk_len > 0)
         memcpy(f->place, f->bulk, f->h.bulk_len);
     trace(f);
     c->occasion = f->occasion;
