@@ -178,12 +178,22 @@ def copy_all(targets: list[Tensor], sources: list[Tensor]) -> None:
         target.copy_(source)
 
 
+def cut(x: Tensor, most: int) -> Iterator[Tensor]:
+    """Yields views of at most so many numbers, in the order of the rows."""
+    if x.numel() <= most:
+        yield x
+    elif (n_rows := most // (x.numel() // len(x))) > 0:
+        for first in range(0, len(x), n_rows):
+            yield x[first:first + n_rows]
+    else:
+        for i in range(len(x)):
+            yield from cut(x[i], most)
+
+
 def _measure_in_pieces(tensor: Tensor) -> float:
     """The processor first converts 16 bits to a copy of float32. A small
     tensor with the result would keep the heap from using that memory again."""
-    flat = tensor.reshape(-1)
-    return sum(float(flat[at:at + _PIECE].abs().float().sum())
-               for at in range(0, len(flat), _PIECE))
+    return sum(float(x.abs().float().sum()) for x in cut(tensor, _PIECE))
 
 
 def measure_all(tensors: list[Tensor]) -> Tensor:

@@ -5,28 +5,17 @@ from __future__ import annotations
 import ctypes
 import functools
 import warnings
-from typing import Any, Iterator, Sequence
+from typing import Any, Sequence
 
 import torch
 from torch import Tensor
 
 from .. import _tree
+from .._libraries.pytorch import cut
 from ._anatomy import is_dense, is_ordinary, is_wrapper, strip
 
 _INTEGERS = {1: torch.int8, 2: torch.int16, 4: torch.int32, 8: torch.int64}
 _PIECE = 1 << 20  # numbers that a device may have to rearrange at once
-
-
-def cut(x: Tensor, most: int) -> Iterator[Tensor]:
-    """Yields views of at most so many numbers, in the order of the rows."""
-    if x.numel() <= most:
-        yield x
-    elif (n_rows := most // (x.numel() // len(x))) > 0:
-        for first in range(0, len(x), n_rows):
-            yield x[first:first + n_rows]
-    else:
-        for i in range(len(x)):
-            yield from cut(x[i], most)
 
 
 def as_integers(x: Tensor) -> Tensor:

@@ -16,7 +16,7 @@ from .._error import Error
 from .._libraries import pytorch
 from .._libraries.pytorch import plain_name
 from ._anatomy import is_dense, is_encoded, list_fields, strip
-from ._bytes import as_integers, cut
+from ._bytes import as_integers
 from ._values import put_together, take_apart
 
 _PACKED = re.compile(r"bits|int[1-7]$|_x2$")  # types that cannot be converted
@@ -54,7 +54,7 @@ def fingerprint(tensor: Tensor) -> int:
     # would fragment the heap, so one buffer serves them all.
     wide = bits.new_empty(_PIECE, dtype=dtype)
     total = bits.new_zeros((), dtype=dtype)
-    for piece in cut(bits, _PIECE):
+    for piece in pytorch.cut(bits, _PIECE):
         total += wide[:piece.numel()].view(piece.shape).copy_(piece).sum(
             dtype=dtype)
     return int(total)

@@ -19,10 +19,10 @@ from ..._error import Error
 from ..._generators import Generators
 from ..._libraries import python
 from ..._libraries.fabric import unwrap_optimizer
+from ..._libraries.pytorch import cut
 from ..._objects import is_own
 from ..._values import Gap
 from .. import _bytes
-from .._bytes import cut
 from .._kinds import Kinds
 from .._table import as_real, fingerprint, list_parameters
 from . import settings
