@@ -110,6 +110,9 @@ struct placement_ops {
 
     /* ---- orders, pushes and updates ---- */
 
+    /* True: the coordinator keeps a whole push for each worker, and each
+     * version of the parameters that a worker still reads. */
+    bool keeps_all;
     /* True: workers send their vectors to others than the coordinator. */
     bool is_bypassed;
     /* True: parameters go with their order as one piece, however many. */

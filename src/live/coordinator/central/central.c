@@ -62,6 +62,7 @@ const struct placement_ops central_placement = {
     .prepare = slot_prepare,
     .on_ready = slot_become_ready,
 
+    .keeps_all = true,
     .pull = slot_pull,
 
     .evaluate = central_evaluate,

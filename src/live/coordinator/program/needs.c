@@ -17,7 +17,7 @@ program_add_need(const struct coordinator *co, struct memory_need *n)
     uint32_t n_versions = 1 + (program_has_rounds(co) ? 1 : n_all);
     double n_planes;
 
-    if (!n->is_home || co->placement != &central_placement) {
+    if (!n->is_home || !co->placement->keeps_all) {
         n->exchange = 2 * n->vector * n->n_workers;
         return;
     }
@@ -96,27 +96,49 @@ was_warned(const struct worker_slot *w)
     return false;
 }
 
-/* The coordinator's machine holds the state even if it has no worker. */
 static void
-check_machines(struct worker_slot *like)
+check_machine(struct worker_slot *w, const char *home)
 {
-    struct coordinator *co = like->coordinator;
-    char home[WIRE_HOST_CAP] = "";
-    struct machine_memory own;
     struct memory_need n;
 
-    (void)gethostname(home, sizeof home - 1);
-    EACH_SLOT (w, co) {
-        if (!w->conn || !w->needs.has_joined || was_warned(w))
-            continue;
-        n = add_up(w, w->hostname, is_on(w, home));
-        w->needs.was_warned = compare(co, w->host, &n, w->needs.machine);
-    }
-    n = add_up(like, home, true);
+    if (!w->conn || !w->needs.has_joined || was_warned(w))
+        return;
+    n = add_up(w, w->hostname, is_on(w, home));
+    w->needs.was_warned =
+        compare(w->coordinator, w->host, &n, w->needs.machine);
+}
+
+/* The coordinator's machine holds the state even if it has no worker. */
+static void
+check_home(const struct worker_slot *like, const char *home)
+{
+    struct coordinator *co = like->coordinator;
+    struct memory_need n = add_up(like, home, true);
+    struct machine_memory own;
+
+    EACH_SLOT (w, co)
+        if (w->needs.has_joined && is_on(w, home)) {
+            check_machine(w, home);
+            return;
+        }
     if (n.n_workers == 0 && !co->program.was_home_warned &&
         machine_get_memory(&own, NULL) == 0)
         co->program.was_home_warned =
             compare(co, "this machine", &n, own.total);
+}
+
+/* A worker changes the need of its own machine and of the coordinator's.  Only
+ * the size of the state concerns all machines. */
+static void
+check_machines(struct worker_slot *changed, bool concerns_all)
+{
+    char home[WIRE_HOST_CAP] = "";
+
+    (void)gethostname(home, sizeof home - 1);
+    EACH_SLOT (w, changed->coordinator)
+        if (concerns_all || w == changed)
+            check_machine(w, home);
+    check_home(changed, home);
 }
 
 void
@@ -140,7 +162,7 @@ program_note_need(struct worker_slot *w, const struct msg_report *m)
     else
         return;
     if (n->has_joined)
-        check_machines(w);
+        check_machines(w, m->kind == EBSP_REPORT_STATE_SIZE);
 }
 
 void
@@ -149,5 +171,5 @@ program_check_needs(struct worker_slot *w)
     if (w->needs.has_joined || !w->coordinator->engine->add_need)
         return;
     w->needs.has_joined = true;
-    check_machines(w);
+    check_machines(w, false);
 }
