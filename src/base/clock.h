@@ -6,6 +6,12 @@
 
 #define NS_PER_S INT64_C(1000000000)
 
+static inline double
+clock_seconds(int64_t ns)
+{
+    return (double)ns / (double)NS_PER_S;
+}
+
 /* Monotonic time in nanoseconds; only differences have a meaning. */
 int64_t clock_now_ns(void);
 /* Like clock_now_ns, but includes the time while the machine is suspended. */

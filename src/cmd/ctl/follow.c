@@ -23,11 +23,11 @@ show_waits(const json_t *status)
 
     for (size_t i = 0; i < json_array_size(waits); i++) {
         const json_t *wait = json_array_get(waits, i);
-        const char *text = json_string_value(json_object_get(wait, "text"));
-        double own = json_number_value(json_object_get(wait, "done"));
+        const char *text = json_get_text(wait, "text");
+        double own = json_get_number(wait, "done");
         char shown[512];
 
-        if (!text || own == 0)
+        if (!(own > 0))
             continue;
         str_escape(shown, sizeof shown, text, strlen(text));
         fprintf(stderr, "%s\n", shown);

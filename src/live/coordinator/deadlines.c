@@ -16,12 +16,6 @@
 #define QUIET_NS  clock_limit(10 * NS_PER_S)
 #define MAX_NAMED 8 /* workers in one line of the log */
 
-static double
-seconds(int64_t ns)
-{
-    return (double)ns / (double)NS_PER_S;
-}
-
 /* Logs the workers that the policy waits for.  Once stalls.c has named one,
  * that file repeats the warning, less and less often. */
 static void
@@ -40,9 +34,9 @@ log_running(struct coordinator *co, int64_t now)
                  "update %llu: waiting %.1f s for worker %u (%s), last push "
                  "%llu, heartbeat %.1f s ago",
                  (unsigned long long)coordinator_count_updates(co),
-                 seconds(now - co->clock.last_event_ns), i, w->host,
+                 clock_seconds(now - co->clock.last_event_ns), i, w->host,
                  (unsigned long long)w->sums.iterations,
-                 seconds(now - conn_get_last_heard(w->conn)));
+                 clock_seconds(now - conn_get_last_heard(w->conn)));
     }
 }
 
@@ -79,8 +73,9 @@ log_joined(struct coordinator *co, int64_t now)
         co->clock.has_noted_start = true;
         co->engine->describe_joined(co, how, sizeof how);
         log_line(co->c.log, is_known ? LOG_INFO : LOG_NOTE, "run",
-                 "waiting %.0f s for worker%s %s: %s", seconds(now - since_ns),
-                 n > 1 ? "s" : "", names.data, how);
+                 "waiting %.0f s for worker%s %s: %s",
+                 clock_seconds(now - since_ns), n > 1 ? "s" : "", names.data,
+                 how);
         co->clock.logged_ns = now;
     }
     buf_release(&names);
@@ -103,7 +98,7 @@ log_starting(struct coordinator *co, int64_t now)
         else
             co->c.starter->describe(co->c.starter_ctx, i, how, sizeof how);
         log_warn(co->c.log, "run", "waiting %.0f s for worker %u %s",
-                 seconds(now - w->since_ns), i, how);
+                 clock_seconds(now - w->since_ns), i, how);
         co->clock.logged_ns = now;
     }
     log_joined(co, now);
@@ -131,7 +126,7 @@ deadline_is_silent(struct coordinator *co, struct worker_slot *w, int64_t now)
     if (silence <= adaptive_timeout_limit_ns(&w->beats, b))
         return false;
     str_printf(why, sizeof why, "no sign of life for %.1f s (limit %s)",
-               seconds(silence),
+               clock_seconds(silence),
                adaptive_timeout_text(&w->beats, b, limit, sizeof limit));
     coordinator_worker_cut(co, w, why);
     return true;
@@ -156,7 +151,7 @@ is_not_reading(struct coordinator *co, struct worker_slot *w, int64_t now)
         return false;
     str_printf(why, sizeof why,
                "it has read nothing for %.1f s, %zu bytes wait",
-               seconds(unread_ns), queued);
+               clock_seconds(unread_ns), queued);
     coordinator_worker_cut(co, w, why);
     return true;
 }
@@ -178,10 +173,11 @@ deadline_is_stuck(struct coordinator *co, struct worker_slot *w, int64_t now)
     if (test_lapse_scale(TEST_STUCK, w->pid,
                          waits_get_idle(w, since_ns, now)) <= limit_ns)
         return false;
-    str_printf(
-        why, sizeof why, "iteration %llu has taken %.1f s so far (limit %s)",
-        (unsigned long long)w->order.iteration, seconds(now - w->ordered_ns),
-        adaptive_timeout_text(&w->steps, b, limit, sizeof limit));
+    str_printf(why, sizeof why,
+               "iteration %llu has taken %.1f s so far (limit %s)",
+               (unsigned long long)w->order.iteration,
+               clock_seconds(now - w->ordered_ns),
+               adaptive_timeout_text(&w->steps, b, limit, sizeof limit));
     coordinator_worker_lost(co, w, ERR_WORKERS, why);
     return true;
 }
@@ -201,7 +197,7 @@ deadline_check_ready(struct worker_slot *w, bool may_compute, int64_t now)
     if (waits_get_idle(w, w->since_ns, now) <= limit)
         return;
     str_printf(why, sizeof why, "it is not ready after %.0f s: %s",
-               seconds(now - w->since_ns),
+               clock_seconds(now - w->since_ns),
                w->state != SLOT_JOINED ? "it has not connected"
                : w->steps.n > 0        ? "it still computes"
                                        : "it still reads job and data");
@@ -332,7 +328,7 @@ tick_training(struct coordinator *co, int64_t now)
     rate_meter_take(&co->rate, now, coordinator_count_samples(co));
     if (co->c.job->max_seconds > 0 &&
         coordinator_get_earlier_seconds(co) +
-                seconds(now - co->state.start_ns) >=
+                clock_seconds(now - co->state.start_ns) >=
             co->c.job->max_seconds) {
         coordinator_begin_ending(co, "time is up");
         return;
@@ -359,7 +355,7 @@ coordinator_notice_sleep(struct coordinator *co, int64_t now)
     if (slept <= coordinator_faults(co)->silence.least_ns)
         return;
     co->clock.woke_ns = now;
-    log_info(co->c.log, "run", "was stopped for %.1f s", seconds(slept));
+    log_info(co->c.log, "run", "was stopped for %.1f s", clock_seconds(slept));
 }
 
 void

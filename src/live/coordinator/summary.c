@@ -13,12 +13,6 @@
 #include <stdio.h>
 #include <string.h>
 
-static double
-seconds(int64_t ns)
-{
-    return (double)ns / (double)NS_PER_S;
-}
-
 /* ---- status -------------------------------------------------------------- */
 
 double
@@ -26,7 +20,8 @@ training_state_get_seconds(const struct training_state *s)
 {
     if (s->start_ns == 0)
         return 0;
-    return seconds((s->end_ns ? s->end_ns : clock_now_ns()) - s->start_ns);
+    return clock_seconds((s->end_ns ? s->end_ns : clock_now_ns()) -
+                         s->start_ns);
 }
 
 /* Time that a worker has taken part, until now or the end of the training. */
@@ -82,8 +77,8 @@ begin_status(const struct coordinator *co, const struct training_state *s,
     policy_host_get_stats(co->host, &hs);
     memset(st, 0, sizeof *st);
     for (uint32_t i = 0; i < co->n_slots; i++) {
-        held += seconds(held_ns(co, &co->slot[i]));
-        present += seconds(present_ns(co, &co->slot[i]));
+        held += clock_seconds(held_ns(co, &co->slot[i]));
+        present += clock_seconds(present_ns(co, &co->slot[i]));
     }
     st->phase = s->phase;
     st->stopped = *s->stopped ? s->stopped : NULL;
@@ -202,17 +197,19 @@ worker_json(const struct worker_slot *w)
     if (w->has_bye)
         sec = json_pack(
             "{s:f, s:f, s:f, s:f, s:f, s:f, s:f, s:f, s:f}", "wall",
-            seconds(wall), "compute", seconds(t->compute_ns), "data",
-            seconds(t->data_ns), "push", seconds(t->push_ns), "wait",
-            seconds(t->wait_ns), "pull", seconds(t->pull_ns), "other",
-            seconds(wall - parts), "push_hidden", seconds(t->push_hidden_ns),
-            "pull_hidden", seconds(t->pull_hidden_ns));
+            clock_seconds(wall), "compute", clock_seconds(t->compute_ns),
+            "data", clock_seconds(t->data_ns), "push",
+            clock_seconds(t->push_ns), "wait", clock_seconds(t->wait_ns),
+            "pull", clock_seconds(t->pull_ns), "other",
+            clock_seconds(wall - parts), "push_hidden",
+            clock_seconds(t->push_hidden_ns), "pull_hidden",
+            clock_seconds(t->pull_hidden_ns));
     return json_pack(
         "{s:I, s:s, s:I, s:o, s:f, s:f, s:I, s:I, s:i, s:i, s:i, s:o*}", "rank",
         (json_int_t)w->rank, "host", w->hostname, "iterations",
         (json_int_t)w->sums.iterations, "seconds", sec ? sec : json_null(),
-        "setup_seconds", seconds(w->sums.setup_ns), "present_seconds",
-        seconds(present_ns(w->coordinator, w)), "bytes_pushed",
+        "setup_seconds", clock_seconds(w->sums.setup_ns), "present_seconds",
+        clock_seconds(present_ns(w->coordinator, w)), "bytes_pushed",
         (json_int_t)(w->sums.bytes_pushed - w->sums.bytes_echoed),
         "bytes_pulled",
         (json_int_t)(w->sums.bytes_pulled - w->sums.bytes_probed), "restarts",
@@ -229,8 +226,8 @@ get_link_share(const struct coordinator *co)
 
     for (const struct worker_slot *w = co->slot; w < co->slot + co->n_slots;
          w++) {
-        link += seconds(w->bye.times.push_ns + w->bye.times.pull_ns);
-        wall += seconds(w->bye.wall_ns);
+        link += clock_seconds(w->bye.times.push_ns + w->bye.times.pull_ns);
+        wall += clock_seconds(w->bye.wall_ns);
     }
     return wall > 0 ? link / wall : NAN;
 }
@@ -390,7 +387,7 @@ put_scores(json_t *v, const struct summary *s)
     PUT("best_accuracy", number(m->eval.best_accuracy));
     if (m->kept.best)
         PUT("best_model", best_json(m));
-    PUT("eval_seconds", number(seconds(m->eval.ns)));
+    PUT("eval_seconds", number(clock_seconds(m->eval.ns)));
     return r | put_setback(v, m);
 }
 

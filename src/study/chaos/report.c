@@ -44,7 +44,7 @@ chaos_all_ok(const struct chaos_result *r)
 static json_t *
 seconds(int64_t ns)
 {
-    return json_real((double)ns / (double)NS_PER_S);
+    return json_real(clock_seconds(ns));
 }
 
 /* Adds members one by one, because json_pack fails when one is NULL. */

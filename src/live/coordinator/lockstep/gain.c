@@ -12,7 +12,7 @@
 static double
 seconds(int64_t ns)
 {
-    return ns > 0 ? (double)ns / (double)NS_PER_S : 0;
+    return ns > 0 ? clock_seconds(ns) : 0;
 }
 
 static struct gain_step

@@ -18,12 +18,6 @@
 #define SILENT_S     10.0
 #define SILENT_STEPS 10
 
-static double
-to_seconds(int64_t ns)
-{
-    return (double)ns / NS_PER_S;
-}
-
 static void
 let_go(struct worker_slot *w, const char *why)
 {
@@ -78,16 +72,16 @@ check_transfer(struct worker_slot *w, int64_t now_ns)
     struct slot_newcomer *n = &w->lockstep.newcomer;
     bool stops = co->lockstep.stop.asked_ns != 0;
     double all = (double)o->blob->shm.n_bytes, sent = (double)o->n_sent;
-    double since_s = to_seconds(now_ns - n->paid_ns);
+    double since_s = clock_seconds(now_ns - n->paid_ns);
     double moved = sent - n->paid_bytes;
     double worth_s = fmax(SHORT_S, stops ? 0 : admission_time_rest(co));
     double hiccup_s =
-        HICCUP_S + HICCUP_PART * to_seconds(n->paid_ns - w->ordered_ns);
+        HICCUP_S + HICCUP_PART * clock_seconds(n->paid_ns - w->ordered_ns);
 
     if (n->paid_ns == 0 || (all - sent) * since_s <= worth_s * moved) {
         n->paid_ns = now_ns;
         n->paid_bytes = sent;
-    } else if (to_seconds(deadline_get_elapsed(co, n->paid_ns, now_ns)) >
+    } else if (clock_seconds(deadline_get_elapsed(co, n->paid_ns, now_ns)) >
                (stops ? STOP_HICCUP_S : hiccup_s)) {
         end_transfer(w, all * since_s / fmax(moved, 1));
     }
@@ -102,8 +96,9 @@ check_program(struct worker_slot *w, int64_t now_ns)
 {
     const struct coordinator *co = w->coordinator;
     const struct slot_lockstep *lead = &co->slot[co->lead].lockstep;
-    double idle_s = fmin(to_seconds(waits_get_idle(w, lead->called_ns, now_ns)),
-                         to_seconds(w->stall.delay_ns));
+    double idle_s =
+        fmin(clock_seconds(waits_get_idle(w, lead->called_ns, now_ns)),
+             clock_seconds(w->stall.delay_ns));
     double limit_s = fmax(admission_time_state(w),
                           SILENT_S + SILENT_STEPS * admission_time_step(co) *
                                          lockstep_get_way(co).steps);

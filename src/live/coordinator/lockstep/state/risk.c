@@ -15,12 +15,6 @@
 #define LEAST_RATE  25e3 /* bytes per second that any link carries */
 #define CLEARLY     1.5  /* times as much is probed or told again */
 
-static double
-seconds(int64_t ns)
-{
-    return (double)ns / (double)NS_PER_S;
-}
-
 static void
 probe_if_due(struct coordinator *co, double n_bytes, double interval)
 {
@@ -38,7 +32,7 @@ probe_if_due(struct coordinator *co, double n_bytes, double interval)
     u->giver = lead;
     u->in.n_bytes =
         (uint64_t)(n_bytes *
-                   fmin(seconds(WARM_NS + METERED_NS) / interval, 1)) /
+                   fmin(clock_seconds(WARM_NS + METERED_NS) / interval, 1)) /
         4 * 4;
 }
 
@@ -55,7 +49,7 @@ measure(struct upload *u, int64_t now_ns)
     if (u->meter.steady_ns == 0 || now_ns - u->meter.steady_ns < METERED_NS)
         return 0;
     return (double)(u->in.pace.n_got - u->meter.n_before) /
-           seconds(now_ns - u->meter.steady_ns);
+           clock_seconds(now_ns - u->meter.steady_ns);
 }
 
 /* A checkpoint is as old as its travel when it arrives, and stays the newest
