@@ -12,6 +12,10 @@ import sys
 from collections import defaultdict, deque
 from typing import Any, Callable, NamedTuple, Sequence
 
+from ._tree import damaged
+
+_TWISTER_WORDS = 624  # in the state of a Mersenne Twister
+
 
 class Form(NamedTuple):
     fits: Callable[[Any], bool]
@@ -45,7 +49,20 @@ def _get_numpy() -> Any:
     return numpy
 
 
-def _set_random(x: Any, state: Any) -> Any:
+def check_position(state: Any) -> None:
+    """NumPy would read a generator's buffer at any position that it is given.
+    """
+    if not isinstance(state, dict):  # the older form of a RandomState
+        state = {"state": {"pos": state[2]}}
+    if not (0 <= state["state"].get("pos", 0) <= _TWISTER_WORDS
+            and state.get("buffer_pos", 0) >= 0):
+        raise damaged("a random generator is at an impossible position")
+
+
+def set_random(x: Any, state: Any) -> Any:
+    """Takes a generator of Python or NumPy, or any object with `set_state`."""
+    if any(base.__module__.startswith("numpy.") for base in type(x).__mro__):
+        check_position(state)
     if isinstance(x, random.Random):
         x.setstate(state)
     elif hasattr(x, "set_state"):
@@ -58,8 +75,7 @@ def _set_random(x: Any, state: Any) -> Any:
 def _build_generator(state: Any) -> Any:
     module = _get_numpy().random
     kinds = {x.__name__: x for x in module.BitGenerator.__subclasses__()}
-    return _set_random(module.Generator(kinds[state["bit_generator"]]()),
-                       state)
+    return set_random(module.Generator(kinds[state["bit_generator"]]()), state)
 
 
 FACTORIES = {x.__name__: x for x in (dict, float, int, list, set)}
@@ -89,17 +105,17 @@ FORMS = {
         lambda x: [x.default_factory.__name__, dict(x)],
         lambda name, items: defaultdict(FACTORIES[name], items)),
     "random": Form(of_type(random.Random), lambda x: [x.getstate()],
-                   lambda state: _set_random(random.Random(), state),
-                   _set_random),
+                   lambda state: set_random(random.Random(), state),
+                   set_random),
     "numpy scalar": Form(_of_numpy("generic"),
                          lambda x: [_get_numpy().asarray(x)], lambda x: x[()]),
     "numpy dtype": Form(_of_numpy("dtype"), lambda x: [x.str],
                         lambda name: _get_numpy().dtype(name)),
     "numpy generator": Form(_of_numpy("random.Generator"),
                             lambda x: [x.bit_generator.state],
-                            _build_generator, _set_random),
+                            _build_generator, set_random),
     "numpy random state": Form(
         _of_numpy("random.RandomState"), lambda x: [x.get_state()],
-        lambda state: _set_random(_get_numpy().random.RandomState(), state),
-        _set_random),
+        lambda state: set_random(_get_numpy().random.RandomState(), state),
+        set_random),
 }

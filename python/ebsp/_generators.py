@@ -8,6 +8,7 @@ import sys
 from typing import Any, Dict, Iterator, Sequence
 
 from ._digest import derive_seed, digest
+from ._forms import check_position
 
 States = Dict[str, Any]  # of Generators.save, or some of them
 
@@ -38,6 +39,7 @@ class Generators:
     def load(self, states: dict[str, Any]) -> None:
         random.setstate(states["random"])
         if "numpy" in states and (numpy := sys.modules.get("numpy")):
+            check_position(states["numpy"])
             numpy.random.set_state(states["numpy"])
 
     def seed(self, seed: int) -> None:

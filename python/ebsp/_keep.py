@@ -12,6 +12,7 @@ from typing import (Any, Callable, Container, Iterator, MutableMapping,
 
 from . import _tree
 from ._error import PACKAGE, Error
+from ._forms import set_random
 from ._kinds import OF_MODEL, Kinds
 from ._objects import get_attributes
 from ._values import SCALARS, Loader, Saver
@@ -107,7 +108,7 @@ class Filler:
         if hasattr(x, "state_dict"):
             x.load_state_dict(_tree.fill_in(stored, x.state_dict()))
         elif hasattr(x, "get_state"):
-            x.set_state(stored)
+            set_random(x, stored)
         elif isinstance(x, MutableMapping):
             self._fill_mapping(x, stored, path)
         elif isinstance(x, list):

@@ -7,6 +7,7 @@ import numpy as np
 import pytest
 
 from ebsp import Error, _keep
+from ebsp._forms import FORMS
 from ebsp._generators import Generators
 
 
@@ -49,3 +50,16 @@ def test_workers_diverge_repeatably():
         return draw()
 
     assert diverge(1) == diverge(1) != diverge(2)
+
+
+@pytest.mark.parametrize("position", [-1, 625])
+def test_a_generator_takes_no_position_outside_its_buffer(position):
+    name, key, _, *rest = np.random.get_state()
+    state = name, key, position, *rest
+    with pytest.raises(Error, match="impossible position"):
+        _keep.load([np.random.RandomState()], [state])
+    with pytest.raises(Error, match="impossible position"):
+        Generators().load({**Generators().save(), "numpy": state})
+    with pytest.raises(Error, match="impossible position"):
+        FORMS["numpy generator"].build(
+            {**np.random.Philox().state, "buffer_pos": -abs(position)})
