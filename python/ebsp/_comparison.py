@@ -117,7 +117,8 @@ REMEDIES = {
         f"{_RESET}, or use a policy that deals whole mini-batches, such as -p "
         "bsp; these look the same and do no harm: a factor that follows the "
         "count of steps, noise from a generator of the script's own, and a "
-        "position in a text that is not passed to ebsp.share",
+        "position in a text or the samples of a second loader that are not "
+        "passed to ebsp.share",
         f"{_RESET}; if it counts steps, use the trainer's global_step; if it "
         "averages the weights, update it in a hook of the optimizer's step"),
     Cause.NOISE: Remedy(
