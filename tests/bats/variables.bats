@@ -7,10 +7,10 @@
 load ebsp
 load python
 
-# resumes HABIT...: variables.py is stopped in the middle of its third epoch.
+# resumes SCRIPT HABIT...: it is stopped in the middle of its third epoch.
 resumes() {
     hold 10
-    bg log ebsp run -r run -n 1 -p balance -- "$python" "$programs/variables.py" 4 "$@"
+    bg log ebsp run -r run -n 1 -p balance -- "$python" "$programs/$1" 4 "${@:2}"
     held 0
     expect 0 ctl run stop
     finish "${pids[-1]}"
@@ -19,14 +19,21 @@ resumes() {
 }
 
 @test "a resumed script is told which average and which count it lacks" {
-    resumes average count
+    resumes variables.py average count
     stdout_has "result: not checked, because the lead's script has missed changes of \"average\""
     stderr_has 'old values of "count": '
 }
 
 @test "a kept average, a running loss and a time draw no warning" {
-    resumes average keep
+    resumes variables.py average keep
     json_true run/summary.json '.verdict | .result == "same" and .reasons == []'
+}
+
+# bats test_tags=extra
+@test "the state of an object that serves a library's layer is missed" {
+    need_newest_python
+    resumes adalora.py
+    stdout_has "not checked, because the lead's script has missed changes of \"RankAllocator\""
 }
 
 # bats test_tags=extra

@@ -122,7 +122,7 @@ class _Replica:
     def has_inner_steps(self) -> bool:
         return False
 
-    def list_layers(self) -> list[object]:
+    def list_owners(self) -> list[object]:
         return []
 
     def list_kept(self) -> list[object]:

@@ -52,8 +52,8 @@ class Replica(Protocol):
                         tolerance: float) -> str | None:
         """Names a trained tensor that differs from these by more."""
 
-    def list_layers(self) -> list[object]:
-        """Those whose classes the script has written."""
+    def list_owners(self) -> list[object]:
+        """The parts of the model that may have a state of their own."""
 
     def list_kept(self) -> list[object]:
         """The objects that the values and the state cover."""

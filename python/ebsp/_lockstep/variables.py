@@ -39,8 +39,9 @@ def list_named(x: Any) -> Parts:
     return found
 
 
-def _list_held(x: Any) -> Parts:
-    is_open = _objects.is_own(x) or hasattr(type(x), "state_dict")
+def _list_held(x: Any, owners: set[int]) -> Parts:
+    is_open = (_objects.is_own(x) or hasattr(type(x), "state_dict")
+               or id(x) in owners)
     return _objects.list_parts(x) if is_open else {}
 
 
@@ -57,7 +58,7 @@ def _join_names(names: Iterable[str]) -> str:
 class Variables:
     def __init__(self, group: Group, replica: Replica) -> None:
         self._group, self._replica = group, replica
-        self.owners = replica.list_layers()  # whose code runs in a step
+        self.owners = replica.list_owners()  # whose code runs in a step
         # Before the first step: the figures, and the names of all variables.
         self._first: dict[Path, object] = {}
         self._early: set[Path] = set()
@@ -90,8 +91,8 @@ class Variables:
                   in self._group.client.layout[:self._replica.n_trained]]
         wanted = {*([x for x in shapes if len(x) > 1] or shapes),
                   (sum(map(math.prod, shapes)),)}
-        found = {}
-        for path, x in self._walk(_list_held):
+        found, owners = {}, set(map(id, self.owners))
+        for path, x in self._walk(lambda x: _list_held(x, owners)):
             with contextlib.suppress(Exception):  # a lazy tensor has no shape
                 if (is_array(x) and x.shape in wanted and "float" in str(
                         x.dtype) and not getattr(x, "grad_fn", None)):

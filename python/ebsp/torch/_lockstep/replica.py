@@ -14,6 +14,7 @@ from torch.optim import Optimizer
 from torch.optim.lr_scheduler import ReduceLROnPlateau
 
 from ... import _abi, _keep
+from ..._classes import is_plain
 from ..._digest import digest
 from ..._error import Error
 from ..._generators import Generators
@@ -209,8 +210,14 @@ class Replica:
 
     # ---- the state ----
 
-    def list_layers(self) -> list[object]:
-        return list(filter(is_own, self._tensors.whole.modules()))
+    def list_owners(self) -> list[object]:
+        """Returns the layers that the script has written, and the objects that
+        serve a library's layers, as the allocator of AdaLoRA does."""
+        layers = list(self._tensors.whole.modules())
+        others = {type(x): x for x in layers if not is_own(x)}
+        return [*filter(is_own, layers), *(
+            x for kind, layer in others.items() for x in vars(layer).values()
+            if not is_own(x) and is_plain(type(x), (kind,)))]
 
     def list_kept(self) -> list[object]:
         whole = self._tensors.whole
