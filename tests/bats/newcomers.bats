@@ -43,10 +43,10 @@ ends_with() {
     expect 0 replay "${@:2}" run
 }
 
-# rest_on_poor_link RANK: the state would take more than 3 seconds.
+# rest_on_poor_link RANK [PROGRAM]: the state would take more than 3 seconds.
 rest_on_poor_link() {
     bg log ebsp run -r run -n 2 -p "$resting,who=$1" --net "$1:rate=1gbit" -- \
-        "$python" "$programs/latecomer.py" 0.4
+        "$python" "${2:-$programs/latecomer.py}" 0.4
     while_running grep -q "worker $1 .* it rests" log
     expect 0 ctl run net "$1:rate=1mbit"
 }
@@ -267,6 +267,25 @@ begin_transfer() {
 @test "worker 0 gets the final model over any link if the last lines ask for the rank" {
     rest_on_poor_link 0
     ends_with 2 --follow
+    grep -F 'may be the one that saves' log
+}
+
+# bats test_tags=extra
+@test "the end does not wait for worker 0 if its successor has evaluated and saved" {
+    cat >saves.py <<'END'
+import os, time, numpy as np, ebsp
+w = np.zeros(100_000, np.float32)
+for _ in ebsp.join({"w": w}, 80_000, batch=8):
+    time.sleep(0.01)
+    ebsp.step()
+    if ebsp.sum(int(os.path.exists("end"))):
+        break
+if ebsp.evaluates():
+    np.save("passed-lead", w)
+END
+    rest_on_poor_link 0 saves.py
+    ends_with 1 --follow
+    grep 'worker 0 .* does not get the final model' log
 }
 
 # bats test_tags=alone

@@ -182,12 +182,16 @@ class Group:
         self._unsaved_at = self.count_steps()
 
     def _get_lead_flags(self, kind: int) -> int:
-        """The last lines of a script may save only in worker 0. Its source is
-        read before the end, when Python no longer knows its file."""
-        needs_first = self.leads and self.rank > 0 and tells_workers_apart()
-        if (not self._allows_handover or self._keeps_lead
-                or _process.has_told_rank()
-                or needs_first and kind == _abi.COLLECT_END):
+        """At the end the flags only tell whether the last lines of the script
+        may save in worker 0 alone. Its source is read before the end, when
+        Python no longer knows its file."""
+        is_successor = self.leads and self.rank > 0
+        needs_first = is_successor and tells_workers_apart()
+        if is_successor and kind == _abi.COLLECT_END:
+            is_bound = needs_first
+        else:
+            is_bound = self._keeps_lead or not self._allows_handover
+        if is_bound or _process.has_told_rank():
             return 0
         return _abi.COLLECT_MAY_HAND_OVER | (
             _abi.COLLECT_HAS_SAVED if self._has_saved else 0)

@@ -26,11 +26,25 @@ get_patience(const struct coordinator *co, int64_t until_ns, double least_s)
     return fmax(least_s, PART_OF_TRAINING * (double)ns / NS_PER_S);
 }
 
-/* A script whose lead does not hand over may save only in worker 0. */
+static bool
+do_files_reach_user(const struct worker_slot *w)
+{
+    const struct coordinator_config *c = &w->coordinator->c;
+
+    return !w->seat &&
+           c->starter->get_files_way(c->starter_ctx, w->rank) != FILES_STAY;
+}
+
+/* A script whose lead does not hand over may save only in worker 0.  Or its
+ * copy may be the only one that the user gets. */
 static bool
 may_be_saver(const struct worker_slot *w)
 {
-    return w->rank == 0 && !w->coordinator->lockstep.may_hand_over;
+    const struct coordinator *co = w->coordinator;
+
+    return w->rank == 0 && (!co->lockstep.may_hand_over ||
+                            (do_files_reach_user(w) &&
+                             !do_files_reach_user(&co->slot[co->lead])));
 }
 
 bool
@@ -51,12 +65,19 @@ parting_gives_state(const struct worker_slot *w)
 {
     char time[32];
 
+    str_duration(time, admission_time_state(w));
+    if (may_be_saver(w) && admission_time_state(w) > STATE_S)
+        log_warn(w->coordinator->c.log, "run",
+                 "the run waits about %s until worker 0 (%s) has the final "
+                 "model, because its script may be the one that saves it; see "
+                 "ebsp-policy-balance(7)",
+                 time, w->host);
     if (parting_is_state_quick(w))
         return true;
     log_warn(w->coordinator->c.log, "run",
              "worker %u (%s) does not get the final model, which would take %s "
              "over its link: its script is ended where it waits",
-             w->rank, w->host, str_duration(time, admission_time_state(w)));
+             w->rank, w->host, time);
     return false;
 }
 
