@@ -182,9 +182,8 @@ def _advise_at_exit(pid: int) -> None:
             print(f"{type(error).__name__}: {error}; {advice}",
                   file=sys.stderr)
         elif not _client and get_gpu_advice() and is_about_gpus(error):
-            gist = str(error).partition("\n")[0]  # CUDA's errors are long
-            print(f"{type(error).__name__}: {gist:.300}; {get_gpu_advice()}",
-                  file=sys.stderr)
+            # The run shows such a line once. A script may have silenced warn.
+            print(f"ebsp:0: UserWarning: {get_gpu_advice()}", file=sys.stderr)
 
 
 def rank() -> int:

@@ -81,7 +81,7 @@ have_seen() { diff <(printf '%s\n' "$@") <(cat gpus-*); }
         'device_count = len(os.environ["CUDA_VISIBLE_DEVICES"].split(","))' \
         'sys.exit(1)' >count.py
     expect 1 run -p balance -- "$python" count.py
-    stderr_has "$advice"
+    [ "$(grep -cF "$advice" <<<"$stderr")" -eq 1 ]
     run_ebsp check -p balance -- "$python" count.py
     stderr_has "$advice"
     expect 1 run -p balance --gpu-groups all -- "$python" count.py

@@ -133,6 +133,13 @@ make_safe(struct output *o, const struct buf *line, bool is_plain)
     return to;
 }
 
+static bool
+is_warning(const char *line)
+{
+    return strncmp(line, WARNING, strlen(WARNING)) == 0;
+}
+
+/* The user has seen each warning, so none is repeated among the last lines. */
 static void
 record(struct output *o, uint32_t rank, struct stream *s)
 {
@@ -144,6 +151,8 @@ record(struct output *o, uint32_t rank, struct stream *s)
         return;
     for (size_t at = 0; at < n; at += LOGGED)
         log_debug(o->log, "program", "rank=%u %.*s", rank, LOGGED, text + at);
+    if (is_warning(text))
+        return;
     mem_free(*last);
     *last = mem_printf("%.*s", LOGGED, text);
     s->n_last++;
@@ -224,7 +233,7 @@ is_new_warning(struct output *o, const char *line)
 static bool
 shows_error_line(struct output *o, struct source *s, const char *line)
 {
-    if (strncmp(line, WARNING, strlen(WARNING)) == 0)
+    if (is_warning(line))
         return is_new_warning(o, line);
     return !withhold(o, s, line) && s->is_shown;
 }
