@@ -38,6 +38,9 @@ test_signs(void)
            "a tracker that wakes up now and then");
     is_int(activity_judge(&full, (struct proc_work){0}, NS_PER_S), false,
            "counts that fall");
+    ok(activity_judge(&full, (struct proc_work){.moved = 1 << 20},
+                      2 * NS_PER_S),
+       "work after such a fall");
 }
 
 static void

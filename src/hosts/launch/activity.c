@@ -21,6 +21,9 @@ activity_judge(struct activity *a, struct proc_work now, int64_t now_ns)
                     get_rise(a->seen.resident, now.resident);
     double seconds = (double)(now_ns - a->worked_ns) / NS_PER_S;
 
+    /* The reads of a thread that has ended must not hide later work. */
+    if (now.moved < a->seen.moved)
+        a->seen.moved = now.moved;
     if (now.written == a->seen.written &&
         (double)rise <= TRICKLE_PER_S * seconds)
         return false;

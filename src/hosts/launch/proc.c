@@ -306,16 +306,44 @@ struct counting {
 /* A younger process may be a command that a tracker runs again and again. */
 #define BRIEF_NS (2 * NS_PER_S)
 
+static int64_t
+get_tick_ns(void)
+{
+    return NS_PER_S / sysconf(_SC_CLK_TCK);
+}
+
+static bool
+is_lasting(const struct counting *c, const struct stat_line *s)
+{
+    return s->parent == c->leader ||
+           clock_boot_ns() - (int64_t)s->start * get_tick_ns() > BRIEF_NS;
+}
+
 static bool
 is_in_foreground(const struct counting *c, pid_t pid, const struct stat_line *s)
 {
-    int64_t tick_ns = NS_PER_S / sysconf(_SC_CLK_TCK);
-    int64_t start_ns = (int64_t)s->start * tick_ns;
-
     return pid == c->foreground.pid ||
            (s->session == c->leader &&
-            start_ns + tick_ns > c->foreground.since_ns &&
-            (s->parent == c->leader || clock_boot_ns() - start_ns > BRIEF_NS));
+            ((int64_t)s->start + 1) * get_tick_ns() > c->foreground.since_ns &&
+            is_lasting(c, s));
+}
+
+/* A command reads its libraries at each start, which may be megabytes.  Only
+ * the counts of threads leave out the children that have ended. */
+static uint64_t
+count_own_reads(pid_t pid)
+{
+    char path[64];
+    DIR *d = opendir(path_of(path, pid, "task"));
+    const struct dirent *e;
+    uint64_t thread, n = 0;
+
+    while (d && (e = readdir(d)))
+        if (str_u64(e->d_name, &thread))
+            n += io_counts_read(pid, (long)thread).read;
+    if (d)
+        closedir(d);
+    return n;
 }
 
 /* The counts of a whole process include its children that have ended, such as
@@ -332,6 +360,7 @@ add_work(void *ctx, pid_t pid)
         !proc_descends(pid, c->leader))
         return;
     all = io_counts_read(pid, 0);
+    all.read = is_lasting(c, &s) ? count_own_reads(pid) : 0;
     saved = all.written > all.stored ? all.written : all.stored;
     c->sum.saved += saved;
     c->sum.moved += saved + (all.read > all.fetched ? all.read : all.fetched);
