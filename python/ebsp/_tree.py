@@ -13,7 +13,8 @@ import math
 import sys
 import weakref
 from collections import Counter, OrderedDict, defaultdict, deque
-from typing import Any, Callable, Iterable, Mapping, NamedTuple, Sequence
+from typing import (Any, Callable, Iterable, Iterator, Mapping, NamedTuple,
+                    Sequence)
 
 from ._error import Error
 
@@ -210,11 +211,13 @@ def join(parts: Iterable[Part]) -> bytes:
     return b"".join(part.read() for part in parts)
 
 
-def write(parts: Iterable[Part], address: int) -> None:
-    """Copies each part from where it is straight to its place in the file."""
+def write_each(parts: Iterable[Part], address: int) -> Iterator[int]:
+    """Copies each part from where it is straight to its place in the file, and
+    then yields its size."""
     for part in parts:
         part.write(address)
         address += part.size
+        yield part.size
 
 
 class _Reader:

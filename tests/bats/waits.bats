@@ -7,6 +7,8 @@ load ebsp
 load jobs
 load join
 load python
+load routes
+load ../tools/netns
 load ../tools/stand-in-ssh
 
 # starts BEFORE BETWEEN OPTION...: waits.py into run/.
@@ -129,6 +131,44 @@ ends_with() {
     SIZE=1000000 starts nothing nothing -n 2 --net 1:rate=3mbit -p balance:leave_out=0
     lists 'numbers to worker 1 .* of 1.0M, .* left'
     lists 'numbers from worker 1 '
+}
+
+# bats test_tags=extra
+@test "the copy of a state is counted" {
+    SIZE=1000 starts copies nothing -n 1
+    lists 'it collects its state: for '
+    touch go-0
+    lists 'it copies the bytes of its state: [1-9].* of '
+    touch go-1
+    ends_with 0
+}
+
+# bats test_tags=extra
+@test "a mix over a slow link is counted" {
+    blobs_job job.json '.layers[0].units = 100000'
+    bg log ebsp train job.json -r run -n 2 -p gossip --net all:rate=3mbit
+    lists 'the parameters to worker . .* of .*, .* left'
+}
+
+# serves POLICY: the parameter servers are behind a slow link for worker 1.
+serves() {
+    need_netns
+    machines 1 1
+    netns_rate 1 4mbit
+    launch -r run -p "$1" --hosts "$names" --servers 2 -- \
+        env SIZE=1000000 "$python" "$programs/waits.py" nothing nothing
+    lists 'a push for the servers from worker 1 .* of 4.0 MB, .* left'
+}
+
+# bats test_tags=alone
+@test "a push to parameter servers is counted" {
+    serves bsp
+}
+
+# bats test_tags=alone
+@test "so is one in lockstep, and its sum" {
+    serves balance:leave_out=0
+    lists 'numbers to worker 1 .* of 1.0M, .* left'
 }
 
 # bats test_tags=extra

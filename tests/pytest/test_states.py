@@ -108,7 +108,7 @@ def hand_over(lead, other):
     the state of its weight."""
     parts = _tree.pack(lead.replica.save())
     file = ctypes.create_string_buffer(sum(part.size for part in parts))
-    _tree.write(parts, ctypes.addressof(file))
+    assert sum(_tree.write_each(parts, ctypes.addressof(file))) == len(file)
     before, n_users = file.raw, sys.getrefcount(file)
     state = _tree.unpack(memoryview(file).cast("B"), borrows=True)
     for _ in range(2):

@@ -66,7 +66,7 @@ def test_arrays_are_read_only_when_the_file_is_written():
     parts = tree.pack([array, array.T])
     array[0] = 1, 2, 3
     file = ctypes.create_string_buffer(sum(part.size for part in parts))
-    tree.write(parts, ctypes.addressof(file))
+    assert sum(tree.write_each(parts, ctypes.addressof(file))) == len(file)
     assert file.raw == write([array, array.T.copy()])
 
 

@@ -12,6 +12,7 @@ import numpy as np
 
 import ebsp
 from ebsp import _policy, _process, _progress
+from ebsp._lockstep import states
 
 
 def count_until(file):
@@ -87,7 +88,24 @@ def hangs(file):
 
 
 def tracks(file):
-    subprocess.Popen(["sh", "-c", "while sleep 0.5; do echo >>beats; done"])
+    """Its command reads as much as a large program does at its start."""
+    subprocess.Popen(["sh", "-c", "while sleep 0.5; do echo >>beats; "
+                      "cmp -n 500000 /dev/zero /dev/full; done"])
+
+
+def copies(file):
+    """The final state is collected until go-0, and copied until go-1."""
+    def write_late(*args):
+        list(count_until(file))
+        return write_state(*args)
+
+    def fill_slowly(*args):
+        for size in fill(*args):
+            yield size
+            yield from (0 for _ in count_until("go-1"))
+
+    write_state, states._write = states._write, write_late
+    fill, states._fill = states._fill, fill_slowly
 
 
 def counts(file):

@@ -350,7 +350,9 @@ test_renewal(void)
     ok(is_map_right(), "a path recovers, and a disturbance lowers no rate");
     mute = ~0u;
     renew(SURVEY_ALL);
-    pass(11);
+    pass(4);
+    is_int(survey_get_pause_left(&co), 6 * NS_PER_S, "the rest of a pause");
+    pass(7);
     ok(!survey_is_renewing(&co), "silent agents do not prolong the pause");
 }
 

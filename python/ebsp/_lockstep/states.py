@@ -6,10 +6,11 @@ from __future__ import annotations
 import contextlib
 import ctypes
 import gc
+from itertools import accumulate
 from time import monotonic_ns
 from typing import Any, Callable, Iterator, Mapping
 
-from .. import _abi, _tree
+from .. import _abi, _progress, _tree
 from .._client import State
 from .._digest import digest
 from .group import Group, Result
@@ -21,6 +22,7 @@ _PIECE = 16 << 20  # so many values go to all members in one call
 _SMALL_BYTES = 16 << 20  # such a state needs no room to be made for it
 _WORTH_COMPARING = 1 << 20  # bytes of kept objects
 _COMPARE = "compare"  # is given in place of a state with so many
+_COPYING = "it copies the bytes of its state"
 
 
 @contextlib.contextmanager
@@ -54,7 +56,7 @@ def give(group: Group, replica: Replica, kind: int, what: str,
         if group.leads:
             if is_for_others and group.maps_states:
                 flags |= _abi.COLLECT_OPTIONAL
-            with collecting(group, "it copies its state"), _tolerating(
+            with collecting(group, "it collects its state"), _tolerating(
                     group, kind, flags):
                 values = (choose() if choose
                           else dict(enumerate(replica.list_values())))
@@ -176,12 +178,23 @@ def _write(group: Group, replica: Replica, values: Values,
     state = client.make_state(
         {i: replica.get_precision(x) for i, x in values.items()},
         sum(part.size for part in note), may_fail * _abi.STATE_IF_ROOM)
+    total = len(state.note) + sum(x.nbytes for _, x in state.values.values())
+    client.report(_abi.REPORT_TASK, _COPYING, total)
+    with _progress.show(client, _COPYING) as advance:
+        for done in accumulate(_fill(group, replica, state, values, note)):
+            advance(done, total)
+    return []
+
+
+def _fill(group: Group, replica: Replica, state: State, values: Values,
+          note: list[_tree.Part]) -> Iterator[int]:
+    """Yields the bytes of each array when that is copied."""
     for i, view in _view(group, replica, state).items():
         view[...] = values[i]
+        yield state.values[i][1].nbytes
     if note:
         first = ctypes.c_char.from_buffer(state.note)
-        _tree.write(note, ctypes.addressof(first))
-    return []
+        yield from _tree.write_each(note, ctypes.addressof(first))
 
 
 def _copy_from_sum(group: Group, result: Result) -> State:

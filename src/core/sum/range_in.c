@@ -52,6 +52,7 @@ range_in_add(struct range_in *in, const struct frame_head *h, const void *body,
 
     if (read_range(in, &m, h, body, err) != 0)
         return -1;
+    in->n_arrived += m.count;
     if (!m.is_packed)
         return 0;
     return codec_decode(in->codec->codec, m.key, m.first, m.count, in->packed,

@@ -12,7 +12,8 @@ struct range_in {
     struct range_codec *codec; /* borrowed, perhaps by several; or NULL */
     struct range range;        /* of the vector: a frame must lie within it */
     float *v;                  /* the floats of that range; borrowed */
-    void *packed; /* receives compressed frames; NULL before the first */
+    void *packed;       /* receives compressed frames; NULL before the first */
+    uint64_t n_arrived; /* floats; its owner sets this back */
 };
 
 void range_in_release(struct range_in *in);

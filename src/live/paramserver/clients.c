@@ -2,6 +2,7 @@
 /* The workers' connections.  The server's role handles their frames. */
 #include "base/mem.h"
 #include "live/paramserver/param_server_impl.h"
+#include "net/io/conn_wait.h"
 #include "net/wire/msg_lockstep.h"
 
 #define MAX_BODY (WIRE_MAX_TENSORS + 256) /* that a worker sends */
@@ -159,12 +160,25 @@ clients_release(struct param_server *s)
     mem_free(s->client);
 }
 
+/* A worker cannot tell how much of its push lies in buffers on the way. */
+static void
+beat(const struct client *c)
+{
+    const struct param_server *s = c->server;
+    struct msg_wait m = {.kind = MSG_WAIT_FRAME,
+                         .done = s->role->count_arrived(c) * sizeof(float),
+                         .total = s->range.count * sizeof(float)};
+
+    if (client_is_connected(c) && conn_get_queued(c->conn) == 0)
+        conn_tell_wait(c->conn, &m);
+}
+
 void
 clients_beat(struct param_server *s)
 {
     for (uint32_t i = 0; i < s->n_clients; i++) {
         if (s->client[i].conn)
-            conn_beat(s->client[i].conn);
+            beat(&s->client[i]);
     }
 }
 

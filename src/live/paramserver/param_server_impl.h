@@ -63,6 +63,8 @@ struct server_role {
                    const void *body, void **bulk, struct err *err);
     int (*on_frame)(struct client *c, const struct frame_head *h,
                     const void *body, struct err *err);
+    /* The floats of a connected worker's latest push that are here. */
+    uint64_t (*count_arrived)(const struct client *c);
     /* The worker's connection is closed. */
     void (*on_detach)(struct client *c);
 };

@@ -5,6 +5,7 @@
 #include "base/shortage.h"
 #include "live/paramserver/param_server_impl.h"
 #include "net/codec/copy.h"
+#include "net/io/conn_wait.h"
 #include "net/io/deliver.h"
 #include "net/wire/vector_in.h"
 
@@ -176,11 +177,23 @@ execute(struct param_server *s, const struct msg_command *m, struct err *err)
     }
 }
 
+/* A compressed push is one frame. */
+static uint64_t
+count_arrived(const struct client *c)
+{
+    size_t n = c->server->range.count;
+
+    if (c->have)
+        return n;
+    return c->codec ? conn_count_arrived(c->conn, n) : c->coming.done;
+}
+
 const struct server_role holding_role = {
     .open = open_role,
     .release = release,
     .execute = execute,
     .on_body = client_place_piece,
     .on_frame = client_on_piece,
+    .count_arrived = count_arrived,
     .on_detach = client_end_exchange,
 };

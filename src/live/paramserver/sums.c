@@ -26,7 +26,8 @@ make_room(struct client *c, struct err *err)
     c->in = (struct range_in){.codec = &s->pushed,
                               .range = s->range,
                               .v = c->push,
-                              .packed = c->in.packed};
+                              .packed = c->in.packed,
+                              .n_arrived = c->in.n_arrived};
     return 0;
 }
 
@@ -56,8 +57,15 @@ on_frame(struct client *c, const struct frame_head *h, const void *body,
         return err_set(err, ERR_PROTO, "SENT does not fit the model");
     memcpy(c->present, m.present.bytes, m.present.n);
     c->have++;
+    c->in.n_arrived = c->server->range.count; /* tensors may be absent */
     client_send_have(c, c->conn);
     return 0;
+}
+
+static uint64_t
+count_arrived(const struct client *c)
+{
+    return c->in.n_arrived;
 }
 
 /* ---- sums ---------------------------------------------------------------- */
@@ -91,6 +99,7 @@ send_sum(struct client *c, struct err *err)
 {
     static const struct ranges_handlers handlers = {pack, on_queued};
 
+    c->in.n_arrived = 0;
     if (!client_is_connected(c))
         return 0;
     if (!c->out && !(c->out = ranges_new(c->conn, NULL, &handlers, c)))
@@ -178,6 +187,7 @@ on_detach(struct client *c)
 {
     ranges_close(c->out);
     c->out = NULL;
+    c->in.n_arrived = 0;
 }
 
 static void
@@ -198,5 +208,6 @@ const struct server_role summing_role = {
     .execute = execute,
     .on_body = on_body,
     .on_frame = on_frame,
+    .count_arrived = count_arrived,
     .on_detach = on_detach,
 };

@@ -259,3 +259,13 @@ conn_get_slow_frame(const struct conn *c, uint64_t *done)
     *done = c->got;
     return &c->head;
 }
+
+uint64_t
+conn_count_arrived(const struct conn *c, uint64_t n)
+{
+    uint64_t done = 0;
+    const struct frame_head *h = conn_get_slow_frame(c, &done);
+
+    return done ? (uint64_t)((double)done / (double)h->bulk_len * (double)n)
+                : 0;
+}

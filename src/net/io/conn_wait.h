@@ -11,6 +11,8 @@ struct conn;
  * second, with the bytes so far; or NULL. */
 const struct frame_head *conn_get_slow_frame(const struct conn *c,
                                              uint64_t *done);
+/* Returns how many of the n items in that bulk have arrived; 0 without one. */
+uint64_t conn_count_arrived(const struct conn *c, uint64_t n);
 /* c may be NULL. */
 void conn_tell_wait(struct conn *c, const struct msg_wait *m);
 

@@ -8,7 +8,7 @@
 enum msg_wait_kind {
     MSG_WAIT_WORK,   /* the program has moved `done`, and written `total` */
     MSG_WAIT_PARAMS, /* so many bytes of the parameters have arrived */
-    MSG_WAIT_FRAME,  /* or of the notes of a RESULT */
+    MSG_WAIT_FRAME,  /* or of a RESULT, or of a push to servers */
     MSG_WAIT_SUM,    /* so many numbers of a sum have arrived */
     MSG_WAIT_LINE    /* to a joiner: the text is for its user */
 };

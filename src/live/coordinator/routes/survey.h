@@ -47,6 +47,8 @@ bool survey_renew(struct coordinator *co, enum survey_scope scope);
  * of a path that seems narrow.  That also ends within seconds, and
  * coordinator_settle follows. */
 bool survey_is_renewing(const struct coordinator *co);
+/* The longest time for which that stays true; 0 if it is false. */
+int64_t survey_get_pause_left(const struct coordinator *co);
 /* Grows whenever the map of the same members may have changed. */
 uint64_t survey_get_version(const struct coordinator *co);
 /* Grows whenever an open connection between two members is lost or closed.

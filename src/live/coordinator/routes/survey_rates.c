@@ -409,11 +409,19 @@ survey_renew(struct coordinator *co, enum survey_scope scope)
     return true;
 }
 
+int64_t
+survey_get_pause_left(const struct coordinator *co)
+{
+    if (!survey_is_measuring(co) || !co->survey->paused_ns)
+        return 0;
+    return clamp_ns(co->survey->paused_ns + MAX_PAUSE_NS - clock_now_ns(),
+                    MAX_PAUSE_NS);
+}
+
 bool
 survey_is_renewing(const struct coordinator *co)
 {
-    return survey_is_measuring(co) && co->survey->paused_ns &&
-           clock_now_ns() - co->survey->paused_ns < MAX_PAUSE_NS;
+    return survey_get_pause_left(co) > 0;
 }
 
 /* ---- the coordinator's own connections ----------------------------------- */

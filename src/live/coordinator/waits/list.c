@@ -69,10 +69,13 @@ add_noted(struct listing *l, uint32_t rank, const char *subject,
     if (s.is_advancing)
         a.per_second = rate_window_get(&x->recent, l->now_ns, a.done);
     str_duration(time, count_seconds(l, x->moved_ns));
-    str_printf(s.text, sizeof s.text, "%s: %s%s%s", subject,
-               amount_describe(amount, &a),
-               s.is_advancing ? "" : ", and nothing for ",
-               s.is_advancing ? "" : time);
+    if (a.done == 0 && a.total == 0) /* there is nothing to count */
+        str_printf(s.text, sizeof s.text, "%s: for %s", subject, time);
+    else
+        str_printf(s.text, sizeof s.text, "%s: %s%s%s", subject,
+                   amount_describe(amount, &a),
+                   s.is_advancing ? "" : ", and nothing for ",
+                   s.is_advancing ? "" : time);
     add(l, &s);
 }
 
@@ -83,6 +86,7 @@ list_noted(struct listing *l, const struct worker_slot *w)
                                                      [WAIT_FROM_WORKER] =
                                                          "from",
                                                      [WAIT_TOLD] = "to",
+                                                     [WAIT_SERVED] = "from",
                                                      [WAIT_SEEN] = "from"};
     const struct rank_waits *r = &l->co->waits->rank[w->rank];
     char subject[256];
@@ -181,7 +185,8 @@ list_rest(struct listing *l)
     int64_t since_ns = co->clock.last_event_ns;
     struct shown_wait s = {.rank = WAIT_NO_RANK};
     const char *what = "the next update";
-    char time[32];
+    int64_t pause_ns = survey_get_pause_left(co);
+    char time[32], left[64] = "";
 
     if (co->state.phase == COORDINATOR_STARTING) {
         since_ns = co->clock.made_ns;
@@ -195,9 +200,13 @@ list_rest(struct listing *l)
     if (!is_long(l, since_ns))
         return;
     s.seconds = count_seconds(l, since_ns);
-    str_printf(s.text, sizeof s.text, "waiting %s for %s%s",
+    if (pause_ns > 0)
+        str_printf(left, sizeof left, ", at most %s left",
+                   str_duration(time, (double)pause_ns / NS_PER_S));
+    str_printf(s.text, sizeof s.text, "waiting %s for %s%s%s",
                str_duration(time, s.seconds), what,
-               survey_is_measuring(co) ? ": the links are being measured" : "");
+               survey_is_measuring(co) ? ": the links are being measured" : "",
+               left);
     add(l, &s);
 }
 

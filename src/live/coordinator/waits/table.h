@@ -7,9 +7,9 @@
 #include "base/rate.h"
 #include "live/coordinator/waits/waits.h"
 
-/* These kinds have no owner.  The worker tells of the first in its heartbeats,
- * and the coordinator sees the second on the connection. */
-enum { WAIT_TOLD = WAIT_KINDS, WAIT_SEEN, WAIT_ALL_KINDS };
+/* These kinds have no owner.  The worker tells of the first two in its
+ * heartbeats, and the coordinator sees the third on the connection. */
+enum { WAIT_TOLD = WAIT_KINDS, WAIT_SERVED, WAIT_SEEN, WAIT_ALL_KINDS };
 
 struct wait {
     char what[160];
@@ -17,11 +17,11 @@ struct wait {
     struct rate_window recent;
     int64_t since_ns; /* 0: there is no such wait */
     int64_t moved_ns;
+    int64_t told_ns; /* when a heartbeat has last renewed it */
 };
 
 struct rank_waits {
     struct wait of[WAIT_ALL_KINDS];
-    int64_t told_ns; /* when WAIT_TOLD was last renewed */
     bool is_told_of_sum;
     int64_t worked_ns;  /* see waits_get_idle */
     int64_t active_ns;  /* when its agent last saw its own program work */

@@ -239,9 +239,13 @@ waits_take_beat(const struct worker_slot *w, const void *body, size_t n,
         note_activity(w, &m);
         return 0;
     }
-    get(w)->told_ns = clock_now_ns();
-    get(w)->is_told_of_sum = m.kind == MSG_WAIT_SUM;
-    describe(x, names[m.kind], m.total, m.kind != MSG_WAIT_SUM);
+    if (*m.text)
+        x = &get(w)->of[WAIT_SERVED];
+    else
+        get(w)->is_told_of_sum = m.kind == MSG_WAIT_SUM;
+    x->told_ns = clock_now_ns();
+    describe(x, *m.text ? m.text : names[m.kind], m.total,
+             m.kind != MSG_WAIT_SUM);
     if (advance(x, m.done) > 0)
         note_work(w);
     return 0;
@@ -282,8 +286,9 @@ waits_tick(const struct worker_slot *w, int64_t now_ns)
 {
     if (!w->conn)
         return;
-    if (now_ns - get(w)->told_ns > TOLD_NS)
-        get(w)->of[WAIT_TOLD].since_ns = 0;
+    for (int kind = WAIT_TOLD; kind <= WAIT_SERVED; kind++)
+        if (now_ns - get(w)->of[kind].told_ns > TOLD_NS)
+            get(w)->of[kind].since_ns = 0;
     watch_arrival(w, now_ns);
     /* A worker gets a state only once, so that says nothing about later steps.
      */

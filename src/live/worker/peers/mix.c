@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "base/vec.h"
+#include "net/io/conn_wait.h"
 #include "net/wire/pieces.h"
 
 #include <string.h>
@@ -151,6 +152,27 @@ peer_mix_on_answer(struct peers *p)
         report(p, PEERS_SUMMED,
                &(struct msg_summed){.square = replica_get_square(p->replica),
                                     .broken = MSG_NO_RANK});
+}
+
+void
+peer_mix_tell_wait(const struct peers *p)
+{
+    struct msg_wait m = {.kind = MSG_WAIT_PARAMS};
+    uint64_t coming = 0;
+
+    for (uint32_t k = 0; p->stage != PEERS_IDLE && k < p->mix.n; k++) {
+        const struct peer_source *s = &get_partner(p, k)->source;
+        uint64_t n = is_source(p, k) ? s->want.count * sizeof(float) : 0;
+
+        m.total += n;
+        if (!s->is_asked)
+            m.done += n;
+        else if (s->to.conn)
+            coming += conn_count_arrived(s->to.conn, n);
+    }
+    m.done += coming;
+    if (coming > 0)
+        conn_tell_wait(p->w->up.conn, &m);
 }
 
 static int

@@ -57,6 +57,7 @@ on_beat(struct worker *w, int64_t now_ns, int64_t limit_ns, int64_t most_ns)
     struct peers *p = w->placement_state;
 
     (void)most_ns;
+    peer_mix_tell_wait(p);
     for (uint32_t i = 0; i < p->n_ranks; i++) {
         struct peer *x = p->peer[i];
 

@@ -107,6 +107,8 @@ int peer_mix_begin(struct peers *p, const void *body, size_t n,
 int peer_mix_install(struct peers *p, struct err *err);
 /* Returns where the floats of a source belong. */
 float *peer_mix_get_place(struct peer *x, struct err *err);
+/* Tells the coordinator how far the models are, if one comes slowly. */
+void peer_mix_tell_wait(const struct peers *p);
 void peer_mix_on_answer(struct peers *p);
 void peer_mix_on_broken(struct peer *x, const char *why);
 

@@ -6,6 +6,7 @@
 #include "base/buf.h"
 #include "base/clock.h"
 #include "base/mem.h"
+#include "net/io/conn_wait.h"
 #include "net/io/ranges.h"
 #include "net/wire/vector_in.h"
 
@@ -33,7 +34,7 @@ static void
 detach_link(struct server_link *p)
 {
     p->stale = p->connecting;
-    p->open = 0;
+    p->open = p->n_taken = p->in.n_arrived = 0;
     p->coming = (struct pieces){0};
     p->has_copy = p->owes_have = p->has_sum = p->is_retried = false;
     stop_sending(p);
@@ -83,6 +84,17 @@ on_body(void *ctx, struct conn *c, const struct frame_head *h, const void *body,
 }
 
 static int
+take_beat(struct server_link *p, const void *body, size_t n, struct err *err)
+{
+    struct msg_wait m = {0};
+
+    if (n > 0 && msg_get_wait(&m, body, n, err) != 0)
+        return -1;
+    p->n_taken = m.done;
+    return 0;
+}
+
+static int
 on_frame(void *ctx, struct conn *c, const struct frame_head *h,
          const void *body, void *bulk, struct err *err)
 {
@@ -102,7 +114,7 @@ on_frame(void *ctx, struct conn *c, const struct frame_head *h,
     case MSG_HAVE:
         return server_link_on_have(p, h, err);
     case MSG_BEAT:
-        return 0;
+        return take_beat(p, body, h->body_len, err);
     case MSG_ERROR:
         if (msg_get_error(&e, body, h->body_len, err) != 0)
             return -1;
@@ -284,6 +296,32 @@ keep_alive(struct server_link *p, int64_t now_ns, int64_t most_ns)
 }
 
 static void
+tell_if_under_way(const struct worker *w, const struct msg_wait *m)
+{
+    if (m->done > 0 && m->done < m->total)
+        conn_tell_wait(w->up.conn, m);
+}
+
+/* The coordinator sees neither the pushes nor the sums. */
+static void
+tell_waits(const struct worker *w)
+{
+    const struct server_links *all = server_links_of(w);
+    struct msg_wait push = {.kind = MSG_WAIT_FRAME,
+                            .text = "a push for the servers"};
+    struct msg_wait sum = {.kind = MSG_WAIT_SUM};
+
+    for (const struct server_link *p = all->link; p < all->link + all->n; p++) {
+        push.done += p->n_taken;
+        push.total += p->server.count * sizeof(float);
+        sum.done += p->has_sum ? p->server.count : p->in.n_arrived;
+        sum.total += p->server.count;
+    }
+    tell_if_under_way(w, &push);
+    tell_if_under_way(w, &sum);
+}
+
+static void
 on_beat(struct worker *w, int64_t now_ns, int64_t limit_ns, int64_t most_ns)
 {
     struct server_links *all = server_links_of(w);
@@ -293,6 +331,9 @@ on_beat(struct worker *w, int64_t now_ns, int64_t limit_ns, int64_t most_ns)
     (void)limit_ns;
     if (!all || all->is_retired || !w->up.conn)
         return;
+    if (all->is_slow)
+        tell_waits(w);
+    all->is_slow = true;
     for (uint32_t k = 0; k < all->n; k++) {
         keep_alive(&all->link[k], now_ns, most_ns);
         if (now_ns - all->link[k].heard_ns > WIRE_MISSED_S * NS_PER_S)

@@ -31,6 +31,7 @@ struct server_link {
     bool has_copy;
     const struct codec *codec; /* of the difference that is coming, or NULL */
     struct copy_receiver differences;
+    uint64_t n_taken; /* bytes of the push, as its last heartbeat has told */
 
     /* In lockstep: */
     struct ranges *out; /* NULL: nothing was pushed over this connection */
@@ -48,6 +49,7 @@ struct server_links {
     size_t final;    /* floats at the end of `v` that can be sent */
     bool complete;   /* all of `v` can be sent */
     bool accounted;  /* all of `v` is sent and accounted for */
+    bool is_slow;    /* the order or call has lasted since the last heartbeat */
     struct served_sums {
         const struct route_handlers *h; /* NULL: the run is not in lockstep */
         void *ctx;

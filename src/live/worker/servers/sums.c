@@ -131,6 +131,7 @@ server_link_on_have(struct server_link *p, const struct frame_head *h,
     if (!p->owes_have)
         return worker_refuse(h, err);
     p->owes_have = false;
+    p->n_taken = p->server.count * sizeof(float);
     for (uint32_t k = 0; k < all->n; k++)
         if (all->link[k].owes_have)
             return 0;
@@ -163,6 +164,7 @@ server_link_on_sum(struct server_link *p, const struct frame_head *h,
 
     if (!may_send_sum(p))
         return worker_refuse(h, err);
+    p->n_taken = 0;
     if (h->type == MSG_RANGE)
         return range_in_add(&p->in, h, body, err);
     if (msg_get_sent(&m, body, h->body_len, err) != 0)
@@ -196,8 +198,11 @@ end(void *route, const struct msg_result *m, struct err *err)
 
     s->call = NULL;
     prefixes_clear(&s->sent);
-    EACH_LINK (p, all)
+    all->is_slow = false;
+    EACH_LINK (p, all) {
         p->has_sum = false;
+        p->in.n_arrived = 0;
+    }
     if (m && (m->flags & EBSP_RESULT_OUT))
         range_codec_forget(&s->pushed);
     return m && m->n_members > 0

@@ -5,6 +5,7 @@
 #include "live/worker/servers/links.h"
 
 #include "base/clock.h"
+#include "net/io/conn_wait.h"
 #include "net/wire/vector_in.h"
 
 /* ---- parameters ---------------------------------------------------------- */
@@ -42,8 +43,11 @@ server_links_count_pulled(const struct worker *w)
     const struct server_links *all = server_links_of(w);
     size_t n = 0;
 
-    for (uint32_t k = 0; k < all->n; k++)
-        n += all->link[k].coming.done;
+    for (const struct server_link *p = all->link; p < all->link + all->n; p++) {
+        n += p->coming.done;
+        if (p->codec && p->conn) /* a difference is one frame */
+            n += conn_count_arrived(p->conn, p->server.count);
+    }
     return n;
 }
 
@@ -79,6 +83,7 @@ server_link_on_open(struct server_link *p, const void *body, size_t n,
     p->open = m.iteration;
     p->given = false;
     p->busy_ns = 0;
+    p->n_taken = 0;
     pieces_begin(&p->coming, m.params ? (size_t)p->server.count : 0, false);
     send_final(w);
     return 0;
@@ -127,7 +132,7 @@ server_links_pull(struct worker *w, const struct msg_order *o, size_t *have,
 
     (void)err;
     all->ordered = true;
-    all->complete = all->accounted = false;
+    all->complete = all->accounted = all->is_slow = false;
     all->v = NULL;
     all->final = 0;
     *have = o->flags & MSG_ORDER_SERVED ? count_arrived(w) : SIZE_MAX;
