@@ -97,6 +97,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_lockstep/grants.py \
 	python/ebsp/_lockstep/group.py \
 	python/ebsp/_lockstep/kept.py \
+	python/ebsp/_lockstep/last_lines.py \
 	python/ebsp/_lockstep/link.py \
 	python/ebsp/_lockstep/loading.py \
 	python/ebsp/_lockstep/local.py \
@@ -106,6 +107,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_lockstep/notes.py \
 	python/ebsp/_lockstep/overtime.py \
 	python/ebsp/_lockstep/passes.py \
+	python/ebsp/_lockstep/rates.py \
 	python/ebsp/_lockstep/replica.py \
 	python/ebsp/_lockstep/rows.py \
 	python/ebsp/_lockstep/run.py \
@@ -213,6 +215,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/torch/_lockstep/settings.py \
 	python/ebsp/torch/_lockstep/source.py \
 	python/ebsp/torch/_lockstep/spread.py \
+	python/ebsp/torch/_lockstep/steering.py \
 	python/ebsp/torch/_lockstep/streams.py \
 	python/ebsp/torch/_lockstep/tensors.py \
 	python/ebsp/torch/_lockstep/traces.py \

@@ -141,7 +141,8 @@ FUZZERS += tests/fuzz/fuzz_image
 BATS_TESTS += tests/bats/photos.bats tests/bats/arrays.bats
 BATS_TESTS += tests/bats/gain.bats tests/bats/gpu-workers.bats
 BATS_TESTS += tests/bats/max-batch.bats \
-	tests/bats/verdict.bats tests/bats/proof.bats tests/bats/variables.bats
+	tests/bats/verdict.bats tests/bats/proof.bats tests/bats/variables.bats \
+	tests/bats/last-lines.bats
 check_PROGRAMS += tests/tools/photos
 tests_tools_photos_SOURCES = tests/tools/photos.c tests/unit/pictures.h
 tests_tools_photos_LDADD = $(LIBEBSP)

@@ -71,9 +71,9 @@ def own_loop():
         model.requires_grad_(True)
         found += train(model, opt, loader)
         if width == 9:
-            first = weakref.ref(model)
+            first, first_loader = weakref.ref(model), loader
     gc.collect()
-    assert first() is None
+    assert first() is None and list(first_loader)
 
     model = Network()
     model[0].requires_grad_(False)

@@ -6,7 +6,6 @@ is made when an iteration begins, from what the script has done until then.
 """
 from __future__ import annotations
 
-import gc
 import weakref
 from typing import Any
 
@@ -106,9 +105,7 @@ class Parts:
         claim.take()
         from .._lockstep.trainings import end_previous
         from ..torch import _lockstep, _proof
-        end_previous()
-        if _process.has_left_training():  # so all workers have the same models
-            gc.collect()
+        end_previous()  # which frees the same models in all workers
         models = self._list_trained()
         parts = (models[0] if len(models) == 1 else models,
                  self._optimizers.get(), loader)

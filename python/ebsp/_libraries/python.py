@@ -10,18 +10,21 @@ import os
 import sys
 import traceback
 import weakref
-from types import FrameType
+from inspect import CO_OPTIMIZED
+from types import CodeType, FrameType
 from typing import Any, Callable, Iterable, NoReturn, Tuple
 
 from .names import assign, list_holders, on_undo
 
 _Listener = Callable[[str, Tuple[Any, ...]], None]
+_Watcher = Callable[[FrameType, bool], None]
 
 # With more classes, a search for their referrers is slower than a plain one.
 _FEW_CLASSES = 32
 _FINALIZERS, _CHILDREN = "_exitfunc", "_run_finalizers"
 _CHANGERS = "open remove unlink rmdir mkdir rename replace symlink link"
 _listeners: dict[str, list[_Listener]] = {}  # by event
+_watchers: dict[_Watcher, set[int]] = {}  # with the ids of their frames
 
 
 def find_objects(is_wanted: Callable[[type], bool]) -> list[Any]:
@@ -101,23 +104,53 @@ def veto(instead: Callable[[Callable[..., Any]], Any]) -> None:
         raise _Veto(instead)
 
 
-def watch_lines(frames: list[FrameType], before: Callable[[], None]) -> None:
-    """Calls it before each further line of these frames, unless a debugger
-    traces them. For a new frame getattr returns None, and runs no Python."""
-    def trace(frame: FrameType, event: str, arg: Any) -> None:
-        if event == "line":
-            before()
+def _trace(frame: FrameType, event: str, arg: Any) -> None:
+    """Before 3.13 Python then sets a function's variables to its `f_locals`.
+    A watcher may have emptied that copy, so it is read once more."""
+    if event in ("line", "return"):
+        try:
+            for watcher, frames in list(_watchers.items()):
+                if id(frame) in frames:
+                    watcher(frame, event == "return")
+        finally:
+            copy = frame.f_locals
+            if not _watchers:
+                sys.settrace(functools.partial(_end_trace, copy, frame.f_code))
 
-    if sys.gettrace() is None:
+
+def _end_trace(variables: Any, code: CodeType, *_: Any) -> None:
+    """Runs at the next call after the last traced line."""
+    sys.settrace(None)
+    _drop_copy(variables, code)
+
+
+def _drop_copy(variables: Any, code: CodeType) -> None:
+    """The copy would hold on to tensors that the function deletes."""
+    if (type(variables) is dict and code.co_flags & CO_OPTIMIZED
+            and "locals" not in code.co_names):
+        variables.clear()
+
+
+def watch_lines(frames: list[FrameType], watcher: _Watcher) -> None:
+    """Calls it before each further line of these frames, and with True when
+    one returns, unless a debugger traces them. For a new frame getattr returns
+    None, and runs no Python."""
+    if frames and sys.gettrace() in (None, getattr):
+        _watchers[watcher] = set(map(id, frames))
         for frame in frames:
-            frame.f_trace = trace
+            frame.f_trace = _trace
         sys.settrace(getattr)
 
 
-def unwatch_lines() -> None:
-    if sys.gettrace() is getattr:
+def unwatch_lines(*watchers: _Watcher) -> None:
+    """Removes these watchers, or else all."""
+    for watcher in watchers or list(_watchers):
+        _watchers.pop(watcher, None)
+    if not _watchers and sys.gettrace() is getattr:
         sys.settrace(None)
         for frame, _ in traceback.walk_stack(sys._getframe()):
+            if frame.f_trace and "locals" not in frame.f_code.co_names:
+                _drop_copy(frame.f_locals, frame.f_code)
             frame.f_trace = None
 
 

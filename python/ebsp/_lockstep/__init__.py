@@ -11,7 +11,6 @@ part itself writes its attributes.
     failure.py     refusals, and failures over the lead's files
     following.py   how the other workers keep out of the lead's files
     ending.py      the end of a training, and of the process
-    extent.py      the extent of a script's loop over its epochs
     evaluation.py  a trainer's evaluation, which the fastest member makes
     sizes.py       shares on which the script fails
     steps.py       backward passes and steps, as a framework reports them
@@ -30,9 +29,12 @@ part itself writes its attributes.
     exchange.py    the call that adds up the members' pushes
     link.py        warnings about the time that a link costs
     membership.py  entering, and giving and taking the state
+    last_lines.py  the final state, and the lines behind the loop
+    extent.py      the extent of a script's loop over its epochs
     chase.py       catching up with a stream before entering
     overtime.py    ends a script that only repeats the lead's last lines
     notes.py       what the lead tells with a push: rates and progress
+    rates.py       learning rates that do not go on from a state
     kept.py        the numbers of keep= that only the lead changes
     variables.py   what the script holds and the run does not keep
     gaps.py        what the state cannot hold

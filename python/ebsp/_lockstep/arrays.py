@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import platform
+import weakref
 from contextlib import suppress
 from functools import partial
 from typing import Any, Callable, Iterable, Mapping, Sequence
@@ -127,6 +128,15 @@ class _Replica:
 
     def list_kept(self) -> list[object]:
         return [*self.keep, *self._model.values()]
+
+    def list_steering(self, x: object) -> dict[str, Any]:
+        return {}
+
+    def has_scheduler(self) -> bool:
+        return False
+
+    def save_kept(self) -> list[Any]:
+        return list(self.save()["keep"])
 
     def describe_constants(self) -> Any:
         return None
@@ -326,6 +336,8 @@ def join(model: Arrays, whole: Any,
         run.begin()
     if not (run.loop and run.windowing):
         return None
-    joined = StandIn(whole, run.loop.iterate)
+    # The script may keep its mini-batches for longer than its model.
+    iterate = weakref.WeakMethod(run.loop.iterate)
+    joined = StandIn(whole, lambda x: (iterate() or iter)(x))
     run.offer_windows(joined, partial(run.windowing.read, whole=whole))
     return joined

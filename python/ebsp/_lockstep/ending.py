@@ -10,7 +10,7 @@ from .. import _abi
 from .._error import exit_now, is_out_of_memory
 from .._exit import flush_files
 from .._libraries import python
-from .._script import owns_process
+from .._script import owns_process, tells_workers_apart
 from .broadcasts import Broadcasts
 from .epochs import Epochs
 from .group import Group
@@ -41,6 +41,10 @@ class Ending:
     def take_lead_result(self) -> None:
         """All get the weights and the generators that the lead has now. Only
         the lead may have loaded its best model."""
+        self._take_lead_result()
+        self._membership.last_lines.note_exit()
+
+    def _take_lead_result(self) -> None:
         group, replica = self._group, self._replica
         self._local.average(_abi.COLLECT_LAST)
         self._passes.stopwatch.go_away()
@@ -84,6 +88,7 @@ class Ending:
     def end_training(self) -> None:
         """Returns only if the lead goes on to another training, too."""
         group, membership = self._group, self._membership
+        entries = self._describe_end()
         if not group.is_over:
             self._check_trained()
             self._local.average(_abi.COLLECT_LAST)
@@ -95,7 +100,7 @@ class Ending:
                         can_check=False)
         self._count_samples()
         if group.is_active:
-            membership.end({**self._broadcasts.save(),
+            membership.end({**entries,
                             "last generators": self._last_generators},
                            _abi.COLLECT_AGAIN)
         self._check_goes_on()
@@ -124,7 +129,8 @@ class Ending:
 
     def finish(self) -> None:
         """The script has come to its end."""
-        group = self._group
+        group, entries = self._group, self._describe_end()
+        self._membership.last_lines.settle()
         if group.is_over:
             return
         self._check_trained()
@@ -135,10 +141,27 @@ class Ending:
             self._tell_samples()
         if group.is_active and self._membership.state:
             self._local.go_live()
-        has_ended = group.is_active and self._membership.end(
-            self._broadcasts.save())
+        has_ended = group.is_active and self._membership.end(entries)
         if not (has_ended or group.is_over) and self._epochs.n_skipped > 0:
             _exit_early()
+
+    def _describe_end(self) -> dict[str, Any]:
+        """The further entries of a final state."""
+        return {**self._broadcasts.save(),
+                "changed": self._membership.last_lines.list_changes()}
+
+    def save_work(self) -> None:
+        """The script has failed behind its loop. A checkpoint is needed only
+        if no member goes on. Members that let the lead go first always do."""
+        group, what = self._group, "a failure behind the loop"
+        if not (self._membership.is_live and self._passes.is_between_steps()
+                and self._passes.n_begun):
+            return
+        if (group.size == 1 or tells_workers_apart()) and group.try_gather(
+                what, None):
+            entries = self._describe_end()
+            self._local.average(_abi.COLLECT_LAST)
+            self._membership.give_before_failing(what, entries)
 
     def explain(self, error: BaseException) -> None:
         """The script has raised an exception."""

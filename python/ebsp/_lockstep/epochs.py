@@ -47,11 +47,15 @@ class Epochs:
         self.n_skipped = 0
         self.not_before = 0  # it enters no earlier iteration
         self.is_aligned = False  # the script has said where its loop begins
-        self._on_move: Callable[[bool], None] = lambda begins: None
+        self._callbacks: list[Callable[[bool], None]] = []
 
     def call_on_move(self, callback: Callable[[bool], None]) -> None:
         """It gets True when an iteration begins, and False when one ends."""
-        self._on_move = callback
+        self._callbacks.append(callback)
+
+    def _on_move(self, begins: bool) -> None:
+        for callback in reversed(self._callbacks):
+            callback(begins)
 
     @property
     def current(self) -> int:

@@ -13,8 +13,11 @@ import linecache
 import sys
 import traceback
 from types import CodeType, FrameType
+from typing import Iterator, Tuple
 
 from .._script import is_installed, is_users
+
+Extent = Tuple[CodeType, range]  # a function, and the lines of a loop in it
 
 
 @functools.lru_cache(maxsize=None)
@@ -35,13 +38,37 @@ def list_frames() -> list[FrameType]:
             and not frame.f_code.co_flags & inspect.CO_GENERATOR]
 
 
-def find_loops() -> list[tuple[CodeType, range]]:
-    """The two innermost loops that the script is in."""
+def find_loops(most: int | None = 2) -> list[Extent]:
+    """The innermost loops that the script is in."""
     return [(frame.f_code, lines) for frame in list_frames()
             for lines in _list_loops(frame.f_code.co_filename)
-            if frame.f_lineno in lines][:2]
+            if frame.f_lineno in lines][:most]
 
 
 def is_within(code: CodeType, lines: range) -> bool:
     return any(frame.f_code is code and line in lines
                for frame, line in traceback.walk_stack(sys._getframe()))
+
+
+def _list_places(error: BaseException | None
+                 ) -> Iterator[tuple[FrameType, int]]:
+    """Includes those of the exceptions that were being handled."""
+    while error is not None:
+        yield from traceback.walk_tb(error.__traceback__)
+        error = error.__context__
+
+
+def has_left(error: BaseException | None, loop: Extent | None) -> bool:
+    """Whether the exception has come out of this loop."""
+    return loop is not None and any(frame.f_code is loop[0] and line in loop[1]
+                                    for frame, line in _list_places(error))
+
+
+def is_outside_of_loops(error: BaseException) -> bool:
+    """False if the source is missing that would tell."""
+    places = [(x.f_code.co_filename, line) for x, line in _list_places(error)
+              if is_users(x) or is_installed(x)]
+    return bool(places) and all(
+        linecache.getlines(file)
+        and not any(line in lines for lines in _list_loops(file))
+        for file, line in places)

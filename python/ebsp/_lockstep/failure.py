@@ -29,12 +29,14 @@ class Failure:
                 self._blame_files(error)
 
     def _end_refused(self) -> None:
-        """Another process would break the same rule."""
+        """Another process would break the same rule. The lead keeps what it
+        has trained, though a step may be half made."""
         group = self._group
         group.client.report(_abi.REPORT_HOPELESS)
         if (group.leads and self._membership.is_live
                 and any(self._replica.steps)):
-            self._membership.give_after_refusal()
+            self._membership.give_before_failing("a refusal",
+                                                 {"refused": True})
 
     def _blame_files(self, error: Exception) -> None:
         group = self._group

@@ -10,16 +10,16 @@ import contextlib
 import os
 import shutil
 import threading
-from types import CodeType
+from types import FrameType
 from typing import Any, Callable
 
 from .._earlier import find_watched_path
 from .._error import PACKAGE, Lost
-from .._libraries import names, python, safetensors
+from .._libraries import python, safetensors
 from .._script import tells_workers_apart
 from .ending import Ending
 from .epochs import Epochs
-from .extent import find_loops, is_within, list_frames
+from .extent import Extent, find_loops, is_within, list_frames
 from .files import Files
 from .group import Group
 from .loop import Loop
@@ -52,7 +52,7 @@ class Following:
         self._private: set[str] = set()  # with all that is below them
         self._own: set[str] = set()  # what this worker has changed
         self._seen: set[str] = set()  # what the script has wanted to change
-        self._loops: list[tuple[CodeType, range]] = []  # see extent.py
+        self._loops: list[Extent] = []
         self._left_at = self._skipped_at = -1  # steps; see the next methods
         self._n_answers = -1  # of the client, after the last wait
         self._lead_ends = False
@@ -83,14 +83,13 @@ class Following:
                                 self._on_tree)
             safetensors.watch_saves(lambda x: self._leaves_out(self._find(x)))
             self._epochs.call_on_move(self._on_move)
-            names.on_undo(python.unwatch_lines)
 
     # ---- the lead goes first ----
 
     def _on_move(self, begins: bool) -> None:
         """Lines are traced only between two iterations, so no step is slower.
         """
-        python.unwatch_lines()
+        python.unwatch_lines(self._before_line)
         self._is_beside_lead()
         if self._loop and not self._loop.has_trainer:
             if begins:
@@ -98,15 +97,15 @@ class Following:
             if self._loops and not self._epochs.is_inside and self._follows():
                 python.watch_lines(list_frames(), self._before_line)
 
-    def _before_line(self) -> None:
+    def _before_line(self, frame: FrameType, returns: bool) -> None:
         """A script that has stored its mini-batches trains behind that loop.
         """
-        if self._is_in_loop():
+        if returns or self._is_in_loop():
             return
         if self._left_at < 0:
             self._left_at = self._group.count_steps()
         if not (self._follows() and self.is_after_training()):
-            python.unwatch_lines()
+            python.unwatch_lines(self._before_line)
             return
         with contextlib.suppress(Lost):  # the line may be handling that
             self._give_way()

@@ -181,6 +181,10 @@ class Group:
         it trains on, a replacement has to run them."""
         self._unsaved_at = self.count_steps()
 
+    @property
+    def has_missed_lead_part(self) -> bool:
+        return self._unsaved_at == self.count_steps()
+
     def _get_lead_flags(self, kind: int) -> int:
         """At the end the flags only tell whether the last lines of the script
         may save in worker 0 alone. Its source is read before the end, when
@@ -240,7 +244,7 @@ class Group:
         fields["flags"] = fields.get("flags", 0) | self._get_lead_flags(kind)
         if self.client.can_map_states:
             fields["flags"] |= _abi.COLLECT_MAPS
-        if kind == _abi.COLLECT_END and steps == self._unsaved_at:
+        if kind == _abi.COLLECT_END and self.has_missed_lead_part:
             fields["flags"] |= _abi.COLLECT_UNSAVED
         parts = (_abi.Bytes * len(note))(
             *(_abi.Bytes(part.address, part.size) for part in note))

@@ -371,6 +371,7 @@ class Loop:
         raises Left in place of waiting inside its loader; see `arrive`."""
         self.has_trainer = True
         self._singles.expect_trainer()
+        self._membership.last_lines.expect_trainer()
 
     def arrive(self) -> bool:
         """Waits until this worker is a member or the run is over. Returns

@@ -17,9 +17,11 @@ from .epochs import Epochs, Progress
 from .feeds import Feed, StreamFeed
 from .gaps import Gaps
 from .group import Group, Result
+from .last_lines import LastLines
 from .notes import read_progress
 from .overtime import limit_overtime
 from .passes import Passes
+from .rates import Rates
 from .replica import Replica
 from .states import Values, give, give_rest_to_all, give_values_to_all, take
 from .variables import Variables
@@ -58,6 +60,8 @@ class Membership:
         self.draws = Draws(group, replica.generators, epochs, feed)
         self.datasets = Datasets(group, epochs)
         self.variables = Variables(group, replica)
+        self.rates = Rates(group)
+        self.last_lines = LastLines(group, replica, epochs, self._reload)
         self.state: dict[str, Any] | None = None  # to be taken when it is live
         self._values: Values = {}  # and these with it
         self.has_gone_live = False  # since it last got a state
@@ -153,9 +157,10 @@ class Membership:
             self._passes.set_unstepped(state["unstepped"])
             self._gaps.take(state["replica"], not self.is_resumed)
         if state and self._values:
-            self._compare_settings(state)
-            self._replica.take_values(self._values)
-            self._replica.load(state["replica"], self._epochs.n_skipped == 0)
+            if not self.last_lines.settle():
+                self._load(state, self._epochs.n_skipped == 0, False)
+            self.rates.load(state, self._replica.get_rates(),
+                            self._replica.has_scheduler())
             self._gaps.compare(state["replica"], not self.is_resumed,
                                state["final"])
             self.variables.compare(state, self._passes.n_begun > 0)
@@ -178,6 +183,16 @@ class Membership:
             self._replica.load(self.state["replica"], False, is_early=True)
             if self.is_resumed:
                 self._gaps.compare(self.state["replica"], False, True)
+
+    def _reload(self, is_early: bool) -> None:
+        if self.state:
+            self._load(self.state, False, is_early)
+
+    def _load(self, state: dict[str, Any], may_keep_rates: bool,
+              is_early: bool) -> None:
+        self._compare_settings(state)
+        self._replica.take_values(self._values)
+        self._replica.load(state["replica"], may_keep_rates, is_early)
 
     def jump(self) -> None:
         """The script begins its loop where the run is."""
@@ -215,7 +230,7 @@ class Membership:
                         for key, x in state.items()}
 
     def _take_state(self, result: Result) -> None:
-        group, replica = self._group, self._replica
+        group = self._group
         self._values, state = self._read_state(result)
         self.state = state
         self.has_gone_live = self.is_founder = False
@@ -239,9 +254,8 @@ class Membership:
             group.differ("the checkpoint was taken when ebsp refused the "
                          "script, and lacks the place in its epoch",
                          "for the exact model, start a new run")
-        self._compare_settings(state)
-        replica.take_values(self._values)
-        replica.load(state["replica"], False, is_early=True)
+        self._load(state, False, is_early=True)
+        self.last_lines.take(state)
 
     def _compare_settings(self, state: dict[str, Any]) -> None:
         """A resumed run may have a new command."""
@@ -320,13 +334,12 @@ class Membership:
              epoch=epoch)
         return self._group.is_over
 
-    def give_after_refusal(self) -> None:
-        """The lead keeps what it has trained, though a step may be half made.
-        The other members make no such call."""
+    def give_before_failing(self, what: str, entries: dict[str, Any]) -> None:
+        """Gives a final state for a checkpoint, but does not end the run."""
         self._close_epoch()
         self._passes.set_unstepped(0)
-        give(self._group, self._replica, _abi.COLLECT_STATE, "a refusal",
-             lambda: {**self._save(), "final": True, "refused": True},
+        give(self._group, self._replica, _abi.COLLECT_STATE, what,
+             lambda: {**self._save(), **entries, "final": True},
              _abi.COLLECT_ONLY_SAVES | _abi.COLLECT_RESEND)
 
     def _close_epoch(self) -> None:
@@ -354,5 +367,6 @@ class Membership:
                 "generators": replica.generators.save(),
                 "draws": self.draws.save(), "datasets": self.datasets.save(),
                 "variables": self.variables.save(),
+                "rates": self.rates.save(replica.get_rates()),
                 "unstepped": passes.n_unstepped, "final": False,
                 "replica": replica.save(passes.n_unstepped > 0)}

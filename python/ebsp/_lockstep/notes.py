@@ -13,6 +13,7 @@ from .. import _abi, _process, _tree
 from .epochs import Epochs, Progress
 from .group import Group, Result
 from .kept import KeptNumbers
+from .rates import Rates
 from .replica import Replica
 
 _encode = json.JSONEncoder(default=float).encode
@@ -44,10 +45,10 @@ def _are_close(a: float | None, b: float | None) -> bool:
 class Notes:
     def __init__(self, group: Group, replica: Replica, epochs: Epochs,
                  kept: KeptNumbers, is_newcomer: Callable[[], bool],
-                 write_place: Callable[[], Any] = lambda: None) -> None:
+                 write_place: Callable[[], Any], history: Rates) -> None:
         self._group, self._replica, self._epochs = group, replica, epochs
         self._kept, self._is_newcomer = kept, is_newcomer
-        self._write_place = write_place
+        self._write_place, self._history = write_place, history
         self._has_lead_part = False
         self._rates: list[Any] = []  # after the last exchange
 
@@ -63,8 +64,10 @@ class Notes:
         if not (leads or figures or scale):
             return []
         progress = self._epochs.describe(max(self._replica.steps))
-        note = [self._replica.get_rates() if leads else None, progress.save(),
-                figures, scale, digests if leads else [],
+        if rates := self._replica.get_rates() if leads else None:
+            self._history.note(rates)
+        note = [rates, progress.save(), figures, scale,
+                digests if leads else [],
                 self._write_place() if leads else None,
                 self._kept.write() if leads else None]
         return [_tree.Part.of(_encode(note).encode())]
@@ -93,14 +96,18 @@ class Notes:
         if own != rates:
             self._replica.set_rates(rates)
             rates = self._replica.get_rates()  # as this worker rounds them
-            if not (all(map(_are_close, own, rates)) or self._is_newcomer()):
+            if not all(map(_are_close, own, rates)):
                 self._judge_rates(has_set_own=own != (self._rates or own))
+        self._history.note(rates)
         self._rates = rates
 
     def _judge_rates(self, has_set_own: bool) -> None:
         """Workers that run the same lines get other rates only from figures of
         their own samples, and then the lead's rate is wrong, too."""
-        if self._replica.has_stepped_plateau():
+        if self._is_newcomer():
+            if has_set_own or not self._has_lead_part:
+                self._history.note_astray()
+        elif self._replica.has_stepped_plateau():
             self._group.differ(
                 "ReduceLROnPlateau decides otherwise than in the lead", "it "
                 "has got the loss of a worker's shares, so add up "

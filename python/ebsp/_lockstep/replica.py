@@ -58,6 +58,16 @@ class Replica(Protocol):
     def list_kept(self) -> list[object]:
         """The objects that the values and the state cover."""
 
+    def list_steering(self, x: object) -> dict[str, Any]:
+        """The attributes of an object, if that steers an optimizer and the
+        state does not have it."""
+
+    def has_scheduler(self) -> bool:
+        """Whether `load` has restored an object that sets the rates."""
+
+    def save_kept(self) -> list[Any]:
+        """The entry "keep" of `save`."""
+
     def describe_constants(self) -> Any: ...
 
     def compare_constants(self, descriptions: list[Any]) -> None:

@@ -102,7 +102,7 @@ def give_rest_to_all(group: Group, replica: Replica, what: str) -> None:
     elif (state := _give_tree(group, replica, what,
                               lambda: _save_if_small(replica))) == _COMPARE:
         own = replica.save()
-        found = group.gather(what, [digest(_read(x)) for x in own["keep"]])
+        found = group.gather(what, list(map(digest_tree, own["keep"])))
         for i, digests in enumerate(zip(*found.values())):
             if len(set(digests)) == 1:
                 own["keep"][i] = _tree.LEFT_OUT
@@ -123,6 +123,10 @@ def _save_if_small(replica: Replica) -> Any:
     state = replica.save()
     size = sum(part.size for part in _tree.pack(state["keep"]))
     return state if size < _WORTH_COMPARING else _COMPARE
+
+
+def digest_tree(tree: Any) -> int:
+    return digest(_read(tree))
 
 
 def _read(tree: Any) -> Iterator[memoryview]:

@@ -7,6 +7,7 @@ its last, so one lasts until the next begins or the process ends.
 from __future__ import annotations
 
 import contextlib
+import gc
 from typing import Iterator
 
 from .. import _process
@@ -38,3 +39,5 @@ def end_previous() -> None:
         run.end_training()
         _process.leave_training(run.group.leads)
         names.undo()
+        del run
+        gc.collect()  # the parts of a run refer to each other

@@ -85,6 +85,9 @@ class Variables:
             {**_objects.read_frames(), "": owners},
             lambda x: {} if id(x) in kept else enter(x)) if id(x) not in kept)
 
+    def _list_named(self, x: Any) -> Parts:
+        return {**self._replica.list_steering(x), **list_named(x)}
+
     def _find_copies(self) -> dict[object, Path]:
         """By their marks. Many arrays have the shape of a bias by chance."""
         shapes = [tuple(shape) for _, shape
@@ -100,7 +103,7 @@ class Variables:
         return found
 
     def _read_figures(self) -> dict[Path, object]:
-        return {path: mark(x) for path, x in self._walk(list_named)
+        return {path: mark(x) for path, x in self._walk(self._list_named)
                 if path in self._first}
 
     def begin(self) -> None:
@@ -112,7 +115,7 @@ class Variables:
         """It looks at ever fewer of them. A figure that has its first value
         again here, as a running loss has, is no state."""
         if epoch == 0 or not self._early:
-            found = dict(self._walk(list_named))
+            found = dict(self._walk(self._list_named))
             self._has_read = False
             self._early = {path[:2] for path in found}
             self._first = {path: mark(x) for path, x in found.items()
@@ -131,7 +134,7 @@ class Variables:
         if self._has_read:
             return
         self._has_read = True
-        late = {path: mark(x) for path, x in self._walk(list_named)
+        late = {path: mark(x) for path, x in self._walk(self._list_named)
                 if path not in self._first and _is_figure(x)}
         self._first.update(late)
         if any(path in late for path, _ in self._stored):

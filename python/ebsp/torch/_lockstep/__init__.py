@@ -25,6 +25,7 @@
     objects.py     the part of that state which optimizers and objects give
     constants.py   the part of that state which every worker loads itself
     wrappers.py    optimizers that have others inside
+    steering.py    objects that steer an optimizer, and give no state
     untrained.py   the tensors that the script changes without a gradient
     loader.py      cuts the mini-batches of a DataLoader
     source.py      draws and loads them, also through a subclass
@@ -233,7 +234,8 @@ def start(model: Module | Sequence[Module],
     fabric.adapt(run)
     # The imports have left a full collection due. Each worker would make it in
     # another step, while all the others wait.
-    if client.memory.workers > 1 and gc.isenabled():
+    if (client.memory.workers > 1 and gc.isenabled()
+            and not _process.has_left_training()):
         gc.collect()
     run.begin(choices.read(tensors.whole, optimizers) if chosen is None
               else chosen)

@@ -2,6 +2,7 @@
 """Has the script's DataLoader load this worker's part of each mini-batch."""
 from __future__ import annotations
 
+import weakref
 from functools import partial
 from types import FrameType
 from typing import Any, Callable, Iterator, Sequence
@@ -176,16 +177,23 @@ def join(loader: Any, sources: Sources | None, loop: Loop,
          on_division: Callable[[str, bool], None]) -> Any:
     """An object like `loader` that gives shares while the script trains.
     `on_division` gets the places at which the script divides by the length of
-    an epoch, and whether that counts samples."""
+    an epoch, and whether that counts samples. The script may keep the result
+    for longer than its model, so that does not keep the run alive."""
+    get_loop, get_listener = weakref.ref(loop), weakref.WeakMethod(on_division)
+    get_sources = weakref.ref(sources) if sources else None
+
     def on_length(caller: FrameType, is_of_samples: bool,
                   is_cut: bool) -> None:
         use = DIVISION_BY_SAMPLES if is_of_samples else DIVISION
-        if is_cut and (place := find_use(caller, use)):
-            on_division(place, is_of_samples)
+        listener = get_listener()
+        if is_cut and listener and (place := find_use(caller, use)):
+            listener(place, is_of_samples)
 
     def train(caller: FrameType) -> Iterator[Any]:
-        if sources and not loop.is_closed:
-            sources.choose().begin()
+        if not (loop := get_loop()) or loop.is_closed:
+            return iter(loader)
+        if get_sources and (alive := get_sources()):
+            alive.choose().begin()
         return loop.iterate(loader)
 
     return stand_in(loader, train, on_length)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import ctypes
 import warnings
 from time import monotonic
-from typing import Any, Iterator, Mapping, Sequence
+from typing import Any, Iterator, Mapping, Sequence, cast
 
 import torch
 from torch import Tensor
@@ -31,6 +31,7 @@ from .constants import Constants
 from .mapped import Mapped
 from .objects import States
 from .scalers import Scalers, is_scaler
+from .steering import list_steering
 from .tensors import Tensors
 from .untrained import Untrained
 from .vector import TYPES
@@ -217,7 +218,7 @@ class Replica:
         others = {type(x): x for x in layers if not is_own(x)}
         return [*filter(is_own, layers), *(
             x for kind, layer in others.items() for x in vars(layer).values()
-            if not is_own(x) and is_plain(type(x), (kind,)))]
+            if not is_own(x) and is_plain(cast(type, type(x)), (kind,)))]
 
     def list_kept(self) -> list[object]:
         whole = self._tensors.whole
@@ -225,6 +226,23 @@ class Replica:
                 *(x for x in whole.modules() if not is_own(x)),
                 *(x for opt in self.optimizers for x in list_states(opt)),
                 *self.generators.objects]
+
+    def list_steering(self, x: object) -> dict[str, Any]:
+        parts = list_steering(x, self.optimizers)
+        return {} if parts and self._is_scheduler(x) else parts
+
+    def has_scheduler(self) -> bool:
+        return any(map(self._is_scheduler, self._helpers)) or any(
+            map(self.list_steering, self.keep))
+
+    def _is_scheduler(self, x: object) -> bool:
+        return _has_state(type(x)) and any(
+            unwrap_optimizer(vars(x).get("optimizer")) is opt
+            for opt in self.optimizers)
+
+    def save_kept(self, states: States | None = None) -> list[Any]:
+        states = states or States(self._tensors.whole, self._tensors.trained)
+        return [states.save(x, _keep.get_title(x)) for x in self.keep]
 
     def describe_constants(self) -> Any:
         return self._constants.describe()
@@ -249,7 +267,7 @@ class Replica:
             "later": self._later, "settings": self._run_settings,
             "helpers": [(type(x).__name__, states.save(x, type(x).__name__))
                         for x in helpers],
-            "keep": [states.save(x, _keep.get_title(x)) for x in self.keep],
+            "keep": self.save_kept(states),
             **self._outlines.save(self.keep, Kinds(self._tensors.whole)),
             "resized": self._tensors.list_resized(),
             "names": list(self._tensors.list_saved()),
@@ -372,10 +390,8 @@ class Replica:
         is known to an optimizer, so this searches all objects."""
         if monotonic() - self._searched < most_seconds:
             return self._helpers
-        self._helpers = [x for x in python.find_objects(_has_state) if (
-            any(unwrap_optimizer(vars(x).get("optimizer")) is opt
-                for opt in self.optimizers)
-            or is_scaler(x))]
+        self._helpers = [x for x in python.find_objects(_has_state)
+                         if self._is_scheduler(x) or is_scaler(x)]
         self._searched = monotonic()
         return self._helpers
 
