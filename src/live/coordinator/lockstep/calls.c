@@ -637,6 +637,7 @@ lockstep_advance(struct coordinator *co)
         lockstep_advance_trainings(co);
         if (lockstep_is_between(co))
             break;
+        saving_dismiss_orphan(co);
         lockstep_answer_returns(co);
         probation_check(co);
         lockstep_answer_entries(co);

@@ -82,16 +82,25 @@ is_worth_saving(const struct coordinator *co)
 }
 
 static bool
+awaits_state(const struct coordinator *co)
+{
+    if (saving_has_orphan(co) && co->state.failure.code != ERR_POLICY)
+        return true;
+    return !co->lockstep.stop.is_due && is_worth_saving(co) &&
+           can_get_state(co);
+}
+
+static bool
 defer_stop(struct coordinator *co, const char *why)
 {
     struct run_lockstep *l = &co->lockstep;
 
-    if (l->stop.is_due || co->state.phase != COORDINATOR_TRAINING ||
-        !is_worth_saving(co) || !can_get_state(co))
+    if (co->state.phase != COORDINATOR_TRAINING || !awaits_state(co))
         return false;
     if (l->stop.asked_ns == 0) {
         l->stop.asked_ns = clock_now_ns();
-        str_printf(l->stop.why, sizeof l->stop.why, "%s", why ? why : "");
+        if (why != l->stop.why)
+            str_printf(l->stop.why, sizeof l->stop.why, "%s", why ? why : "");
     }
     return true;
 }

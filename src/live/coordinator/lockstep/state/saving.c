@@ -257,18 +257,63 @@ saving_on_kept(const struct worker_slot *w, const struct msg_blob *m)
         u->is_orphaned = u->is_awaited = true;
 }
 
-/* A member that goes on can give a newer state, and need not wait for this one.
- */
+bool
+saving_has_orphan(const struct coordinator *co)
+{
+    const struct upload *u = &co->lockstep.state.upload[UPLOAD_OF_CHECKPOINT];
+
+    return u->is_orphaned && upload_is_connected(u);
+}
+
+static bool
+holds_up_others(const struct worker_slot *giver)
+{
+    if (!giver->lockstep.is_member || giver->lockstep.has_called)
+        return false;
+    EACH_MEMBER (w, giver->coordinator)
+        if (w->lockstep.has_called &&
+            w->lockstep.call.kind != EBSP_COLLECT_END &&
+            !lockstep_is_signalled(w))
+            return true;
+    return false;
+}
+
+/* A newer state from the same machine would only begin the transfer again. */
+static bool
+may_be_outdone(const struct coordinator *co)
+{
+    const struct upload *u = &co->lockstep.state.upload[UPLOAD_OF_CHECKPOINT];
+
+    return u->is_orphaned &&
+           !blobs_are_neighbours(u->giver, &co->slot[co->lead]);
+}
+
+void
+saving_dismiss_orphan(struct coordinator *co)
+{
+    struct worker_slot *giver = get_upload(co)->giver;
+
+    if (!saving_has_orphan(co) || !holds_up_others(giver))
+        return;
+    windows_lose(giver);
+    lockstep_dismiss(giver, "its program has ended");
+    if (may_be_outdone(co))
+        trained_model_save_timed(co->model);
+}
+
+/* The other programs may fail as the giver's has, so only a state that has
+ * been made counts.  A giver on a silent host delivers nothing. */
 static bool
 is_outdone(const struct upload *u)
 {
-    EACH_MEMBER (w, u->giver->coordinator)
-        if (u->giver->silence.is_kept ||
-            (u->is_orphaned && w != u->giver && w->lockstep.has_called &&
-             w->lockstep.call.kind != EBSP_COLLECT_END &&
-             !lockstep_is_signalled(w)))
-            return true;
-    return false;
+    const struct coordinator *co = u->giver->coordinator;
+    const struct worker_slot *next =
+        co->lockstep.state.upload[UPLOAD_OF_CALL].giver;
+
+    if (u->giver->silence.is_kept)
+        return lockstep_count_members(co) > 0;
+    return u->is_orphaned && next && next != u->giver &&
+           !(next->lockstep.call.flags & EBSP_COLLECT_TO_ALL);
 }
 
 void
@@ -295,6 +340,8 @@ saving_has_room(const struct coordinator *co)
     const struct blob_in *in =
         &co->lockstep.state.upload[UPLOAD_OF_CHECKPOINT].in;
 
+    if (may_be_outdone(co))
+        return !checkpoint_writer_is_busy(co->model->writer);
     return !holds_memory(co) && (co->lockstep.stop.asked_ns ||
                                  in->n_bytes - in->pace.n_got <= FEW_BYTES);
 }

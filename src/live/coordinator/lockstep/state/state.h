@@ -165,6 +165,10 @@ void saving_give_up(struct coordinator *co, const char *why);
 /* Does that checkpoint need this blob of the worker? */
 bool saving_needs(const struct worker_slot *w, uint64_t id);
 void saving_on_kept(const struct worker_slot *w, const struct msg_blob *m);
+/* True while an agent whose program has ended delivers that checkpoint. */
+bool saving_has_orphan(const struct coordinator *co);
+/* Lets members that wait for that program go on without it. */
+void saving_dismiss_orphan(struct coordinator *co);
 void saving_advance(struct coordinator *co);
 void saving_close(struct coordinator *co);
 
