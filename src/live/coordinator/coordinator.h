@@ -261,10 +261,8 @@ double coordinator_get_score(const struct coordinator_status *st);
 
 struct coordinator_worker {
     uint32_t rank, life;
-    const char
-        *state;       /* "absent", "starting", "reading", "held", "running",
-                         "idle", "cut" (it may come back), "leaving", "vacant" */
-    const char *host; /* "" until it connects */
+    const char *state; /* as in STATUS of ebsp-ctl(1) */
+    const char *host;  /* "" until it connects */
     uint64_t pid;
     uint64_t iterations, clock;
     double last_heard_s, silence_limit_s; /* NaN: not connected */

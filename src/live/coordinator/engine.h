@@ -78,6 +78,9 @@ struct engine_ops {
     /* Optional.  The rank goes to a worker that is added, on a host with this
      * limit of a share (0: none). */
     int (*on_added)(struct worker_slot *w, uint32_t max_batch, struct err *err);
+    /* Optional.  The user removes the worker.  True: that would lose work, so
+     * the engine calls coordinator_remove_worker again later. */
+    bool (*delays_removal)(struct worker_slot *w);
     /* Optional.  The worker has lost its connection, and may come back. */
     void (*on_cut)(struct worker_slot *w);
     /* Optional.  How long such a worker is waited for; the job says usual_ns.

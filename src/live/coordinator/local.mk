@@ -74,6 +74,7 @@ libebsp_a_SOURCES += \
 	src/live/coordinator/lockstep/placement.c \
 	src/live/coordinator/lockstep/preparation.c \
 	src/live/coordinator/lockstep/probation.c \
+	src/live/coordinator/lockstep/removal.c \
 	src/live/coordinator/lockstep/results.c \
 	src/live/coordinator/lockstep/returns.c \
 	src/live/coordinator/lockstep/shares.c \

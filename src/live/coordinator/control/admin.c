@@ -54,7 +54,8 @@ coordinator_remove_worker(struct coordinator *co, uint32_t rank,
                        "worker %u is needed: the run wants at least %u", rank,
                        min);
     w->request = RANK_REMOVED;
-    coordinator_worker_dismiss(co, w, "ebsp ctl has asked for it");
+    if (!ASK_OPTIONAL(co->engine->delays_removal, w))
+        coordinator_worker_dismiss(co, w, "ebsp ctl has asked for it");
     coordinator_settle(co);
     return 0;
 }

@@ -634,6 +634,7 @@ lockstep_advance(struct coordinator *co)
     lockstep_count_silence(co);
     do {
         l->has_changed = false;
+        lockstep_advance_removals(co);
         lockstep_advance_trainings(co);
         if (lockstep_is_between(co))
             break;

@@ -177,6 +177,7 @@ const struct engine_ops lockstep_engine = {
     .is_idle_until_ready = true,
     .check_finishing = program_check_finishing,
     .on_added = on_added,
+    .delays_removal = lockstep_delays_removal,
     .get_rejoin_limit = lockstep_get_rejoin_limit,
     .on_exit = program_on_exit,
 };

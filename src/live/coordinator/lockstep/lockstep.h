@@ -25,6 +25,7 @@
  *   members.c    workers that enter, rest or are lost
  *   newcomers.h  whether and when they enter, and how they end if they do not
  *   returns.c    members that come back with their state, when no other has it
+ *   removal.c    a worker that the user removes, when no other has its state
  *   trainings.c  from one training of a program to its next
  *   signals.c    members that end after a signal
  *   lead.c       which member leads, and how it hands over
@@ -152,6 +153,8 @@ struct slot_lockstep {
         int64_t pause_ns;     /* the length of its last rest; 0: it had none */
         int64_t rest_end_ns;  /* it does not enter before */
         int n_let_go;         /* probations that it has failed in a row */
+        bool is_leaving;      /* it is removed when its state is safe */
+        uint64_t n_failed_saves; /* of the run, when that was asked for */
     } rank;
 };
 
@@ -316,6 +319,10 @@ void lockstep_answer_returns(struct coordinator *co);
 /* See engine_ops.get_rejoin_limit. */
 int64_t lockstep_get_rejoin_limit(const struct worker_slot *w,
                                   int64_t usual_ns);
+
+/* removal.c */
+bool lockstep_delays_removal(struct worker_slot *w);
+void lockstep_advance_removals(struct coordinator *co);
 
 /* trainings.c */
 bool lockstep_is_between(const struct coordinator *co); /* two trainings */

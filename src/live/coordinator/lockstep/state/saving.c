@@ -98,7 +98,9 @@ advance_pause(struct coordinator *co)
     EACH_SLOT (w, co)
         if (w->lockstep.paused_ns) /* this time is not the program's */
             w->ordered_ns = w->waited_until_ns = clock_now_ns();
-    if (!saving_await(co) && !holds_memory(co))
+    if (!saving_await(co) && !holds_memory(co) &&
+        !(co->slot[co->lead].lockstep.rank.is_leaving &&
+          checkpoint_writer_is_busy(co->model->writer)))
         saving_end_pause(co);
 }
 
@@ -119,6 +121,8 @@ lockstep_keep_state(struct coordinator *co, struct blob *state)
     trained_model_save_checkpoint(co->model, false);
     blob_drop(&s->saved);
     pause_if_tight(co, state);
+    if (lead->rank.is_leaving) /* a further step would be lost */
+        s->paused_ns = clock_now_ns();
 }
 
 /* Returns whether a member is about to get a larger share than ever. */
