@@ -386,8 +386,8 @@ class Group:
     def start_again(self) -> NoReturn:
         """A script cannot go back, so another process takes its place."""
         self.client.report(_abi.REPORT_TOO_FAR)
-        exit_now(1, "ebsp: the run returns to a step that this worker has "
-                 "passed, so its script is started again")
+        exit_now(1, "ebsp: the run returns to a place that this worker's "
+                 "script has passed or skipped, so that is started again")
 
     def fail(self, text: str) -> NoReturn:
         """Raises an error that ends the run, because it would recur."""

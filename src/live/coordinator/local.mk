@@ -75,6 +75,7 @@ libebsp_a_SOURCES += \
 	src/live/coordinator/lockstep/preparation.c \
 	src/live/coordinator/lockstep/probation.c \
 	src/live/coordinator/lockstep/removal.c \
+	src/live/coordinator/lockstep/restart.c \
 	src/live/coordinator/lockstep/results.c \
 	src/live/coordinator/lockstep/returns.c \
 	src/live/coordinator/lockstep/shares.c \

@@ -64,17 +64,30 @@ get_rate(const struct worker_slot *w, uint32_t to)
     return survey_get_path_rate(w->coordinator, w->rank, to);
 }
 
+static double
+time_download(const struct worker_slot *w)
+{
+    double bytes = (double)lockstep_get_state_bytes(w->coordinator);
+
+    return fmax(w->lockstep.newcomer.seen_state_s,
+                is_judged(w) ? bytes / get_rate(w, SURVEY_COORDINATOR) : 0);
+}
+
 double
 admission_time_state(const struct worker_slot *w)
 {
-    const struct coordinator *co = w->coordinator;
+    return isinf(get_rate(w, w->coordinator->lead))
+               ? w->lockstep.newcomer.seen_state_s
+               : time_download(w);
+}
 
-    if (w->lockstep.newcomer.seen_state_s > 0)
-        return w->lockstep.newcomer.seen_state_s;
-    if (!is_judged(w) || isinf(get_rate(w, co->lead)))
-        return 0;
-    return (double)lockstep_get_state_bytes(co) /
-           get_rate(w, SURVEY_COORDINATOR);
+double
+admission_time_checkpoint(const struct worker_slot *w)
+{
+    bool is_known = blobs_is_at_home(w) || w->has_link || !is_judged(w) ||
+                    isfinite(survey_get_cable_rate(w->coordinator, w->rank));
+
+    return is_known ? time_download(w) : HUGE_VAL;
 }
 
 /* Only a gradient is sure to travel, and other tensors may be constant.  With 0

@@ -25,6 +25,7 @@
  *   members.c    workers that enter, rest or are lost
  *   newcomers.h  whether and when they enter, and how they end if they do not
  *   returns.c    members that come back with their state, when no other has it
+ *   restart.c    which worker goes on from the checkpoint, when none comes back
  *   removal.c    a worker that the user removes, when no other has its state
  *   trainings.c  from one training of a program to its next
  *   signals.c    members that end after a signal
@@ -319,6 +320,17 @@ void lockstep_answer_returns(struct coordinator *co);
 /* See engine_ops.get_rejoin_limit. */
 int64_t lockstep_get_rejoin_limit(const struct worker_slot *w,
                                   int64_t usual_ns);
+
+/* restart.c */
+/* Returns the best of the workers that wait to enter, or NULL. */
+struct worker_slot *restart_choose(const struct coordinator *co);
+/* True if the checkpoint would reach its script in vain, and the worker has
+ * been started again instead. */
+bool restart_renews(struct worker_slot *w);
+/* Returns the checkpoint while it is on its way to all members, or NULL. */
+struct blob *restart_get_awaited(const struct coordinator *co);
+/* Dismisses those members if this worker can train sooner. */
+bool restart_overtakes(const struct worker_slot *w);
 
 /* removal.c */
 bool lockstep_delays_removal(struct worker_slot *w);

@@ -234,17 +234,16 @@ admit_first(struct coordinator *co, struct worker_slot *first)
             lockstep_admit(w);
 }
 
+/* Takes over the reference to the state, which may be NULL. */
 static void
-begin_anew(struct coordinator *co, struct worker_slot *first)
+begin_with(struct coordinator *co, struct worker_slot *first,
+           struct blob *state)
 {
-    struct result r = {.has_members = true};
-    struct err err = ERR_INIT;
+    struct result r = {.flags = state ? EBSP_RESULT_STATE : 0,
+                       .has_members = true,
+                       .blob = state};
 
-    if (lockstep_recover(co, &r.blob, &err) != 0) {
-        coordinator_fail(co, &err);
-        return;
-    }
-    r.flags = r.blob ? EBSP_RESULT_STATE : 0;
+    routes_end_round(co, false);
     admit_first(co, first);
     lockstep_turn_away(co);
     admission_judge_first(co, r.flags & EBSP_RESULT_STATE);
@@ -255,6 +254,24 @@ begin_anew(struct coordinator *co, struct worker_slot *first)
             lockstep_end_call(w);
         }
     blob_drop(&r.blob);
+}
+
+static void
+begin_anew(struct coordinator *co)
+{
+    struct worker_slot *first = restart_choose(co);
+    struct blob *state = restart_get_awaited(co);
+    struct err err = ERR_INIT;
+
+    if (first && state && restart_overtakes(first))
+        begin_with(co, first, blob_ref(state));
+    if (!first || state || lockstep_awaits_return(co) ||
+        !lockstep_prepare_recovery(co) || restart_renews(first))
+        return;
+    if (lockstep_recover(co, &state, &err) == 0)
+        begin_with(co, first, state);
+    else
+        coordinator_fail(co, &err);
 }
 
 void
@@ -269,20 +286,17 @@ lockstep_answer_behind(struct worker_slot *w)
 void
 lockstep_answer_entries(struct coordinator *co)
 {
-    bool has_members = lockstep_count_members(co) > 0;
-
-    for (struct worker_slot *w = co->slot; w < co->slot + co->n_slots; w++) {
+    if (lockstep_count_members(co) == 0 || restart_get_awaited(co)) {
+        begin_anew(co);
+        return;
+    }
+    EACH_SLOT (w, co) {
         if (!w->lockstep.has_called || w->lockstep.is_member ||
             w->lockstep.held.may_return)
             continue;
-        if (has_members && is_behind(w)) {
+        if (is_behind(w))
             lockstep_answer_behind(w);
-        } else if (has_members) {
+        else
             admission_judge(w);
-        } else if (!lockstep_awaits_return(co) &&
-                   lockstep_prepare_recovery(co)) {
-            begin_anew(co, w);
-            return;
-        }
     }
 }

@@ -232,7 +232,6 @@ lockstep_recover(struct coordinator *co, struct blob **state, struct err *err)
     uint64_t samples = co->lockstep.began.samples;
 
     *state = NULL;
-    routes_end_round(co, false);
     if (path && take_reading(co, state, &samples, err) != 0)
         return err_wrap(err, "resume");
     notes_unref(co->lockstep.last_step.note);

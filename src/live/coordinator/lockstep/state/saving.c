@@ -117,6 +117,8 @@ lockstep_keep_state(struct coordinator *co, struct blob *state)
     saving_give_up(co, NULL);
     co->model->saved.prepared_ns =
         clamp_ns(lead->call.exchange_ns, lead->called_ns - co->state.start_ns);
+    s->next_epoch =
+        lead->call.kind == EBSP_COLLECT_STATE ? lead->call.epoch + 1 : 0;
     s->saved = blob_ref(state);
     trained_model_save_checkpoint(co->model, false);
     blob_drop(&s->saved);

@@ -77,7 +77,8 @@ struct run_state {
     uint64_t n_saved;          /* bytes of the last snapshot's blob */
     struct hashing *hashing;   /* of the final values; NULL: none */
     struct reading *reading;   /* of a checkpoint; NULL: none */
-    uint64_t read_id; /* of the newest checkpoint's blob; 0: none yet */
+    uint64_t read_id;    /* of the newest checkpoint's blob; 0: none yet */
+    uint64_t next_epoch; /* no checkpoint has come to it; 0: not known */
     struct {
         uint32_t rank;
         double n_bytes; /* of the state for which that rank was probed */
