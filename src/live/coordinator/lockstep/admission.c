@@ -28,6 +28,7 @@
 #define STARTING_S     10.0
 
 #define KNOWN_STEPS 3    /* their median is not that of a first step */
+#define FAR_LONGER  2    /* than a step: one such exchange is evidence enough */
 #define HYSTERESIS  1.25 /* a refused worker's times count so much longer */
 
 #define MEASURING_NS      (10 * NS_PER_S) /* a worker waits for that at most */
@@ -166,10 +167,9 @@ admission_count_step(struct coordinator *co)
     double n_steps = lockstep_get_way(co).steps;
     uint32_t n_members = lockstep_count_members(co);
 
-    EACH_MEMBER (w, co) {
-        w->lockstep.newcomer.is_on_probation = false;
-        w->lockstep.rank.n_let_go = 0;
-    }
+    EACH_MEMBER (w, co)
+        if (w->lockstep.newcomer.is_on_probation) /* it is about to leave */
+            return;
     if (n_members != r->n_members)
         r->steps.n = 0;
     r->n_members = n_members;
@@ -340,6 +340,33 @@ may_train_alone(const struct worker_slot *w)
     return co->slot[co->lead].lockstep.is_newcomer &&
            co->lockstep.may_hand_over && w->lockstep.rank.pause_ns == 0 &&
            may_replace_lead(w);
+}
+
+double
+admission_judge_exchange(const struct worker_slot *w, double seconds)
+{
+    const struct coordinator *co = w->coordinator;
+    double rate;
+
+    if (seconds <= SHORT_TRY_S || co->lockstep.newcomers.steps.n == 0 ||
+        !may_be_refused(w) || may_train_alone(w))
+        return 0;
+    rate = count_exchanged_bytes(w, lockstep_get_way(co).bits) / seconds;
+    return time_exchange(w, rate) > FAR_LONGER * admission_time_step(co) ? rate
+                                                                         : 0;
+}
+
+bool
+admission_blame_link(const struct worker_slot *w, char to[32])
+{
+    const struct coordinator *co = w->coordinator;
+    int64_t compute_ns = co->slot[co->lead].push_msg.times.compute_ns;
+    double rate = get_rate(w, co->lead);
+
+    return is_judged(w) &&
+           time_exchange(w, rate) >
+               fmax(SHORT_TRY_S, clock_seconds(compute_ns)) &&
+           routes_show_rate(to, rate);
 }
 
 static enum admission

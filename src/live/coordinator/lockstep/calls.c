@@ -270,6 +270,7 @@ complete_sum(struct coordinator *co)
         lockstep_check_step(co);
         lockstep_plan_hiding(co);
         trials_count_step(&l->trials);
+        probation_count_step(co);
         admission_count_step(co);
         preparation_count_step(co);
         lockstep_save_before_growth(co);

@@ -91,7 +91,8 @@ explain_rest(const struct worker_slot *w, char *to, size_t cap)
 
     if (l->is_whole && most > 0 && most < l->total)
         return "has no room for a whole mini-batch";
-    if (routes_blame_link(w, link, sizeof link) &&
+    if ((routes_blame_link(w, link, sizeof link) ||
+         admission_blame_link(w, link)) &&
         str_printf(to, cap,
                    "does not seem to make the run faster over its link (%s), "
                    "but might with -p auto or with more samples in a step",

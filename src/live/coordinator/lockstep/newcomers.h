@@ -30,6 +30,8 @@ struct slot_newcomer {
     bool is_on_probation; /* it is a member, and has made no step yet */
     int64_t paid_ns;      /* when its state last came fast enough; 0: not yet */
     double paid_bytes;    /* that were sent until then */
+    int64_t flow_ns; /* when its first sum was seen to travel; 0: it was not */
+    double hopeless_rate; /* of that sum, if it cannot pay; or 0 */
 };
 
 struct run_newcomers {
@@ -61,10 +63,18 @@ double admission_time_step(const struct coordinator *co);
 double admission_time_rest(const struct coordinator *co);
 /* Can the others go on without this member, and may they? */
 bool admission_may_let_go(const struct worker_slot *w);
+/* The rate that an exchange of so many seconds shows, if no speed of this new
+ * member could make up for it; otherwise 0. */
+double admission_judge_exchange(const struct worker_slot *w, double seconds);
+/* Writes the rate of a link on which an exchange takes seconds, and longer than
+ * the lead computes.  Returns false for any other link. */
+bool admission_blame_link(const struct worker_slot *w, char to[32]);
 /* Keeps a worker out for a time, after which its link is measured again. */
 void admission_put_off(struct worker_slot *w);
 
 /* probation.c */
+/* All members have made a STEP.  This comes before admission_count_step. */
+void probation_count_step(struct coordinator *co);
 void probation_check(struct coordinator *co);
 
 /* preparation.c */

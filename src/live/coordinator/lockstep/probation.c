@@ -3,6 +3,7 @@
  * has nothing that the others lack, so they go on without it as soon as waiting
  * for it no longer pays. */
 #include "base/clock.h"
+#include "base/str.h"
 #include "live/coordinator/coordinator_impl.h"
 #include "live/coordinator/waits/waits.h"
 
@@ -17,6 +18,7 @@
 /* A program may keep the others waiting for this time and so many steps. */
 #define SILENT_S     10.0
 #define SILENT_STEPS 10
+#define UNSEEN_S     2.0 /* a sum travels for two heartbeats before that shows */
 
 static void
 let_go(struct worker_slot *w, const char *why)
@@ -89,8 +91,16 @@ check_transfer(struct worker_slot *w, int64_t now_ns)
 
 /* ---- when it has the state ----------------------------------------------- */
 
-/* The patience doubles with each try, so a slow start succeeds in the end.  The
- * agent gives up its part in the present sum with its connection. */
+/* The agent gives up its part in the present sum with its connection. */
+static void
+cut_loose(struct worker_slot *w, const char *why)
+{
+    let_go(w, why);
+    if (w->conn)
+        conn_close(w->conn, false);
+}
+
+/* The patience doubles with each try, so a slow start succeeds in the end. */
 static void
 check_program(struct worker_slot *w, int64_t now_ns)
 {
@@ -107,10 +117,80 @@ check_program(struct worker_slot *w, int64_t now_ns)
         idle_s <= ldexp(limit_s, w->lockstep.rank.n_let_go) ||
         !admission_may_let_go(w))
         return;
-    let_go(w, "its program does not come to its first step");
-    if (w->conn)
-        conn_close(w->conn, false);
+    cut_loose(w, "its program does not come to its first step");
 }
+
+/* ---- its first exchange -------------------------------------------------- */
+
+static void
+watch_sum(struct worker_slot *w, int64_t now_ns)
+{
+    EACH_MEMBER (member, w->coordinator)
+        if (w->lockstep.newcomer.flow_ns == 0 && waits_is_sum_moving(member))
+            w->lockstep.newcomer.flow_ns = now_ns;
+}
+
+static bool
+brings_slowest_link(const struct worker_slot *w)
+{
+    EACH_MEMBER (other, w->coordinator)
+        if (!other->lockstep.newcomer.is_on_probation &&
+            blobs_are_neighbours(w, other))
+            return false;
+    return routes_find_bottleneck(w) == w;
+}
+
+/* The lead's wait includes the time in which the newcomer loads its state, and
+ * a sum also trickles during a slow backward pass.  So the shorter counts. */
+static double
+time_first_exchange(const struct worker_slot *w)
+{
+    const struct coordinator *co = w->coordinator;
+
+    return fmin(clock_seconds(co->slot[co->lead].lockstep.routes.moving_ns),
+                UNSEEN_S +
+                    clock_seconds(deadline_get_elapsed(
+                        co, w->lockstep.newcomer.flow_ns, clock_now_ns())));
+}
+
+/* The policy would hear of this exchange only at the end of the next. */
+void
+probation_count_step(struct coordinator *co)
+{
+    EACH_MEMBER (w, co) {
+        struct slot_newcomer *n = &w->lockstep.newcomer;
+
+        n->hopeless_rate = 0;
+        if (n->flow_ns && w->rank != co->lead && brings_slowest_link(w))
+            n->hopeless_rate =
+                admission_judge_exchange(w, time_first_exchange(w));
+        n->flow_ns = 0;
+    }
+    EACH_MEMBER (w, co) {
+        struct slot_newcomer *n = &w->lockstep.newcomer;
+
+        n->is_on_probation = n->hopeless_rate > 0 && admission_may_let_go(w);
+        co->lockstep.has_changed |= n->is_on_probation;
+        if (!n->is_on_probation)
+            w->lockstep.rank.n_let_go = 0;
+    }
+}
+
+static void
+blame_link(struct worker_slot *w)
+{
+    char why[160], rate[32];
+
+    str_printf(
+        why, sizeof why,
+        "an exchange over its link (about %s) takes far longer than their "
+        "whole step",
+        routes_show_rate(rate, w->lockstep.newcomer.hopeless_rate));
+    survey_renew_host(w);
+    cut_loose(w, why);
+}
+
+/* ---- all of these -------------------------------------------------------- */
 
 void
 probation_check(struct coordinator *co)
@@ -120,10 +200,15 @@ probation_check(struct coordinator *co)
     EACH_MEMBER (w, co) {
         const struct slot_lockstep *s = &w->lockstep;
 
-        if (!s->newcomer.is_on_probation || s->has_called ||
-            w->rank == co->lead)
+        if (!s->newcomer.is_on_probation || w->rank == co->lead)
             continue;
-        if (awaits_state(w) && w->blobs.offer.stage == OFFER_SENDING)
+        if (s->is_newcomer && !awaits_state(w))
+            watch_sum(w, clock_now_ns());
+        if (s->has_called)
+            continue;
+        if (s->newcomer.hopeless_rate > 0 && admission_may_let_go(w))
+            blame_link(w);
+        else if (awaits_state(w) && w->blobs.offer.stage == OFFER_SENDING)
             check_transfer(w, clock_now_ns());
         else if (!awaits_state(w) && s->is_newcomer)
             check_program(w, clock_now_ns());

@@ -251,6 +251,14 @@ waits_take_beat(const struct worker_slot *w, const void *body, size_t n,
     return 0;
 }
 
+bool
+waits_is_sum_moving(const struct worker_slot *w)
+{
+    const struct wait *x = &get(w)->of[WAIT_TOLD];
+
+    return get(w)->is_told_of_sum && x->since_ns && x->moved_ns > x->since_ns;
+}
+
 static const char *
 name_frame(uint16_t type)
 {

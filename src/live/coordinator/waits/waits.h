@@ -47,6 +47,8 @@ int64_t waits_get_idle(const struct worker_slot *w, int64_t since_ns,
                        int64_t now_ns);
 /* Has the worker's program lately written as much as one that saves a model? */
 bool waits_is_saving(const struct worker_slot *w, int64_t now_ns);
+/* Do its heartbeats tell of a sum that is arriving? */
+bool waits_is_sum_moving(const struct worker_slot *w);
 /* Warns once if the worker's program works beyond the limit of this name. */
 void waits_warn_of_excess(const struct worker_slot *w, int64_t since_ns,
                           int64_t limit_ns, const char *limit);
