@@ -132,7 +132,7 @@ test_huge(void)
        "a transfer goes on beyond 4 GiB");
     m.count += 4;
     ok(blob_out_take(&out, b, &m, NULL) != 0, "a request beyond the end fails");
-    ok(blob_check_room(WIRE_MAX_BLOB, NULL) != 0,
+    ok(blob_check_room(WIRE_MAX_BLOB, BLOB_REQUIRED, NULL) != 0,
        "a lack of memory is foreseen");
     b->n_filled = 0; /* so that no thread outlives the test */
     blob_drop(&b);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads the files of a user's program, whose tensors have their own types. */
+#include "base/clock.h"
 #include "base/err.h"
 #include "base/fs.h"
 #include "base/mem.h"
@@ -13,8 +14,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define PIECE ((size_t)16 << 20) /* bytes that are read at a time */
-#define BLOCK ((size_t)8192)     /* numbers that are converted at a time */
+#define PIECE   ((size_t)16 << 20) /* bytes that are read at a time */
+#define ROOM_NS clock_limit(5 * NS_PER_S)
+#define BLOCK   ((size_t)8192) /* numbers that are converted at a time */
 
 struct file {
     const char *path;
@@ -122,6 +124,20 @@ checkpoint_load_model(const char *file, const struct job *job, float *v,
     return r;
 }
 
+/* A lost worker may still be giving its memory back. */
+static int
+await_room(uint64_t n_bytes, struct err *err)
+{
+    int64_t end_ns = clock_now_ns() + ROOM_NS;
+
+    while (blob_check_room(n_bytes, BLOB_REQUIRED, NULL) != 0) {
+        if (clock_now_ns() > end_ns)
+            return blob_check_room(n_bytes, BLOB_REQUIRED, err);
+        clock_sleep_until(clock_now_ns() + NS_PER_S / 10);
+    }
+    return 0;
+}
+
 static int
 fill_blob(struct checkpoint_reading *x, const struct file *model,
           const struct file *note, struct err *err)
@@ -131,7 +147,7 @@ fill_blob(struct checkpoint_reading *x, const struct file *model,
     x->progress.total = model->n_bytes + note->n_bytes;
     x->state =
         program_state_new(&s, x->id, x->t, model->type, note->n_bytes, err);
-    if (!x->state)
+    if (!x->state || await_room(x->state->shm.n_bytes, err) != 0)
         return -1;
     for (size_t i = 0; i < x->t->n; i++)
         if (read_bytes(model, model->at[i],

@@ -59,7 +59,7 @@ on_offer(struct agent_blobs *b, struct conn *c, const struct msg_blob *m,
     if (!blob && is_named(b->taken.blob, m))
         blob = blob_ref(b->taken.blob);
     drop_taken(b);
-    if (!blob)
+    if (!blob && blob_check_room(m->blob.n_bytes, BLOB_REQUIRED, err) == 0)
         blob = blob_new(m->blob.id, m->blob.n_bytes, err);
     if (!blob)
         return -1;

@@ -70,7 +70,7 @@ judge_room(struct agent *a, struct msg_collect *m)
 
 static int
 make_blob(struct agent *a, struct program_state *s, const void *types,
-          uint64_t n_note, struct err *err)
+          uint64_t n_note, enum blob_need need, struct err *err)
 {
     uint64_t id;
 
@@ -80,7 +80,9 @@ make_blob(struct agent *a, struct program_state *s, const void *types,
         return -1;
     a->blobs.given =
         program_state_new(s, id, a->order.tensors, types, n_note, err);
-    return a->blobs.given ? 0 : -1;
+    return a->blobs.given
+               ? blob_check_room(a->blobs.given->shm.n_bytes, need, err)
+               : -1;
 }
 
 int
@@ -94,9 +96,9 @@ states_on_packet(struct agent *a, size_t n, struct err *err)
 
     if (types.n < a->order.tensors->n)
         return agent_fail_unexpected(PACKET_STATE, err);
-    if (make_blob(a, &s, types.bytes, p.n_note, &why) == 0 &&
-        (!(p.flags & EBSP_STATE_IF_ROOM) ||
-         blob_check_room(a->blobs.given->shm.n_bytes, &why) == 0)) {
+    if (make_blob(a, &s, types.bytes, p.n_note,
+                  p.flags & EBSP_STATE_IF_ROOM ? BLOB_OPTIONAL : BLOB_REQUIRED,
+                  &why) == 0) {
         (void)packet_send(a->fd, &answer, NULL, 0, &a->blobs.given->shm.fd, 1);
         return 0;
     }
@@ -121,7 +123,7 @@ copy_push(struct agent *a, struct msg_collect *m, const char *note,
                                ? TENSORS_F32
                                : PROGRAM_STATE_ABSENT);
     if (buf_ok(&a->arrays, err) != 0 ||
-        make_blob(a, &s, a->arrays.data, m->n_note, err) != 0)
+        make_blob(a, &s, a->arrays.data, m->n_note, BLOB_REQUIRED, err) != 0)
         return -1;
     base = a->blobs.given->shm.base;
     for (size_t i = 0; i < t->n; i++)

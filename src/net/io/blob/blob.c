@@ -19,6 +19,10 @@
 /* The kernel takes some milliseconds to free so much. */
 #define LARGE_BYTES ((uint64_t)64 << 20)
 #define NAME_CAP    32
+/* A look at the memory takes longer than a copy of so much. */
+#define TINY_BYTES ((uint64_t)1 << 20)
+/* The kernel may find this part of all memory beyond what it calls free. */
+#define DOUBT 32
 
 static atomic_uint n_being_freed;
 
@@ -158,14 +162,25 @@ blob_get_place(const struct blob *b)
                                    (uint32_t)b->shm.fd};
 }
 
+/* The cache of ZFS gives way, but counts as used. */
+static uint64_t
+count_most_room(const struct machine_memory *m)
+{
+    bool has_zfs = access("/proc/spl/kstat/zfs", F_OK) == 0;
+
+    return m->with_swap +
+           (has_zfs ? m->total - m->available : m->total / DOUBT);
+}
+
 int
-blob_check_room(uint64_t n_bytes, struct err *err)
+blob_check_room(uint64_t n_bytes, enum blob_need need, struct err *err)
 {
     struct machine_memory m;
     char needed[32], left[32];
 
-    if (n_bytes <= LARGE_BYTES || blob_is_any_being_freed() ||
-        machine_get_memory(&m, NULL) != 0 || n_bytes <= m.with_swap)
+    if (n_bytes <= TINY_BYTES || blob_is_any_being_freed() ||
+        machine_get_memory(&m, NULL) != 0 || n_bytes <= m.with_swap ||
+        (need == BLOB_REQUIRED && n_bytes <= count_most_room(&m)))
         return 0;
     return err_set(err, ERR_NOMEM,
                    "the state needs %s of main memory, but only %s are free",

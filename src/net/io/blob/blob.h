@@ -34,8 +34,10 @@ void blob_seal(struct blob *b);
 bool blob_is_whole(const struct blob *b);
 struct msg_blob_place blob_get_place(const struct blob *b);
 
+/* A blob without which a run or a worker ends gets the benefit of the doubt. */
+enum blob_need { BLOB_OPTIONAL, BLOB_REQUIRED };
 /* ERR_NOMEM if this machine is known to lack the memory for such a blob. */
-int blob_check_room(uint64_t n_bytes, struct err *err);
+int blob_check_room(uint64_t n_bytes, enum blob_need need, struct err *err);
 /* True while a thread gives the pages of a large blob back. */
 bool blob_is_any_being_freed(void);
 

@@ -36,7 +36,8 @@ uploads_open(struct coordinator *co, bool if_room, struct err *err)
         return 0;
     upload_end(u);
     b = blobs_is_at_home(lead) ? blob_attach(&m->state) : NULL;
-    if (!b && (!if_room || blob_check_room(m->state.n_bytes, err) == 0))
+    if (!b && (!if_room ||
+               blob_check_room(m->state.n_bytes, BLOB_OPTIONAL, err) == 0))
         b = blob_new(m->state.id, m->state.n_bytes, err);
     if (!b)
         return -1;
