@@ -333,7 +333,11 @@ session_check(const struct session_options *o, struct train *t, struct err *err)
         return -1;
     tunnels_show_notes(t);
     if (slots_settle(&t->cluster, &t->job, err) != 0 ||
-        emulate_check(&o->emulate, t->job.workers, err) != 0)
+        emulate_check(&o->emulate,
+                      t->job.faults.max_workers > t->job.workers
+                          ? t->job.faults.max_workers
+                          : t->job.workers,
+                      err) != 0)
         return -1;
     return preflight_check(t, err);
 }

@@ -231,10 +231,23 @@ check_cut(struct coordinator *co, struct worker_slot *w, int64_t now)
         coordinator_worker_lost(co, w, ERR_WORKERS, w->why);
 }
 
+/* Such a worker has nothing to finish, so an end gives it no further time. */
+static bool
+rests_in_silence(const struct worker_slot *w, int64_t now)
+{
+    const struct coordinator *co = w->coordinator;
+
+    return w->lockstep.has_rested && w->conn &&
+           deadline_get_elapsed(co, conn_get_last_heard(w->conn), now) >
+               adaptive_timeout_limit_ns(&w->beats,
+                                         &coordinator_faults(co)->silence);
+}
+
 static void
 check_stopping(struct coordinator *co, struct worker_slot *w, int64_t now)
 {
-    if (deadline_get_elapsed(co, w->since_ns, now) <= STOP_LIMIT_NS)
+    if (deadline_get_elapsed(co, w->since_ns, now) <= STOP_LIMIT_NS &&
+        !rests_in_silence(w, now))
         return;
     log_warn(co->c.log, "run", "worker %u did not say goodbye", w->rank);
     slot_kill(w);

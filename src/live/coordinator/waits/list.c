@@ -131,6 +131,9 @@ explain(const struct listing *l, const struct worker_slot *w, char *to,
         why = "it is not ready yet";
     else if (stalls_is_late(w, &since_ns))
         why = stalls_describe(w, doing, sizeof doing);
+    else if (w->state == SLOT_STOPPING &&
+             l->co->state.phase == COORDINATOR_ENDING)
+        why = "it has not said goodbye";
     else if (!waits_hold_up_run(l->co) || (w->conn || !slot_is(w, SLOT_IN_RUN)))
         return 0;
     else if (w->state != SLOT_EXPECTED)
