@@ -30,6 +30,7 @@ add_worker() {
 }
 
 count_pushes() { grep -c "\"event\":\"push\",\"rank\":$1," run/events.jsonl; }
+is_resting() { ebsp ctl run status --json | jq -e ".workers[$1].state == \"resting\""; }
 has_pushed() { [ -e run/events.jsonl ] && (($(count_pushes "$1") > ${2:-0})); }
 
 # ends_with WORKERS [OPTION]: so many come to the end of their script.  The option
@@ -179,6 +180,57 @@ begin_transfer() {
     kill -CONT "$script"
     while_running has_pushed 1 3
     ends_with 2
+}
+
+# bats test_tags=extra
+@test "a newcomer whose link drops behind its state leaves after one exchange" {
+    cat >drops.py <<'END'
+import os, subprocess, time, numpy as np, ebsp
+w = np.zeros(250_000, np.float32)
+for _ in ebsp.join({"w": w}, 80_000, batch=8):
+    if os.environ["EBSP_RANK"] == "1":
+        subprocess.run([os.environ["EBSP"], "ctl", "run", "net", "1:rate=1mbit"])
+    time.sleep(0.01)
+    ends = np.full_like(w, os.path.exists("end"))
+    ebsp.combine({"w": ends})
+    ebsp.step()
+    if ends[0]:
+        break
+np.save("passed-lead", w)
+END
+    real_times
+    programs=. program=drops.py add_worker '' --max-workers 2 --net 1:rate=1gbit
+    while_running grep -q 'without worker 1 .* an exchange over its link (about' log
+    while_running is_resting 1
+    while_running has_pushed 0 $(($(count_pushes 0) + 3))
+    ends_with 1
+    [ "$(count_pushes 1)" -eq 1 ]
+}
+
+# bats test_tags=extra
+@test "the replacement of the lead overtakes a checkpoint on a poor link" {
+    KEPT=20 add_worker 1 "${poor[@]}"
+    while_running grep -qF 'cannot make the run faster' log
+    expect 0 ctl run checkpoint
+    kill -KILL "$(pid_of 0)"
+    while_running grep -q 'the run goes back\|the run goes on with worker 0' log
+    while_running has_pushed 0 $(($(count_pushes 0) + 3))
+    touch end
+    finish "${pids[0]}"
+    [ "$status" -eq 0 ]
+    run ! has_pushed 1
+    expect 0 replay run
+}
+
+# bats test_tags=extra
+@test "the only member is removed after a checkpoint, from which the other goes on" {
+    add_worker 0.1 "${poor[@]}"
+    while_running grep -qF 'cannot make the run faster' log
+    is_resting 1
+    expect 0 ctl run remove-worker 0
+    while_running has_pushed 1
+    ends_with 1
+    run ! grep 'goes back' log
 }
 
 # bats test_tags=extra

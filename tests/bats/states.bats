@@ -244,6 +244,47 @@ END
     grep -q 'only in the files that the script has saved' log
 }
 
+# bats test_tags=extra,plain
+@test "neither a resume nor a checkpoint fills a state that does not fit" {
+    local figures='the state needs 60.0 MB of main memory, but only .* are free'
+    trains 'train(2, 60)' -n 1
+    ends_with 0
+    limit_memory 120
+    run "$in_group" "$EBSP" run --resume run
+    [[ $status -gt 0 && $status -lt 128 && $output =~ $figures ]]
+    limit_memory 165
+    "$in_group" "$EBSP" run --resume run
+    rm -r run
+    limit_memory 120
+    trains 'train(2, 60)' -n 1 --checkpoint-every 1 --on-worker-loss abort
+    ends_with 0
+    grep "$figures" log
+}
+
+# bats test_tags=extra
+@test "a run that fails in all scripts ends with the checkpoint that travelled" {
+    starts 20 -n 2 --net 0:rate=1gbit --on-worker-loss abort
+    ebsp ctl run net 0:rate=200kbit
+    asks_for_checkpoint
+    while_running steps_on
+    touch fail
+    awaits '"event":"failure"'
+    ebsp ctl run net 0:rate=1gbit || is_gone "$pid"
+    ends_with 1
+    ls -d run/checkpoint-*
+}
+
+# bats test_tags=extra
+@test "the only member is not removed if its state cannot be saved" {
+    touch full
+    starts 20 -n 1
+    ebsp ctl run add-worker local
+    ebsp ctl run remove-worker 0
+    awaits 'worker 0 .* is not removed: its state could not be saved'
+    touch end
+    ends_with 0
+}
+
 # bats test_tags=extra
 @test "the checkpoint of a training travels beside the next, and keeps its tensors" {
     trains 'train(2, 20); train(5, 0); wait()' -n 1 --net 0:rate=200kbit

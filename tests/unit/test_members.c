@@ -206,6 +206,99 @@ test_travelling_checkpoint(uint32_t workers, bool is_long)
     ok(is_good, "faults while the checkpoint of %u workers travels", workers);
 }
 
+/* A script raises no exception while it waits for the result of a state. */
+static void
+raise_in_script(struct process *p)
+{
+    if (!p->agent.blobs.given)
+        agent_lose_script(p);
+}
+
+static void
+test_failing_scripts(const char *hosts)
+{
+    static const struct fault raises = {"a script raises", raise_in_script,
+                                        .costs = COSTS_STATE};
+    const struct setup setup = {"a large state", 2, 6, .hosts = hosts,
+                                .state_bytes = 300000};
+    struct plan plan = draw_request(&setup, "checkpoint");
+    struct outcome calm = rig_run(&plan);
+    unsigned n_saved = 0, n_lost = 0;
+
+    for (unsigned i = calm.step_point; i < calm.step_point + 60; i++) {
+        struct outcome o;
+
+        plan.incident[1] = (struct incident){&raises, THE_LEAD, i};
+        plan.incident[2] = (struct incident){&raises, EVERYONE, i + 4 + i % 20};
+        o = rig_run(&plan);
+        n_saved += o.saw[SAW_ORPHAN] && o.saw[SAW_CHECKPOINT];
+        n_lost += o.broken.code || (o.saw[SAW_ORPHAN] && o.has_lost_all);
+    }
+    ok(n_saved > 0 && n_lost == 0,
+       "on the hosts %.2s a travelling checkpoint outlives all scripts in %u "
+       "runs, and is lost in %u",
+       hosts, n_saved, n_lost);
+}
+
+/* The referee allows no step back for a fault without COSTS_STATE. */
+static void
+test_removal(const char *hosts)
+{
+    const struct setup setup = {"a partner that rests", 2, 20, .hosts = hosts,
+                                .slow = 0x02};
+    struct fault removal = *find_fault("removed");
+    struct plan plan = draw_order(&setup);
+    unsigned n_before = n_seen[SAW_CHECKPOINT];
+
+    removal.costs = COSTS_RANK;
+    ok(holds_from(plan, rig_run(&plan).step_point, &removal, THE_LEAD) &&
+           n_seen[SAW_CHECKPOINT] > n_before,
+       "on the hosts %.2s the removal of the only member loses no step", hosts);
+}
+
+/* The lead is killed behind a checkpoint, while a far worker rests. */
+static void
+test_overtaking(void)
+{
+    static const struct setup setup = {
+        "a far worker", 2, 24, .hosts = "01000", .slow = 0x02, .far = 0x02};
+    struct plan plan = draw_order(&setup);
+    unsigned point = rig_run(&plan).n_points - 50;
+    bool is_good = true;
+    struct outcome o;
+
+    plan.incident[0] =
+        (struct incident){find_fault("checkpoint"), .point = point};
+    plan.incident[1] =
+        (struct incident){find_fault("killed"), THE_LEAD, point + 12};
+    o = rig_run(&plan);
+    ok(!o.broken.code && o.saw[SAW_OVERTAKING] && o.saw[SAW_CHECKPOINT] &&
+           o.restarter == 0,
+       "a replacement overtakes the checkpoint for a far worker");
+    for (unsigned i = point + 12; is_good && i < o.n_points; i++)
+        for (size_t k = i % 4; is_good && k < rig_n_faults; k += 4) {
+            plan.incident[2] = (struct incident){&rig_faults[k],
+                                                 i % 3 ? THE_LEAD : ANOTHER, i};
+            is_good = holds(plan);
+        }
+    ok(is_good, "faults while it does so");
+}
+
+/* Worker 0 is replaced, and its link then keeps it out. */
+static void
+test_saver(unsigned unfetched, bool gets_model, const char *files)
+{
+    const struct setup setup = {
+        "a poor link",         2, 12, .hosts = "12345", .rate = {200, 1, 200},
+        .unfetched = unfetched};
+    struct plan plan = draw_request(&setup, "killed");
+    struct outcome o = rig_run(&plan);
+
+    ok(!o.broken.code && o.finishers == gets_model,
+       "worker 0 %s the final model if %s reach the user",
+       gets_model ? "gets" : "does not get", files);
+}
+
 /* Two newcomers arrive together.  The final state also crosses the lead's link.
  */
 static void
@@ -266,12 +359,23 @@ test_scene(const struct scene *scene, bool is_long)
     ok(is_good, "faults at every point: %s", scene->setup.name);
 }
 
+/* The run waits for no checkpoint of a worker whose stall it has named. */
+static void
+remove_stalled(struct process *p)
+{
+    rig.co->slot[p->rank].stall.named_ns = 1;
+    find_fault("removed")->hit_process(p);
+}
+
 /* A worker may return with its last call, and be sent out.  If the lead goes
  * before that worker has ended, nobody is left to give the final state. */
 static void
 test_last_calls(void)
 {
     static const struct setup setup = {"one step", 2, 1, .hosts = "00345"};
+    static const struct fault removal = {"a stalled worker is removed",
+                                         remove_stalled,
+                                         .costs = COSTS_STATE | COSTS_RANK};
     unsigned n_before = n_seen[SAW_DESERTION];
     bool is_good = true;
 
@@ -283,8 +387,8 @@ test_last_calls(void)
             (struct incident){find_fault("hangs"), THE_LEAD, point};
         plan.incident[1] =
             (struct incident){find_fault("reset"), ANOTHER, point + 1};
-        plan.incident[2] = (struct incident){find_fault("removed"), THE_LEAD,
-                                             point + 5 + i % 8};
+        plan.incident[2] =
+            (struct incident){&removal, THE_LEAD, point + 5 + i % 8};
         is_good = holds(plan);
     }
     ok(is_good, "a run that loses its last member at the end does not pass for "
@@ -418,6 +522,7 @@ test_reach(void)
         [SAW_ORPHAN] = "an agent has outlived its script for a checkpoint",
         [SAW_RELAYED_STATE] = "pieces of a state were passed on as they came",
         [SAW_SHARED_STATE] = "a worker has mapped the state of a remote lead",
+        [SAW_OVERTAKING] = "a worker has overtaken a checkpoint",
         [SAW_LOST_SUM] =
             "a member with a result has lost its head, and asked for the sum",
     };
@@ -462,6 +567,14 @@ main(int argc, char **argv)
         test_scene(&scenes[i], effort > 1);
         test_together(&scenes[i].setup, effort * N_ROUTED);
     }
+    test_failing_scripts("12345");
+    test_failing_scripts("11111");
+    test_removal("00000");
+    test_removal("12345");
+    test_overtaking();
+    test_saver(0x02, true, "only its files");
+    test_saver(0x00, false, "the lead's files, too,");
+    test_saver(0x03, false, "no files");
     test_reach();
     return done();
 }

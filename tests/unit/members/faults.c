@@ -168,7 +168,8 @@ stall_direct(void)
 static void
 remove_worker(struct process *p)
 {
-    p->is_removed |= coordinator_remove_worker(rig.co, p->rank, NULL) == 0;
+    p->is_removed |= coordinator_remove_worker(rig.co, p->rank, NULL) == 0 &&
+                     !rig.co->slot[p->rank].lockstep.rank.is_leaving;
 }
 
 static void

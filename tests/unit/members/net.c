@@ -222,6 +222,9 @@ conn_send(struct conn *c, uint16_t type, const void *body, size_t body_len,
     *(c->first ? &c->last->next : &c->first) = f;
     c->last = f;
     c->n_sent += body_len + bulk_len;
+    if (type == MSG_BLOB && bulk_len > 0 &&
+        (rig.plan->setup->far >> get_host(c->other->owner) & 1))
+        net_stall(c->other, 4 * NS_PER_S);
     enqueue(c, deliver_body, f);
     f->is_split = bulk_len > 0 && c->owner &&
                   (type != MSG_PIECES || rng_below(&rig.rng, 4) == 0);

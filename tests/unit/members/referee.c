@@ -160,8 +160,12 @@ check_entry(const struct process *p, const struct answer *a)
     } else {
         must(!has_giver, "worker %u enters without a state", p->rank);
     }
+    if (a->m.flags & EBSP_RESULT_OVER)
+        rig.outcome.finishers |= 1u << p->rank;
     if (has_giver)
         return;
+    rig.outcome.has_lost_all |= step == 0 && n_steps > 0;
+    rig.outcome.restarter = p->rank;
     /* A training may begin before the checkpoint of the last one is written. */
     must(step == rig.saved.state.place.step ||
              (!(a->m.flags & EBSP_RESULT_STATE) &&
@@ -247,6 +251,8 @@ watch_states(const struct coordinator *co)
     EACH_SLOT (w, co) {
         const struct offer *o = &w->blobs.offer;
 
+        saw[SAW_OVERTAKING] |=
+            restart_get_awaited(co) && w->lockstep.newcomer.seen_state_s > 0;
         if (!o->blob || blob_is_whole(o->blob))
             continue;
         saw[SAW_RELAYED_STATE] |= o->n_sent > 0;
@@ -262,6 +268,10 @@ referee_check_members(void)
     const struct coordinator *co = rig.co;
 
     watch_states(co);
+    EACH_SLOT (w, co) /* a removal may have waited for a checkpoint */
+        if (w->request == RANK_REMOVED && !w->lockstep.rank.is_leaving &&
+            rig.process[w->rank])
+            rig.process[w->rank]->is_removed = true;
     if (co->state.phase != COORDINATOR_TRAINING)
         return;
     EACH_MEMBER (w, co) {

@@ -50,8 +50,10 @@ struct setup {
     uint32_t workers, steps;
     const char *hosts; /* a digit for each rank; 0 is the coordinator's host */
     unsigned rate[MAX_HOSTS]; /* in vectors per second; zeros: all are fast */
-    unsigned walled; /* bits of the hosts that never reach each other */
-    unsigned slow;   /* bits of ranks */
+    unsigned walled;    /* bits of the hosts that never reach each other */
+    unsigned slow;      /* bits of ranks */
+    unsigned far;       /* bits of the hosts to which a state takes seconds */
+    unsigned unfetched; /* bits of the ranks whose files stay on their host */
     bool lags; /* direct connections are later than those of the coordinator */
     bool has_buckets;
     bool has_small_buckets; /* more than a connection takes at once */
@@ -118,6 +120,7 @@ enum sight {
     SAW_ORPHAN,
     SAW_RELAYED_STATE,
     SAW_SHARED_STATE,
+    SAW_OVERTAKING,
     N_SIGHTS
 };
 
@@ -129,6 +132,10 @@ struct outcome {
     /* The last points before the training, and before its first result. */
     unsigned start_point, step_point;
     bool saw[N_SIGHTS];
+    bool has_lost_all;  /* it has gone back to its start */
+    uint32_t restarter; /* the last rank that has gone on from a checkpoint */
+    unsigned
+        finishers; /* bits of the ranks that have got only the final state */
     struct {
         uint8_t samples;
         bool has_few_parts;

@@ -211,6 +211,8 @@ ping(void *ctx, uint32_t rank)
 static enum files_way
 get_files_way(void *ctx, uint32_t rank)
 {
+    if (rig.plan->setup->unfetched >> rank & 1)
+        return FILES_STAY;
     return is_here(ctx, rank) ? FILES_ARE_HERE : FILES_ARE_FETCHED;
 }
 

@@ -87,7 +87,8 @@ restart_get_awaited(const struct coordinator *co)
     return state;
 }
 
-/* The members' results have not left, so their calls still stand. */
+/* The members' results have not left, so their calls still stand.  Bytes
+ * that are sent may still be in a queue, so some time is always left. */
 bool
 restart_overtakes(const struct worker_slot *w)
 {
@@ -99,7 +100,8 @@ restart_overtakes(const struct worker_slot *w)
     double whole_s =
         past_s * (double)o->blob->shm.n_bytes / fmax((double)o->n_sent, 1);
 
-    if (past_s <= SHORT_S || !is_better(w, lead, whole_s - past_s))
+    if (past_s <= SHORT_S ||
+        !is_better(w, lead, fmax(whole_s - past_s, SHORT_S)))
         return false;
     log_warn(co->c.log, "run",
              "the run goes on with worker %u (%s), and does not wait until "
