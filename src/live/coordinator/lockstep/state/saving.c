@@ -284,14 +284,17 @@ holds_up_others(const struct worker_slot *giver)
     return false;
 }
 
-/* A newer state from the same machine would only begin the transfer again. */
+/* A newer state from the same machine would only begin the transfer again.
+ * But the agent reports the failure only after it, and an abort must not wait.
+ */
 static bool
 may_be_outdone(const struct coordinator *co)
 {
     const struct upload *u = &co->lockstep.state.upload[UPLOAD_OF_CHECKPOINT];
 
-    return u->is_orphaned &&
-           !blobs_are_neighbours(u->giver, &co->slot[co->lead]);
+    return u->is_orphaned && u->giver->rank != co->lead &&
+           (!blobs_are_neighbours(u->giver, &co->slot[co->lead]) ||
+            coordinator_faults(co)->on_loss == ON_LOSS_ABORT);
 }
 
 void
