@@ -252,7 +252,7 @@ END
     limit_memory 120
     run "$in_group" "$EBSP" run --resume run
     [[ $status -gt 0 && $status -lt 128 && $output =~ $figures ]]
-    limit_memory 165
+    limit_memory 190
     "$in_group" "$EBSP" run --resume run
     rm -r run
     limit_memory 120

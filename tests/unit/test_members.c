@@ -208,16 +208,28 @@ test_travelling_checkpoint(uint32_t workers, bool is_long)
 
 /* A script raises no exception while it waits for the result of a state. */
 static void
-raise_in_script(struct process *p)
+raise_in_script(void *process)
 {
+    struct process *p = process;
+
     if (!p->agent.blobs.given)
         agent_lose_script(p);
+}
+
+/* The lead's link is slow from now on, and the other script fails later. */
+static void
+raise_in_both(struct process *lead)
+{
+    rig.hit_ranks = 0x03;
+    net_stall(lead->agent.conn, 2 * NS_PER_S);
+    raise_in_script(lead);
+    rig_after(rig_draw(600 * MS), raise_in_script, rig.process[1]);
 }
 
 static void
 test_failing_scripts(const char *hosts)
 {
-    static const struct fault raises = {"a script raises", raise_in_script,
+    static const struct fault raises = {"both scripts raise", raise_in_both,
                                         .costs = COSTS_STATE};
     const struct setup setup = {"a large state", 2, 6, .hosts = hosts,
                                 .state_bytes = 300000};
@@ -229,7 +241,6 @@ test_failing_scripts(const char *hosts)
         struct outcome o;
 
         plan.incident[1] = (struct incident){&raises, THE_LEAD, i};
-        plan.incident[2] = (struct incident){&raises, EVERYONE, i + 4 + i % 20};
         o = rig_run(&plan);
         n_saved += o.saw[SAW_ORPHAN] && o.saw[SAW_CHECKPOINT];
         n_lost += o.broken.code || (o.saw[SAW_ORPHAN] && o.has_lost_all);
