@@ -283,6 +283,11 @@ test_overtaking(void)
     plan.incident[1] =
         (struct incident){find_fault("killed"), THE_LEAD, point + 12};
     o = rig_run(&plan);
+    /* In some orders the far worker is never sent the checkpoint. */
+    for (int i = 0; i < 20 && !o.broken.code && !o.saw[SAW_OVERTAKING]; i++) {
+        plan.seed++;
+        o = rig_run(&plan);
+    }
     ok(!o.broken.code && o.saw[SAW_OVERTAKING] && o.saw[SAW_CHECKPOINT] &&
            o.restarter == 0,
        "a replacement overtakes the checkpoint for a far worker");
