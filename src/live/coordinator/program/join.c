@@ -46,6 +46,8 @@ take_model(struct coordinator *co, const struct jcur *model, struct err *err)
     }
     ledger_release(&old);
     program_model_release(&before);
+    EACH_SLOT (w, co)
+        w->program.model_hash = 0;
     return coordinator_is_past_first_training(co)
                ? checkpoint_writer_renew(co->model->writer, co->c.job, err)
                : trained_model_open_writer(co->model, err);
@@ -151,9 +153,9 @@ program_send_accept(struct worker_slot *w, struct err *err)
     return 0;
 }
 
-int
-program_read_model(struct worker_slot *w, const struct frame_head *h,
-                   const void *body, struct err *err)
+static int
+parse_model(struct worker_slot *w, const struct frame_head *h, const void *body,
+            struct err *err)
 {
     const struct coordinator *co = w->coordinator;
     bool is_first = !co->program.dealer.queue;
@@ -174,6 +176,30 @@ program_read_model(struct worker_slot *w, const struct frame_head *h,
     w->program.ahead =
         ahead < WIRE_MAX_DEALT ? (uint32_t)ahead : WIRE_MAX_DEALT;
     return r;
+}
+
+/* The text of the largest model takes a second to parse, in which the
+ * coordinator is silent.  Workers that give up on it send their text again.  So
+ * a text is parsed again only to warn of another worker's differences. */
+int
+program_read_model(struct worker_slot *w, const struct frame_head *h,
+                   const void *body, struct err *err)
+{
+    uint64_t hash = wire_hash(body, h->body_len) | 1;
+
+    EACH_SLOT (other, w->coordinator) {
+        const struct slot_program *p = &other->program;
+
+        if (p->model_hash == hash && !p->has_other_samples &&
+            !p->has_other_script) {
+            w->program.model_hash = hash;
+            w->program.ahead = p->ahead;
+        }
+    }
+    if (w->program.model_hash != hash && parse_model(w, h, body, err) != 0)
+        return -1;
+    w->program.model_hash = hash;
+    return 0;
 }
 
 int

@@ -61,7 +61,8 @@ struct slot_program {
     bool has_trainer; /* which waits for the answer to TRAINER */
     /* Warnings have said in what it differs from the run. */
     bool has_other_script, has_other_command, has_other_samples;
-    bool has_same_code; /* as the run, and both have told theirs */
+    uint64_t model_hash; /* of the text that was accepted; 0: none */
+    bool has_same_code;  /* as the run, and both have told theirs */
     struct waiting_model waiting;
 };
 
