@@ -48,6 +48,7 @@ equals_alone() {
     script '' '' 'fail()'
     touch fail
     trains 8 --max-restarts 0
+    stderr_has 'the last checkpoint is run/checkpoint-'
     json_true run/checkpoint-*/state.json '.samples == 96'
     rm fail
     expect 0 run --resume run

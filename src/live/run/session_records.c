@@ -128,7 +128,7 @@ will_recur(const struct running *r, const struct err *failure)
 }
 
 /* Appends to the text of a failure where the log is, and the command that
- * resumes the run if that may help. */
+ * resumes the run if that may help, or else its checkpoint. */
 static void
 describe_next_steps(const struct running *r, const struct err *failure,
                     struct buf *to)
@@ -148,6 +148,9 @@ describe_next_steps(const struct running *r, const struct err *failure,
                 r->checkpoint)) {
         buf_adds(to, "; to go on: ");
         train_add_command(r->t, r->run, NULL, to);
+    } else if (r->reported && coordinator_get_checkpoint(r->coordinator)) {
+        buf_addf(to, "; the last checkpoint is %s",
+                 coordinator_get_checkpoint(r->coordinator));
     }
 }
 
