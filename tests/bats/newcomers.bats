@@ -30,7 +30,7 @@ add_worker() {
 }
 
 count_pushes() { grep -c "\"event\":\"push\",\"rank\":$1," run/events.jsonl; }
-is_resting() { ebsp ctl run status --json | jq -e ".workers[$1].state == \"resting\""; }
+is_resting() { ebsp ctl run status --json | jq_true ".workers[$1].state == \"resting\""; }
 has_pushed() { [ -e run/events.jsonl ] && (($(count_pushes "$1") > ${2:-0})); }
 
 # ends_with WORKERS [OPTION]: so many come to the end of their script.  The option

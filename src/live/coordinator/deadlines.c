@@ -237,7 +237,7 @@ rests_in_silence(const struct worker_slot *w, int64_t now)
 {
     const struct coordinator *co = w->coordinator;
 
-    return w->lockstep.has_rested && w->conn &&
+    return ASK_OPTIONAL(co->engine->is_resting, w) && w->conn &&
            deadline_get_elapsed(co, conn_get_last_heard(w->conn), now) >
                adaptive_timeout_limit_ns(&w->beats,
                                          &coordinator_faults(co)->silence);

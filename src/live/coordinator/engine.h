@@ -78,6 +78,8 @@ struct engine_ops {
     /* Optional.  The rank goes to a worker that is added, on a host with this
      * limit of a share (0: none). */
     int (*on_added)(struct worker_slot *w, uint32_t max_batch, struct err *err);
+    /* Optional.  True: the worker is left out, and has no work to finish. */
+    bool (*is_resting)(const struct worker_slot *w);
     /* Optional.  The user removes the worker.  True: that would lose work, so
      * the engine calls coordinator_remove_worker again later. */
     bool (*delays_removal)(struct worker_slot *w);

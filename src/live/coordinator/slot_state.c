@@ -68,7 +68,8 @@ slot_is(const struct worker_slot *w, enum slot_property property)
 const char *
 slot_show_state(const struct worker_slot *w)
 {
-    if (w->state == SLOT_JOINED && w->lockstep.has_rested)
+    if (w->state == SLOT_JOINED &&
+        ASK_OPTIONAL(w->coordinator->engine->is_resting, w))
         return "resting";
     return w->state == SLOT_EXPECTED && w->is_vacant ? "vacant"
                                                      : states[w->state].shown;

@@ -166,6 +166,12 @@ close_engine(struct coordinator *co)
     blobs_close(co);
 }
 
+static bool
+is_resting(const struct worker_slot *w)
+{
+    return w->lockstep.has_rested;
+}
+
 const struct engine_ops lockstep_engine = {
     LOCKSTEP_COMMON_OPS,
     .open = lockstep_open,
@@ -177,6 +183,7 @@ const struct engine_ops lockstep_engine = {
     .is_idle_until_ready = true,
     .check_finishing = program_check_finishing,
     .on_added = on_added,
+    .is_resting = is_resting,
     .delays_removal = lockstep_delays_removal,
     .get_rejoin_limit = lockstep_get_rejoin_limit,
     .on_exit = program_on_exit,

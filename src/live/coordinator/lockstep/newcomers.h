@@ -55,7 +55,7 @@ bool admission_allows(const struct worker_slot *w);
 bool admission_is_urgent(const struct coordinator *co);
 /* The seconds of a state on the worker's own link; 0 if that is not known. */
 double admission_time_state(const struct worker_slot *w);
-/* The same for a state that the coordinator holds; infinite if not known. */
+/* The seconds of a state that the coordinator holds; infinite if not known. */
 double admission_time_checkpoint(const struct worker_slot *w);
 /* The seconds that the members need for a step, and for the rest of their
  * training. */
