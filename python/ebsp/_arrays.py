@@ -15,6 +15,7 @@ from ._dealt.run import needs_balance
 from ._dealt.sources import Plan
 from ._digest import derive_seed, digest
 from ._error import Error
+from ._libraries import python
 from ._lockstep import arrays as _lockstep
 from ._lockstep.datasets import Datasets
 from ._proof import arrays as _proof
@@ -62,12 +63,15 @@ class _Variables:
         frame = find_caller(sys._getframe())
         self._frame, self._samples = frame, samples
         self._probes = _sketch.spread(samples, _PROBES)
-        self._names = [*frame.f_globals, *frame.f_locals]
+        self._names = list(self._read())
         self._names = [name for name, x in self.find().items() if not any(
             np.may_share_memory(x, w) for w in model.values())]
 
+    def _read(self) -> dict[str, Any]:
+        return {**self._frame.f_globals, **python.read_variables(self._frame)}
+
     def find(self) -> Arrays:
-        known = {**self._frame.f_globals, **self._frame.f_locals}
+        known = self._read()
         return {name: known[name] for name in self._names
                 if issubclass(type(known.get(name)), np.ndarray)
                 and known[name].shape[:1] == (self._samples,)}

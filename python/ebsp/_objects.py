@@ -16,10 +16,12 @@ import traceback
 from argparse import Namespace
 from collections import deque
 from inspect import CO_OPTIMIZED
-from types import FunctionType, MethodType, ModuleType, SimpleNamespace
+from types import (FrameType, FunctionType, MethodType, ModuleType,
+                   SimpleNamespace)
 from typing import Any, Callable, Dict, Iterator, Tuple
 
 from ._digest import digest
+from ._libraries import python
 from ._script import get_module, is_of_script
 from ._sketch import spread
 
@@ -94,21 +96,26 @@ def list_members(kind: type) -> list[Any]:
             for x in vars(base).values()]
 
 
-def read_frames(reads_all: bool = False) -> Parts:
+def _list_own_frames() -> list[FrameType]:
+    """The frames of the script that have led to this call."""
+    return [frame for frame, _ in traceback.walk_stack(sys._getframe())
+            if is_of_script(get_module(frame))]
+
+
+def read_frames() -> Parts:
     """The variables of the script's functions that have led to this call, and
-    of their modules, under the name of each. Before Python 3.13 a frame keeps
-    a copy of them, which holds on to tensors and is what locals() returns.
-    So a function that calls locals() is read only with `reads_all`."""
+    of their modules, under the name of each."""
     found = {"__main__": vars(sys.modules["__main__"])}
-    for frame, _ in traceback.walk_stack(sys._getframe()):
-        if is_of_script(get_module(frame)):
-            found[get_module(frame)], code = frame.f_globals, frame.f_code
-            if code.co_flags & CO_OPTIMIZED and (
-                    reads_all or "locals" not in code.co_names):
-                found[f"{code.co_name}()"] = dict(own := frame.f_locals)
-                if type(own) is dict:
-                    own.clear()
+    for frame in _list_own_frames():
+        found[get_module(frame)], code = frame.f_globals, frame.f_code
+        if code.co_flags & CO_OPTIMIZED and python.is_readable(frame):
+            found[f"{code.co_name}()"] = python.read_variables(frame)
     return found
+
+
+def has_unread_frames() -> bool:
+    """Whether `read_frames` has to leave out a function."""
+    return not all(map(python.is_readable, _list_own_frames()))
 
 
 def is_called_by_hand() -> bool:
@@ -117,8 +124,7 @@ def is_called_by_hand() -> bool:
     return all(
         "CALL" in [x.opname for x in dis.get_instructions(frame.f_code)
                    if x.offset <= frame.f_lasti][-1]
-        for frame, _ in traceback.walk_stack(sys._getframe())
-        if is_of_script(get_module(frame)))
+        for frame in _list_own_frames())
 
 
 def is_own(x: Any) -> bool:

@@ -52,6 +52,25 @@ resumes() {
     stderr_has "the lead's script has missed changes of \"average\""
 }
 
+@test "a function keeps what locals() has given it" {
+    cat >settings.py <<'END'
+import json, numpy as np, ebsp
+def train(rate=0.1, epochs=3):
+    settings = locals()
+    x, w = np.random.RandomState(0).randn(32, 3), np.arange(3.0)
+    batches = ebsp.join({"w": w}, len(x), batch=8)
+    for epoch in range(epochs):
+        for rows in batches:
+            gradient = x[rows].mean(0)
+            ebsp.combine({"w": gradient})
+            w -= rate * gradient
+            ebsp.step()
+        assert json.dumps(settings) == '{"rate": 0.1, "epochs": 3}'
+train()
+END
+    expect 0 run -r run -n 2 -p balance --on-worker-loss abort -- "$python" settings.py
+}
+
 @test "a script without a loader may shuffle its numbers, but not its data" {
     cat >shuffle.py <<'END'
 import sys, numpy as np, ebsp

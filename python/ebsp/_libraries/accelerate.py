@@ -10,7 +10,7 @@ from typing import Any, Callable, Iterator
 
 from .._error import Error
 from .._process import Run
-from . import names
+from . import names, python
 from .names import Names, optional, present, wrap
 
 
@@ -108,7 +108,7 @@ def find_skipped(loader: Any) -> int | None:
     to read this one. skip_first_batches skips a stream in that way."""
     for frame, _ in traceback.walk_stack(sys._getframe()):
         if frame.f_globals.get("__package__") == "accelerate":
-            wrapper = frame.f_locals.get("self")
+            wrapper = python.read_variables(frame).get("self")
             if unwrap(wrapper) is loader:
                 return vars(wrapper).get("skip_batches")
     return None

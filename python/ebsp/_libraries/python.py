@@ -104,6 +104,29 @@ def veto(instead: Callable[[Callable[..., Any]], Any]) -> None:
         raise _Veto(instead)
 
 
+def is_readable(frame: FrameType) -> bool:
+    """Before 3.13 each look at a function's variables, and each traced line,
+    copies them into the very dictionary that locals() has given it."""
+    code = frame.f_code
+    return not (sys.version_info < (3, 13) and code.co_flags & CO_OPTIMIZED
+                and "locals" in code.co_names)
+
+
+def read_variables(frame: FrameType) -> dict[str, Any]:
+    """Returns the local variables, or none if the frame is not readable."""
+    if not is_readable(frame):
+        return {}
+    found = dict(variables := frame.f_locals)
+    _drop_copy(variables, frame.f_code)
+    return found
+
+
+def _drop_copy(variables: Any, code: CodeType) -> None:
+    """A frame's copy would hold on to tensors that the function deletes."""
+    if type(variables) is dict and code.co_flags & CO_OPTIMIZED:
+        variables.clear()
+
+
 def _trace(frame: FrameType, event: str, arg: Any) -> None:
     """Before 3.13 Python then sets a function's variables to its `f_locals`.
     A watcher may have emptied that copy, so it is read once more."""
@@ -124,17 +147,11 @@ def _end_trace(variables: Any, code: CodeType, *_: Any) -> None:
     _drop_copy(variables, code)
 
 
-def _drop_copy(variables: Any, code: CodeType) -> None:
-    """The copy would hold on to tensors that the function deletes."""
-    if (type(variables) is dict and code.co_flags & CO_OPTIMIZED
-            and "locals" not in code.co_names):
-        variables.clear()
-
-
 def watch_lines(frames: list[FrameType], watcher: _Watcher) -> None:
-    """Calls it before each further line of these frames, and with True when
-    one returns, unless a debugger traces them. For a new frame getattr returns
-    None, and runs no Python."""
+    """Calls it before each further line of those frames that are readable, and
+    with True when one returns, unless a debugger traces them. For a new frame
+    getattr returns None, and runs no Python."""
+    frames = list(filter(is_readable, frames))
     if frames and sys.gettrace() in (None, getattr):
         _watchers[watcher] = set(map(id, frames))
         for frame in frames:
@@ -149,7 +166,7 @@ def unwatch_lines(*watchers: _Watcher) -> None:
     if not _watchers and sys.gettrace() is getattr:
         sys.settrace(None)
         for frame, _ in traceback.walk_stack(sys._getframe()):
-            if frame.f_trace and "locals" not in frame.f_code.co_names:
+            if frame.f_trace is _trace:
                 _drop_copy(frame.f_locals, frame.f_code)
             frame.f_trace = None
 

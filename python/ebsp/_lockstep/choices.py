@@ -13,6 +13,7 @@ import traceback
 from typing import Dict, Union
 
 from .. import _process
+from .._libraries import python
 from .group import Group
 
 Choices = Dict[str, Union[float, str]]  # by a name that a message can show
@@ -23,7 +24,7 @@ def _read_trial() -> Choices:
     Workers that share its database get different trials."""
     kind = getattr(sys.modules.get("optuna"), "Trial", None)
     for frame, _ in traceback.walk_stack(sys._getframe()) if kind else ():
-        for x in frame.f_locals.values():
+        for x in python.read_variables(frame).values():
             if type(x) is kind:
                 return {**{name: repr(value)
                            for name, value in x.params.items()

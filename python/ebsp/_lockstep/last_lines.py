@@ -83,10 +83,9 @@ class LastLines:
             self._head = inner[-1][1].start if inner[1:] else 0
         if self._loop and not self._epochs.is_inside:
             code, lines = self._loop
-            if "locals" not in code.co_names:  # tracing changes its result
-                python.watch_lines(
-                    [x for x in list_frames() if x.f_code is code
-                     and x.f_lineno in lines][:1], self._before_line)
+            python.watch_lines([x for x in list_frames() if x.f_code is code
+                                and x.f_lineno in lines][:1],
+                               self._before_line)
 
     def _before_line(self, frame: FrameType, returns: bool) -> None:
         if returns or self._loop and frame.f_lineno not in self._loop[1]:
