@@ -6,6 +6,7 @@
 #include "base/str.h"
 #include "live/coordinator/coordinator_impl.h"
 #include "live/coordinator/servers/param_servers_impl.h"
+#include "live/coordinator/waits/waits.h"
 
 /* This is before deadlines.c and stalls.c name any worker. */
 #define MISSED_NS (WIRE_MISSED_S * NS_PER_S)
@@ -22,6 +23,7 @@ excuse_workers(struct coordinator *co, int64_t now_ns)
         if (w->waited_until_ns < now_ns)
             w->waited_until_ns = now_ns;
     co->clock.logged_ns = now_ns;
+    waits_note_blocked(co);
 }
 
 static void

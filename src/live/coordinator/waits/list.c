@@ -97,9 +97,6 @@ list_noted(struct listing *l, const struct worker_slot *w)
 
         if (!is_long(l, x->since_ns))
             continue;
-        /* The push stands still for another reason, like a silent server. */
-        if (kind == WAIT_SERVED && x->moved_ns < w->waited_until_ns)
-            continue;
         if (kind == WAIT_TOLD && r->is_told_of_sum)
             named = routes_find_bottleneck(w);
         if (ways[kind])
@@ -175,6 +172,8 @@ list_worker(struct listing *l, const struct worker_slot *w)
 {
     uint32_t n_before = l->n;
 
+    if (is_recent(l, l->co->waits->blocked_ns))
+        return;
     if (w->conn)
         list_noted(l, w);
     if (l->n == n_before)

@@ -34,6 +34,7 @@ struct rank_waits {
 struct waits {
     struct wait own;
     int64_t supplied_ns;
+    int64_t blocked_ns; /* see waits_note_blocked */
     struct rank_waits rank[];
 };
 

@@ -219,6 +219,12 @@ waits_end_own(const struct coordinator *co)
     co->waits->own.since_ns = 0;
 }
 
+void
+waits_note_blocked(const struct coordinator *co)
+{
+    co->waits->blocked_ns = clock_now_ns();
+}
+
 /* ---- waits without an owner ---------------------------------------------- */
 
 int

@@ -33,6 +33,9 @@ void waits_end(const struct worker_slot *w, enum wait_kind kind);
 void waits_note_own(const struct coordinator *co, const char *what,
                     uint64_t done, uint64_t total);
 void waits_end_own(const struct coordinator *co);
+/* All workers wait for something else, which the run has named.  So no worker's
+ * wait is listed until some seconds after the last such note. */
+void waits_note_blocked(const struct coordinator *co);
 
 /* Describes the worker's WAIT_IN_PROGRAM.  An empty text ends it. */
 void waits_name_task(const struct worker_slot *w, const char *what,
