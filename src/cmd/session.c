@@ -322,6 +322,15 @@ warn_of_loss(const struct session_options *o, const struct job *j)
             o->run.command);
 }
 
+/* Only an explicit --max-workers lets an option name a rank that comes later.
+ * Within the default room for growth such a rank is probably a typing error. */
+static uint32_t
+count_named_ranks(const struct job *j)
+{
+    return j->faults.max_workers ? faults_max_workers(&j->faults, j->workers)
+                                 : j->workers;
+}
+
 int
 session_check(const struct session_options *o, struct train *t, struct err *err)
 {
@@ -333,11 +342,7 @@ session_check(const struct session_options *o, struct train *t, struct err *err)
         return -1;
     tunnels_show_notes(t);
     if (slots_settle(&t->cluster, &t->job, err) != 0 ||
-        emulate_check(&o->emulate,
-                      t->job.faults.max_workers > t->job.workers
-                          ? t->job.faults.max_workers
-                          : t->job.workers,
-                      err) != 0)
+        emulate_check(&o->emulate, count_named_ranks(&t->job), err) != 0)
         return -1;
     return preflight_check(t, err);
 }

@@ -113,14 +113,15 @@ static void
 check_home(const struct worker_slot *like, const char *home)
 {
     struct coordinator *co = like->coordinator;
-    struct memory_need n = add_up(like, home, true);
     struct machine_memory own;
+    struct memory_need n;
 
     EACH_SLOT (w, co)
         if (w->needs.has_joined && is_on(w, home)) {
             check_machine(w, home);
             return;
         }
+    n = add_up(like, home, true);
     if (n.n_workers == 0 && !co->program.was_home_warned &&
         machine_get_memory(&own, NULL) == 0)
         co->program.was_home_warned =
