@@ -194,6 +194,11 @@ test_travelling_checkpoint(uint32_t workers, bool is_long)
     struct outcome calm = rig_run(&plan);
     bool is_good = true;
 
+    /* In some orders the checkpoint arrives before the next step ends. */
+    for (int i = 0; i < 20 && !calm.saw[SAW_STEP_BESIDE_CHECKPOINT]; i++) {
+        plan = draw_request(&setup, "checkpoint");
+        calm = rig_run(&plan);
+    }
     ok(calm.saw[SAW_STEP_BESIDE_CHECKPOINT],
        "%u workers step while a checkpoint travels", workers);
     for (unsigned i = calm.start_point; is_good && i < calm.n_points; i++)
