@@ -108,14 +108,9 @@ def read_frames() -> Parts:
     found = {"__main__": vars(sys.modules["__main__"])}
     for frame in _list_own_frames():
         found[get_module(frame)], code = frame.f_globals, frame.f_code
-        if code.co_flags & CO_OPTIMIZED and python.is_readable(frame):
+        if code.co_flags & CO_OPTIMIZED:
             found[f"{code.co_name}()"] = python.read_variables(frame)
     return found
-
-
-def has_unread_frames() -> bool:
-    """Whether `read_frames` has to leave out a function."""
-    return not all(map(python.is_readable, _list_own_frames()))
 
 
 def is_called_by_hand() -> bool:

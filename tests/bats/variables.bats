@@ -52,9 +52,9 @@ resumes() {
     stderr_has "the lead's script has missed changes of \"average\""
 }
 
-@test "a function keeps what locals() has given it" {
+@test "a function keeps what locals() has given it, and is watched like any other" {
     cat >settings.py <<'END'
-import json, numpy as np, ebsp
+import json, os, numpy as np, ebsp
 def train(rate=0.1, epochs=3):
     settings = locals()
     x, w = np.random.RandomState(0).randn(32, 3), np.arange(3.0)
@@ -66,9 +66,11 @@ def train(rate=0.1, epochs=3):
             w -= rate * gradient
             ebsp.step()
         assert json.dumps(settings) == '{"rate": 0.1, "epochs": 3}'
+    os.system("echo once >>behind")
 train()
 END
     expect 0 run -r run -n 2 -p balance --on-worker-loss abort -- "$python" settings.py
+    [ "$(<behind)" = once ]
 }
 
 @test "a script without a loader may shuffle its numbers, but not its data" {

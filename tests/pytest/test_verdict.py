@@ -2,7 +2,6 @@
 """What changes the verdict although the gradients of the shares are right."""
 import json
 import weakref
-from concurrent.futures import ThreadPoolExecutor
 from types import SimpleNamespace
 from unittest.mock import Mock
 
@@ -199,34 +198,14 @@ def test_an_iterator_counts_as_changed():
     assert finds_change(lambda _: describe_carried([model], False), 2, 2)
 
 
-def look_at_loop():
-    return describe_carried([], has_loop=True)
-
-
-def run_apart(loop):
-    """pytest rewrites an assertion to a call of locals(), so no test may be
-    among the callers of the loop."""
-    with ThreadPoolExecutor(1) as pool:
-        return pool.submit(loop).result()
-
-
 def test_a_look_at_the_loop_finds_its_total_and_keeps_no_batch():
-    def loop():
-        total, batch = 0, torch.ones(2)
-        before, last = str(look_at_loop()), weakref.ref(batch)
-        batch = torch.ones(2)
-        is_freed, is_same = last() is None, str(look_at_loop()) == before
-        total += len(batch)
-        return is_freed, is_same, str(look_at_loop()) == before
+    def look():
+        return str(describe_carried([], has_loop=True))
 
-    assert run_apart(loop) == (True, True, False)
-
-
-def test_a_look_at_the_loop_leaves_the_result_of_locals_alone():
-    def loop(rate=0.1):
-        settings, total = locals(), 0
-        before = look_at_loop()
-        total += 1
-        return settings, look_at_loop() == before
-
-    assert run_apart(loop) == ({"rate": 0.1}, False)
+    total, batch = 0, torch.ones(2)
+    before, last = look(), weakref.ref(batch)
+    batch = torch.ones(2)
+    assert last() is None
+    assert look() == before
+    total += len(batch)
+    assert look() != before

@@ -11,7 +11,7 @@ import sys
 import traceback
 import weakref
 from inspect import CO_OPTIMIZED
-from types import CodeType, FrameType
+from types import FrameType
 from typing import Any, Callable, Iterable, NoReturn, Tuple
 
 from .names import assign, list_holders, on_undo
@@ -23,6 +23,8 @@ _Watcher = Callable[[FrameType, bool], None]
 _FEW_CLASSES = 32
 _FINALIZERS, _CHILDREN = "_exitfunc", "_run_finalizers"
 _CHANGERS = "open remove unlink rmdir mkdir rename replace symlink link"
+# The number of the field `f_locals` in the C structure of a frame.
+_COPY_PLACES = {(3, 9): 5, (3, 10): 5, (3, 11): 3, (3, 12): 5}
 _listeners: dict[str, list[_Listener]] = {}  # by event
 _watchers: dict[_Watcher, set[int]] = {}  # with the ids of their frames
 
@@ -104,57 +106,78 @@ def veto(instead: Callable[[Callable[..., Any]], Any]) -> None:
         raise _Veto(instead)
 
 
-def is_readable(frame: FrameType) -> bool:
-    """Before 3.13 each look at a function's variables, and each traced line,
-    copies them into the very dictionary that locals() has given it."""
-    code = frame.f_code
-    return not (sys.version_info < (3, 13) and code.co_flags & CO_OPTIMIZED
-                and "locals" in code.co_names)
+def _find_copy(frame: FrameType) -> ctypes.c_void_p | None:
+    """Before 3.13 a function's frame has a dictionary for a copy of its
+    variables. Returns the pointer to that, which CPython keeps behind those to
+    the globals and the builtins."""
+    place = _COPY_PLACES.get(sys.version_info[:2])
+    if (not place or sys.implementation.name != "cpython"
+            or not frame.f_code.co_flags & CO_OPTIMIZED):
+        return None
+    word = ctypes.sizeof(ctypes.c_void_p)
+    start = id(frame) + object.__basicsize__
+    if sys.version_info >= (3, 11):  # the second field points to the data
+        start = ctypes.c_size_t.from_address(start + word).value
+    before = (ctypes.c_size_t * 2).from_address(start + (place - 2) * word)
+    if set(before) != {id(frame.f_globals), id(frame.f_builtins)}:
+        return None
+    return ctypes.c_void_p.from_address(start + place * word)
+
+
+def _detach_copy(frame: FrameType) -> None:
+    """Each look at a frame, and each traced line, fills that dictionary. It
+    then holds on to tensors, and the script may have got it from locals() or
+    vars(). So the frame gets a new one, with only what exec has added."""
+    if not (pointer := _find_copy(frame)) or not pointer.value:
+        return
+    code, old = frame.f_code, ctypes.cast(pointer, ctypes.py_object).value
+    own = {*code.co_varnames, *code.co_cellvars, *code.co_freevars}
+    new = {name: x for name, x in old.items() if name not in own}
+    # Before 3.11 a traced `x = locals()` puts x into itself before we can act.
+    for name in [name for name, x in old.items() if x is old]:
+        del old[name]
+    ctypes.pythonapi.Py_IncRef(ctypes.py_object(new))
+    pointer.value = id(new)
+    ctypes.pythonapi.Py_DecRef(ctypes.py_object(old))
 
 
 def read_variables(frame: FrameType) -> dict[str, Any]:
-    """Returns the local variables, or none if the frame is not readable."""
-    if not is_readable(frame):
-        return {}
-    found = dict(variables := frame.f_locals)
-    _drop_copy(variables, frame.f_code)
+    """Leaves no trace, unlike `f_locals`."""
+    _detach_copy(frame)
+    found = dict(frame.f_locals)
+    _detach_copy(frame)
     return found
-
-
-def _drop_copy(variables: Any, code: CodeType) -> None:
-    """A frame's copy would hold on to tensors that the function deletes."""
-    if type(variables) is dict and code.co_flags & CO_OPTIMIZED:
-        variables.clear()
 
 
 def _trace(frame: FrameType, event: str, arg: Any) -> None:
     """Before 3.13 Python then sets a function's variables to its `f_locals`.
-    A watcher may have emptied that copy, so it is read once more."""
+    A watcher may have detached that copy, so it is read once more."""
     if event in ("line", "return"):
         try:
             for watcher, frames in list(_watchers.items()):
                 if id(frame) in frames:
                     watcher(frame, event == "return")
         finally:
-            copy = frame.f_locals
+            _detach_copy(frame)
+            _ = frame.f_locals
             if not _watchers:
-                sys.settrace(functools.partial(_end_trace, copy, frame.f_code))
+                sys.settrace(functools.partial(_end_trace, frame))
 
 
-def _end_trace(variables: Any, code: CodeType, *_: Any) -> None:
+def _end_trace(frame: FrameType, *_: Any) -> None:
     """Runs at the next call after the last traced line."""
     sys.settrace(None)
-    _drop_copy(variables, code)
+    _detach_copy(frame)
 
 
 def watch_lines(frames: list[FrameType], watcher: _Watcher) -> None:
-    """Calls it before each further line of those frames that are readable, and
-    with True when one returns, unless a debugger traces them. For a new frame
-    getattr returns None, and runs no Python."""
-    frames = list(filter(is_readable, frames))
+    """Calls it before each further line of these frames, and with True when
+    one returns, unless a debugger traces them. For a new frame getattr returns
+    None, and runs no Python."""
     if frames and sys.gettrace() in (None, getattr):
         _watchers[watcher] = set(map(id, frames))
         for frame in frames:
+            _detach_copy(frame)
             frame.f_trace = _trace
         sys.settrace(getattr)
 
@@ -166,8 +189,8 @@ def unwatch_lines(*watchers: _Watcher) -> None:
     if not _watchers and sys.gettrace() is getattr:
         sys.settrace(None)
         for frame, _ in traceback.walk_stack(sys._getframe()):
-            if frame.f_trace is _trace:
-                _drop_copy(frame.f_locals, frame.f_code)
+            if frame.f_trace:
+                _detach_copy(frame)
             frame.f_trace = None
 
 

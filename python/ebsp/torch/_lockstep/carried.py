@@ -15,7 +15,7 @@ from typing import Any, Callable, Iterable
 from torch import Tensor
 
 from ..._lockstep.variables import list_named
-from ..._objects import has_unread_frames, mark, read_frames, walk
+from ..._objects import mark, read_frames, walk
 from .changes import describe
 
 _LEAST_GAP = 16  # steps between two looks in the middle of an epoch
@@ -25,10 +25,7 @@ _FREE_LOOKS, _STEPS_PER_LOOK = 64, 32
 
 def describe_carried(owners: Iterable[object], has_loop: bool) -> list[Any]:
     """In a loop of the script's own, each pass replaces the mini-batch and the
-    loss. An iterator hides its position, and a function that cannot be read
-    hides its variables, so both always count as changed."""
-    if has_loop and has_unread_frames():
-        return [object()]
+    loss. An iterator hides its position, so it always counts as changed."""
     held = [x for _, x in walk(dict(enumerate(owners)), list_named)]
     frames = read_frames() if has_loop else {}
     of_loop = [x for _, x in walk(frames, list_named)]
