@@ -51,8 +51,9 @@ coordinator_remove_worker(struct coordinator *co, uint32_t rank,
         return err_set(err, ERR_USAGE, "there is no worker %u", rank);
     if (w->state != SLOT_AWAY && coordinator_count(co, SLOT_REMAINING) <= min)
         return err_set(err, ERR_USAGE,
-                       "worker %u is needed: the run wants at least %u", rank,
-                       min);
+                       "worker %u is needed: the run wants at least %u; add a "
+                       "worker first, or end the run with \"stop\"",
+                       rank, min);
     w->request = RANK_REMOVED;
     if (!ASK_OPTIONAL(co->engine->delays_removal, w))
         coordinator_worker_dismiss(co, w, "ebsp ctl has asked for it");
