@@ -349,3 +349,25 @@ os.rename("run", "moved")' -n 1
     touch end
     ends_with 0
 }
+
+# bats test_tags=extra
+@test "the epochs of a stream count for checkpoints" {
+    cat >stream.py <<'END'
+import torch, ebsp.torch as ebsp
+class Stream(torch.utils.data.IterableDataset):
+    def __iter__(self):
+        return iter(torch.ones(32, 3))
+model = torch.nn.Linear(3, 1)
+opt = torch.optim.SGD(model.parameters(), 0.1)
+loader = ebsp.join(model, opt, torch.utils.data.DataLoader(Stream(), 4))
+for epoch in range(3):
+    for x in loader:
+        opt.zero_grad()
+        model(x).mean().backward()
+        opt.step()
+END
+    expect 0 run -r run -n 1 -p balance --checkpoint-every 2 -- "$python" stream.py
+    [ "$(echo run/checkpoint-*)" = "run/checkpoint-000000000017 run/checkpoint-000000000024" ]
+    expect 0 run -r dealt -n 1 -p bsp --checkpoint-every 2 -- "$python" stream.py
+    stderr_has 'checkpoint-every takes no checkpoint'
+}

@@ -460,6 +460,7 @@ void lockstep_refuse(struct worker_slot *w, const char *why);
 void lockstep_clear_slot(struct worker_slot *w);
 
 /* placement.c */
+void lockstep_start_due(struct coordinator *co);
 bool lockstep_defer(struct coordinator *co, enum snapshot_request what,
                     const char *why);
 /* Ends the run now, with the state that it has. */

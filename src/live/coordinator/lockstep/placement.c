@@ -212,12 +212,23 @@ on_tick(struct coordinator *co, int64_t now_ns)
     blobs_on_tick(co, now_ns);
 }
 
+/* The samples of a stream tell no epoch, but the lead's steps do. */
+void
+lockstep_start_due(struct coordinator *co)
+{
+    if (ledger_get_per_epoch(&co->model->ledger) > 0)
+        central_start_due(co);
+    else
+        trained_model_start_due(co->model,
+                                (double)co->lockstep.last_step.epoch);
+}
+
 const struct placement_ops programs_placement = {
     SURVEY_OPS,
     .open = central_open,
     .advance = lockstep_advance,
     .on_tick = on_tick,
-    .start_due = central_start_due,
+    .start_due = lockstep_start_due,
 
     .prepare = slot_prepare,
     .on_ready = lockstep_on_ready,

@@ -73,6 +73,12 @@ take_first(struct worker_slot *w, const struct jcur *root, struct err *err)
         log_info(co->c.log, "run",
                  "each program reads data of its own: nothing makes sure that "
                  "a sample is used once");
+    if (co->c.job->checkpoint_every > 0 && !co->engine->sends_no_orders &&
+        co->c.job->program.model.batches == 0 &&
+        ledger_get_per_epoch(&co->model->ledger) == 0)
+        log_warn(co->c.log, "run",
+                 "--checkpoint-every takes no checkpoint, because the size of "
+                 "an epoch is not known; use --checkpoint-minutes");
     return 0;
 }
 

@@ -4,7 +4,6 @@
  * the coordinator completes calls as it does without servers, and a member that
  * is lost counts on all servers or on none. */
 #include "base/buf.h"
-#include "live/coordinator/central/central.h"
 #include "live/coordinator/coordinator_impl.h"
 
 #include <ebsp/policy.h>
@@ -62,7 +61,7 @@ const struct placement_ops sums_placement = {
     .release = servers_release,
     .advance = lockstep_advance,
     .on_tick = blobs_on_tick,
-    .start_due = central_start_due,
+    .start_due = lockstep_start_due,
     .on_failure = servers_on_failure,
     .add_sums = servers_add_sums,
     .servers = &servers_processes,
