@@ -52,6 +52,23 @@ train() {
 }
 
 # bats test_tags=alone
+@test "so does a wait for the lead between two epochs" {
+    cat >first.py <<'END'
+import time, numpy as np, ebsp
+batches = ebsp.join({"w": np.zeros(3)}, 8, batch=2)
+for epoch in range(3):
+    for rows in batches:
+        ebsp.combine({"w": np.ones(3)})
+        ebsp.step()
+    with ebsp.main_process_first():
+        time.sleep(ebsp.evaluates() * (epoch == 1))
+END
+    real_times
+    expect 0 run -r run -n 2 -p balance:leave_out=0 -- "$python" first.py
+    json_true run/summary.json '.gain | .waiting > 0.3 and .exchange < 0.15'
+}
+
+# bats test_tags=alone
 @test "the time of a link is the exchange of all workers, and no waiting" {
     real_times
     # A step computes for 0.2 s, and then its vector takes 0.2 s.

@@ -151,9 +151,11 @@ turn_down_if_optional(struct worker_slot *w)
     bool lead_ends =
         lead->kind == EBSP_COLLECT_END && !lockstep_ends_training(lead);
 
-    if (w->lockstep.call.kind == EBSP_COLLECT_PLAIN &&
-        (w->lockstep.call.flags & EBSP_COLLECT_OPTIONAL))
-        lockstep_answer(w, lead_ends ? EBSP_RESULT_LEAD_ENDS : 0);
+    if (w->lockstep.call.kind != EBSP_COLLECT_PLAIN ||
+        !(w->lockstep.call.flags & EBSP_COLLECT_OPTIONAL))
+        return;
+    w->lockstep.behind_ns += clock_now_ns() - w->lockstep.called_ns;
+    lockstep_answer(w, lead_ends ? EBSP_RESULT_LEAD_ENDS : 0);
 }
 
 /* An optional call of the lead stands while the others may still come to it. */
