@@ -30,7 +30,12 @@ parser.add_argument("--as-if-in",
                     help="the folder to write into the paths in their files")
 parser.add_argument("folder", type=Path)
 parser.add_argument("packages", nargs="+")
+status = 0
 try:
     asyncio.run(install(parser.parse_args()))
 except Exception as error:  # Those of rattler have no common base.
-    sys.exit(f"conda-forge: {error}")
+    print(f"conda-forge: {error}", file=sys.stderr, flush=True)
+    status = 1
+# A thread of rattler may still call into Python, and crash while that ends
+# (https://github.com/PyO3/pyo3-async-runtimes/issues/40).
+os._exit(status)
