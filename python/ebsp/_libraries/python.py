@@ -130,15 +130,17 @@ def _detach_copy(frame: FrameType) -> None:
     vars(). So the frame gets a new one, with only what exec has added."""
     if not (pointer := _find_copy(frame)) or not pointer.value:
         return
-    code, old = frame.f_code, ctypes.cast(pointer, ctypes.py_object).value
+    code = frame.f_code
+    old = ctypes.py_object.from_buffer(pointer).value
     own = {*code.co_varnames, *code.co_cellvars, *code.co_freevars}
     new = {name: x for name, x in old.items() if name not in own}
-    # Before 3.11 a traced `x = locals()` puts x into itself before we can act.
+    # A traced `x = locals()` has put x into itself by now.
     for name in [name for name, x in old.items() if x is old]:
         del old[name]
-    ctypes.pythonapi.Py_IncRef(ctypes.py_object(new))
-    pointer.value = id(new)
-    ctypes.pythonapi.Py_DecRef(ctypes.py_object(old))
+    # No call divides the exchange, so no handler of a signal runs inside it.
+    ctypes.pythonapi["Py_IncRef"](ctypes.c_void_p(address := id(new)))
+    address, pointer.value = pointer.value, address
+    ctypes.pythonapi["Py_DecRef"](ctypes.c_void_p(address))
 
 
 def read_variables(frame: FrameType) -> dict[str, Any]:
@@ -158,8 +160,9 @@ def _trace(frame: FrameType, event: str, arg: Any) -> None:
                 if id(frame) in frames:
                     watcher(frame, event == "return")
         finally:
-            _detach_copy(frame)
-            _ = frame.f_locals
+            if sys.getrefcount(frame.f_locals) > 2:  # the script holds it
+                _detach_copy(frame)
+                _ = frame.f_locals
             if not _watchers:
                 sys.settrace(functools.partial(_end_trace, frame))
 
