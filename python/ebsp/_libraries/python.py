@@ -131,7 +131,7 @@ def _detach_copy(frame: FrameType) -> None:
     if not (pointer := _find_copy(frame)) or not pointer.value:
         return
     code = frame.f_code
-    old = ctypes.py_object.from_buffer(pointer).value
+    old: dict[str, Any] = ctypes.py_object.from_buffer(pointer).value
     own = {*code.co_varnames, *code.co_cellvars, *code.co_freevars}
     new = {name: x for name, x in old.items() if name not in own}
     # A traced `x = locals()` has put x into itself by now.
