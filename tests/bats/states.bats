@@ -368,6 +368,9 @@ for epoch in range(3):
 END
     expect 0 run -r run -n 1 -p balance --checkpoint-every 2 -- "$python" stream.py
     [ "$(echo run/checkpoint-*)" = "run/checkpoint-000000000017 run/checkpoint-000000000024" ]
+    rm -r run/checkpoint-000000000024
+    expect 0 run --resume run
+    [ "$(echo run/checkpoint-*)" = "run/checkpoint-000000000017 run/checkpoint-000000000024" ]
     expect 0 run -r dealt -n 1 -p bsp --checkpoint-every 2 -- "$python" stream.py
     stderr_has 'checkpoint-every takes no checkpoint'
 }

@@ -154,7 +154,7 @@ turn_down_if_optional(struct worker_slot *w)
     if (w->lockstep.call.kind != EBSP_COLLECT_PLAIN ||
         !(w->lockstep.call.flags & EBSP_COLLECT_OPTIONAL))
         return;
-    w->lockstep.behind_ns += clock_now_ns() - w->lockstep.called_ns;
+    lockstep_count_wait(w, clock_now_ns());
     lockstep_answer(w, lead_ends ? EBSP_RESULT_LEAD_ENDS : 0);
 }
 

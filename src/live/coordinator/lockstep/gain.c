@@ -144,6 +144,12 @@ lockstep_count_silence(struct coordinator *co)
 }
 
 void
+lockstep_count_wait(struct worker_slot *w, int64_t until_ns)
+{
+    w->lockstep.behind_ns += until_ns - w->lockstep.called_ns;
+}
+
+void
 lockstep_count_gain(struct coordinator *co)
 {
     uint32_t kind = co->slot[co->lead].lockstep.call.kind;
@@ -151,8 +157,7 @@ lockstep_count_gain(struct coordinator *co)
 
     for (struct worker_slot *w = co->slot; w < co->slot + co->n_slots; w++)
         if (w->lockstep.is_member)
-            w->lockstep.behind_ns +=
-                now_ns - w->lockstep.called_ns - w->lockstep.routes.moving_ns;
+            lockstep_count_wait(w, now_ns - w->lockstep.routes.moving_ns);
     if (kind != EBSP_COLLECT_STEP && kind != EBSP_COLLECT_END)
         return;
     count_step(co, now_ns);

@@ -198,7 +198,8 @@ struct run_lockstep {
     struct {
         uint64_t epoch, steps;
         struct notes *note;
-    } last_step; /* of the lead */
+    } last_step;        /* of the lead */
+    bool counts_passes; /* see lockstep_start_due */
     struct {
         bool is_compared, is_watched;
     } next_step; /* how the verdict has counted it already */
@@ -421,6 +422,7 @@ void lockstep_add_need(const struct coordinator *co, struct memory_need *n);
 
 /* gain.c */
 /* Counts the times of a call that all members have made. */
+void lockstep_count_wait(struct worker_slot *w, int64_t until_ns);
 void lockstep_count_gain(struct coordinator *co);
 /* Is called often.  The time of an outage is no part of a member's time. */
 void lockstep_count_silence(struct coordinator *co);

@@ -212,15 +212,23 @@ on_tick(struct coordinator *co, int64_t now_ns)
     blobs_on_tick(co, now_ns);
 }
 
-/* The samples of a stream tell no epoch, but the lead's steps do. */
+/* The samples of a stream tell no epoch, so the lead's passes over its loader
+ * stand for them.  A resumed run learns their number from its first step. */
 void
 lockstep_start_due(struct coordinator *co)
 {
-    if (ledger_get_per_epoch(&co->model->ledger) > 0)
+    struct trained_model *m = co->model;
+    struct run_lockstep *l = &co->lockstep;
+    double passes = (double)l->last_step.epoch;
+
+    if (ledger_get_per_epoch(&m->ledger) > 0) {
         central_start_due(co);
-    else
-        trained_model_start_due(co->model,
-                                (double)co->lockstep.last_step.epoch);
+    } else if (l->counts_passes) {
+        trained_model_start_due(m, passes);
+    } else if (m->ledger.samples > m->samples_before) {
+        epoch_timer_start(&m->saved.timer, co->c.job->checkpoint_every, passes);
+        l->counts_passes = true;
+    }
 }
 
 const struct placement_ops programs_placement = {
