@@ -128,6 +128,20 @@ find_fault(const char *words)
     exit(EXIT_FAILURE);
 }
 
+/* Not every order of the messages leads to the situation that a test is about.
+ * This changes the plan's order until one does, or until the run breaks. */
+static struct outcome
+find_order(struct plan *plan, enum sight wanted)
+{
+    struct outcome o = rig_run(plan);
+
+    for (int i = 0; i < 100 && !o.broken.code && !o.saw[wanted]; i++) {
+        plan->seed += 2; /* its lowest bit decides about shared memory */
+        o = rig_run(plan);
+    }
+    return o;
+}
+
 /* Returns a plan whose only incident makes a newcomer get the lead's state. */
 static struct plan
 draw_transfer(void)
@@ -137,8 +151,7 @@ draw_transfer(void)
 
     plan.incident[0] = (struct incident){
         find_fault("newcomer"), .point = rig_run(&plan).start_point + 1};
-    for (int i = 0; i < 100 && !rig_run(&plan).saw[SAW_NEWCOMER]; i++)
-        plan.seed = rng_u64(&rng);
+    (void)find_order(&plan, SAW_NEWCOMER);
     return plan;
 }
 
@@ -191,14 +204,9 @@ test_travelling_checkpoint(uint32_t workers, bool is_long)
     const struct setup setup = {"a large state", workers, 4, .hosts = "12123",
                                 .state_bytes = 100000};
     struct plan plan = draw_request(&setup, "checkpoint");
-    struct outcome calm = rig_run(&plan);
+    struct outcome calm = find_order(&plan, SAW_STEP_BESIDE_CHECKPOINT);
     bool is_good = true;
 
-    /* In some orders the checkpoint arrives before the next step ends. */
-    for (int i = 0; i < 20 && !calm.saw[SAW_STEP_BESIDE_CHECKPOINT]; i++) {
-        plan = draw_request(&setup, "checkpoint");
-        calm = rig_run(&plan);
-    }
     ok(calm.saw[SAW_STEP_BESIDE_CHECKPOINT],
        "%u workers step while a checkpoint travels", workers);
     for (unsigned i = calm.start_point; is_good && i < calm.n_points; i++)
@@ -287,12 +295,7 @@ test_overtaking(void)
         (struct incident){find_fault("checkpoint"), .point = point};
     plan.incident[1] =
         (struct incident){find_fault("killed"), THE_LEAD, point + 12};
-    o = rig_run(&plan);
-    /* In some orders the far worker is never sent the checkpoint. */
-    for (int i = 0; i < 20 && !o.broken.code && !o.saw[SAW_OVERTAKING]; i++) {
-        plan.seed++;
-        o = rig_run(&plan);
-    }
+    o = find_order(&plan, SAW_OVERTAKING);
     ok(!o.broken.code && o.saw[SAW_OVERTAKING] && o.saw[SAW_CHECKPOINT] &&
            o.restarter == 0,
        "a replacement overtakes the checkpoint for a far worker");
