@@ -63,18 +63,19 @@ class _Variables:
         frame = find_caller(sys._getframe())
         self._frame, self._samples = frame, samples
         self._probes = _sketch.spread(samples, _PROBES)
-        self._names = list(self._read())
-        self._names = [name for name, x in self.find().items() if not any(
-            np.may_share_memory(x, w) for w in model.values())]
+        self._names = [
+            name for name, x in python.read_scope(frame).items()
+            if self._has_rows(x)
+            and not any(np.may_share_memory(x, w) for w in model.values())]
 
-    def _read(self) -> dict[str, Any]:
-        return {**self._frame.f_globals, **python.read_variables(self._frame)}
+    def _has_rows(self, x: Any) -> bool:
+        return (issubclass(type(x), np.ndarray)
+                and x.shape[:1] == (self._samples,))
 
     def find(self) -> Arrays:
-        known = self._read()
+        known = python.read_scope(self._frame)
         return {name: known[name] for name in self._names
-                if issubclass(type(known.get(name)), np.ndarray)
-                and known[name].shape[:1] == (self._samples,)}
+                if self._has_rows(known.get(name))}
 
     def sketch(self) -> tuple[float, ...]:
         arrays = self.find()

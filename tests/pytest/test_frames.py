@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A look at a function's variables, or at its lines, changes nothing in it.
-pytest turns an assertion into a call of locals(), so the loops have none."""
+"""A look at a function's variables, or at its lines, changes nothing in it."""
 import inspect
 import sys
 import weakref

@@ -32,7 +32,7 @@ def check_divisions(caller: FrameType, dataset: Sized) -> None:
     the script's own object, so only the text shows a division by its size."""
     caller = find_caller(caller)
     file, first = caller.f_code.co_filename, caller.f_lineno
-    names = {**caller.f_globals, **python.read_variables(caller)}
+    names = python.read_scope(caller)
     own = {number for _, number in dis.findlinestarts(caller.f_code)}
     for number in filter(own.__contains__,
                          range(first, first + _LINES_OF_A_LOOP)):

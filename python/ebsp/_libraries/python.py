@@ -24,7 +24,8 @@ _FEW_CLASSES = 32
 _FINALIZERS, _CHILDREN = "_exitfunc", "_run_finalizers"
 _CHANGERS = "open remove unlink rmdir mkdir rename replace symlink link"
 # The number of the field `f_locals` in the C structure of a frame.
-_COPY_PLACES = {(3, 9): 5, (3, 10): 5, (3, 11): 3, (3, 12): 5}
+_COPY_PLACE = sys.implementation.name == "cpython" and {
+    (3, 9): 5, (3, 10): 5, (3, 11): 3, (3, 12): 5}.get(sys.version_info[:2])
 _listeners: dict[str, list[_Listener]] = {}  # by event
 _watchers: dict[_Watcher, set[int]] = {}  # with the ids of their frames
 
@@ -110,18 +111,17 @@ def _find_copy(frame: FrameType) -> ctypes.c_void_p | None:
     """Before 3.13 a function's frame has a dictionary for a copy of its
     variables. Returns the pointer to that, which CPython keeps behind those to
     the globals and the builtins."""
-    place = _COPY_PLACES.get(sys.version_info[:2])
-    if (not place or sys.implementation.name != "cpython"
-            or not frame.f_code.co_flags & CO_OPTIMIZED):
+    if not _COPY_PLACE or not frame.f_code.co_flags & CO_OPTIMIZED:
         return None
     word = ctypes.sizeof(ctypes.c_void_p)
     start = id(frame) + object.__basicsize__
     if sys.version_info >= (3, 11):  # the second field points to the data
         start = ctypes.c_size_t.from_address(start + word).value
-    before = (ctypes.c_size_t * 2).from_address(start + (place - 2) * word)
+    address = start + _COPY_PLACE * word
+    before = (ctypes.c_size_t * 2).from_address(address - 2 * word)
     if set(before) != {id(frame.f_globals), id(frame.f_builtins)}:
         return None
-    return ctypes.c_void_p.from_address(start + place * word)
+    return ctypes.c_void_p.from_address(address)
 
 
 def _detach_copy(frame: FrameType) -> None:
@@ -151,6 +151,11 @@ def read_variables(frame: FrameType) -> dict[str, Any]:
     return found
 
 
+def read_scope(frame: FrameType) -> dict[str, Any]:
+    """The frame's variables, and the globals that they do not hide."""
+    return {**frame.f_globals, **read_variables(frame)}
+
+
 def _trace(frame: FrameType, event: str, arg: Any) -> None:
     """Before 3.13 Python then sets a function's variables to its `f_locals`.
     A watcher may have detached that copy, so it is read once more."""
@@ -160,6 +165,7 @@ def _trace(frame: FrameType, event: str, arg: Any) -> None:
                 if id(frame) in frames:
                     watcher(frame, event == "return")
         finally:
+            # Each reading of f_locals also fills the copy, which must happen.
             if sys.getrefcount(frame.f_locals) > 2:  # the script holds it
                 _detach_copy(frame)
                 _ = frame.f_locals
