@@ -191,6 +191,16 @@ serves() {
 }
 
 # bats test_tags=extra
+@test "the wait for a worker at the start counts on when it connects" {
+    script=("$python" "$programs/waits.py" downloads nothing)
+    invite run -n 1 -p balance -- "${script[@]}"
+    while_running status_has 'any(.waits[]; .rank == 0 and .seconds > 6)'
+    joiner a invitation -- "${script[@]}"
+    within 30 test -s turns
+    status_has 'any(.waits[]; .rank == 0 and .seconds > 6)'
+}
+
+# bats test_tags=extra
 @test "files that go to a host and come back are counted" {
     make_ssh
     cat >slow.py <<'END'

@@ -112,13 +112,16 @@ list_noted(struct listing *l, const struct worker_slot *w)
 
 /* ---- late workers -------------------------------------------------------- */
 
-/* Returns since when the run has waited for the worker, or 0. */
+/* Returns since when the run has waited for the worker, or 0.  The start waits
+ * for it from the beginning, whatever states it goes through. */
 static int64_t
 explain(const struct listing *l, const struct worker_slot *w, char *to,
         size_t cap)
 {
     const struct coordinator_config *c = &l->co->c;
-    int64_t since_ns = w->since_ns;
+    int64_t since_ns = l->co->state.phase == COORDINATOR_STARTING
+                           ? l->co->clock.made_ns
+                           : w->since_ns;
     const char *why = "it has not connected";
     char doing[64];
 
