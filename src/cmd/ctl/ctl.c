@@ -256,11 +256,14 @@ not_running(const char *run, int why, struct err *err)
     case ENOTDIR:
         if (rundir_check(run, &e) != 0)
             return err_set(err, ERR_SYS, "%s", e.text);
+        if (ended)
+            return err_set(err, ERR_SYS,
+                           "%s: this run has ended, see summary.json; "
+                           "%s --resume continues it",
+                           run, rundir_get_command(run));
         return err_set(err, ERR_SYS,
-                       ended ? "%s: this run has ended, see summary.json; "
-                               "--resume of ebsp-train(1) continues it"
-                             : "%s: this run is not running: it has no "
-                               "socket \"" CONTROL_SOCKET "\"",
+                       "%s: this run is not running: it has no socket "
+                       "\"" CONTROL_SOCKET "\"",
                        run);
     case ECONNREFUSED:
         quoted = str_quote(run);
