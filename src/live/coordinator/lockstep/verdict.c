@@ -86,7 +86,9 @@ lockstep_conclude(struct coordinator *co)
 {
     if (coordinator_get_verdict(co).kind == VERDICT_NONE)
         verdict_add(&co->verdict, VERDICT_UNCHECKED,
-                    "no program has examined its loss");
+                    coordinator_count_updates(co) == 0
+                        ? "nothing was trained"
+                        : "no program has examined its loss");
     lockstep_log_gain(co);
     routes_conclude(co);
 }
