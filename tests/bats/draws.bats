@@ -116,6 +116,47 @@ END
     json_true run/summary.json '.verdict.result == "different"'
 }
 
+# bats test_tags=extra
+@test "a resumed stream is compared with the checkpoint, also by a single worker" {
+    cat >shards.py <<'END'
+import random, sys, torch, ebsp.torch as ebsp
+class Shards(torch.utils.data.IterableDataset):
+    order, epoch = None, 0
+    def __iter__(self):
+        if sys.argv[1] == "copy" or not self.order:
+            self.order = list(range(16))
+        random.Random(self.epoch).shuffle(self.order)
+        return iter(torch.tensor(self.order)[:, None] / 16)
+model, shards = torch.nn.Linear(1, 1), Shards()
+opt = torch.optim.SGD(model.parameters(), 0.1)
+loader = ebsp.join(model, opt, torch.utils.data.DataLoader(shards, 4))
+for epoch in range(ebsp.epoch(), int(sys.argv[2])):
+    if sys.argv[1] == "copy":
+        shards.epoch = epoch
+    for x in loader:
+        opt.zero_grad()
+        model(x).mean().backward()
+        opt.step()
+END
+    resumes() {
+        rm -rf run
+        expect 0 run -r run -n "$1" -p balance --checkpoint-every 2 -- "$python" shards.py "$2" 3
+        rm -r run/checkpoint-000000000012
+        expect 0 run --resume run
+    }
+    resumes 1 copy
+    stdout_has "result: no difference found"
+    for n in 1 2; do
+        resumes $n in-place
+        json_true run/summary.json '.verdict.reasons ==
+            ["the resumed script has other data in this epoch than it had before"]'
+    done
+    rm -r run
+    expect 0 run -r run -n 1 -p balance -- "$python" shards.py in-place 2
+    expect 0 run --resume run -- "$python" shards.py in-place 3
+    stdout_has "not checked, because the script changes its data between epochs"
+}
+
 @test "a worker that rests shuffles like the others" {
     for who in 0 1; do
         trains "" -p "$restless:rest=2,who=$who"

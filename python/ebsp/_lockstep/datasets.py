@@ -27,11 +27,19 @@ _ADVICE = ("let every worker change its data alike, between two epochs and "
            "with a generator that has a seed")
 
 
+def report_other_data(group: Group) -> None:
+    group.differ(
+        "the resumed script has other data in this epoch than it had before",
+        "make each epoch's data from the original ones, with the epoch as the "
+        "seed")
+
+
 class Datasets:
     def __init__(self, group: Group, epochs: Epochs) -> None:
         self._group, self._epochs = group, epochs
         self._odd: set[int] = set()  # the ranks whose data differ
         self._stored: Sketch | None = None  # in the checkpoint that it resumes
+        self._had_changed = False  # the stream, before that checkpoint
         self._n_departures = 0  # at the last step
         self.watch(lambda: None, None, ())
 
@@ -93,7 +101,8 @@ class Datasets:
         stored, self._stored = self._stored, None
         self.describe()
         self.note_reload()
-        if stored is not None and self._epochs.run.data_vary:
+        if stored is not None and (self._epochs.run.data_vary
+                                   or self._had_changed):
             self._check_resumed(stored)
         self._compare()
 
@@ -105,10 +114,7 @@ class Datasets:
                 "epochs, and may not have repeated that when it was resumed",
                 can_check=False)
         elif self._group.leads and not are_alike(stored, self._sketch):
-            self._group.differ(
-                "the resumed script has other data in this epoch than it had "
-                "before", "make each epoch's data from the original ones, "
-                "with the epoch as the seed")
+            report_other_data(self._group)
 
     def end_iteration(self, told: dict[int, Sketch]) -> None:
         """Gets what `describe` has returned in each member."""
@@ -171,6 +177,18 @@ class Datasets:
         odd, sketch = state or ((), ())
         self._odd = set(odd if has_members else ())
         self._stored = None if has_members else sketch
+
+    def has_stream_changed(self) -> bool:
+        """A stream may change itself while it is read, as when it shuffles its
+        shards in place. A resumed script has it as it was at the start."""
+        return not self._make and glance(self._find()) != self._sketched
+
+    def resume_stream(self, had_changed: bool, is_compared: bool) -> None:
+        """Follows `load`. `is_compared`: the feed compares the stream with the
+        checkpoint, so nothing is left to doubt here."""
+        self._had_changed = had_changed
+        if is_compared:
+            self._stored = None
 
 
 class SharedData:

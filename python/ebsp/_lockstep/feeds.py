@@ -15,6 +15,7 @@ from .bookmarks import Bookmark, digest_batch
 from .collation import Collation, Slicer
 from .cursor import Cursor
 from .cuts import Cut, Plan, make_key
+from .datasets import report_other_data
 from .group import Group
 from .loading import CommonNumbers
 
@@ -416,6 +417,7 @@ class StreamFeed:
         self._seeds: States | None = None  # at the start of the stream
         self._digest: int | None = None  # of the members' first mini-batch
         self._bookmark: Bookmark | None = None  # of the lead
+        self._is_resumed = False  # these two come from a checkpoint
         self._stride = 1  # between two later ones that are compared
         group.digests.call_on_comparing(self._judge)
 
@@ -433,6 +435,7 @@ class StreamFeed:
 
     def reset(self) -> None:
         self._seeds = self._bookmark = None
+        self._is_resumed = False
 
     def open(self, iteration: int, position: int,
              plan: Plan | None = None) -> None:
@@ -449,7 +452,8 @@ class StreamFeed:
                 if not cursor.can_reopen:
                     self._group.start_again()
                 cursor.undo()
-            self._judge(self._rejoin(iteration))
+            judge = self._judge_resumed if self._is_resumed else self._judge
+            judge(self._rejoin(iteration))
         if position > 0:
             self._next = _NOTHING
             self._skip(position)
@@ -608,7 +612,13 @@ class StreamFeed:
         self._digest = seeds.pop("digest", None)
         bookmark = seeds.pop("bookmark", None)
         self._bookmark = bookmark and Bookmark(*bookmark)
-        self._seeds = seeds or None
+        self._seeds, self._is_resumed = seeds or None, False
+
+    def note_resume(self) -> bool:
+        """What `load` has got is from a checkpoint. Returns whether `open` can
+        compare the stream with it, which it cannot between two epochs."""
+        self._is_resumed = self._digest is not None
+        return self._is_resumed
 
     def _digest_next(self) -> None:
         """With a stride, each iteration takes other positions."""
@@ -624,6 +634,14 @@ class StreamFeed:
             self._group.judge(
                 _abi.REPORT_UNCHECKED, "the stream has gone on from its "
                 "state_dict, which may be incomplete", can_check=False)
+
+    def _judge_resumed(self, is_same: bool) -> None:
+        """Newcomers compare their stream with the one that the run has now."""
+        self._is_resumed = False
+        if not is_same:
+            report_other_data(self._group)
+            self._digest = (None if self._next is _NOTHING
+                            else digest_batch(self._next))
 
     def _judge(self, are_equal: bool) -> None:
         if not are_equal and self._group.size > 1:

@@ -250,6 +250,9 @@ class Membership:
         self.datasets.load(None if state["final"] else state.get("datasets"),
                            has_members)
         self.is_resumed = not has_members
+        if self.is_resumed and isinstance(self._feed, StreamFeed):
+            self.datasets.resume_stream(state.get("stream_has_changed", False),
+                                        self._feed.note_resume())
         if state.get("refused"):
             group.differ("the checkpoint was taken when ebsp refused the "
                          "script, and lacks the place in its epoch",
@@ -366,6 +369,7 @@ class Membership:
                 "feed": self._feed.save(position) if self._feed else None,
                 "generators": replica.generators.save(),
                 "draws": self.draws.save(), "datasets": self.datasets.save(),
+                "stream_has_changed": self.datasets.has_stream_changed(),
                 "variables": self.variables.save(),
                 "rates": self.rates.save(replica.get_rates()),
                 "unstepped": passes.n_unstepped, "final": False,
