@@ -421,8 +421,9 @@ uint64_t lockstep_get_state_bytes(const struct coordinator *co);
 void lockstep_add_need(const struct coordinator *co, struct memory_need *n);
 
 /* gain.c */
-/* Counts the times of a call that all members have made. */
+/* The worker has waited from its call until then. */
 void lockstep_count_wait(struct worker_slot *w, int64_t until_ns);
+/* Counts the times of a call that all members have made. */
 void lockstep_count_gain(struct coordinator *co);
 /* Is called often.  The time of an outage is no part of a member's time. */
 void lockstep_count_silence(struct coordinator *co);
