@@ -16,6 +16,7 @@ from .._objects import (glance, is_array, is_own, list_parts, pick_values,
                         read_frames, walk)
 from .._sketch import Field, are_alike, spread
 from .epochs import Epochs
+from .feeds import report_other_data
 from .group import Group
 from .replica import Replica
 
@@ -25,13 +26,6 @@ _TIME_PER_SKETCH = 200  # as a multiple of the time that one takes
 _PROBES = 16  # rows of an array
 _ADVICE = ("let every worker change its data alike, between two epochs and "
            "with a generator that has a seed")
-
-
-def report_other_data(group: Group) -> None:
-    group.differ(
-        "the resumed script has other data in this epoch than it had before",
-        "make each epoch's data from the original ones, with the epoch as the "
-        "seed")
 
 
 class Datasets:

@@ -15,7 +15,6 @@ from .bookmarks import Bookmark, digest_batch
 from .collation import Collation, Slicer
 from .cursor import Cursor
 from .cuts import Cut, Plan, make_key
-from .datasets import report_other_data
 from .group import Group
 from .loading import CommonNumbers
 
@@ -651,6 +650,13 @@ class StreamFeed:
                 "stream alike in all of them, and do not divide it by rank; "
                 "if the steps fill it, as a replay buffer, let them draw from "
                 "a generator of their own, such as `random.Random(0)`")
+
+
+def report_other_data(group: Group) -> None:
+    group.differ(
+        "the resumed script has other data in this epoch than it had before",
+        "make each epoch's data from the original ones, with the epoch as the "
+        "seed")
 
 
 def is_rows(x: Any) -> bool:
