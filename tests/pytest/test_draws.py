@@ -99,7 +99,7 @@ def test_samples_are_read_in_each_short_epoch_only_if_they_change(
                         iter(range(1, 100)).__next__)
     epochs = Epochs()
     make = Mock(side_effect=lambda: [1 + step * epochs.current])
-    datasets = Datasets(make_lead(), epochs)
+    datasets = Datasets(make_lead(), epochs, None)
     datasets.watch(lambda: "a folder", make, [1])
     for _ in range(5):
         epochs.begin()
@@ -113,7 +113,7 @@ def test_a_resumed_stream_that_the_script_changes_is_not_checked(data_vary):
     epochs.follow(Progress(iteration=2, data_vary=data_vary))
     epochs.jump()
     epochs.begin()
-    datasets = Datasets(group, epochs)
-    datasets.load(send(datasets.save()), has_members=False)
+    datasets = Datasets(group, epochs, None)
+    datasets.load(send({**datasets.save(), "final": False}), has_members=False)
     datasets.admit()
     assert group.judge.called == data_vary

@@ -16,7 +16,7 @@ from .._objects import (glance, is_array, is_own, list_parts, pick_values,
                         read_frames, walk)
 from .._sketch import Field, are_alike, spread
 from .epochs import Epochs
-from .feeds import report_other_data
+from .feeds import StreamFeed
 from .group import Group
 from .replica import Replica
 
@@ -29,8 +29,9 @@ _ADVICE = ("let every worker change its data alike, between two epochs and "
 
 
 class Datasets:
-    def __init__(self, group: Group, epochs: Epochs) -> None:
-        self._group, self._epochs = group, epochs
+    def __init__(self, group: Group, epochs: Epochs,
+                 stream: StreamFeed | None) -> None:
+        self._group, self._epochs, self._stream = group, epochs, stream
         self._odd: set[int] = set()  # the ranks whose data differ
         self._stored: Sketch | None = None  # in the checkpoint that it resumes
         self._had_changed = False  # the stream, before that checkpoint
@@ -107,8 +108,15 @@ class Datasets:
                 _abi.REPORT_UNCHECKED, "the script changes its data between "
                 "epochs, and may not have repeated that when it was resumed",
                 can_check=False)
-        elif self._group.leads and not are_alike(stored, self._sketch):
-            report_other_data(self._group)
+        elif self._group.leads:
+            self._judge_resumed(are_alike(stored, self._sketch))
+
+    def _judge_resumed(self, is_same: bool) -> None:
+        if not is_same:
+            self._group.differ(
+                "the resumed script has other data in this epoch than it had "
+                "before", "make each epoch's data from the original ones, "
+                "with the epoch as the seed")
 
     def end_iteration(self, told: dict[int, Sketch]) -> None:
         """Gets what `describe` has returned in each member."""
@@ -164,25 +172,23 @@ class Datasets:
 
     # ---- the state ----
 
-    def save(self) -> Any:
-        return [self._odd, self._sketch]
+    def save(self) -> dict[str, Any]:
+        """Returns entries of the state. A stream may change itself while it is
+        read, as when it shuffles its shards in place, but a resumed script has
+        it as it was at the start."""
+        return {"datasets": [self._odd, self._sketch],
+                "stream_has_changed": (not self._make and
+                                       glance(self._find()) != self._sketched)}
 
-    def load(self, state: Any, has_members: bool) -> None:
-        odd, sketch = state or ((), ())
+    def load(self, state: dict[str, Any], has_members: bool) -> None:
+        """The feed has loaded the state already."""
+        odd, sketch = not state["final"] and state.get("datasets") or ((), ())
         self._odd = set(odd if has_members else ())
         self._stored = None if has_members else sketch
-
-    def has_stream_changed(self) -> bool:
-        """A stream may change itself while it is read, as when it shuffles its
-        shards in place. A resumed script has it as it was at the start."""
-        return not self._make and glance(self._find()) != self._sketched
-
-    def resume_stream(self, had_changed: bool, is_compared: bool) -> None:
-        """Follows `load`. `is_compared`: the feed compares the stream with the
-        checkpoint, so nothing is left to doubt here."""
-        self._had_changed = had_changed
-        if is_compared:
-            self._stored = None
+        if self._stream and not has_members:
+            self._had_changed = state.get("stream_has_changed", False)
+            if self._stream.compare_resumed(self._judge_resumed):
+                self._stored = None
 
 
 class SharedData:

@@ -415,9 +415,10 @@ class StreamFeed:
         self._last: list[Cut] = []  # with own rows
         self._seeds: States | None = None  # at the start of the stream
         self._digest: int | None = None  # of the members' first mini-batch
-        self._bookmark: Bookmark | None = None  # of the lead
-        self._is_resumed = False  # these two come from a checkpoint
+        self._own_digest: int | None = None  # of this worker's
         self._stride = 1  # between two later ones that are compared
+        self._bookmark: Bookmark | None = None  # of the lead
+        self._on_resume: Callable[[bool], None] | None = None
         group.digests.call_on_comparing(self._judge)
 
     def take_stream(self, stream: Iterable[Any],
@@ -433,8 +434,7 @@ class StreamFeed:
         return 0
 
     def reset(self) -> None:
-        self._seeds = self._bookmark = None
-        self._is_resumed = False
+        self._seeds = self._bookmark = self._on_resume = None
 
     def open(self, iteration: int, position: int,
              plan: Plan | None = None) -> None:
@@ -451,8 +451,11 @@ class StreamFeed:
                 if not cursor.can_reopen:
                     self._group.start_again()
                 cursor.undo()
-            judge = self._judge_resumed if self._is_resumed else self._judge
-            judge(self._rejoin(iteration))
+            on_resume, self._on_resume = self._on_resume, None
+            is_same = self._rejoin(iteration)
+            (on_resume or self._judge)(is_same)
+            if on_resume and not is_same:  # the run has this stream from now on
+                self._digest = self._own_digest
         if position > 0:
             self._next = _NOTHING
             self._skip(position)
@@ -460,27 +463,27 @@ class StreamFeed:
     def _begin_iteration(self) -> None:
         self._seeds = self._group.from_lead("the start of an epoch",
                                             self._generators.save)
-        self._digest = self._read_first(self._iteration, is_late=False)
+        self._read_first(self._iteration, is_late=False)
+        self._digest = self._own_digest
         if self._digest is not None:
             told = self._group.gather("the first mini-batch", self._digest)
             self._judge(len(set(told.values())) == 1)
 
-    def _read_first(self, iteration: int, is_late: bool) -> int | None:
-        """Returns the digest of that mini-batch, if there is one."""
+    def _read_first(self, iteration: int, is_late: bool) -> None:
         numbers, seeds = self._numbers, self._seeds or self._generators.save()
         self._opened, self.opened_at = (iteration, seeds), monotonic()
         first = self.cursor.open(seeds, is_late)
         if not is_late:  # alone, all of that is drawn before the first step
             numbers.merge()
             numbers.begin(numbers.states)
+        self._own_digest = digest_batch(first[0]) if first else None
         if not first:
-            return None
-        self._next, own = first[0], digest_batch(first[0])
+            return
+        self._next = first[0]
         cost = sum(part.size + _ARRAY_BYTES for part in _tree.pack(first[0]))
         self._stride = 1 + cost // _HASHED_BYTES
         if self._collator:
             self._collator.begin_iteration(first[0])
-        return own
 
     def _is_open(self, iteration: int) -> bool:
         return bool(self.cursor.n_read and self._opened
@@ -495,8 +498,8 @@ class StreamFeed:
         if self._is_open(iteration):
             self._numbers.begin(self._seeds or {}, self._numbers.states)
         else:
-            own = self._read_first(iteration, is_late=True)
-            is_same = self._digest in (None, own)
+            self._read_first(iteration, is_late=True)
+            is_same = self._digest in (None, self._own_digest)
         if bookmark:
             cursor.bookmarks.add(bookmark)
             if not is_same or bookmark.position > 2 * cursor.n_read:
@@ -611,13 +614,14 @@ class StreamFeed:
         self._digest = seeds.pop("digest", None)
         bookmark = seeds.pop("bookmark", None)
         self._bookmark = bookmark and Bookmark(*bookmark)
-        self._seeds, self._is_resumed = seeds or None, False
+        self._seeds, self._on_resume = seeds or None, None
 
-    def note_resume(self) -> bool:
-        """What `load` has got is from a checkpoint. Returns whether `open` can
-        compare the stream with it, which it cannot between two epochs."""
-        self._is_resumed = self._digest is not None
-        return self._is_resumed
+    def compare_resumed(self, tell: Callable[[bool], None]) -> bool:
+        """Follows `load` of a checkpoint. The next `open` tells whether the
+        stream is the same. Returns False if it cannot, as between two epochs.
+        """
+        self._on_resume = None if self._digest is None else tell
+        return self._on_resume is not None
 
     def _digest_next(self) -> None:
         """With a stride, each iteration takes other positions."""
@@ -634,14 +638,6 @@ class StreamFeed:
                 _abi.REPORT_UNCHECKED, "the stream has gone on from its "
                 "state_dict, which may be incomplete", can_check=False)
 
-    def _judge_resumed(self, is_same: bool) -> None:
-        """Newcomers compare their stream with the one that the run has now."""
-        self._is_resumed = False
-        if not is_same:
-            report_other_data(self._group)
-            self._digest = (None if self._next is _NOTHING
-                            else digest_batch(self._next))
-
     def _judge(self, are_equal: bool) -> None:
         if not are_equal and self._group.size > 1:
             self._group.differ(
@@ -650,13 +646,6 @@ class StreamFeed:
                 "stream alike in all of them, and do not divide it by rank; "
                 "if the steps fill it, as a replay buffer, let them draw from "
                 "a generator of their own, such as `random.Random(0)`")
-
-
-def report_other_data(group: Group) -> None:
-    group.differ(
-        "the resumed script has other data in this epoch than it had before",
-        "make each epoch's data from the original ones, with the epoch as the "
-        "seed")
 
 
 def is_rows(x: Any) -> bool:

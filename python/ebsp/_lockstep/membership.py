@@ -53,12 +53,12 @@ class Membership:
                  passes: Passes, feed: Feed | None) -> None:
         self._group, self._replica = group, replica
         self._epochs, self._passes, self._feed = epochs, passes, feed
-        self._chase = (Chase(group, epochs, feed)
-                       if isinstance(feed, StreamFeed) else None)
+        stream = feed if isinstance(feed, StreamFeed) else None
+        self._chase = stream and Chase(group, epochs, stream)
         self._drift = Drift(group, replica)
         self._gaps = Gaps(group, replica)
         self.draws = Draws(group, replica.generators, epochs, feed)
-        self.datasets = Datasets(group, epochs)
+        self.datasets = Datasets(group, epochs, stream)
         self.variables = Variables(group, replica)
         self.rates = Rates(group)
         self.last_lines = LastLines(group, replica, epochs, self._reload)
@@ -247,12 +247,8 @@ class Membership:
         if self._feed:
             self._feed.load(state["feed"])
         self.draws.load(state.get("draws"))
-        self.datasets.load(None if state["final"] else state.get("datasets"),
-                           has_members)
+        self.datasets.load(state, has_members)
         self.is_resumed = not has_members
-        if self.is_resumed and isinstance(self._feed, StreamFeed):
-            self.datasets.resume_stream(state.get("stream_has_changed", False),
-                                        self._feed.note_resume())
         if state.get("refused"):
             group.differ("the checkpoint was taken when ebsp refused the "
                          "script, and lacks the place in its epoch",
@@ -368,8 +364,7 @@ class Membership:
                 "cutter": self._group.cutter.save(),
                 "feed": self._feed.save(position) if self._feed else None,
                 "generators": replica.generators.save(),
-                "draws": self.draws.save(), "datasets": self.datasets.save(),
-                "stream_has_changed": self.datasets.has_stream_changed(),
+                "draws": self.draws.save(), **self.datasets.save(),
                 "variables": self.variables.save(),
                 "rates": self.rates.save(replica.get_rates()),
                 "unstepped": passes.n_unstepped, "final": False,
