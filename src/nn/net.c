@@ -44,6 +44,20 @@ net_limit_threads(int threads)
     return par_limit_threads(threads);
 }
 
+/* A failure comes again in the first step, which reports it. */
+void
+net_warm_up(void)
+{
+    enum { SIDE = 16 };
+    const float zeros[SIDE * SIDE] = {0};
+    const struct dnn_matrix m = {zeros, SIDE};
+    float product[SIDE * SIDE];
+    const int threads = par_set_threads(1);
+
+    (void)dnn_multiply('N', SIDE, SIDE, SIDE, m, m, product, SIDE);
+    par_set_threads(threads);
+}
+
 struct net *
 net_new(const struct graph *graph, const struct net_options *o, struct err *err)
 {

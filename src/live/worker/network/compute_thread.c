@@ -9,6 +9,7 @@
 #include "live/worker/emulator.h"
 #include "net/wire/join.h"
 #include "net/wire/pieces.h"
+#include "nn/net.h"
 
 #include <ebsp/policy.h>
 
@@ -239,7 +240,8 @@ compute_loop(void *arg)
                                   .echo = j->echo};
 
     linger(t);
-    (void)network_init(&t->network, &setup, &t->err);
+    if (network_init(&t->network, &setup, &t->err) == 0 && !j->echo)
+        net_warm_up();
     finish(t);
     for (;;) {
         bool stop;
