@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "live/coordinator/routes/survey_impl.h"
 
+#include <assert.h>
 #include <math.h>
 
 #define N_PARTNERS 3 /* that a host tries while none of them is faster */
@@ -257,6 +258,7 @@ begin_turn(struct survey *s, struct survey_host *a, struct survey_host *b)
 {
     const struct worker_slot *head = a->head ? a->head : b->head;
 
+    assert(head); /* can_measure has found one */
     a->partner = b;
     b->partner = a;
     a->since_ns = b->since_ns = clock_now_ns();
