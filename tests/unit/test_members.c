@@ -129,14 +129,14 @@ find_fault(const char *words)
 }
 
 /* Not every order of the messages leads to the situation that a test is about.
- * This changes the plan's order until one does, or until the run breaks. */
+ * This tries up to n other orders, until one does or the run breaks. */
 static struct outcome
-find_order(struct plan *plan, enum sight wanted)
+find_order(struct plan *plan, enum sight wanted, int n)
 {
     struct outcome o = rig_run(plan);
 
-    for (int i = 0; i < 100 && !o.broken.code && !o.saw[wanted]; i++) {
-        plan->seed += 2; /* its lowest bit decides about shared memory */
+    for (int i = 0; i < n && !o.broken.code && !o.saw[wanted]; i++) {
+        plan->seed += 2; /* so the lead asks for room in all or in none */
         o = rig_run(plan);
     }
     return o;
@@ -151,7 +151,7 @@ draw_transfer(void)
 
     plan.incident[0] = (struct incident){
         find_fault("newcomer"), .point = rig_run(&plan).start_point + 1};
-    (void)find_order(&plan, SAW_NEWCOMER);
+    (void)find_order(&plan, SAW_NEWCOMER, 100);
     return plan;
 }
 
@@ -204,7 +204,7 @@ test_travelling_checkpoint(uint32_t workers, bool is_long)
     const struct setup setup = {"a large state", workers, 4, .hosts = "12123",
                                 .state_bytes = 100000};
     struct plan plan = draw_request(&setup, "checkpoint");
-    struct outcome calm = find_order(&plan, SAW_STEP_BESIDE_CHECKPOINT);
+    struct outcome calm = find_order(&plan, SAW_STEP_BESIDE_CHECKPOINT, 20);
     bool is_good = true;
 
     ok(calm.saw[SAW_STEP_BESIDE_CHECKPOINT],
@@ -295,7 +295,7 @@ test_overtaking(void)
         (struct incident){find_fault("checkpoint"), .point = point};
     plan.incident[1] =
         (struct incident){find_fault("killed"), THE_LEAD, point + 12};
-    o = find_order(&plan, SAW_OVERTAKING);
+    o = find_order(&plan, SAW_OVERTAKING, 20);
     ok(!o.broken.code && o.saw[SAW_OVERTAKING] && o.saw[SAW_CHECKPOINT] &&
            o.restarter == 0,
        "a replacement overtakes the checkpoint for a far worker");
