@@ -137,7 +137,7 @@ has_asked() {
     finish "$pid"
     [ "$status" -eq 0 ]
     expect 5 ctl run status
-    stderr_has "has ended"
+    stderr_has "has ended, see summary.json; ebsp train --resume continues it"
     done_before=$(json run/summary.json .samples)
     expect 0 train --resume run -q --set epochs=$((done_before / 480 + 2))
     [ ! -e run/ctl ]

@@ -49,6 +49,14 @@ EOF
     stdout_has 'result: as the script alone'
 }
 
+@test "a run without a step says so, and ctl names the command that resumes it" {
+    expect 0 run -r run -n 1 -p balance -- "$python" -c \
+        'import numpy, ebsp; ebsp.join({"w": numpy.zeros(3)}, 64, batch=8)'
+    stdout_has 'result: not checked, because nothing was trained'
+    expect 5 ctl run status
+    stderr_has 'ebsp run --resume continues it'
+}
+
 @test "local steps and compression are named" {
     write_program
     judges different 'because the workers take local steps' \
