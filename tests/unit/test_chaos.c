@@ -408,6 +408,38 @@ test_growth(void)
     growth_release(&g);
 }
 
+/* Memory rises by 12 MB during an evaluation, from sample 18 to sample 36. */
+static enum growth_verdict
+grow_in_evaluation(bool is_first)
+{
+    struct growth g = {0};
+    enum growth_verdict v;
+    char text[200];
+
+    if (!is_first)
+        growth_note_evaluation(&g, 1, 0);
+    for (int i = 0; i < 48; i++) {
+        uint64_t part = (uint64_t)(i < 18 ? 0 : i < 36 ? i - 18 : 18);
+        struct growth_sample s = {
+            .session = 1, .memory = ((30 + part) << 21) / 3, .at_s = i};
+
+        (void)growth_add(&g, &s, NULL);
+        if (i == 36)
+            growth_note_evaluation(&g, 1, 18);
+    }
+    v = growth_memory(&g, text, sizeof text, NULL);
+    growth_release(&g);
+    return v;
+}
+
+static void
+test_growth_in_evaluation(void)
+{
+    is_int(grow_in_evaluation(true), GROWTH_NONE,
+           "memory: a slow first evaluation is no trend");
+    is_int(grow_in_evaluation(false), GROWTH_FOUND, "memory: a later one is");
+}
+
 /* ---- processes ----------------------------------------------------------- */
 
 static void
@@ -451,6 +483,7 @@ main(void)
     test_injected_faults();
     test_duration();
     test_growth();
+    test_growth_in_evaluation();
     test_proc();
     return done();
 }

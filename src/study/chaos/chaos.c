@@ -76,6 +76,9 @@ read_events(struct chaos *c, struct err *err)
         if (c->contradiction.code == ERR_OK)
             (void)sample_audit_take(c->samples, &e, &c->contradiction);
         mean_audit_take(&c->mean, &e);
+        if (e.kind == EVENT_EVAL)
+            growth_note_evaluation(&c->growth, c->processes.sessions,
+                                   clock_seconds(c->event_ns) - e.eval.took_s);
         if (process_table_take(&c->processes, &e, fault_schedule_enter, c,
                                err) != 0)
             return -1;
@@ -90,7 +93,8 @@ take_sample(struct chaos *c, int64_t now, struct err *err)
 {
     struct growth_sample s = {.session = c->processes.sessions,
                               .connected =
-                                  process_table_count_connected(&c->processes)};
+                                  process_table_count_connected(&c->processes),
+                              .at_s = clock_seconds(now)};
     pid_t pid;
 
     if (now - c->sample_ns < SAMPLE_NS || !c->processes.training)

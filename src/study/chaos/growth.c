@@ -27,6 +27,16 @@ growth_add(struct growth *g, const struct growth_sample *s, struct err *err)
 }
 
 void
+growth_note_evaluation(struct growth *g, uint32_t session, double began_s)
+{
+    if (g->evaluated == session)
+        return;
+    g->evaluated = session;
+    while (g->n > 0 && g->v[g->n - 1].at_s >= began_s)
+        g->n--;
+}
+
+void
 growth_release(struct growth *g)
 {
     mem_free(g->v);
