@@ -188,11 +188,13 @@ world_on_tick(uv_timer_t *tick)
     (void)tick;
 }
 
-/* Runs the loop until the condition holds.  The limit leaves valgrind time to
- * encrypt many megabytes. */
+/* This leaves valgrind time to start TLS, or to encrypt many megabytes. */
+#define WAIT_S INT64_C(100)
+
+/* Runs the loop until the condition holds. */
 #define WAIT(w, cond)                                                          \
     do {                                                                       \
-        int64_t limit_ = clock_now_ns() + 100 * NS_PER_S;                      \
+        int64_t limit_ = clock_now_ns() + WAIT_S * NS_PER_S;                   \
                                                                                \
         while (!(cond) && clock_now_ns() < limit_)                             \
             uv_run(&(w)->loop, UV_RUN_ONCE);                                   \
@@ -214,6 +216,8 @@ world_init(struct world *w)
         printf("Bail out! %s\n", e.text);
         exit(1);
     }
+    listener_set_limits(
+        w->l, &(struct listener_limits){WAIT_S * 1000, 1000, IO_MAX_PENDING});
 }
 
 /* Closes everything; true if nothing else was on the loop. */
@@ -244,7 +248,7 @@ world_request(struct world *w, const uint8_t *key)
                                  .how = w->how,
                                  .key = key,
                                  .rank = 7,
-                                 .timeout_ms = 5000};
+                                 .timeout_ms = WAIT_S * 1000};
 }
 
 static void
@@ -264,6 +268,8 @@ world_meet(struct world *w)
 {
     world_connect(w, run_key);
     WAIT(w, w->client.n_ready && (w->server.c || w->n_refused));
+    if (w->client.why.code != ERR_OK)
+        printf("# %s\n", w->client.why.text);
     return w->client.c && w->server.c;
 }
 
