@@ -625,10 +625,10 @@ VALGRIND = valgrind -q --error-exitcode=99 --leak-check=full \
 	--errors-for-leak-kinds=definite --vex-guest-max-insns=25 \
 	--suppressions=$(SUPPRESSIONS)/valgrind
 check-valgrind:
-	$(MAKE) check EBSP_TEST_LIMIT=1800 TEST_SUITE_LOG=check-valgrind.log \
+	$(MAKE) check EBSP_TEST_LIMIT=3600 TEST_SUITE_LOG=check-valgrind.log \
 		TESTS='$(filter-out $(NOT_FOR_VALGRIND) $(WITH_SUPPRESSIONS),$(UNIT_TESTS))' \
 		LOG_FLAGS='$(VALGRIND)'
-	$(MAKE) check EBSP_TEST_LIMIT=1800 TEST_SUITE_LOG=check-valgrind-generated.log \
+	$(MAKE) check EBSP_TEST_LIMIT=3600 TEST_SUITE_LOG=check-valgrind-generated.log \
 		TESTS='$(WITH_SUPPRESSIONS)' \
 		LOG_FLAGS='$(VALGRIND) --suppressions=$(SUPPRESSIONS)/valgrind-generated'
 # Every fuzz target looks for new inputs for FUZZ_SECONDS, in a build with
