@@ -28,7 +28,7 @@ SEEDS=10
 # live POLICY EPOCHS: 4 workers, one 2.5 times slower, 24 mini-batches an epoch.
 live() {
     blobs_job "$1.json" ".epochs = $2 | .eval_every = 0"
-    bg "$1.log" ebsp train "$1.json" -r "$1" -q -n 4 -p "$1" --pace 60 --slow 0:2.5
+    expect 0 train "$1.json" -r "$1" -q -n 4 -p "$1" --pace 60 --slow 0:2.5
     runs+=("$1")
 }
 
@@ -165,16 +165,12 @@ agrees() {
 # bats test_tags=alone,heavy,live
 @test "live runs: throughput and waiting as simulated, also from the paces" {
     local runs=()
-    # The runs mostly sleep, so all go at once.
+    # The runs mostly sleep, but the start of one would disturb the others.
     for policy in bsp asp ssp:staleness=2 dssp:low=1,high=3 backup:backups=1 kasync:k=2; do
         live "$policy" 5
     done
     live elasticbsp 8
     live elasticbsp:between=local,lookahead=3 8
-    for pid in "${pids[@]}"; do
-        finish "$pid" 200
-        [ "$status" -eq 0 ] || { cat ./*.log && return 1; }
-    done
     [ -z "${EBSP_TEST_RECORD:-}" ] || record "$EBSP_TEST_RECORD"
     for policy in "${runs[@]}"; do
         compare_as_seen "$policy"
