@@ -454,7 +454,7 @@ class StreamFeed:
             on_resume, self._on_resume = self._on_resume, None
             is_same = self._rejoin(iteration)
             (on_resume or self._judge)(is_same)
-            if on_resume and not is_same:  # the run has this stream from now on
+            if on_resume and not is_same:  # the run goes on with this stream
                 self._digest = self._own_digest
         if position > 0:
             self._next = _NOTHING
