@@ -32,9 +32,9 @@ struct net_options {
  * may limit OpenMP to fewer (OMP_THREAD_LIMIT). */
 int net_limit_threads(int threads);
 
-/* At a process's first matrix product oneDNN generates the code for all, which
- * takes over 0.1 s with AVX-512.  This does that now, so that it does not count
- * as the time of a step. */
+/* oneDNN generates the machine code of its matrix products when a process first
+ * needs one, which takes over 0.1 s with AVX-512.  This computes a tiny
+ * product, so that the generation does not count as the time of a step. */
 void net_warm_up(void);
 
 /* A mini-batch of n samples.  x is (n, input shape), float32, images in the

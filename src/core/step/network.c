@@ -79,6 +79,8 @@ network_init(struct network *n, const struct network_setup *setup,
     if (!n->loader || open_net(n, setup, err) != 0 ||
         step_order_init(&n->order, &n->job, STEP_GRADIENTS, err) != 0)
         return -1;
+    if (!n->echo)
+        net_warm_up();
     n->order.threads = n->threads;
     stage_runner_init(&n->stages, &n->job, n->loader, n->threads);
     return gradient_progress_init(&n->progress, n->order.tensors, err);

@@ -9,7 +9,6 @@
 #include "live/worker/emulator.h"
 #include "net/wire/join.h"
 #include "net/wire/pieces.h"
-#include "nn/net.h"
 
 #include <ebsp/policy.h>
 
@@ -240,8 +239,7 @@ compute_loop(void *arg)
                                   .echo = j->echo};
 
     linger(t);
-    if (network_init(&t->network, &setup, &t->err) == 0 && !j->echo)
-        net_warm_up();
+    (void)network_init(&t->network, &setup, &t->err);
     finish(t);
     for (;;) {
         bool stop;
