@@ -216,8 +216,8 @@ world_init(struct world *w)
         printf("Bail out! %s\n", e.text);
         exit(1);
     }
-    listener_set_limits(
-        w->l, &(struct listener_limits){WAIT_S * 1000, 1000, IO_MAX_PENDING});
+    listener_set_limits(w->l, &(struct listener_limits){
+                                  WAIT_S * 1000, IO_GRACE_MS, IO_MAX_PENDING});
 }
 
 /* Closes everything; true if nothing else was on the loop. */

@@ -360,14 +360,22 @@ test_injected_faults(void)
 
 /* ---- growth -------------------------------------------------------------- */
 
+static enum growth_verdict
+conclude(struct growth *g, bool memory)
+{
+    char text[200];
+    enum growth_verdict v = memory ? growth_memory(g, text, sizeof text, NULL)
+                                   : growth_files(g, text, sizeof text, NULL);
+
+    growth_release(g);
+    return v;
+}
+
 /* 40 samples: base, more from sample `from` on, and `slope` with each. */
 static enum growth_verdict
 grow(uint64_t base, uint64_t step, size_t from, double slope, bool memory)
 {
     struct growth g = {0};
-    struct err err = ERR_INIT;
-    enum growth_verdict v;
-    char text[200];
 
     for (size_t i = 0; i < 40; i++) {
         uint64_t x =
@@ -379,12 +387,9 @@ grow(uint64_t base, uint64_t step, size_t from, double slope, bool memory)
 
         if (i % 5 == 0) /* one worker is away */
             s.files -= 4;
-        (void)growth_add(&g, &s, &err);
+        (void)growth_add(&g, &s, NULL);
     }
-    v = memory ? growth_memory(&g, text, sizeof text, &err)
-               : growth_files(&g, text, sizeof text, &err);
-    growth_release(&g);
-    return v;
+    return conclude(&g, memory);
 }
 
 static void
@@ -393,7 +398,6 @@ test_growth(void)
     static const uint64_t mb = (uint64_t)1 << 20;
     struct growth_sample one = {.session = 1, .files = 1, .memory = 1};
     struct growth g = {0};
-    char text[200];
 
     is_int(grow(30, 0, 0, 0, false), GROWTH_NONE, "files: constant");
     is_int(grow(30, 0, 0, 0.5, false), GROWTH_FOUND, "files: a leak");
@@ -403,9 +407,7 @@ test_growth(void)
     is_int(grow(20 * mb, 0, 0, 0.5 * (double)mb, true), GROWTH_FOUND,
            "memory: a leak");
     (void)growth_add(&g, &one, NULL);
-    is_int(growth_files(&g, text, sizeof text, NULL), GROWTH_UNKNOWN,
-           "too few samples");
-    growth_release(&g);
+    is_int(conclude(&g, false), GROWTH_UNKNOWN, "too few samples");
 }
 
 /* Memory rises by 12 MB during an evaluation, from sample 18 to sample 36. */
@@ -413,8 +415,6 @@ static enum growth_verdict
 grow_in_evaluation(bool is_first)
 {
     struct growth g = {0};
-    enum growth_verdict v;
-    char text[200];
 
     if (!is_first)
         growth_note_evaluation(&g, 1, 0);
@@ -427,9 +427,7 @@ grow_in_evaluation(bool is_first)
         if (i == 36)
             growth_note_evaluation(&g, 1, 18);
     }
-    v = growth_memory(&g, text, sizeof text, NULL);
-    growth_release(&g);
-    return v;
+    return conclude(&g, true);
 }
 
 static void

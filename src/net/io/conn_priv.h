@@ -41,6 +41,8 @@ bool conn_is_taken(const struct conn *c);
 /* Limits of conn_close(flush): without progress, and for the peer to close. */
 void conn_set_patience(struct conn *c, int64_t stall_ms, int64_t linger_ms);
 
+#define IO_GRACE_MS 1000 /* the usual grace_ms */
+
 struct listener_limits {
     int64_t auth_ms; /* from accept to a valid HELLO */
     /* Replaces auth_ms while all places are taken and other connections wait.

@@ -29,7 +29,6 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define GRACE_MS  1000
 #define RETRY_MS  100 /* after running out of memory */
 #define NS_PER_MS (NS_PER_S / 1000)
 
@@ -507,7 +506,7 @@ listener_new(uv_loop_t *loop, const char *host, uint16_t port,
     l->tcp.data = l->timer.data = l;
     l->n_handles = 2;
     l->limits =
-        (struct listener_limits){IO_AUTH_LIMIT_MS, GRACE_MS, IO_MAX_PENDING};
+        (struct listener_limits){IO_AUTH_LIMIT_MS, IO_GRACE_MS, IO_MAX_PENDING};
     memcpy(l->key, key, sizeof l->key);
     l->handlers = h;
     l->ctx = ctx;
