@@ -182,7 +182,9 @@ class Datasets:
 
     def load(self, state: dict[str, Any], has_members: bool) -> None:
         """The feed has loaded the state already."""
-        odd, sketch = not state["final"] and state.get("datasets") or ((), ())
+        odd, sketch = (), ()
+        if not state["final"]:
+            odd, sketch = state.get("datasets") or (odd, sketch)
         self._odd = set(odd if has_members else ())
         self._stored = None if has_members else sketch
         if self._stream and not has_members:

@@ -451,14 +451,19 @@ class StreamFeed:
                 if not cursor.can_reopen:
                     self._group.start_again()
                 cursor.undo()
-            on_resume, self._on_resume = self._on_resume, None
-            is_same = self._rejoin(iteration)
-            (on_resume or self._judge)(is_same)
-            if on_resume and not is_same:  # the run goes on with this stream
-                self._digest = self._own_digest
+            self._judge_rejoined(self._rejoin(iteration))
         if position > 0:
             self._next = _NOTHING
             self._skip(position)
+
+    def _judge_rejoined(self, is_same: bool) -> None:
+        on_resume, self._on_resume = self._on_resume, None
+        if not on_resume:
+            self._judge(is_same)
+            return
+        on_resume(is_same)
+        if not is_same:  # the run goes on with this stream
+            self._digest = self._own_digest
 
     def _begin_iteration(self) -> None:
         self._seeds = self._group.from_lead("the start of an epoch",
