@@ -374,3 +374,20 @@ END
     expect 0 run -r dealt -n 1 -p bsp --checkpoint-every 2 -- "$python" stream.py
     stderr_has 'checkpoint-every takes no checkpoint'
 }
+
+@test "a loop of NumPy without ebsp.combine holds one copy of its model" {
+    cat >moves.py <<'END'
+import tracemalloc, numpy, ebsp
+model = {str(i): numpy.zeros(250_000, "f") for i in range(20)}
+tracemalloc.start()
+for _ in ebsp.join(model, 80, batch=8, epochs=1):
+    for x in model.values():
+        x += 1
+    ebsp.step()
+assert all(numpy.allclose(x, 10) for x in model.values())
+assert tracemalloc.get_traced_memory()[1] < 1.5 * 20e6
+END
+    for n in 1 2; do
+        expect 0 run -n "$n" -p balance -- "$python" moves.py
+    done
+}

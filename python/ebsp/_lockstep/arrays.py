@@ -6,7 +6,7 @@ import platform
 import weakref
 from contextlib import suppress
 from functools import partial
-from typing import Any, Callable, Iterable, Mapping, Sequence
+from typing import Any, Callable, Iterable, Mapping, Sequence, Tuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -29,6 +29,7 @@ from .run import LockstepRun
 from .trainings import end_previous
 
 Arrays = Mapping[str, NDArray[Any]]
+Sums = Iterable[Tuple[str, NDArray[Any]]]
 
 _LISTS_AT_ONCE = 64
 
@@ -39,6 +40,10 @@ def view_numbers(data: memoryview, precision: int) -> NDArray[Any]:
         return (np.frombuffer(data, "<u2").astype("<u4") << 16).view("<f4")
     return np.frombuffer(
         data, "<f2" if precision == _abi.PRECISION_FLOAT16 else "<f4")
+
+
+def _scale(x: NDArray[Any], factor: float) -> NDArray[Any]:
+    return x if factor == 1 else factor * x
 
 
 class _Replica:
@@ -74,6 +79,17 @@ class _Replica:
         for name in self.names:
             self.base.pop(name, None)
             self.base[name] = self._model[name].copy()
+
+    def take_back_moves(self) -> Arrays:
+        """Returns them. The model is then its own base until the next `mark`,
+        so that the moves need no further memory."""
+        moved = {}
+        for name in self.names:
+            array = self._model[name]
+            old, self.base[name] = self.base[name], array
+            moved[name] = array - old
+            array[...] = old
+        return moved
 
     def write_values(self) -> None:
         for name, view in self.name_parts(self._client.memory.push).items():
@@ -215,7 +231,7 @@ class ArrayRun(LockstepRun):
     def combine(self, gradients: Arrays) -> None:
         self._has_combined = True
         self._arrays.base.clear()
-        for name, array in self._add_up(gradients).items():
+        for name, array in self._add_up(gradients) or ():
             if name not in gradients:
                 self.group.fail(f'another worker has a gradient of "{name}", '
                                 "and this one has none: pass zeros")
@@ -234,15 +250,15 @@ class ArrayRun(LockstepRun):
                     "ebsp.combine(gradients) before the update")
             if not self._arrays.base:
                 self._agree_on_base()
-            moved = {}
-            for name, old in self._arrays.base.items():
-                moved[name] = self._model[name] - old
-                self._model[name][...] = old
-            for name, array in (self._add_up(moved) or moved).items():
-                self._model[name][...] += array
+            self._average_moves()
             self._arrays.mark()
         self._has_combined = False
         self.stepping.count_step(0)
+
+    def _average_moves(self) -> None:
+        moved = self._arrays.take_back_moves()
+        for name, array in self._add_up(moved) or moved.items():
+            self._model[name][...] += array
 
     def _agree_on_base(self) -> None:
         """No copy has the model from before this step, so the lead's model
@@ -261,10 +277,11 @@ class ArrayRun(LockstepRun):
             group.differ("only some steps call ebsp.combine",
                          "call it before each update")
 
-    def _add_up(self, arrays: Arrays) -> Arrays:
+    def _add_up(self, arrays: Arrays) -> Sums | None:
+        """Returns None if this worker gets no sums."""
         steps = self.stepping
         if not steps.takes_part():
-            return {}
+            return None
         if self.windowing and self.windowing.is_in_whole_pass:
             self.group.fail("add up the gradients inside the loop over a "
                             "window, and call ebsp.combine once after it")
@@ -278,16 +295,18 @@ class ArrayRun(LockstepRun):
         self._judge()
         if steps.keeps_gradients():
             factor = steps.keep_gradients(made.scale)
-            return {name: factor * x if factor else np.zeros_like(x)
-                    for name, x in arrays.items()}
+            return [(name, _scale(x, factor) if factor else np.zeros_like(x))
+                    for name, x in arrays.items()]
         with steps.exchanging():
             for name, array in arrays.items():
                 push[name][...] = array
         result = steps.exchange(bytes(x in arrays for x in push), made.scale)
+        if not any(result.present):
+            return None
         total = self._arrays.name_parts(result.sum).items()
-        return {name: x if result.factor == 1 else result.factor * x
+        return ((name, _scale(x, result.factor))
                 for (name, x), is_there in zip(total, result.present)
-                if is_there}
+                if is_there)
 
     def _judge(self) -> None:
         if self.passes.is_in_window and self.group.size > 1:
