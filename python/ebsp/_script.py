@@ -9,9 +9,10 @@ import linecache
 import os
 import re
 import sys
+import traceback
 from pathlib import Path
 from types import FrameType, ModuleType
-from typing import Iterator
+from typing import Iterable, Iterator
 
 from ._digest import digest
 from ._error import PACKAGE
@@ -96,6 +97,20 @@ def is_users(frame: FrameType) -> bool:
     if file == "<string>" and sys.argv[0] == "-c":
         return get_module(frame) == "__main__"
     return _is_editable(get_module(frame), file)
+
+
+def name_place(stack: Iterable[tuple[FrameType, int]]) -> str:
+    """The innermost line of the user's code, or else of an installed tool. The
+    stack begins inside."""
+    places = list(stack)
+    frame, line = next((x for fits in (is_users, is_installed) for x in places
+                        if fits(x[0])), places[0])
+    return f"{os.path.basename(frame.f_code.co_filename)}:{line}"
+
+
+def name_line() -> str:
+    """The line that has led to this call."""
+    return name_place(traceback.walk_stack(sys._getframe()))
 
 
 def owns_process() -> bool:

@@ -4,7 +4,8 @@
 The lock is the name of a socket. So it needs no file, belongs to one machine
 even on a shared file system, and is free again when its holder dies. Further
 such names mark the blocks that a worker has finished. The agent of worker
-0 holds one until its script joins.
+0 holds one until its script joins. Until then each agent also has a socket
+where its script says at which block it is.
 """
 from __future__ import annotations
 
@@ -20,11 +21,13 @@ import zlib
 from collections import Counter
 from typing import Any, ContextManager, Iterator
 
+from ._script import name_line
+
 _RUN = "EBSP_TURNS"
 # A block within a block, also in a child process, must not wait for the outer.
 _INSIDE = "EBSP_HOOK_TURN"
 _LOOK_SECONDS = 0.05
-_LOOKS_UNTIL_NOTE = 60
+_TELL_SECONDS = 1  # for an agent to make room for a message
 _LOOKS_FOR_SHOWN = 200  # worker 0 may never come to the block
 _MAX_MARKS = 32  # an older block is again run by one worker first
 
@@ -76,6 +79,13 @@ def _is_marked(what: str) -> bool:
         return probe.connect_ex(_make_address(what)) == 0
 
 
+def _tell_agent(doing: str = "") -> None:
+    with _open() as sender, contextlib.suppress(OSError):
+        sender.settimeout(_TELL_SECONDS)
+        sender.connect(_make_address(f"place-{os.getenv('EBSP_RANK')}"))
+        sender.send(os.fsencode(doing))
+
+
 def _try_lock() -> bool:
     """Where the system has no such lock, the worker goes on without it."""
     held.append(lock := _open())
@@ -105,10 +115,7 @@ def _await_turn(block: str, only_first: bool) -> None:
         if not defers and _try_lock():
             _has_gone_first = True
             return
-        if (n_looks := n_looks + 1) == _LOOKS_UNTIL_NOTE:
-            print(f"ebsp: note: worker {os.getenv('EBSP_RANK')} waits for its "
-                  "turn, because another worker of its machine goes first",
-                  file=sys.stderr)
+        n_looks += 1
         time.sleep(_LOOK_SECONDS)
 
 
@@ -120,16 +127,19 @@ def take_turn(only_first: bool = False) -> Iterator[None]:
         return
     for process in _list_copies("._process"):
         getattr(process, "await_lead", lambda: None)()
-    block = _name_block()
+    block, line = _name_block(), name_line()
     os.environ[_INSIDE] = "1"
     try:
+        _tell_agent(f"it waits for its turn at {line}")
         _await_turn(block, only_first)
+        _tell_agent(f"it runs the block at {line}" + " first" * bool(held))
         yield
         if only_first:
             _mark_done(block)
     finally:
         os.environ.pop(_INSIDE, None)
         give_up()
+        _tell_agent()
 
 
 def main_process_first() -> ContextManager[None]:

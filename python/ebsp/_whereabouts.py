@@ -11,18 +11,17 @@ import threading
 import time
 import traceback
 from types import FrameType
-from typing import Callable, Iterable, Tuple
+from typing import Callable
 
 from . import _abi, _exit
 from ._client import Client
 from ._error import Error, get_gpu_advice, is_about_gpus
 from ._libraries.names import on_undo
-from ._script import get_module, is_installed, is_users
+from ._script import get_module, name_place
 
 _LOOK_SECONDS = 1.5
 _LOADER = "torch.utils.data"
 
-Place = Tuple[FrameType, int]  # a frame, and its line
 _watched: tuple[int, Callable[[], bool]] | None = None
 
 
@@ -44,20 +43,6 @@ def _leave_loop() -> None:
     _watched = threading.get_ident(), lambda: True
 
 
-def name_place(stack: Iterable[Place]) -> str:
-    """The innermost line of the user's code, or else of an installed tool. The
-    stack begins inside."""
-    places = list(stack)
-    frame, line = next((x for fits in (is_users, is_installed) for x in places
-                        if fits(x[0])), places[0])
-    return f"{os.path.basename(frame.f_code.co_filename)}:{line}"
-
-
-def name_line() -> str:
-    """The line that has led to this call."""
-    return name_place(traceback.walk_stack(sys._getframe()))
-
-
 def name_error(error: BaseException) -> str:
     """Its class, and the line at which it was raised."""
     stack = list(traceback.walk_tb(error.__traceback__))[::-1]
@@ -69,7 +54,9 @@ def describe(frame: FrameType, is_away: bool) -> str | None:
     if get_module(frame) == Client.__module__:
         return None
     stack = list(traceback.walk_stack(frame))
-    if is_away:
+    if get_module(frame).endswith("._turns"):
+        doing = "waits for its turn"
+    elif is_away:
         doing = "is outside of its training loop"
     elif any(get_module(x).startswith(_LOADER) for x, _ in stack):
         doing = "waits for its DataLoader"

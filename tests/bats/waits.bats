@@ -25,9 +25,8 @@ ends_with() {
 @test "all views show a script's work, and the workers of a machine take turns" {
     EBSP_TEST_SECOND=250 starts downloads counts -n 2
     within 30 test -s turns
-    lists 'not ready yet; at work'
-    lists 'for worker 0 .* not ready yet'
-    lists 'for worker 1 .* not ready yet'
+    lists 'it runs the block at waits.py:[0-9]+ first; at work'
+    lists 'it waits for its turn at waits.py:[0-9]+$'
     [ "$(wc -l <turns)" -eq 1 ]
     touch go-0
     says '^worker . .*: it reads on: [0-9]+ of 100.0k, .* left'
@@ -52,7 +51,8 @@ ends_with() {
 # bats test_tags=extra
 @test "the worker whose output is shown goes first, although it comes last" {
     starts lags nothing -n 3
-    wait_for run/log 'waits for its turn'
+    lists 'for worker 0 .* not ready yet'
+    lists 'for worker 1 .* waits for its turn'
     touch go-0
     ends_with 0
     grep -x first log
@@ -89,6 +89,13 @@ ends_with() {
     rm -r run
     starts tracks hangs -n 1 --on-worker-loss abort --set faults.min_iteration=3
     ends_with 8
+}
+
+# bats test_tags=extra
+@test "the limit of the join names the block in which a script hangs" {
+    starts blocks nothing -n 1 --join-limit 5
+    ends_with 3
+    grep 'shows no work .*: it runs the block at waits.py:[0-9]* first' log
 }
 
 # bats test_tags=extra

@@ -6,8 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from ebsp._script import is_of_script, is_users
-from ebsp._whereabouts import name_place
+from ebsp._script import is_of_script, is_users, name_place
 
 
 def place(module, file, line):

@@ -72,16 +72,28 @@ def test_only_a_finished_block_needs_no_turn(block, expected):
     assert entered == expected
 
 
-def test_worker_0_is_waited_for_but_only_once_in_vain(monkeypatch, capsys):
+def test_worker_0_is_waited_for_but_only_once_in_vain(monkeypatch):
     monkeypatch.setattr(_turns, "_has_gone_first", False)
     monkeypatch.setenv("EBSP_RANK", "1")
     _turns._mark_done("shown")  # as the agent of worker 0 does
     assert not enters()
     _turns.time.sleep = lambda seconds: None
     assert enters()
-    assert capsys.readouterr().err.count("worker 1 waits for its turn") == 1
     _turns.time.sleep = refuse_to_wait
     assert enters()
+
+
+def test_the_agent_hears_of_the_block_until_it_is_left(monkeypatch):
+    monkeypatch.setenv("EBSP_RANK", "0")
+    with _turns._open() as agent:
+        agent.bind(_turns._make_address("place-0"))
+        agent.setblocking(False)
+        with pytest.raises(KeyError), main_process_first():
+            line = f"test_turns.py:{sys._getframe().f_lineno - 1}"
+            raise KeyError
+        assert [agent.recv(100).decode() for _ in range(3)] == [
+            f"it waits for its turn at {line}",
+            f"it runs the block at {line} first", ""]
 
 
 def test_a_block_that_has_failed_is_not_finished():

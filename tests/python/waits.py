@@ -87,6 +87,11 @@ def hangs(file):
     in_thread(prints, file)
 
 
+def blocks(file):
+    with ebsp.main_process_first():
+        list(count_until(file))
+
+
 def tracks(file):
     """Its command reads as much as a large program does at its start."""
     subprocess.Popen(["sh", "-c", "while sleep 0.5; do echo >>beats; "

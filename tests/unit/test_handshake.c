@@ -30,8 +30,8 @@ test_proofs(void)
     }
     is_int(auth_prove_hello(key, &talk, proof, NULL), 0, "a proof for HELLO");
     is_str(hex(proof),
-           "e97a628f9d64f5c1d3cd0d214241b8fe"
-           "a23fe1c798c66f541f3f8bf6e14c188d",
+           "565bd80ad92101960122b1115229dd18"
+           "1e28b6d6cbc8efbaa723de1271e02e3e",
            "is the value in the manual");
     is_int(auth_prove_welcome(key, &talk, proof, NULL), 0, "one for WELCOME");
     is_str(hex(proof),
@@ -465,7 +465,7 @@ test_impostors(void)
            "frame: bulk of 4 bytes, expected at most 0", "bulk for a stranger");
     frame[4] = 99;
     is_str(impostor(frame, sizeof frame, false, false),
-           "peer speaks protocol 99, this is 11", "another version");
+           "peer speaks protocol 99, this is 12", "another version");
 }
 
 static void
@@ -499,7 +499,7 @@ test_busy_worker(void)
     WAIT(&f.w, f.w.client.n_ready);
     uv_close((uv_handle_t *)&timer, NULL);
     bare_close(&other);
-    is_str(fake_end(&f), "peer speaks protocol 99, this is 11",
+    is_str(fake_end(&f), "peer speaks protocol 99, this is 12",
            "what came in time is read before it is late");
 
     fake_init(&f, 200);

@@ -10,7 +10,7 @@ from __future__ import annotations
 from typing import Any
 
 from .. import _abi, _tree
-from .._whereabouts import name_line
+from .._script import name_line
 from .group import Group
 from .membership import Membership
 from .replica import Replica

@@ -16,8 +16,7 @@ from typing import Any, Callable, Iterator
 from .. import _advice
 from .._earlier import EarlierModels, find_replaced_path, find_watched_path
 from .._libraries import python
-from .._script import is_users, tells_workers_apart
-from .._whereabouts import name_line, name_place
+from .._script import is_users, name_line, name_place, tells_workers_apart
 from .claims import Claims
 from .group import Group
 from .sinks import list_outputs

@@ -45,6 +45,14 @@ has_reported(const struct worker_slot *w)
     return w->stall.reported_ns > w->ordered_ns;
 }
 
+const char *
+stalls_get_present(const struct worker_slot *w, const char *otherwise)
+{
+    return has_reported(w) && clock_now_ns() - w->stall.reported_ns < REPORT_NS
+               ? w->stall.doing
+               : otherwise;
+}
+
 bool
 stalls_is_away(const struct worker_slot *w)
 {

@@ -34,6 +34,9 @@ void stalls_check(struct coordinator *co, int64_t now);
 void stalls_check_finishing(struct worker_slot *w, int64_t now);
 /* Keeps what the worker's program says that it is doing. */
 void stalls_note_doing(struct worker_slot *w, const char *text, bool is_away);
+/* Returns that as long as the report is renewed. */
+const char *stalls_get_present(const struct worker_slot *w,
+                               const char *otherwise);
 /* Has the program left its training loop since its last answer? */
 bool stalls_is_away(const struct worker_slot *w);
 /* Is that more than a few of the worker's steps take? */

@@ -30,6 +30,7 @@ libebsp_a_SOURCES += \
 	src/live/worker/agent/step.c \
 	src/live/worker/agent/total.c \
 	src/live/worker/agent/trainer.c \
+	src/live/worker/agent/turns.c src/live/worker/agent/turns.h \
 	src/live/worker/models/engine.c \
 	src/live/worker/network/compute_thread.c src/live/worker/network/compute_thread.h \
 	src/live/worker/network/dataset_fetch.c src/live/worker/network/dataset_fetch.h \

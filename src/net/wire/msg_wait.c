@@ -18,7 +18,7 @@ msg_get_wait(struct msg_wait *m, const void *p, size_t n, struct err *err)
 {
     struct in in = in_init(MSG_BEAT, p, n, err);
 
-    m->kind = in_u32(&in, "kind", 0, MSG_WAIT_LINE);
+    m->kind = in_u32(&in, "kind", 0, MSG_WAIT_TURN);
     m->done = in_u64(&in, "done", 0, INT64_MAX);
     m->total = in_u64(&in, "total", 0, INT64_MAX);
     in_text(&in, "text", m->text, sizeof m->text);

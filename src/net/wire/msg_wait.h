@@ -10,7 +10,8 @@ enum msg_wait_kind {
     MSG_WAIT_PARAMS, /* so many bytes of the parameters have arrived */
     MSG_WAIT_FRAME,  /* or of a RESULT, or of a push to servers */
     MSG_WAIT_SUM,    /* so many numbers of a sum have arrived */
-    MSG_WAIT_LINE    /* to a joiner: the text is for its user */
+    MSG_WAIT_LINE,   /* to a joiner: the text is for its user */
+    MSG_WAIT_TURN    /* the text names a block of main_process_first */
 };
 
 struct msg_wait {

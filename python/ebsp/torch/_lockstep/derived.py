@@ -20,9 +20,8 @@ from ... import _lockstep, _nested
 from ..._libraries import accelerate, pytorch
 from ..._lockstep.run import LockstepRun
 from ..._objects import is_array, mark
-from ..._script import get_module
+from ..._script import get_module, name_line
 from ..._stand_in import StandIn
-from ..._whereabouts import name_line
 from .._loaders import clone
 from .source import Lists, Sources
 

@@ -119,7 +119,7 @@ program_check_joined(struct worker_slot *w, int64_t now_ns)
                    "%s has not joined within %g s, and shows no work "
                    "(--join-limit gives it more time): %s",
                    w->seat ? "its program" : who, p->join_limit,
-                   program_ask_about_join(p));
+                   stalls_get_present(w, program_ask_about_join(p)));
         coordinator_worker_lost(co, w, ERR_CONFIG, why);
     }
 }

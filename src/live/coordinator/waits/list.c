@@ -131,7 +131,7 @@ explain(const struct listing *l, const struct worker_slot *w, char *to,
         return since_ns;
     }
     if (slot_is_preparing(w))
-        why = "it is not ready yet";
+        why = stalls_get_present(w, "it is not ready yet");
     else if (stalls_is_late(w, &since_ns))
         why = stalls_describe(w, doing, sizeof doing);
     else if (w->state == SLOT_STOPPING &&

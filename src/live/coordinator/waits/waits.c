@@ -228,7 +228,7 @@ waits_note_blocked(const struct coordinator *co)
 /* ---- waits without an owner ---------------------------------------------- */
 
 int
-waits_take_beat(const struct worker_slot *w, const void *body, size_t n,
+waits_take_beat(struct worker_slot *w, const void *body, size_t n,
                 struct err *err)
 {
     static const char *const names[] = {[MSG_WAIT_PARAMS] = "the parameters",
@@ -239,6 +239,10 @@ waits_take_beat(const struct worker_slot *w, const void *body, size_t n,
 
     if (msg_get_wait(&m, body, n, err) != 0)
         return -1;
+    if (m.kind == MSG_WAIT_TURN) {
+        stalls_note_doing(w, m.text, false);
+        return 0;
+    }
     if (m.kind >= ARRAY_LEN(names))
         return err_set(err, ERR_PROTO, "a BEAT has the kind %u", m.kind);
     if (m.kind == MSG_WAIT_WORK) {

@@ -161,6 +161,7 @@ tell_waits(struct agent *a)
 
     if (a->hosts && hosts_route_is_arriving(a->hosts, &sum.done, &sum.total))
         conn_tell_wait(up, &sum);
+    turns_tell(&a->turns, up);
     if (a->guard.pid && activity_look(&a->activity, a->guard.pid))
         conn_tell_wait(up, &(struct msg_wait){.kind = MSG_WAIT_WORK,
                                               .done = a->activity.seen.moved,
@@ -373,7 +374,8 @@ init(struct worker *w, struct err *err)
     job = &a->job;
     a->w = w;
     a->activity.worked_ns = clock_now_ns();
-    a->listen_fd = a->fd = a->deal_fd = a->turn_fd = -1;
+    a->listen_fd = a->fd = a->deal_fd = -1;
+    a->turns = TURNS_INIT;
     a->model_text.max = frame_get_max_body(MSG_MODEL);
     a->told.max = a->arrays.max = a->ahead.arrays.max = FRAME_MAX_BODY;
     emulator_init(&a->emulator, j->rank, j->seed, w->zero_ns);
@@ -390,7 +392,7 @@ init(struct worker *w, struct err *err)
     a->memory.n_kills = count_memory_kills();
     if (guard_start(&a->guard, job->program.argv, err) != 0)
         return -1;
-    agent_claim_first_turn(a); /* the guard must not inherit that socket */
+    turns_open(&a->turns, j);
     return 0;
 }
 
@@ -411,6 +413,7 @@ open_handles(struct worker *w)
     if (!w->join.is_joiner || a->script_text.bad)
         uv_poll_start(&a->guard_poll, UV_READABLE, on_program_end);
     uv_poll_start(&a->listen_poll, UV_READABLE, agent_on_peer);
+    turns_listen(&a->turns, loop);
 }
 
 static bool
@@ -433,6 +436,7 @@ close_handles(struct worker *w)
     for (size_t i = 0; i < ARRAY_LEN(all); i++)
         if (all[i]->data && !uv_is_closing(all[i]))
             uv_close(all[i], NULL);
+    turns_close(&a->turns);
     mesh_close_all(a->mesh, w->up.err.code == ERR_OK);
 }
 
@@ -470,7 +474,7 @@ agent_free(struct agent *a)
     /* This comes first, or the program would report that the run is lost. */
     (void)guard_end(&a->guard);
     close_socket(a->listen_fd);
-    close_socket(a->turn_fd);
+    turns_close(&a->turns);
     close_socket(a->fd);
     agent_forget_model(a);
     agent_blobs_release(&a->blobs);

@@ -26,6 +26,7 @@
 #include "hosts/launch/guard.h"
 #include "live/worker/agent/blobs.h"
 #include "live/worker/agent/packet_in.h"
+#include "live/worker/agent/turns.h"
 #include "live/worker/emulator.h"
 #include "live/worker/routes/mesh.h"
 #include "net/io/loop.h"
@@ -92,7 +93,7 @@ struct agent {
     struct emulator emulator;
 
     struct guard guard;
-    int turn_fd; /* see agent_claim_first_turn; or -1 */
+    struct turns turns;
     struct activity activity;
     bool is_prompt;     /* the program has called since the last heartbeat */
     bool has_joined;    /* the run has answered the program */
@@ -167,9 +168,6 @@ int agent_set_environment(struct job *job, const struct join *j,
 /* socket.c */
 /* Listens, and names the socket in the environment. */
 int agent_listen(struct agent *a, struct err *err);
-/* Until the program connects, the other scripts of the machine let it go first
- * in main_process_first, if its output is shown (python/ebsp/_turns.py). */
-void agent_claim_first_turn(struct agent *a);
 void agent_on_peer(uv_poll_t *p, int status, int events);
 /* Handles the next packet; false: none is there. */
 bool agent_read(struct agent *a);

@@ -35,23 +35,6 @@ refuse(int fd, const char *why)
 
 /* ---- joining ------------------------------------------------------------- */
 
-void
-agent_claim_first_turn(struct agent *a)
-{
-    const struct join *j = &a->w->join;
-    struct sockaddr_un at = {.sun_family = AF_UNIX};
-    char *name = at.sun_path + 1;
-
-    if (j->rank != 0 || j->life > 0)
-        return;
-    str_printf(name, sizeof at.sun_path - 1, "ebsp-%u-%zu-shown", getuid(),
-               (size_t)j->script_seeds.generators);
-    a->turn_fd = socket(AF_UNIX, SOCK_DGRAM | FLAGS, 0);
-    if (a->turn_fd >= 0)
-        (void)bind(a->turn_fd, (const struct sockaddr *)&at,
-                   (socklen_t)(sizeof at.sun_family + 1 + strlen(name)));
-}
-
 static int
 check_way(const struct agent *a, struct err *err)
 {
@@ -337,9 +320,7 @@ agent_on_peer(uv_poll_t *p, int status, int events)
         close(fd);
         return;
     }
-    if (a->turn_fd >= 0)
-        close(a->turn_fd);
-    a->turn_fd = -1;
+    turns_close(&a->turns);
     a->fd = fd;
     a->poll.data = a;
     uv_poll_init(p->loop, &a->poll, fd);
