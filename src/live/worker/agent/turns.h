@@ -4,9 +4,8 @@
 #ifndef EBSP_LIVE_WORKER_AGENT_TURNS_H
 #define EBSP_LIVE_WORKER_AGENT_TURNS_H
 
+#include "net/io/loop.h"
 #include "net/wire/msg_wait.h"
-
-#include <uv.h>
 
 struct conn;
 struct join;
