@@ -105,6 +105,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_lockstep/means.py \
 	python/ebsp/_lockstep/membership.py \
 	python/ebsp/_lockstep/notes.py \
+	python/ebsp/_lockstep/orders.py \
 	python/ebsp/_lockstep/overtime.py \
 	python/ebsp/_lockstep/passes.py \
 	python/ebsp/_lockstep/rates.py \
@@ -118,6 +119,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_lockstep/steps.py \
 	python/ebsp/_lockstep/stopwatch.py \
 	python/ebsp/_lockstep/stored.py \
+	python/ebsp/_lockstep/stream_feed.py \
 	python/ebsp/_lockstep/supply.py \
 	python/ebsp/_lockstep/totals.py \
 	python/ebsp/_lockstep/trainings.py \

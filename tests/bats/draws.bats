@@ -124,15 +124,14 @@ class Shards(torch.utils.data.IterableDataset):
     order, epoch = None, 0
     def __iter__(self):
         if sys.argv[1] == "copy" or not self.order:
-            self.order = list(range(16))
+            self.order = bytearray(range(16))
         random.Random(self.epoch).shuffle(self.order)
-        return iter(torch.tensor(self.order)[:, None] / 16)
+        return iter(torch.tensor(list(self.order))[:, None] / 16)
 model, shards = torch.nn.Linear(1, 1), Shards()
 opt = torch.optim.SGD(model.parameters(), 0.1)
 loader = ebsp.join(model, opt, torch.utils.data.DataLoader(shards, 4))
 for epoch in range(ebsp.epoch(), int(sys.argv[2])):
-    if sys.argv[1] == "copy":
-        shards.epoch = epoch
+    shards.epoch = epoch
     for x in loader:
         opt.zero_grad()
         model(x).mean().backward()

@@ -8,7 +8,7 @@ import pytest
 from ebsp._generators import Generators
 from ebsp._lockstep import bookmarks
 from ebsp._lockstep.chase import Race
-from ebsp._lockstep.feeds import StreamFeed
+from ebsp._lockstep.stream_feed import StreamFeed
 from fakes import send
 
 LENGTH, PLACE = 40, 30
@@ -87,6 +87,41 @@ class Seeded(Plain):
 
     def decode(self, i):
         return [*super().decode(i), self.epoch and self.rng.random()]
+
+
+class InPlace:
+    """Its second epoch begins with the shard that a late worker has first."""
+
+    def __init__(self):
+        self.shards, self.epoch = list(range(5)), 0
+
+    def __iter__(self):
+        random.Random(42 + self.epoch).shuffle(self.shards)
+        return ([shard, i] for shard in self.shards for i in range(8))
+
+
+class Hidden(InPlace):
+    def __init__(self):
+        self.shards, self.epoch = bytearray(range(5)), 0
+
+
+class Counting:
+    def __init__(self):
+        self.count = 0
+
+    def __iter__(self):
+        self.count += 1
+        return ([self.count, i] for i in range(LENGTH))
+
+
+class Staged:
+    """`undo` does not reach the count."""
+
+    def __init__(self):
+        self.stages = [Counting()]
+
+    def __iter__(self):
+        return iter(self.stages[0])
 
 
 @pytest.fixture(autouse=True)
@@ -179,6 +214,60 @@ def test_the_script_may_set_the_epoch_after_the_preparation():
     assert not late.prepare(0, None) and late.prepare(0, 3)
     late.cursor.watch()
     stream.set_epoch(3)
+    late.open(0, PLACE)
+    assert read(late) == rest
+
+
+def lead_to_epoch(kind, epoch):
+    """Returns a late feed with the state at PLACE, and the lead's rest."""
+    lead = make_feed(stream := kind())
+    for stream.epoch in range(epoch + 1):
+        begin(lead, stream.epoch)
+    read(lead, PLACE - 1)
+    late = make_feed(stream := kind())
+    stream.epoch = epoch
+    late.load(send(lead.save(PLACE)))
+    return late, read(lead)
+
+
+@pytest.mark.parametrize("prepares", [False, True])
+@pytest.mark.parametrize("epoch", [1, 3])
+@pytest.mark.parametrize("kind", [InPlace, Counting, Staged])
+def test_a_stream_may_depend_on_the_missed_epochs(kind, epoch, prepares):
+    late, rest = lead_to_epoch(kind, epoch)
+    assert not prepares or late.prepare(epoch, None)
+    late.open(epoch, PLACE)
+    assert read(late) == rest
+
+
+def test_a_resume_compares_more_than_the_first_mini_batch():
+    late, _ = lead_to_epoch(Hidden, 1)
+    assert late.compare_resumed(tell := mock.Mock())
+    late.open(1, PLACE)
+    assert late._is_same()
+    tell.assert_called_once_with(False)
+
+
+def test_a_shuffle_by_the_script_undoes_the_preparation():
+    late, rest = lead_to_epoch(InPlace, 1)
+    assert late.prepare(1, None)
+    late.cursor.watch()
+    late.cursor._stream.shards.reverse()
+    late.open(1, PLACE)
+    assert read(late) == rest
+
+
+def test_the_digests_of_a_long_epoch_are_few():
+    begin(lead := make_feed(([i] for i in range(1 << 14))), 0)
+    read(lead, 1 << 14)
+    assert 40 < len(lead.save(0)["digests"]) < 60
+
+
+def test_the_state_of_a_numbered_loader_gives_the_seeds():
+    _, state, rest = lead_to_place(Plain())
+    seeds = {name: state[name] for name in Generators().save()}
+    late = make_feed(Plain())
+    late.load({"lists": {}, "known": PLACE, "seeds": [seeds, {}]})
     late.open(0, PLACE)
     assert read(late) == rest
 

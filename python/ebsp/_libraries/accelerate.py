@@ -28,7 +28,7 @@ def list_names() -> list[Names]:
                 "PartialState.on_main_process(self, function) "
                 "optimizer.AcceleratedOptimizer.__setstate__(self, state)"),
         # Without the first, a prepared loader is joined like any other.
-        optional("base_dataloader iteration _non_blocking")]
+        optional("base_dataloader iteration _non_blocking _update_state_dict")]
 
 
 def _is_prepared(x: Any) -> bool:
@@ -248,6 +248,8 @@ class _Accumulation:
                 for batch in window:
                     loader.end_of_dataloader = (window.ends_epoch
                                                 and not window.n_left)
+                    if hasattr(loader, "dl_state_dict"):
+                        loader._update_state_dict()
                     yield place(loader, batch)
         finally:
             self._window = None

@@ -38,6 +38,7 @@ def list_names(trainer: Any) -> list[Names]:
                 "_logger_connector._callback_metrics "
                 "_logger_connector.reset_results()"),
         present(trainer, "fit_loop.on_advance_start() fit_loop.advance() "
+                "fit_loop._combined_loader "
                 "fit_loop._data_fetcher fit_loop._should_accumulate() "
                 "fit_loop.epoch_progress fit_loop.on_iteration_done() "
                 "fit_loop.epoch_loop.reset(...) fit_loop.epoch_loop._results "
@@ -250,7 +251,14 @@ _OF_EACH_WORKER = ("optimizer_states", "lr_schedulers", "hyper_parameters",
 
 
 def _dump(trainer: Any) -> Any:
-    return trainer._checkpoint_connector.dump_checkpoint(weights_only=False)
+    """Leaves out the state of the loader, which may begin it to give one."""
+    loop = trainer.fit_loop
+    loaders, loop._combined_loader = loop._combined_loader, None
+    try:
+        return trainer._checkpoint_connector.dump_checkpoint(
+            weights_only=False)
+    finally:
+        loop._combined_loader = loaders
 
 
 def describe(trainer: Any) -> dict[str, Any]:

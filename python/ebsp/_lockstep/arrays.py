@@ -23,9 +23,10 @@ from .._kinds import Kinds
 from .._values import Gap, Saver
 from .cuts import Grain
 from .datasets import Datasets
-from .feeds import Feed, NumberedFeed, StreamFeed
+from .feeds import Feed, NumberedFeed
 from .group import Group
 from .run import LockstepRun
+from .stream_feed import StreamFeed
 from .trainings import end_previous
 
 Arrays = Mapping[str, NDArray[Any]]

@@ -44,7 +44,7 @@ def find_dataset(stream: Any) -> Any:
     return getattr(stream, "dataset", stream)
 
 
-def _has_state(x: Any) -> bool:
+def has_state(x: Any) -> bool:
     return all(hasattr(type(x), name)
                for name in ("state_dict", "load_state_dict"))
 
@@ -55,11 +55,11 @@ def find_holder(stream: Any) -> Any:
     loaded state for later epochs."""
     if getattr(stream, "persistent_workers", False):
         return None
-    if _has_state(stream):
+    if has_state(stream):
         return stream
     dataset = find_dataset(stream)
     is_copied = getattr(stream, "num_workers", 0)
-    return dataset if _has_state(dataset) and not is_copied else None
+    return dataset if has_state(dataset) and not is_copied else None
 
 
 def save_state(holder: Any) -> bytes:
@@ -115,7 +115,7 @@ def _list_layers(x: Any, depth: int = _DEPTH) -> Iterator[Any]:
     if hasattr(x, "__dict__"):
         yield x
         for name, inner in list(vars(x).items()) if depth else ():
-            if name == "dataset" or _has_state(inner):
+            if name == "dataset" or has_state(inner):
                 yield from _list_layers(inner, depth - 1)
 
 

@@ -14,9 +14,9 @@ from typing import Any, Callable
 
 from .. import _abi, _progress, _tree
 from .epochs import Epochs
-from .feeds import CATCHING_UP, StreamFeed
 from .group import Group
 from .notes import read_place
+from .stream_feed import CATCHING_UP, StreamFeed
 
 # The flags of three kinds of ENTER.
 _ASK_POSITION = _abi.COLLECT_PREPARES | _abi.COLLECT_IF_FIRST
@@ -112,6 +112,8 @@ class Chase:
             self._feed.load(_tree.unpack(packed))
             epoch = epochs.run.count_epochs(iteration) if is_early else None
             if not self._feed.prepare(iteration, epoch):
+                if iteration > 0 and not is_early:
+                    self._feed.withdraw()
                 return 0  # the script has yet to make the stream of this epoch
             self._opened, self._race = iteration, Race()
         elif time.monotonic() < self._pause_end:

@@ -3,14 +3,22 @@
 from __future__ import annotations
 
 import contextlib
+import copy
 from itertools import islice
 from typing import Any, Callable, Iterable, Iterator
 
+from .. import _tree
 from .._generators import States
 from .bookmarks import (N_COMPARED, Attributes, Bookmark, Bookmarks, Change,
                         digest_batch, find_dataset, find_holder, load_state,
                         save_state)
 from .loading import CommonNumbers
+from .orders import Orders, Permutations
+
+# The bytes of a stream that are hashed for each mini-batch, on average. To
+# pack an array takes about as long as to hash _ARRAY_BYTES.
+_HASHED_BYTES, _ARRAY_BYTES = 256 << 10, 2 << 10
+_LEADING_BITS = 3  # so `digests` gets four whenever the position doubles
 
 
 class Cursor:
@@ -23,13 +31,20 @@ class Cursor:
         self.n_read = 0
         self.has_jumped = False  # in any iteration
         self.bookmarks = Bookmarks(None)
+        self.orders = Orders(stream)
+        # Of the mini-batches of this iteration; see `_note` for the later ones.
+        self.first_digest: int | None = None
+        self.digests: dict[int, int] = {}
+        self.stride = 1  # between two that may be hashed
         # How the stream was before this iteration.
         self._seeds: States = {}
+        self._orders_at_start: Permutations | None = None  # not known
         self._origin, self._first_state = Attributes(None), b""
         self._is_misled = False  # by a bookmark, so it tries no further one
         self._loaded: list[Change] = []  # by the last jump
         self._digest_after_jump = 0
         self._watched = Attributes(None)
+        self._watched_orders: Permutations | None = None
 
     @property
     def has_state(self) -> bool:
@@ -41,34 +56,65 @@ class Cursor:
         return (hasattr(self._stream, "__dict__")
                 or not isinstance(self._stream, Iterator))
 
-    def open(self, seeds: States, is_late: bool) -> list[Any]:
+    def open(self, seeds: States, orders: Permutations | None,
+             is_late: bool) -> list[Any]:
         """Reads the first mini-batch. `is_late`: a jump may follow."""
         self.close()
+        self._orders_at_start = orders
         self._seeds, self._origin = seeds, Attributes(self._stream)
         self.bookmarks = Bookmarks(self._holder)
         first = self._begin(saves=is_late and self.has_state)
         loaded, self._loaded = self._loaded, []
-        if not (loaded and first
-                and digest_batch(first[0]) == self._digest_after_jump):
+        if not (loaded and self.first_digest == self._digest_after_jump):
             return first
         self.undo()  # the stream has begun at the last epoch's bookmark
         for change in loaded:
             change.undo()
-        return self.open(seeds, is_late)
+        return self.open(seeds, orders, is_late)
+
+    def open_again(self) -> list[Any]:
+        """Keeps what the last opening has done to the stream, until `undo`."""
+        self._batches = iter(())
+        return self._begin(saves=False)
+
+    def _rewind(self) -> None:
+        """Comes before each call of iter()."""
+        self._numbers.begin(self._seeds)
+        if self._orders_at_start is not None:
+            self.orders.load(self._orders_at_start)
 
     def _begin(self, saves: bool) -> list[Any]:
-        self._numbers.begin(self._seeds)
+        self._rewind()
         with self._numbers.drawing():
             self._first_state = (save_state(find_dataset(self._stream))
                                  if saves else b"")
             self._batches, self.n_read = iter(self._stream), 1
-            return list(islice(self._batches, 1))
+            first = list(islice(self._batches, 1))
+        self.first_digest, self.digests = None, {}
+        for batch in first:
+            self.first_digest = digest_batch(batch)
+            cost = sum(x.size + _ARRAY_BYTES for x in _tree.pack(batch))
+            self.stride = 1 + cost // _HASHED_BYTES
+        return first
+
+    def _note(self, batch: Any) -> None:
+        """Counts a mini-batch. The digests get ever further apart, so that
+        they fit into a state however long the epoch is."""
+        n, rest = divmod(self.n_read, self.stride)
+        if rest == 0 and n % (1 << max(n.bit_length() - _LEADING_BITS, 0)) == 0:
+            self.digests[self.n_read] = digest_batch(batch)
+        self.n_read += 1
+
+    def has_met(self, digests: dict[int, int]) -> bool:
+        """Whether no mini-batch that it has read contradicts these."""
+        return all(digests.get(position, own) == own
+                   for position, own in self.digests.items())
 
     def read(self) -> list[Any]:
         with self._numbers.drawing():
             found = list(islice(self._batches, 1))
         for batch in found:
-            self.n_read += 1
+            self._note(batch)
             self.bookmarks.note_read(batch, self.n_read, self._numbers.states)
         return found
 
@@ -76,8 +122,7 @@ class Cursor:
         """Reads up to this mini-batch, and asks after each one."""
         with self._numbers.drawing():
             while self.n_read < position:
-                next(self._batches, None)
-                self.n_read += 1
+                self._note(next(self._batches, None))
                 if not goes_on():
                     return
 
@@ -85,7 +130,7 @@ class Cursor:
         """Some streams, such as those of `datasets`, would begin every later
         epoch at a state that was loaded once."""
         self._batches, self.n_read = iter(()), 0
-        self._watched = Attributes(None)
+        self._watched, self._watched_orders = Attributes(None), None
         for change in filter(Change.lingers, self._loaded):
             change.undo_unless_in_state()
         self._loaded = list(filter(Change.lingers, self._loaded))
@@ -123,7 +168,7 @@ class Cursor:
     def _gives_same_batches(self, bookmark: Bookmark) -> bool:
         numbers = self._numbers
         with contextlib.suppress(Exception):
-            numbers.begin(self._seeds)
+            self._rewind()
             with numbers.drawing():
                 load_state(self._holder, bookmark.state)
                 self._batches = iter(self._stream)
@@ -134,6 +179,12 @@ class Cursor:
         return False
 
     # ---- what the script does to the stream ----
+
+    def copy_state(self) -> Any:
+        """What the loader's own `state_dict` gives now, or None."""
+        with contextlib.suppress(Exception):  # the script may never ask for it
+            return copy.deepcopy(getattr(self._stream, "state_dict")())
+        return None
 
     def set_epoch(self, epoch: int) -> bool:
         """Returns whether the stream has that method."""
@@ -146,8 +197,11 @@ class Cursor:
 
     def watch(self) -> None:
         self._watched = Attributes(self._stream)
+        self._watched_orders = self.orders.save()
 
     def is_disturbed(self) -> bool:
         """Tells, once, whether the stream has been changed since `watch`."""
         watched, self._watched = self._watched, Attributes(None)
-        return bool(watched.list_changes())
+        orders, self._watched_orders = self._watched_orders, None
+        return bool(watched.list_changes()) or (
+            orders is not None and orders != self.orders.save())

@@ -16,9 +16,9 @@ from .._objects import (glance, is_array, is_own, list_parts, pick_values,
                         read_frames, walk)
 from .._sketch import Field, are_alike, spread
 from .epochs import Epochs
-from .feeds import StreamFeed
 from .group import Group
 from .replica import Replica
+from .stream_feed import StreamFeed
 
 Sketch = Sequence[float]
 

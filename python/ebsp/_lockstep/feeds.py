@@ -4,16 +4,12 @@ from __future__ import annotations
 
 import itertools
 from collections import deque
-from dataclasses import replace
-from time import monotonic
 from typing import Any, Callable, Iterable, Iterator, Protocol
 
-from .. import _abi, _nested, _progress, _tree
+from .. import _nested
 from .._error import Error
 from .._generators import Generators, States, are_equal
-from .bookmarks import Bookmark, digest_batch
 from .collation import Collation, Slicer
-from .cursor import Cursor
 from .cuts import Cut, Plan, make_key
 from .group import Group
 from .loading import CommonNumbers
@@ -22,12 +18,7 @@ from .loading import CommonNumbers
 # that reads ahead.
 _KEPT_LISTS = 256
 _KEPT_STATES = 8  # of the loader's generators, for the same purpose
-# The bytes of a stream that are hashed for each mini-batch, on average. To
-# pack an array takes about as long as to hash _ARRAY_BYTES.
-_HASHED_BYTES, _ARRAY_BYTES = 256 << 10, 2 << 10
-_NOTHING = object()
-_SINGLES = Plan(1, is_whole=False)
-CATCHING_UP = "it reads its stream up to the run's mini-batch"
+SINGLES = Plan(1, is_whole=False)
 
 
 class Feed(Protocol):
@@ -112,14 +103,14 @@ class NumberedFeed:
         self._sample, self._at_once, self._load = sample, at_once, load
         self._load_one, self._read_epoch = load_one, read_epoch
         self._surveyed = surveyed[0] if surveyed else None
-        self._survey = surveyed[0].survey if surveyed else lambda: _ROWS
+        self._survey = surveyed[0].survey if surveyed else lambda: ROWS
         self._load_aside = surveyed[0].load_aside if surveyed else load_one
         self._has_drawn: bool | None = None  # the iteration's first load
         self.slicer = Slicer(group, self._survey, self._load_rows)
         self._numbers = CommonNumbers(group,
                                       surveyed[1] if surveyed else generators)
         self._iteration = self.first_key = 0
-        self._plan = _SINGLES
+        self._plan = SINGLES
         self._cuts: deque[list[Cut]] = deque()  # of windows that are not taken
         self._unloaded: deque[Cut] = deque()  # not yet given to `load`
         # Those that `load` has got, and whether with all of their samples.
@@ -151,7 +142,7 @@ class NumberedFeed:
 
     def open(self, iteration: int, position: int,
              plan: Plan | None = None) -> None:
-        self._iteration, self._plan = iteration, plan or _SINGLES
+        self._iteration, self._plan = iteration, plan or SINGLES
         self._position = self._n_cut = position
         self.first_key = make_key(iteration, position)
         self._cuts, self._unloaded, self._loading = deque(), deque(), deque()
@@ -390,269 +381,6 @@ class Samples(list):  # type: ignore[type-arg]
     whole: Any = None  # what the loader has made of all of them, if anything
 
 
-class Collator(Protocol):
-    """Makes mini-batches of a stream that yields Samples."""
-
-    def begin_iteration(self, first: Samples) -> None: ...
-    def survey(self) -> Collation: ...
-    def collate(self, samples: Samples, rows: range) -> Any: ...
-
-
-class StreamFeed:
-    """Mini-batches whose samples have no numbers. Every worker reads the whole
-    stream, with the same random numbers, and keeps its part."""
-
-    def __init__(self, group: Group, generators: Generators,
-                 stream: Iterable[Any],
-                 collator: Collator | None = None) -> None:
-        self._group, self._generators = group, generators
-        self._numbers = CommonNumbers(group, generators)
-        self.take_stream(stream, collator)
-        self._iteration = self._position = self.first_key = 0
-        self._plan = _SINGLES
-        self.opened_at = 0.0
-        self._next: Any = _NOTHING
-        self._last: list[Cut] = []  # with own rows
-        self._seeds: States | None = None  # at the start of the stream
-        self._digest: int | None = None  # of the members' first mini-batch
-        self._own_digest: int | None = None  # of this worker's
-        self._stride = 1  # between two later ones that are compared
-        self._bookmark: Bookmark | None = None  # of the lead
-        self._on_resume: Callable[[bool], None] | None = None
-        group.digests.call_on_comparing(self._judge)
-
-    def take_stream(self, stream: Iterable[Any],
-                    collator: Collator | None) -> None:
-        """The iterations from now on read this one."""
-        self.cursor, self._collator = Cursor(stream, self._numbers), collator
-        self._opened: tuple[int, States] | None = None  # iteration and seeds
-        self.slicer = Slicer(
-            self._group, collator.survey if collator else lambda: _ROWS,
-            self._load_rows)
-
-    def read_epoch(self) -> int:
-        return 0
-
-    def reset(self) -> None:
-        self._seeds = self._bookmark = self._on_resume = None
-
-    def open(self, iteration: int, position: int,
-             plan: Plan | None = None) -> None:
-        self._iteration, self._position = iteration, position
-        self._plan, self._next = plan or _SINGLES, _NOTHING
-        self.first_key = make_key(iteration, position)
-        cursor, is_disturbed = self.cursor, self.cursor.is_disturbed()
-        if self._seeds is None:
-            self._begin_iteration()
-        else:
-            if is_disturbed:
-                cursor.close()
-            elif self._is_open(iteration) and cursor.n_read > position:
-                if not cursor.can_reopen:
-                    self._group.start_again()
-                cursor.undo()
-            self._judge_rejoined(self._rejoin(iteration))
-        if position > 0:
-            self._next = _NOTHING
-            self._skip(position)
-
-    def _judge_rejoined(self, is_same: bool) -> None:
-        on_resume, self._on_resume = self._on_resume, None
-        if not on_resume:
-            self._judge(is_same)
-            return
-        on_resume(is_same)
-        if not is_same:  # the run goes on with this stream
-            self._digest = self._own_digest
-
-    def _begin_iteration(self) -> None:
-        self._seeds = self._group.from_lead("the start of an epoch",
-                                            self._generators.save)
-        self._read_first(self._iteration, is_late=False)
-        self._digest = self._own_digest
-        if self._digest is not None:
-            told = self._group.gather("the first mini-batch", self._digest)
-            self._judge(len(set(told.values())) == 1)
-
-    def _read_first(self, iteration: int, is_late: bool) -> None:
-        numbers, seeds = self._numbers, self._seeds or self._generators.save()
-        self._opened, self.opened_at = (iteration, seeds), monotonic()
-        first = self.cursor.open(seeds, is_late)
-        if not is_late:  # alone, all of that is drawn before the first step
-            numbers.merge()
-            numbers.begin(numbers.states)
-        self._own_digest = digest_batch(first[0]) if first else None
-        if not first:
-            return
-        self._next = first[0]
-        cost = sum(part.size + _ARRAY_BYTES for part in _tree.pack(first[0]))
-        self._stride = 1 + cost // _HASHED_BYTES
-        if self._collator:
-            self._collator.begin_iteration(first[0])
-
-    def _is_open(self, iteration: int) -> bool:
-        return bool(self.cursor.n_read and self._opened
-                    and self._opened[0] == iteration
-                    and are_equal(self._opened[1], self._seeds))
-
-    def _rejoin(self, iteration: int) -> bool:
-        """Opens an iteration that the run has begun, unless it is open.
-        Returns whether this worker has the members' stream. A jump that fails
-        loses the cursor's place, so it has to promise more than that."""
-        cursor, bookmark, is_same = self.cursor, self._bookmark, True
-        if self._is_open(iteration):
-            self._numbers.begin(self._seeds or {}, self._numbers.states)
-        else:
-            self._read_first(iteration, is_late=True)
-            is_same = self._digest in (None, self._own_digest)
-        if bookmark:
-            cursor.bookmarks.add(bookmark)
-            if not is_same or bookmark.position > 2 * cursor.n_read:
-                is_same |= cursor.jump(bookmark)
-        return is_same
-
-    def _skip(self, position: int) -> None:
-        def goes_on() -> bool:
-            show(self.cursor.n_read, position)
-            return True
-
-        with _progress.show(self._group.client, CATCHING_UP) as show:
-            self.cursor.skip(position, goes_on)
-
-    def prepare(self, iteration: int, epoch: int | None) -> bool:
-        """Opens the cursor after `load`, in a worker that is no member.
-        Returns whether that has the members' stream. `epoch` is what the
-        script has yet to tell the stream, if it does."""
-        def rejoin() -> bool:
-            if not (is_same := self._rejoin(iteration)):
-                self.cursor.undo()
-            return is_same
-
-        return rejoin() or (epoch is not None and self.cursor.set_epoch(epoch)
-                            and rejoin())
-
-    def has_next(self) -> bool:
-        if self._position >= self._plan.end:
-            self._next = _NOTHING
-        elif self._next is _NOTHING:
-            self._next, = self.cursor.read() or [_NOTHING]
-            self._numbers.part()
-            self._digest_next()
-            self._judge_jump()
-        if self._next is _NOTHING:
-            self._numbers.merge()
-        return self._next is not _NOTHING
-
-    def take(self) -> tuple[Any, Cut] | None:
-        if not self.has_next():
-            return None
-        self.slicer.judge()
-        batch, self._next = self._next, _NOTHING
-        cut = self._group.cutter.cut(make_key(self._iteration, self._position),
-                                     count_rows(batch))
-        # A pending cut goes to newcomers with its source, so a copy has that.
-        last = replace(cut, source=batch)
-        self._position, self._last = self._position + 1, [last]
-        own = self.load_own(last)
-        cut.is_padded = last.is_padded
-        return own, cut
-
-    def take_window(self) -> list[Cut] | None:
-        key = make_key(self._iteration, self._position)
-        batches: list[Any] = []
-        while len(batches) < self._plan.size and self.has_next():
-            batches.append(self._next)
-            self._next, self._position = _NOTHING, self._position + 1
-        if not batches:
-            return None
-        sizes = [max(len(next(find_rows(x), ())), 1) for x in batches]
-        cuts = self._group.cutter.cut_window(key, sizes, self._plan)
-        for cut, batch in zip(cuts, batches):
-            cut.source = batch
-        self._last = [cut for cut in cuts if cut.own][-1:]
-        return cuts
-
-    def is_coming(self, cut: Cut) -> bool:
-        return True
-
-    def is_random(self) -> bool:
-        return False
-
-    def repeat(self) -> list[Any]:
-        return list(map(self.load_own, self._last))
-
-    def load_own(self, cut: Cut) -> Any:
-        is_whole = self.slicer.needs_whole(cut)
-        batch = self._collate(cut, range(cut.size) if is_whole else cut.own)
-        return self.slicer.take_own(cut, batch, is_whole)
-
-    def _collate(self, cut: Cut, rows: range) -> Any:
-        """A whole mini-batch need not have one length."""
-        if self._collator:
-            return self._collator.collate(cut.source, rows)
-        if len(rows) == cut.size:
-            return cut.source
-        count_rows(cut.source)  # which fails if it has not
-        return _slice_rows(cut.source, cut.size, rows)
-
-    def _load_rows(self, cut: Cut, rows: range) -> Any:
-        with self._generators.swapped(self._generators.save()):
-            return self._collate(cut, rows)
-
-    def close(self) -> None:
-        """A worker that rests may go on from its place."""
-        self._numbers.merge()
-        if self._group.is_member or self._group.is_over:
-            self.cursor.close()
-
-    def redraw(self) -> None:
-        if self._numbers.states:
-            self._generators.load(self._numbers.states)
-
-    def save(self, position: int) -> Any:
-        bookmark = self.cursor.bookmarks.find(position)
-        return self._seeds and {**self._seeds, "digest": self._digest,
-                                "bookmark": bookmark and list(bookmark)}
-
-    def load(self, state: Any) -> None:
-        seeds = _tree.copy(state or {})
-        self._digest = seeds.pop("digest", None)
-        bookmark = seeds.pop("bookmark", None)
-        self._bookmark = bookmark and Bookmark(*bookmark)
-        self._seeds, self._on_resume = seeds or None, None
-
-    def compare_resumed(self, tell: Callable[[bool], None]) -> bool:
-        """Follows `load` of a checkpoint. The next `open` tells whether the
-        stream is the same. Returns False if it cannot, as between two epochs.
-        """
-        self._on_resume = None if self._digest is None else tell
-        return self._on_resume is not None
-
-    def _digest_next(self) -> None:
-        """With a stride, each iteration takes other positions."""
-        if (self._next is not _NOTHING and self._group.size > 1
-                and (self._position + self._iteration) % self._stride == 0):
-            self._group.digests.add(
-                make_key(self._iteration, self._position),
-                digest_batch(self._next))
-
-    def _judge_jump(self) -> None:
-        """The other members compare their mini-batches with the lead's."""
-        if self.cursor.has_jumped and self._group.leads:
-            self._group.judge(
-                _abi.REPORT_UNCHECKED, "the stream has gone on from its "
-                "state_dict, which may be incomplete", can_check=False)
-
-    def _judge(self, are_equal: bool) -> None:
-        if not are_equal and self._group.size > 1:
-            self._group.differ(
-                "the workers read different streams, and each trains on a "
-                "part of its own, so samples are lost or repeated", "seed the "
-                "stream alike in all of them, and do not divide it by rank; "
-                "if the steps fill it, as a replay buffer, let them draw from "
-                "a generator of their own, such as `random.Random(0)`")
-
-
 def is_rows(x: Any) -> bool:
     """An array, or a list such as one of texts, with a row for each sample."""
     if isinstance(x, (list, tuple)):
@@ -677,14 +405,14 @@ def count_rows(batch: Any) -> int:
     return lengths.pop()
 
 
-def _slice_rows(batch: Any, size: int, rows: range) -> Any:
+def slice_rows(batch: Any, size: int, rows: range) -> Any:
     return _nested.convert(
         batch, lambda x: x[rows.start:rows.stop] if is_rows(x) else x, is_rows,
         keeps_mappings=True)
 
 
 def take_rows(batch: Any, cut: Cut) -> Any:
-    return _slice_rows(batch, cut.size, cut.own)
+    return slice_rows(batch, cut.size, cut.own)
 
 
-_ROWS = Collation(_slice_rows, is_equal=True, draws=False)
+ROWS = Collation(slice_rows, is_equal=True, draws=False)

@@ -14,7 +14,7 @@ from .datasets import Datasets
 from .draws import Draws
 from .drift import Drift
 from .epochs import Epochs, Progress
-from .feeds import Feed, StreamFeed
+from .feeds import Feed
 from .gaps import Gaps
 from .group import Group, Result
 from .last_lines import LastLines
@@ -24,6 +24,7 @@ from .passes import Passes
 from .rates import Rates
 from .replica import Replica
 from .states import Values, give, give_rest_to_all, give_values_to_all, take
+from .stream_feed import StreamFeed
 from .variables import Variables
 
 _MOST_ASTRAY = 3  # times that a newcomer falls out of step before it gives up

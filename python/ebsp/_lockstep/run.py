@@ -62,7 +62,7 @@ class LockstepRun:
         self.totals = totals = Totals(group)
         self.figures = Figures(group)
         self.files = Files(group)
-        self._feed = feed = make_feed(group) if make_feed else None
+        self.feed = feed = make_feed(group) if make_feed else None
         if feed:
             group.allow_handover()
         if replica.is_in_main_memory:

@@ -10,6 +10,7 @@ import torch
 from torch.utils.data import DataLoader
 
 from .._libraries import pytorch
+from .._lockstep.bookmarks import has_state
 
 
 def list_layers(sampler: Any) -> Iterator[Any]:
@@ -41,28 +42,41 @@ def clone(loader: Any, kind: type | None = None, **changes: object) -> Any:
     return new
 
 
+def view(loader: Any, **members: object) -> Any:
+    """The loader as an object of a subclass with these members. Both have the
+    same attributes, so they share the place that `state_dict` gives."""
+    kind = type(loader)
+    new: Any = object.__new__(type(kind.__name__, (kind,), members))
+    new.__dict__ = vars(loader)
+    return new
+
+
 def find_original(loader: Any) -> Any:
     """The script's own loader, if this one stands in for it."""
     return vars(type(loader)).get("ebsp_original", loader)
 
 
 def make_proxy(loader: Any, **methods: object) -> Any:
-    """An object with these methods, and with the attributes of the loader."""
+    """An object with these methods, and with the attributes of the loader.
+    From Python 3.12 on a test for a protocol does not ask __getattr__."""
+    forwarded = {name: staticmethod(getattr(loader, name)) for name in (
+        "state_dict", "load_state_dict") if has_state(loader)}
     return type("Joined", (), {
-        **methods, "ebsp_original": loader,
+        **forwarded, **methods, "ebsp_original": loader,
         "__getattr__": lambda _, name: getattr(loader, name),
         "__setattr__": lambda _, name, value: setattr(loader, name, value)})()
 
 
 def stand_in(loader: Any, train: Callable[[FrameType], Iterator[Any]],
-             on_length: Callable[[FrameType, bool, bool], None] | None = None
-             ) -> Any:
+             on_length: Callable[[FrameType, bool, bool], None] | None = None,
+             **methods: object) -> Any:
     """An object like `loader` that gives the mini-batches of `train` while the
     script trains, and its own under torch.no_grad().
 
     Both functions get the frame of the script. `on_length` is called where
     that may take the length of an epoch. It is also told whether the length
-    counts samples, and whether the last iteration was one of `train`."""
+    counts samples, and whether the last iteration was one of `train`. The
+    object gets the further `methods`, too."""
     has_trained = False
 
     def note_length(is_of_samples: bool) -> None:
@@ -84,9 +98,9 @@ def stand_in(loader: Any, train: Callable[[FrameType], Iterator[Any]],
         note_length(is_of_samples=False)
         return len(loader)
 
+    methods.update(__iter__=iterate, __len__=count)
     if not isinstance(loader, DataLoader):
-        return make_proxy(loader, __iter__=iterate, __len__=count)
-    kind = type(loader)
-    return clone(loader, type(kind.__name__, (kind,), {
-        "__iter__": iterate, "__len__": count, "ebsp_original": loader,
-        "dataset": watched("dataset"), "sampler": watched("sampler")}))
+        return make_proxy(loader, **methods)
+    joined = view(loader, **methods, ebsp_original=loader,
+                  dataset=watched("dataset"), sampler=watched("sampler"))
+    return joined if has_state(loader) else clone(loader, type(joined))

@@ -169,7 +169,7 @@ class TorchRun(LockstepRun):
         given = accelerate.unjoin(loader, find_original)
         self.loop.end_iteration()
         plain = accelerate.unwrap(given)
-        _loader.change(plain, self.sources, self._feed)
+        _loader.change(plain, self.sources, self.feed)
         _loader.watch_data(self.membership.datasets, plain,
                            _loader.describe(plain).get("sketch", ()))
         self.epochs.note_new_data()
@@ -277,7 +277,8 @@ def _join_loader(run: TorchRun, given: Any) -> Any:
 
     is_whole = _process.get_mini_batches() == "whole"
     joined = accelerate.rewrap(
-        given, _loader.join(loader, run.sources, run.loop, run.note_division),
+        given, _loader.join(loader, run.sources, run.feed, run.loop,
+                            run.note_division),
         count_skipped, read_accumulated if is_whole else None)
     run.offer_windows(joined, read_windows)
     return joined

@@ -14,6 +14,7 @@ from ... import _abi, _process
 from ..._error import Error
 from ..._libraries import lightning, names
 from ..._lockstep import trainings
+from ..._lockstep.bookmarks import has_state
 from ..._lockstep.choices import Choices
 from ..._lockstep.group import Group
 from ..._lockstep.loop import Left, Loop
@@ -185,8 +186,13 @@ class Strategy(_Base):  # type: ignore[misc]
         self._is_new = True
         if self._run:
             self._joined = self._run.take_loader(dataloader)
-        return make_proxy(dataloader, __len__=lambda _: len(dataloader),
-                          __iter__=lambda _: self._begin_iteration())
+        methods = {"__len__": lambda _: len(dataloader),
+                   "__iter__": lambda _: self._begin_iteration()}
+        if has_state(dataloader):
+            methods["state_dict"] = lambda _: (
+                dataloader if self._joined is None else self._joined
+            ).state_dict()
+        return make_proxy(dataloader, **methods)
 
     def _count_batches(self) -> int | None:
         return lightning.count_batches(self.lightning_module.trainer,

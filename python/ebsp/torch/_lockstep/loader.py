@@ -15,11 +15,13 @@ from ..._digest import digest
 from ..._error import Error
 from ..._generators import Generators
 from ..._libraries import pytorch
+from ..._lockstep.bookmarks import has_state
 from ..._lockstep.collation import Collation
 from ..._lockstep.datasets import Datasets
-from ..._lockstep.feeds import Feed, NumberedFeed, Samples, StreamFeed
+from ..._lockstep.feeds import Feed, NumberedFeed, Samples
 from ..._lockstep.group import Group
 from ..._lockstep.loop import Loop
+from ..._lockstep.stream_feed import StreamFeed
 from ..._script import DIVISION, DIVISION_BY_SAMPLES, find_use
 from .._generators import TorchGenerators
 from .._loaders import list_layers, stand_in
@@ -36,6 +38,12 @@ _LIBRARIES = "torch.", "accelerate.", "transformers."
 def _has_numbers(loader: Any) -> bool:
     return (isinstance(loader, DataLoader) and loader.batch_sampler is not None
             and not isinstance(loader.dataset, IterableDataset))
+
+
+def _is_stream(loader: Any) -> bool:
+    """A loader with `state_dict` keeps its own place among its samples. That is
+    right only if it reads whole mini-batches, from its own sampler."""
+    return has_state(loader) or not _has_numbers(loader)
 
 
 def _samplers(loader: Any) -> Iterator[Any]:
@@ -96,7 +104,7 @@ def _read_epoch(loader: Any) -> int:
 
 class _StreamCollator:
     """Takes the place of a stream's collate function, so that the samples come
-    out of the loader. See feeds.Collator."""
+    out of the loader. See stream_feed.Collator."""
 
     def __init__(self, loader: Any) -> None:
         self._own = loader.collate_fn
@@ -133,13 +141,13 @@ class _StreamCollator:
 def can_follow(loader: Any, sources: Sources | None, ahead: int) -> bool:
     """Whether it can take the place of a joined loader with these sources. The
     run has been told how far that reads ahead."""
-    if not _has_numbers(loader):
+    if _is_stream(loader):
         return not sources
     return bool(sources) and count_ahead(loader) <= ahead
 
 
 def make_sources(loader: Any) -> Sources | None:
-    return Sources(loader) if _has_numbers(loader) else None
+    return None if _is_stream(loader) else Sources(loader)
 
 
 def make_feed(loader: Any, sources: Sources | None, generators: Generators,
@@ -157,7 +165,9 @@ def make_feed(loader: Any, sources: Sources | None, generators: Generators,
 def _open_stream(loader: Any) -> tuple[Any, _StreamCollator | None]:
     if not isinstance(loader, DataLoader):
         return loader, None
-    if (isinstance(loader.batch_sampler, BatchSampler)
+    # Such a loader's persistent processes also serve the script's own loops.
+    is_shared = has_state(loader) and loader.persistent_workers
+    if (isinstance(loader.batch_sampler, BatchSampler) and not is_shared
             and loader.collate_fn is not default_collate):
         collator = _StreamCollator(loader)
         return clone_shielded(loader, collate_fn=collator,
@@ -173,7 +183,7 @@ def change(loader: Any, sources: Sources | None, feed: Feed | None) -> None:
         feed.take_stream(*_open_stream(loader))
 
 
-def join(loader: Any, sources: Sources | None, loop: Loop,
+def join(loader: Any, sources: Sources | None, feed: Feed | None, loop: Loop,
          on_division: Callable[[str, bool], None]) -> Any:
     """An object like `loader` that gives shares while the script trains.
     `on_division` gets the places at which the script divides by the length of
@@ -196,4 +206,12 @@ def join(loader: Any, sources: Sources | None, loop: Loop,
             alive.choose().begin()
         return loop.iterate(loader)
 
-    return stand_in(loader, train, on_length)
+    if not (has_state(loader) and isinstance(feed, StreamFeed)):
+        return stand_in(loader, train, on_length)
+    get_feed = weakref.ref(feed)
+
+    def state_dict(_: object) -> Any:
+        held = getattr(get_feed(), "state_after_window", None)
+        return loader.state_dict() if held is None else held
+
+    return stand_in(loader, train, on_length, state_dict=state_dict)

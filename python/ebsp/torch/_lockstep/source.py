@@ -16,10 +16,11 @@ from ..._digest import digest
 from ..._error import Error
 from ..._generators import are_equal
 from ..._libraries import pytorch
+from ..._lockstep.bookmarks import has_state
 from ..._lockstep.collation import Collation
 from ..._sketch import spread
 from .._generators import TorchGenerators
-from .._loaders import clone, find_generators
+from .._loaders import clone, find_generators, view
 from .._survey import PROBES, STACKED, Experiment, Surveyor, survey
 from .._table import fingerprint
 from .gate import Gate
@@ -45,9 +46,18 @@ def _start_process(own: Callable[[int], None] | None, number: int) -> None:
 
 
 def clone_shielded(loader: Any, **changes: object) -> Any:
-    """Its processes outlive a shutdown until the last checkpoint is taken."""
-    return clone(loader, None, **changes, worker_init_fn=partial(
-        _start_process, loader.worker_init_fn))
+    """Its processes outlive a shutdown until the last checkpoint is taken. A
+    loader with `state_dict` is not copied, because the script may ask it for
+    its place or give it one. Properties hide its own options then."""
+    changes["worker_init_fn"] = partial(_start_process, loader.worker_init_fn)
+    if not has_state(loader):
+        return clone(loader, None, **changes)
+    return view(loader, **{name: _make_constant(x)
+                           for name, x in changes.items()})
+
+
+def _make_constant(value: object) -> property:
+    return property(lambda _: value)
 
 
 def _draw_seed(loader: Any) -> torch.Generator:
