@@ -18,7 +18,7 @@ from .orders import Orders, Permutations
 # The bytes of a stream that are hashed for each mini-batch, on average. To
 # pack an array takes about as long as to hash _ARRAY_BYTES.
 _HASHED_BYTES, _ARRAY_BYTES = 256 << 10, 2 << 10
-_LEADING_BITS = 3  # so `digests` gets four whenever the position doubles
+_LEADING_BITS = 3  # four digests are kept while the position doubles
 
 
 class Cursor:
@@ -32,7 +32,7 @@ class Cursor:
         self.has_jumped = False  # in any iteration
         self.bookmarks = Bookmarks(None)
         self.orders = Orders(stream)
-        # Of the mini-batches of this iteration; see `_note` for the later ones.
+        # Of this iteration's first mini-batch, and of later ones by position.
         self.first_digest: int | None = None
         self.digests: dict[int, int] = {}
         self.stride = 1  # between two that may be hashed
@@ -101,7 +101,8 @@ class Cursor:
         """Counts a mini-batch. The digests get ever further apart, so that
         they fit into a state however long the epoch is."""
         n, rest = divmod(self.n_read, self.stride)
-        if rest == 0 and n % (1 << max(n.bit_length() - _LEADING_BITS, 0)) == 0:
+        gap = 1 << max(n.bit_length() - _LEADING_BITS, 0)
+        if rest == 0 and n % gap == 0:
             self.digests[self.n_read] = digest_batch(batch)
         self.n_read += 1
 

@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """The order of the lists that a stream holds.
 
-A stream that shuffles its shards in place depends on all earlier epochs. So the
-lead tells how each list is permuted at the start of an iteration, and a worker
-that has missed epochs permutes its own alike. Only numbers travel, because the
-items may be paths of one machine.
+A stream that shuffles its shards in place depends on all earlier epochs. So
+the lead tells how each list is permuted at the start of an iteration, and a
+worker that has missed epochs permutes its own alike. Only numbers travel,
+because the items may be paths of one machine.
 """
 from __future__ import annotations
 

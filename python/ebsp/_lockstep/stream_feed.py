@@ -157,8 +157,9 @@ class StreamFeed:
             self._collator.begin_iteration(self._next)
 
     def _repeat(self, iteration: int) -> bool:
-        """Many streams count their iterations, or draw a seed for each. Returns
-        whether one of those that this worker has missed is the members'."""
+        """Many streams count their iterations, or draw a seed for each. So a
+        worker makes up for those that it has missed. Returns whether it has
+        come to the members' stream."""
         cursor = self.cursor
         n_missed = iteration - self._first_missed
         if n_missed <= 0 or not cursor.can_reopen:

@@ -41,8 +41,8 @@ def _has_numbers(loader: Any) -> bool:
 
 
 def _is_stream(loader: Any) -> bool:
-    """A loader with `state_dict` keeps its own place among its samples. That is
-    right only if it reads whole mini-batches, from its own sampler."""
+    """A loader with `state_dict` keeps its own place among its samples. That
+    is right only if it reads whole mini-batches from its own sampler."""
     return has_state(loader) or not _has_numbers(loader)
 
 
