@@ -13,6 +13,8 @@
 #    define MADV_POPULATE_WRITE 23
 #endif
 
+#define PIECE ((uint64_t)256 << 20)
+
 static int32_t
 check_call(const struct ebsp_run *run, const struct ebsp_state *state)
 {
@@ -52,6 +54,26 @@ map_state(const struct ebsp_run *run, int fd, int sharing,
     return EBSP_OK;
 }
 
+/* This is faster than a fault for each page, but still takes about a second for
+ * each gigabyte.  So the run hears how far it is. */
+static void
+populate(struct ebsp_run *run, const struct ebsp_state *state)
+{
+    const uint64_t n = state->n_bytes;
+
+    for (uint64_t at = 0; at < n; at += PIECE) {
+        if (at == PIECE)
+            (void)ebsp_report(run, EBSP_REPORT_TASK,
+                              "it allocates the bytes of its state", n);
+        if (at > 0)
+            (void)ebsp_report(run, EBSP_REPORT_PROGRESS, NULL, at);
+        (void)madvise((char *)state->base + at, n - at < PIECE ? n - at : PIECE,
+                      MADV_POPULATE_WRITE);
+    }
+    if (n > PIECE)
+        (void)ebsp_report(run, EBSP_REPORT_TASK, NULL, 0);
+}
+
 int32_t
 ebsp_make_state(struct ebsp_run *run, struct ebsp_state *state)
 {
@@ -76,8 +98,8 @@ ebsp_make_state(struct ebsp_run *run, struct ebsp_state *state)
     while (r == EBSP_AGAIN);
     if (r == EBSP_OK)
         r = map_state(run, fds[0], MAP_SHARED, state);
-    if (r == EBSP_OK) /* this is faster than a fault for each page */
-        (void)madvise(state->base, state->n_bytes, MADV_POPULATE_WRITE);
+    if (r == EBSP_OK)
+        populate(run, state);
     return r;
 }
 

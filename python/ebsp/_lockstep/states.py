@@ -184,6 +184,7 @@ def _write(group: Group, replica: Replica, values: Values,
         sum(part.size for part in note), may_fail * _abi.STATE_IF_ROOM)
     total = len(state.note) + sum(x.nbytes for _, x in state.values.values())
     client.report(_abi.REPORT_TASK, _COPYING, total)
+    client.report(_abi.REPORT_PROGRESS)
     with _progress.show(client, _COPYING) as advance:
         for done in accumulate(_fill(group, replica, state, values, note)):
             advance(done, total)
