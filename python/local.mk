@@ -105,7 +105,6 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_lockstep/means.py \
 	python/ebsp/_lockstep/membership.py \
 	python/ebsp/_lockstep/notes.py \
-	python/ebsp/_lockstep/orders.py \
 	python/ebsp/_lockstep/overtime.py \
 	python/ebsp/_lockstep/passes.py \
 	python/ebsp/_lockstep/rates.py \

@@ -124,9 +124,9 @@ class Shards(torch.utils.data.IterableDataset):
     order, epoch = None, 0
     def __iter__(self):
         if sys.argv[1] == "copy" or not self.order:
-            self.order = bytearray(range(16))
+            self.order = list(range(16))
         random.Random(self.epoch).shuffle(self.order)
-        return iter(torch.tensor(list(self.order))[:, None] / 16)
+        return iter(torch.tensor(self.order)[:, None] / 16)
 model, shards = torch.nn.Linear(1, 1), Shards()
 opt = torch.optim.SGD(model.parameters(), 0.1)
 loader = ebsp.join(model, opt, torch.utils.data.DataLoader(shards, 4))

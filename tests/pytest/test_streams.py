@@ -100,11 +100,6 @@ class InPlace:
         return ([shard, i] for shard in self.shards for i in range(8))
 
 
-class Hidden(InPlace):
-    def __init__(self):
-        self.shards, self.epoch = bytearray(range(5)), 0
-
-
 class Counting:
     def __init__(self):
         self.count = 0
@@ -218,22 +213,22 @@ def test_the_script_may_set_the_epoch_after_the_preparation():
     assert read(late) == rest
 
 
-def lead_to_epoch(kind, epoch):
-    """Returns a late feed with the state at PLACE, and the lead's rest."""
+def lead_to_epoch(kind, epoch, place=PLACE):
+    """Returns a late feed with the state there, and the lead's rest."""
     lead = make_feed(stream := kind())
     for stream.epoch in range(epoch + 1):
         begin(lead, stream.epoch)
-    read(lead, PLACE - 1)
+    read(lead, place - 1)
     late = make_feed(stream := kind())
     stream.epoch = epoch
-    late.load(send(lead.save(PLACE)))
+    late.load(send(lead.save(place)))
     return late, read(lead)
 
 
 @pytest.mark.parametrize("prepares", [False, True])
 @pytest.mark.parametrize("epoch", [1, 3])
-@pytest.mark.parametrize("kind", [InPlace, Counting, Staged])
-def test_a_stream_may_depend_on_the_missed_epochs(kind, epoch, prepares):
+@pytest.mark.parametrize("kind", [Counting, Staged])
+def test_a_stream_may_count_the_missed_epochs(kind, epoch, prepares):
     late, rest = lead_to_epoch(kind, epoch)
     assert not prepares or late.prepare(epoch, None)
     late.open(epoch, PLACE)
@@ -241,20 +236,38 @@ def test_a_stream_may_depend_on_the_missed_epochs(kind, epoch, prepares):
 
 
 def test_a_resume_compares_more_than_the_first_mini_batch():
-    late, _ = lead_to_epoch(Hidden, 1)
+    late, _ = lead_to_epoch(InPlace, 1)
     assert late.compare_resumed(tell := mock.Mock())
     late.open(1, PLACE)
     assert late._is_same()
     tell.assert_called_once_with(False)
 
 
-def test_a_shuffle_by_the_script_undoes_the_preparation():
-    late, rest = lead_to_epoch(InPlace, 1)
-    assert late.prepare(1, None)
-    late.cursor.watch()
-    late.cursor._stream.shards.reverse()
-    late.open(1, PLACE)
-    assert read(late) == rest
+@pytest.mark.parametrize("kind, doubts", [(InPlace, True), (Counting, False)])
+def test_a_resumed_stream_with_other_values_is_not_checked(kind, doubts):
+    late, _ = lead_to_epoch(kind, 1, place=4)
+    late.compare_resumed(tell := mock.Mock())
+    late.open(1, 4)
+    tell.assert_called_once_with(True)
+    assert doubts == ("other values" in str(late._group.judge.mock_calls))
+
+
+def test_a_newcomer_that_has_entered_with_another_stream_leaves():
+    late, _ = lead_to_epoch(InPlace, 1)
+    late._group.leads, late._group.withdraw.side_effect = False, SystemExit
+    with pytest.raises(SystemExit):
+        late.open(1, PLACE)
+
+
+def test_a_seed_at_the_start_does_not_disturb_the_numbers_of_a_late_loop():
+    class Drawing:
+        def __iter__(self):
+            return iter([[random.random()]] * LENGTH)
+
+    late, _ = lead_to_epoch(Drawing, 0)
+    before = random.getstate()
+    late.open(0, PLACE)
+    assert late.has_next() and random.getstate() == before
 
 
 def test_the_digests_of_a_long_epoch_are_few():

@@ -9,11 +9,11 @@ from typing import Any, Callable, Iterable, Iterator
 
 from .. import _tree
 from .._generators import States
+from .._objects import digest_values
 from .bookmarks import (N_COMPARED, Attributes, Bookmark, Bookmarks, Change,
                         digest_batch, find_dataset, find_holder, load_state,
                         save_state)
 from .loading import CommonNumbers
-from .orders import Orders, Permutations
 
 # The bytes of a stream that are hashed for each mini-batch, on average. To
 # pack an array takes about as long as to hash _ARRAY_BYTES.
@@ -31,20 +31,20 @@ class Cursor:
         self.n_read = 0
         self.has_jumped = False  # in any iteration
         self.bookmarks = Bookmarks(None)
-        self.orders = Orders(stream)
         # Of this iteration's first mini-batch, and of later ones by position.
         self.first_digest: int | None = None
         self.digests: dict[int, int] = {}
         self.stride = 1  # between two that may be hashed
+        # When that first one was read: see `digest_values`, and the generators.
+        self.first_values = 0
+        self.first_numbers: States = {}
         # How the stream was before this iteration.
         self._seeds: States = {}
-        self._orders_at_start: Permutations | None = None  # not known
         self._origin, self._first_state = Attributes(None), b""
         self._is_misled = False  # by a bookmark, so it tries no further one
         self._loaded: list[Change] = []  # by the last jump
         self._digest_after_jump = 0
         self._watched = Attributes(None)
-        self._watched_orders: Permutations | None = None
 
     @property
     def has_state(self) -> bool:
@@ -56,11 +56,9 @@ class Cursor:
         return (hasattr(self._stream, "__dict__")
                 or not isinstance(self._stream, Iterator))
 
-    def open(self, seeds: States, orders: Permutations | None,
-             is_late: bool) -> list[Any]:
+    def open(self, seeds: States, is_late: bool) -> list[Any]:
         """Reads the first mini-batch. `is_late`: a jump may follow."""
         self.close()
-        self._orders_at_start = orders
         self._seeds, self._origin = seeds, Attributes(self._stream)
         self.bookmarks = Bookmarks(self._holder)
         first = self._begin(saves=is_late and self.has_state)
@@ -70,26 +68,22 @@ class Cursor:
         self.undo()  # the stream has begun at the last epoch's bookmark
         for change in loaded:
             change.undo()
-        return self.open(seeds, orders, is_late)
+        return self.open(seeds, is_late)
 
     def open_again(self) -> list[Any]:
         """Keeps what the last opening has done to the stream, until `undo`."""
         self._batches = iter(())
         return self._begin(saves=False)
 
-    def _rewind(self) -> None:
-        """Comes before each call of iter()."""
-        self._numbers.begin(self._seeds)
-        if self._orders_at_start is not None:
-            self.orders.load(self._orders_at_start)
-
     def _begin(self, saves: bool) -> list[Any]:
-        self._rewind()
+        self._numbers.begin(self._seeds)
         with self._numbers.drawing():
             self._first_state = (save_state(find_dataset(self._stream))
                                  if saves else b"")
             self._batches, self.n_read = iter(self._stream), 1
             first = list(islice(self._batches, 1))
+        self.first_values = digest_values(find_dataset(self._stream))
+        self.first_numbers = dict(self._numbers.states)
         self.first_digest, self.digests = None, {}
         for batch in first:
             self.first_digest = digest_batch(batch)
@@ -131,7 +125,7 @@ class Cursor:
         """Some streams, such as those of `datasets`, would begin every later
         epoch at a state that was loaded once."""
         self._batches, self.n_read = iter(()), 0
-        self._watched, self._watched_orders = Attributes(None), None
+        self._watched = Attributes(None)
         for change in filter(Change.lingers, self._loaded):
             change.undo_unless_in_state()
         self._loaded = list(filter(Change.lingers, self._loaded))
@@ -169,7 +163,7 @@ class Cursor:
     def _gives_same_batches(self, bookmark: Bookmark) -> bool:
         numbers = self._numbers
         with contextlib.suppress(Exception):
-            self._rewind()
+            numbers.begin(self._seeds)
             with numbers.drawing():
                 load_state(self._holder, bookmark.state)
                 self._batches = iter(self._stream)
@@ -198,11 +192,8 @@ class Cursor:
 
     def watch(self) -> None:
         self._watched = Attributes(self._stream)
-        self._watched_orders = self.orders.save()
 
     def is_disturbed(self) -> bool:
         """Tells, once, whether the stream has been changed since `watch`."""
         watched, self._watched = self._watched, Attributes(None)
-        orders, self._watched_orders = self._watched_orders, None
-        return bool(watched.list_changes()) or (
-            orders is not None and orders != self.orders.save())
+        return bool(watched.list_changes())

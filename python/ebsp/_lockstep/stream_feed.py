@@ -15,7 +15,6 @@ from .cuts import Cut, Plan, make_key
 from .feeds import ROWS, SINGLES, Samples, count_rows, find_rows, slice_rows
 from .group import Group
 from .loading import CommonNumbers
-from .orders import Permutations
 
 CATCHING_UP = "it reads its stream up to the run's mini-batch"
 _REPEATING = "it begins its stream once for each epoch that it has missed"
@@ -46,9 +45,9 @@ class StreamFeed:
         self._next: Any = _NOTHING
         self._last: list[Cut] = []  # with own rows
         self._seeds: States | None = None  # at the start of the stream
-        self._orders: Permutations | None = None  # of its lists, likewise
         self._digest: int | None = None  # of the members' first mini-batch
         self._digests: dict[int, int] = {}  # of some later ones, by position
+        self._values: int | None = None  # the lead's Cursor.first_values
         self._first_missed = 0  # the iteration after this worker's last
         self.state_after_window: Any = None  # of the loader, which reads on
         self._bookmark: Bookmark | None = None  # of the lead
@@ -80,9 +79,9 @@ class StreamFeed:
         self._plan, self._next = plan or SINGLES, _NOTHING
         self.first_key = make_key(iteration, position)
         cursor, is_disturbed = self.cursor, self.cursor.is_disturbed()
-        is_first, is_same = self._seeds is None, True
-        if is_first:
+        if self._seeds is None:
             self._begin_iteration()
+            self._skip(position)
         else:
             if is_disturbed:
                 cursor.close()
@@ -91,30 +90,37 @@ class StreamFeed:
                     self._group.start_again()
                 cursor.undo()
             is_same = self._rejoin(iteration) or self._repeat(iteration)
-        self._first_missed = iteration + 1
-        if position > 0:
-            self._next = _NOTHING
+            self._numbers.begin(cursor.first_numbers, self._numbers.states)
             self._skip(position)
-        if not is_first:
             self._judge_rejoined(is_same and cursor.has_met(self._digests))
+        self._first_missed = iteration + 1
 
     def _judge_rejoined(self, is_same: bool) -> None:
+        """Equal mini-batches so far do not show that a stream which remembers
+        earlier epochs goes on alike. After a resume no member can tell."""
         on_resume, self._on_resume = self._on_resume, None
+        has_missed = self._first_missed < self._iteration
         if not on_resume:
+            if has_missed and not (is_same or self._group.leads):
+                self.withdraw()
             self._judge(is_same)
             return
         on_resume(is_same)
         if not is_same:  # the run goes on with this stream
             self._digest, self._digests = self.cursor.first_digest, {}
+        elif has_missed and self._group.leads and self._values not in (
+                None, self.cursor.first_values):
+            self._group.judge(
+                _abi.REPORT_UNCHECKED, "the resumed stream holds other values "
+                "than before, and may depend on the epochs that it has missed",
+                can_check=False)
 
     def _begin_iteration(self) -> None:
         """A worker that has missed epochs gets a second chance to come to the
         lead's stream, and leaves before it would train on another."""
         group, iteration = self._group, self._iteration
-        self._seeds, self._orders = group.from_lead(
-            "the start of an epoch", lambda: (
-                self._generators.save(), self.cursor.orders.save())
-        ) or (None, None)
+        self._seeds = group.from_lead("the start of an epoch",
+                                      self._generators.save)
         self._read_first(iteration, is_late=False)
         if self._compare_first():
             return
@@ -144,7 +150,7 @@ class StreamFeed:
     def _read_first(self, iteration: int, is_late: bool) -> None:
         numbers, seeds = self._numbers, self._seeds or self._generators.save()
         self._opened, self.opened_at = (iteration, seeds), monotonic()
-        self._take_first(self.cursor.open(seeds, self._orders, is_late))
+        self._take_first(self.cursor.open(seeds, is_late))
         if not is_late:  # alone, all of that is drawn before the first step
             numbers.merge()
             numbers.begin(numbers.states)
@@ -183,9 +189,7 @@ class StreamFeed:
         Returns whether this worker has the members' stream. A jump that fails
         loses the cursor's place, so it has to promise more than that."""
         cursor, bookmark, is_same = self.cursor, self._bookmark, True
-        if self._is_open(iteration):
-            self._numbers.begin(self._seeds or {}, self._numbers.states)
-        else:
+        if not self._is_open(iteration):
             self._read_first(iteration, is_late=True)
             is_same = self._is_same()
         if bookmark:
@@ -199,6 +203,8 @@ class StreamFeed:
             show(self.cursor.n_read, position)
             return True
 
+        if position > 0:
+            self._next = _NOTHING
         with _progress.show(self._group.client, CATCHING_UP) as show:
             self.cursor.skip(position, goes_on)
 
@@ -299,7 +305,8 @@ class StreamFeed:
     def save(self, position: int) -> Any:
         bookmark = self.cursor.bookmarks.find(position)
         return self._seeds and {
-            **self._seeds, "orders": self._orders, "digest": self._digest,
+            **self._seeds, "digest": self._digest,
+            "values": self.cursor.first_values,
             "digests": {**self._digests, **self.cursor.digests},
             "bookmark": bookmark and list(bookmark)}
 
@@ -307,7 +314,7 @@ class StreamFeed:
         seeds = _tree.copy(state or {})
         if "lists" in seeds:  # an older ebsp has numbered a stateful loader
             seeds = dict(*seeds["seeds"][:1])
-        self._orders = seeds.pop("orders", None)
+        self._values = seeds.pop("values", None)
         self._digest = seeds.pop("digest", None)
         self._digests = seeds.pop("digests", {})
         bookmark = seeds.pop("bookmark", None)
