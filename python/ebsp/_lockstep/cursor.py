@@ -35,7 +35,7 @@ class Cursor:
         self.first_digest: int | None = None
         self.digests: dict[int, int] = {}
         self.stride = 1  # between two that may be hashed
-        # When that first one was read: see `digest_values`, and the generators.
+        # The stream's values and the generators after that first one.
         self.first_values = 0
         self.first_numbers: States = {}
         # How the stream was before this iteration.
