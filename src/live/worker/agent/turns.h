@@ -12,8 +12,7 @@ struct join;
 
 /* A run goes on without either socket; its descriptor is then -1. */
 struct turns {
-    int first_fd; /* while it is open, the other scripts let this one go first
-                   */
+    int first_fd; /* the other scripts let this one go first while it is open */
     int fd;       /* here the script says at which block it is */
     uv_poll_t poll;
     struct msg_wait place; /* the text is empty outside of a block */
