@@ -250,6 +250,28 @@ a_failed_packing_loses_nothing(const char *path, const char *pack)
        "events stay where they are if the pack cannot be written");
 }
 
+/* A reader that begins at the stream's end looks at the byte before it. */
+static void
+the_last_events_are_not_packed(const char *path, const char *pack)
+{
+    int n_packed = 0;
+
+    for (int i = 0; i < 100; i++) {
+        struct events *e;
+
+        fs_remove(path, NULL);
+        fs_remove(pack, NULL);
+        e = events_open(path, false, 0, NULL);
+        for (int k = 0; k < 100; k++) {
+            events_begin(e, 0, "checkpoint");
+            events_end(e);
+        }
+        (void)events_close(e, NULL);
+        n_packed += access(pack, F_OK) == 0;
+    }
+    ok(n_packed == 0, "the end of a run begins no packing: %d", n_packed);
+}
+
 int
 main(void)
 {
@@ -266,6 +288,7 @@ main(void)
     a_step_takes_little_more_than_its_noise();
     a_long_stream_is_packed(path, pack);
     a_failed_packing_loses_nothing(path, pack);
+    the_last_events_are_not_packed(path, pack);
     (void)fs_remove(run, NULL);
     mem_free(path);
     mem_free(pack);

@@ -154,18 +154,16 @@ pack_if_due(struct events *e)
 }
 
 /* Bytes that cannot be written stay in the buffer and are written later, so
- * nothing is lost unless the buffer gets too long. */
-void
-events_flush(struct events *e)
+ * nothing is lost unless the buffer gets too long.  Returns whether the file
+ * has grown and has all events. */
+static bool
+write_buffer(struct events *e)
 {
     size_t done = 0;
-    bool lost;
+    bool lost = e->b.bad;
 
-    if (e && e->stream)
-        e = e->stream;
-    if (!e || (e->b.len == 0 && !e->b.bad))
-        return;
-    lost = e->b.bad;
+    if (e->b.len == 0 && !lost)
+        return false;
     if (lost) { /* the last event is incomplete */
         e->b.len = e->whole;
         e->b.bad = false;
@@ -190,7 +188,15 @@ events_flush(struct events *e)
     e->b.len -= done;
     e->whole = e->b.len;
     e->flush_at = e->b.len + FLUSH_BYTES;
-    if (done > 0 && e->b.len == 0)
+    return done > 0 && e->b.len == 0;
+}
+
+void
+events_flush(struct events *e)
+{
+    if (e && e->stream)
+        e = e->stream;
+    if (e && write_buffer(e))
         pack_if_due(e);
 }
 
@@ -205,12 +211,14 @@ events_check(const struct events *e, struct err *err)
     return err_set(err, why->code, "%s", why->text);
 }
 
+/* It begins no packing, so the last events of a run stay in events.jsonl.  A
+ * reader that begins at the stream's end then needs no events.pack. */
 int
 events_sync(struct events *e, struct err *err)
 {
     if (!e)
         return 0;
-    events_flush(e);
+    (void)write_buffer(e);
     if (e->packer)
         finish_packing(e);
     if (fsync(e->fd) != 0 && errno != EINVAL && errno != EROFS)
