@@ -45,12 +45,16 @@ has_reported(const struct worker_slot *w)
     return w->stall.reported_ns > w->ordered_ns;
 }
 
+static bool
+is_report_fresh(const struct worker_slot *w)
+{
+    return has_reported(w) && clock_now_ns() - w->stall.reported_ns < REPORT_NS;
+}
+
 const char *
 stalls_get_present(const struct worker_slot *w, const char *otherwise)
 {
-    return has_reported(w) && clock_now_ns() - w->stall.reported_ns < REPORT_NS
-               ? w->stall.doing
-               : otherwise;
+    return is_report_fresh(w) ? w->stall.doing : otherwise;
 }
 
 bool
@@ -133,8 +137,8 @@ stalls_is_late(const struct worker_slot *w, int64_t *since_ns)
         *since_ns = w->coordinator->clock.ending_since_ns;
     else if (is_later_than(w, 0))
         *since_ns = now - w->stall.delay_ns;
-    else if (w->conn && waits_hold_up_run(w->coordinator) &&
-             stalls_is_away(w) && now - w->stall.reported_ns < REPORT_NS)
+    else if (w->conn && waits_hold_up_run(w->coordinator) && w->stall.is_away &&
+             is_report_fresh(w))
         *since_ns = w->ordered_ns;
     else
         return false;
