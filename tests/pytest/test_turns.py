@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from ebsp import _turns, main_process_first
+from ebsp import _turns, _whereabouts, main_process_first
 from ebsp._libraries import turns
 
 PACKAGE = Path(_turns.__file__).parent
@@ -94,6 +94,16 @@ def test_the_agent_hears_of_the_block_until_it_is_left(monkeypatch):
         assert [agent.recv(100).decode() for _ in range(3)] == [
             f"it waits for its turn at {line}",
             f"it runs the block at {line} first", ""]
+
+
+def test_a_worker_that_has_joined_tells_the_run_of_its_wait():
+    def look(seconds):
+        raise Waits(_whereabouts.describe(sys._getframe(1), is_away=True))
+
+    _turns.time.sleep = look
+    with other_worker(), pytest.raises(Waits, match="waits for its turn, at"):
+        with main_process_first():
+            pass
 
 
 def test_a_block_that_has_failed_is_not_finished():
