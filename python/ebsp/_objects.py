@@ -132,6 +132,11 @@ def is_array(x: Any) -> bool:
     return hasattr(type(x), "dtype") and hasattr(type(x), "shape")
 
 
+def has_state(x: Any) -> bool:
+    return all(hasattr(type(x), name)
+               for name in ("state_dict", "load_state_dict"))
+
+
 def is_generator(x: Any) -> bool:
     kind = type(x)
     return kind is random.Random or (

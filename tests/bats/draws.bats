@@ -127,25 +127,33 @@ class Shards(torch.utils.data.IterableDataset):
             self.order = list(range(16))
         random.Random(self.epoch).shuffle(self.order)
         return iter(torch.tensor(self.order)[:, None] / 16)
+torch.manual_seed(0)
 model, shards = torch.nn.Linear(1, 1), Shards()
 opt = torch.optim.SGD(model.parameters(), 0.1)
 loader = ebsp.join(model, opt, torch.utils.data.DataLoader(shards, 4))
 for epoch in range(ebsp.epoch(), int(sys.argv[2])):
-    shards.epoch = epoch
+    if sys.argv[1] != "one-seed":
+        shards.epoch = epoch
     for x in loader:
         opt.zero_grad()
-        model(x).mean().backward()
+        model(x).square().mean().backward()
         opt.step()
+print(model.weight.item(), file=open("weight", "w"))
 END
     resumes() {
         rm -rf run
         expect 0 run -r run -n "$1" -p balance --checkpoint-every 2 -- "$python" shards.py "$2" 3
         rm -r run/checkpoint-000000000012
+        mv weight unbroken
         expect 0 run --resume run
     }
+    is_unbroken() { paste weight unbroken | awk '{ exit ($1 - $2) ^ 2 > 1e-12 }'; }
     resumes 1 copy
     stdout_has "result: no difference found"
+    is_unbroken
     for n in 1 2; do
+        resumes $n one-seed
+        is_unbroken
         resumes $n in-place
         json_true run/summary.json '.verdict.reasons ==
             ["the resumed script has other data in this epoch than it had before"]'

@@ -235,6 +235,20 @@ def test_a_stream_may_count_the_missed_epochs(kind, epoch, prepares):
     assert read(late) == rest
 
 
+def test_a_vain_repetition_leaves_the_stream_as_it_was():
+    class Saved(Staged):
+        def state_dict(self):
+            return {"count": self.stages[0].count}
+
+        def load_state_dict(self, state):
+            self.stages[0].count = state["count"]
+
+    late = make_feed(stream := Saved())
+    late.load(lead_to_place(Plain())[1])
+    assert not late.prepare(2, 2)
+    assert stream.state_dict() == {"count": 0}
+
+
 def test_a_resume_compares_more_than_the_first_mini_batch():
     late, _ = lead_to_epoch(InPlace, 1)
     assert late.compare_resumed(tell := mock.Mock())

@@ -15,6 +15,7 @@ from typing import Any, Iterator, NamedTuple
 from .. import _tree
 from .._digest import digest
 from .._generators import States
+from .._objects import has_state
 
 N_COMPARED = 4  # mini-batches after a bookmark
 _TIME_PER_BOOKMARK = 1000  # as a multiple of the time that one takes
@@ -42,11 +43,6 @@ def digest_batch(batch: Any) -> int:
 
 def find_dataset(stream: Any) -> Any:
     return getattr(stream, "dataset", stream)
-
-
-def has_state(x: Any) -> bool:
-    return all(hasattr(type(x), name)
-               for name in ("state_dict", "load_state_dict"))
 
 
 def find_holder(stream: Any) -> Any:

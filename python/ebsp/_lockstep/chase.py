@@ -112,8 +112,6 @@ class Chase:
             self._feed.load(_tree.unpack(packed))
             epoch = epochs.run.count_epochs(iteration) if is_early else None
             if not self._feed.prepare(iteration, epoch):
-                if iteration > 0 and not is_early:
-                    self._feed.withdraw()
                 return 0  # the script has yet to make the stream of this epoch
             self._opened, self._race = iteration, Race()
         elif time.monotonic() < self._pause_end:

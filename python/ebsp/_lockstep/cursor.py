@@ -60,7 +60,7 @@ class Cursor:
         """Reads the first mini-batch. `is_late`: a jump may follow."""
         self.close()
         self._seeds, self._origin = seeds, Attributes(self._stream)
-        self.bookmarks = Bookmarks(self._holder)
+        self.bookmarks, self._first_state = Bookmarks(self._holder), b""
         first = self._begin(saves=is_late and self.has_state)
         loaded, self._loaded = self._loaded, []
         if not (loaded and self.first_digest == self._digest_after_jump):
@@ -78,8 +78,8 @@ class Cursor:
     def _begin(self, saves: bool) -> list[Any]:
         self._numbers.begin(self._seeds)
         with self._numbers.drawing():
-            self._first_state = (save_state(find_dataset(self._stream))
-                                 if saves else b"")
+            if saves:
+                self._first_state = save_state(find_dataset(self._stream))
             self._batches, self.n_read = iter(self._stream), 1
             first = list(islice(self._batches, 1))
         self.first_values = digest_values(find_dataset(self._stream))

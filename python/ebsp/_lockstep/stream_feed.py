@@ -102,7 +102,7 @@ class StreamFeed:
         has_missed = self._first_missed < self._iteration
         if not on_resume:
             if has_missed and not (is_same or self._group.leads):
-                self.withdraw()
+                self._withdraw()
             self._judge(is_same)
             return
         on_resume(is_same)
@@ -126,7 +126,7 @@ class StreamFeed:
             return
         if self._first_missed < iteration and not (self._is_same()
                                                    or self._repeat(iteration)):
-            self.withdraw()
+            self._withdraw()
         self._judge(self._compare_first())
 
     def _compare_first(self) -> bool:
@@ -141,7 +141,7 @@ class StreamFeed:
     def _is_same(self) -> bool:
         return self._digest in (None, self.cursor.first_digest)
 
-    def withdraw(self) -> NoReturn:
+    def _withdraw(self) -> NoReturn:
         self._group.withdraw(
             "its stream is not the lead's, after the epochs that it has "
             "missed: make each epoch's stream from a seed and the number of "
@@ -211,16 +211,21 @@ class StreamFeed:
     def prepare(self, iteration: int, epoch: int | None) -> bool:
         """Opens the cursor after `load`, in a worker that is no member.
         Returns whether that has the members' stream. `epoch` is what the
-        script has yet to tell the stream, if it does."""
+        script has yet to tell the stream, if it does. It is None if the script
+        has come to its loader, so that its stream will not change any more."""
         def succeeds(is_same: bool) -> bool:
             if not is_same:
                 self.cursor.undo()
             return is_same
 
-        return (succeeds(self._rejoin(iteration))
-                or epoch is not None and self.cursor.set_epoch(epoch)
-                and succeeds(self._rejoin(iteration))
-                or succeeds(self._repeat(iteration)))
+        is_same = (succeeds(self._rejoin(iteration))
+                   or epoch is not None and self.cursor.set_epoch(epoch)
+                   and succeeds(self._rejoin(iteration))
+                   or succeeds(self._repeat(iteration)))
+        # A rest may have cost it only the end of an earlier epoch.
+        if not is_same and epoch is None and iteration > 0:
+            self._withdraw()
+        return is_same
 
     def has_next(self) -> bool:
         if self._position >= self._plan.end:

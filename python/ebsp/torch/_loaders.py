@@ -10,7 +10,7 @@ import torch
 from torch.utils.data import DataLoader
 
 from .._libraries import pytorch
-from .._lockstep.bookmarks import has_state
+from .._objects import has_state
 
 
 def list_layers(sampler: Any) -> Iterator[Any]:

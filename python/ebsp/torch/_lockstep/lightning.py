@@ -14,10 +14,10 @@ from ... import _abi, _process
 from ..._error import Error
 from ..._libraries import lightning, names
 from ..._lockstep import trainings
-from ..._lockstep.bookmarks import has_state
 from ..._lockstep.choices import Choices
 from ..._lockstep.group import Group
 from ..._lockstep.loop import Left, Loop
+from ..._objects import has_state
 from ..._proof import finding
 from ..._turns import take_turn
 from .. import _proof

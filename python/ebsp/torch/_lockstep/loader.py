@@ -15,13 +15,13 @@ from ..._digest import digest
 from ..._error import Error
 from ..._generators import Generators
 from ..._libraries import pytorch
-from ..._lockstep.bookmarks import has_state
 from ..._lockstep.collation import Collation
 from ..._lockstep.datasets import Datasets
 from ..._lockstep.feeds import Feed, NumberedFeed, Samples
 from ..._lockstep.group import Group
 from ..._lockstep.loop import Loop
 from ..._lockstep.stream_feed import StreamFeed
+from ..._objects import has_state
 from ..._script import DIVISION, DIVISION_BY_SAMPLES, find_use
 from .._generators import TorchGenerators
 from .._loaders import list_layers, stand_in

@@ -16,8 +16,8 @@ from ..._digest import digest
 from ..._error import Error
 from ..._generators import are_equal
 from ..._libraries import pytorch
-from ..._lockstep.bookmarks import has_state
 from ..._lockstep.collation import Collation
+from ..._objects import has_state
 from ..._sketch import spread
 from .._generators import TorchGenerators
 from .._loaders import clone, find_generators, view
