@@ -175,6 +175,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/torch/_lockstep/__init__.py \
 	python/ebsp/torch/_lockstep/batch_norm.py \
 	python/ebsp/torch/_lockstep/buckets.py \
+	python/ebsp/torch/_lockstep/forwarding.py \
 	python/ebsp/torch/_lockstep/gate.py \
 	python/ebsp/torch/_lockstep/gathers.py \
 	python/ebsp/torch/_lockstep/partial.py \

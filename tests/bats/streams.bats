@@ -20,8 +20,12 @@ keeps_place() {
     keeps_place 'stream shuffled processes windows'
 }
 
+@test "a subclass that looks at a stream's mini-batches gets them collated" {
+    keeps_place 'centering forwarding'
+}
+
 # bats test_tags=extra
-@test "so it is under accelerate and Lightning" {
+@test "the state_dict is that of the script alone under accelerate and Lightning" {
     keeps_place 'accelerate lightning'
     rm -r alone joined
     keeps_place 'accelerate lightning' --mini-batches whole

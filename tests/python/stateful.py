@@ -41,6 +41,22 @@ def collate(samples):
     return torch.stack([x for x, in samples]),
 
 
+def collate_columns(samples):
+    return {"columns": collate(samples)[0].T}
+
+
+class Centering(StatefulDataLoader):
+    def __iter__(self):
+        for batch in super().__iter__():
+            is_collated = isinstance(batch, tuple)
+            yield (batch[0] - batch[0].mean(0),) if is_collated else batch
+
+
+class Forwarding(StatefulDataLoader):
+    def __iter__(self):
+        yield from super().__iter__()
+
+
 def make():
     torch.manual_seed(0)
     model = torch.nn.Linear(3, 1)
@@ -48,17 +64,18 @@ def make():
 
 
 def find_loss(model, batch):
-    return (model(batch[0]) - 1).square().mean()
+    x = batch["columns"].T if isinstance(batch, dict) else batch[0]
+    return (model(x) - 1).square().mean()
 
 
 def save(model, loader):
     return copy.deepcopy([model.state_dict(), loader.state_dict()])
 
 
-def loop(saved, data, in_windows=False, **options):
+def loop(saved, data, in_windows=False, kind=StatefulDataLoader, **options):
     """Returns the final model, and a checkpoint."""
     model, opt = make()
-    loader = ebsp.join(model, opt, StatefulDataLoader(data, BATCH, **options))
+    loader = ebsp.join(model, opt, kind(data, BATCH, **options))
     if saved:
         model.load_state_dict(saved[0])
         loader.load_state_dict(saved[1])
@@ -134,6 +151,10 @@ WAYS = {
     "processes": lambda saved: loop(saved, TensorDataset(SAMPLES),
                                     num_workers=1, persistent_workers=True),
     "windows": lambda saved: loop(saved, Stream(), in_windows=True),
+    "centering": lambda saved: loop(saved, Stream(), kind=Centering,
+                                    collate_fn=collate),
+    "forwarding": lambda saved: loop(saved, Stream(), kind=Forwarding,
+                                     collate_fn=collate_columns),
     "accelerate": accelerated, "lightning": lightning}
 
 for way in sys.argv[1:]:

@@ -30,6 +30,7 @@
     loader.py      cuts the mini-batches of a DataLoader
     source.py      draws and loads them, also through a subclass
     gate.py        for a subclass that loads in a thread
+    forwarding.py  whether a subclass looks at its mini-batches
     derived.py     the script's other loaders
     saving.py      torch.save in all workers
     verdict.py     says whether the run trains what the script trains alone

@@ -27,6 +27,7 @@ from .._generators import TorchGenerators
 from .._loaders import list_layers, stand_in
 from .._sketch import sketch_samples
 from .._survey import Surveyor, copy_samples, survey_samples
+from .forwarding import only_forwards
 from .source import Sources, clone_shielded, count_ahead
 
 # Lists that the lead draws together from a sampler of these libraries. Other
@@ -168,7 +169,8 @@ def _open_stream(loader: Any) -> tuple[Any, _StreamCollator | None]:
     # Such a loader's persistent processes also serve the script's own loops.
     is_shared = has_state(loader) and loader.persistent_workers
     if (isinstance(loader.batch_sampler, BatchSampler) and not is_shared
-            and loader.collate_fn is not default_collate):
+            and loader.collate_fn is not default_collate
+            and only_forwards(loader)):
         collator = _StreamCollator(loader)
         return clone_shielded(loader, collate_fn=collator,
                               pin_memory=False), collator
