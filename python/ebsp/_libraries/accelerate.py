@@ -162,9 +162,20 @@ def rewrap(loader: Any, joined: Any, count_skipped: Callable[[], int],
             yield from as_epoch(self, count_skipped, accumulation.read(self))
         else:
             _catch_up(self, count_skipped)
-            yield from type(loader).__iter__(self)
+            yield from _allow_empty(self, type(loader).__iter__(self))
 
     return wrap_like(loader, joined, __iter__=iterate)
+
+
+def _allow_empty(loader: Any, batches: Iterator[Any]) -> Iterator[Any]:
+    """The prepared loader of a stream fails on an epoch without mini-batches.
+    All epochs are like that which a worker skips, or begins after the end."""
+    try:
+        yield from batches
+    except ValueError as error:
+        if not str(error).startswith("Batch does not contain any data"):
+            raise
+        loader.end()
 
 
 def unjoin(loader: Any, find_original: Callable[[Any], Any]) -> Any:
