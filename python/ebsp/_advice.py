@@ -88,8 +88,8 @@ def complete_advice(text: str) -> str | None:
     if _tool.parts and re.search(r"(to|before) ebsp\.join|join was not", text):
         return f"a trainer calls ebsp.join itself, with {_tool.parts}"
     if PACKAGE != "ebsp" and _CALL.search(text):
-        return ("a script that imports ebsp no longer joins by itself, so for "
-                f"a function of ebsp it needs {_tool.lines}")
+        return (f"for a function of ebsp the script needs {_tool.lines}, "
+                "because with that import it no longer joins by itself")
     return None
 
 

@@ -19,6 +19,7 @@ from ._error import PACKAGE
 
 # These ask for a length only to draw a bar, or to pass it on.
 LIBRARIES = ("ebsp", PACKAGE, "rich", "torch", "tqdm")
+LOADER = "torch.utils.data"  # the package whose code calls a data set
 
 _SITE = re.compile(r"/(site|dist)-packages/")
 LENGTH = re.compile(r"\blen\([\w.]+\)")

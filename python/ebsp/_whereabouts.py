@@ -17,10 +17,9 @@ from . import _abi, _exit
 from ._client import Client
 from ._error import Error, get_gpu_advice, is_about_gpus
 from ._libraries.names import on_undo
-from ._script import get_module, name_place
+from ._script import LOADER, get_module, name_place
 
 _LOOK_SECONDS = 1.5
-_LOADER = "torch.utils.data"
 
 _watched: tuple[int, Callable[[], bool]] | None = None
 
@@ -58,7 +57,7 @@ def describe(frame: FrameType, is_away: bool) -> str | None:
         doing = "waits for its turn"
     elif is_away:
         doing = "is outside of its training loop"
-    elif any(get_module(x).startswith(_LOADER) for x, _ in stack):
+    elif any(get_module(x).startswith(LOADER) for x, _ in stack):
         doing = "waits for its DataLoader"
     else:
         doing = "is in a training step"

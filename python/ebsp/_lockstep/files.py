@@ -16,7 +16,8 @@ from typing import Any, Callable, Iterator
 from .. import _advice
 from .._earlier import EarlierModels, find_replaced_path, find_watched_path
 from .._libraries import python
-from .._script import is_users, name_line, name_place, tells_workers_apart
+from .._script import (LOADER, get_module, is_users, name_line, name_place,
+                       tells_workers_apart)
 from .claims import Claims
 from .group import Group
 from .sinks import list_outputs
@@ -229,7 +230,11 @@ class Files:
 
     def warn_of_clash(self) -> None:
         stack = list(traceback.walk_stack(sys._getframe()))
-        if any(is_users(frame) for frame, _ in stack):
+        if any(get_module(frame).startswith(LOADER) for frame, _ in stack):
+            self._group.warn(
+                "the loader writes the same file in several workers: that is "
+                "harmless for a cache which is made for several processes")
+        elif any(is_users(frame) for frame, _ in stack):
             self._group.warn(
                 f"{name_place(stack)}: several workers write the same file, "
                 f"which may damage it or fail: {_advice.leave_to_lead()}")
