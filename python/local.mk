@@ -63,6 +63,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_libraries/safetensors.py \
 	python/ebsp/_libraries/sentence_transformers.py \
 	python/ebsp/_libraries/signatures.py \
+	python/ebsp/_libraries/torchdata.py \
 	python/ebsp/_libraries/trackers.py \
 	python/ebsp/_libraries/trl.py \
 	python/ebsp/_libraries/transformers.py \

@@ -60,3 +60,61 @@ END
         json_true run/summary.json '.verdict.result != "different"'
     done
 }
+
+# bats test_tags=extra
+@test "a stateful loader resumes between two epochs, also a stream under accelerate" {
+    need_newest_python
+    cat >epochs.py <<'END'
+import os, subprocess, sys, accelerate, torch, ebsp.torch as ebsp
+from torch.utils.data import DataLoader, IterableDataset
+samples = torch.arange(16.0)[:, None] / 16
+class Stream(IterableDataset):
+    def __iter__(self):
+        return iter(samples[torch.randperm(16)])
+torch.manual_seed(0)
+model = torch.nn.Linear(1, 1)
+accelerator = accelerate.Accelerator(
+    dataloader_config=accelerate.DataLoaderConfiguration(use_stateful_dataloader=True))
+model, opt, loader = accelerator.prepare(
+    model, torch.optim.SGD(model.parameters(), 0.1),
+    DataLoader(Stream(), 4) if sys.argv[1] == "stream" else DataLoader(samples, 4, True))
+loader = ebsp.join(model, opt, loader)
+for epoch in range(3):
+    for x in loader:
+        if ebsp.steps() == 7 and "EBSP_RANK" in os.environ:
+            subprocess.run([sys.argv[2], "ctl", "run", "stop"], check=True)
+        opt.zero_grad()
+        model(x).square().mean().backward()
+        opt.step()
+print(model.weight.item(), file=open("weight", "w"))
+END
+    for kind in shuffled stream; do
+        rm -rf run
+        "$python" epochs.py $kind
+        mv weight alone
+        expect 0 run -r run -n 1 -p balance -- "$python" epochs.py $kind "$EBSP"
+        [ -d run/checkpoint-000000000008 ]
+        expect 0 run --resume run
+        stdout_has "not checked, because the stream was resumed between two epochs"
+        paste weight alone | awk '{ exit ($1 - $2) ^ 2 > 1e-12 }'
+    done
+}
+
+@test "a data set that writes a cache is not told to leave that to the lead" {
+    cat >cached.py <<'END'
+import torch, ebsp.torch as ebsp
+class Cached(torch.utils.data.IterableDataset):
+    def __iter__(self):
+        for i in range(16):
+            open(f"cache-{i}", "w").close()
+            yield torch.ones(1)
+model = torch.nn.Linear(1, 1)
+opt = torch.optim.SGD(model.parameters(), 0.1)
+for x in ebsp.join(model, opt, torch.utils.data.DataLoader(Cached(), 4)):
+    model(x).mean().backward()
+    opt.step()
+END
+    expect 0 run -n 2 -p balance -- "$python" cached.py
+    stderr_has "the loader writes the same file in several workers"
+    [[ $stderr != *ebsp.evaluates* ]]
+}

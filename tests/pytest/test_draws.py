@@ -114,6 +114,7 @@ def test_a_resumed_stream_that_the_script_changes_is_not_checked(data_vary):
     epochs.jump()
     epochs.begin()
     datasets = Datasets(group, epochs, None)
-    datasets.load(send({**datasets.save(), "final": False}), has_members=False)
+    datasets.load(send({"datasets": datasets.save(), "final": False}),
+                  has_members=False)
     datasets.admit()
     assert group.judge.called == data_vary

@@ -14,6 +14,7 @@ it uses. The rest of the package uses only their public interfaces.
     trl.py           the groups and figures of TRL's trainers
     sentence_transformers.py  the losses that compare samples with each other
     safetensors.py   the saving of its files
+    torchdata.py     the iterator that a StatefulDataLoader prepares
     trackers.py      the trackers, which only the lead opens
     turns.py         main_process_first and its like
     python.py        the audit hook, tracing, the exit, and the heap

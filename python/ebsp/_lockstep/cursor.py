@@ -9,6 +9,7 @@ from typing import Any, Callable, Iterable, Iterator
 
 from .. import _tree
 from .._generators import States
+from .._libraries import torchdata
 from .._objects import digest_values
 from .bookmarks import (N_COMPARED, Attributes, Bookmark, Bookmarks, Change,
                         digest_batch, find_dataset, find_holder, load_state,
@@ -69,6 +70,10 @@ class Cursor:
         for change in loaded:
             change.undo()
         return self.open(seeds, is_late)
+
+    def miss_first_epoch(self) -> None:
+        """Drops what the stream has prepared for that."""
+        torchdata.drop_prepared_iterator(self._stream)
 
     def open_again(self) -> list[Any]:
         """Keeps what the last opening has done to the stream, until `undo`."""

@@ -34,7 +34,6 @@ class Datasets:
         self._group, self._epochs, self._stream = group, epochs, stream
         self._odd: set[int] = set()  # the ranks whose data differ
         self._stored: Sketch | None = None  # in the checkpoint that it resumes
-        self._had_changed = False  # the stream, before that checkpoint
         self._n_departures = 0  # at the last step
         self.watch(lambda: None, None, ())
 
@@ -96,9 +95,13 @@ class Datasets:
         stored, self._stored = self._stored, None
         self.describe()
         self.note_reload()
-        if stored is not None and (self._epochs.run.data_vary
-                                   or self._had_changed):
+        if stored is not None and self._epochs.run.data_vary:
             self._check_resumed(stored)
+        elif stored is not None and self._stream and self._epochs.current > 0:
+            self._group.judge(
+                _abi.REPORT_UNCHECKED, "the stream was resumed between two "
+                "epochs, and may depend on those that it has missed",
+                can_check=False)
         self._compare()
 
     def _check_resumed(self, stored: Sketch) -> None:
@@ -172,13 +175,8 @@ class Datasets:
 
     # ---- the state ----
 
-    def save(self) -> dict[str, Any]:
-        """Returns entries of the state. A stream may change itself while it is
-        read, as when it shuffles its shards in place, but a resumed script has
-        it as it was at the start."""
-        return {"datasets": [self._odd, self._sketch],
-                "stream_has_changed": (not self._make and
-                                       glance(self._find()) != self._sketched)}
+    def save(self) -> list[Any]:
+        return [self._odd, self._sketch]
 
     def load(self, state: dict[str, Any], has_members: bool) -> None:
         """The feed has loaded the state already."""
@@ -187,10 +185,9 @@ class Datasets:
             odd, sketch = state.get("datasets") or (odd, sketch)
         self._odd = set(odd if has_members else ())
         self._stored = None if has_members else sketch
-        if self._stream and not has_members:
-            self._had_changed = state.get("stream_has_changed", False)
-            if self._stream.compare_resumed(self._judge_resumed):
-                self._stored = None
+        if (self._stream and not has_members
+                and self._stream.compare_resumed(self._judge_resumed)):
+            self._stored = None
 
 
 class SharedData:

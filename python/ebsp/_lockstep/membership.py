@@ -365,7 +365,7 @@ class Membership:
                 "cutter": self._group.cutter.save(),
                 "feed": self._feed.save(position) if self._feed else None,
                 "generators": replica.generators.save(),
-                "draws": self.draws.save(), **self.datasets.save(),
+                "draws": self.draws.save(), "datasets": self.datasets.save(),
                 "variables": self.variables.save(),
                 "rates": self.rates.save(replica.get_rates()),
                 "unstepped": passes.n_unstepped, "final": False,

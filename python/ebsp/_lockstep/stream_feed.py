@@ -150,6 +150,8 @@ class StreamFeed:
     def _read_first(self, iteration: int, is_late: bool) -> None:
         numbers, seeds = self._numbers, self._seeds or self._generators.save()
         self._opened, self.opened_at = (iteration, seeds), monotonic()
+        if self._first_missed == 0 < iteration:
+            self.cursor.miss_first_epoch()
         self._take_first(self.cursor.open(seeds, is_late))
         if not is_late:  # alone, all of that is drawn before the first step
             numbers.merge()
