@@ -169,7 +169,7 @@ def rewrap(loader: Any, joined: Any, count_skipped: Callable[[], int],
 
 def _allow_empty(loader: Any, batches: Iterator[Any]) -> Iterator[Any]:
     """The prepared loader of a stream fails on an epoch without mini-batches.
-    All epochs are like that which a worker skips, or begins after the end."""
+    A worker has none in the epochs that it skips, and after a stop."""
     try:
         yield from batches
     except ValueError as error:

@@ -72,7 +72,7 @@ class Cursor:
         return self.open(seeds, is_late)
 
     def miss_first_epoch(self) -> None:
-        """Drops what the stream has prepared for that."""
+        """Drops what the stream has prepared for its first epoch."""
         torchdata.drop_prepared_iterator(self._stream)
 
     def open_again(self) -> list[Any]:

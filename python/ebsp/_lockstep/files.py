@@ -232,8 +232,9 @@ class Files:
         stack = list(traceback.walk_stack(sys._getframe()))
         if any(get_module(frame).startswith(LOADER) for frame, _ in stack):
             self._group.warn(
-                "the loader writes the same file in several workers: that is "
-                "harmless for a cache which is made for several processes")
+                f"{name_place(stack)}: the loader writes the same file in "
+                "several workers, which is harmless for a cache that is made "
+                "for several processes")
         elif any(is_users(frame) for frame, _ in stack):
             self._group.warn(
                 f"{name_place(stack)}: several workers write the same file, "

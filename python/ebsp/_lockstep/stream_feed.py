@@ -224,7 +224,7 @@ class StreamFeed:
                    or epoch is not None and self.cursor.set_epoch(epoch)
                    and succeeds(self._rejoin(iteration))
                    or succeeds(self._repeat(iteration)))
-        # A rest may have cost it only the end of an earlier epoch.
+        # A worker that has begun every earlier epoch may have rested in one.
         if not is_same and epoch is None and iteration > 0:
             self._withdraw()
         return is_same

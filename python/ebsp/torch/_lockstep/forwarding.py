@@ -6,14 +6,14 @@ runs in a forked process, and reads nothing from the data set.
 """
 from __future__ import annotations
 
-import itertools
+from itertools import islice
 from typing import Any
 
 from .._sketch import call_in_fork
 
 # Their loaders do no more with a mini-batch than to move it to a device.
 _LIBRARIES = "torch.", "torchdata.", "accelerate."
-_BATCHES = 16  # a subclass may read some ahead
+_BATCHES = 256  # a subclass may look only at some, as mixup does by chance
 
 
 def only_forwards(loader: Any) -> bool:
@@ -34,7 +34,9 @@ def _send_dummy(loader: Any) -> bool:
             return object.__getattribute__(self, name)
 
     dummy = Dummy()
+    base: Any
     for base in type(loader).__mro__:
         if base.__module__.startswith(_LIBRARIES):
-            base.__iter__ = lambda _: itertools.repeat(dummy, _BATCHES)
-    return next(iter(loader)) is dummy and not asked
+            base.__iter__ = lambda _: iter([dummy] * 2 * _BATCHES)
+    given = set(map(id, islice(loader, _BATCHES)))
+    return given == {id(dummy)} and not asked
