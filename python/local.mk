@@ -109,6 +109,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_lockstep/overtime.py \
 	python/ebsp/_lockstep/passes.py \
 	python/ebsp/_lockstep/rates.py \
+	python/ebsp/_lockstep/remains.py \
 	python/ebsp/_lockstep/replica.py \
 	python/ebsp/_lockstep/rows.py \
 	python/ebsp/_lockstep/run.py \

@@ -176,14 +176,3 @@ def glance(data: object) -> int:
         id(x) if get_attributes(x) and not is_array(x) or is_generator(x)
         else mark(x) for _, x in walk({0: data}, lambda x: list_parts(
             x, "__getitem__", "__iter__", n_items=8, n_entries=64), 128)))
-
-
-def digest_values(data: object) -> int:
-    """Of some values that the script's own objects hold, with the states of
-    generators. Unlike `glance` it gives the same in another process."""
-    def enter(x: Any) -> Parts:
-        is_open = is_own(x) or (type(x) is FunctionType
-                                and is_of_script(x.__module__))
-        return list_parts(x, "__iter__", n_entries=64) if is_open else {}
-
-    return digest(mark(x) for _, x in walk({0: data}, enter, 256))

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """A worker that comes late to a stream gets the mini-batches of the lead."""
+import itertools
 import random
 from unittest import mock
 
@@ -119,6 +120,41 @@ class Staged:
         return iter(self.stages[0])
 
 
+class Stage(Counting):
+    """A part of a library's pipeline. Its epochs begin alike, as shuffled
+    shards may by chance."""
+
+    __module__ = "torch"
+
+    def __init__(self):
+        self.count, self.folder = 0, f"cache-{random.SystemRandom().random()}"
+
+    def __iter__(self):
+        return ([i >= PLACE and count, i] for count, i in super().__iter__())
+
+
+class Late(Stage):
+    """It counts an epoch at its end."""
+
+    __module__ = "torch"
+
+    def __iter__(self):
+        yield from ([i >= PLACE and self.count, i] for i in range(LENGTH))
+        self.count += 1
+
+
+class Persistent:
+    """Its count lies where no walk finds it, as in another process."""
+
+    persistent_workers = True
+
+    def __init__(self):
+        self.begins = map(iter, itertools.repeat(Stage()))
+
+    def __iter__(self):
+        return next(self.begins)
+
+
 @pytest.fixture(autouse=True)
 def frequent_bookmarks(monkeypatch):
     monkeypatch.setattr(bookmarks, "_TIME_PER_BOOKMARK", 0)
@@ -217,6 +253,7 @@ def lead_to_epoch(kind, epoch, place=PLACE):
     """Returns a late feed with the state there, and the lead's rest."""
     lead = make_feed(stream := kind())
     for stream.epoch in range(epoch + 1):
+        read(lead, 2 * LENGTH)
         begin(lead, stream.epoch)
     read(lead, place - 1)
     late = make_feed(stream := kind())
@@ -227,12 +264,39 @@ def lead_to_epoch(kind, epoch, place=PLACE):
 
 @pytest.mark.parametrize("prepares", [False, True])
 @pytest.mark.parametrize("epoch", [1, 3])
-@pytest.mark.parametrize("kind", [Counting, Staged])
+@pytest.mark.parametrize("kind", [Counting, Staged, Stage, Persistent])
 def test_a_stream_may_count_the_missed_epochs(kind, epoch, prepares):
     late, rest = lead_to_epoch(kind, epoch)
     assert not prepares or late.prepare(epoch, None)
     late.open(epoch, PLACE)
     assert read(late) == rest
+
+
+@pytest.mark.parametrize("kind", [Stage, Persistent])
+def test_a_worker_that_enters_between_two_epochs_counts_too(kind):
+    lead, late = make_feed(kind()), make_feed(kind())
+    for epoch in range(3):
+        begin(lead, epoch)
+    first = [lead.cursor.first_digest, lead.cursor.remains.counts]
+    late._group.lead, late._group.gather = 1, lambda _, own: {0: own, 1: first}
+    begin(late, 2)
+    assert read(late) == read(lead)
+
+
+def test_an_idle_count_does_not_spoil_a_stream_that_the_script_seeds():
+    class Both(Counting):
+        rng = None
+
+        def __iter__(self):
+            return ([self.rng.random()] for _ in super().__iter__())
+
+    lead, late = make_feed(first := Both()), make_feed(second := Both())
+    for epoch in range(3):
+        first.rng, second.rng = random.Random(epoch), random.Random(epoch)
+        begin(lead, epoch)
+    late.load(send(lead.save(1)))
+    late.open(2, 1)
+    assert read(late) == read(lead)
 
 
 def test_a_vain_repetition_leaves_the_stream_as_it_was():
@@ -257,13 +321,16 @@ def test_a_resume_compares_more_than_the_first_mini_batch():
     tell.assert_called_once_with(False)
 
 
-@pytest.mark.parametrize("kind, doubts", [(InPlace, True), (Counting, False)])
-def test_a_resumed_stream_with_other_values_is_not_checked(kind, doubts):
+@pytest.mark.parametrize("kind, doubt", [
+    (InPlace, "other values"), (Late, "other values"),
+    (Persistent, "persistent workers"), (Counting, None), (Stage, None)])
+def test_a_resumed_stream_with_other_values_is_not_checked(kind, doubt):
     late, _ = lead_to_epoch(kind, 1, place=4)
     late.compare_resumed(tell := mock.Mock())
     late.open(1, 4)
     tell.assert_called_once_with(True)
-    assert doubts == ("other values" in str(late._group.judge.mock_calls))
+    judge = late._group.judge
+    assert doubt in str(judge.mock_calls) if doubt else not judge.called
 
 
 def test_a_newcomer_that_has_entered_with_another_stream_leaves():

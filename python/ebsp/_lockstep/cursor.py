@@ -10,11 +10,12 @@ from typing import Any, Callable, Iterable, Iterator
 from .. import _tree
 from .._generators import States
 from .._libraries import torchdata
-from .._objects import digest_values
+from .._objects import Parts
 from .bookmarks import (N_COMPARED, Attributes, Bookmark, Bookmarks, Change,
                         digest_batch, find_dataset, find_holder, load_state,
                         save_state)
 from .loading import CommonNumbers
+from .remains import Remains, find_remains, read_values
 
 # The bytes of a stream that are hashed for each mini-batch, on average. To
 # pack an array takes about as long as to hash _ARRAY_BYTES.
@@ -25,19 +26,21 @@ _LEADING_BITS = 3  # four digests are kept while the position doubles
 class Cursor:
     """A list in a result has one mini-batch, or none at the stream's end."""
 
-    def __init__(self, stream: Iterable[Any], numbers: CommonNumbers) -> None:
-        self._stream, self._numbers = stream, numbers
+    def __init__(self, stream: Iterable[Any], numbers: CommonNumbers,
+                 at_join: Parts) -> None:
+        """`at_join` has the values of the script's first stream."""
+        self._stream, self._numbers, self._at_join = stream, numbers, at_join
         self._holder = find_holder(stream)
         self._batches: Iterator[Any] = iter(())
-        self.n_read = 0
+        self.n_read = self._n_begun = 0
         self.has_jumped = False  # in any iteration
         self.bookmarks = Bookmarks(None)
         # Of this iteration's first mini-batch, and of later ones by position.
         self.first_digest: int | None = None
         self.digests: dict[int, int] = {}
         self.stride = 1  # between two that may be hashed
-        # The stream's values and the generators after that first one.
-        self.first_values = 0
+        # The stream and the generators after that first one.
+        self.remains = Remains(0, {}, False)
         self.first_numbers: States = {}
         # How the stream was before this iteration.
         self._seeds: States = {}
@@ -85,9 +88,12 @@ class Cursor:
         with self._numbers.drawing():
             if saves:
                 self._first_state = save_state(find_dataset(self._stream))
+            before = read_values(self._stream)
             self._batches, self.n_read = iter(self._stream), 1
             first = list(islice(self._batches, 1))
-        self.first_values = digest_values(find_dataset(self._stream))
+        self._n_begun += 1
+        self.remains = find_remains(self._at_join, before,
+                                    read_values(self._stream), self._n_begun)
         self.first_numbers = dict(self._numbers.states)
         self.first_digest, self.digests = None, {}
         for batch in first:

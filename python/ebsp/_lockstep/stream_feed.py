@@ -15,6 +15,7 @@ from .cuts import Cut, Plan, make_key
 from .feeds import ROWS, SINGLES, Samples, count_rows, find_rows, slice_rows
 from .group import Group
 from .loading import CommonNumbers
+from .remains import read_values
 
 CATCHING_UP = "it reads its stream up to the run's mini-batch"
 _REPEATING = "it begins its stream once for each epoch that it has missed"
@@ -38,6 +39,7 @@ class StreamFeed:
                  collator: Collator | None = None) -> None:
         self._group, self._generators = group, generators
         self._numbers = CommonNumbers(group, generators)
+        self._at_join = read_values(stream)
         self.take_stream(stream, collator)
         self._iteration = self._position = self.first_key = 0
         self._plan = SINGLES
@@ -47,7 +49,8 @@ class StreamFeed:
         self._seeds: States | None = None  # at the start of the stream
         self._digest: int | None = None  # of the members' first mini-batch
         self._digests: dict[int, int] = {}  # of some later ones, by position
-        self._values: int | None = None  # the lead's Cursor.first_values
+        self._values: int | None = None  # the digest of the lead's Remains
+        self._counts: dict[str, int] = {}  # of those, too
         self._first_missed = 0  # the iteration after this worker's last
         self.state_after_window: Any = None  # of the loader, which reads on
         self._bookmark: Bookmark | None = None  # of the lead
@@ -57,7 +60,8 @@ class StreamFeed:
     def take_stream(self, stream: Iterable[Any],
                     collator: Collator | None) -> None:
         """The iterations from now on read this one."""
-        self.cursor, self._collator = Cursor(stream, self._numbers), collator
+        self.cursor = Cursor(stream, self._numbers, self._at_join)
+        self._collator = collator
         self._opened: tuple[int, States] | None = None  # iteration and seeds
         self._has_samples = False  # this iteration yields Samples
         self.slicer = Slicer(self._group, self._survey, self._load_rows)
@@ -108,12 +112,16 @@ class StreamFeed:
         on_resume(is_same)
         if not is_same:  # the run goes on with this stream
             self._digest, self._digests = self.cursor.first_digest, {}
-        elif has_missed and self._group.leads and self._values not in (
-                None, self.cursor.first_values):
+        elif has_missed and self._group.leads and (doubt := self._find_doubt()):
             self._group.judge(
-                _abi.REPORT_UNCHECKED, "the resumed stream holds other values "
-                "than before, and may depend on the epochs that it has missed",
-                can_check=False)
+                _abi.REPORT_UNCHECKED, f"the resumed stream {doubt}, and may "
+                "depend on the epochs that it has missed", can_check=False)
+
+    def _find_doubt(self) -> str | None:
+        remains = self.cursor.remains
+        if self._values not in (None, remains.digest):
+            return "holds other values than before"
+        return "lives in persistent workers" if remains.are_hidden else None
 
     def _begin_iteration(self) -> None:
         """A worker that has missed epochs gets a second chance to come to the
@@ -122,24 +130,33 @@ class StreamFeed:
         self._seeds = group.from_lead("the start of an epoch",
                                       self._generators.save)
         self._read_first(iteration, is_late=False)
-        if self._compare_first():
+        if all(x == [self._digest, self._counts] for x in self._gather_first()):
             return
-        if self._first_missed < iteration and not (self._is_same()
-                                                   or self._repeat(iteration)):
+        if self._first_missed < iteration and not (
+                self._has_caught_up(iteration) or self._repeat(iteration)):
             self._withdraw()
-        self._judge(self._compare_first())
+        self._judge(all(x == self._digest for x, _ in self._gather_first()))
 
-    def _compare_first(self) -> bool:
-        """Returns whether all members have the lead's first mini-batch."""
-        self._digest = own = self.cursor.first_digest
-        if own is None:
-            return True
-        told = self._group.gather("the first mini-batch", own)
-        self._digest = told.get(self._group.lead, own)
-        return len(set(told.values())) == 1
+    def _gather_first(self) -> list[Any]:
+        """Returns the first digest and the counts of each member, and keeps
+        those of the lead."""
+        own: list[Any] = [self.cursor.first_digest, self.cursor.remains.counts]
+        told = ({} if own[0] is None
+                else self._group.gather("the first mini-batch", own))
+        self._digest, self._counts = told.get(self._group.lead, own)
+        return list(told.values())
 
     def _is_same(self) -> bool:
         return self._digest in (None, self.cursor.first_digest)
+
+    def _is_behind(self, iteration: int) -> bool:
+        """Whether a count lacks the iterations that this worker has missed."""
+        n_missed = iteration - self._first_missed
+        return any(0 < self._counts.get(path, count) - count <= n_missed
+                   for path, count in self.cursor.remains.counts.items())
+
+    def _has_caught_up(self, iteration: int) -> bool:
+        return self._is_same() and not self._is_behind(iteration)
 
     def _withdraw(self) -> NoReturn:
         self._group.withdraw(
@@ -177,7 +194,9 @@ class StreamFeed:
                 show(n, n_missed + 1)
                 before = cursor.first_digest
                 self._take_first(cursor.open_again())
-                if self._is_same() or n and cursor.first_digest == before:
+                is_stuck = n > 0 and cursor.first_digest == before
+                if ((self._is_same() or is_stuck)
+                        and not self._is_behind(iteration)):
                     break
         return self._is_same()
 
@@ -193,7 +212,7 @@ class StreamFeed:
         cursor, bookmark, is_same = self.cursor, self._bookmark, True
         if not self._is_open(iteration):
             self._read_first(iteration, is_late=True)
-            is_same = self._is_same()
+            is_same = self._has_caught_up(iteration)
         if bookmark:
             cursor.bookmarks.add(bookmark)
             if not is_same or bookmark.position > 2 * cursor.n_read:
@@ -313,7 +332,8 @@ class StreamFeed:
         bookmark = self.cursor.bookmarks.find(position)
         return self._seeds and {
             **self._seeds, "digest": self._digest,
-            "values": self.cursor.first_values,
+            "values": self.cursor.remains.digest,
+            "counts": self.cursor.remains.counts,
             "digests": {**self._digests, **self.cursor.digests},
             "bookmark": bookmark and list(bookmark)}
 
@@ -322,6 +342,7 @@ class StreamFeed:
         if "lists" in seeds:  # an older ebsp has numbered a stateful loader
             seeds = dict(*seeds["seeds"][:1])
         self._values = seeds.pop("values", None)
+        self._counts = seeds.pop("counts", {})
         self._digest = seeds.pop("digest", None)
         self._digests = seeds.pop("digests", {})
         bookmark = seeds.pop("bookmark", None)
