@@ -100,6 +100,37 @@ END
     done
 }
 
+# bats test_tags=extra
+@test "Lightning stops and resumes a stream, of which it has read a mini-batch ahead" {
+    need_newest_python
+    cat >ahead.py <<'END'
+import os, subprocess, sys, lightning, torch
+class Stream(torch.utils.data.IterableDataset):
+    def __iter__(self):
+        return iter(torch.arange(48.0)[:, None] / 48)
+class Module(lightning.LightningModule):
+    def training_step(self, x):
+        if self.global_step == 3 and "EBSP_RANK" in os.environ:
+            subprocess.run([sys.argv[1], "ctl", "run", "stop"], check=True)
+        self.log("loss", loss := self.layer(x).square().mean())
+        return loss
+    def configure_optimizers(self):
+        return torch.optim.SGD(self.parameters(), 0.1)
+torch.manual_seed(0)
+module = Module()
+module.layer = torch.nn.Linear(1, 1)
+lightning.Trainer(max_epochs=2, logger=False, enable_checkpointing=False).fit(
+    module, torch.utils.data.DataLoader(Stream(), 4))
+print(module.layer.weight.item(), file=open("weight", "w"))
+END
+    "$python" ahead.py
+    mv weight alone
+    expect 0 run -r run -n 1 -p balance -- "$python" ahead.py "$EBSP"
+    stdout_has "stopped: by ebsp ctl"
+    expect 0 run --resume run
+    paste weight alone | awk '{ exit ($1 - $2) ^ 2 > 1e-12 }'
+}
+
 @test "a data set that writes a cache is not told to leave that to the lead" {
     cat >cached.py <<'END'
 import torch, ebsp.torch as ebsp
