@@ -74,8 +74,9 @@ class Datasets:
         if self._is_persistent and self._epochs.run.data_vary:
             self._group.doubt(
                 "the script changes data that its loader has copied",
-                "persistent processes miss such changes, but the new ones of "
-                "this run have them; set persistent_workers=False",
+                "persistent processes miss such changes outside of shared "
+                "memory, but the new ones of this run have them; set "
+                "persistent_workers=False",
                 can_check=False)
 
     # ---- comparisons ----
