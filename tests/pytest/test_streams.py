@@ -275,11 +275,12 @@ def test_a_stream_may_count_the_missed_epochs(kind, epoch, prepares):
 @pytest.mark.parametrize("kind", [Stage, Persistent])
 def test_a_worker_that_enters_between_two_epochs_counts_too(kind):
     lead, late = make_feed(kind()), make_feed(kind())
-    for epoch in range(3):
+    for epoch in range(2):
         begin(lead, epoch)
-    first = [lead.cursor.first_digest, lead.cursor.remains.counts]
-    late._group.lead, late._group.gather = 1, lambda _, own: {0: own, 1: first}
-    begin(late, 2)
+    lead.reset()
+    late.load(send(lead.save(0)))
+    for feed in lead, late:
+        feed.open(2, 0)
     assert read(late) == read(lead)
 
 

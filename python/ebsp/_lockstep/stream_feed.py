@@ -130,21 +130,23 @@ class StreamFeed:
         self._seeds = group.from_lead("the start of an epoch",
                                       self._generators.save)
         self._read_first(iteration, is_late=False)
-        if all(x == [self._digest, self._counts] for x in self._gather_first()):
+        if self._is_behind(iteration):
+            self._repeat(iteration)
+        if self._compare_first():
             return
-        if self._first_missed < iteration and not (
-                self._has_caught_up(iteration) or self._repeat(iteration)):
+        if self._first_missed < iteration and not (self._is_same()
+                                                   or self._repeat(iteration)):
             self._withdraw()
-        self._judge(all(x == self._digest for x, _ in self._gather_first()))
+        self._judge(self._compare_first())
 
-    def _gather_first(self) -> list[Any]:
-        """Returns the first digest and the counts of each member, and keeps
-        those of the lead."""
-        own: list[Any] = [self.cursor.first_digest, self.cursor.remains.counts]
-        told = ({} if own[0] is None
-                else self._group.gather("the first mini-batch", own))
-        self._digest, self._counts = told.get(self._group.lead, own)
-        return list(told.values())
+    def _compare_first(self) -> bool:
+        """Returns whether all members have the lead's first mini-batch."""
+        self._digest = own = self.cursor.first_digest
+        if own is None:
+            return True
+        told = self._group.gather("the first mini-batch", own)
+        self._digest = told.get(self._group.lead, own)
+        return len(set(told.values())) == 1
 
     def _is_same(self) -> bool:
         return self._digest in (None, self.cursor.first_digest)
@@ -154,9 +156,6 @@ class StreamFeed:
         n_missed = iteration - self._first_missed
         return any(0 < self._counts.get(path, count) - count <= n_missed
                    for path, count in self.cursor.remains.counts.items())
-
-    def _has_caught_up(self, iteration: int) -> bool:
-        return self._is_same() and not self._is_behind(iteration)
 
     def _withdraw(self) -> NoReturn:
         self._group.withdraw(
@@ -212,7 +211,7 @@ class StreamFeed:
         cursor, bookmark, is_same = self.cursor, self._bookmark, True
         if not self._is_open(iteration):
             self._read_first(iteration, is_late=True)
-            is_same = self._has_caught_up(iteration)
+            is_same = self._is_same() and not self._is_behind(iteration)
         if bookmark:
             cursor.bookmarks.add(bookmark)
             if not is_same or bookmark.position > 2 * cursor.n_read:
@@ -329,11 +328,15 @@ class StreamFeed:
             self._generators.load(self._numbers.states)
 
     def save(self, position: int) -> Any:
+        """Between two iterations it has the counts of the next one."""
+        remains = self.cursor.remains
+        if not self._seeds:
+            return {"counts": {path: count + 1
+                               for path, count in remains.counts.items()}}
         bookmark = self.cursor.bookmarks.find(position)
-        return self._seeds and {
+        return {
             **self._seeds, "digest": self._digest,
-            "values": self.cursor.remains.digest,
-            "counts": self.cursor.remains.counts,
+            "values": remains.digest, "counts": remains.counts,
             "digests": {**self._digests, **self.cursor.digests},
             "bookmark": bookmark and list(bookmark)}
 
