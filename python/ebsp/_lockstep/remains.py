@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What remains in a stream of its earlier epochs.
+"""What a stream keeps of its earlier epochs.
 
 Equal mini-batches do not show that two streams go on alike: two epochs may
 begin with the same shard. So workers also compare the values that have changed
@@ -26,8 +26,8 @@ class Remains(NamedTuple):
 
 
 def _enter(x: Any) -> Parts:
-    """A library's iterator has the threads and queues of one process. A
-    library's stream with a state keeps its last place, even if it is over."""
+    """Leaves out what does not affect an epoch: the threads and queues of a
+    library's iterator, and the old place in its stream with a state_dict."""
     parts = list_parts(x, "__iter__", n_entries=64)
     if type(x) is FunctionType:
         return parts if is_of_script(x.__module__) else {}
@@ -41,11 +41,11 @@ def _enter(x: Any) -> Parts:
 
 def read_values(stream: Any) -> Parts:
     """Some values in a stream, by their paths. Only an integer that has a name
-    stays one; all others become texts."""
+    stays bare, because it may be a count."""
     roots = {"dataset": find_dataset(stream),
              "persistent_workers": getattr(stream, "persistent_workers", False)}
     return {path: x if type(x) is int and type(path[-1]) is str
-            else str(mark(x)) for path, x in walk(roots, _enter, _MOST_VALUES)}
+            else [mark(x)] for path, x in walk(roots, _enter, _MOST_VALUES)}
 
 
 def find_remains(at_join: Parts, before: Parts, after: Parts,
@@ -53,7 +53,7 @@ def find_remains(at_join: Parts, before: Parts, after: Parts,
     """`before` and `after` are the values around the stream's last beginning.
     If that has changed more than numbers, such as a generator which the script
     has seeded, then to repeat it may spoil the stream, and it has no counts."""
-    are_hidden = any(path[-1] == "persistent_workers" and x == "True"
+    are_hidden = any(path[-1] == "persistent_workers" and x == [True]
                      for path, x in after.items())
     changed = {path: x for path, x in after.items() if before.get(path) != x}
     counts = {"processes": n_begun} if are_hidden else {}
