@@ -78,6 +78,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_lockstep/claims.py \
 	python/ebsp/_lockstep/collation.py \
 	python/ebsp/_lockstep/collectives.py \
+	python/ebsp/_lockstep/counts.py \
 	python/ebsp/_lockstep/cursor.py \
 	python/ebsp/_lockstep/cuts.py \
 	python/ebsp/_lockstep/datasets.py \
@@ -109,7 +110,6 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_lockstep/overtime.py \
 	python/ebsp/_lockstep/passes.py \
 	python/ebsp/_lockstep/rates.py \
-	python/ebsp/_lockstep/remains.py \
 	python/ebsp/_lockstep/replica.py \
 	python/ebsp/_lockstep/rows.py \
 	python/ebsp/_lockstep/run.py \

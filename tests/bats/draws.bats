@@ -149,7 +149,7 @@ END
     }
     is_unbroken() { paste weight unbroken | awk '{ exit ($1 - $2) ^ 2 > 1e-12 }'; }
     resumes 1 copy
-    stdout_has "result: no difference found"
+    stdout_has "not checked, because the lead has missed epochs of its stream"
     is_unbroken
     for n in 1 2; do
         resumes $n one-seed

@@ -95,7 +95,7 @@ END
         expect 0 run -r run -n 1 -p balance -- "$python" epochs.py $kind "$EBSP"
         [ -d run/checkpoint-000000000008 ]
         expect 0 run --resume run
-        stdout_has "not checked, because the stream was resumed between two epochs"
+        stdout_has "not checked, because the lead has missed epochs of its stream"
         paste weight alone | awk '{ exit ($1 - $2) ^ 2 > 1e-12 }'
     done
 }

@@ -9,6 +9,8 @@ import pytest
 from ebsp._generators import Generators
 from ebsp._lockstep import bookmarks
 from ebsp._lockstep.chase import Race
+from ebsp._lockstep.datasets import Datasets
+from ebsp._lockstep.epochs import Epochs
 from ebsp._lockstep.stream_feed import StreamFeed
 from fakes import send
 
@@ -126,21 +128,8 @@ class Stage(Counting):
 
     __module__ = "torch"
 
-    def __init__(self):
-        self.count, self.folder = 0, f"cache-{random.SystemRandom().random()}"
-
     def __iter__(self):
         return ([i >= PLACE and count, i] for count, i in super().__iter__())
-
-
-class Late(Stage):
-    """It counts an epoch at its end."""
-
-    __module__ = "torch"
-
-    def __iter__(self):
-        yield from ([i >= PLACE and self.count, i] for i in range(LENGTH))
-        self.count += 1
 
 
 class Persistent:
@@ -253,7 +242,6 @@ def lead_to_epoch(kind, epoch, place=PLACE):
     """Returns a late feed with the state there, and the lead's rest."""
     lead = make_feed(stream := kind())
     for stream.epoch in range(epoch + 1):
-        read(lead, 2 * LENGTH)
         begin(lead, stream.epoch)
     read(lead, place - 1)
     late = make_feed(stream := kind())
@@ -322,16 +310,19 @@ def test_a_resume_compares_more_than_the_first_mini_batch():
     tell.assert_called_once_with(False)
 
 
-@pytest.mark.parametrize("kind, doubt", [
-    (InPlace, "other values"), (Late, "other values"),
-    (Persistent, "persistent workers"), (Counting, None), (Stage, None)])
-def test_a_resumed_stream_with_other_values_is_not_checked(kind, doubt):
-    late, _ = lead_to_epoch(kind, 1, place=4)
-    late.compare_resumed(tell := mock.Mock())
-    late.open(1, 4)
-    tell.assert_called_once_with(True)
-    judge = late._group.judge
-    assert doubt in str(judge.mock_calls) if doubt else not judge.called
+@pytest.mark.parametrize("kind, epoch, peeks, leads, doubts", [
+    (InPlace, 1, 0, True, True), (Counting, 1, 0, True, True),
+    (Counting, 1, 0, False, False), (Counting, 0, 0, True, False),
+    (Plain, 1, 1, True, False)])
+def test_a_lead_that_has_missed_an_epoch_is_not_checked(kind, epoch, peeks,
+                                                        leads, doubts):
+    late, _ = lead_to_epoch(kind, epoch, place=4)
+    group, epochs = late._group, Epochs()
+    epochs.run.peeks, epochs.next, group.leads = peeks, epoch + 1, leads
+    (datasets := Datasets(group, epochs, late)).admit()
+    late.open(epoch, 4)
+    datasets.check_step()
+    assert doubts == ("missed epochs" in str(group.judge.mock_calls))
 
 
 def test_a_newcomer_that_has_entered_with_another_stream_leaves():

@@ -52,7 +52,7 @@ part itself writes its attributes.
     stream_feed.py the feed of mini-batches whose samples have no numbers
     feeds.py       the same mini-batches in all workers
     cursor.py      reads a stream, and moves forward in it
-    remains.py     what a stream keeps of its earlier epochs
+    counts.py      the numbers with which a stream counts its epochs
     bookmarks.py   places in a stream that has a state_dict
     collation.py   whether a share is sliced from the whole, or loaded apart
     loading.py     the random numbers with which all load the whole

@@ -10,12 +10,11 @@ from typing import Any, Callable, Iterable, Iterator
 from .. import _tree
 from .._generators import States
 from .._libraries import torchdata
-from .._objects import Parts
 from .bookmarks import (N_COMPARED, Attributes, Bookmark, Bookmarks, Change,
                         digest_batch, find_dataset, find_holder, load_state,
                         save_state)
+from .counts import find_counts, read_values
 from .loading import CommonNumbers
-from .remains import Remains, find_remains, read_values
 
 # The bytes of a stream that are hashed for each mini-batch, on average. To
 # pack an array takes about as long as to hash _ARRAY_BYTES.
@@ -26,10 +25,8 @@ _LEADING_BITS = 3  # four digests are kept while the position doubles
 class Cursor:
     """A list in a result has one mini-batch, or none at the stream's end."""
 
-    def __init__(self, stream: Iterable[Any], numbers: CommonNumbers,
-                 at_join: Parts) -> None:
-        """`at_join` has the values of the script's first stream."""
-        self._stream, self._numbers, self._at_join = stream, numbers, at_join
+    def __init__(self, stream: Iterable[Any], numbers: CommonNumbers) -> None:
+        self._stream, self._numbers = stream, numbers
         self._holder = find_holder(stream)
         self._batches: Iterator[Any] = iter(())
         self.n_read = self._n_begun = 0
@@ -39,8 +36,8 @@ class Cursor:
         self.first_digest: int | None = None
         self.digests: dict[int, int] = {}
         self.stride = 1  # between two that may be hashed
-        # The stream and the generators after that first one.
-        self.remains = Remains(0, {}, False)
+        # The stream's counts and the generators after that first one.
+        self.counts: dict[str, int] = {}
         self.first_numbers: States = {}
         # How the stream was before this iteration.
         self._seeds: States = {}
@@ -92,8 +89,8 @@ class Cursor:
             self._batches, self.n_read = iter(self._stream), 1
             first = list(islice(self._batches, 1))
         self._n_begun += 1
-        self.remains = find_remains(self._at_join, before,
-                                    read_values(self._stream), self._n_begun)
+        self.counts = find_counts(before, read_values(self._stream),
+                                  self._n_begun)
         self.first_numbers = dict(self._numbers.states)
         self.first_digest, self.digests = None, {}
         for batch in first:

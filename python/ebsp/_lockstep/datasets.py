@@ -34,6 +34,7 @@ class Datasets:
         self._group, self._epochs, self._stream = group, epochs, stream
         self._odd: set[int] = set()  # the ranks whose data differ
         self._stored: Sketch | None = None  # in the checkpoint that it resumes
+        self._has_missed = False  # an epoch of its stream
         self._n_departures = 0  # at the last step
         self.watch(lambda: None, None, ())
 
@@ -98,11 +99,10 @@ class Datasets:
         self.note_reload()
         if stored is not None and self._epochs.run.data_vary:
             self._check_resumed(stored)
-        elif stored is not None and self._stream and self._epochs.current > 0:
-            self._group.judge(
-                _abi.REPORT_UNCHECKED, "the stream was resumed between two "
-                "epochs, and may depend on those that it has missed",
-                can_check=False)
+        if self._stream:
+            count = self._epochs.run.count_epochs
+            self._has_missed |= (count(self._stream.first_missed)
+                                 < count(self._epochs.current))
         self._compare()
 
     def _check_resumed(self, stored: Sketch) -> None:
@@ -131,8 +131,13 @@ class Datasets:
 
     def check_step(self) -> None:
         """The members may have loaded the samples of a lost one, and one with
-        other data may be needed after all."""
+        other data may be needed after all. A stream can keep its past where
+        nothing shows it, so only a lead that has read every epoch is sure."""
         group = self._group
+        if self._has_missed and group.leads:
+            group.judge(_abi.REPORT_UNCHECKED, "the lead has missed epochs of "
+                        "its stream, which may depend on them",
+                        can_check=False)
         if self._n_departures != group.n_departures:
             self._n_departures = group.n_departures
             self.note_reload()

@@ -15,7 +15,6 @@ from .cuts import Cut, Plan, make_key
 from .feeds import ROWS, SINGLES, Samples, count_rows, find_rows, slice_rows
 from .group import Group
 from .loading import CommonNumbers
-from .remains import read_values
 
 CATCHING_UP = "it reads its stream up to the run's mini-batch"
 _REPEATING = "it begins its stream once for each epoch that it has missed"
@@ -39,7 +38,6 @@ class StreamFeed:
                  collator: Collator | None = None) -> None:
         self._group, self._generators = group, generators
         self._numbers = CommonNumbers(group, generators)
-        self._at_join = read_values(stream)
         self.take_stream(stream, collator)
         self._iteration = self._position = self.first_key = 0
         self._plan = SINGLES
@@ -49,9 +47,8 @@ class StreamFeed:
         self._seeds: States | None = None  # at the start of the stream
         self._digest: int | None = None  # of the members' first mini-batch
         self._digests: dict[int, int] = {}  # of some later ones, by position
-        self._values: int | None = None  # the digest of the lead's Remains
-        self._counts: dict[str, int] = {}  # of those, too
-        self._first_missed = 0  # the iteration after this worker's last
+        self._counts: dict[str, int] = {}  # of the lead's cursor
+        self.first_missed = 0  # the iteration after this worker's last
         self.state_after_window: Any = None  # of the loader, which reads on
         self._bookmark: Bookmark | None = None  # of the lead
         self._on_resume: Callable[[bool], None] | None = None
@@ -60,8 +57,7 @@ class StreamFeed:
     def take_stream(self, stream: Iterable[Any],
                     collator: Collator | None) -> None:
         """The iterations from now on read this one."""
-        self.cursor = Cursor(stream, self._numbers, self._at_join)
-        self._collator = collator
+        self.cursor, self._collator = Cursor(stream, self._numbers), collator
         self._opened: tuple[int, States] | None = None  # iteration and seeds
         self._has_samples = False  # this iteration yields Samples
         self.slicer = Slicer(self._group, self._survey, self._load_rows)
@@ -97,14 +93,12 @@ class StreamFeed:
             self._numbers.begin(cursor.first_numbers, self._numbers.states)
             self._skip(position)
             self._judge_rejoined(is_same and cursor.has_met(self._digests))
-        self._first_missed = iteration + 1
+        self.first_missed = iteration + 1
 
     def _judge_rejoined(self, is_same: bool) -> None:
-        """Equal mini-batches so far do not show that a stream which remembers
-        earlier epochs goes on alike. After a resume no member can tell."""
         on_resume, self._on_resume = self._on_resume, None
-        has_missed = self._first_missed < self._iteration
         if not on_resume:
+            has_missed = self.first_missed < self._iteration
             if has_missed and not (is_same or self._group.leads):
                 self._withdraw()
             self._judge(is_same)
@@ -112,16 +106,6 @@ class StreamFeed:
         on_resume(is_same)
         if not is_same:  # the run goes on with this stream
             self._digest, self._digests = self.cursor.first_digest, {}
-        elif has_missed and self._group.leads and (doubt := self._find_doubt()):
-            self._group.judge(
-                _abi.REPORT_UNCHECKED, f"the resumed stream {doubt}, and may "
-                "depend on the epochs that it has missed", can_check=False)
-
-    def _find_doubt(self) -> str | None:
-        remains = self.cursor.remains
-        if self._values not in (None, remains.digest):
-            return "holds other values than before"
-        return "lives in persistent workers" if remains.are_hidden else None
 
     def _begin_iteration(self) -> None:
         """A worker that has missed epochs gets a second chance to come to the
@@ -134,8 +118,8 @@ class StreamFeed:
             self._repeat(iteration)
         if self._compare_first():
             return
-        if self._first_missed < iteration and not (self._is_same()
-                                                   or self._repeat(iteration)):
+        if self.first_missed < iteration and not (self._is_same()
+                                                  or self._repeat(iteration)):
             self._withdraw()
         self._judge(self._compare_first())
 
@@ -153,9 +137,9 @@ class StreamFeed:
 
     def _is_behind(self, iteration: int) -> bool:
         """Whether a count lacks the iterations that this worker has missed."""
-        n_missed = iteration - self._first_missed
+        n_missed = iteration - self.first_missed
         return any(0 < self._counts.get(path, count) - count <= n_missed
-                   for path, count in self.cursor.remains.counts.items())
+                   for path, count in self.cursor.counts.items())
 
     def _withdraw(self) -> NoReturn:
         self._group.withdraw(
@@ -166,7 +150,7 @@ class StreamFeed:
     def _read_first(self, iteration: int, is_late: bool) -> None:
         numbers, seeds = self._numbers, self._seeds or self._generators.save()
         self._opened, self.opened_at = (iteration, seeds), monotonic()
-        if self._first_missed == 0 < iteration:
+        if self.first_missed == 0 < iteration:
             self.cursor.miss_first_epoch()
         self._take_first(self.cursor.open(seeds, is_late))
         if not is_late:  # alone, all of that is drawn before the first step
@@ -185,7 +169,7 @@ class StreamFeed:
         worker makes up for those that it has missed. Returns whether it has
         come to the members' stream."""
         cursor = self.cursor
-        n_missed = iteration - self._first_missed
+        n_missed = iteration - self.first_missed
         if n_missed <= 0 or not cursor.can_reopen:
             return False
         with _progress.show(self._group.client, _REPEATING) as show:
@@ -328,15 +312,13 @@ class StreamFeed:
             self._generators.load(self._numbers.states)
 
     def save(self, position: int) -> Any:
-        """Between two iterations it has the counts of the next one."""
-        remains = self.cursor.remains
+        """Between two iterations the state has the counts of the next one."""
+        counts = self.cursor.counts
         if not self._seeds:
-            return {"counts": {path: count + 1
-                               for path, count in remains.counts.items()}}
+            return {"counts": {path: n + 1 for path, n in counts.items()}}
         bookmark = self.cursor.bookmarks.find(position)
         return {
-            **self._seeds, "digest": self._digest,
-            "values": remains.digest, "counts": remains.counts,
+            **self._seeds, "digest": self._digest, "counts": counts,
             "digests": {**self._digests, **self.cursor.digests},
             "bookmark": bookmark and list(bookmark)}
 
@@ -344,7 +326,7 @@ class StreamFeed:
         seeds = _tree.copy(state or {})
         if "lists" in seeds:  # an older ebsp has numbered a stateful loader
             seeds = dict(*seeds["seeds"][:1])
-        self._values = seeds.pop("values", None)
+        seeds.pop("values", None)  # of an older ebsp, too
         self._counts = seeds.pop("counts", {})
         self._digest = seeds.pop("digest", None)
         self._digests = seeds.pop("digests", {})
