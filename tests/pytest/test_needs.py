@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The memory that the join foresees, against what the first step allocates."""
 from functools import partial
+from unittest import mock
 
 import pytest
 
@@ -8,9 +9,11 @@ torch = pytest.importorskip("torch", reason="needs: torch")
 
 from torch.optim import SGD, AdamW, RMSprop  # noqa: E402
 
+from ebsp import _abi  # noqa: E402
 from ebsp._libraries.pytorch import measure_all  # noqa: E402
 from ebsp._needs import _count_private_bytes  # noqa: E402
-from ebsp.torch._needs import guess_states  # noqa: E402
+from ebsp.torch._lockstep.tensors import Tensors  # noqa: E402
+from ebsp.torch._needs import guess_states, tell  # noqa: E402
 
 
 @pytest.mark.parametrize("dtype", [torch.float32, torch.bfloat16])
@@ -26,6 +29,14 @@ def test_the_guess_is_the_state_of_the_first_step(make, dtype):
     assert guessed == sum(v.numel() * v.element_size()
                           for v in opt.state[x].values()
                           if torch.is_tensor(v) and v.dim())
+
+
+def test_the_state_has_the_buffers_that_may_be_averaged():
+    model = torch.nn.Linear(10, 1, bias=False)
+    model.register_buffer("table", torch.ones(100))
+    model.register_buffer("codes", torch.ones(1000, dtype=torch.int32))
+    tell(client := mock.Mock(), Tensors(model, []), [])
+    client.report.assert_any_call(_abi.REPORT_STATE_SIZE, samples=440)
 
 
 @pytest.mark.newest

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from typing import Any, Iterable, Mapping
+from typing import Any, Mapping
 
 from torch import Tensor
 from torch.optim import Optimizer
@@ -11,6 +11,7 @@ from torch.optim import Optimizer
 from .. import _abi
 from .._client import Client
 from .._needs import tell_needs
+from ._table import Table
 
 
 def _count_bytes(x: Tensor) -> int:
@@ -31,13 +32,13 @@ def guess_states(opt: Optimizer) -> dict[Tensor, int]:
             for group in opt.param_groups for x in group["params"]}
 
 
-def tell(client: Client, trained: Iterable[Tensor],
-         optimizers: list[Optimizer]) -> None:
+def tell(client: Client, table: Table, optimizers: list[Optimizer]) -> None:
     moments = {x: n for opt in optimizers
                for x, n in guess_states(opt).items()}
     stepped = {x for opt in optimizers for x in opt.state}
-    state = gradient = on_host = growth = 0
-    for x in trained:
+    state = sum(map(_count_bytes, table.levels()))
+    gradient = on_host = growth = 0
+    for x in table.trained:
         size, moment = _count_bytes(x), moments.get(x, 0)
         state += size + moment
         gradient += size

@@ -62,7 +62,7 @@ def join(model: Module | Sequence[Module],
         table.entries, epochs, constants=table.digest_constants(),
         **optimizer, **_loader.describe(loader, sampling))
     _cards.report(client, table.devices)
-    _needs.tell(client, table.trained, optimizers=[])
+    _needs.tell(client, table, optimizers=[])
     replica = Replica(client, table)
     worker = Worker(client, replica)
     if workers() > 1:

@@ -146,7 +146,7 @@ class TorchRun(LockstepRun):
         self.ending.end_tensors()
         self._tensors.grow()
         client.open(self._tensors.entries, **client.described)
-        _needs.tell(client, self._tensors.trained, self._replica.optimizers)
+        _needs.tell(client, self._tensors, self._replica.optimizers)
         memory = self._map_memory(client)
         self._replica.take_memory(memory)
         self._gradients.take_memory(memory)
@@ -224,7 +224,7 @@ def start(model: Module | Sequence[Module],
     client = _process.connect(tensors.entries, epochs, lockstep=1,
                               least=round_up(tensors.least, grain.unit),
                               **_loader.describe(loader))
-    _needs.tell(client, tensors.trained, optimizers)
+    _needs.tell(client, tensors, optimizers)
     _cards.report(client, tensors.devices)
     if len(tensors.devices) > 1:
         pytorch.keep_backward_in_thread()
