@@ -325,6 +325,15 @@ def test_a_lead_that_has_missed_an_epoch_is_not_checked(kind, epoch, peeks,
     assert doubts == ("missed epochs" in str(group.judge.mock_calls))
 
 
+@pytest.mark.parametrize("varies", [False, True])
+def test_a_plain_list_is_doubted_only_if_the_script_changes_it(varies):
+    late, epochs = make_feed([[0], [1]]), Epochs()
+    epochs.next, epochs.run.data_vary = 2, varies
+    (datasets := Datasets(late._group, epochs, late)).admit()
+    datasets.check_step()
+    assert varies == ("missed epochs" in str(late._group.judge.mock_calls))
+
+
 def test_a_newcomer_that_has_entered_with_another_stream_leaves():
     late, _ = lead_to_epoch(InPlace, 1)
     late._group.leads, late._group.withdraw.side_effect = False, SystemExit

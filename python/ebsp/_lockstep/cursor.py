@@ -52,6 +52,12 @@ class Cursor:
         return self._holder is not None
 
     @property
+    def may_keep_past(self) -> bool:
+        """Only a plain sequence is known to stay as it is when it is read.
+        """
+        return type(self._stream) not in (list, tuple, range)
+
+    @property
     def can_reopen(self) -> bool:
         """An iterator of the script's own class may rewind in __iter__."""
         return (hasattr(self._stream, "__dict__")

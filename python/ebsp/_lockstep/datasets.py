@@ -99,7 +99,8 @@ class Datasets:
         self.note_reload()
         if stored is not None and self._epochs.run.data_vary:
             self._check_resumed(stored)
-        if self._stream:
+        if self._stream and (self._stream.cursor.may_keep_past
+                             or self._epochs.run.data_vary):
             count = self._epochs.run.count_epochs
             self._has_missed |= (count(self._stream.first_missed)
                                  < count(self._epochs.current))
