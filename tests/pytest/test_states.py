@@ -23,6 +23,7 @@ sys.path.append(str(Path(__file__).parents[1] / "python"))
 from ebsp._libraries.pytorch import copy_all, enclose_updates  # noqa: E402
 from ebsp.torch import load  # noqa: E402
 from ebsp.torch._generators import TorchGenerators  # noqa: E402
+from ebsp.torch._lockstep.objects import States  # noqa: E402
 from ebsp.torch._lockstep.replica import Replica  # noqa: E402
 from ebsp.torch._lockstep.tensors import Tensors  # noqa: E402
 from ebsp.torch._lockstep.traces import leaving_none  # noqa: E402
@@ -535,3 +536,17 @@ def test_a_kept_tensor_is_placed_beside_a_frozen_one_too(monkeypatch, choose,
     tree, = make(model=model, keep=[kept]).replica.save()["keep"]
     placed = tree.values() if isinstance(tree, dict) else tree
     assert [x.fields[1] for x in placed] == wanted
+
+
+def test_pytorch_gets_ids_that_it_can_search_at_once(monkeypatch):
+    model, given = nn.Linear(2, 2), []
+    opt = torch.optim.SGD(model.parameters(), 0.1)
+    states = States(model, list(model.parameters()))
+    stored = send(states.save_optimizer(opt))
+    monkeypatch.setattr(torch.optim.Optimizer, "load_state_dict",
+                        lambda _, state: given.extend(state["param_groups"]))
+    states.load_optimizer(opt, stored)
+    ids = copy.deepcopy(given[0]["params"])
+    assert ids == [0, 1] and 1 in ids and 2 not in ids
+    with pytest.raises(TypeError, match="unhashable"):  # a list would compare
+        assert [] not in ids

@@ -133,6 +133,18 @@ def _list_entries(states: Any) -> Iterator[tuple[Any, Any, Any]]:
             if isinstance(state, dict) for key, x in state.items())
 
 
+class _Ids(list):  # type: ignore[type-arg]
+    """PyTorch searches a group's ids once for each tensor that it loads, which
+    takes minutes for a long list."""
+
+    def __init__(self, ids: list[Any]) -> None:
+        super().__init__(ids)
+        self._set = set(ids)
+
+    def __contains__(self, x: object) -> bool:
+        return x in self._set
+
+
 def _load_unchanged(opt: Optimizer, loaded: dict[str, Any],
                     types: list[str]) -> None:
     """Where the count of steps lies depends on this worker's options."""
@@ -253,6 +265,8 @@ class States:
         if getattr(type(opt), "load_state_dict",
                    None) is Optimizer.load_state_dict:
             opt.state.clear()  # for its memory; another class may need it
+            for group in loaded["param_groups"]:
+                group["params"] = _Ids(group["params"])
         with keeping_containers(opt):
             if types:
                 _load_unchanged(opt, loaded, types)
