@@ -6,9 +6,10 @@ import itertools
 from collections import deque
 from typing import Any, Callable, Iterable, Iterator, Protocol
 
-from .. import _nested
+from .. import _abi, _nested
 from .._error import Error
 from .._generators import Generators, States, are_equal
+from .bookmarks import digest_batch
 from .collation import Collation, Slicer
 from .cuts import Cut, Plan, make_key
 from .group import Group
@@ -83,6 +84,11 @@ class Surveyed(Protocol):
         """Loads a single list quickly, with any random numbers."""
 
 
+def _to_list(rows: Any) -> list[Any]:
+    """A sampler may fill the same list again."""
+    return list(rows.tolist() if hasattr(rows, "tolist") else rows)
+
+
 class NumberedFeed:
     """Mini-batches that are lists of numbers. Only the lead runs the sampler,
     so that it draws as it does alone, and it sends the lists to the others.
@@ -93,12 +99,14 @@ class NumberedFeed:
                  load: Callable[[Iterable[Any]], Iterator[Any]],
                  load_one: Callable[[list[Any]], Any],
                  read_epoch: Callable[[], int] = lambda: 0,
-                 surveyed: tuple[Surveyed, Generators] | None = None) -> None:
+                 surveyed: tuple[Surveyed, Generators] | None = None,
+                 may_keep_past: bool = False) -> None:
         """`sample` gives the lists of an iteration, of which those of
         `at_once` steps may be drawn before they are needed. `load` turns lists
         into mini-batches in the same order, and may read ahead. `load_one`
         loads a single list meanwhile. `surveyed` comes with the generators
-        that loading may draw from."""
+        that loading may draw from. With `may_keep_past` the lists may depend
+        on earlier iterations, which a new lead has not drawn."""
         self._group, self._generators = group, generators
         self._sample, self._at_once, self._load = sample, at_once, load
         self._load_one, self._read_epoch = load_one, read_epoch
@@ -109,6 +117,8 @@ class NumberedFeed:
         self.slicer = Slicer(group, self._survey, self._load_rows)
         self._numbers = CommonNumbers(group,
                                       surveyed[1] if surveyed else generators)
+        self._may_keep_past = may_keep_past
+        self._first_undrawn = 0  # an iteration; see _open_sampler
         self._iteration = self.first_key = 0
         self._plan = SINGLES
         self._cuts: deque[list[Cut]] = deque()  # of windows that are not taken
@@ -343,6 +353,11 @@ class NumberedFeed:
             self._n_known += len(lists)
 
     def _open_sampler(self) -> Iterator[Any]:
+        """A new lead trusts its sampler if that has repeated the last one's.
+        """
+        if self._first_undrawn < self._iteration:
+            self._doubt_sampler()
+        self._first_undrawn = self._iteration + 1
         self._seeds = [self._generators.save()]
         self._sampler, self._n_drawn = iter(self._sample(self._iteration)), 0
         return self._sampler
@@ -355,8 +370,22 @@ class NumberedFeed:
         with self._generators.swapped(before):
             self._sampler = iter(self._sample(self._iteration))
         with self._generators.swapped(drawing):
-            deque(itertools.islice(self._sampler, n_asked), 0)
+            are_same = {
+                digest_batch(_to_list(rows)) == digest_batch(self._lists[i])
+                for i, rows
+                in enumerate(itertools.islice(self._sampler, n_asked))
+                if i in self._lists and self._may_keep_past}
+        if False in are_same:
+            self._doubt_sampler()
+        elif are_same:
+            self._first_undrawn = self._iteration + 1
         return self._sampler, drawing
+
+    def _doubt_sampler(self) -> None:
+        if self._may_keep_past and self._group.leads:
+            self._group.judge(
+                _abi.REPORT_UNCHECKED, "the lead has missed draws of its "
+                "sampler, which may depend on them", can_check=False)
 
     def _draw(self) -> tuple[list[list[Any]], bool, list[Any]]:
         sampler, is_first = self._sampler, self._n_known == 0
@@ -366,9 +395,7 @@ class NumberedFeed:
         elif sampler is None or self._n_drawn != self._n_known:
             sampler, _ = self._repeat_sampler()
         wanted = max(self._count_missing(), self._at_once * self._plan.size)
-        # A sampler may fill the same list again.
-        lists = [rows.tolist() if hasattr(rows, "tolist") else list(rows)
-                 for rows in itertools.islice(sampler, wanted)]
+        lists = list(map(_to_list, itertools.islice(sampler, wanted)))
         self._n_drawn = self._n_known + len(lists)
         if is_first and self._at_start:
             self._seeds += self._at_start, self._generators.save()

@@ -159,7 +159,7 @@ def make_feed(loader: Any, sources: Sources | None, generators: Generators,
         return NumberedFeed(group, generators, sources.sample,
                             _LISTS_AT_ONCE if is_own else 1, sources.load,
                             sources.load_one, lambda: _read_epoch(loader),
-                            (sources, TorchGenerators()))
+                            (sources, TorchGenerators()), not is_own)
     return StreamFeed(group, generators, *_open_stream(loader))
 
 
