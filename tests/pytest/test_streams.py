@@ -334,6 +334,14 @@ def test_a_plain_list_is_doubted_only_if_the_script_changes_it(varies):
     assert varies == ("missed epochs" in str(late._group.judge.mock_calls))
 
 
+@pytest.mark.parametrize("kind", [InPlace, Counting])
+def test_a_resume_finds_equal_mini_batches_up_to_its_place(kind):
+    late, _ = lead_to_epoch(kind, 1, place=4)
+    late.compare_resumed(tell := mock.Mock())
+    late.open(1, 4)
+    tell.assert_called_once_with(True)
+
+
 def test_a_newcomer_that_has_entered_with_another_stream_leaves():
     late, _ = lead_to_epoch(InPlace, 1)
     late._group.leads, late._group.withdraw.side_effect = False, SystemExit
