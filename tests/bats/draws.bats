@@ -147,13 +147,12 @@ END
         mv weight unbroken
         expect 0 run --resume run
     }
-    is_unbroken() { paste weight unbroken | awk '{ exit ($1 - $2) ^ 2 > 1e-12 }'; }
     resumes 1 copy
     stdout_has "not checked, because the lead has missed epochs of its stream"
-    is_unbroken
+    have_same_weight weight unbroken
     for n in 1 2; do
         resumes $n one-seed
-        is_unbroken
+        have_same_weight weight unbroken
         resumes $n in-place
         json_true run/summary.json '.verdict.reasons ==
             ["the resumed script has other data in this epoch than it had before"]'

@@ -66,3 +66,9 @@ each_batch_once() {
 each_sample() {
     diff <(seq -f "$1 %g" 0 49) <(sort -n trained | uniq -c | sed 's/^ *//')
 }
+
+# have_same_weight FILE FILE: each has one number, and they differ by rounding.
+have_same_weight() {
+    paste "$1" "$2" |
+        awk 'NF == 2 && ($1 - $2) ^ 2 <= 1e-12 { n++ } END { exit n != 1 }'
+}

@@ -96,7 +96,7 @@ END
         [ -d run/checkpoint-000000000008 ]
         expect 0 run --resume run
         stdout_has "not checked, because the lead has missed epochs of its stream"
-        paste weight alone | awk '{ exit ($1 - $2) ^ 2 > 1e-12 }'
+        have_same_weight weight alone
     done
 }
 
@@ -128,7 +128,7 @@ END
     expect 0 run -r run -n 1 -p balance -- "$python" ahead.py "$EBSP"
     stdout_has "stopped: by ebsp ctl"
     expect 0 run --resume run
-    paste weight alone | awk '{ exit ($1 - $2) ^ 2 > 1e-12 }'
+    have_same_weight weight alone
 }
 
 @test "a data set that writes a cache is not told to leave that to the lead" {
