@@ -214,6 +214,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/torch/_lockstep/queue.py \
 	python/ebsp/torch/_lockstep/quotients.py \
 	python/ebsp/torch/_lockstep/replica.py \
+	python/ebsp/torch/_lockstep/samplers.py \
 	python/ebsp/torch/_lockstep/saving.py \
 	python/ebsp/torch/_lockstep/scalers.py \
 	python/ebsp/torch/_lockstep/settings.py \

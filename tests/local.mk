@@ -331,7 +331,7 @@ BATS_TESTS += $(PYTHON_TESTS) tests/bats/lockstep.bats \
 	tests/bats/planned.bats \
 	tests/bats/windows.bats \
 	tests/bats/loaders.bats tests/bats/tools.bats \
-	tests/bats/divisors.bats tests/bats/draws.bats \
+	tests/bats/divisors.bats tests/bats/draws.bats tests/bats/samplers.bats \
 	tests/bats/limits.bats \
 	tests/bats/lockstep-faults.bats tests/bats/lockstep-links.bats \
 	tests/bats/lost-work.bats tests/bats/odd-states.bats tests/bats/soak.bats \

@@ -5,21 +5,21 @@ from unittest import mock
 import pytest
 
 from ebsp._generators import Generators
-from ebsp._lockstep.feeds import NumberedFeed
+from ebsp._lockstep.feeds import NumberedFeed, Past
 from fakes import send
 
 
-def make_feed(counts, may_keep_past):
-    begun = []
+class Unknown(Past):
+    def may_exist(self):
+        return True
 
-    def sample(_):
-        begun.append(None)
-        return ([i + counts * len(begun)] for i in range(20))
 
+def make_feed(past, offset=0):
     group = mock.Mock(size=1, ahead=2, from_lead=lambda _, draw: draw())
     group.client.memory.workers = 1
-    return NumberedFeed(group, Generators(), sample, 1, iter, list,
-                        may_keep_past=may_keep_past)
+    return NumberedFeed(
+        group, Generators(), lambda _: ([i + offset] for i in range(20)), 1,
+        iter, list, past=past)
 
 
 def begin(feed, iteration):
@@ -28,18 +28,48 @@ def begin(feed, iteration):
     assert feed.has_next()
 
 
-@pytest.mark.parametrize("counts, is_inside, may_keep_past, doubts", [
-    (True, True, True, True), (False, True, True, False),
-    (False, False, True, True), (False, False, False, False)])
-def test_a_new_lead_doubts_what_it_cannot_repeat(counts, is_inside,
-                                                 may_keep_past, doubts):
-    old, new = (make_feed(counts, may_keep_past) for _ in range(2))
-    for iteration in range(3):
-        begin(old, iteration)
+def succeed(old, new, iteration, is_inside):
+    if not is_inside:
+        old.reset()
+    new.load(send(old.save(0)))
     if is_inside:
-        new.load(send(old.save(0)))
-        new.open(2, 0)
+        new.open(iteration, 0)
         new.redraw()
-    begin(new, 3)
+    begin(new, iteration + 1)
+
+
+@pytest.mark.parametrize("past, last, is_inside, doubts", [
+    (Unknown(), 0, True, False), (Unknown(), 0, False, True),
+    (Unknown(), 2, True, True), (Unknown(), 2, False, True),
+    (Past(), 2, True, False), (Past(), 2, False, False)])
+def test_a_new_lead_doubts_a_missed_epoch(past, last, is_inside, doubts):
+    old, new = make_feed(past), make_feed(past)
+    for iteration in range(last + 1):
+        begin(old, iteration)
+    succeed(old, new, last, is_inside)
     assert new._group.judge.called == doubts
     assert not old._group.judge.called
+
+
+@pytest.mark.parametrize("past", [Past(), Unknown()])
+def test_a_new_lead_doubts_what_it_cannot_repeat(past):
+    old, new = make_feed(past), make_feed(past, offset=1)
+    begin(old, 0)
+    succeed(old, new, 0, True)
+    assert new._group.judge.called
+
+
+def test_an_iteration_that_was_never_read_is_not_missed():
+    feed = make_feed(Unknown())
+    begin(feed, 1)
+    begin(feed, 3)
+    assert not feed._group.judge.called
+
+
+def test_an_older_checkpoint_is_doubted():
+    old, new = make_feed(Unknown()), make_feed(Unknown())
+    state = send(old.save(0))
+    del state["begun"], state["kept"]
+    new.load(state)
+    begin(new, 3)
+    assert new._group.judge.called

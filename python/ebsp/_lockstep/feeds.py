@@ -2,9 +2,10 @@
 """Gives all workers the same mini-batches, and each its part of them."""
 from __future__ import annotations
 
+import contextlib
 import itertools
 from collections import deque
-from typing import Any, Callable, Iterable, Iterator, Protocol
+from typing import Any, Callable, ContextManager, Iterable, Iterator, Protocol
 
 from .. import _abi, _nested
 from .._error import Error
@@ -19,6 +20,7 @@ from .loading import CommonNumbers
 # that reads ahead.
 _KEPT_LISTS = 256
 _KEPT_STATES = 8  # of the loader's generators, for the same purpose
+_MANY = 1 << 30  # iterations of an older checkpoint, which does not count them
 SINGLES = Plan(1, is_whole=False)
 
 
@@ -84,6 +86,22 @@ class Surveyed(Protocol):
         """Loads a single list quickly, with any random numbers."""
 
 
+class Past:
+    """What a sampler keeps from one iteration to the next. This one keeps
+    nothing."""
+
+    def may_exist(self) -> bool:
+        return False
+
+    def save(self) -> Any:
+        """A copy of the part that keep= names, or None."""
+
+    def rewound(self, saved: Any) -> ContextManager[None]:
+        """In this context the sampler draws again what it has drawn since
+        `save`. Afterwards it has the same state as before."""
+        return contextlib.nullcontext()
+
+
 def _to_list(rows: Any) -> list[Any]:
     """A sampler may fill the same list again."""
     return list(rows.tolist() if hasattr(rows, "tolist") else rows)
@@ -100,13 +118,12 @@ class NumberedFeed:
                  load_one: Callable[[list[Any]], Any],
                  read_epoch: Callable[[], int] = lambda: 0,
                  surveyed: tuple[Surveyed, Generators] | None = None,
-                 may_keep_past: bool = False) -> None:
+                 past: Past = Past()) -> None:
         """`sample` gives the lists of an iteration, of which those of
         `at_once` steps may be drawn before they are needed. `load` turns lists
         into mini-batches in the same order, and may read ahead. `load_one`
         loads a single list meanwhile. `surveyed` comes with the generators
-        that loading may draw from. With `may_keep_past` the lists may depend
-        on earlier iterations, which a new lead has not drawn."""
+        that loading may draw from."""
         self._group, self._generators = group, generators
         self._sample, self._at_once, self._load = sample, at_once, load
         self._load_one, self._read_epoch = load_one, read_epoch
@@ -117,8 +134,10 @@ class NumberedFeed:
         self.slicer = Slicer(group, self._survey, self._load_rows)
         self._numbers = CommonNumbers(group,
                                       surveyed[1] if surveyed else generators)
-        self._may_keep_past = may_keep_past
-        self._first_undrawn = 0  # an iteration; see _open_sampler
+        self._past = past
+        # The iterations that have lists, and those that this worker has drawn.
+        self._n_begun = self._n_own = 0
+        self._is_doubtful = False  # see _note_own
         self._iteration = self.first_key = 0
         self._plan = SINGLES
         self._cuts: deque[list[Cut]] = deque()  # of windows that are not taken
@@ -145,6 +164,7 @@ class NumberedFeed:
         # has started, and before it loads.
         self._seeds: list[Any] = []
         self._at_start: States = {}  # the third of these
+        self._kept: Any = None  # the sampler's past before it was opened
         self._states: dict[int, States] = {}  # before a load, by its position
         self._numbers.forget()
         self._sampler: Iterator[Any] | None = None
@@ -292,6 +312,7 @@ class NumberedFeed:
                           if k >= position},
                 "known": self._n_known, "complete": self._is_complete,
                 "front": self._position, "seeds": self._seeds,
+                "kept": self._kept, "begun": self._n_begun,
                 "states": {k: v for k, v in self._states.items()
                            if k == position}}
 
@@ -299,7 +320,8 @@ class NumberedFeed:
         self.reset()
         self._lists, self._seeds = dict(state["lists"]), state["seeds"]
         self._n_known, self._is_complete = state["known"], state["complete"]
-        self._front = state["front"]
+        self._front, self._kept = state["front"], state.get("kept")
+        self._n_begun = state.get("begun", _MANY)
         self._states = dict(state.get("states", {}))
 
     def _advance(self) -> list[Cut]:
@@ -349,15 +371,31 @@ class NumberedFeed:
                 return
             lists, self._is_complete, seeds = drawn
             self._seeds = seeds or self._seeds
+            self._n_begun += bool(seeds)
             self._lists.update(enumerate(lists, self._n_known))
             self._n_known += len(lists)
 
+    def _note_own(self, n_earlier: int) -> None:
+        """This worker draws an iteration that follows so many. A sampler can
+        keep its past where nothing shows it, so only a lead that has drawn
+        each of them once is sure."""
+        self._is_doubtful |= (self._n_own != n_earlier
+                              and self._past.may_exist())
+        self._n_own += 1
+
+    def _guard_past(self, is_complete: bool) -> None:
+        """A successor can only repeat the first iteration, and only if its
+        own sampler is still new."""
+        is_late = is_complete or self._n_own > 1 or self._kept is not None
+        if is_late and self._past.may_exist():
+            self._group.keep_lead()
+        if self._is_doubtful:
+            self._group.judge(
+                _abi.REPORT_UNCHECKED, "the lead has missed draws of its "
+                "sampler, which may depend on them", can_check=False)
+
     def _open_sampler(self) -> Iterator[Any]:
-        """A new lead trusts its sampler if that has repeated the last one's.
-        """
-        if self._first_undrawn < self._iteration:
-            self._doubt_sampler()
-        self._first_undrawn = self._iteration + 1
+        self._kept = self._past.save()
         self._seeds = [self._generators.save()]
         self._sampler, self._n_drawn = iter(self._sample(self._iteration)), 0
         return self._sampler
@@ -367,31 +405,24 @@ class NumberedFeed:
         the states of the generators afterwards."""
         before, drawing = dict(self._seeds[0]), dict(self._seeds[1])
         n_asked = self._n_known + self._is_complete  # the last finds the end
-        with self._generators.swapped(before):
-            self._sampler = iter(self._sample(self._iteration))
-        with self._generators.swapped(drawing):
-            are_same = {
-                digest_batch(_to_list(rows)) == digest_batch(self._lists[i])
-                for i, rows
-                in enumerate(itertools.islice(self._sampler, n_asked))
-                if i in self._lists and self._may_keep_past}
-        if False in are_same:
-            self._doubt_sampler()
-        elif are_same:
-            self._first_undrawn = self._iteration + 1
+        self._note_own(self._n_begun - 1)
+        with self._past.rewound(self._kept):
+            with self._generators.swapped(before):
+                self._sampler = iter(self._sample(self._iteration))
+            with self._generators.swapped(drawing):
+                for i, rows in enumerate(itertools.islice(self._sampler,
+                                                          n_asked)):
+                    self._is_doubtful |= i in self._lists and (
+                        digest_batch(_to_list(rows))
+                        != digest_batch(self._lists[i]))
         return self._sampler, drawing
-
-    def _doubt_sampler(self) -> None:
-        if self._may_keep_past and self._group.leads:
-            self._group.judge(
-                _abi.REPORT_UNCHECKED, "the lead has missed draws of its "
-                "sampler, which may depend on them", can_check=False)
 
     def _draw(self) -> tuple[list[list[Any]], bool, list[Any]]:
         sampler, is_first = self._sampler, self._n_known == 0
         if is_first:
             sampler = sampler or self._open_sampler()
             self._seeds.append(self._generators.save())
+            self._note_own(self._n_begun)
         elif sampler is None or self._n_drawn != self._n_known:
             sampler, _ = self._repeat_sampler()
         wanted = max(self._count_missing(), self._at_once * self._plan.size)
@@ -399,6 +430,7 @@ class NumberedFeed:
         self._n_drawn = self._n_known + len(lists)
         if is_first and self._at_start:
             self._seeds += self._at_start, self._generators.save()
+        self._guard_past(len(lists) < wanted)
         return lists, len(lists) < wanted, self._seeds if is_first else []
 
 

@@ -29,6 +29,7 @@
     untrained.py   the tensors that the script changes without a gradient
     loader.py      cuts the mini-batches of a DataLoader
     source.py      draws and loads them, also through a subclass
+    samplers.py    what its samplers keep from one epoch to the next
     gate.py        for a subclass that loads in a thread
     forwarding.py  whether a subclass looks at its mini-batches
     derived.py     the script's other loaders
@@ -100,7 +101,7 @@ class TorchRun(LockstepRun):
         replica = Replica(tensors, memory, optimizers, generators, keep)
         self.sources = _loader.make_sources(loader)
         make_feed = functools.partial(_loader.make_feed, loader, self.sources,
-                                      generators)
+                                      replica)
         super().__init__(client, replica,
                          None if loader is None else make_feed, reduction,
                          has_optimizer=bool(optimizers))

@@ -13,7 +13,6 @@ from torch.utils.data import (BatchSampler, DataLoader, DistributedSampler,
 
 from ..._digest import digest
 from ..._error import Error
-from ..._generators import Generators
 from ..._libraries import pytorch
 from ..._lockstep.collation import Collation
 from ..._lockstep.datasets import Datasets
@@ -28,12 +27,13 @@ from .._loaders import list_layers, stand_in
 from .._sketch import sketch_samples
 from .._survey import Surveyor, copy_samples, survey_samples
 from .forwarding import only_forwards
+from .replica import Replica
+from .samplers import Samplers, is_of_library
 from .source import Sources, clone_shielded, count_ahead
 
-# Lists that the lead draws together from a sampler of these libraries. Other
+# Lists that the lead draws together from a sampler of a known library. Other
 # samplers may follow the training, and are not read earlier than alone.
 _LISTS_AT_ONCE = 64
-_LIBRARIES = "torch.", "accelerate.", "transformers."
 
 
 def _has_numbers(loader: Any) -> bool:
@@ -151,15 +151,16 @@ def make_sources(loader: Any) -> Sources | None:
     return None if _is_stream(loader) else Sources(loader)
 
 
-def make_feed(loader: Any, sources: Sources | None, generators: Generators,
+def make_feed(loader: Any, sources: Sources | None, replica: Replica,
               group: Group) -> Feed:
+    generators = replica.generators
     if sources:
-        is_own = all(type(x).__module__.startswith(_LIBRARIES)
-                     for x in _samplers(loader))
+        is_known = all(map(is_of_library, _samplers(loader)))
         return NumberedFeed(group, generators, sources.sample,
-                            _LISTS_AT_ONCE if is_own else 1, sources.load,
+                            _LISTS_AT_ONCE if is_known else 1, sources.load,
                             sources.load_one, lambda: _read_epoch(loader),
-                            (sources, TorchGenerators()), not is_own)
+                            (sources, TorchGenerators()),
+                            Samplers(sources, replica))
     return StreamFeed(group, generators, *_open_stream(loader))
 
 

@@ -240,8 +240,11 @@ class Replica:
             unwrap_optimizer(vars(x).get("optimizer")) is opt
             for opt in self.optimizers)
 
+    def make_states(self) -> States:
+        return States(self._tensors.whole, self._tensors.trained)
+
     def save_kept(self, states: States | None = None) -> list[Any]:
-        states = states or States(self._tensors.whole, self._tensors.trained)
+        states = states or self.make_states()
         return [states.save(x, _keep.get_title(x)) for x in self.keep]
 
     def describe_constants(self) -> Any:

@@ -309,6 +309,7 @@ class Sources:
 
     def join(self, loader: Any) -> None:
         """This is the joined loader from now on."""
+        self.loader = loader
         self._joined = self._current = Source(loader)
 
     def choose(self, derived: Any = None) -> Source:

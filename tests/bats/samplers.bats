@@ -1,0 +1,59 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: Apache-2.0
+# bats file_tags=live
+# Samplers of the script's own, which only the lead runs.  When a new lead
+# doubts one is in tests/pytest/test_samplers.py.
+# shellcheck disable=SC2154 # setup sets $python and $programs; run sets $stderr
+load ebsp
+load python
+
+DOUBT="not checked, because the lead has missed draws of its sampler"
+
+trains_alone() {
+    needs torch
+    rm -rf run
+    "$python" "$programs/samplers.py" "$1"
+    mv weight alone
+}
+
+# resumes KIND OPTION...: a run is stopped in its second epoch.
+resumes() {
+    trains_alone "$1"
+    expect 0 run -r run -n 1 -p balance -- "$python" "$programs/samplers.py" "$@" --stop "$EBSP"
+    [ -d run/checkpoint-000000000011 ]
+    expect 0 run --resume run
+}
+
+@test "a sampler in keep= goes on exactly after a resume" {
+    resumes lazy --keep
+    have_same_weight weight alone
+}
+
+# bats test_tags=extra
+@test "keep= also restores a count, a global, and what the loop has changed in a sampler" {
+    for kind in curriculum global weighted; do
+        resumes $kind --keep
+        have_same_weight weight alone
+    done
+}
+
+# bats test_tags=extra
+@test "a resume doubts a sampler whose past shows late, but not a list" {
+    resumes curriculum
+    stdout_has "$DOUBT"
+    resumes list
+    stdout_has "no difference found"
+    have_same_weight weight alone
+}
+
+# bats test_tags=extra
+@test "a lead hands over only in the first epoch of the script's own sampler" {
+    for rest in 2:1 12:0; do
+        trains_alone curriculum
+        expect 0 run -r run -n 2 -p "$EBSP_BUILDDIR/tests/tools/restless.so:rest=${rest%:*},who=0" \
+            -- "$python" "$programs/samplers.py" curriculum
+        [ "$(grep -c "takes over the lead" <<<"$stderr")" -eq "${rest#*:}" ]
+        have_same_weight weight alone
+        run ! grep "$DOUBT" run/log
+    done
+}

@@ -1,0 +1,82 @@
+# SPDX-License-Identifier: Apache-2.0
+"""samplers.py KIND [--keep] [--stop EBSP]: trains on a sampler that depends on
+its earlier epochs, and writes its weight into a file."""
+import argparse
+import random
+import subprocess
+
+import torch
+from torch.utils.data import DataLoader
+
+import ebsp.torch as ebsp
+
+SAMPLES, BATCH, EPOCHS = 32, 4, 4
+STOP = 10  # a step of the second epoch
+state = {"rounds": 0}
+
+
+class Curriculum:
+    """Its count shows only from the third epoch on."""
+
+    epoch = 0
+
+    def __iter__(self):
+        self.epoch += 1
+        n = SAMPLES if self.epoch > 2 else SAMPLES // 2
+        return iter((torch.randperm(SAMPLES) % n).tolist())
+
+
+class Lazy:
+    """It draws from a generator of its own while the loader reads it."""
+
+    def __init__(self):
+        self.generator = random.Random(0)
+
+    def __iter__(self):
+        generator = self.generator
+        return (generator.randrange(SAMPLES) for _ in range(SAMPLES))
+
+
+class Global:
+    def __iter__(self):
+        state["rounds"] += 1
+        return (i * state["rounds"] % SAMPLES for i in range(SAMPLES))
+
+
+class Weighted:
+    """The loop changes it during an epoch, for the next one."""
+
+    def __init__(self):
+        self.weights = torch.ones(SAMPLES)
+
+    def __iter__(self):
+        return iter(torch.multinomial(self.weights, SAMPLES, True).tolist())
+
+
+KINDS = {"curriculum": Curriculum, "lazy": Lazy, "global": Global,
+         "weighted": Weighted, "list": lambda: list(range(SAMPLES))[::-1]}
+
+p = argparse.ArgumentParser()
+p.add_argument("kind", choices=KINDS)
+p.add_argument("--keep", action="store_true")
+p.add_argument("--stop")
+o = p.parse_args()
+
+torch.manual_seed(0)
+model, sampler = torch.nn.Linear(1, 1), KINDS[o.kind]()
+opt = torch.optim.SGD(model.parameters(), 0.05)
+loader = DataLoader(torch.linspace(0, 2, SAMPLES)[:, None], BATCH,
+                    sampler=sampler)
+loader = ebsp.join(model, opt, loader, keep=[sampler, state] * o.keep)
+for _ in range(EPOCHS):
+    for x in loader:
+        if o.stop and ebsp.steps() == STOP:
+            subprocess.run([o.stop, "ctl", "run", "stop"], check=True)
+        if o.kind == "weighted":
+            sampler.weights[int(x.sum() * 3)] += 9
+        opt.zero_grad()
+        (model(x) - x.square()).square().mean().backward()
+        opt.step()
+if ebsp.evaluates():
+    with open("weight", "w") as file:
+        print(model.weight.item(), file=file)
