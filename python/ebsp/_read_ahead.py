@@ -79,6 +79,13 @@ class ReadAhead(Generic[T]):
             return self.pending[n - 1]
         return self.pending[0] if self.pending and self.is_exhausted else None
 
+    def find_newest(self) -> T | None:
+        """The mini-batch that a loop works on which reads at most one ahead,
+        and may make no pass for some. None if the run was stopped before it
+        had taken the next one."""
+        n = len(self.pending) - int(bool(self.lag) and not self.is_exhausted)
+        return self.pending[n - 1] if n > 0 else None
+
     def compute(self, in_bursts: bool = False) -> list[T]:
         """Takes the mini-batches that are new in a pass, which is about the
         last of them. With `in_bursts`, a loop that is two or more ahead has

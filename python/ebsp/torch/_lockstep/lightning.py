@@ -386,10 +386,8 @@ class Strategy(_Base):  # type: ignore[misc]
         module, ahead = self.lightning_module, self._run.passes.ahead
         if window := self._turns.window:
             return self._turns.training_step(window, *args)
-        n_ahead = int(bool(ahead.lag) and not ahead.is_exhausted)
-        if len(ahead.pending) <= n_ahead:  # it was read ahead before a stop
+        if (cut := ahead.find_newest()) is None:
             return super().training_step(*args, **options)
-        cut = ahead.pending[-1 - n_ahead]
         try:
             with lightning.wrapped_log(module, functools.partial(
                     log_at_once, self._run.group, cut)):
