@@ -4,14 +4,30 @@ no script for being slow while the count advances."""
 from __future__ import annotations
 
 import contextlib
+import gc
 import time
-from typing import Callable, Iterator
+from dataclasses import dataclass
+from typing import Callable, Iterable, Iterator, TypeVar
 
 from . import _abi
 from ._client import Client
 from ._error import Error
 
 _REPORT_SECONDS = 0.5
+
+T = TypeVar("T")
+
+
+@dataclass
+class Tally:
+    """How many tensors a task has handled, and how many it is expected to."""
+
+    advance: Callable[[int, int], None]
+    total: int
+    done: int = 0
+
+
+_tally: Tally | None = None
 
 
 @contextlib.contextmanager
@@ -34,3 +50,48 @@ def show(client: Client, what: str) -> Iterator[Callable[[int, int], None]]:
         if reported != began:
             with contextlib.suppress(Error):
                 client.report(_abi.REPORT_TASK)
+
+
+@contextlib.contextmanager
+def over_tensors(client: Client, what: str, total: int = 0) -> Iterator[Tally]:
+    """Shows a pass over a state, in which `count` is called for each tensor.
+    A state has several containers for each of them, and Python would search
+    these for garbage many times. A failed report is no fault of the state, so
+    it is left to the run's next call."""
+    global _tally
+    outer, was_enabled = _tally, gc.isenabled()
+    with contextlib.suppress(Error):
+        client.report(_abi.REPORT_TASK, what, total)
+        client.report(_abi.REPORT_PROGRESS)  # the wait begins with a count
+    gc.disable()
+    try:
+        with show(client, what) as advance:
+            _tally = Tally(advance, total)
+            yield _tally
+    finally:
+        _tally = outer
+        if was_enabled:
+            gc.enable()
+        with contextlib.suppress(Error):
+            client.report(_abi.REPORT_TASK)
+
+
+def expect(total: int) -> None:
+    if _tally:
+        _tally.total = total
+
+
+def count() -> None:
+    """A total that has been reached was a wrong guess, and is not shown."""
+    if tally := _tally:
+        tally.done += 1
+        try:
+            tally.advance(tally.done, tally.total * (tally.done < tally.total))
+        except Error:
+            return
+
+
+def counting(tensors: Iterable[T]) -> Iterator[T]:
+    for x in tensors:
+        count()
+        yield x

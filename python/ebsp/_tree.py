@@ -16,6 +16,7 @@ from collections import Counter, OrderedDict, defaultdict, deque
 from typing import (Any, Callable, Iterable, Iterator, Mapping, NamedTuple,
                     Sequence)
 
+from . import _progress
 from ._error import Error
 
 
@@ -185,6 +186,7 @@ class _Writer:
                           self._add(name, shape, part)]}
 
     def _add(self, name: str, shape: Sequence[int], part: Part) -> str:
+        _progress.count()
         key = str(len(self.parts))
         self.header[key] = {
             "dtype": _TYPES.get(name, "U8"),
@@ -224,6 +226,7 @@ class _Reader:
     def __init__(self, file: memoryview, borrows: bool) -> None:
         end = 8 + int.from_bytes(file[:8], "little")
         self.header = json.loads(bytes(file[8:end]))
+        _progress.expect(len(self.header) - 1)
         self._data, self._borrows = file[end:], borrows
         self._arrays: dict[str, Any] = {}
         self._tagged: list[Tagged] = []
@@ -254,6 +257,7 @@ class _Reader:
     def _read_array(self, library: str, name: str, shape: list[int],
                     key: str) -> Any:
         if key not in self._arrays:
+            _progress.count()
             kind = ARRAY_KINDS[library]
             first, last = self.header[key]["data_offsets"]
             array = kind.borrow(name, shape, self._data[first:last])

@@ -17,7 +17,7 @@ from collections import defaultdict
 from types import ModuleType
 from typing import Any, Callable, Dict, Mapping, NamedTuple
 
-from . import _classes, _objects, _tree
+from . import _classes, _objects, _progress, _tree
 from ._error import Error
 from ._forms import FORMS
 from ._tree import LEFT_OUT, Tagged
@@ -86,6 +86,7 @@ class Saver:
             return self._save_container(x)
         if id(x) in self._seen:
             return Tagged("same", [self._seen[id(x)][1]])
+        _progress.count()
         saved = self._save_new(x)
         if isinstance(saved, Tagged) or _tree.find_array_kind(saved):
             self._seen[id(x)] = x, saved
@@ -196,6 +197,7 @@ class Loader:
         if id(stored) in self._made:
             return self._made[id(stored)]
         if not isinstance(stored, Tagged):
+            _progress.count()
             x = self._load_array(stored, own)
         elif follow := getattr(self, f"follow_{stored.tag}", None):
             return follow(stored, own)

@@ -151,6 +151,34 @@ ends_with() {
 }
 
 # bats test_tags=extra
+@test "a resume counts the tensors that it loads, and its worker is not called stalled" {
+    needs torch
+    cat >many.py <<'END'
+import os, time, torch, ebsp.torch as ebsp
+from ebsp import _progress
+count = _progress.count
+def count_slowly():
+    if os.path.exists("slow"):
+        time.sleep(0.05)
+    count()
+_progress.count = count_slowly
+model = torch.nn.ParameterList(torch.ones(1) for _ in range(1000))
+opt = torch.optim.AdamW(model.parameters())
+for x in ebsp.join(model, opt, torch.utils.data.DataLoader(torch.ones(8), 4)):
+    (x.mean() * sum(model)).backward()
+    opt.step()
+END
+    expect 0 run -r run -n 1 -p balance -- "$python" many.py
+    touch slow
+    EBSP_TEST_SECOND=100 bg log ebsp run --resume run
+    lists 'it reads the tensors of its state: [1-9].* of 3.0k'
+    while_running status_has 'any(.waits[]; .seconds > 6)' # twice the limit of a stall
+    run ! grep 'has made no step' log
+    rm slow
+    ends_with 0
+}
+
+# bats test_tags=extra
 @test "a mix over a slow link is counted" {
     blobs_job job.json '.layers[0].units = 100000'
     bg log ebsp train job.json -r run -n 2 -p gossip --net all:rate=3mbit

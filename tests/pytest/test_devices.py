@@ -74,7 +74,7 @@ def test_many_constants_are_compared_in_several_calls(monkeypatch):
     replica = SimpleNamespace(describe_constants=own.describe,
                               compare_constants=own.compare,
                               digest_values=lambda: 7)
-    assert membership.compare_models(SimpleNamespace(gather=gather), replica)
+    assert membership.compare_models(mock.Mock(gather=gather), replica)
     assert sizes == [2, 1, 0] and list(own.describe()) == ["mask"]
 
 

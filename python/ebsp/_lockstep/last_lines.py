@@ -14,7 +14,7 @@ import sys
 from types import FrameType
 from typing import Any, Callable
 
-from .. import _keep
+from .. import _keep, _progress
 from .._earlier import find_replaced_path
 from .._libraries import names, python, safetensors
 from .._objects import mark
@@ -23,7 +23,7 @@ from .extent import (Extent, find_loops, has_left, is_outside_of_loops,
                      list_frames)
 from .group import Group
 from .replica import Replica
-from .states import digest_tree
+from .states import digest_tree, hashing
 
 _ADVICE = ("what it saves may differ from the script alone; write `for epoch "
            "in range(ebsp.epoch(), E)`, and change only copies behind that "
@@ -58,10 +58,10 @@ class LastLines:
         """Stands for the model and each kept object. A fingerprint may miss a
         factor of 2. A model that is no longer as joined may have no marks."""
         replica = self._replica
-        with contextlib.suppress(Exception):
+        with hashing(self._group), contextlib.suppress(Exception):
+            marks = list(map(mark, _progress.counting(replica.list_values())))
             kept = [] if self._has_trainer else replica.save_kept()
-            return [[replica.fingerprint(), *map(mark, replica.list_values())],
-                    *map(digest_tree, kept)]
+            return [[replica.fingerprint(), *marks], *map(digest_tree, kept)]
         return [None]
 
     def _name_changes(self, before: list[object]) -> list[str]:

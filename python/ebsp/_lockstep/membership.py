@@ -2,9 +2,9 @@
 """How a worker becomes a member, and how the lead gives it the state."""
 from __future__ import annotations
 
-from typing import Any, Callable
+from typing import Any, Callable, ContextManager
 
-from .. import _abi, _tree
+from .. import _abi, _progress, _tree
 from .._error import Error, exit_now
 from .._exit import flush_files
 from .chase import Chase
@@ -23,7 +23,8 @@ from .overtime import limit_overtime
 from .passes import Passes
 from .rates import Rates
 from .replica import Replica
-from .states import Values, give, give_rest_to_all, give_values_to_all, take
+from .states import (Values, give, give_rest_to_all, give_values_to_all,
+                     hashing, take)
 from .stream_feed import StreamFeed
 from .variables import Variables
 
@@ -34,7 +35,8 @@ _CONSTANTS_IN_CALL = 40_000  # each takes about 500 bytes of a note's 64 MiB
 def compare_models(group: Group, replica: Replica) -> bool:
     """Lets the replica compare any number of constants with those of the other
     members. Returns whether all have the same values."""
-    values = replica.digest_values()
+    with hashing(group):
+        values = replica.digest_values()
     left = list((replica.describe_constants() or {}).items())
     while True:
         piece, left = left[:_CONSTANTS_IN_CALL], left[_CONSTANTS_IN_CALL:]
@@ -65,6 +67,7 @@ class Membership:
         self.last_lines = LastLines(group, replica, epochs, self._reload)
         self.state: dict[str, Any] | None = None  # to be taken when it is live
         self._values: Values = {}  # and these with it
+        self._n_tensors = 0  # in both
         self.has_gone_live = False  # since it last got a state
         self.is_founder = False  # it has been a member since the run began
         self._n_astray = 0
@@ -179,11 +182,17 @@ class Membership:
         gets them only when no further epoch will change them."""
         if not (self.state and self.state["final"]):
             return
-        self._replica.take_values(self._values)
-        if self.has_arrived():
-            self._replica.load(self.state["replica"], False, is_early=True)
-            if self.is_resumed:
-                self._gaps.compare(self.state["replica"], False, True)
+        with self._loading():
+            self._replica.take_values(self._values)
+            if self.has_arrived():
+                self._replica.load(self.state["replica"], False, is_early=True)
+        if self.has_arrived() and self.is_resumed:
+            self._gaps.compare(self.state["replica"], False, True)
+
+    def _loading(self) -> ContextManager[object]:
+        return _progress.over_tensors(
+            self._group.client, "it loads the tensors of its state",
+            self._n_tensors)
 
     def _reload(self, is_early: bool) -> None:
         if self.state:
@@ -192,8 +201,9 @@ class Membership:
     def _load(self, state: dict[str, Any], may_keep_rates: bool,
               is_early: bool) -> None:
         self._compare_settings(state)
-        self._replica.take_values(self._values)
-        self._replica.load(state["replica"], may_keep_rates, is_early)
+        with self._loading():
+            self._replica.take_values(self._values)
+            self._replica.load(state["replica"], may_keep_rates, is_early)
 
     def jump(self) -> None:
         """The script begins its loop where the run is."""
@@ -223,7 +233,11 @@ class Membership:
 
     def _read_state(self, result: Result) -> tuple[Values, dict[str, Any]]:
         """Only the values and the replica stay in the state's memory."""
-        values, state = take(self._group, self._replica, result)
+        with _progress.over_tensors(
+                self._group.client, "it reads the tensors of its state"
+        ) as tally:
+            values, state = take(self._group, self._replica, result)
+        self._n_tensors = len(values) + tally.done
         if not isinstance(state, dict):
             raise Error("the state of the run is that of another kind of "
                         "program")
@@ -306,7 +320,8 @@ class Membership:
                       "the next mini-batch", self._describe)
         if result.flags & _abi.RESULT_TAKES_LEAD:
             _, state = self._read_state(result)
-            self._replica.load(state["replica"], False)
+            with self._loading():
+                self._replica.load(state["replica"], False)
             self._gaps.compare(state["replica"], False, False)
             self.draws.take(state["generators"])
         elif has_led and not group.leads:

@@ -5,10 +5,9 @@ from __future__ import annotations
 
 import contextlib
 import ctypes
-import gc
 from itertools import accumulate
 from time import monotonic_ns
-from typing import Any, Callable, Iterator, Mapping
+from typing import Any, Callable, ContextManager, Iterator, Mapping
 
 from .. import _abi, _progress, _tree
 from .._client import State
@@ -24,21 +23,21 @@ _WORTH_COMPARING = 1 << 20  # bytes of kept objects
 _COMPARE = "compare"  # is given in place of a state with so many
 _COPYING = "it copies the bytes of its state"
 
+_n_collected = 0
+
 
 @contextlib.contextmanager
 def collecting(group: Group, task: str) -> Iterator[None]:
-    """The run shows the task if it takes long. A tree has several containers
-    for each tensor, and Python would search them for garbage many times."""
-    was_enabled = gc.isenabled()
-    group.client.report(_abi.REPORT_TASK, task)
-    group.client.report(_abi.REPORT_PROGRESS)  # the wait begins with a count
-    gc.disable()
-    try:
+    """The last state that was collected tells how long the next one takes."""
+    global _n_collected
+    with _progress.over_tensors(group.client, task, _n_collected) as tally:
         yield
-    finally:
-        if was_enabled:
-            gc.enable()
-        group.client.report(_abi.REPORT_TASK)
+    _n_collected = tally.done or _n_collected
+
+
+def hashing(group: Group) -> ContextManager[object]:
+    return _progress.over_tensors(group.client, "it hashes its tensors",
+                                  group.client.start.n_tensors)
 
 
 def give(group: Group, replica: Replica, kind: int, what: str,

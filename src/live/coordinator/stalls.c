@@ -66,6 +66,8 @@ stalls_is_away(const struct worker_slot *w)
 const char *
 stalls_describe(const struct worker_slot *w, char *to, size_t cap)
 {
+    if (waits_get_task(w))
+        return waits_get_task(w);
     if (has_reported(w))
         return w->stall.doing;
     if (w->state == SLOT_STOPPING)
@@ -179,9 +181,10 @@ add_remedy(const struct worker_slot *w, struct buf *to)
 }
 
 /* A worker is named again when its delay has doubled.  An evaluation is named
- * only if it takes clearly longer than those before. */
+ * only if it takes clearly longer than those before, and a task only if it
+ * stands still. */
 static void
-name_if_stalled(struct worker_slot *w)
+name_if_stalled(struct worker_slot *w, int64_t now)
 {
     int64_t limit_ns = later(STALL_NS, 2 * w->stall.named_ns);
     struct buf remedy = BUF_INIT(1 << 16);
@@ -189,7 +192,7 @@ name_if_stalled(struct worker_slot *w)
 
     if (stalls_is_away(w))
         limit_ns = later(limit_ns, w->stall.usual_away_ns / 2 * 3);
-    if (!is_later_than(w, limit_ns))
+    if (!is_later_than(w, limit_ns) || waits_has_counted(w, now - STALL_NS))
         return;
     w->stall.named_ns = w->stall.delay_ns;
     add_remedy(w, &remedy);
@@ -292,5 +295,5 @@ stalls_check(struct coordinator *co, int64_t now)
         if (co->clock.stop_waits_ns)
             hurry_stop(w, now);
         else
-            name_if_stalled(w);
+            name_if_stalled(w, now);
 }

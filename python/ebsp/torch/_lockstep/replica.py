@@ -13,7 +13,7 @@ from torch.nn import Module
 from torch.optim import Optimizer
 from torch.optim.lr_scheduler import ReduceLROnPlateau
 
-from ... import _abi, _keep
+from ... import _abi, _keep, _progress
 from ..._classes import is_plain
 from ..._digest import digest
 from ..._error import Error
@@ -187,13 +187,13 @@ class Replica:
 
     def take_values(self, values: Mapping[int, Any]) -> None:
         own = self.list_values()
-        for i, given in values.items():
+        for i, given in _progress.counting(values.items()):
             if not _has_more_digits(own[i], given):
                 own[i].copy_(given)
 
     def digest_values(self) -> int:
         return digest(ctypes.string_at(x.data_ptr(), 4 * len(x))
-                      for tensor in self.list_values()
+                      for tensor in _progress.counting(self.list_values())
                       for x in map(Tensor.contiguous, _cut_floats(tensor)))
 
     def find_difference(self, values: Mapping[int, Any],

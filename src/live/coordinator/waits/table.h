@@ -24,6 +24,7 @@ struct rank_waits {
     struct wait of[WAIT_ALL_KINDS];
     bool is_told_of_sum;
     int64_t worked_ns;  /* see waits_get_idle */
+    int64_t counted_ns; /* when its program last advanced a task */
     int64_t active_ns;  /* when its agent last saw its own program work */
     uint64_t n_bytes;   /* that this program had read and written then */
     uint64_t n_written; /* the written ones among these */

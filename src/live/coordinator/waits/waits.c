@@ -187,6 +187,22 @@ waits_name_task(const struct worker_slot *w, const char *what, uint64_t total)
         waits_end(w, WAIT_IN_PROGRAM);
 }
 
+const char *
+waits_get_task(const struct worker_slot *w)
+{
+    const char *what = get(w)->of[WAIT_IN_PROGRAM].what;
+
+    return *what ? what : NULL;
+}
+
+bool
+waits_has_counted(const struct worker_slot *w, int64_t since_ns)
+{
+    int64_t counted_ns = get(w)->counted_ns;
+
+    return is_believed(w) && counted_ns && counted_ns > since_ns;
+}
+
 void
 waits_advance(const struct worker_slot *w, enum wait_kind kind, uint64_t done)
 {
@@ -196,7 +212,8 @@ waits_advance(const struct worker_slot *w, enum wait_kind kind, uint64_t done)
         return;
     if (done != x->amount.done)
         note_work(w);
-    (void)advance(x, done);
+    if (advance(x, done) > 0 && kind == WAIT_IN_PROGRAM)
+        get(w)->counted_ns = x->moved_ns;
 }
 
 void

@@ -40,6 +40,10 @@ void waits_note_blocked(const struct coordinator *co);
 /* Describes the worker's WAIT_IN_PROGRAM.  An empty text ends it. */
 void waits_name_task(const struct worker_slot *w, const char *what,
                      uint64_t total);
+/* Returns that text, or NULL if the worker has no such wait. */
+const char *waits_get_task(const struct worker_slot *w);
+/* Has such a task advanced since that time?  It may have ended by now. */
+bool waits_has_counted(const struct worker_slot *w, int64_t since_ns);
 /* Updates the worker's wait of this kind, if it has one. */
 void waits_advance(const struct worker_slot *w, enum wait_kind kind,
                    uint64_t done);
