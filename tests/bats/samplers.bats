@@ -12,13 +12,13 @@ DOUBT="not checked, because the lead has missed draws of its sampler"
 trains_alone() {
     needs torch
     rm -rf run
-    "$python" "$programs/samplers.py" "$1"
+    "$python" "$programs/samplers.py" "$@"
     mv weight alone
 }
 
 # resumes KIND OPTION...: a run is stopped in its second epoch.
 resumes() {
-    trains_alone "$1"
+    trains_alone "$@"
     expect 0 run -r run -n 1 -p balance -- "$python" "$programs/samplers.py" "$@" --stop "$EBSP"
     [ -d run/checkpoint-000000000011 ]
     expect 0 run --resume run
@@ -31,18 +31,38 @@ resumes() {
 
 # bats test_tags=extra
 @test "keep= also restores a count, a global, and what the loop has changed in a sampler" {
-    for kind in curriculum global weighted; do
+    for kind in curriculum global weighted shuffled; do
         resumes $kind --keep
         have_same_weight weight alone
     done
 }
 
 # bats test_tags=extra
-@test "a resume doubts a sampler whose past shows late, but not a list" {
-    resumes curriculum
-    stdout_has "$DOUBT"
+@test "a resume doubts a sampler whose past shows late, but not a list that stays as it is" {
+    for kind in curriculum shuffled; do
+        resumes $kind
+        stdout_has "$DOUBT"
+    done
     resumes list
     stdout_has "no difference found"
+    have_same_weight weight alone
+}
+
+# bats test_tags=extra
+@test "a sampler of accelerate can be kept, and is doubted unless it is prepared" {
+    need_newest_python
+    resumes seedable --keep
+    stdout_has "$DOUBT"
+    have_same_weight weight alone
+    resumes seedable --prepare
+    stdout_has "no difference found"
+    have_same_weight weight alone
+    resumes seedable --prepare --leave 7 # accelerate counts none of these epochs
+    have_same_weight weight alone
+    resumes seedable --prepare --leave 8 # nor these, which seem complete
+    stdout_has "$DOUBT"
+    rm -r run
+    expect 0 run -r run -n 1 -p balance -- "$python" "$programs/samplers.py" seedable --prepare --leave 8
     have_same_weight weight alone
 }
 

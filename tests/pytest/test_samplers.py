@@ -66,10 +66,17 @@ def test_an_iteration_that_was_never_read_is_not_missed():
     assert not feed._group.judge.called
 
 
+def test_a_past_that_only_the_last_lead_has_seen_is_doubted():
+    old, new = make_feed(Unknown()), make_feed(Past())
+    begin(old, 0)
+    succeed(old, new, 0, False)
+    assert new._group.judge.called
+
+
 def test_an_older_checkpoint_is_doubted():
     old, new = make_feed(Unknown()), make_feed(Unknown())
     state = send(old.save(0))
-    del state["begun"], state["kept"]
+    del state["begun"], state["kept"], state["past"]
     new.load(state)
     begin(new, 3)
     assert new._group.judge.called

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""samplers.py KIND [--keep] [--stop EBSP]: trains on a sampler that depends on
-its earlier epochs, and writes its weight into a file."""
+"""samplers.py KIND [OPTION...]: trains on a sampler that depends on its
+earlier epochs, and writes its weight into a file."""
 import argparse
+import itertools
 import random
 import subprocess
 
@@ -53,23 +54,39 @@ class Weighted:
         return iter(torch.multinomial(self.weights, SAMPLES, True).tolist())
 
 
+def make_list():
+    return list(range(SAMPLES))[::-1]
+
+
+def make_seedable():
+    from accelerate.data_loader import SeedableRandomSampler
+    return SeedableRandomSampler(data_source=range(SAMPLES), data_seed=0)
+
+
 KINDS = {"curriculum": Curriculum, "lazy": Lazy, "global": Global,
-         "weighted": Weighted, "list": lambda: list(range(SAMPLES))[::-1]}
+         "weighted": Weighted, "list": make_list, "shuffled": make_list,
+         "seedable": make_seedable}
 
 p = argparse.ArgumentParser()
 p.add_argument("kind", choices=KINDS)
 p.add_argument("--keep", action="store_true")
+p.add_argument("--prepare", action="store_true")
+p.add_argument("--leave", type=int, help="each epoch after so many steps")
 p.add_argument("--stop")
 o = p.parse_args()
 
+random.seed(0)
 torch.manual_seed(0)
 model, sampler = torch.nn.Linear(1, 1), KINDS[o.kind]()
 opt = torch.optim.SGD(model.parameters(), 0.05)
 loader = DataLoader(torch.linspace(0, 2, SAMPLES)[:, None], BATCH,
                     sampler=sampler)
+if o.prepare:
+    from accelerate import Accelerator
+    loader = Accelerator().prepare(loader)
 loader = ebsp.join(model, opt, loader, keep=[sampler, state] * o.keep)
-for _ in range(EPOCHS):
-    for x in loader:
+for _ in range(ebsp.epoch(), EPOCHS):
+    for x in itertools.islice(loader, o.leave and o.leave - ebsp.position()):
         if o.stop and ebsp.steps() == STOP:
             subprocess.run([o.stop, "ctl", "run", "stop"], check=True)
         if o.kind == "weighted":
@@ -77,6 +94,8 @@ for _ in range(EPOCHS):
         opt.zero_grad()
         (model(x) - x.square()).square().mean().backward()
         opt.step()
+    if o.kind == "shuffled":
+        random.shuffle(sampler)
 if ebsp.evaluates():
     with open("weight", "w") as file:
         print(model.weight.item(), file=file)

@@ -45,6 +45,7 @@ class Epochs:
         self.next = 0  # the iteration that this script begins next
         self.is_inside = False  # of the one before
         self.n_skipped = 0
+        self.has_jumped = False  # over an iteration, without skipping it
         self.not_before = 0  # it enters no earlier iteration
         self.is_aligned = False  # the script has said where its loop begins
         self._callbacks: list[Callable[[bool], None]] = []
@@ -133,6 +134,7 @@ class Epochs:
 
     def jump(self) -> None:
         """The script begins its loop where the run is."""
+        self.has_jumped |= self.is_behind()
         self.next = max(self.next, self.run.iteration)
         self.is_aligned = True
 

@@ -33,6 +33,10 @@ class Feed(Protocol):
     def read_epoch(self) -> int:
         """The epoch that the script has told its sampler; else 0."""
 
+    def note_other_epoch(self) -> None:
+        """`read_epoch` gives another number than in the lead whose state this
+        worker has loaded."""
+
     def reset(self) -> None:
         """A new iteration is about to begin."""
 
@@ -137,7 +141,9 @@ class NumberedFeed:
         self._past = past
         # The iterations that have lists, and those that this worker has drawn.
         self._n_begun = self._n_own = 0
-        self._is_doubtful = False  # see _note_own
+        self._has_missed = False  # the draws of one of them
+        self._has_past = False  # `past` may have existed in one of them
+        self._has_strayed = False  # from the run's lists or epoch
         self._iteration = self.first_key = 0
         self._plan = SINGLES
         self._cuts: deque[list[Cut]] = deque()  # of windows that are not taken
@@ -151,6 +157,10 @@ class NumberedFeed:
 
     def read_epoch(self) -> int:
         return self._read_epoch()
+
+    def note_other_epoch(self) -> None:
+        """A sampler in keep= may have counted the run's epoch as done."""
+        self._has_strayed |= self._kept is None
 
     def reset(self) -> None:
         self._lists: dict[int, list[Any]] = {}  # by position
@@ -313,6 +323,7 @@ class NumberedFeed:
                 "known": self._n_known, "complete": self._is_complete,
                 "front": self._position, "seeds": self._seeds,
                 "kept": self._kept, "begun": self._n_begun,
+                "past": self._has_past,
                 "states": {k: v for k, v in self._states.items()
                            if k == position}}
 
@@ -322,6 +333,7 @@ class NumberedFeed:
         self._n_known, self._is_complete = state["known"], state["complete"]
         self._front, self._kept = state["front"], state.get("kept")
         self._n_begun = state.get("begun", _MANY)
+        self._has_past |= state.get("past", False)
         self._states = dict(state.get("states", {}))
 
     def _advance(self) -> list[Cut]:
@@ -379,17 +391,17 @@ class NumberedFeed:
         """This worker draws an iteration that follows so many. A sampler can
         keep its past where nothing shows it, so only a lead that has drawn
         each of them once is sure."""
-        self._is_doubtful |= (self._n_own != n_earlier
-                              and self._past.may_exist())
+        self._has_missed |= self._n_own != n_earlier
+        self._has_past |= self._past.may_exist()
         self._n_own += 1
 
     def _guard_past(self, is_complete: bool) -> None:
         """A successor can only repeat the first iteration, and only if its
         own sampler is still new."""
         is_late = is_complete or self._n_own > 1 or self._kept is not None
-        if is_late and self._past.may_exist():
+        if is_late and self._has_past:
             self._group.keep_lead()
-        if self._is_doubtful:
+        if self._has_strayed or self._has_missed and self._has_past:
             self._group.judge(
                 _abi.REPORT_UNCHECKED, "the lead has missed draws of its "
                 "sampler, which may depend on them", can_check=False)
@@ -412,7 +424,7 @@ class NumberedFeed:
             with self._generators.swapped(drawing):
                 for i, rows in enumerate(itertools.islice(self._sampler,
                                                           n_asked)):
-                    self._is_doubtful |= i in self._lists and (
+                    self._has_strayed |= i in self._lists and (
                         digest_batch(_to_list(rows))
                         != digest_batch(self._lists[i]))
         return self._sampler, drawing

@@ -119,7 +119,7 @@ class Loop:
             self._skip()
             return self._stand_in(is_window=reader is not None)
         is_entry = self._membership.state is not None
-        epochs.move_run(self._feed.read_epoch())
+        self._move_run()
         if not is_entry:
             self._feed.reset()
             self._totals.forget(sum(cut.count for cut in self._ahead.pending))
@@ -147,6 +147,13 @@ class Loop:
         epochs.go_inside()
         self._turn = turn = object()
         return self._deliver(turn)
+
+    def _move_run(self) -> None:
+        """A final state is behind the epoch that its sampler was told."""
+        state, told = self._membership.state, self._feed.read_epoch()
+        if state and not state["final"] and told != self._epochs.run.told:
+            self._feed.note_other_epoch()
+        self._epochs.move_run(told)
 
     def end_iteration(self, is_late: bool = False) -> None:
         """With `is_late` the script has kept its iterator, and may have run

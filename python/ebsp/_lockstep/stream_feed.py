@@ -69,6 +69,9 @@ class StreamFeed:
     def read_epoch(self) -> int:
         return 0
 
+    def note_other_epoch(self) -> None:
+        """`open` compares the stream itself."""
+
     def reset(self) -> None:
         self._seeds = self._bookmark = self._on_resume = None
         self._digests = {}

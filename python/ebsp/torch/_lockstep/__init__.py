@@ -258,9 +258,14 @@ def _join_loader(run: TorchRun, given: Any) -> Any:
     loader, windowing = accelerate.unwrap(given), run.windowing
     if given is not loader:  # accelerate reads one mini-batch ahead
         run.passes.ahead.set_lag(1, is_fixed=True)
+    if run.sources:
+        run.sources.is_prepared = given is not loader
 
     def count_skipped() -> int:
-        return run.epochs.n_skipped and run.epochs.epoch()
+        """Accelerate does not count epochs that the loop leaves early."""
+        epochs = run.epochs
+        is_late = epochs.n_skipped or epochs.has_jumped
+        return epochs.epoch() if is_late and not epochs.run.left_at else 0
 
     def choose_joined() -> None:
         if run.sources:

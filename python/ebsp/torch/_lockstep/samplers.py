@@ -11,7 +11,7 @@ from torch.nn import Module
 
 from ... import _keep, _tree
 from ..._lockstep.feeds import Past
-from ..._objects import get_attributes, is_array, list_parts
+from ..._objects import get_attributes, glance, is_array, list_parts
 from .._loaders import list_layers
 from .replica import Replica
 from .source import Sources
@@ -20,12 +20,20 @@ _LIBRARIES = "torch.", "accelerate.", "transformers."
 
 
 def is_of_library(sampler: Any) -> bool:
-    """Such a sampler depends only on its epoch and on random generators."""
+    """Such a sampler does not follow the training."""
     return type(sampler).__module__.startswith(_LIBRARIES)
 
 
-def _is_sequence(sampler: Any) -> bool:
-    return type(sampler) in (list, tuple, range) or is_array(sampler)
+def _is_sequence(x: Any) -> bool:
+    return type(x) in (list, tuple, range) or is_array(x)
+
+
+def _is_known(sampler: Any, is_prepared: bool) -> bool:
+    """Whether reading it leaves it as it is. A sampler of accelerate counts
+    its epochs, unless a prepared loader sets that count each time."""
+    if type(sampler).__module__.startswith("accelerate."):
+        return is_prepared
+    return is_of_library(sampler) or _is_sequence(sampler)
 
 
 def _list_used(sampler: Any) -> list[Any]:
@@ -39,23 +47,31 @@ class Samplers(Past):
 
     def __init__(self, sources: Sources, replica: Replica) -> None:
         self._sources, self._replica = sources, replica
+        self._at_join = self._glance()
 
-    def _list_unknown(self) -> list[Any]:
-        return [x for x in list_layers(self._sources.loader.batch_sampler)
-                if not (is_of_library(x) or _is_sequence(x))]
+    def _list(self) -> list[Any]:
+        return list(list_layers(self._sources.loader.batch_sampler))
+
+    def _glance(self) -> list[int]:
+        """Stands for the indices and weights, which the script may change."""
+        return [glance(x) for sampler in self._list()
+                for x in (sampler, *get_attributes(sampler).values())
+                if _is_sequence(x) and x is not self._sources.loader.dataset]
 
     def _list_kept(self) -> list[object]:
         """A model or a data set is too large for a copy in each epoch."""
-        unknown, keep = self._list_unknown(), self._replica.keep
-        used = {id(x) for sampler in unknown for x in _list_used(sampler)
+        samplers, keep = self._list(), self._replica.keep
+        used = {id(x) for sampler in samplers for x in _list_used(sampler)
                 if not isinstance(x, Module)}
         used.discard(id(self._sources.loader.dataset))
         held = {id(y) for x in keep for y in (x, *list_parts(x).values())}
-        return [*(x for x in unknown if id(x) in held),
+        return [*(x for x in samplers if id(x) in held),
                 *(x for x in keep if id(x) in used)]
 
     def may_exist(self) -> bool:
-        return bool(self._list_unknown())
+        return (not all(_is_known(x, self._sources.is_prepared)
+                        for x in self._list())
+                or self._glance() != self._at_join)
 
     def save(self) -> Tensor | None:
         """A state has a tensor as it is, but bytes as a text."""
