@@ -24,6 +24,25 @@ resumes() {
     expect 0 run --resume run
 }
 
+# extends KIND OPTION...: a run of two epochs gets two more.
+extends() {
+    trains_alone "$@"
+    expect 0 run -r run -n 1 -p balance -- "$python" "$programs/samplers.py" "$@" --epochs 2
+    expect 0 run --resume run -- "$python" "$programs/samplers.py" "$@"
+}
+
+@test "an extended run that calls set_epoch trains no epoch twice" {
+    extends told
+    have_same_weight weight alone
+    stdout_has "no difference found"
+}
+
+# bats test_tags=extra
+@test "an extension behind an unfinished epoch is doubted" {
+    extends list --leave 5
+    stdout_has "not checked, because the extended run has left out the rest of an unfinished epoch"
+}
+
 @test "a sampler in keep= goes on exactly after a resume" {
     resumes lazy --keep
     have_same_weight weight alone

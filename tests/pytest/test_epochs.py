@@ -34,6 +34,13 @@ def test_the_epoch_of_the_sampler_says_where_the_loop_is(told, first):
     assert (epochs.next, epochs.is_aligned) == (first, told > 0)
 
 
+@pytest.mark.parametrize("told, first", [(3, 3), (4, 4)])
+def test_a_final_state_is_behind_the_epoch_that_was_told_last(told, first):
+    epochs = follow(iteration=4, told=3)
+    epochs.align(told, is_final=True)
+    assert epochs.next == first
+
+
 def test_samples_are_counted_only_from_the_start_of_a_run():
     old, new = follow(), follow(drawn=0)
     for epochs in old, new:

@@ -10,7 +10,7 @@ from fakes import send
 
 
 class Unknown(Past):
-    def may_exist(self):
+    def may_exist(self, iteration):
         return True
 
 

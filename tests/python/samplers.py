@@ -7,11 +7,11 @@ import random
 import subprocess
 
 import torch
-from torch.utils.data import DataLoader
+from torch.utils.data import DataLoader, DistributedSampler
 
 import ebsp.torch as ebsp
 
-SAMPLES, BATCH, EPOCHS = 32, 4, 4
+SAMPLES, BATCH = 32, 4
 STOP = 10  # a step of the second epoch
 state = {"rounds": 0}
 
@@ -65,10 +65,12 @@ def make_seedable():
 
 KINDS = {"curriculum": Curriculum, "lazy": Lazy, "global": Global,
          "weighted": Weighted, "list": make_list, "shuffled": make_list,
-         "seedable": make_seedable}
+         "seedable": make_seedable,
+         "told": lambda: DistributedSampler(range(SAMPLES), 1, 0)}
 
 p = argparse.ArgumentParser()
 p.add_argument("kind", choices=KINDS)
+p.add_argument("--epochs", type=int, default=4)
 p.add_argument("--keep", action="store_true")
 p.add_argument("--prepare", action="store_true")
 p.add_argument("--leave", type=int, help="each epoch after so many steps")
@@ -85,7 +87,9 @@ if o.prepare:
     from accelerate import Accelerator
     loader = Accelerator().prepare(loader)
 loader = ebsp.join(model, opt, loader, keep=[sampler, state] * o.keep)
-for _ in range(ebsp.epoch(), EPOCHS):
+for epoch in range(0 if o.kind == "told" else ebsp.epoch(), o.epochs):
+    if o.kind == "told":
+        sampler.set_epoch(epoch)
     for x in itertools.islice(loader, o.leave and o.leave - ebsp.position()):
         if o.stop and ebsp.steps() == STOP:
             subprocess.run([o.stop, "ctl", "run", "stop"], check=True)

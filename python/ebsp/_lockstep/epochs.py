@@ -138,9 +138,10 @@ class Epochs:
         self.next = max(self.next, self.run.iteration)
         self.is_aligned = True
 
-    def align(self, told: int) -> None:
-        """A script that tells its sampler the epoch says where its loop is."""
+    def align(self, told: int, is_final: bool = False) -> None:
+        """A script that tells its sampler the epoch says where its loop is. A
+        final state is behind the epoch that was told last."""
         if self.run.told > 0 and told > 0:
-            behind = max(self.run.told - told, 0)
+            behind = max(self.run.told + is_final - told, 0)
             self.next = max(self.next, self.run.iteration - behind)
             self.is_aligned = True

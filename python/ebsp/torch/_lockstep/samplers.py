@@ -28,11 +28,13 @@ def _is_sequence(x: Any) -> bool:
     return type(x) in (list, tuple, range) or is_array(x)
 
 
-def _is_known(sampler: Any, is_prepared: bool) -> bool:
+def _is_known(sampler: Any, is_prepared: bool, iteration: int) -> bool:
     """Whether reading it leaves it as it is. A sampler of accelerate counts
-    its epochs, unless a prepared loader sets that count each time."""
+    how often it was read. A late worker knows that count only if a prepared
+    loader sets it, and nothing but the epochs have moved it."""
     if type(sampler).__module__.startswith("accelerate."):
-        return is_prepared
+        return is_prepared and getattr(sampler, "epoch",
+                                       iteration) == iteration
     return is_of_library(sampler) or _is_sequence(sampler)
 
 
@@ -68,8 +70,8 @@ class Samplers(Past):
         return [*(x for x in samplers if id(x) in held),
                 *(x for x in keep if id(x) in used)]
 
-    def may_exist(self) -> bool:
-        return (not all(_is_known(x, self._sources.is_prepared)
+    def may_exist(self, iteration: int) -> bool:
+        return (not all(_is_known(x, self._sources.is_prepared, iteration)
                         for x in self._list())
                 or self._glance() != self._at_join)
 
