@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """A new lead doubts a sampler that may depend on the draws that it missed."""
+from types import SimpleNamespace
 from unittest import mock
 
 import pytest
@@ -80,3 +81,21 @@ def test_an_older_checkpoint_is_doubted():
     new.load(state)
     begin(new, 3)
     assert new._group.judge.called
+
+
+def test_a_kept_sampler_is_copied_once_and_without_its_data_set():
+    torch = pytest.importorskip("torch", reason="needs: torch")
+    from ebsp.torch._lockstep.objects import States
+    from ebsp.torch._lockstep.samplers import Samplers
+
+    data, order = torch.ones(100_000), torch.arange(10_000)
+    sampler = SimpleNamespace(data_source=data, order=order)
+    loader = torch.utils.data.DataLoader(data, 4, sampler=sampler)
+    past = Samplers(mock.Mock(loader=loader), mock.Mock(
+        keep=[sampler], make_states=lambda: States(torch.nn.Module(), [])))
+    saved = past.save()
+    assert 80_000 < len(saved) < 90_000
+    order += 1
+    with past.rewound(saved):
+        assert sampler.order[0] == 0
+    assert sampler.order[0] == 1 and sampler.data_source is data

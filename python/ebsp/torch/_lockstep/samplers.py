@@ -13,6 +13,7 @@ from ... import _keep, _tree
 from ..._lockstep.feeds import Past
 from ..._objects import get_attributes, glance, is_array, list_parts
 from .._loaders import list_layers
+from .objects import States
 from .replica import Replica
 from .source import Sources
 
@@ -67,8 +68,17 @@ class Samplers(Past):
                 if not isinstance(x, Module)}
         used.discard(id(self._sources.loader.dataset))
         held = {id(y) for x in keep for y in (x, *list_parts(x).values())}
-        return [*(x for x in samplers if id(x) in held),
-                *(x for x in keep if id(x) in used)]
+        return list({**{id(x): x for x in samplers if id(x) in held},
+                     **{id(x): x for x in keep if id(x) in used}}.values())
+
+    def _take_apart(self, x: object, states: States) -> Any:
+        """Leaves out an attribute that is the data set."""
+        tree = states.save(x, _keep.get_title(x))
+        for name, value in get_attributes(x).items():
+            if (value is self._sources.loader.dataset
+                    and isinstance(tree, dict) and name in tree):
+                tree[name] = _tree.LEFT_OUT
+        return tree
 
     def may_exist(self, iteration: int) -> bool:
         return (not all(_is_known(x, self._sources.is_prepared, iteration)
@@ -80,9 +90,11 @@ class Samplers(Past):
         if not (kept := self._list_kept()):
             return None
         states = self._replica.make_states()
-        file = _tree.join(_tree.pack(
-            [states.save(x, _keep.get_title(x)) for x in kept]))
-        return torch.frombuffer(bytearray(file), dtype=torch.uint8)
+        parts = _tree.pack([self._take_apart(x, states) for x in kept])
+        file = torch.empty(sum(part.size for part in parts),
+                           dtype=torch.uint8, device="cpu")
+        list(_tree.write_each(parts, file.data_ptr()))
+        return file
 
     def _load(self, saved: Tensor) -> None:
         states, (_, file) = self._replica.make_states(), _tree.pack(saved)
