@@ -169,9 +169,9 @@ BATS_TESTS += tests/bats/compress.bats
 
 # launch
 UNIT_TESTS += tests/unit/test_hosts tests/unit/test_launch \
-	tests/unit/test_serialized
+	tests/unit/test_serialized tests/unit/test_stream
 FUZZERS += tests/fuzz/fuzz_hosts tests/fuzz/fuzz_manifest \
-	tests/fuzz/fuzz_fetch tests/fuzz/fuzz_tunnel
+	tests/fuzz/fuzz_fetch tests/fuzz/fuzz_tunnel tests/fuzz/fuzz_stream
 UNIT_TESTS += tests/unit/test_slurm
 FUZZERS += tests/fuzz/fuzz_slurm
 UNIT_TESTS += tests/unit/test_events_pack
@@ -181,7 +181,7 @@ EXTRA_DIST += tests/unit/variables.h
 BATS_TESTS += tests/bats/ssh.bats tests/bats/hosts.bats tests/bats/slurm.bats \
 	tests/bats/jump.bats tests/bats/links.bats tests/bats/send.bats \
 	tests/bats/outage.bats tests/bats/files.bats tests/bats/tunnel.bats
-BATS_TESTS += tests/bats/lead-files.bats
+BATS_TESTS += tests/bats/lead-files.bats tests/bats/reconnect.bats
 EXTRA_DIST += tests/tools/nat.bash tests/tools/stand-in-ssh.bash
 EXTRA_DIST += tests/tools/slurm.bash tests/tools/slurm.conf.in
 

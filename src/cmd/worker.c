@@ -9,8 +9,9 @@
 #include "hosts/launch/send/bundle.h"
 #include "hosts/launch/send/fetch.h"
 #include "hosts/launch/send/send.h"
+#include "hosts/launch/session/far_socket.h"
+#include "hosts/launch/session/session.h"
 #include "hosts/launch/srun.h"
-#include "hosts/launch/tunnel.h"
 #include "live/worker/handshake.h"
 #include "live/worker/signals.h"
 #include "net/wire/join.h"
@@ -71,19 +72,15 @@ run_near_end(const char *const *arg, int *status, struct err *err)
     uint64_t port;
 
     if (!str_u64(arg[0], &port) || port > UINT16_MAX)
-        return err_set(err, ERR_USAGE, "--tunnel-to: expected a port");
-    outlive_shutdown();
-    return tunnel_run_near((uint16_t)port, arg + 1, status, err);
+        return err_set(err, ERR_USAGE, "--session: expected a port");
+    return session_run_near((uint16_t)port, arg + 1, status, err);
 }
 
 static int
-run_far_end(const char *const *arg, int *status, struct err *err)
+attach(const char *const *arg, int *status, struct err *err)
 {
-    static const char *const worker[] = {"/proc/self/exe", "worker",
-                                         "--join-from-stdin", NULL};
-
-    (void)arg;
-    return tunnel_run_far(worker, status, err);
+    *status = 0;
+    return far_socket_attach(arg[0], err);
 }
 
 static int
@@ -154,10 +151,10 @@ static const struct role {
     int n_args; /* at least; the last one begins the command of ssh */
     int (*run)(const char *const *arg, int *status, struct err *err);
 } roles[] = {
-    {"--tunnel-to", 2, run_near_end}, {"--tunnel", 0, run_far_end},
-    {"--send", 3, run_sender},        {"--receive", 0, run_receiver},
-    {"--fetch", 6, run_fetcher},      {"--give", 0, run_giver},
-    {"--install", 4, run_installer},  {"--has-client", 0, greet_with_client},
+    {"--session", 2, run_near_end},  {"--attach", 1, attach},
+    {"--send", 3, run_sender},       {"--receive", 0, run_receiver},
+    {"--fetch", 6, run_fetcher},     {"--give", 0, run_giver},
+    {"--install", 4, run_installer}, {"--has-client", 0, greet_with_client},
 };
 
 /* Ends as its child has, so that the launcher can tell what has happened. */

@@ -35,7 +35,7 @@ train_on() {
 remote_workers() {
     local pid
     for pid in $(leftovers); do
-        ! tr '\0' ' ' <"/proc/$pid/cmdline" | grep -q join-from-stdin ||
+        ! tr '\0' ' ' <"/proc/$pid/cmdline" | grep -q '^[^ ]* worker --join-from-stdin' ||
             echo "$pid"
     done
 }
@@ -115,7 +115,7 @@ END
     [ "$status" -eq 0 ]
 }
 
-@test "kill -9 of a remote worker, of its ssh: reported with the host" {
+@test "kill -9 of a remote worker is reported with the host, and that of its ssh costs no worker" {
     start_hosts
     train_on "$hosts" --on-worker-loss abort
     kill -KILL "$(remote_workers | head -n 1)"
@@ -127,9 +127,10 @@ END
     rm -r run
     train_on "$hosts" --on-worker-loss abort
     kill -KILL "$(clients | head -n 1)"
+    wait_for log 'worker [012] (127.0.0.[123]): its ssh connection has died.*has reached'
+    expect 0 ctl run stop --wait
     finish "$train"
-    [ "$status" -eq 8 ]
-    grep -qE 'worker [012] \(.*127.0.0.[123]\): ssh was killed by signal 9' log
+    [ "$status" -eq 0 ]
     within 20 no_processes
 }
 

@@ -130,8 +130,7 @@ find_process() {
     within 20 has_had 0 join 2
     works 0
     [ "$(count_of 0 lost)" -eq 0 ]
-    for victim in '0 join-from-stdin' '0 ^[^ ]*ebsp.worker.--tunnel$' \
-        'home tunnel-to' 'home ^ssh'; do
+    for victim in '0 join-from-stdin' '0 ^ebsp-session' 'home worker.--session'; do
         kill -KILL "$(find_process "${victim%% *}" "${victim#* }")"
         within 60 has_had 0 hello $((++n + 1))
         works 0

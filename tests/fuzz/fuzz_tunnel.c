@@ -2,7 +2,7 @@
 /* The frames of a tunnel: however the bytes are cut, the same ones come out. */
 #include "base/buf.h"
 #include "base/rd.h"
-#include "hosts/launch/tunnel_frames.h"
+#include "hosts/launch/session/frames.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -11,7 +11,7 @@ int LLVMFuzzerTestOneInput(const unsigned char *data, size_t n);
 
 /* Writes each byte behind the kind of its frame. */
 static void
-record(const struct tunnel_piece *piece, struct buf *to)
+record(const struct relay_piece *piece, struct buf *to)
 {
     if (piece->n == 0)
         buf_u8(to, (uint8_t)piece->kind);
@@ -24,18 +24,18 @@ record(const struct tunnel_piece *piece, struct buf *to)
 static int
 read_in_steps(const unsigned char *data, size_t n, size_t step, struct buf *to)
 {
-    struct tunnel_reader reader = {0};
-    struct tunnel_piece piece;
+    struct relay_reader reader = {0};
+    struct relay_piece piece;
     struct rd in;
 
     for (size_t at = 0; at < n; at += step) {
         rd_init(&in, data + at, n - at < step ? n - at : step);
         do {
-            if (tunnel_read_piece(&reader, &in, &piece, NULL) != 0)
+            if (relay_read_piece(&reader, &in, &piece, NULL) != 0)
                 return -1;
-            if (piece.kind != TUNNEL_NONE)
+            if (piece.kind != RELAY_NONE)
                 record(&piece, to);
-        } while (piece.kind != TUNNEL_NONE);
+        } while (piece.kind != RELAY_NONE);
         if (!rd_done(&in))
             abort();
     }

@@ -36,6 +36,8 @@ be_worker(char **argv)
 
     if (strcmp(argv[2], "--exec") == 0)
         return execvp(argv[3], argv + 3);
+    if (strcmp(argv[2], "--session") == 0)
+        return execvp(argv[4], argv + 4);
     join_greeting(text);
     fputs(text, stdout);
     fflush(stdout);
@@ -430,12 +432,12 @@ static const char *
 ssh_path(const char *const *lines)
 {
     static char text[GATEWAY_CAP_NAME + 8];
-    struct ssh_path_found found = {.jumps = false};
+    struct ssh_path_found found = {.proxied = false};
 
     while (*lines)
         ssh_path_read_line(&found, *lines++);
     snprintf(text, sizeof text, "%s%s", found.gateway,
-             found.jumps ? " jumps" : "");
+             found.way & SSH_JUMPS ? " jumps" : "");
     return text;
 }
 

@@ -46,8 +46,8 @@ subprocess_fork(int death_signal)
 }
 
 /* Onto the same number dup2 does nothing, and would leave FD_CLOEXEC set. */
-static bool
-redirect(int fd, int stream)
+bool
+subprocess_redirect(int fd, int stream)
 {
     if (fd == stream)
         return fcntl(fd, F_SETFD, 0) == 0;
@@ -58,8 +58,9 @@ void
 subprocess_exec(const char *file, const char *const *argv, int in, int out,
                 int errors)
 {
-    if (redirect(in, STDIN_FILENO) && redirect(out, STDOUT_FILENO) &&
-        redirect(errors, STDERR_FILENO))
+    if (subprocess_redirect(in, STDIN_FILENO) &&
+        subprocess_redirect(out, STDOUT_FILENO) &&
+        subprocess_redirect(errors, STDERR_FILENO))
         execvp(file, (char *const *)(uintptr_t)argv);
 }
 

@@ -5,6 +5,7 @@
 #define EBSP_BASE_OS_SUBPROCESS_H
 
 #include <signal.h>
+#include <stdbool.h>
 #include <sys/types.h>
 
 /* Like fork, with these differences.  The child gets `death_signal`, with its
@@ -12,6 +13,9 @@
  * parent has died already; with 0 it lives on.  It inherits no buffered output.
  * Its status is kept even if SIGCHLD was ignored. */
 pid_t subprocess_fork(int death_signal);
+
+/* Makes fd that standard stream, also across an exec; -1 changes nothing. */
+bool subprocess_redirect(int fd, int stream);
 
 /* Like execvp, with these descriptors as the standard streams; -1 leaves a
  * stream as it is.  Returns only if it fails, with errno set. */

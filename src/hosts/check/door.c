@@ -2,7 +2,7 @@
 #include "hosts/check/door.h"
 
 #include "hosts/cluster/cluster.h"
-#include "hosts/launch/tunnel.h"
+#include "net/wire/join.h"
 
 #include <string.h>
 
@@ -16,7 +16,7 @@ door_open(struct door *d, uv_loop_t *loop, const struct cluster *c,
     const struct io_security there = {.tls = !o->insecure,
                                       .insecure = o->insecure};
 
-    *d = (struct door){.loopback = TUNNEL_ADDRESS};
+    *d = (struct door){.loopback = JOIN_TUNNEL_ADDRESS};
     memcpy(d->address, c->remote, sizeof d->address);
     d->local = listener_new(loop, d->loopback, 0, key, here, h, ctx, err);
     if (d->local)

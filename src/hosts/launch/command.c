@@ -11,6 +11,7 @@
 
 #include <inttypes.h>
 #include <limits.h>
+#include <unistd.h>
 
 static const char *const worker[] = {"worker", "--join-from-stdin", NULL};
 
@@ -47,7 +48,6 @@ describe_session(const struct process *p, struct texts *t)
     static const char *const none[] = {NULL};
     static const char *const receiver[] = {"worker", "--receive", NULL};
     static const char *const giver[] = {"worker", "--give", NULL};
-    static const char *const far_end[] = {"worker", "--tunnel", NULL};
     const struct launcher *l = p->launcher;
     const struct remotes *all = l->options.remotes;
     const char *ebsp = ssh_get_remote_path(l->options.ssh);
@@ -85,12 +85,12 @@ describe_session(const struct process *p, struct texts *t)
         t->parent[5] = describe_tar(p, t->parent[2], t->tar);
         return (struct ssh_session){t->parent, ebsp, giver, false};
     }
-    if (!p->remote->is_tunneled)
+    if (!has_session(p))
         return (struct ssh_session){NULL, ebsp, worker, false};
     (void)str_printf(t->port, sizeof t->port, "%u", l->tunnel_port);
-    t->parent[0] = "--tunnel-to";
+    t->parent[0] = "--session";
     t->parent[1] = t->port;
-    return (struct ssh_session){t->parent, ebsp, far_end, false};
+    return (struct ssh_session){t->parent, ebsp, worker, false};
 }
 
 static const char **
@@ -104,9 +104,30 @@ make_remote_argv(const struct process *p, struct texts *t, struct err *err)
     if (is_step(p))
         return srun_argv(o->srun, p->host, step, err);
     if (!p->remote)
-        return ssh_argv(o->ssh, p->host, p->ssh_path->jumps, worker, err);
+        return ssh_argv(o->ssh, p->host, p->ssh_path->way, worker, err);
     session = describe_session(p, t);
-    return ssh_session_argv(o->ssh, p->host, p->ssh_path->jumps, &session, err);
+    return ssh_session_argv(o->ssh, p->host, p->ssh_path->way, &session, err);
+}
+
+static struct child *
+start_near_end(struct process *p, const char *const *argv,
+               const struct child_handlers *h, struct err *err)
+{
+    uv_loop_t *loop = p->launcher->loop;
+    struct child *child;
+    int theirs;
+
+    p->session.watch =
+        session_watch_new(loop, process_take_report, p, &theirs, err);
+    if (!p->session.watch)
+        return NULL;
+    child = child_new_with(loop, argv, &theirs, 1, h, p, err);
+    close(theirs);
+    if (!child) {
+        session_watch_close(p->session.watch);
+        p->session.watch = NULL;
+    }
+    return child;
 }
 
 struct child *
@@ -121,7 +142,11 @@ process_start_child(struct process *p, const struct child_handlers *h,
 
     if (is_remote(p) && !(there = make_remote_argv(p, &texts, err)))
         return NULL;
-    child = child_new_with(p->launcher->loop, there ? there : here, p->shared,
+    if (has_session(p))
+        child = start_near_end(p, there, h, err);
+    else
+        child =
+            child_new_with(p->launcher->loop, there ? there : here, p->shared,
                            p->join.shared ? JOIN_FDS : 0, h, p, err);
     mem_free(there);
     return child;

@@ -6,7 +6,6 @@
 #include "hosts/launch/piped.h"
 #include "hosts/launch/srun.h"
 #include "hosts/launch/ssh.h"
-#include "hosts/launch/tunnel.h"
 
 #define SHOWN_LINES 4
 
@@ -41,8 +40,6 @@ add_last_lines(struct buf *to, const struct child *c)
     for (int i = 0; (line = child_get_last_line(c, i)); i++)
         if (!join_is_greeting(line, &protocol, version) &&
             strncmp(line, JOIN_ANSWER, strlen(JOIN_ANSWER)) != 0 &&
-            strncmp(line, TUNNEL_READY, strlen(TUNNEL_READY)) != 0 &&
-            strncmp(line, TUNNEL_REACHED, strlen(TUNNEL_REACHED)) != 0 &&
             strncmp(line, PIPED_PROGRESS, strlen(PIPED_PROGRESS)) != 0 &&
             strncmp(line, JOIN_GPU, strlen(JOIN_GPU)) != 0 &&
             strcmp(line, JOIN_SHARED_FOLDER) != 0)
@@ -66,6 +63,10 @@ explain(const struct process *p, int status, struct buf *to)
     if (p->state == SUPPLYING) {
         buf_adds(to, failures[p->step]);
         return status == ERR_CONFIG ? ERR_CONFIG : ERR_SYS;
+    }
+    if (p->session.has_ended) {
+        buf_adds(to, p->session.why);
+        return ERR_WORKERS;
     }
     if (is_step(p))
         return srun_explain(o->srun, status, greeted, p->child, to);

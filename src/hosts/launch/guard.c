@@ -21,7 +21,6 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define TITLE      "ebsp-guard"
 #define LOOK_MS    10  /* between two looks at processes that are to end */
 #define CANNOT_RUN 127 /* exit status, as of a shell */
 /* Within this time Slurm has signalled all processes of a step. */
@@ -58,29 +57,6 @@ end_descendants(pid_t program, int *status)
 }
 
 /* ---- the guard process --------------------------------------------------- */
-
-/* Overwrites its parent's command line, so that a pkill -f for the parent
- * spares the guard. */
-static void
-set_title(void)
-{
-    char line[256];
-    int fd = open("/proc/self/cmdline", O_RDONLY | O_CLOEXEC);
-    ssize_t n;
-
-    (void)prctl(PR_SET_NAME, TITLE);
-    if (fd < 0)
-        return;
-    n = read(fd, line, sizeof line - 1);
-    close(fd);
-    if (n < (ssize_t)sizeof TITLE)
-        return;
-    line[n] = '\0';
-    if (strcmp(line, program_invocation_name) != 0) /* started by a loader */
-        return;
-    memset(program_invocation_name, 0, (size_t)n);
-    memcpy(program_invocation_name, TITLE, sizeof TITLE);
-}
 
 static _Noreturn void
 become_program(const char *const *argv)
@@ -154,7 +130,7 @@ become_guard(int fd, const char *const *argv)
     sigprocmask(SIG_SETMASK, &all, NULL);
     (void)setsid();
     (void)prctl(PR_SET_CHILD_SUBREAPER, 1);
-    set_title();
+    proc_set_title("ebsp-guard"); /* a pkill -f for the parent spares it */
     for (int i = 0; i < fd; i++)
         if (i != STDOUT_FILENO && i != STDERR_FILENO)
             close(i);

@@ -4,15 +4,16 @@
 #include "base/buf.h"
 #include "base/clock.h"
 #include "base/mem.h"
+#include "base/rng.h"
 #include "base/str.h"
 #include "hosts/launch/process.h"
 #include "hosts/launch/srun.h"
 #include "hosts/launch/ssh.h"
-#include "hosts/launch/tunnel.h"
 #include "net/wire/frame.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
@@ -35,6 +36,7 @@ launcher_new(uv_loop_t *loop, const struct launch_options *options,
              const struct launch_handlers *h, void *ctx, struct err *err)
 {
     struct launcher *l = mem_alloc(1, sizeof *l);
+    uint64_t id = (uint64_t)clock_real_ns();
 
     if (!l) {
         err_nomem(err);
@@ -45,7 +47,9 @@ launcher_new(uv_loop_t *loop, const struct launch_options *options,
     l->h = *h;
     l->ctx = ctx;
     machine_name_network(l->network);
-    memcpy(l->loopback, TUNNEL_ADDRESS, sizeof TUNNEL_ADDRESS);
+    (void)rng_secret(&id, sizeof id);
+    (void)str_printf(l->session, sizeof l->session, "%" PRIx64 ".%" PRIx64, id,
+                     id);
     return l;
 }
 
@@ -66,12 +70,26 @@ runs_program(const struct process *p)
 /* srun has a process beside it that ends the step when srun is killed, so only
  * srun itself is killed. */
 static void
-kill_child(struct process *p, int signal)
+signal_child(struct process *p, int signal)
 {
     if (is_step(p))
         (void)child_kill_alone(p->child, signal);
     else
         (void)child_kill(p->child, signal);
+}
+
+/* The worker of a session would outlast its ssh, so the near end has to kill
+ * it. */
+static void
+kill_child(struct process *p, int signal)
+{
+    session_watch_read(p->session.watch);
+    if (!p->session.has_begun) {
+        signal_child(p, signal);
+        return;
+    }
+    session_watch_kill(p->session.watch);
+    signal_child(p, SIGCONT);
 }
 
 /* ---- the list ------------------------------------------------------------ */
@@ -260,6 +278,9 @@ on_exit_of(void *ctx, int64_t status, int signal)
     struct buf how = BUF_INIT(4096);
     enum err_code code;
 
+    session_watch_read(p->session.watch);
+    session_watch_close(p->session.watch);
+    p->session.watch = NULL;
     if (p->step != REMOTE_WORK)
         p->remote->is_busy = false;
     if (p->remote && !is_step(p) && p->state != JOINED && signal == 0)
@@ -290,20 +311,25 @@ refuse(struct process *p, const struct err *why)
 
 /* ---- start --------------------------------------------------------------- */
 
-/* Points the join at the tunnel, or asks for a knock where one may follow. */
+/* A worker with a direct way knocks there first, and keeps the tunnel for when
+ * that way breaks. */
 static void
 direct_join(struct process *p)
 {
     struct launcher *l = p->launcher;
+    struct join *j = &p->join;
 
-    p->join.knock = NULL;
-    if (p->tunnel_port != 0) {
-        p->join.host = l->loopback;
-        p->join.port = p->tunnel_port;
-        p->join.tls = l->tunnel_tls;
+    j->knock = NULL;
+    j->session = p->session.watch ? l->session : NULL;
+    j->tunnel = JOIN_NO_TUNNEL;
+    j->tunnel_tls = l->tunnel_tls;
+    if (j->session && p->remote->is_tunneled) {
+        j->tunnel = JOIN_ONLY_TUNNEL;
     } else if (p->remote && l->options.remotes->tunnel == TUNNEL_AUTO &&
-               p->join.port != 0) {
-        p->join.knock = l->network;
+               j->port != 0) {
+        j->knock = l->network;
+        if (j->session && j->task == JOIN_TRAIN)
+            j->tunnel = JOIN_SPARE_TUNNEL;
     }
 }
 
@@ -411,25 +437,10 @@ take_note(const struct process *p, const char *line, const char *mark,
     return true;
 }
 
-/* Returns whether the line is a word of the far end, a sender or a fetcher. */
+/* Returns whether the line is a word of a sender or a fetcher. */
 static bool
-take_own_line(struct process *p, enum child_stream from, const char *line)
+take_own_line(struct process *p, const char *line)
 {
-    bool is_far_end = p->state == STARTING && p->remote &&
-                      p->remote->is_tunneled && from == CHILD_OUT;
-    uint64_t port;
-
-    if (is_far_end &&
-        strncmp(line, TUNNEL_REACHED, strlen(TUNNEL_REACHED)) == 0) {
-        (void)str_printf(p->remote->reached, sizeof p->remote->reached, "%s",
-                         line + strlen(TUNNEL_REACHED));
-        return true;
-    }
-    if (is_far_end && strncmp(line, TUNNEL_READY, strlen(TUNNEL_READY)) == 0 &&
-        str_u64(line + strlen(TUNNEL_READY), &port) && port <= UINT16_MAX) {
-        p->tunnel_port = (uint16_t)port;
-        return true;
-    }
     return p->step != REMOTE_WORK &&
            (remotes_take_progress(p->launcher->options.remotes, p->remote,
                                   line) ||
@@ -445,7 +456,7 @@ on_line(void *ctx, enum child_stream from, const char *line)
     struct err why = ERR_INIT;
     uint32_t protocol;
 
-    if (take_own_line(p, from, line))
+    if (take_own_line(p, line))
         return;
     if (p->state == STARTING && from == CHILD_OUT &&
         p->refused.code == ERR_OK) {
@@ -539,6 +550,7 @@ static int
 spawn(struct process *p, struct err *err)
 {
     p->step = p->remote ? p->remote->step : REMOTE_WORK;
+    p->session = (struct process_session){0};
     p->child = process_start_child(p, &handlers, err);
     close_shared(p);
     if (!p->child)
@@ -561,7 +573,7 @@ on_path(void *ctx, const struct ssh_path_found *found)
     if (!p->ssh_path)
         p->ssh_path = ssh_paths_add(&p->launcher->ssh_paths, p->host,
                                     *found->gateway ? found->gateway : p->host,
-                                    found->jumps);
+                                    found->way);
     start_queued(p->launcher);
 }
 
@@ -583,7 +595,7 @@ begin(struct process *p, struct err *err)
         return 0;
     }
     if (!p->ssh_path)
-        p->ssh_path = ssh_paths_add(&l->ssh_paths, p->host, p->host, false);
+        p->ssh_path = ssh_paths_add(&l->ssh_paths, p->host, p->host, 0);
     if (!p->ssh_path)
         return err_nomem(err);
     return must_wait(p) ? 0 : spawn(p, err);
@@ -625,9 +637,9 @@ cancel(struct process *p)
 static void
 kill_process(struct process *p, int signal)
 {
+    cancel(p);
     if (p->child)
         kill_child(p, signal);
-    cancel(p);
 }
 
 static int
@@ -693,7 +705,18 @@ launcher_get_tunnel_port(const struct launcher *l, uint32_t rank)
 {
     const struct process *p = newest(l, rank);
 
-    return p ? p->tunnel_port : 0;
+    if (!p)
+        return 0;
+    session_watch_read(p->session.watch);
+    return p->session.tunnel_port;
+}
+
+bool
+launcher_is_seeking(const struct launcher *l, uint32_t rank)
+{
+    const struct process *p = newest(l, rank);
+
+    return p && p->session.is_silent;
 }
 
 const char *
@@ -754,7 +777,7 @@ launcher_ask_to_stay(struct launcher *l)
 {
     for (struct process *p = l->first; p; p = p->next)
         if (p->child && !is_step(p))
-            kill_child(p, JOIN_STAY);
+            signal_child(p, JOIN_STAY);
 }
 
 uint32_t

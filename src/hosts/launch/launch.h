@@ -5,11 +5,13 @@
  * A process is started and sends a greeting with its version (wire/join.h).  If
  * it has the same protocol, it is sent its join; from then on the coordinator
  * deals with it until it ends.  When this process ends, however suddenly, all
- * of them end.
+ * of them end, as far as their hosts can be reached.
  *
- * Over SSH a start may take several sessions.  A host first gets what it has to
+ * A worker over SSH outlasts its ssh connection (session/session.h).
+ *
+ * Over SSH a start may take several logins.  A host first gets what it has to
  * be sent (launch/remote.h), and a process that cannot connect back is started
- * again in a tunnel.  The handlers hear only of the last session.  On a host
+ * again in a tunnel.  The handlers hear only of the last login.  On a host
  * whose next step is REMOTE_FETCH that is the only one, and its success is
  * ERR_OK. */
 #ifndef EBSP_HOSTS_LAUNCH_LAUNCH_H
@@ -90,15 +92,17 @@ bool launcher_has_joined(const struct launcher *l, uint32_t rank);
 /* Returns the port on its host's loopback at which the tunnel of that process
  * begins; 0: it has none. */
 uint16_t launcher_get_tunnel_port(const struct launcher *l, uint32_t rank);
+/* Returns whether that process has lost its ssh connection, and a new one is
+ * being tried. */
+bool launcher_is_seeking(const struct launcher *l, uint32_t rank);
 /* Describes the state of the newest process of a rank, for users. */
 const char *launcher_describe(const struct launcher *l, uint32_t rank);
 /* Writes text to stdin of the newest process of a rank, which must have joined:
  * the questions for a process with the task JOIN_PROBE. */
 int launcher_send(struct launcher *l, uint32_t rank, const char *text,
                   struct err *err);
-/* Sends a signal to the newest process of a rank, if it has one.  For another
- * host the signal goes to ssh, and the worker ends when ssh does: only signals
- * that end a process are useful there. */
+/* Sends a signal to the newest process of a rank, if it has one.  A process on
+ * another host is killed, whatever the signal. */
 void launcher_kill_rank(struct launcher *l, uint32_t rank, int signal);
 void launcher_kill(struct launcher *l, int signal); /* all */
 /* Tells the processes on this machine to outlive a signal: see JOIN_STAY. */

@@ -15,6 +15,7 @@ libebsp_a_SOURCES += \
 	src/hosts/launch/proc_tcp.c \
 	src/hosts/launch/process.h \
 	src/hosts/launch/remote.c src/hosts/launch/remote.h \
+	src/hosts/launch/reports.c \
 	src/hosts/launch/route.c src/hosts/launch/route.h \
 	src/hosts/launch/send/block.c \
 	src/hosts/launch/send/bundle.c src/hosts/launch/send/bundle.h \
@@ -36,11 +37,18 @@ libebsp_a_SOURCES += \
 	src/hosts/launch/send/receiver.c \
 	src/hosts/launch/send/send.h \
 	src/hosts/launch/send/sender.c \
+	src/hosts/launch/session/far_socket.c src/hosts/launch/session/far_socket.h \
+	src/hosts/launch/session/far.c \
+	src/hosts/launch/session/frames.c src/hosts/launch/session/frames.h \
+	src/hosts/launch/session/login.c src/hosts/launch/session/login.h \
+	src/hosts/launch/session/near.c \
+	src/hosts/launch/session/relay.c src/hosts/launch/session/relay.h \
+	src/hosts/launch/session/session.h \
+	src/hosts/launch/session/stream.c src/hosts/launch/session/stream.h \
+	src/hosts/launch/session/watch.c src/hosts/launch/session/watch.h \
 	src/hosts/launch/slurm.c src/hosts/launch/slurm.h \
 	src/hosts/launch/slurm_gpus.c \
 	src/hosts/launch/srun.c src/hosts/launch/srun.h \
 	src/hosts/launch/ssh.c src/hosts/launch/ssh.h \
 	src/hosts/launch/ssh_path.c src/hosts/launch/ssh_path.h \
-	src/hosts/launch/train_process.c src/hosts/launch/train_process.h \
-	src/hosts/launch/tunnel.c src/hosts/launch/tunnel.h \
-	src/hosts/launch/tunnel_frames.c src/hosts/launch/tunnel_frames.h
+	src/hosts/launch/train_process.c src/hosts/launch/train_process.h

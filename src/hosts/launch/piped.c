@@ -2,8 +2,11 @@
 #include "hosts/launch/piped.h"
 
 #include "base/err.h"
+#include "base/mem.h"
 #include "base/os/subprocess.h"
+#include "net/wire/join.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
@@ -18,13 +21,72 @@ piped_close(int *fd)
     *fd = -1;
 }
 
+void
+piped_stop_blocking(int fd)
+{
+    (void)fcntl(fd, F_SETFL, fcntl(fd, F_GETFL) | O_NONBLOCK);
+}
+
+bool
+piped_would_block(ssize_t n)
+{
+    return n < 0 && (errno == EAGAIN || errno == EINTR);
+}
+
+static void
+do_nothing(int signum)
+{
+    (void)signum;
+}
+
+void
+piped_outlive_signals(void)
+{
+    static const int signals[] = {JOIN_STOPPING};
+
+    for (size_t i = 0; i < ARRAY_LEN(signals); i++)
+        (void)signal(signals[i], do_nothing);
+}
+
+/* The child gets pipes for its first n standard streams. */
+static int
+fork_with(struct piped *p, int n, const char *name, struct err *err)
+{
+    int own[3] = {-1, -1, -1}, theirs[3] = {-1, -1, -1}, fd[2], i;
+    pid_t pid;
+
+    for (i = 0; i < n && pipe2(fd, O_CLOEXEC) == 0; i++) {
+        own[i] = fd[i == STDIN_FILENO];
+        theirs[i] = fd[i != STDIN_FILENO];
+    }
+    pid = i == n ? subprocess_fork(SIGKILL) : -1;
+    if (pid < 0)
+        err_errno(err, "start \"%s\"", name);
+    for (i = 0; pid <= 0 && i < n; i++)
+        piped_close(&own[i]);
+    for (i = 0; i < n; i++) {
+        if (pid == 0 && !subprocess_redirect(theirs[i], i))
+            _exit(PIPED_CANNOT_RUN);
+        if (pid != 0 || theirs[i] != i)
+            piped_close(&theirs[i]);
+    }
+    *p = (struct piped){pid, own[0], own[1], own[2]};
+    return pid < 0 ? -1 : 0;
+}
+
+int
+piped_fork(struct piped *p, struct err *err)
+{
+    return fork_with(p, 3, "ebsp worker", err);
+}
+
 static _Noreturn void
-become(const char *const *argv, int in, int out, bool is_quiet)
+become(const char *const *argv, bool is_quiet)
 {
     int errors = is_quiet ? open("/dev/null", O_WRONLY | O_CLOEXEC) : -1;
 
     (void)signal(SIGPIPE, SIG_DFL);
-    subprocess_exec(argv[0], argv, in, out, errors);
+    subprocess_exec(argv[0], argv, -1, -1, errors);
     _exit(PIPED_CANNOT_RUN);
 }
 
@@ -32,22 +94,22 @@ int
 piped_start(struct piped *p, const char *const *argv, bool is_quiet,
             struct err *err)
 {
-    int in[2] = {-1, -1}, out[2] = {-1, -1};
-    pid_t pid = -1;
+    int r = fork_with(p, 2, argv[0], err);
 
-    if (pipe2(in, O_CLOEXEC) == 0 && pipe2(out, O_CLOEXEC) == 0)
-        pid = subprocess_fork(SIGKILL);
-    if (pid == 0)
-        become(argv, in[0], out[1], is_quiet);
-    if (pid < 0) {
-        err_errno(err, "start \"%s\"", argv[0]);
-        piped_close(&in[1]);
-        piped_close(&out[0]);
-    }
-    piped_close(&in[0]);
-    piped_close(&out[1]);
-    *p = (struct piped){.pid = pid, .to = in[1], .from = out[0]};
-    return pid < 0 ? -1 : 0;
+    if (p->pid == 0)
+        become(argv, is_quiet);
+    return r;
+}
+
+int
+piped_start_with_errors(struct piped *p, const char *const *argv,
+                        struct err *err)
+{
+    int r = fork_with(p, 3, argv[0], err);
+
+    if (p->pid == 0)
+        become(argv, false);
+    return r;
 }
 
 /* Reads nothing behind the line, and cuts one that does not fit. */
@@ -83,6 +145,7 @@ piped_wait(struct piped *p)
 {
     piped_close(&p->to);
     piped_close(&p->from);
+    piped_close(&p->errors);
     return subprocess_wait(p->pid);
 }
 

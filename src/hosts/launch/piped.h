@@ -15,7 +15,7 @@ struct err;
 
 struct piped {
     pid_t pid;
-    int to, from; /* its standard input and output; -1: closed */
+    int to, from, errors; /* its standard streams; -1: closed, or no pipe */
 };
 
 /* argv[0] is looked up in PATH; if it is not there, the child ends with the
@@ -23,6 +23,11 @@ struct piped {
 #define PIPED_CANNOT_RUN 127
 int piped_start(struct piped *p, const char *const *argv, bool is_quiet,
                 struct err *err);
+int piped_start_with_errors(struct piped *p, const char *const *argv,
+                            struct err *err);
+/* The same without another program: it returns in the child, too, with pid 0.
+ */
+int piped_fork(struct piped *p, struct err *err);
 /* Copies lines to this process' standard output, up to and including the first
  * one that begins with `start`.  False: the output has ended without one. */
 bool piped_pass_lines(const struct piped *p, const char *start);
@@ -37,5 +42,11 @@ struct ticker *piped_show_transfer(const char *what, uint64_t n_bytes,
 
 /* Closes a descriptor unless it is -1, and sets it to -1. */
 void piped_close(int *fd);
+void piped_stop_blocking(int fd);
+/* Returns whether this result of read or write only asks for a later try. */
+bool piped_would_block(ssize_t n);
+/* The signals that stop a run no longer end this process; its children are not
+ * affected. */
+void piped_outlive_signals(void);
 
 #endif

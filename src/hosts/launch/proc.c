@@ -14,11 +14,13 @@
 #include <ctype.h>
 #include <dirent.h>
 #include <errno.h>
+#include <fnmatch.h>
 #include <math.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -166,6 +168,32 @@ proc_children(pid_t parent, pid_t *to, size_t cap)
     if (f.n > 1)
         qsort(to, f.n, sizeof *to, by_age);
     return f.n;
+}
+
+static void
+count_child(void *ctx, pid_t pid)
+{
+    struct found *f = ctx;
+    struct stat_line s;
+
+    f->n += read_stat(pid, &s) && s.parent == (long)f->parent;
+}
+
+/* OpenSSH gives such a process the title "sshd: USER@notty". */
+pid_t
+proc_find_own_sshd(pid_t pid)
+{
+    struct buf title = BUF_INIT(MAX_FILE);
+    struct found f = {0};
+    struct stat_line s;
+
+    if (read_stat(pid, &s) && read_file((pid_t)s.parent, "cmdline", &title) &&
+        fnmatch("sshd*: *@notty*", title.data, 0) == 0) {
+        f.parent = (pid_t)s.parent;
+        each_process(count_child, &f);
+    }
+    buf_release(&title);
+    return f.n == 1 ? f.parent : 0;
 }
 
 static void
@@ -404,4 +432,21 @@ proc_signal_descendants(int signum)
         if (str_u64(e->d_name, &pid) && proc_descends((pid_t)pid, getpid()))
             (void)kill((pid_t)pid, signum);
     closedir(all);
+}
+
+/* ---- this process -------------------------------------------------------- */
+
+void
+proc_set_title(const char *title)
+{
+    struct buf line = BUF_INIT(MAX_FILE);
+
+    (void)prctl(PR_SET_NAME, title);
+    /* The two differ if a loader has started the program. */
+    if (read_file(getpid(), "cmdline", &line) && line.len > strlen(title) &&
+        strcmp(line.data, program_invocation_name) == 0) {
+        memset(program_invocation_name, 0, line.len);
+        memcpy(program_invocation_name, title, strlen(title) + 1);
+    }
+    buf_release(&line);
 }

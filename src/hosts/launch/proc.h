@@ -25,6 +25,9 @@ int proc_signal(int pidfd, int signum, struct err *err);
 size_t proc_marked(const char *marker, pid_t *to, size_t cap);
 /* Is it a child of `ancestor`, or of one of its descendants? */
 bool proc_descends(pid_t pid, pid_t ancestor);
+/* Returns the parent of a process if that is the sshd of one connection, and
+ * serves no terminal and no other command; else 0. */
+pid_t proc_find_own_sshd(pid_t pid);
 /* Sends a signal to all descendants of this process. */
 void proc_signal_descendants(int signum);
 /* Resident bytes and open descriptors; false: it has ended. */
@@ -58,6 +61,9 @@ uint64_t proc_unread(pid_t pid);
 /* Returns whether another user has opened the connection between these ports
  * of this machine; false if the system does not tell. */
 bool proc_is_stranger(uint16_t from_port, uint16_t to_port);
+
+/* Overwrites the command line that this process has inherited by a fork. */
+void proc_set_title(const char *title);
 
 /* Finds the start of the first n words of a line of /proc; returns how many
  * there are. */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Shared by launch.c, command.c and explain.c. */
+/* Shared by launch.c, command.c, explain.c and reports.c. */
 #ifndef EBSP_HOSTS_LAUNCH_PROCESS_H
 #define EBSP_HOSTS_LAUNCH_PROCESS_H
 
@@ -7,6 +7,7 @@
 #include "hosts/launch/hosts.h"
 #include "hosts/launch/launch.h"
 #include "hosts/launch/remote.h"
+#include "hosts/launch/session/watch.h"
 #include "hosts/launch/ssh_path.h"
 #include "net/io/child.h"
 
@@ -18,6 +19,17 @@ enum state {
     STARTING,  /* no greeting yet */
     SUPPLYING, /* its host is sent ebsp or the folder, or gives files back */
     JOINED
+};
+
+/* What the near end of a session has reported (session/session.h). */
+struct process_session {
+    struct session_watch *watch;  /* NULL: the child is no near end */
+    bool has_begun;               /* the worker outlasts its ssh from now on */
+    uint16_t tunnel_port;         /* of the far end; 0: none */
+    bool is_silent;               /* no ssh reaches the worker at present */
+    bool has_failed;              /* a new one has, since then */
+    bool has_ended;               /* without an exit status */
+    char why[SESSION_CAP_REPORT]; /* it is silent, or has ended */
 };
 
 struct process {
@@ -38,7 +50,7 @@ struct process {
     struct err refused;              /* why it was killed before it joined */
     struct remote *remote;           /* of a host that ssh reaches; or NULL */
     enum remote_step step;           /* what `child` does */
-    uint16_t tunnel_port;            /* of the far end; 0: none */
+    struct process_session session;
     char host[];
 };
 
@@ -54,7 +66,7 @@ struct launcher {
     uint16_t tunnel_port; /* of the listener at which tunnels end */
     bool tunnel_tls;
     char network[MACHINE_CAP_NETWORK]; /* of this process */
-    char loopback[16];                 /* TUNNEL_ADDRESS, for struct join */
+    char session[JOIN_SESSION_CAP];    /* for struct join */
 };
 
 static inline bool
@@ -69,6 +81,16 @@ is_step(const struct process *p)
     return is_remote(p) && p->launcher->options.srun;
 }
 
+/* Only a tunnel is worth a session to a probe, and a ping gets no join. */
+static inline bool
+has_session(const struct process *p)
+{
+    return p->remote && !is_step(p) && p->step == REMOTE_WORK && !p->is_ping &&
+           (p->join.task != JOIN_PROBE || p->remote->is_tunneled);
+}
+
+/* A session_report_fn for a process (reports.c). */
+void process_take_report(void *ctx, enum session_report kind, const char *text);
 /* Starts the child for p->step: here, by srun or by ssh (command.c). */
 struct child *process_start_child(struct process *p,
                                   const struct child_handlers *h,

@@ -34,8 +34,13 @@ static const char *const options[] = {
     "-oControlMaster=no",
     "-oPermitLocalCommand=no",
     "-oRemoteCommand=none",
-    "--",
 };
+
+/* Routers forget connections that are idle for half a minute.  A transfer
+ * outlasts two minutes of silence.  ssh takes the first value of an option, so
+ * those of --ssh have priority. */
+static const char *const keep_alive[] = {"-oServerAliveInterval=10",
+                                         "-oServerAliveCountMax=12"};
 
 /* ---- options of the user ------------------------------------------------- */
 
@@ -179,13 +184,12 @@ add(const char **to, const char *const *words, size_t n)
     return to;
 }
 
-/* GUARD... SSH... FLAG... OPTION... HOST WORD... in one block. */
+/* GUARD... SSH... OPTION... -- HOST WORD... in one block. */
 static const char **
 make_argv(const struct ssh *s, const char *const *guard,
           const char *const *flags, const char *host, const char *const *words)
 {
-    size_t n = count(guard) + s->n_words + count(flags) + ARRAY_LEN(options) +
-               1 + count(words) + 1;
+    size_t n = count(guard) + s->n_words + count(flags) + 2 + count(words) + 1;
     const char **argv = mem_alloc(1, n * sizeof *argv + strlen(host) + 1), **to;
 
     if (!argv)
@@ -194,20 +198,23 @@ make_argv(const struct ssh *s, const char *const *guard,
     to = add(argv, guard, count(guard));
     to = add(to, s->word, s->n_words);
     to = add(to, flags, count(flags));
-    to = add(to, options, ARRAY_LEN(options));
+    *to++ = "--";
     *to++ = (const char *)(argv + n);
     add(to, words, count(words));
     return argv;
 }
 
 const char **
-ssh_session_argv(const struct ssh *s, const char *host, bool jumps,
+ssh_session_argv(const struct ssh *s, const char *host, unsigned way,
                  const struct ssh_session *session, struct err *err)
 {
-    static const char *const none[] = {NULL}, *const compress[] = {"-C", NULL};
-    const char *const *guard = jumps ? jumping : plain;
-    /* "exec" replaces the shell by ebsp, so that sshd is its parent and it dies
-     * with the session.  "exec" is the same in every shell. */
+    const char *const *guard = way & SSH_JUMPS ? jumping : plain;
+    const char *flags[1 + ARRAY_LEN(options) + ARRAY_LEN(keep_alive) + 1] = {
+        "-C"};
+    const char **flag =
+        add(flags + session->is_compressed, options, ARRAY_LEN(options));
+    /* "exec" replaces the shell by ebsp, so that sshd is its parent.  "exec" is
+     * the same in every shell. */
     const char *remote[8] = {"exec", session->program};
     const char *local[12] = {GUARD}, **end = local, **argv;
 
@@ -218,23 +225,26 @@ ssh_session_argv(const struct ssh *s, const char *host, bool jumps,
         end = add(local + 2, session->parent, count(session->parent));
     }
     add(end, guard, count(guard));
-    argv = make_argv(s, local, session->is_compressed ? compress : none, host,
-                     remote);
+    if (!(way & SSH_KEEPS_ALIVE))
+        add(flag, keep_alive, ARRAY_LEN(keep_alive));
+    argv = make_argv(s, local, flags, host, remote);
     if (!argv)
         err_nomem(err);
     return argv;
 }
 
 const char **
-ssh_argv(const struct ssh *s, const char *host, bool jumps,
+ssh_argv(const struct ssh *s, const char *host, unsigned way,
          const char *const *words, struct err *err)
 {
     const struct ssh_session session = {.program = s->remote_path,
                                         .words = words};
 
-    return ssh_session_argv(s, host, jumps, &session, err);
+    return ssh_session_argv(s, host, way, &session, err);
 }
 
+/* It gets none of our options: under BatchMode, the ssh of Debian has a
+ * ServerAliveInterval that the user has not set. */
 const char **
 ssh_config_argv(const struct ssh *s, const char *host)
 {
@@ -308,13 +318,13 @@ find_meaning(const struct child *c)
 bool
 ssh_was_refused(const struct child *c, int status)
 {
-    return status == 255 && find_meaning(c)->advice == refused;
+    return status == SSH_FAILED && find_meaning(c)->advice == refused;
 }
 
 bool
 ssh_was_unreachable(const struct child *c, int status)
 {
-    return status == 255 && find_meaning(c)->code != ERR_PROTO;
+    return status == SSH_FAILED && find_meaning(c)->code != ERR_PROTO;
 }
 
 static enum err_code
@@ -346,7 +356,7 @@ enum err_code
 ssh_explain(const struct ssh *s, const char *host, int status, bool greeted,
             bool sends_ebsp, const struct child *c, struct buf *to)
 {
-    if (greeted && status != 255)
+    if (greeted && status != SSH_FAILED)
         return ERR_OK;
     if (greeted) {
         buf_adds(to, "the worker was killed there, or the connection is lost "
@@ -365,7 +375,7 @@ ssh_explain(const struct ssh *s, const char *host, int status, bool greeted,
                  s->remote_path);
         return ERR_CONFIG;
     }
-    if (status == 255)
+    if (status == SSH_FAILED)
         return explain_ssh(s, host, c, to);
     if (sends_ebsp)
         buf_addf(to,

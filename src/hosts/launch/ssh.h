@@ -14,6 +14,14 @@ struct buf;
 struct child;
 struct ssh;
 
+#define SSH_FAILED 255 /* the exit status for a failure of ssh itself */
+
+/* What the user's configuration says about a host (launch/ssh_path.h). */
+enum ssh_way {
+    SSH_JUMPS = 1,      /* ssh runs another ssh for a jump host */
+    SSH_KEEPS_ALIVE = 2 /* it sets ServerAliveInterval */
+};
+
 /* command: ssh and its first arguments, split at blanks; '...' and "..." keep
  * blanks together, nothing else is special; NULL: "ssh".  remote_path: ebsp on
  * the hosts, without characters that are special to a shell (all expand a
@@ -26,11 +34,11 @@ const char *ssh_get_remote_path(const struct ssh *s);
 const char *ssh_get_command(const struct ssh *s);
 
 /* Returns an array, ended by NULL, that runs "REMOTE_PATH WORD..." on a host.
- * The words are constants of ebsp, the host has passed hosts_check_name.
- * jumps: ssh uses a jump host (launch/ssh_path.h).  One block, free with
+ * The words are constants of ebsp, the host has passed hosts_check_name.  One
+ * block, free with
  * mem_free; borrows from `s` and the words.  The command dies with this
  * process. */
-const char **ssh_argv(const struct ssh *s, const char *host, bool jumps,
+const char **ssh_argv(const struct ssh *s, const char *host, unsigned way,
                       const char *const *words, struct err *err);
 /* Like ssh_argv, for any program, and below a process of ebsp. */
 struct ssh_session {
@@ -39,8 +47,8 @@ struct ssh_session {
     const char *const *words;
     bool is_compressed;
 };
-const char **ssh_session_argv(const struct ssh *s, const char *host, bool jumps,
-                              const struct ssh_session *session,
+const char **ssh_session_argv(const struct ssh *s, const char *host,
+                              unsigned way, const struct ssh_session *session,
                               struct err *err);
 /* Like ssh_argv, for "ssh -G HOST", which prints the configuration for a host.
  * NULL: the command may not be OpenSSH's, or out of memory. */

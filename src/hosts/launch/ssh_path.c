@@ -45,7 +45,7 @@ get_gateway(struct ssh_paths *paths, const char *name)
 
 const struct ssh_path *
 ssh_paths_add(struct ssh_paths *paths, const char *host, const char *gateway,
-              bool jumps)
+              unsigned way)
 {
     size_t n = strlen(host) + 1;
     struct ssh_path *ssh_path = mem_alloc(1, sizeof *ssh_path + n);
@@ -58,7 +58,7 @@ ssh_paths_add(struct ssh_paths *paths, const char *host, const char *gateway,
         return NULL;
     }
     memcpy(ssh_path->host, host, n);
-    ssh_path->jumps = jumps;
+    ssh_path->way = way;
     ssh_path->next = paths->first;
     paths->first = ssh_path;
     return ssh_path;
@@ -107,7 +107,8 @@ read_jump(struct ssh_path_found *found, const char *jump)
     }
     (void)str_printf(found->gateway, sizeof found->gateway, "%.*s", (int)n,
                      jump);
-    found->jumps = found->proxied = true;
+    found->way |= SSH_JUMPS;
+    found->proxied = true;
 }
 
 void
@@ -124,6 +125,8 @@ ssh_path_read_line(struct ssh_path_found *found, const char *line)
         found->proxied = true;
     } else if ((value = get_value(line, "hostname")) && !found->proxied) {
         (void)str_printf(found->gateway, sizeof found->gateway, "%s", value);
+    } else if ((value = get_value(line, "serveraliveinterval"))) {
+        found->way |= strcmp(value, "0") != 0 ? SSH_KEEPS_ALIVE : 0;
     } else if ((value = get_value(line, "port")) && !found->proxied) {
         n = strlen(found->gateway);
         (void)str_printf(found->gateway + n, sizeof found->gateway - n, ":%s",
@@ -161,7 +164,7 @@ on_exit_of(void *ctx, int64_t status, int signal)
     struct query *q = ctx;
 
     if (status != 0 || signal != 0)
-        q->found = (struct ssh_path_found){.jumps = false};
+        q->found = (struct ssh_path_found){.proxied = false};
     q->on_path(q->ctx, &q->found);
     mem_free(q);
 }

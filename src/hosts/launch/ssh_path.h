@@ -32,7 +32,7 @@ struct gateway {
 struct ssh_path {
     struct ssh_path *next;
     struct gateway *gateway;
-    bool jumps; /* ssh runs another ssh for a jump host */
+    unsigned way; /* enum ssh_way */
     char host[];
 };
 
@@ -47,7 +47,7 @@ const struct ssh_path *ssh_paths_find(const struct ssh_paths *paths,
                                       const char *host);
 /* Adds a host; hosts with the same gateway share it.  NULL: out of memory. */
 const struct ssh_path *ssh_paths_add(struct ssh_paths *paths, const char *host,
-                                     const char *gateway, bool jumps);
+                                     const char *gateway, unsigned way);
 void ssh_paths_release(struct ssh_paths *paths);
 
 static inline bool
@@ -59,7 +59,8 @@ gateway_is_busy(const struct gateway *g)
 /* Result of the lines of "ssh -G HOST" read so far. */
 struct ssh_path_found {
     char gateway[GATEWAY_CAP_NAME]; /* "": unknown */
-    bool jumps, proxied;
+    unsigned way;                   /* enum ssh_way */
+    bool proxied;
 };
 void ssh_path_read_line(struct ssh_path_found *found, const char *line);
 

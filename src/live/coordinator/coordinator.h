@@ -50,6 +50,8 @@ struct coordinator_starter {
     bool (*is_known)(void *ctx, uint32_t rank);
     /* Has the last attempt to reach the rank's host failed in the network? */
     bool (*is_unreachable)(void *ctx, uint32_t rank);
+    /* Has the rank's process lost its ssh, and is a new one being tried? */
+    bool (*is_seeking)(void *ctx, uint32_t rank);
     /* Finds out whether that host answers, and leaves the rank's process alone.
      * Unless it returns -1, coordinator_host_pinged follows. */
     int (*ping)(void *ctx, uint32_t rank);

@@ -85,6 +85,7 @@ struct worker_slot {
     /* Both names are empty until it connects, or until a joiner takes it. */
     char host[256];               /* as the user gave it; for all messages */
     char hostname[WIRE_HOST_CAP]; /* the machine's own; for the keys "host" */
+    struct msg_address address;   /* at which other workers reach it */
     uint64_t pid;
     bool used;         /* the rank has had a process */
     bool has_process;  /* a process runs: its end was not reported */

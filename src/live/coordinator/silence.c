@@ -3,11 +3,10 @@
 #include "base/str.h"
 #include "live/coordinator/coordinator_impl.h"
 
-/* A living worker connects within this time once the network is back. */
-#define RETURN_NS (5 * NS_PER_S)
-/* Behind a tunnel it has to wait until the connection of ssh sends again, and
- * TCP pauses for up to two minutes. */
-#define SLOW_RETURN_NS (120 * NS_PER_S + RETURN_NS)
+/* A living worker connects within this time once the network is back, also if
+ * it needs its spare tunnel for that. */
+#define RETURN_NS      (10 * NS_PER_S)
+#define LONG_RETURN_NS (120 * NS_PER_S)
 
 /* A joiner needs no ping, because it keeps calling the run.  Where a connection
  * was closed, the network has worked. */
@@ -55,7 +54,7 @@ note_answer(struct worker_slot *w, int64_t now)
                         : RETURN_NS;
 
     w->silence.has_answered = true;
-    w->silence.until_ns = now + clamp_ns(limit, SLOW_RETURN_NS);
+    w->silence.until_ns = now + clamp_ns(limit, LONG_RETURN_NS);
 }
 
 void
@@ -70,7 +69,7 @@ coordinator_host_pinged(struct coordinator *co, uint32_t rank,
         return;
     log_info(co->c.log, "run", "rank=%u host=%s %s", rank, w->host,
              has_answered ? "answers" : "does not answer");
-    if (has_answered)
+    if (has_answered && !co->c.starter->is_seeking(co->c.starter_ctx, rank))
         note_answer(w, now);
     s->pause_ns = outage_get_pause(s->pause_ns, now - w->since_ns);
     s->ping_at_ns = now + s->pause_ns;

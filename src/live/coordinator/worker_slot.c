@@ -47,6 +47,9 @@ slot_attach(struct worker_slot *w, struct conn *c,
 {
     if (!w->seat) /* else it has the name of its joiner */
         name_host(w, hello->host);
+    /* A worker that comes back through its spare tunnel has not moved. */
+    if (w->state != SLOT_CUT || !coordinator_is_on_loopback(w->coordinator, c))
+        w->address = coordinator_get_address(w->coordinator, c);
     w->pid = hello->pid;
     w->conn = c;
     slot_set_state(w, SLOT_JOINED);

@@ -352,6 +352,12 @@ is_unreachable(void *ctx, uint32_t rank)
     return r && r->is_unreachable;
 }
 
+static bool
+is_seeking(void *ctx, uint32_t rank)
+{
+    return launcher_is_seeking((*(struct workers **)ctx)->launcher, rank);
+}
+
 static int
 ping_host(void *ctx, uint32_t rank)
 {
@@ -425,6 +431,7 @@ const struct coordinator_starter workers_starter = {
     .find_bypass = find_bypass,
     .is_known = is_known,
     .is_unreachable = is_unreachable,
+    .is_seeking = is_seeking,
     .ping = ping_host,
     .get_files_way = get_files_way,
     .place = place_worker,

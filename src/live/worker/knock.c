@@ -10,7 +10,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#define CONNECT_MS 2000  /* TCP repeats a lost first packet after 1 s */
+#define CONNECT_MS (JOIN_DIRECT_S * 1000)
 #define WELCOME_MS 10000 /* the coordinator may be busy */
 /* No process has this rank, so a listener closes the connection after its
  * WELCOME. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finds out quickly whether this host can connect to the coordinator, before a
  * program is started or data is read.  If it cannot, the launcher starts the
- * process again, in a tunnel (launch/tunnel.h). */
+ * process again, in a tunnel (launch/session/relay.h). */
 #ifndef EBSP_LIVE_WORKER_KNOCK_H
 #define EBSP_LIVE_WORKER_KNOCK_H
 

@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "hosts/launch/session/session.h"
 #include "live/paramserver/param_server.h"
 #include "live/worker/handshake.h"
 #include "live/worker/knock.h"
@@ -176,6 +177,11 @@ worker_run(bool *computing, struct err *err)
         return -1;
     }
     w->zero_ns = clock_now_ns() - (int64_t)(w->join.age_ms * 1e6);
+    if (w->join.session && session_fork_worker(&w->join, err) != 0) {
+        join_release(&w->join);
+        mem_free(w);
+        return -1;
+    }
     worker_knock(&w->join);
     r = w->join.task == JOIN_PROBE   ? probe_run(&w->join, err)
         : w->join.task == JOIN_SERVE ? param_server_run(&w->join, err)

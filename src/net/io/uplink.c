@@ -117,28 +117,56 @@ on_connected(void *ctx, struct conn *c, const struct err *why)
 }
 
 static void
-try_to_connect(struct uplink *u)
+connect_by(struct uplink *u, bool is_tunnel, int64_t answer_ms,
+           connect_fn *then)
 {
     const struct join *j = u->join;
+    bool tls = is_tunnel ? j->tunnel_tls : j->tls;
     /* The coordinator has warned about a run without TLS. */
-    struct conn_request to = {.host = j->host,
-                              .port = j->port,
-                              .how = {.tls = j->tls, .insecure = !j->tls},
+    struct conn_request to = {.host = is_tunnel ? JOIN_TUNNEL_ADDRESS : j->host,
+                              .port = is_tunnel ? j->tunnel_port : j->port,
+                              .how = {.tls = tls, .insecure = !tls},
                               .key = j->key,
                               .is_own_key = j->is_joiner,
                               .rank = j->rank,
                               .life = j->life,
-                              .timeout_ms = CONNECT_LIMIT_MS};
+                              .timeout_ms = CONNECT_LIMIT_MS,
+                              .answer_ms = answer_ms};
     struct err err = ERR_INIT;
 
     /* There is no second try yet, and the kernel accepts connections to a
      * coordinator that is stopped. */
     if (!u->joined)
         to.welcome_ms = JOIN_ABSENCE_S * 1000;
+    u->tried_ns = clock_now_ns();
+    if (conn_connect(&u->loop, &to, then, u, &err) != 0)
+        then(u, NULL, &err); /* no route at the moment */
+}
+
+/* The coordinator may have another address by now, which only ssh knows.  But a
+ * try that has taken longer has got an answer, so the address is still good. */
+static void
+on_direct_try(void *ctx, struct conn *c, const struct err *why)
+{
+    struct uplink *u = ctx;
+
+    if (c || u->ending ||
+        clock_now_ns() - u->tried_ns > 2 * JOIN_DIRECT_S * NS_PER_S)
+        on_connected(u, c, why);
     else
-        to.answer_ms = CONN_ANSWER_AGAIN_MS;
-    if (conn_connect(&u->loop, &to, on_connected, u, &err) != 0)
-        on_connected(u, NULL, &err); /* no route at the moment */
+        connect_by(u, true, 0, on_connected);
+}
+
+static void
+try_to_connect(struct uplink *u)
+{
+    enum join_tunnel tunnel = u->join->tunnel;
+
+    if (u->joined && tunnel == JOIN_SPARE_TUNNEL)
+        connect_by(u, false, JOIN_DIRECT_S * 1000, on_direct_try);
+    else
+        connect_by(u, tunnel == JOIN_ONLY_TUNNEL,
+                   u->joined ? CONN_ANSWER_AGAIN_MS : 0, on_connected);
 }
 
 static void

@@ -46,7 +46,8 @@ struct uplink {
     bool joined;  /* it has been connected */
     bool refused; /* the coordinator has sent ERROR */
     uint64_t retry_ms;
-    int64_t lost_ns; /* when the connection was lost; 0: it works */
+    int64_t tried_ns; /* when the last try to connect began */
+    int64_t lost_ns;  /* when the connection was lost; 0: it works */
 };
 
 /* Starts to connect.  `join` is borrowed.  After -1 there is nothing to

@@ -70,6 +70,7 @@ join_is_greeting(const char *line, uint32_t *protocol,
 }
 
 static const char *const tasks[] = {"train", "probe", "serve", NULL};
+static const char *const tunnels[] = {"none", "spare", "only", NULL};
 
 /* ---- the join ------------------------------------------------------------ */
 
@@ -118,6 +119,16 @@ add_program(json_t *v, const struct join *j)
                   (json_int_t)j->local_workers, "gpu_groups", j->gpu_groups));
 }
 
+static int
+add_session(json_t *v, const struct join *j)
+{
+    if (!j->session)
+        return 0;
+    return json_object_update_new(
+        v, json_pack("{s:s, s:s, s:b}", "session", j->session, "tunnel",
+                     tunnels[j->tunnel], "tunnel_tls", (int)j->tunnel_tls));
+}
+
 int
 join_encode(const struct join *j, struct buf *to, struct err *err)
 {
@@ -142,8 +153,9 @@ join_encode(const struct join *j, struct buf *to, struct err *err)
     explicit_bzero(hex, sizeof hex);
     if (j->knock) /* without the key the process only fails later */
         (void)json_object_set_new(v, "knock", json_string(j->knock));
-    r = v && add_program(v, j) == 0 ? json_dump(v, 0, &text, err)
-                                    : err_nomem(err);
+    r = v && add_program(v, j) == 0 && add_session(v, j) == 0
+            ? json_dump(v, 0, &text, err)
+            : err_nomem(err);
     json_decref(v);
     if (r == 0) {
         buf_addf(to, HEAD "%zu\n", text.len);
@@ -236,6 +248,20 @@ read_program(struct join *j, const struct jcur *root, struct err *err)
 }
 
 static int
+read_session(struct join *j, const struct jcur *root, struct err *err)
+{
+    int tunnel = JOIN_NO_TUNNEL;
+
+    if (!jcur_has(root, "session"))
+        return 0;
+    if (jcur_enum_or(root, "tunnel", tunnels, &tunnel, err) != 0 ||
+        jcur_bool_or(root, "tunnel_tls", &j->tunnel_tls, err) != 0)
+        return -1;
+    j->tunnel = (enum join_tunnel)tunnel;
+    return copy(root, "session", &j->session, err);
+}
+
+static int
 read_fields(struct join *j, const struct jcur *root, struct err *err)
 {
     int64_t port = 0, rank = 0, life = 0, threads = 0;
@@ -261,7 +287,8 @@ read_fields(struct join *j, const struct jcur *root, struct err *err)
         jcur_bool_or(root, "served", &j->served, err) != 0 ||
         read_hash(j, root, err) != 0 ||
         jcur_bool_or(root, "echo", &j->echo, err) != 0 ||
-        read_emulation(j, root, err) != 0 || read_program(j, root, err) != 0)
+        read_emulation(j, root, err) != 0 || read_program(j, root, err) != 0 ||
+        read_session(j, root, err) != 0)
         return -1;
     if (join_key_from_hex(j->key, hex) != 0)
         return err_set(err, ERR_PROTO, "stdin: malformed key");
@@ -297,6 +324,7 @@ join_release(struct join *j)
     explicit_bzero(j->key, sizeof j->key);
     mem_free(j->host);
     mem_free(j->knock);
+    mem_free(j->session);
     mem_free(j->data_dir);
     mem_free(j->job_dir);
     mem_free(j->job);

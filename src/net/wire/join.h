@@ -34,6 +34,18 @@ enum join_task {
     JOIN_SERVE
 };
 
+/* How a process over ssh reaches the coordinator. */
+enum join_tunnel {
+    JOIN_NO_TUNNEL,
+    JOIN_SPARE_TUNNEL, /* directly; through ssh if that way breaks */
+    JOIN_ONLY_TUNNEL
+};
+#define JOIN_TUNNEL_ADDRESS "127.0.0.1" /* of the listeners at both ends */
+/* Seconds for which the direct way is tried before a spare tunnel.  TCP repeats
+ * a lost first packet after 1 s. */
+#define JOIN_DIRECT_S    2
+#define JOIN_SESSION_CAP 34
+
 /* Start of every line that a process with the task JOIN_PROBE writes to
  * stdout. */
 #define JOIN_ANSWER "ebsp-probe "
@@ -97,6 +109,12 @@ struct join {
     /* The coordinator's network (machine_name_network), if a process in another
      * one is to knock before it does anything else; or NULL. */
     char *knock;
+    /* "RUN.LAUNCHER" if the process is to outlast its ssh connection
+     * (launch/session/session.h); or NULL. */
+    char *session;
+    enum join_tunnel tunnel;
+    bool tunnel_tls;      /* the coordinator uses TLS at the tunnel's end */
+    uint16_t tunnel_port; /* is not sent: the far end of the session sets it */
     uint8_t key[JOIN_KEY_BYTES];
     /* A joiner has started the process (ebsp-join(1)).  Its key is good for
      * this rank and life only, and it does not trust the coordinator: data that

@@ -239,6 +239,7 @@ static const struct coordinator_starter starter = {
     .get_host = get_host,
     .is_known = deny,
     .is_unreachable = deny,
+    .is_seeking = deny,
     .ping = ping,
     .get_files_way = get_files_way,
     .place = place,

@@ -66,9 +66,8 @@ peering_invite(struct worker_slot *w)
 {
     const struct coordinator *co = w->coordinator;
     struct buf body = BUF_INIT(256);
-    struct msg_peers m = {.may_share = co->c.share};
+    struct msg_peers m = {.may_share = co->c.share, .own = w->address};
 
-    m.own = coordinator_get_address(co, w->conn);
     w->peering = (struct slot_peering){.address = m.own};
     msg_put_peers(&body, &m);
     send_frame(w, MSG_PEERS, &body);

@@ -112,7 +112,7 @@ get_address(const struct survey *s, const struct survey_link *l)
                                     .tls = l->acceptor->seat ||
                                            s->co->c.tls_always};
     if (!*bypass)
-        return coordinator_get_address(s->co, l->acceptor->conn);
+        return l->acceptor->address;
     str_printf(a.host, sizeof a.host, "%s", bypass);
     return a;
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "hosts/launch/tunnel_frames.h"
+#include "hosts/launch/session/frames.h"
 
 #include "base/err.h"
 #include "base/rd.h"
@@ -7,7 +7,7 @@
 #include <stdbool.h>
 
 void
-tunnel_put_head(uint8_t to[TUNNEL_HEAD], enum tunnel_kind kind, uint16_t n)
+relay_put_head(uint8_t to[RELAY_HEAD], enum relay_kind kind, uint16_t n)
 {
     to[0] = (uint8_t)kind;
     to[1] = (uint8_t)(n & 0xff);
@@ -17,31 +17,30 @@ tunnel_put_head(uint8_t to[TUNNEL_HEAD], enum tunnel_kind kind, uint16_t n)
 static bool
 is_valid(uint8_t kind, size_t n)
 {
-    return n > 0 ? kind == TUNNEL_TEXT || kind == TUNNEL_DATA
-                 : kind == TUNNEL_OPEN || kind == TUNNEL_END;
+    return n > 0 ? kind == RELAY_TEXT || kind == RELAY_ERRORS ||
+                       kind == RELAY_DATA
+                 : kind == RELAY_OPEN || kind == RELAY_END;
 }
 
 int
-tunnel_read_piece(struct tunnel_reader *r, struct rd *in,
-                  struct tunnel_piece *piece, struct err *err)
+relay_read_piece(struct relay_reader *r, struct rd *in,
+                 struct relay_piece *piece, struct err *err)
 {
     size_t n;
 
-    *piece = (struct tunnel_piece){.kind = TUNNEL_NONE};
-    while (r->n_head < TUNNEL_HEAD) {
+    *piece = (struct relay_piece){.kind = RELAY_NONE};
+    while (r->n_head < RELAY_HEAD) {
         if (rd_done(in))
             return 0;
         r->head[r->n_head++] = rd_u8(in);
         r->left = r->head[1] | (size_t)r->head[2] << 8;
     }
     if (!is_valid(r->head[0], r->left))
-        return err_set(err, ERR_PROTO,
-                       "bytes that are no frame; does something else write to "
-                       "the ssh session");
+        return err_set(err, ERR_PROTO, "bytes that are no frame");
     n = (size_t)(in->end - in->p);
     if (n == 0 && r->left > 0)
         return 0;
-    piece->kind = (enum tunnel_kind)r->head[0];
+    piece->kind = (enum relay_kind)r->head[0];
     piece->n = n < r->left ? n : r->left;
     piece->bytes = rd_skip(in, piece->n);
     r->left -= piece->n;

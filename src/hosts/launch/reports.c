@@ -1,0 +1,89 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Takes the reports of a session's near end, and tells the user of an ssh
+ * connection that has died. */
+#include "hosts/launch/process.h"
+
+#include "base/str.h"
+#include "net/wire/msg_servers.h"
+
+#include <stdlib.h>
+
+static void
+tell(const struct process *p, const char *what)
+{
+    bool is_server = p->join.rank >= WIRE_SERVER_RANK;
+
+    remotes_note(p->launcher->options.remotes, true,
+                 "%s %u (%s): its ssh connection has died (%s); %s",
+                 is_server ? "server" : "worker",
+                 p->join.rank - (is_server ? WIRE_SERVER_RANK : 0), p->host,
+                 p->session.why, what);
+}
+
+static void
+on_begun(struct process *p, const char *text)
+{
+    char *address;
+
+    p->session.has_begun = true;
+    p->session.tunnel_port = (uint16_t)strtoul(text, &address, 10);
+    if (*address == ' ')
+        (void)str_printf(p->remote->reached, sizeof p->remote->reached, "%s",
+                         address + 1);
+}
+
+static void
+on_silent(struct process *p, const char *text)
+{
+    p->session.is_silent = true;
+    p->session.has_failed = false;
+    (void)str_printf(p->session.why, sizeof p->session.why, "%s", text);
+}
+
+/* The coordinator tells the user of a host that does not answer. */
+static void
+on_failed(struct process *p, const char *text)
+{
+    char line[2 * SESSION_CAP_REPORT];
+
+    (void)str_printf(line, sizeof line, "a new ssh connection fails: %s", text);
+    p->launcher->h.on_line(p->launcher->ctx, p->join.rank, line);
+    if (!p->session.has_failed && !p->cancelled)
+        tell(p, "the process is left running, and ssh is tried again");
+    p->session.has_failed = true;
+}
+
+static void
+on_audible(struct process *p, const char *text)
+{
+    (void)text;
+    p->session.is_silent = false;
+}
+
+static void
+on_replaced(struct process *p, const char *text)
+{
+    on_audible(p, text);
+    if (!p->cancelled)
+        tell(p, "a new one has reached the same process");
+}
+
+static void
+on_ended(struct process *p, const char *text)
+{
+    p->session.has_ended = true;
+    (void)str_printf(p->session.why, sizeof p->session.why, "%s", text);
+}
+
+void
+process_take_report(void *ctx, enum session_report kind, const char *text)
+{
+    static void (*const take[SESSION_N_REPORTS])(struct process *,
+                                                 const char *) = {
+        [SESSION_BEGUN] = on_begun,       [SESSION_SILENT] = on_silent,
+        [SESSION_FAILED] = on_failed,     [SESSION_AUDIBLE] = on_audible,
+        [SESSION_REPLACED] = on_replaced, [SESSION_ENDED] = on_ended};
+
+    if ((unsigned)kind < SESSION_N_REPORTS)
+        take[kind](ctx, text);
+}
