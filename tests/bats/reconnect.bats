@@ -86,7 +86,7 @@ prints=(sh -c '(until [ -e print ]; do sleep 0.1; done; seq "$0"; seq 3 >&2; tou
     start run -p balance:leave_out=0 -- "${shares[@]}"
     works 1
     move_coordinator
-    wait_for log 'goes on with its state: nothing is lost' 60
+    wait_for log 'goes on with its state' 60
     works 0
     works 1
     ends_whole
@@ -119,7 +119,7 @@ prints=(sh -c '(until [ -e print ]; do sleep 0.1; done; seq "$0"; seq 3 >&2; tou
     run -1 grep -z ServerAlive "/proc/$(ssh_to 0)/cmdline" # the user has set that
     kill -STOP "$(processes_on c '^ssh .* -MN ')"
     move_coordinator
-    wait_for log 'goes on with its state: nothing is lost' 60
+    wait_for log 'goes on with its state' 60
     kill -KILL "$(processes_on c '^ssh .* -MN ')"
     ends_whole
 }

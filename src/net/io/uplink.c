@@ -13,7 +13,8 @@
 #define RETRY_MS         250 /* after a lost connection; doubles */
 #define MAX_RETRY_MS     1000
 #define ABSENCE_NS       (JOIN_ABSENCE_S * NS_PER_S) /* no more retries */
-#define ORPHANED         ERR_SYS /* exit status when stdin ends */
+#define SUSPECT_NS       (3 * NS_PER_S) /* of silence, if ssh was silent, too */
+#define ORPHANED         ERR_SYS        /* exit status when stdin ends */
 
 /* ---- the end ------------------------------------------------------------- */
 
@@ -39,21 +40,6 @@ uplink_fail(struct uplink *u, const struct err *why)
     if (u->conn && !u->ending)
         conn_send_error(u->conn, why);
     uplink_end(u, why);
-}
-
-/* Nothing is written to stdin after the first message: readable means that it
- * has ended, and with it the process that started this one.  Does not wait for
- * other threads. */
-static void
-on_orphaned(uv_poll_t *p, int status, int events)
-{
-    char c;
-
-    (void)p;
-    (void)events;
-    if (status == 0 && read(STDIN_FILENO, &c, 1) > 0)
-        return;
-    _exit(ORPHANED);
 }
 
 /* ---- connections --------------------------------------------------------- */
@@ -227,6 +213,22 @@ on_beat(uv_timer_t *t)
     check_coordinator(u, now, limit);
 }
 
+/* After the first message, a byte on stdin says that ssh has had to connect
+ * again.  The end of stdin is that of the process that started this one; this
+ * process then waits for no other thread. */
+static void
+on_stdin(uv_poll_t *p, int status, int events)
+{
+    struct uplink *u = p->data;
+    char c;
+
+    (void)events;
+    if (status != 0 || read(STDIN_FILENO, &c, 1) <= 0)
+        _exit(ORPHANED);
+    if (u->conn && !conn_is_closing(u->conn))
+        check_coordinator(u, clock_now_ns(), SUSPECT_NS);
+}
+
 /* ---- the loop ------------------------------------------------------------ */
 
 int
@@ -248,7 +250,7 @@ uplink_open(struct uplink *u, const struct join *join,
     uv_timer_init(&u->loop, &u->beat);
     uv_timer_init(&u->loop, &u->retry);
     uv_timer_start(&u->beat, on_beat, BEAT_MS, BEAT_MS);
-    uv_poll_start(&u->orphan, UV_READABLE, on_orphaned);
+    uv_poll_start(&u->orphan, UV_READABLE, on_stdin);
     try_to_connect(u);
     return 0;
 }

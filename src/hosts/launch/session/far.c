@@ -87,6 +87,8 @@ static void
 attach(struct far *f, const struct far_call *call, int64_t now)
 {
     end_silent_sshd(f, now);
+    if (f->relay.is_spare) /* its own connection may have died, too */
+        (void)!write(f->relay.fd[RELAY_TEXT_OUT], "\n", 1);
     piped_close(&f->attached);
     f->attached = call->fd;
     f->holder = call->pid;
