@@ -108,6 +108,19 @@ prints=(sh -c '(until [ -e print ]; do sleep 0.1; done; seq "$0"; seq 3 >&2; tou
 }
 
 # bats test_tags=extra
+@test "a run with parameter servers goes on from its checkpoint after a new address" {
+    blobs_job j.json 'del(.workers) | .epochs = 100000 | .eval_every = 0'
+    hosts=$(netns_address 0):2
+    start train j.json --servers 1 --set faults.max_silence=5
+    move_coordinator
+    wait_for log 'the run goes on from' 60
+    works 1
+    expect 0 ctl run stop --wait
+    ends_with 0
+    within 20 is_empty 0
+}
+
+# bats test_tags=extra
 @test "after a new address, a shared connection that has died is left aside" {
     printf 'Host *\n    ControlPath %s/m%%h\n    ServerAliveInterval 77\n' "$BATS_RUN_TMPDIR" \
         >>"$sshd_dir/ssh_config"
@@ -166,6 +179,29 @@ prints=(sh -c '(until [ -e print ]; do sleep 0.1; done; seq "$0"; seq 3 >&2; tou
     expect 0 ctl run stop --wait
     ends_with 0
     within 20 is_empty 0
+}
+
+# bats test_tags=extra
+@test "a resumed run ends the workers that it has lost, and those of no other run" {
+    hosts=$(netns_address 0)
+    mkdir other && cd other
+    start run -p balance -- "${shares[@]}"
+    other=$(pid_of 0)
+    cd ..
+    start run -p balance --checkpoint-minutes 0.01 -- "${shares[@]}"
+    old=$(pid_of 0)
+    within 20 compgen -G 'run/checkpoint-*/state.json'
+    # shellcheck disable=SC2046 # one word for each
+    kill -STOP $(processes_on c) && kill -KILL $(processes_on c) # as a crash of the machine does
+    bg log nsenter --net="/proc/$(netns_pid c)/ns/net" -- "$EBSP" run --resume run --ssh "$sshd_client"
+    run=$!
+    wait_for log 'an earlier worker of this run was still waiting' 60
+    is_dead "$old"
+    run ! is_dead "$other"
+    expect 0 ctl run stop --wait
+    ends_with 0
+    # shellcheck disable=SC2046 # one word for each
+    kill -KILL $(processes_on 0)
 }
 
 # bats test_tags=extra

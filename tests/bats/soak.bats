@@ -62,6 +62,11 @@ soak() {
     soak --kinds kill outage crash
 }
 
+# bats test_tags=extra
+@test "a run on three machines outlives dead ssh connections and a new address" {
+    soak --kinds ssh address ssh
+}
+
 # bats test_tags=slow
 @test "a run on three machines outlives faults in the middle of sums" {
     EBSP_TEST_SEED=${EBSP_TEST_SEED:-3} soak --kinds sum sum sum # each of the three

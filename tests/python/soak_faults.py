@@ -108,6 +108,28 @@ def unplug_and_kill(world, machines):
                 lambda: kill_programs(world, [world.desktop]))
 
 
+# ---- ssh ----
+
+def kill_ssh(world, machines):
+    """The host's program is the same process afterwards."""
+    program = world.host.program
+    with until_written("desktop.log", "a new one has reached the same"):
+        send(SIGKILL, machines[0].list_ssh())
+    world.await_steps([world.host], 2)
+    assert world.host.program == program, "a new process"
+
+
+def change_address(world, machines):
+    """A joiner knows only the old address, so the desktop gets that back."""
+    program = world.host.program
+    with until_written("desktop.log", "a new one has reached the same"):
+        world.move_desktop(away=True)
+    world.await_steps([world.host], 2)
+    assert world.host.program == program, "a new process"
+    with until_written("desktop.log", "a new one has reached the same"):
+        world.move_desktop(away=False)
+
+
 # ---- sums ----
 
 @contextlib.contextmanager
@@ -204,6 +226,8 @@ KINDS = {
     "stop": {stop_program: ONE, stop_workers_briefly: [*ONE, ALL],
              stop_workers: [*ONE, ALL], suspend: ONE},
     "outage": {unplug_briefly: LINKS, unplug: LINKS, unplug_and_kill: [ALL]},
+    "ssh": {kill_ssh: ["desktop", "host"]},
+    "address": {change_address: ["desktop"]},
     "sum": {kill_amid_sum: ["host"], unplug_amid_sum: ["host"],
             separate_amid_sum: ["host laptop"]},
     "signal": {shut_down: ["desktop", ALL], hang_up: ["desktop"]},

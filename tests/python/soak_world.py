@@ -64,8 +64,20 @@ class Machine:
                     found.append(pid)
         return [pid for pid in found if pid not in self._services]
 
+    def list_ssh(self):
+        """Its ssh clients, and the sshds of single connections."""
+        return [pid for pid in self.list_processes()
+                if read(f"/proc/{pid}/comm").startswith("ssh")]
+
     def _run(self, *command):
         return subprocess.check_output([*self.enter, *command])
+
+    def set_address(self, cable, own, peer):
+        self._run("ip", "address", "flush", "dev", cable)
+        self._run("ip", "address", "add", own, "peer", peer, "dev", cable)
+
+    def add_route(self, address):
+        self._run("ip", "route", "replace", address, "dev", "cable")
 
     def set_cables(self, state, names=("cable", "shortcut")):
         for name in names:
@@ -149,6 +161,13 @@ class World:
             self.desktop, f"--mount=/proc/{self._options.disk}/ns/mnt",
             "run", "--ssh", self._options.ssh, "--send", ".",
             *["--supervise"] * self.is_supervised, *options)
+
+    def move_desktop(self, away):
+        """Gives it another address on both cables, or its own again."""
+        own = "10.77.0.2" if away else self._options.listen
+        self.host.add_route(own)
+        self.desktop.set_address("to0", own, self.address)
+        self.desktop.set_address("to1", own, "10.77.2.2")
 
     def start_joiner(self):
         self.joiner = self._spawn(self.laptop, "--", "join", "../invitation",

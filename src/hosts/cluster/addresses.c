@@ -157,6 +157,25 @@ cluster_find_addresses(struct cluster *c, struct err *err)
     return r;
 }
 
+bool
+cluster_has_lost_address(const struct cluster *c)
+{
+    return *c->remote && !c->roster && c->remotes->tunnel == TUNNEL_AUTO &&
+           route_try_listen(c->remote, 0, NULL) != 0;
+}
+
+int
+cluster_tunnel_all(struct cluster *c, struct err *err)
+{
+    *c->remote = '\0';
+    for (size_t i = 0; i < c->hosts.n; i++) {
+        if (c->is_remote[i] && give_tunnel(c, c->hosts.v[i].name, err) != 0)
+            return -1;
+        c->is_remote[i] = false;
+    }
+    return 0;
+}
+
 /* ---- a host that is added ------------------------------------------------ */
 
 static int

@@ -225,8 +225,9 @@ cluster_try_listen(const struct cluster *c, struct err *err)
     return c->options->listen ? err_wrap(err, "--listen") : -1;
 }
 
-/* Per process: three pipes, a connection and shared memory.  This process
- * itself has 16, and starting a process takes a few more for a moment. */
+/* Per process: three pipes, a connection, and shared memory or the socket of
+ * its ssh session.  This process itself has 16, and starting a process takes a
+ * few more for a moment. */
 #define FILES_EACH 5
 #define FILES_OWN  32
 /* Unauthenticated connections, ebsp ctl, checkpoints. */

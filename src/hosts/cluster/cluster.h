@@ -102,6 +102,11 @@ void cluster_print_allocation(FILE *to, const char *before,
 /* Sets is_remote and `remote`, and gives a tunnel to the hosts for which this
  * machine has no address. */
 int cluster_find_addresses(struct cluster *c, struct err *err);
+/* Returns whether this machine no longer has c->remote, and tunnels can take
+ * its place; cluster_tunnel_all then gives one to each host that has used it.
+ */
+bool cluster_has_lost_address(const struct cluster *c);
+int cluster_tunnel_all(struct cluster *c, struct err *err);
 /* Checks a host that is not among the hosts of the run.  If its workers would
  * need an address on which the run does not listen, it gets a tunnel, or else
  * that is an error. */

@@ -36,7 +36,6 @@ launcher_new(uv_loop_t *loop, const struct launch_options *options,
              const struct launch_handlers *h, void *ctx, struct err *err)
 {
     struct launcher *l = mem_alloc(1, sizeof *l);
-    uint64_t id = (uint64_t)clock_real_ns();
 
     if (!l) {
         err_nomem(err);
@@ -47,10 +46,17 @@ launcher_new(uv_loop_t *loop, const struct launch_options *options,
     l->h = *h;
     l->ctx = ctx;
     machine_name_network(l->network);
-    (void)rng_secret(&id, sizeof id);
-    (void)str_printf(l->session, sizeof l->session, "%" PRIx64 ".%" PRIx64, id,
-                     id);
+    l->id = (uint64_t)clock_real_ns();
+    (void)rng_secret(&l->id, sizeof l->id);
+    launcher_set_run(l, l->id);
     return l;
+}
+
+void
+launcher_set_run(struct launcher *l, uint64_t run)
+{
+    (void)str_printf(l->session, sizeof l->session, "%" PRIx64 ".%" PRIx64, run,
+                     l->id);
 }
 
 void

@@ -75,6 +75,9 @@ struct launcher *launcher_new(uv_loop_t *loop,
 /* Names the listener on the loopback at which tunnels end, and whether it uses
  * TLS.  Call it before the first start if options->remotes is set. */
 void launcher_set_tunnel_end(struct launcher *l, uint16_t port, bool tls);
+/* Names the run by a number that a resume keeps.  A worker then ends those on
+ * its host that an earlier launcher of the run has lost. */
+void launcher_set_run(struct launcher *l, uint64_t run);
 /* Starts j->rank on a host (HOST_LOCAL: here, this same executable), or queues
  * it when `fanout` processes are starting.  The join's strings are borrowed
  * until on_exit.  An earlier process of this rank is killed.  With j->shared a

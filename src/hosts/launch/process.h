@@ -66,6 +66,7 @@ struct launcher {
     uint16_t tunnel_port; /* of the listener at which tunnels end */
     bool tunnel_tls;
     char network[MACHINE_CAP_NETWORK]; /* of this process */
+    uint64_t id;                       /* random */
     char session[JOIN_SESSION_CAP];    /* for struct join */
 };
 

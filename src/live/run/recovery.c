@@ -83,8 +83,11 @@ recovery_plan(struct recovery *r, struct train *t, const char *run,
 {
     struct coordinator_setback s = coordinator_get_setback(co);
     const char *why = coordinator_get_failure(co)->text;
+    bool has_moved = cluster_has_lost_address(&t->cluster);
     struct coordinator_status st;
 
+    if (has_moved) /* a tunnel leads to no parameter server */
+        s.servers = UINT64_MAX;
     if (!r->run)
         r->run = mem_strdup(run);
     if (!r->run || note_workers(r, t, co, w) != 0)
@@ -95,9 +98,11 @@ recovery_plan(struct recovery *r, struct train *t, const char *run,
                  "%s\nthe workers start again, so that a program saves the "
                  "final model",
                  why);
-    } else if (move_servers(t, s.servers, why, log, err) != 0) {
-        return -1;
     }
+    if (((s.kind == SETBACK_SERVER || (has_moved && t->servers > 0)) &&
+         move_servers(t, s.servers, why, log, err) != 0) ||
+        (has_moved && cluster_tunnel_all(&t->cluster, err) != 0))
+        return -1;
     coordinator_get_status(co, &st);
     if (st.updates > r->updates) {
         r->updates = st.updates;

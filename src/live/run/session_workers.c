@@ -8,7 +8,10 @@
 #include "live/run/workers.h"
 #include "net/wire/msg_servers.h"
 
+#include <limits.h>
+#include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 /* Is this a note that was not shown yet?  All workers may send the same one. */
 static bool
@@ -174,6 +177,21 @@ on_signal_of(void *ctx, uint32_t rank, int signum)
     running_interrupt(ctx, signum, " from Slurm");
 }
 
+/* A run in lockstep stores its seeds, so these also follow it to another
+ * machine. */
+static uint64_t
+identify_run(const struct running *r)
+{
+    const struct program *p = &r->t->job.program;
+    char place[HOST_NAME_MAX + 1 + PATH_MAX] = "";
+
+    if (p->is_lockstep && !p->is_ddp)
+        return wire_hash(&r->script_seeds, sizeof r->script_seeds);
+    (void)gethostname(place, HOST_NAME_MAX);
+    (void)!realpath(r->run, place + strlen(place));
+    return wire_hash(place, strlen(place));
+}
+
 int
 running_make_workers(struct running *r, struct err *err)
 {
@@ -214,6 +232,7 @@ running_make_workers(struct running *r, struct err *err)
     if (!r->workers)
         return -1;
     r->launcher = workers_get_launcher(r->workers);
+    launcher_set_run(r->launcher, identify_run(r));
     if (r->output)
         r->files = run_files_new(r->t, r->run, r->coordinator, r->workers,
                                  &r->log, err);

@@ -60,7 +60,8 @@ signal_worker(const struct far *f, int signum)
 static void
 dismiss(struct far *f, int signum, int64_t now)
 {
-    signal_worker(f, signum);
+    if (!f->is_dismissed || signum == SIGKILL)
+        signal_worker(f, signum);
     f->is_dismissed = true;
     end_silent_sshd(f, now);
     stream_disconnect(f->relay.stream);
@@ -95,6 +96,14 @@ attach(struct far *f, const struct far_call *call, int64_t now)
     use_connection(f, call->in, call->out, now);
 }
 
+static bool
+has_lost_launcher(const struct far *f, int64_t now)
+{
+    const struct stream *s = f->relay.stream;
+
+    return f->worker > 0 && !stream_was_aborted(s) && stream_get_uptime(s, now) < 0;
+}
+
 /* A copy of the run directory may be resumed while this run goes on, so only a
  * worker that has lost its launcher makes room for another launcher's.  The
  * caller's socket then stays open until this process ends. */
@@ -109,10 +118,10 @@ answer_call(struct far *f, int64_t now)
         attach(f, &call, now);
     else if (call.wish == FAR_REPLACE)
         dismiss(f, SIGKILL, now);
-    else if (stream_get_uptime(f->relay.stream, now) < 0)
+    else if (has_lost_launcher(f, now))
         dismiss(f, SIGTERM, now);
     else
-        close(call.fd);
+        far_socket_decline(&call);
 }
 
 /* ---- the worker's life --------------------------------------------------- */
@@ -200,10 +209,10 @@ int
 session_fork_worker(struct join *j, struct err *err)
 {
     struct far f = {.listener = -1, .attached = -1};
+    bool has_ended_one = far_socket_dismiss_earlier(j);
     struct piped worker;
     int r = -1;
 
-    far_socket_dismiss_earlier(j);
     if (relay_init(&f.relay, err) == 0 &&
         (j->tunnel == JOIN_NO_TUNNEL || relay_listen(&f.relay, err) == 0) &&
         (f.listener = far_socket_open(j, f.name, err)) >= 0)
@@ -214,6 +223,12 @@ session_fork_worker(struct join *j, struct err *err)
         join_release(j);
         become_far_end(&f, &worker);
     }
+    if (r == 0 && has_ended_one)
+        dprintf(
+            STDOUT_FILENO, JOIN_WARNING
+            "an earlier worker of this run was still waiting on its host, and "
+            "was ended; a checkpoint that it has left there may be newer than "
+            "this one (see ebsp-hosts(5))\n");
     j->tunnel_port = f.relay.port;
     piped_close(&f.listener);
     relay_release(&f.relay);

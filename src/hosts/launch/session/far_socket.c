@@ -19,9 +19,10 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#define PREFIX   "ebsp-session/"
-#define WISH_MS  1000            /* a caller says its wish within this time */
-#define LEAVE_NS (60 * NS_PER_S) /* a worker may write a checkpoint first */
+#define PREFIX    "ebsp-session/"
+#define WISH_MS   1000 /* a caller says its wish within this time */
+#define MAX_CALLS 256
+#define LEAVE_NS  (60 * NS_PER_S) /* a worker may write a checkpoint first */
 
 /* A wish, and room for the two descriptors of a connection. */
 struct letter {
@@ -137,6 +138,13 @@ far_socket_accept(int listener, struct far_call *call)
     return false;
 }
 
+void
+far_socket_decline(struct far_call *call)
+{
+    (void)send(call->fd, "", 1, MSG_NOSIGNAL);
+    piped_close(&call->fd);
+}
+
 /* ---- its callers --------------------------------------------------------- */
 
 /* Returns the socket that the far end closes when it is done, or -1. */
@@ -165,14 +173,19 @@ call_on(const char *name, enum far_wish wish)
     return fd;
 }
 
-static void
+/* False: the call was declined, or the time is over. */
+static bool
 await_close(int fd, int ms)
 {
     struct pollfd p = {.fd = fd, .events = POLLIN};
+    bool is_closed;
+    char c;
 
-    while (fd >= 0 && poll(&p, 1, ms) < 0 && errno == EINTR)
+    while (poll(&p, 1, ms) < 0 && errno == EINTR)
         continue;
-    piped_close(&fd);
+    is_closed = read(fd, &c, 1) == 0;
+    close(fd);
+    return is_closed;
 }
 
 int
@@ -184,7 +197,7 @@ far_socket_attach(const char *name, struct err *err)
         return err_set(err, ERR_WORKERS, "no such worker runs here");
     close(STDIN_FILENO);
     close(STDOUT_FILENO);
-    await_close(fd, -1);
+    (void)await_close(fd, -1);
     return 0;
 }
 
@@ -194,43 +207,49 @@ begins_alike(const char *name, const char *own, size_t n)
     return strncmp(name, own, n) == 0;
 }
 
-/* Returns the socket of a call to this far end, or -1 if it needs none. */
-static int
-dismiss(const char *name, const struct join *j)
+/* Leaves call->fd at -1 if this far end is no earlier worker of the run. */
+static void
+dismiss(const char *name, const struct join *j, struct far_call *call)
 {
     char own[FAR_CAP_NAME];
 
     name_rank(own, j);
-    if (!far_socket_is_name(name) ||
-        !begins_alike(name, own, strcspn(own, ".") + 1))
-        return -1;
-    if (!begins_alike(name, own, strlen(j->session) + 1))
-        return call_on(name, FAR_RESUME);
-    return begins_alike(name, own, strlen(own)) ? call_on(name, FAR_REPLACE)
-                                                : -1;
+    call->fd = -1;
+    call->wish = begins_alike(name, own, strlen(j->session) + 1) ? FAR_REPLACE
+                                                                 : FAR_RESUME;
+    if (far_socket_is_name(name) &&
+        begins_alike(name, own,
+                     call->wish == FAR_REPLACE ? strlen(own)
+                                               : strcspn(own, ".") + 1))
+        call->fd = call_on(name, call->wish);
 }
 
-void
+bool
 far_socket_dismiss_earlier(const struct join *j)
 {
     int64_t until_ns = clock_now_ns() + LEAVE_NS;
     FILE *sockets = fopen("/proc/net/unix", "re");
+    struct far_call call[MAX_CALLS];
+    bool has_ended_one = false;
     char line[512], *name;
-    int called[256];
     size_t n = 0;
 
-    while (sockets && n < ARRAY_LEN(called) &&
-           fgets(line, sizeof line, sockets)) {
+    while (sockets && n < MAX_CALLS && fgets(line, sizeof line, sockets)) {
         line[strcspn(line, "\n")] = '\0';
         name = strstr(line, " @" PREFIX);
-        if (name && (called[n] = dismiss(name + strlen(" @" PREFIX), j)) >= 0)
-            n++;
+        if (!name)
+            continue;
+        dismiss(name + strlen(" @" PREFIX), j, &call[n]);
+        n += call[n].fd >= 0;
     }
     if (sockets)
         (void)fclose(sockets);
     for (size_t i = 0; i < n; i++) {
-        int64_t left_ns = until_ns - clock_now_ns();
+        int64_t left_ms = (until_ns - clock_now_ns()) / 1000000;
 
-        await_close(called[i], left_ns > 0 ? (int)(left_ns / 1000000) : 0);
+        has_ended_one |=
+            await_close(call[i].fd, left_ms > 0 ? (int)left_ms : 0) &&
+            call[i].wish == FAR_RESUME;
     }
+    return has_ended_one;
 }

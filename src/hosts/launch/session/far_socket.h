@@ -21,7 +21,7 @@ enum far_wish {
     FAR_RESUME   /* another launcher has started a worker of this run */
 };
 
-/* The caller waits until `fd` is closed. */
+/* The caller waits until `fd` is closed, or the call is declined. */
 struct far_call {
     enum far_wish wish;
     int fd;
@@ -36,12 +36,14 @@ int far_socket_open(const struct join *j, char name[FAR_CAP_NAME],
                     struct err *err);
 /* False: the caller is another user, or has said nothing of use. */
 bool far_socket_accept(int listener, struct far_call *call);
+void far_socket_decline(struct far_call *call);
 
 /* Hands standard input and output to that far end, and waits for as long as it
  * uses them. */
 int far_socket_attach(const char *name, struct err *err);
 /* Asks the earlier workers of this run to make room for this one, and waits a
- * limited time for those that do. */
-void far_socket_dismiss_earlier(const struct join *j);
+ * limited time for those that do.  Returns whether one of another launcher has.
+ */
+bool far_socket_dismiss_earlier(const struct join *j);
 
 #endif
