@@ -13,7 +13,7 @@
 #define RETRY_MS         250 /* after a lost connection; doubles */
 #define MAX_RETRY_MS     1000
 #define ABSENCE_NS       (JOIN_ABSENCE_S * NS_PER_S) /* no more retries */
-#define SUSPECT_NS       (3 * NS_PER_S) /* of silence, if ssh was silent, too */
+#define SUSPECT_NS       (3 * NS_PER_S) /* of silence, after a new address */
 #define ORPHANED         ERR_SYS        /* exit status when stdin ends */
 
 /* ---- the end ------------------------------------------------------------- */
@@ -213,9 +213,9 @@ on_beat(uv_timer_t *t)
     check_coordinator(u, now, limit);
 }
 
-/* After the first message, a byte on stdin says that ssh has had to connect
- * again.  The end of stdin is that of the process that started this one; this
- * process then waits for no other thread. */
+/* After the first message, a byte on stdin says that the coordinator has
+ * another address.  The end of stdin is that of the process that started this
+ * one; this process then waits for no other thread. */
 static void
 on_stdin(uv_poll_t *p, int status, int events)
 {

@@ -14,7 +14,6 @@
 #include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
 #include <unistd.h>
@@ -30,10 +29,11 @@ struct far {
     int listener;
     int attached; /* the call of the process whose connection is used; or -1 */
     pid_t holder; /* the process that sshd has started for that connection */
-    pid_t worker; /* 0: it has ended */
-    bool is_dismissed; /* nobody waits for the worker's output */
-    int status;        /* of the worker, once it has ended */
-    int64_t ended_ns;  /* when the worker has ended */
+    struct far_ends ends; /* of that connection */
+    pid_t worker;         /* 0: it has ended */
+    bool is_dismissed;    /* nobody waits for the worker's output */
+    int status;           /* of the worker, once it has ended */
+    int64_t ended_ns;     /* when the worker has ended */
 };
 
 /* sshd takes a quarter of an hour to give up a connection that is silent. */
@@ -70,26 +70,25 @@ dismiss(struct far *f, int signum, int64_t now)
 
 /* ---- connections --------------------------------------------------------- */
 
-/* The line also names the host's address that ssh has reached. */
 static void
 use_connection(struct far *f, int in, int out, int64_t now)
 {
-    const char *ends = getenv("SSH_CONNECTION");
-    char address[64];
-
-    if (!ends || sscanf(ends, "%*s %*s %63s", address) != 1)
-        *address = '\0';
     dprintf(out, "\n" SESSION_READY "%s %u %s\n", f->name, f->relay.port,
-            address);
+            f->ends.host);
     stream_connect(f->relay.stream, in, out, now);
 }
 
+/* If ssh comes from another address, the worker's own connection has died, too.
+ * After a mere outage that connection may still deliver what the run waits for.
+ */
 static void
 attach(struct far *f, const struct far_call *call, int64_t now)
 {
     end_silent_sshd(f, now);
-    if (f->relay.is_spare) /* its own connection may have died, too */
+    if (f->relay.is_spare &&
+        strncmp(f->ends.client, call->ends.client, sizeof f->ends.client) != 0)
         (void)!write(f->relay.fd[RELAY_TEXT_OUT], "\n", 1);
+    memcpy(f->ends.client, call->ends.client, sizeof f->ends.client);
     piped_close(&f->attached);
     f->attached = call->fd;
     f->holder = call->pid;
@@ -101,7 +100,8 @@ has_lost_launcher(const struct far *f, int64_t now)
 {
     const struct stream *s = f->relay.stream;
 
-    return f->worker > 0 && !stream_was_aborted(s) && stream_get_uptime(s, now) < 0;
+    return f->worker > 0 && !stream_was_aborted(s) &&
+           stream_get_uptime(s, now) < 0;
 }
 
 /* A copy of the run directory may be resumed while this run goes on, so only a
@@ -197,6 +197,7 @@ become_far_end(struct far *f, const struct piped *worker)
     proc_set_title("ebsp-session");
     (void)dup2(nowhere, STDERR_FILENO);
     f->holder = getpid();
+    f->ends = far_get_ends();
     f->worker = worker->pid;
     relay_set_fd(&f->relay, RELAY_TEXT_OUT, worker->to);
     relay_set_fd(&f->relay, RELAY_TEXT_IN, worker->from);
