@@ -134,6 +134,38 @@ loses_in_a_window() {
     loses_in_a_window accelerate whole
 }
 
+# outlasts 'CASE ARG...' 'FAULT-RANK@STEP...' OPTION...: with three workers.  A silent
+# one returns, and enters again.  The second fault hits the lead in the last step of an
+# epoch, and the third hits its successor in the last step of the run.
+outlasts() {
+    local program orders order
+    need_newest_python
+    allow_lapses
+    read -ra program <<<"$1"
+    read -ra orders <<<"$2"
+    rm -rf run shared passed-*
+    for order in "${orders[@]}"; do echo "${order#*@}" >"do-${order%@*}"; done
+    expect 0 run -r run -n 3 --on-worker-loss drop \
+        -p "$EBSP_BUILDDIR/tests/tools/restless.so" "${@:3}" -- \
+        "$python" "$programs/trainers.py" "${program[@]}" disturbed silences
+    [ "$(grep -c 'cut rank=' run/log)" -eq 3 ]
+    have_passed 2
+    json_true run/summary.json '.verdict | .result == "same" and .affected_steps == 0'
+}
+
+# bats test_tags=extra
+@test "short outages leave the Trainer's model and logs as they are alone" {
+    outlasts 'hugging_face singly' 'silence-1@2 silence-0@7 crash-2@23'
+}
+
+# bats test_tags=slow
+@test "so they do in windows, with Lightning and with accelerate" {
+    outlasts hugging_face 'silence-1@0 silence-0@2 crash-2@8'
+    outlasts 'lightning singly' 'silence-1@2 silence-0@9 crash-2@19'
+    outlasts lightning 'silence-1@1 silence-0@5 crash-2@11'
+    outlasts accelerate 'silence-1@1 silence-0@5 crash-2@14' --mini-batches whole
+}
+
 # bats test_tags=slow
 @test "the three trainers with one, three and four workers" {
     local trainer workers

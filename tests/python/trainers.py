@@ -15,12 +15,45 @@ from torch.nn import functional as F
 from torch.utils.data import DataLoader, DistributedSampler, RandomSampler
 
 import ebsp.torch
-from common import passed, wait_for
+from common import passed, wait_for, wait_until
 from lockstep import data, network
 from lockstep_faults import await_newcomer, is_due
 
 
+def accumulate(usual):
+    return 1 if "singly" in sys.argv else usual
+
+
+def count_in_log(words):
+    return Path("run/log").read_text().count(words)
+
+
+def fall_silent():
+    """Stops this worker's agent until the run has cut it off, as `freeze` of
+    hold.bash does."""
+    agent = os.getpid()
+    while Path(f"/proc/{agent}/cmdline").read_text().split("\0")[1] != "worker":
+        agent = int(Path(f"/proc/{agent}/stat").read_text().split()[3])
+    mark = Path(os.environ["EBSP_TEST_HOLD"], f"silent.{agent}")
+    os.kill(agent, signal.SIGSTOP)
+    mark.touch()
+    wait_until(lambda: count_in_log(f"cut rank={ebsp.rank()}"))
+    mark.unlink()
+    os.kill(agent, signal.SIGCONT)
+
+
+def await_returns():
+    """Otherwise the short training would end without those that were silent.
+    """
+    for rank in range(3):
+        was_silent = count_in_log(f"cut rank={rank} host=local: no sign")
+        if was_silent and rank != ebsp.rank():
+            wait_until(lambda: count_in_log(f"rank={rank} waits to enter"))
+
+
 def after_step():
+    if "silences" in sys.argv and os.environ["EBSP_WORKER"]:
+        await_returns()
     if is_due("await"):
         await_newcomer()
     if is_due("pause"):
@@ -35,10 +68,13 @@ def after_epoch():
 
 
 def in_pass():
-    """A worker that dies here leaves its part of a window behind."""
-    if os.environ["EBSP_WORKER"] and "EBSP_PROOF" not in os.environ and is_due(
-            "crash"):
+    """A worker that is lost here leaves its part of a window behind."""
+    if not os.environ["EBSP_WORKER"] or "EBSP_PROOF" in os.environ:
+        return
+    if is_due("crash"):
         os.kill(os.getpid(), signal.SIGKILL)
+    if is_due("silence"):
+        fall_silent()
 
 
 def make_trainer(folder):
@@ -72,7 +108,7 @@ def make_trainer(folder):
         torch.arange(9) > torch.randint(1, 9, ()), -100)}
         for x in torch.randint(30, (57, 9))]
     trainer = transformers.Trainer(model, transformers.TrainingArguments(
-        folder, per_device_train_batch_size=8, gradient_accumulation_steps=3,
+        folder, per_device_train_batch_size=8, gradient_accumulation_steps=accumulate(3),
         num_train_epochs=3, learning_rate=0.02, adam_epsilon=1e-3,
         logging_steps=2, eval_strategy="epoch", save_steps=4, use_cpu=True,
         include_num_input_tokens_seen="all", disable_tqdm=False),
@@ -245,7 +281,7 @@ def lightning(folder):
     is_alone = not os.environ["EBSP_WORKER"]
     trainer = Trainer(
         strategy="auto" if is_alone else ebsp.lightning.Strategy(),
-        accelerator="cpu", max_epochs=4, accumulate_grad_batches=2,
+        accelerator="cpu", max_epochs=4, accumulate_grad_batches=accumulate(2),
         gradient_clip_val=0.5, default_root_dir=folder, log_every_n_steps=1,
         enable_progress_bar=False, callbacks=[history])
     trainer.fit(model, make_loader(), DataLoader(data(), 16))
@@ -265,10 +301,13 @@ def compare():
         alone, files_alone = train(f"alone-{os.getpid()}")
     is_disturbed = "disturbed" in sys.argv
     shared, files = train("shared" if is_disturbed else f"shared-{rank}")
-    worst = max((a - b).abs().max().item() for a, b in zip(alone, shared))
+    errors = [(a - b).abs().max().item() for a, b in zip(alone, shared)]
+    worst = max(errors)
     print(f"largest difference {worst:.2g}")
-    assert len(alone) == len(shared) and worst < 1e-5, worst
-    if is_disturbed:  # each start of Lightning has a folder of its own
+    assert len(alone) == len(shared) and worst < 1e-5, errors
+    if "silences" in sys.argv and not ebsp.evaluates():
+        pass  # the lead may still be writing
+    elif is_disturbed:  # each start of Lightning has a folder of its own
         assert {x.name for x in files} == {x.name for x in files_alone}, files
     elif not ebsp.evaluates():
         assert not files, files

@@ -281,6 +281,8 @@ class Window:
                 exchange.carry(self)
                 self._accumulator.combine()
                 exchange.carry(None)
+            else:  # the members compute and log these passes again
+                self._context.figures.forget(0)
             self.is_due = self._pieces is not pieces
             # A step is due also in a worker whose script has made no pass.
             self._passes.set_unstepped(max(self._passes.n_unstepped, 1))
