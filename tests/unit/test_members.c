@@ -4,6 +4,7 @@
  * members/referee.c what must hold.  A run that fails is repeated with its log
  * on standard error.  An argument asks for so many times as many runs with
  * several faults. */
+#include "live/worker/routes/mesh.h"
 #include "members/rig.h"
 #include "tap.h"
 
@@ -437,6 +438,109 @@ test_rank_after_end(void)
        "a newcomer may take the rank of a program that has ended");
 }
 
+/* The last outage has begun where it has to cost a share, as when a result has
+ * reached only some members. */
+static bool is_excluded;
+static int64_t outage_ns, returns_ns;
+
+static bool
+has_odd_results(const struct process *p)
+{
+    return p->agent.is_odd != p->agent.has_call;
+}
+
+/* The members return in any order within returns_ns. */
+static void
+close_coordinator(struct process *p)
+{
+    is_excluded |= has_odd_results(p) != has_odd_results(rig.process[0]) ||
+                   p->agent.holds_result || p->agent.has_ended ||
+                   !rig.co->slot[p->rank].lockstep.is_member;
+    p->agent.away_ns = rig.now_ns + outage_ns +
+                       (int64_t)rng_below(&rig.rng, (uint64_t)returns_ns);
+    if (p->agent.conn)
+        conn_close(p->agent.conn, false);
+}
+
+static void
+lose_coordinator(struct process *p)
+{
+    if (p->agent.conn)
+        net_break(p->agent.conn);
+    close_coordinator(p);
+}
+
+/* The connections survive, but no frame arrives for some minutes. */
+static void
+fall_silent(struct process *p)
+{
+    struct conn *up = rig.co->slot[p->rank].conn;
+
+    is_excluded |= !p->agent.conn || !up;
+    if (is_excluded)
+        return;
+    net_silence(up, outage_ns);
+    net_stall(p->agent.conn, outage_ns + returns_ns);
+    for (uint32_t rank = 0; rank < MAX_RANKS; rank++) {
+        const struct process *other = rig.process[rank];
+        struct conn *c = other ? mesh_get(other->agent.mesh, p->rank) : NULL;
+
+        if (c)
+            net_stall(c, outage_ns + returns_ns);
+    }
+}
+
+/* The fault comes at every point of some steps in the middle of a run. */
+static bool
+keeps_shares(void (*hit)(struct process *p), enum victim victim,
+             uint32_t min_silence)
+{
+    const struct setup setup = {"three hosts",
+                                3,
+                                5,
+                                .hosts = "12345",
+                                .rate = {20, 40, 40, 40},
+                                .has_buckets = true,
+                                .min_silence = min_silence};
+    const struct fault fault = {"an outage", hit, .costs = COSTS_STATE};
+    struct plan plan = draw_order(&setup);
+    struct outcome calm = rig_run(&plan);
+    unsigned n = calm.n_points - calm.step_point, n_judged = 0, n_bad = 0;
+
+    for (unsigned i = n / 4; i < n / 2; i++) {
+        struct outcome o;
+
+        plan.incident[0] =
+            (struct incident){&fault, victim, calm.step_point + i};
+        is_excluded = false;
+        o = rig_run(&plan);
+        n_judged += !is_excluded;
+        n_bad += o.broken.code || (o.lacks_share && !is_excluded);
+    }
+    printf("# %u of %u runs are judged, and %u fail\n", n_judged, n / 2 - n / 4,
+           n_bad);
+    return n_judged > 0 && n_bad == 0;
+}
+
+static void
+test_outages(void)
+{
+    outage_ns = 30 * NS_PER_S, returns_ns = 12 * NS_PER_S;
+    ok(keeps_shares(lose_coordinator, EVERYONE, 0),
+       "members that return one after the other make their step together");
+    outage_ns = 0, returns_ns = 3 * NS_PER_S;
+    ok(keeps_shares(lose_coordinator, EVERYONE, 0),
+       "so they do if they return before the run has missed them");
+    outage_ns = 30 * NS_PER_S, returns_ns = 60 * NS_PER_S;
+    ok(keeps_shares(lose_coordinator, EVERYONE, 600) &&
+           keeps_shares(close_coordinator, EVERYONE, 600),
+       "with min_silence they may return a minute apart");
+    outage_ns = 180 * NS_PER_S, returns_ns = 100 * NS_PER_S;
+    ok(keeps_shares(fall_silent, ANOTHER, 600) &&
+           keeps_shares(fall_silent, THE_LEAD, 600),
+       "min_silence outlasts the time limits of a step and of a sum");
+}
+
 /* Equal workers get so unequal shares only in a probe of balance. */
 static bool
 is_probe(const struct outcome *o, unsigned step)
@@ -596,6 +700,7 @@ main(int argc, char **argv)
     test_removal("00000");
     test_removal("12345");
     test_overtaking();
+    test_outages();
     test_saver(0x02, true, "only its files");
     test_saver(0x00, false, "the lead's files, too,");
     test_saver(0x03, false, "no files");

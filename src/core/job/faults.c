@@ -80,7 +80,8 @@ faults_parse(struct faults *f, const struct jcur *faults, struct err *err)
         .tolerance = 0.05,
         .rejoin_ns = clock_limit(15 * NS_PER_S),
         .outage_ns = 3600 * NS_PER_S,
-        .silence = {.least_ns = 5 * NS_PER_S, .most_ns = 30 * NS_PER_S},
+        .silence = {.least_ns = FAULTS_MIN_SILENCE_NS,
+                    .most_ns = 30 * NS_PER_S},
         .iteration = {.least_ns = 60 * NS_PER_S, .most_ns = 3600 * NS_PER_S},
     };
     if (faults->v &&

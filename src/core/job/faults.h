@@ -4,8 +4,12 @@
 #define EBSP_CORE_JOB_FAULTS_H
 
 #include "base/adaptive_timeout.h"
+#include "base/clock.h"
 
 #include <stdbool.h>
+
+/* The default of min_silence. */
+#define FAULTS_MIN_SILENCE_NS (5 * NS_PER_S)
 
 struct err;
 struct jcur;

@@ -238,6 +238,9 @@ struct coordinator {
         int64_t logged_ns;     /* when a wait was last logged */
         bool has_noted_start;  /* the user knows that workers are loading */
         int64_t tick_ns;       /* the last tick, by clock_boot_ns */
+        /* The time limits of steps count from this moment, which may lie ahead.
+         */
+        int64_t steps_excused_ns;
         int64_t excused_ns;    /* silence before this does not count: the
                                   coordinator did not run */
         int64_t woke_ns;       /* when the coordinator resumed after a stop long

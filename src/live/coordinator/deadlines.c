@@ -166,7 +166,10 @@ deadline_is_stuck(struct coordinator *co, struct worker_slot *w, int64_t now)
     int64_t limit_ns;
     char limit[160], why[320];
 
-    if (!slot_owes_answer(w) || w->waited_until_ns > now)
+    if (since_ns < co->clock.steps_excused_ns)
+        since_ns = co->clock.steps_excused_ns;
+    if (!slot_owes_answer(w) || w->waited_until_ns > now ||
+        co->clock.steps_excused_ns > now)
         return false;
     limit_ns = adaptive_timeout_limit_ns(&w->steps, b);
     waits_warn_of_excess(w, since_ns, limit_ns, "a step");

@@ -467,7 +467,8 @@ agent_start(struct process *p)
     a->join.life = p->life;
     a->mesh = mesh_new((void *)p, &a->join);
     a->route = hosts_route_new(p->rank, &handlers, p);
-    a->silence_ns = 3 * NS_PER_S + rig_draw(2 * NS_PER_S);
+    a->silence_ns = 3 * NS_PER_S + rig_draw(2 * NS_PER_S) +
+                    rig.plan->setup->min_silence * NS_PER_S;
     rig_after(rig_draw(50 * MS), try_connect, p);
 }
 

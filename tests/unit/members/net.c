@@ -22,6 +22,7 @@ struct conn {
     bool drops;        /* the frames that it has sent arrive no more */
     int64_t broken_ns; /* 0: it works */
     int64_t last_ns;   /* when the last event that it has sent is due */
+    int64_t silent_ns, heard_again_ns; /* see net_silence */
     uint64_t n_sent, occasion;
     struct flying *first, *last; /* the frames that have not had their `done` */
 };
@@ -99,6 +100,14 @@ net_stall(struct conn *c, int64_t ns)
 {
     if (c->other->last_ns < rig.now_ns + ns)
         c->other->last_ns = rig.now_ns + ns;
+}
+
+void
+net_silence(struct conn *c, int64_t ns)
+{
+    net_stall(c, ns);
+    c->silent_ns = rig.now_ns;
+    c->heard_again_ns = rig.now_ns + ns;
 }
 
 /* ---- frames -------------------------------------------------------------- */
@@ -320,6 +329,8 @@ conn_set_handlers(struct conn *c, const struct conn_handlers *h, void *ctx)
 int64_t
 conn_get_last_heard(const struct conn *c)
 {
+    if (rig.now_ns < c->heard_again_ns)
+        return c->silent_ns;
     return c->broken_ns ? c->broken_ns : rig.now_ns;
 }
 

@@ -125,6 +125,7 @@ static void
 check_step(const struct process *p, const struct answer *a)
 {
     const struct step_note *own = &p->script.note;
+    uint32_t n_samples = 0;
     bool is_listed = false;
 
     must(a->m.n_notes == a->m.n_members * sizeof *own, "a note is missing");
@@ -137,7 +138,9 @@ check_step(const struct process *p, const struct answer *a)
         must(!memcmp(x->cut, own->cut, sizeof x->cut),
              "workers %u and %u have cut differently", p->rank, x->rank);
         is_listed |= x->rank == p->rank;
+        n_samples += x->cut[x->rank];
     }
+    rig.outcome.lacks_share |= n_samples < BATCH;
     must(is_listed, "worker %u has no part in its own step", p->rank);
     if (own->place.step >= n_steps)
         n_steps = own->place.step + 1;

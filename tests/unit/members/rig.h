@@ -62,8 +62,9 @@ struct setup {
     bool compresses;
     uint32_t state_bytes; /* of zeros behind the note of a state */
     bool is_fickle; /* a script may change its push or its weight in a step */
-    uint32_t training;  /* steps after which another one begins; 0: never */
-    uint32_t congested; /* the step from which exchanges are long; 0: none */
+    uint32_t training;    /* steps after which another one begins; 0: never */
+    uint32_t congested;   /* the step from which exchanges are long; 0: none */
+    uint32_t min_silence; /* of the job, in seconds; 0: the default */
 };
 
 struct process;
@@ -132,6 +133,7 @@ struct outcome {
     /* The last points before the training, and before its first result. */
     unsigned start_point, step_point;
     bool saw[N_SIGHTS];
+    bool lacks_share;   /* a script has made a step without a member's share */
     bool has_lost_all;  /* it has gone back to its start */
     uint32_t restarter; /* the last rank that has gone on from a checkpoint */
     unsigned
@@ -265,6 +267,8 @@ void net_break(struct conn *c);
 void net_break_unreachable(void);
 /* The next frames that come to this end are late by so much. */
 void net_stall(struct conn *c, int64_t ns);
+/* The same, and no heartbeat comes meanwhile. */
+void net_silence(struct conn *c, int64_t ns);
 
 /* hosts.c */
 unsigned hosts_find(uint32_t rank);

@@ -263,6 +263,7 @@ open_coordinator(uv_loop_t *loop, struct job *job)
         .share = strchr(rig.plan->setup->hosts, '0') != NULL,
         .start_timeout_ms = 60000};
     struct err err = ERR_INIT;
+    uint32_t min_silence = rig.plan->setup->min_silence;
     char text[320];
 
     /* With the default max_iteration a withheld sum would outlast LIMIT_NS. */
@@ -270,10 +271,11 @@ open_coordinator(uv_loop_t *loop, struct job *job)
                "{\"command\": [\"script\"], \"policy\": \"balance\", "
                "\"lockstep\": true, %s"
                "\"workers\": %u, \"join_limit\": 60, \"faults\": "
-               "{\"max_iteration\": 60, "
+               "{\"max_iteration\": 60, \"min_silence\": %u, "
                "\"max_workers\": %d, \"max_restarts\": %d}}",
                rig.plan->setup->compresses ? CODECS : "",
-               rig.plan->setup->workers, MAX_RANKS, MAX_INCIDENTS);
+               rig.plan->setup->workers, min_silence ? min_silence : 5,
+               MAX_RANKS, MAX_INCIDENTS);
     if ((!policy.spec && plugin_open(&policy, "balance", &err) != 0) ||
         job_parse_any(job, "job", ".", text, strlen(text), &err) != 0 ||
         !(rig.co = coordinator_new(loop, &c, &err)))

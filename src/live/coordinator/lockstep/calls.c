@@ -635,6 +635,7 @@ lockstep_advance(struct coordinator *co)
         return;
     l->is_advancing = true;
     lockstep_count_silence(co);
+    lockstep_excuse_silence(co);
     do {
         l->has_changed = false;
         lockstep_advance_removals(co);

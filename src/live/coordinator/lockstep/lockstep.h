@@ -202,7 +202,8 @@ struct run_lockstep {
     bool counts_passes; /* see lockstep_start_due */
     struct {
         bool is_compared, is_watched;
-    } next_step; /* how the verdict has counted it already */
+    } next_step;            /* how the verdict has counted it already */
+    uint64_t affected_step; /* the last one that it has counted so; 0: none */
 
     struct run_state state;
     struct {
@@ -298,6 +299,9 @@ void lockstep_turn_away(struct coordinator *co);
 void lockstep_free_absent(struct coordinator *co);
 /* Ends the pauses of the workers that rest. */
 void lockstep_recall(struct coordinator *co);
+/* Is called often.  While a job has the run wait for a silent member, the time
+ * limits of steps and sums do not count. */
+void lockstep_excuse_silence(struct coordinator *co);
 /* Handles ENTER. */
 void lockstep_ask_entry(struct worker_slot *w);
 /* Ends an ENTER with the note of the lead's last STEP. */

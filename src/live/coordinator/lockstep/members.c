@@ -24,6 +24,23 @@ lockstep_count_members(const struct coordinator *co)
     return n;
 }
 
+/* TCP doubles its pause with each try.  So after a silence, data may stand
+ * still for as long again in the other direction, or between two members. */
+void
+lockstep_excuse_silence(struct coordinator *co)
+{
+    int64_t *excused_ns = &co->clock.steps_excused_ns, now_ns = clock_now_ns();
+
+    EACH_MEMBER (w, co) {
+        int64_t ns = w->conn ? now_ns - conn_get_last_heard(w->conn) : 0;
+
+        if (ns > FAULTS_MIN_SILENCE_NS &&
+            ns < coordinator_faults(co)->silence.least_ns &&
+            *excused_ns < now_ns + ns)
+            *excused_ns = now_ns + ns;
+    }
+}
+
 /* ---- leaving ------------------------------------------------------------- */
 
 static void
@@ -161,8 +178,8 @@ lockstep_is_entering(const struct worker_slot *w)
 {
     const struct slot_lockstep *s = &w->lockstep;
 
-    return s->has_called && !s->is_member && admission_allows(w) &&
-           !preparation_only_asks(w);
+    return s->has_called && !s->is_member && !s->held.may_return &&
+           admission_allows(w) && !preparation_only_asks(w);
 }
 
 void

@@ -4,7 +4,8 @@
  * others have gone on meanwhile, the worker is sent out and enters as a
  * newcomer.  But if no member is left, it has the only state: then those that
  * have come furthest are the members again, and their call is completed as if
- * nothing had happened. */
+ * nothing had happened.  An outage of all members comes to that, however they
+ * lose their connections and return. */
 #include "base/clock.h"
 #include "base/str.h"
 #include "live/coordinator/coordinator_impl.h"
@@ -12,7 +13,7 @@
 #include <math.h>
 
 /* After an outage the agents connect again within this time. */
-#define TOGETHER_NS clock_limit(5 * NS_PER_S)
+#define TOGETHER_NS clock_limit(15 * NS_PER_S)
 /* The only state is waited for at least so many times as long as a worker. */
 #define LEAST_REJOINS 4
 
@@ -134,14 +135,16 @@ find_furthest(const struct coordinator *co)
 }
 
 /* A worker that has come further is waited for until its time is over.  After
- * that, or if it may be at the same place, it is waited for briefly, so that it
- * need not enter anew. */
+ * that, or if it may be at the same place, it is waited for briefly, or for as
+ * long as a silent member, so that no step lacks its share. */
 static bool
 waits_for_more(const struct worker_slot *best)
 {
     const struct coordinator *co = best->coordinator;
     uint64_t n_calls = best->lockstep.held.known.n_calls;
-    bool is_early = clock_now_ns() - best->lockstep.called_ns < TOGETHER_NS;
+    int64_t waited_ns = clock_now_ns() - best->lockstep.called_ns;
+    bool is_early = waited_ns < TOGETHER_NS ||
+                    waited_ns < coordinator_faults(co)->silence.least_ns;
 
     EACH_SLOT (w, co) {
         const struct slot_state_held *h = &w->lockstep.held;
@@ -237,6 +240,24 @@ tell_of_wait(struct coordinator *co)
     }
 }
 
+/* Members that have been silent since the worker's return may be in the same
+ * outage, and return to the same place.  Their call for the state may end the
+ * training, and after its own end the worker has no share to save. */
+static bool
+may_others_follow(const struct worker_slot *w)
+{
+    const struct coordinator *co = w->coordinator;
+
+    EACH_MEMBER (other, co)
+        if (!other->conn ||
+            conn_get_last_heard(other->conn) > w->lockstep.called_ns ||
+            (other->lockstep.has_called &&
+             other->lockstep.call.kind >= EBSP_COLLECT_STATE))
+            return false;
+    return lockstep_count_members(co) > 0 &&
+           w->lockstep.call.kind != EBSP_COLLECT_END;
+}
+
 void
 lockstep_answer_returns(struct coordinator *co)
 {
@@ -250,7 +271,7 @@ lockstep_answer_returns(struct coordinator *co)
     }
     co->lockstep.has_told_wait = false;
     EACH_SLOT (w, co)
-        if (has_returned(w)) {
+        if (has_returned(w) && !may_others_follow(w)) {
             w->lockstep.held.may_return = false;
             lockstep_answer(w, EBSP_RESULT_OUT);
         }

@@ -17,7 +17,8 @@ is_overdue(const struct coordinator *co)
     const struct run_routes *r = &co->lockstep.routes;
     int64_t ns = deadline_get_elapsed(co, r->wait.round_ns, clock_now_ns());
 
-    return ns / SLACK > routes_get_cable_time(co) &&
+    return clock_now_ns() > co->clock.steps_excused_ns &&
+           ns / SLACK > routes_get_cable_time(co) &&
            ns > adaptive_timeout_limit_ns(&r->waits,
                                           &coordinator_faults(co)->iteration);
 }
