@@ -336,7 +336,7 @@ BATS_TESTS += $(PYTHON_TESTS) tests/bats/lockstep.bats \
 	tests/bats/lockstep-faults.bats tests/bats/lockstep-links.bats \
 	tests/bats/lost-work.bats tests/bats/odd-states.bats tests/bats/soak.bats \
 	tests/bats/lockstep-rest.bats tests/bats/newcomers.bats tests/bats/states.bats \
-	tests/bats/streams.bats
+	tests/bats/lost-share.bats tests/bats/streams.bats
 EXTRA_DIST += tests/bats/python.bash tests/python tests/pytest tests/torch/tools
 
 # generated scripts

@@ -685,6 +685,10 @@ enum {
 /* Since 1.10, a flag in `samples` of UNCHECKED and WATCHED.  "ebsp check"
  * cannot settle this finding, so the run does not offer that command. */
 #define EBSP_FINDING_NO_CHECK 1u
+/* Since 1.12, a flag in `samples` of DIFFERENT.  A lost worker has changed the
+ * samples of the step to which the last call belongs.  The run counts these
+ * steps. */
+#define EBSP_FINDING_AFFECTED 2u
 
 /* Since 1.12, a flag in `samples` of OTHER_CHOICE.  The program cannot make the
  * steps of the lead, and the text is the whole reason. */

@@ -21,7 +21,7 @@ LEAST_WORDS = 4  # of an item, so that it cannot fit a message by chance
 
 # The functions that take a message, and its place among their arguments.
 SPEAKERS = {"warn": 0, "_warn": 0, "differ": 0, "doubt": 0, "give_up": 0,
-            "judge": 1}
+            "count_affected": 0, "judge": 1}
 
 parse = functools.cache(ast.parse)
 

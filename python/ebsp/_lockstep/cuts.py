@@ -392,9 +392,11 @@ class Cutter:
 
     # ---- after the exchange ----
 
-    def settle(self, last: Cut, ranks: Collection[int], first: int) -> None:
+    def settle(self, last: Cut, ranks: Collection[int], first: int) -> bool:
         """Only these ranks have contributed to the mini-batches up to `last`.
-        The other samples go into those from `first` on."""
+        The other samples go into those from `first` on. Returns whether there
+        are any."""
+        lacks_samples = False
         while self._open and self._open[0].key <= last.key:
             cut = self._open.popleft()
             self._sizes.setdefault(len(cut.own), cut.key)
@@ -405,7 +407,9 @@ class Cutter:
                        if rank not in ranks]
             for part in *missing, range(cut.n_placed, cut.n_rows):
                 self.leave_behind(cut, part, first)
+                lacks_samples |= bool(part)
         self._changes = self._relevant()
+        return lacks_samples
 
     def leave_behind(self, cut: Cut, part: range, first: int) -> None:
         """These rows go into the mini-batches from `first` on."""

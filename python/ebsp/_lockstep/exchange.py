@@ -102,10 +102,11 @@ class Exchange:
         """The result is the sum for these mini-batches."""
         if cuts:
             self._epochs.count_drawn(sum(cut.size for cut in cuts))
-            self._group.cutter.settle(cuts[-1], result.notes, result.first)
+            if self._group.cutter.settle(cuts[-1], result.notes, result.first):
+                self._group.count_affected()
         if any(cut.adopted for cut in cuts):
-            self._group.judge(_abi.REPORT_DIFFERENT, "the samples of a lost "
-                              "worker went into later mini-batches")
+            self._group.count_affected(
+                "the samples of a lost worker went into later mini-batches")
 
     def _describe_moves(self, present: bytes, is_new: bool,
                         flags: int) -> dict[str, Any]:

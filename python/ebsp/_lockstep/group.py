@@ -365,6 +365,12 @@ class Group:
         at best "no difference found"."""
         self.client.report(_abi.REPORT_WATCHED)
 
+    def count_affected(self, reason: str = "") -> None:
+        """A lost worker has changed the samples of the step to which the last
+        call belongs."""
+        self.client.report(_abi.REPORT_DIFFERENT, reason,
+                           _abi.FINDING_AFFECTED)
+
     def judge(self, kind: int, reason: str = "",
               can_check: bool = True) -> None:
         """Adds a finding to the verdict in the summary, without a warning.

@@ -348,6 +348,7 @@ class Window:
                 and cutter.can_take(self.largest, self._plan)):
             for piece in missing:
                 cutter.leave_behind(self._cuts[piece.batch], piece.rows, first)
+            self._group.count_affected()
             return 1.0
         present = self._weigh(ranks) / self._weigh(None)
         self._pieces = self._assign(missing)

@@ -52,6 +52,7 @@ verdict_merge(struct verdict *v, const struct verdict *other)
     v->steps.cut += other->steps.cut;
     v->steps.compared += other->steps.compared;
     v->steps.watched += other->steps.watched;
+    v->steps.affected += other->steps.affected;
 }
 
 json_t *
@@ -65,11 +66,12 @@ verdict_to_json(const struct verdict *v)
             return NULL;
         }
     return json_pack(
-        "{s:s, s:o, s:I, s:{s:I, s:I, s:I}, s:b}", "result", kinds[v->kind].key,
-        "reasons", reasons, "untrained_samples", (json_int_t)v->untrained,
-        "steps", "cut", (json_int_t)v->steps.cut, "compared",
-        (json_int_t)v->steps.compared, "watched", (json_int_t)v->steps.watched,
-        "beyond_check", v->is_beyond_check);
+        "{s:s, s:o, s:I, s:{s:I, s:I, s:I}, s:I, s:b}", "result",
+        kinds[v->kind].key, "reasons", reasons, "untrained_samples",
+        (json_int_t)v->untrained, "steps", "cut", (json_int_t)v->steps.cut,
+        "compared", (json_int_t)v->steps.compared, "watched",
+        (json_int_t)v->steps.watched, "affected_steps",
+        (json_int_t)v->steps.affected, "beyond_check", v->is_beyond_check);
 }
 
 static uint64_t
@@ -91,6 +93,7 @@ verdict_from_json(const json_t *object)
                                   .compared = get_count(steps, "compared"),
                                   .watched = get_count(steps, "watched")}};
 
+    v.steps.affected = get_count(object, "affected_steps");
     v.is_beyond_check = json_is_true(json_object_get(object, "beyond_check"));
     for (int k = VERDICT_SAME; result && k <= VERDICT_DIFFERENT; k++)
         if (strcmp(result, kinds[k].key) == 0)
@@ -137,5 +140,12 @@ verdict_describe(const json_t *summary)
                          "%llu sample%s never trained on",
                          (unsigned long long)v.untrained,
                          v.untrained == 1 ? " was" : "s were");
+    if (v.steps.affected > 0)
+        (void)str_printf(t.line[t.n++], VERDICT_CAP_LINE,
+                         "%llu step%s affected by a lost worker; to wait 10 "
+                         "minutes for a silent host, add --set "
+                         "faults.min_silence=600",
+                         (unsigned long long)v.steps.affected,
+                         v.steps.affected == 1 ? " was" : "s were");
     return t;
 }

@@ -21,11 +21,12 @@ enum verdict_kind {
 #define VERDICT_REASONS    4 /* further ones are left out */
 #define VERDICT_CAP_REASON 200
 
-/* Counts of steps, which say how much VERDICT_SAME may claim. */
+/* Counts of steps, which say how much the verdict may claim. */
 struct verdict_steps {
     uint64_t cut;      /* a mini-batch was divided among workers */
     uint64_t compared; /* its parts have given the gradient of the whole */
     uint64_t watched;  /* a program has only looked for known causes */
+    uint64_t affected; /* a lost worker has changed its samples */
 };
 
 struct verdict {
@@ -52,12 +53,13 @@ struct verdict verdict_from_json(const json_t *object);
 
 #define VERDICT_CAP_LINE (VERDICT_REASONS * (VERDICT_CAP_REASON + 16) + 64)
 struct verdict_text {
-    char line[2][VERDICT_CAP_LINE];
+    char line[3][VERDICT_CAP_LINE];
     unsigned n;
     bool needs_check; /* the run has left open what "ebsp check" can find */
 };
-/* "result: as the script alone", and the samples that were never trained.  A
- * summary that is NULL or has no verdict gives no line. */
+/* "result: as the script alone", the samples that were never trained, and the
+ * steps that lost workers have affected.  A summary that is NULL or has no
+ * verdict gives no line. */
 struct verdict_text verdict_describe(const json_t *summary);
 
 #endif

@@ -257,6 +257,7 @@ class Gathers:
         self._group.differ(
             "a worker was lost in a mini-batch whose rows are gathered",
             "its samples are trained later, apart from the others")
+        self._group.count_affected()
 
     # ---- the backward pass ----
 

@@ -11,6 +11,17 @@ count_step(uint64_t *count, bool *is_counted)
     *is_counted = true;
 }
 
+/* A report comes before its member's next call, so the last call that was
+ * completed tells the step.  A step may have several calls. */
+static void
+count_affected(struct coordinator *co)
+{
+    uint64_t step = co->model->ledger.steps + 1;
+
+    co->verdict.steps.affected += step != co->lockstep.affected_step;
+    co->lockstep.affected_step = step;
+}
+
 void
 lockstep_judge_report(struct coordinator *co, const struct msg_report *m)
 {
@@ -20,6 +31,9 @@ lockstep_judge_report(struct coordinator *co, const struct msg_report *m)
         count_step(&v->steps.compared, &co->lockstep.next_step.is_compared);
     if (m->kind == EBSP_REPORT_WATCHED)
         count_step(&v->steps.watched, &co->lockstep.next_step.is_watched);
+    if (m->kind == EBSP_REPORT_DIFFERENT &&
+        (m->samples & EBSP_FINDING_AFFECTED))
+        count_affected(co);
     if (m->kind == EBSP_REPORT_UNCHECKED || m->kind == EBSP_REPORT_WATCHED)
         v->is_beyond_check |= (m->samples & EBSP_FINDING_NO_CHECK) != 0;
     if (m->kind == EBSP_REPORT_SAME || m->kind == EBSP_REPORT_COMPARED ||
