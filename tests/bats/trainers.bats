@@ -158,8 +158,19 @@ outlasts() {
     outlasts 'hugging_face singly' 'silence-1@2 silence-0@7 crash-2@23'
 }
 
+# bats test_tags=extra
+@test "a share whose divisor depends on a lost one is computed again, too" {
+    outlasts 'lightning_coupled plain' 'silence-1@2 silence-0@15 crash-2@23'
+    expect 0 chaos --check run
+}
+
 # bats test_tags=slow
-@test "so they do in windows, with Lightning and with accelerate" {
+@test "so is one that has gathered the lost rows" {
+    outlasts lightning_coupled 'silence-1@2 silence-0@15 crash-2@23'
+}
+
+# bats test_tags=slow
+@test "outages change nothing in windows, with Lightning and with accelerate" {
     outlasts hugging_face 'silence-1@0 silence-0@2 crash-2@8'
     outlasts 'lightning singly' 'silence-1@2 silence-0@9 crash-2@19'
     outlasts lightning 'silence-1@1 silence-0@5 crash-2@11'

@@ -288,6 +288,43 @@ def lightning(folder):
     return [*model.parameters(), torch.tensor(history.seen)]
 
 
+def lightning_coupled(folder):
+    """The loss of a share depends on the other shares: by its divisor, and
+    unless it is plain, by their rows. The loader cuts mini-batches ahead."""
+    from lightning import LightningModule, Trainer
+
+    import ebsp.lightning
+
+    class Model(LightningModule):
+        def __init__(self):
+            super().__init__()
+            self.net = network()
+
+        def training_step(self, batch):
+            scores = self.net(batch[0])
+            labels = (batch[1][:, 0] > 0).long()
+            loss = F.cross_entropy(
+                scores, labels.masked_fill(batch[1][:, 1] > 0.5, -100))
+            if "plain" not in sys.argv:
+                rows = self.all_gather(scores, sync_grads=True).view(-1, 2)
+                loss = loss + (rows @ rows.T).logsumexp(1).mean()
+            in_pass()
+            return loss
+
+        def on_train_batch_end(self, *args):
+            after_step()
+
+        def configure_optimizers(self):
+            return torch.optim.SGD(self.parameters(), 0.1)
+
+    model, is_alone = Model(), not os.environ["EBSP_WORKER"]
+    Trainer(strategy="auto" if is_alone else ebsp.lightning.Strategy(),
+            accelerator="cpu", max_epochs=3, default_root_dir=folder,
+            enable_progress_bar=False
+            ).fit(model, DataLoader(data(128), 16, num_workers=1))
+    return list(model.parameters())
+
+
 def train(folder):
     torch.manual_seed(3)
     found = [x.detach().clone() for x in globals()[sys.argv[1]](folder)]

@@ -90,6 +90,19 @@ class Collectives:
         return bool(cut and cut.n_rows > sum(len(cut.parts.get(x.rank, ()))
                                              for x in shares))
 
+    @property
+    def repeats_after_loss(self) -> bool:
+        """Whether the pass under way is dropped if a member is lost in it."""
+        cut = self._passes.find_in_hand()
+        return bool(cut and cut.is_redone and cut.n_placed == cut.n_rows)
+
+    @property
+    def needs_several_passes(self) -> bool:
+        """Whether a window has further passes for the mini-batch in hand,
+        because the members cannot hold it at once."""
+        cut = self._find_in_hand()
+        return bool(cut and cut.is_redone and cut.n_placed < cut.n_rows)
+
     def _find_in_hand(self) -> Cut | None:
         if self._answer or self._local.is_on or not self._membership.is_live:
             return None

@@ -368,8 +368,9 @@ class Group:
     def count_affected(self, reason: str = "") -> None:
         """A lost worker has changed the samples of the step to which the last
         call belongs."""
-        self.client.report(_abi.REPORT_DIFFERENT, reason,
-                           _abi.FINDING_AFFECTED)
+        if self.is_active:
+            self.client.report(_abi.REPORT_DIFFERENT, reason,
+                               _abi.FINDING_AFFECTED)
 
     def judge(self, kind: int, reason: str = "",
               can_check: bool = True) -> None:

@@ -105,6 +105,9 @@ class Passes:
         """This worker computes so many in place of a lost one."""
         self._n_further_samples += n
 
+    def forget_added_samples(self) -> None:
+        self._n_further_samples = 0
+
     def count_granted(self, sizes: list[int]) -> None:
         """This worker has computed mini-batches of so many samples, whatever
         the cuts say."""

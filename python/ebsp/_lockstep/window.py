@@ -5,6 +5,8 @@ No backward pass in a window exchanges its gradient. One exchange follows the
 last pass, and also carries what the members have logged about their passes.
 It shows which mini-batches nobody has computed, as those of a lost worker. The
 members then compute these and exchange once more, so the model stays the same.
+The loss of a share may depend on the other shares, as by its divisor. So if the
+mini-batches were cut, the members drop their gradient and compute all again.
 """
 from __future__ import annotations
 
@@ -72,6 +74,9 @@ class Window:
         self.is_due = False  # the exchange
         self._n_taken = 0  # passes
         self._n_vain = 0  # exchanges that had no mini-batch
+        # After a loss: the mini-batch and row of the samples that no exchange
+        # has counted.
+        self._uncounted: set[tuple[int, int]] | None = None
         self._before_pass = 0, 0  # the counts of backward passes and figures
         self.index = 0  # of the mini-batch of the pass under way
 
@@ -97,13 +102,15 @@ class Window:
         self._accumulator, self._is_local = accumulator, is_local
         self.is_due = True
         self._passes.begin_window(self._cuts, len(self))
+        for cut in self._cuts:
+            cut.is_redone = self._is_redone()
         if self._is_redone():
             self._replace_lost()
         if self._plan.count_tokens:
             self._agree_on_tokens()
         self._leave_to_run(needs_pass=True)
         for cut in self._cuts:
-            cut.is_redone = self._is_redone() or bool(self._grants)
+            cut.is_redone |= bool(self._grants)
         self._announce_weights()
 
     def _leave_to_run(self, needs_pass: bool) -> None:
@@ -240,7 +247,7 @@ class Window:
     def may_become_whole(self) -> bool:
         """Whether the first pass on the only mini-batch is under way, which is
         cut and would fit one member. All members answer alike. One that is
-        left alone still has the shares of the lost ones as further passes."""
+        left alone may need further passes for the other rows."""
         return (len(self._cuts) == self._n_taken == 1 and not self.is_whole
                 and self._is_redone()
                 and (self._group.size > 1 or self.n_left > 0)
@@ -251,11 +258,12 @@ class Window:
         of each other one goes on as a stand-in."""
         cutter, (cut,) = self._group.cutter, self._cuts
         whole, = cutter.assign([cut], cutter.latest)
-        self._context.totals.count(whole.count - cut.count)
+        taken = self._passes.current.cut or cut
+        self._context.totals.count(whole.count - taken.count)
         cut.parts, cut.count, cut.is_whole = whole.parts, whole.count, True
         cut.own = whole.own or cut.own
         self.is_whole, self._pieces = True, _list_pieces(0, cut)
-        self._passes.add_samples(-sum(own.cut.count for own in self._own))
+        self._passes.forget_added_samples()
         self._own.clear()
         self._state_pass(cut)
         self._announce_weights()
@@ -305,7 +313,8 @@ class Window:
 
     def read_figures(self, result: Result, told: dict[int, Any]) -> float:
         """See exchange.Cargo."""
-        self._context.figures.receive(x["logged"] for x in told.values())
+        if not (self.is_due and self._is_void(self._find_missing(told))):
+            self._context.figures.receive(x["logged"] for x in told.values())
         if self._plan.way:
             self._plan.way.hear([x["way"] for x in told.values()],
                                 result.first)
@@ -350,8 +359,12 @@ class Window:
                 cutter.leave_behind(self._cuts[piece.batch], piece.rows, first)
             self._group.count_affected()
             return 1.0
-        present = self._weigh(ranks) / self._weigh(None)
-        self._pieces = self._assign(missing)
+        if self._is_void(missing):
+            present = 0.0
+            self._repeat(missing)
+        else:
+            present = self._weigh(ranks) / self._weigh(None)
+            self._pieces = self._assign(missing)
         self._passes.reopen_window(self._cuts)
         self._n_vain += present == 0
         if self._n_vain <= self._group.size:
@@ -383,11 +396,43 @@ class Window:
         """The window was cut before the members knew of a loss."""
         cutter = self._group.cutter
         missing = self._find_missing([rank for rank, _, _ in cutter.latest])
-        if missing and cutter.can_take(self.largest, self._plan):
+        if self._is_void([x for x in missing if x.rank is not None]):
+            self.peek()  # the loader keeps its order and its random numbers
+            self._passes.add_samples(-sum(x.cut.count for x in self._own))
+            self._cut_anew()
+            self._passes.add_samples(sum(x.cut.count for x in self._own))
+        elif missing and cutter.can_take(self.largest, self._plan):
             self._pieces = [*(x for x in self._pieces if x not in missing),
                             *self._assign(missing)]
 
+    def _is_void(self, missing: list[_Piece]) -> bool:
+        """Whether the other shares are of no use without these pieces."""
+        return bool(missing) and not self.is_whole and self._is_redone()
+
+    def _repeat(self, missing: list[_Piece]) -> None:
+        """The run has counted the samples of the other pieces already."""
+        rows = {(x.batch, row) for x in missing for row in x.rows}
+        if self._uncounted is not None:
+            rows &= self._uncounted
+        self._uncounted = rows
+        self._cut_anew()
+        self._passes.add_samples(sum(
+            (x.batch, row) in rows
+            for x in self._own if x.cut.count for row in x.cut.own))
+
+    def _cut_anew(self) -> None:
+        self._own.clear()
+        self._pieces = self._divide([_Piece(i, None, range(cut.n_rows))
+                                     for i, cut in enumerate(self._cuts)])
+
     def _assign(self, missing: list[_Piece]) -> list[_Piece]:
+        """As `_divide`, for samples that the run has not counted."""
+        n_before = sum(x.cut.count for x in self._own)
+        pieces = self._divide(missing)
+        self._passes.add_samples(sum(x.cut.count for x in self._own) - n_before)
+        return pieces
+
+    def _divide(self, missing: list[_Piece]) -> list[_Piece]:
         """Gives these pieces to the members, and adds the own passes."""
         cutter = self._group.cutter
         if self.is_whole and cutter.can_hold(self.largest):
@@ -399,7 +444,6 @@ class Window:
         for piece, cut in found:
             if cut.own:
                 self._own.append(OwnPiece(piece.batch, cut))
-                self._passes.add_samples(cut.count)
         return [_Piece(piece.batch, rank, rows) for piece, cut in found
                 for rank, rows in cut.parts.items() if rows]
 

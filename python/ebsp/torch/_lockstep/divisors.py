@@ -17,7 +17,7 @@ from typing import Any, Callable, Iterable, Iterator, NamedTuple
 import torch
 from torch import Tensor
 
-from ... import _cross_entropy
+from ... import _abi, _cross_entropy
 from ..._cross_entropy import Divisor, Labels, Need
 from ..._libraries import losses
 from ..._libraries.pytorch import get_version, would_be_compiled
@@ -172,6 +172,11 @@ class Divisors:
         own = self._settled = list(self._losses)
         self._is_settled = True
         self._losses.clear()
+        if ((self._need.is_known or self._steps.has_weighed)
+                and self._collectives.needs_several_passes):
+            self._group.judge(
+                _abi.REPORT_UNCHECKED, "a mini-batch was too large for one "
+                "pass of the workers that were left", can_check=False)
         # Most passes end at the first condition, which is the cheapest.
         if not (self._need.is_coming() and self._is_wanted()
                 and self._need.is_due()):

@@ -254,6 +254,8 @@ class Gathers:
         self._starts[n_rows] = start
 
     def _note_gap(self) -> None:
+        if self.collectives.repeats_after_loss:
+            return
         self._group.differ(
             "a worker was lost in a mini-batch whose rows are gathered",
             "its samples are trained later, apart from the others")

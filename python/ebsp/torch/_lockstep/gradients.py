@@ -15,6 +15,7 @@ from typing import Any, Callable
 import torch
 from torch import Tensor
 
+from ... import _abi
 from ..._libraries.names import on_undo
 from ..._libraries.pytorch import get_version, measure_all, wrap_backward
 from ..._lockstep.group import Group, Result
@@ -29,7 +30,7 @@ from .nodes import is_constant
 from .partial import PartialGradients
 from .queue import Queue
 from .scalers import Scalers
-from .tensors import Tensors, as_list
+from .tensors import Buffer, Tensors, as_list
 
 _get_grad, _is_sparse = attrgetter("grad"), attrgetter("is_sparse")
 _NO_PASS = Pass()
@@ -257,6 +258,9 @@ class Gradients:
         self._queue.end_pass()
         factor = self._steps.keep_gradients(self._counted.scale)
         self.n_exchanges += 1
+        if factor == 0 and self._counted.scale:
+            for level in filter(Buffer.has_changed, self._tensors.buffers):
+                self._judge_repeated(level)
         with torch.no_grad():
             for gradient in self._new.values():
                 if factor == 0:  # a stand-in, which may be NaN
@@ -308,7 +312,10 @@ class Gradients:
             self._scalers.rescale(self._group, result.present)
         if result.factor != 1:
             for i, gradient in self._find_gradients().items():
-                gradient.mul_(result.factor if result.present[i] else 1)
+                if result.present[i] and result.factor == 0:  # it may be NaN
+                    gradient.zero_()
+                elif result.present[i]:
+                    gradient.mul_(result.factor)
         self._put_back()
 
     def _take_result(self, result: Result, dense: dict[int, Tensor]) -> None:
@@ -361,6 +368,8 @@ class Gradients:
             if not result.present[i] or level.is_resized():
                 continue
             own = level.get()
+            if result.factor == 0:
+                self._judge_repeated(level)
             if level.is_statistic:
                 targets[i] = own.data
                 continue
@@ -374,6 +383,17 @@ class Gradients:
                     "`self.all_gather(x)`")
             level.remember()
         return targets
+
+    def _judge_repeated(self, level: Buffer) -> None:
+        """Passes that are made again have changed this buffer."""
+        if level.is_statistic:
+            self._group.judge(_abi.REPORT_SAME,
+                              "the running statistics of BatchNorm")
+        else:
+            self._group.judge(
+                _abi.REPORT_UNCHECKED, "a pass that changes the buffer "
+                f'"{level.name}" was repeated for a lost worker',
+                can_check=False)
 
     def _put_back(self) -> None:
         for i, before in self._aside.items():
