@@ -4,8 +4,8 @@
  * others have gone on meanwhile, the worker is sent out and enters as a
  * newcomer.  But if no member is left, it has the only state: then those that
  * have come furthest are the members again, and their call is completed as if
- * nothing had happened.  An outage of all members comes to that, however they
- * lose their connections and return. */
+ * nothing had happened.  A worker that returns waits as long as all others are
+ * silent, because they may be in the same outage. */
 #include "base/clock.h"
 #include "base/str.h"
 #include "live/coordinator/coordinator_impl.h"
