@@ -32,7 +32,7 @@ def fall_silent():
     """Stops this worker's agent until the run has cut it off, as `freeze` of
     hold.bash does."""
     agent = os.getpid()
-    while Path(f"/proc/{agent}/cmdline").read_text().split("\0")[1] != "worker":
+    while "\0worker\0" not in Path(f"/proc/{agent}/cmdline").read_text():
         agent = int(Path(f"/proc/{agent}/stat").read_text().split()[3])
     mark = Path(os.environ["EBSP_TEST_HOLD"], f"silent.{agent}")
     os.kill(agent, signal.SIGSTOP)
@@ -108,8 +108,9 @@ def make_trainer(folder):
         torch.arange(9) > torch.randint(1, 9, ()), -100)}
         for x in torch.randint(30, (57, 9))]
     trainer = transformers.Trainer(model, transformers.TrainingArguments(
-        folder, per_device_train_batch_size=8, gradient_accumulation_steps=accumulate(3),
-        num_train_epochs=3, learning_rate=0.02, adam_epsilon=1e-3,
+        folder, per_device_train_batch_size=8, num_train_epochs=3,
+        gradient_accumulation_steps=accumulate(3),
+        learning_rate=0.02, adam_epsilon=1e-3,
         logging_steps=2, eval_strategy="epoch", save_steps=4, use_cpu=True,
         include_num_input_tokens_seen="all", disable_tqdm=False),
         train_dataset=texts, eval_dataset=texts[:8], callbacks=[Counts()])

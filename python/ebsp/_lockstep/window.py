@@ -5,8 +5,9 @@ No backward pass in a window exchanges its gradient. One exchange follows the
 last pass, and also carries what the members have logged about their passes.
 It shows which mini-batches nobody has computed, as those of a lost worker. The
 members then compute these and exchange once more, so the model stays the same.
-The loss of a share may depend on the other shares, as by its divisor. So if the
-mini-batches were cut, the members drop their gradient and compute all again.
+The loss of a share may depend on the other shares, as by its divisor. So if
+the mini-batches were cut, the members drop their gradient and compute all
+again.
 """
 from __future__ import annotations
 
@@ -398,9 +399,9 @@ class Window:
         missing = self._find_missing([rank for rank, _, _ in cutter.latest])
         if self._is_void([x for x in missing if x.rank is not None]):
             self.peek()  # the loader keeps its order and its random numbers
-            self._passes.add_samples(-sum(x.cut.count for x in self._own))
+            n_before = self._count_own()
             self._cut_anew()
-            self._passes.add_samples(sum(x.cut.count for x in self._own))
+            self._passes.add_samples(self._count_own() - n_before)
         elif missing and cutter.can_take(self.largest, self._plan):
             self._pieces = [*(x for x in self._pieces if x not in missing),
                             *self._assign(missing)]
@@ -427,10 +428,12 @@ class Window:
 
     def _assign(self, missing: list[_Piece]) -> list[_Piece]:
         """As `_divide`, for samples that the run has not counted."""
-        n_before = sum(x.cut.count for x in self._own)
-        pieces = self._divide(missing)
-        self._passes.add_samples(sum(x.cut.count for x in self._own) - n_before)
+        n_before, pieces = self._count_own(), self._divide(missing)
+        self._passes.add_samples(self._count_own() - n_before)
         return pieces
+
+    def _count_own(self) -> int:
+        return sum(x.cut.count for x in self._own)
 
     def _divide(self, missing: list[_Piece]) -> list[_Piece]:
         """Gives these pieces to the members, and adds the own passes."""

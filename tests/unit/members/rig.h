@@ -267,7 +267,7 @@ void net_break(struct conn *c);
 void net_break_unreachable(void);
 /* The next frames that come to this end are late by so much. */
 void net_stall(struct conn *c, int64_t ns);
-/* The same, and no heartbeat comes meanwhile. */
+/* Stalls the frames, and the heartbeats with them. */
 void net_silence(struct conn *c, int64_t ns);
 
 /* hosts.c */
