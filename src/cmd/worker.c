@@ -86,7 +86,7 @@ attach(const char *const *arg, int *status, struct err *err)
 static int
 run_sender(const char *const *arg, int *status, struct err *err)
 {
-    return send_run_sender(arg[0], arg[1], arg + 2, status, err);
+    return send_run_sender(arg[0], arg + 1, status, err);
 }
 
 static void
@@ -110,10 +110,9 @@ run_receiver(const char *const *arg, int *status, struct err *err)
 static int
 run_fetcher(const char *const *arg, int *status, struct err *err)
 {
-    struct fetch_task t = {.here = arg[0], .there = arg[1], .tar = arg[4]};
+    struct fetch_task t = {
+        .here = arg[0], .there = arg[1], .claim = arg[2], .tar = arg[4]};
 
-    if (!str_u64(arg[2], &t.age_ms))
-        return err_set(err, ERR_USAGE, "--fetch: expected an age");
     if (send_limit_parse(&t.limit, arg[3], err) != 0)
         return -1;
     return fetch_run_fetcher(t, arg + 5, status, err);
@@ -152,7 +151,7 @@ static const struct role {
     int (*run)(const char *const *arg, int *status, struct err *err);
 } roles[] = {
     {"--session", 2, run_near_end},  {"--attach", 1, attach},
-    {"--send", 3, run_sender},       {"--receive", 0, run_receiver},
+    {"--send", 2, run_sender},       {"--receive", 0, run_receiver},
     {"--fetch", 6, run_fetcher},     {"--give", 0, run_giver},
     {"--install", 4, run_installer}, {"--has-client", 0, greet_with_client},
 };

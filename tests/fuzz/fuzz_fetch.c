@@ -45,6 +45,7 @@ LLVMFuzzerTestOneInput(const unsigned char *data, size_t n)
     char top[] = "/tmp/ebsp-fuzz-XXXXXX", here[sizeof top + 8];
     const struct fetch_task t = {.here = here,
                                  .there = "there",
+                                 .claim = "claim",
                                  .limit = {MAX_BYTES, SEND_DEFAULT_FILES}};
     int from = memfd_create("host", MFD_CLOEXEC);
     int to = open("/dev/null", O_WRONLY | O_CLOEXEC);

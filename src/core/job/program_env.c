@@ -12,10 +12,12 @@
 #include "net/wire/frame.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -111,16 +113,12 @@ describe_witness(const char *dir, const char *witness)
     return json_pack("[s, I]", path, identify_folder(dir, path));
 }
 
-char *
-program_env_adapt(const char *text, const struct program *p,
-                  const struct program_host *host, struct err *err)
+/* Returns the description with the keys of `own`, which it takes. */
+static char *
+update(const char *text, json_t *own, struct err *err)
 {
     struct buf adapted = BUF_INIT(JSON_MAX_BYTES);
     json_t *v = json_loads(text, 0, NULL);
-    json_t *own = json_pack("{s:s*, s:s*, s:b, s:b, s:o*}", "dir", host->dir,
-                            "python", host->python, "gets_folder",
-                            host->gets_folder, "gets_ebsp", host->gets_ebsp,
-                            "witness", describe_witness(p->dir, host->witness));
     int r = json_object_update_new(v, own) == 0 ? json_dump(v, 0, &adapted, err)
                                                 : err_nomem(err);
 
@@ -130,7 +128,50 @@ program_env_adapt(const char *text, const struct program *p,
     return buf_take(&adapted, NULL);
 }
 
+char *
+program_env_adapt(const char *text, const struct program *p,
+                  const struct program_host *host, struct err *err)
+{
+    json_t *own = json_pack("{s:s*, s:s*, s:b, s:b, s:o*}", "dir", host->dir,
+                            "python", host->python, "gets_folder",
+                            host->gets_folder, "gets_ebsp", host->gets_ebsp,
+                            "witness", describe_witness(p->dir, host->witness));
+
+    return update(text, own, err);
+}
+
+char *
+program_env_place(const char *text, const char *dir, const char *claim,
+                  struct err *err)
+{
+    return update(text, json_pack("{s:s, s:s}", "dir", dir, "claim", claim),
+                  err);
+}
+
 /* ---- entering ------------------------------------------------------------ */
+
+/* The descriptor stays open, because the lock ends with it. */
+int
+program_env_hold_copy(const char *text, struct err *err)
+{
+    json_t *v = json_loads(text, 0, NULL);
+    const char *claim = json_string_value(json_object_get(v, "claim"));
+    char *path = claim ? fs_home(claim) : NULL;
+    int fd = path ? open(path, O_RDWR | O_CLOEXEC) : -1, r = 0;
+
+    if (claim && fd < 0)
+        r = err_set(err, ERR_CONFIG,
+                    "the copy of the folder was removed, or given to another "
+                    "run: %s: %s",
+                    claim, strerror(errno));
+    if (fd >= 0) {
+        (void)flock(fd, LOCK_SH);
+        (void)!ftruncate(fd, 1);
+    }
+    mem_free(path);
+    json_decref(v);
+    return r;
+}
 
 static int
 change_folder(const char *dir, struct err *err)

@@ -33,6 +33,13 @@ struct program_host {
 /* Returns the description `text` for that host.  Free it with mem_free. */
 char *program_env_adapt(const char *text, const struct program *p,
                         const struct program_host *host, struct err *err);
+/* Likewise for a copy of the folder, which is the run's own for as long as the
+ * file `claim` exists (launch/send/claim.h). */
+char *program_env_place(const char *text, const char *dir, const char *claim,
+                        struct err *err);
+/* Marks that copy as used by this process, until it ends.  Without a copy it
+ * does nothing. */
+int program_env_hold_copy(const char *text, struct err *err);
 
 enum program_site { PROGRAM_AT_HOME, PROGRAM_ON_HOST, PROGRAM_AT_JOINER };
 

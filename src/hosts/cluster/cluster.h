@@ -138,8 +138,7 @@ int cluster_write_known(const struct cluster *c, const char *run,
 int cluster_list_supplies(struct cluster *c, const struct job *j,
                           struct err *err);
 /* Names the run directory, once it exists and before its workers start. */
-int cluster_set_run(const struct cluster *c, const char *run, bool is_resumed,
-                    struct err *err);
+int cluster_set_run(const struct cluster *c, const char *run, struct err *err);
 /* Returns the path of `inner` relative to the folder `outer`, "" for that
  * folder itself; free it with mem_free.  NULL: it does not lie inside. */
 char *cluster_find_inside(const char *outer, const char *inner);
@@ -147,6 +146,14 @@ char *cluster_find_inside(const char *outer, const char *inner);
  * for a host, with its own folder and interpreter.  The cluster owns it. */
 int cluster_adapt_program(const struct cluster *c, const struct job *j,
                           const char *host, char **env, struct err *err);
+
+/* ---- how hosts recognize a run (identity.c) ------------------------------ */
+
+/* Sets c->remotes->identity and ->there, for a resumed run from its directory.
+ */
+int cluster_identify(const struct cluster *c, struct err *err);
+/* Stores both in the run directory. */
+int cluster_write_identity(const struct cluster *c, struct err *err);
 
 /* ---- more ---------------------------------------------------------------- */
 

@@ -3,23 +3,16 @@
 #include "hosts/cluster/cluster.h"
 
 #include "base/buf.h"
-#include "base/clock.h"
 #include "base/err.h"
 #include "base/fs.h"
 #include "base/mem.h"
-#include "base/str.h"
 #include "core/job/program_env.h"
 #include "hosts/launch/send/manifest.h"
 #include "hosts/launch/send/send.h"
-#include "net/wire/frame.h"
 
-#include <ctype.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
-
-#define SENT_CACHE "~/.cache/ebsp/sent"
 
 static bool
 resolve(const char *path, char to[PATH_MAX])
@@ -45,23 +38,28 @@ cluster_find_inside(const char *outer, const char *inner)
     return mem_strdup(path + n + (path[n] == '/'));
 }
 
-/* Each folder of each machine has its own place on a host, and finds it again
- * in the next run. */
 static char *
-choose_place(const char *folder)
+join_inside(const struct remotes *all, const char *top)
 {
-    char origin[HOST_MAX_NAME + 1 + PATH_MAX] = "", base[40];
-    size_t n;
+    return all->inside && *all->inside ? mem_printf("%s/%s", top, all->inside)
+                                       : mem_strdup(top);
+}
 
-    (void)gethostname(origin, HOST_MAX_NAME);
-    n = strlen(origin);
-    (void)str_printf(origin + n, sizeof origin - n, "%s", folder);
-    (void)str_printf(base, sizeof base, "%s", strrchr(folder, '/') + 1);
-    for (char *p = base; *p; p++)
-        if (!isascii((unsigned char)*p) || !isalnum((unsigned char)*p))
-            *p = '-';
-    return mem_printf(SENT_CACHE "/%s-%08x", base,
-                      (unsigned)wire_hash(origin, strlen(origin)));
+static char *
+place_program(const struct remotes *all, const struct remote *r,
+              const char *env, struct err *err)
+{
+    char *dir = join_inside(all, r->copy);
+    char *claim = mem_printf("%s/" CLAIMS "/%s", r->copy, r->claim);
+    char *placed = NULL;
+
+    if (dir && claim)
+        placed = program_env_place(env, dir, claim, err);
+    else
+        err_nomem(err);
+    mem_free(dir);
+    mem_free(claim);
+    return placed;
 }
 
 static int
@@ -69,7 +67,7 @@ list_folder(struct cluster *c, const struct job *j, struct err *err)
 {
     struct remotes *all = c->remotes;
     const struct cluster_options *o = c->options;
-    char folder[PATH_MAX], *inside;
+    char folder[PATH_MAX];
     struct send_limit limit;
 
     if (!job_is_program(j))
@@ -83,16 +81,15 @@ list_folder(struct cluster *c, const struct job *j, struct err *err)
                          err) != 0 ||
         send_list(folder, limit, &all->manifest, &all->left_out, err) != 0)
         return -1;
-    inside = cluster_find_inside(folder, j->program.dir);
-    if (!inside)
+    all->inside = cluster_find_inside(folder, j->program.dir);
+    if (!all->inside)
         return err_set(
             err, ERR_CONFIG,
             "the program's folder %s does not lie in it; see --chdir",
             j->program.dir);
-    mem_free(inside);
+    all->place = place_program;
     all->folder = mem_strdup(folder);
-    all->there = choose_place(folder);
-    return all->folder && all->there ? 0 : err_nomem(err);
+    return all->folder ? cluster_identify(c, err) : err_nomem(err);
 }
 
 static int
@@ -127,41 +124,36 @@ cluster_list_supplies(struct cluster *c, const struct job *j, struct err *err)
             return err_nomem(err);
         r->dir = host->dir;
     }
-    return 0;
+    return o->send && o->resumed && !o->is_dry
+               ? cluster_set_run(c, o->resumed, err)
+               : 0;
 }
 
-/* A file system that does not know when the first session has made its log gets
- * all files that were changed on a host. */
 int
-cluster_set_run(const struct cluster *c, const char *run, bool is_resumed,
-                struct err *err)
+cluster_set_run(const struct cluster *c, const char *run, struct err *err)
 {
     struct remotes *all = c->remotes;
 
-    all->begun_ns = is_resumed ? fs_get_birth_ns(run, "log") : clock_real_ns();
     mem_free(all->run);
     all->run = mem_strdup(run);
     for (struct remote *r = all->first; r; r = r->next) {
         mem_free(r->program_env);
-        r->program_env = NULL;
+        mem_free(r->placed_env);
+        r->program_env = r->placed_env = NULL;
     }
-    return all->run ? 0 : err_nomem(err);
+    if (!all->run)
+        return err_nomem(err);
+    return all->folder ? cluster_write_identity(c, err) : 0;
 }
 
 /* Sets *dir to the program's folder on a host; NULL: that of the job. */
 static int
-find_folder(const struct remotes *all, const struct remote *r,
-            const struct job *j, char **dir, struct err *err)
+find_folder(const struct remotes *all, const struct remote *r, char **dir,
+            struct err *err)
 {
     const char *top = remotes_get_folder(all, r);
-    char *inside =
-        all->folder ? cluster_find_inside(all->folder, j->program.dir) : NULL;
 
-    *dir = NULL;
-    if (top)
-        *dir = inside && *inside ? mem_printf("%s/%s", top, inside)
-                                 : mem_strdup(top);
-    mem_free(inside);
+    *dir = top ? join_inside(all, top) : NULL;
     return top && !*dir ? err_nomem(err) : 0;
 }
 
@@ -179,7 +171,7 @@ cluster_adapt_program(const struct cluster *c, const struct job *j,
     r = remotes_get(c->remotes, host);
     if (!r)
         return err_nomem(err);
-    if (!r->program_env && find_folder(c->remotes, r, j, &dir, err) == 0) {
+    if (!r->program_env && find_folder(c->remotes, r, &dir, err) == 0) {
         char *witness = c->remotes->run
                             ? fs_join(c->remotes->run, "coordinator.json")
                             : NULL;

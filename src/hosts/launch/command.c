@@ -2,14 +2,12 @@
 /* The commands by which a launcher starts processes. */
 #include "hosts/launch/process.h"
 
-#include "base/clock.h"
 #include "base/mem.h"
 #include "base/os/shell.h"
 #include "base/str.h"
 #include "hosts/launch/srun.h"
 #include "hosts/launch/ssh.h"
 
-#include <inttypes.h>
 #include <limits.h>
 #include <unistd.h>
 
@@ -19,7 +17,7 @@ static const char *const worker[] = {"worker", "--join-from-stdin", NULL};
 struct texts {
     char port[8];
     char bundled[sizeof "~/" BUNDLE_CACHE "//ebsp" + BUNDLE_CAP_NAME];
-    char here[PATH_MAX], age_ms[24], tar[PATH_MAX];
+    char here[PATH_MAX], tar[PATH_MAX];
     const char *parent[7];
 };
 
@@ -67,20 +65,15 @@ describe_session(const struct process *p, struct texts *t)
     if (p->step == REMOTE_SEND) {
         t->parent[0] = "--send";
         t->parent[1] = all->folder;
-        t->parent[2] = remotes_get_folder(all, p->remote);
         return (struct ssh_session){t->parent, ebsp, receiver, true};
     }
     if (p->step == REMOTE_FETCH) {
-        int64_t age_ns = clock_real_ns() - all->begun_ns;
-
         (void)str_printf(t->here, sizeof t->here, "%s/files/%s", all->run,
                          p->host);
-        (void)str_printf(t->age_ms, sizeof t->age_ms, "%" PRId64,
-                         age_ns > 0 ? age_ns / 1000000 : 0);
         t->parent[0] = "--fetch";
         t->parent[1] = t->here;
         t->parent[2] = remotes_get_folder(all, p->remote);
-        t->parent[3] = t->age_ms;
+        t->parent[3] = p->remote->claim;
         t->parent[4] = all->fetch_limit;
         t->parent[5] = describe_tar(p, t->parent[2], t->tar);
         return (struct ssh_session){t->parent, ebsp, giver, false};

@@ -360,13 +360,13 @@ send_input(struct process *p, struct err *err)
 {
     struct remotes *all = p->launcher->options.remotes;
 
-    if (p->step == REMOTE_SEND) {
-        remotes_note_left_out(all);
-        return child_write(p->child, all->manifest.data, all->manifest.len,
-                           err);
-    }
+    if (p->step == REMOTE_SEND)
+        return remotes_write_request(all, p->remote, p->child, err);
     if (p->step != REMOTE_WORK)
         return 0;
+    if (p->remote &&
+        remotes_place_program(all, p->remote, &p->join.program_env, err) != 0)
+        return -1;
     direct_join(p);
     return send_join(p, err);
 }
@@ -448,8 +448,7 @@ static bool
 take_own_line(struct process *p, const char *line)
 {
     return p->step != REMOTE_WORK &&
-           (remotes_take_progress(p->launcher->options.remotes, p->remote,
-                                  line) ||
+           (remotes_take_line(p->launcher->options.remotes, p->remote, line) ||
             take_note(p, line, JOIN_NOTE, false) ||
             take_note(p, line, JOIN_WARNING, true));
 }

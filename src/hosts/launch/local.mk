@@ -19,7 +19,10 @@ libebsp_a_SOURCES += \
 	src/hosts/launch/route.c src/hosts/launch/route.h \
 	src/hosts/launch/send/block.c \
 	src/hosts/launch/send/bundle.c src/hosts/launch/send/bundle.h \
+	src/hosts/launch/send/claim.c src/hosts/launch/send/claim.h \
 	src/hosts/launch/send/content.c \
+	src/hosts/launch/send/copies.c \
+	src/hosts/launch/send/copy.c src/hosts/launch/send/copy.h \
 	src/hosts/launch/send/fetch.h \
 	src/hosts/launch/send/fetcher.c \
 	src/hosts/launch/send/giver.c \
@@ -33,12 +36,17 @@ libebsp_a_SOURCES += \
 	src/hosts/launch/send/names.c \
 	src/hosts/launch/send/offer.c \
 	src/hosts/launch/send/outcome.c \
+	src/hosts/launch/send/owner.c src/hosts/launch/send/owner.h \
 	src/hosts/launch/send/place.c src/hosts/launch/send/place.h \
 	src/hosts/launch/send/receiver.c \
+	src/hosts/launch/send/record.c src/hosts/launch/send/record.h \
+	src/hosts/launch/send/request.c src/hosts/launch/send/request.h \
 	src/hosts/launch/send/send.h \
 	src/hosts/launch/send/sender.c \
-	src/hosts/launch/session/far_socket.c src/hosts/launch/session/far_socket.h \
+	src/hosts/launch/send/takeover.c \
 	src/hosts/launch/session/far.c \
+	src/hosts/launch/session/far_socket.c \
+	src/hosts/launch/session/far_socket.h \
 	src/hosts/launch/session/frames.c src/hosts/launch/session/frames.h \
 	src/hosts/launch/session/login.c src/hosts/launch/session/login.h \
 	src/hosts/launch/session/near.c \

@@ -102,6 +102,17 @@ read_stat(pid_t pid, struct stat_line *to)
 }
 
 bool
+proc_get_start(pid_t pid, uint64_t *start)
+{
+    struct stat_line s;
+
+    if (!read_stat(pid, &s))
+        return false;
+    *start = s.start;
+    return true;
+}
+
+bool
 proc_runs_ebsp(pid_t pid)
 {
     char path[64];

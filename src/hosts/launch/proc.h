@@ -23,6 +23,9 @@ int proc_signal(int pidfd, int signum, struct err *err);
 /* Lists the processes that have not ended and have NAME=VALUE in their
  * environment, without this one. */
 size_t proc_marked(const char *marker, pid_t *to, size_t cap);
+/* Tells when a process has started, in ticks since the boot; false: it has
+ * ended. */
+bool proc_get_start(pid_t pid, uint64_t *start);
 /* Is it a child of `ancestor`, or of one of its descendants? */
 bool proc_descends(pid_t pid, pid_t ancestor);
 /* Returns the parent of a process if that is the sshd of one connection, and

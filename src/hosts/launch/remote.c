@@ -1,10 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "hosts/launch/remote.h"
 
+#include "base/clock.h"
 #include "base/err.h"
+#include "base/fs.h"
 #include "base/mem.h"
 #include "base/str.h"
 #include "hosts/launch/piped.h"
+#include "hosts/launch/send/copy.h"
+#include "net/io/child.h"
+#include "net/wire/frame.h"
+#include "net/wire/join.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -71,10 +77,16 @@ remotes_have_supplies(const struct remotes *all)
     return *all->bundle || all->folder;
 }
 
+static const char *
+get_first_copy(const struct remotes *all, const struct remote *r)
+{
+    return r->dir ? r->dir : all->there;
+}
+
 const char *
 remotes_get_folder(const struct remotes *all, const struct remote *r)
 {
-    return r->dir ? r->dir : all->there;
+    return r->copy ? r->copy : get_first_copy(all, r);
 }
 
 void
@@ -91,8 +103,8 @@ remotes_note(const struct remotes *all, bool is_warning, const char *fmt, ...)
     all->on_note(all->ctx, is_warning, text);
 }
 
-void
-remotes_note_left_out(struct remotes *all)
+static void
+note_left_out(struct remotes *all)
 {
     if (all->left_out.n > 0 && !all->has_told_left_out)
         remotes_note(all, false,
@@ -100,6 +112,52 @@ remotes_note_left_out(struct remotes *all)
                      "folder: %s; copy to the hosts what the program reads",
                      all->left_out.text);
     all->has_told_left_out = true;
+}
+
+int
+remotes_write_request(struct remotes *all, struct remote *r,
+                      struct child *sender, struct err *err)
+{
+    struct send_request q = {.run = all->identity,
+                             .now_ns = clock_real_ns(),
+                             .host = wire_hash(r->name, strlen(r->name)),
+                             .is_fixed = r->dir != NULL};
+    struct buf bytes = BUF_INIT(SEND_MAX_REQUEST),
+               block = BUF_INIT(SEND_MAX_REQUEST);
+    int x = 0;
+
+    note_left_out(all);
+    claim_name(r->claim, &q.run.owner, q.host);
+    (void)str_printf(q.there, sizeof q.there, "%s", get_first_copy(all, r));
+    if (!all->run ||
+        !str_printf(q.files, sizeof q.files, "%s/files/%s", all->run,
+                    r->name) ||
+        !fs_is_dir(q.files))
+        *q.files = '\0';
+    send_request_encode(&q, &bytes);
+    buf_u32(&block, (uint32_t)bytes.len);
+    buf_add(&block, bytes.data, bytes.len);
+    if (buf_ok(&bytes, err) != 0 || buf_ok(&block, err) != 0 ||
+        child_write(sender, block.data, block.len, err) != 0 ||
+        child_write(sender, all->manifest.data, all->manifest.len, err) != 0)
+        x = -1;
+    buf_release(&bytes);
+    buf_release(&block);
+    return x;
+}
+
+int
+remotes_place_program(const struct remotes *all, struct remote *r, char **env,
+                      struct err *err)
+{
+    if (!*env || !r->copy)
+        return 0;
+    if (!r->placed_env)
+        r->placed_env = all->place(all, r, *env, err);
+    if (!r->placed_env)
+        return -1;
+    *env = r->placed_env;
+    return 0;
 }
 
 void
@@ -128,10 +186,30 @@ remotes_refuse_tunnel(const struct remotes *all, const char *host,
                    all->links_for);
 }
 
-bool
-remotes_take_progress(const struct remotes *all, struct remote *r,
-                      const char *line)
+static bool
+take_copy(const struct remotes *all, struct remote *r, const char *line)
 {
+    char path[PATH_MAX];
+    uint64_t number;
+
+    if (!strcmp(line, JOIN_SHARED_FOLDER)) {
+        r->shares_folder = true;
+        return true;
+    }
+    if (strncmp(line, SEND_COPY, strlen(SEND_COPY)) != 0 ||
+        !str_u64(line + strlen(SEND_COPY), &number))
+        return false;
+    mem_free(r->copy);
+    r->copy =
+        mem_strdup(copies_name(path, get_first_copy(all, r), (uint32_t)number));
+    return true;
+}
+
+bool
+remotes_take_line(const struct remotes *all, struct remote *r, const char *line)
+{
+    if (r->step == REMOTE_SEND && take_copy(all, r, line))
+        return true;
     if (strncmp(line, PIPED_PROGRESS, strlen(PIPED_PROGRESS)) != 0)
         return false;
     str_printf(r->progress, sizeof r->progress, "%s",
@@ -151,6 +229,7 @@ remotes_finish_step(const struct remotes *all, struct remote *r, int status)
     *r->progress = '\0';
     r->n_progress = 0;
     if (r->step == REMOTE_FETCH ||
+        (r->step == REMOTE_SEND && !r->copy && !r->shares_folder) ||
         (status != 0 && !(installs && status == BUNDLE_NOT_NEEDED)))
         return false;
     if (installs)
@@ -167,10 +246,13 @@ remotes_release(struct remotes *all)
     for (; all->first; all->first = next) {
         next = all->first->next;
         mem_free(all->first->program_env);
+        mem_free(all->first->placed_env);
+        mem_free(all->first->copy);
         mem_free(all->first);
     }
     mem_free(all->folder);
     mem_free(all->there);
+    mem_free(all->inside);
     mem_free(all->run);
     buf_release(&all->manifest);
 }

@@ -7,10 +7,13 @@
 
 #include "base/buf.h"
 #include "hosts/launch/send/bundle.h"
+#include "hosts/launch/send/claim.h"
+#include "hosts/launch/send/request.h"
 #include "hosts/launch/send/send.h"
 
 #include <stdbool.h>
 
+struct child;
 struct err;
 
 enum remote_tunnel { TUNNEL_AUTO, TUNNEL_ALWAYS, TUNNEL_NEVER };
@@ -33,6 +36,9 @@ struct remote {
     bool has_bundle;     /* its ebsp is the one that was sent */
     const char *dir;     /* receives the folder; NULL: remotes.there does */
     char *program_env;   /* as it is on this host; NULL: not made yet */
+    char *copy; /* the copy of the folder that it has chosen; or NULL */
+    char claim[CLAIM_CAP]; /* the name of this process' claim on that copy */
+    char *placed_env;      /* program_env for that copy; NULL: not made yet */
     char name[];
 };
 
@@ -45,13 +51,17 @@ struct remotes {
     char bundle[BUNDLE_CAP_NAME]; /* name of the one to send; "": none */
     bool needs_client; /* an ebsp without libebsp.so and package will not do */
     char *folder, *there; /* the folder to send, here and on a host; or NULL */
+    char *inside;         /* the program's folder, relative to these */
     struct buf manifest;  /* of that folder, as a block */
     struct send_names left_out; /* of it, and a program may miss them */
     bool has_told_left_out;
-    const char *fetch_limit; /* for send_limit_parse */
-    char *run;               /* the run directory; NULL: there is none */
-    int64_t begun_ns;        /* when that run began, by clock_real_ns */
-    bool has_told;           /* the user knows of tunnels */
+    const char *fetch_limit;  /* for send_limit_parse */
+    char *run;                /* the run directory; NULL: there is none */
+    struct send_run identity; /* of that run, or of this command */
+    /* Returns a program's environment for r->copy; free it with mem_free. */
+    char *(*place)(const struct remotes *all, const struct remote *r,
+                   const char *env, struct err *err);
+    bool has_told; /* the user knows of tunnels */
     /* For the user; or NULL. */
     void (*on_note)(void *ctx, bool is_warning, const char *text);
     /* More has been sent to a host.  NULL: notes tell the user of that. */
@@ -72,11 +82,18 @@ const char *remotes_get_folder(const struct remotes *all,
                                const struct remote *r);
 void remotes_note(const struct remotes *all, bool is_warning, const char *fmt,
                   ...) __attribute__((format(printf, 3, 4)));
-/* Returns whether the line tells the progress of the host's step. */
-bool remotes_take_progress(const struct remotes *all, struct remote *r,
-                           const char *line);
-/* Tells the user, once, what is not sent with the folder. */
-void remotes_note_left_out(struct remotes *all);
+/* Returns whether the line tells the progress or the result of the host's step.
+ */
+bool remotes_take_line(const struct remotes *all, struct remote *r,
+                       const char *line);
+/* Gives the sender for the host its input.  It also tells the user, once, what
+ * is not sent with the folder. */
+int remotes_write_request(struct remotes *all, struct remote *r,
+                          struct child *sender, struct err *err);
+/* Points *env, a program's environment or NULL, at the copy that the host has
+ * chosen.  That may be later than the start of a process was asked for. */
+int remotes_place_program(const struct remotes *all, struct remote *r,
+                          char **env, struct err *err);
 /* Tells the user that a host needs a tunnel, unless another one did before. */
 void remotes_note_tunnel(struct remotes *all, const char *host);
 /* ERR_SYS: the host has or needs a tunnel, though all->links_for is set. */

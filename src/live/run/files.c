@@ -38,8 +38,7 @@ run_files_new(const struct train *t, const char *run,
 {
     struct run_files *f;
 
-    if (cluster_set_run(&t->cluster, run, train_get_old_dir(t) != NULL, err) !=
-        0)
+    if (cluster_set_run(&t->cluster, run, err) != 0)
         return NULL;
     f = mem_alloc(1, sizeof *f);
     if (f)

@@ -49,6 +49,7 @@ send_read_content(int dir, const char *path, send_block_fn *take, void *ctx,
 struct digest {
     struct wire_sum *sum;
     uint64_t size;
+    int fd; /* for copy_block */
 };
 
 static int
@@ -69,30 +70,51 @@ finish_digest(struct digest *d, struct send_file *to)
     wire_sum_free(d->sum);
 }
 
-int
-send_hash_content(int dir, const char *path, struct send_file *to,
-                  struct err *err)
+static int
+digest_file(int dir, const char *path, send_block_fn *take, int fd,
+            struct send_file *to, struct err *err)
 {
-    struct digest d = {.sum = wire_sum_new()};
+    struct digest d = {.sum = wire_sum_new(), .fd = fd};
     int r;
 
     if (!d.sum)
         return err_nomem(err);
-    r = send_read_content(dir, path, digest_block, &d, err);
+    r = send_read_content(dir, path, take, &d, err);
     finish_digest(&d, to);
     return r;
 }
 
 int
-send_append_content(int fd, const struct buf *block, struct err *err)
+send_hash_content(int dir, const char *path, struct send_file *to,
+                  struct err *err)
+{
+    return digest_file(dir, path, digest_block, -1, to, err);
+}
+
+int
+send_append_content(int fd, const char *block, size_t n, struct err *err)
 {
     off_t end;
 
-    if (block->len < SEND_BLOCK || block->data[0] ||
-        memcmp(block->data, block->data + 1, block->len - 1) != 0)
-        return fs_write_all(fd, block->data, block->len, err);
-    end = lseek(fd, (off_t)block->len, SEEK_CUR);
+    if (n < SEND_BLOCK || block[0] || memcmp(block, block + 1, n - 1) != 0)
+        return fs_write_all(fd, block, n, err);
+    end = lseek(fd, (off_t)n, SEEK_CUR);
     return end < 0 || ftruncate(fd, end) != 0 ? err_errno(err, "write") : 0;
+}
+
+static int
+copy_block(void *ctx, const void *bytes, size_t n)
+{
+    struct digest *d = ctx;
+
+    (void)digest_block(d, bytes, n);
+    return send_append_content(d->fd, bytes, n, NULL);
+}
+
+int
+send_copy_content(int dir, const char *path, int fd, struct send_file *to)
+{
+    return digest_file(dir, path, copy_block, fd, to, NULL);
 }
 
 int
@@ -107,7 +129,7 @@ send_receive_content(int in, int fd, struct send_file *to, struct err *err)
     while (r == 0 && (r = send_read_block(in, &block, err)) == 0 &&
            block.len > 0) {
         (void)digest_block(&d, block.data, block.len);
-        r = send_append_content(fd, &block, err);
+        r = send_append_content(fd, block.data, block.len, err);
     }
     finish_digest(&d, to);
     buf_release(&block);

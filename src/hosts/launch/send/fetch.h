@@ -5,10 +5,12 @@
  *
  *   fetcher                           giver
  *   the folder on the host     --->
- *   the age of the run         --->
+ *   the name of the claim      --->
  *                              <---   the offer: files, the newest first
  *   a byte for each; 1: wanted --->
  *                              <---   each wanted file, in blocks
+ *   a byte for each; 1: it has --->   frees the copy, if nothing is left
+ *   come                       <-->   questions about the owners of the copies
  *
  * An empty block ends a file early: it has changed since it was offered.
  *
@@ -73,7 +75,7 @@ int fetch_run_giver(int in, int out, struct err *err);
 struct fetch_task {
     const char *here;  /* the folder that gets the files; it is made for them */
     const char *there; /* the folder on the host */
-    uint64_t age_ms;   /* files that have not changed for so long stay there */
+    const char *claim; /* the name of the run's claim on it */
     struct send_limit limit;
     /* A command that runs "tar" in that folder, and lacks tar's further
      * arguments.  The user is told how to get with it what stays there. */

@@ -8,6 +8,7 @@
 #include "base/str.h"
 #include "hosts/launch/piped.h"
 #include "hosts/launch/send/manifest.h"
+#include "hosts/launch/send/owner.h"
 #include "hosts/launch/send/place.h"
 #include "net/wire/join.h"
 
@@ -50,14 +51,6 @@ read_block(struct fetcher *f, size_t max, struct err *err)
     return 0;
 }
 
-static struct timespec
-get_modified(const struct fetch_file *file)
-{
-    int64_t ns = file->modified_ns > 0 ? file->modified_ns : 0;
-
-    return (struct timespec){ns / NS_PER_S, ns % NS_PER_S};
-}
-
 /* ---- choosing ------------------------------------------------------------ */
 
 /* An earlier session of the run may have fetched it. */
@@ -65,7 +58,7 @@ static bool
 is_here(const struct fetcher *f, const struct fetch_file *file)
 {
     struct send_place p = send_place_open(f->root, file->name, false);
-    struct timespec modified = get_modified(file);
+    struct timespec modified = send_get_timespec(file->modified_ns);
     struct stat st;
     bool is = p.dir >= 0 &&
               fstatat(p.dir, p.base, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
@@ -78,8 +71,12 @@ is_here(const struct fetcher *f, const struct fetch_file *file)
 }
 
 static void
-note_fate(struct fetch_result *to, const char *name, enum fetch_fate fate)
+note_fate(struct fetch_result *to, struct fetch_file *file,
+          enum fetch_fate fate)
 {
+    const char *name = file->name;
+
+    file->fate = fate;
     send_names_add(&to->names[fate], name);
     if (fate != FETCH_COMES) {
         buf_adds(&to->left, "./"); /* so that no name is an option */
@@ -114,16 +111,16 @@ choose(struct fetcher *f)
     uint64_t n_bytes = 0, n_files = 0, room = get_room(f);
 
     for (size_t i = 0; i < f->offer.n; i++) {
-        const struct fetch_file *file = &f->offer.v[i];
+        struct fetch_file *file = &f->offer.v[i];
 
         f->wanted.data[i] = false;
         if (file->fate != FETCH_COMES || is_here(f, file)) {
-            note_fate(f->result, file->name, file->fate);
+            note_fate(f->result, file, file->fate);
         } else if (file->size > limit->bytes - n_bytes ||
                    n_files == limit->files) {
-            note_fate(f->result, file->name, FETCH_OVER_LIMIT);
+            note_fate(f->result, file, FETCH_OVER_LIMIT);
         } else if (file->size > room - n_bytes) {
-            note_fate(f->result, file->name, FETCH_NO_ROOM);
+            note_fate(f->result, file, FETCH_NO_ROOM);
         } else {
             f->wanted.data[i] = true;
             n_bytes += file->size;
@@ -142,7 +139,7 @@ copy(struct fetcher *f, uint64_t left, int fd, bool *is_whole, struct err *err)
 {
     for (; left > 0; left -= f->block.len) {
         if (read_block(f, left < SEND_BLOCK ? left : SEND_BLOCK, err) != 0 ||
-            send_append_content(fd, &f->block, err) != 0)
+            send_append_content(fd, f->block.data, f->block.len, err) != 0)
             return -1;
         if (f->n_blocks++ % BLOCKS_UNCHECKED == 0 &&
             send_get_room(f->root) < left - f->block.len)
@@ -186,7 +183,7 @@ take_file(struct fetcher *f, const struct fetch_file *file,
           enum fetch_fate *fate, struct err *err)
 {
     const struct timespec times[] = {{.tv_nsec = UTIME_OMIT},
-                                     get_modified(file)};
+                                     send_get_timespec(file->modified_ns)};
     int fd = open_part(f, err), r;
     bool is_whole = false;
 
@@ -205,6 +202,17 @@ take_file(struct fetcher *f, const struct fetch_file *file,
     return r;
 }
 
+/* Tells the host which files are here.  If it does not hear that, it keeps them
+ * all. */
+static void
+confirm(struct fetcher *f)
+{
+    for (size_t i = 0; i < f->offer.n; i++)
+        f->wanted.data[i] = (char)(f->offer.v[i].fate == FETCH_COMES);
+    if (send_write_block(f->to, f->wanted.data, f->offer.n, NULL) == 0)
+        (void)send_owner_answer_all(f->from, f->to, NULL);
+}
+
 static int
 take_files(struct fetcher *f, struct err *err)
 {
@@ -220,9 +228,11 @@ take_files(struct fetcher *f, struct err *err)
             continue;
         if (r == 0)
             r = take_file(f, &f->offer.v[i], &fate, err);
-        note_fate(f->result, f->offer.v[i].name, fate);
+        note_fate(f->result, &f->offer.v[i], fate);
     }
     f->result->n_omitted = f->offer.n_omitted;
+    if (r == 0)
+        confirm(f);
     return r;
 }
 
@@ -231,10 +241,8 @@ ask_for_offer(struct fetcher *f, struct err *err)
 {
     const struct fetch_task *t = f->task;
 
-    buf_u64(&f->block, t->age_ms);
-    if (buf_ok(&f->block, err) != 0 ||
-        send_write_block(f->to, t->there, strlen(t->there), err) != 0 ||
-        send_write_block(f->to, f->block.data, f->block.len, err) != 0 ||
+    if (send_write_block(f->to, t->there, strlen(t->there), err) != 0 ||
+        send_write_block(f->to, t->claim, strlen(t->claim), err) != 0 ||
         read_block(f, FETCH_MAX_OFFER, err) != 0 ||
         fetch_offer_decode(&f->offer, f->block.data, f->block.len, err) != 0)
         return -1;
@@ -250,7 +258,6 @@ fetch_take(const struct fetch_task *t, int from, int to,
                         .to = to,
                         .root = open(t->here, SEND_OPEN_FOLDER),
                         .wanted = BUF_INIT(SEND_MAX_FILES),
-                        .block = BUF_INIT(sizeof t->age_ms),
                         .result = result};
     int r;
 

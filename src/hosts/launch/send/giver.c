@@ -4,37 +4,23 @@
 #include "hosts/launch/send/fetch.h"
 
 #include "base/buf.h"
-#include "base/clock.h"
 #include "base/err.h"
-#include "base/fs.h"
 #include "base/mem.h"
-#include "base/rd.h"
-#include "hosts/launch/send/manifest.h"
+#include "base/str.h"
+#include "hosts/launch/send/copy.h"
 #include "hosts/launch/send/place.h"
 
-#include <fts.h>
-#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define SLACK_MS 2000 /* some file systems have coarse times */
-
 struct giver {
     int in, out;
-    int root; /* the folder */
-    int64_t since_ms;
-    struct send_manifest sent;
-    struct fetch_offer offer; /* has room for twice as many as are offered */
+    struct copy copy;
+    struct buf claim; /* its name */
+    struct fetch_offer offer;
 };
-
-static int64_t
-get_modified_ns(const struct stat *st)
-{
-    return (int64_t)((uint64_t)st->st_mtim.tv_sec * NS_PER_S +
-                     (uint64_t)st->st_mtim.tv_nsec);
-}
 
 /* ---- the offer ----------------------------------------------------------- */
 
@@ -57,89 +43,44 @@ keep_newest(struct fetch_offer *o)
         mem_free(o->v[--o->n].name);
 }
 
-/* The time of the inode also shows a file that was moved or unpacked. */
-static bool
-is_new(const struct giver *g, const char *name, const struct stat *st)
-{
-    struct send_place p;
-    bool was_sent;
-
-    if (st->st_ctim.tv_sec < g->since_ms / 1000 || !send_is_name(name))
-        return false;
-    p = send_place_open(g->root, name, false);
-    was_sent = send_place_has(p, send_manifest_find(&g->sent, name));
-    send_place_close(p);
-    return !was_sent;
-}
-
+/* A folder is one that cannot be entered. */
 static enum fetch_fate
-get_fate(const FTSENT *e)
+get_fate(const struct giver *g, const struct record_file *f)
 {
-    if (e->fts_info == FTS_SL)
+    if (S_ISLNK(f->mode))
         return FETCH_LINK;
-    return e->fts_info == FTS_F && access(e->fts_path, R_OK) == 0
+    return S_ISREG(f->mode) && faccessat(g->copy.root, f->name, R_OK, 0) == 0
                ? FETCH_COMES
                : FETCH_UNREADABLE;
 }
 
-static int
-add_file(struct fetch_offer *o, const char *name, const FTSENT *e,
-         struct err *err)
-{
-    struct fetch_file f = {NULL, (uint64_t)e->fts_statp->st_size,
-                           get_modified_ns(e->fts_statp), get_fate(e)};
-
-    if (!fetch_is_name(name)) {
-        o->n_omitted++;
-        return 0;
-    }
-    f.name = mem_strdup(name);
-    if (!f.name)
-        return err_nomem(err);
-    o->v[o->n++] = f;
-    if (o->n == 2 * SEND_MAX_FILES)
-        keep_newest(o);
-    return 0;
-}
-
-static bool
-is_skipped(const FTSENT *folder)
-{
-    return !strcmp(folder->fts_name, ".git") ||
-           !strcmp(folder->fts_name, "__pycache__") ||
-           send_is_private_folder(folder->fts_path, folder->fts_pathlen);
-}
-
-/* A folder that cannot be entered is offered in place of its files. */
-static bool
-is_closed(const FTSENT *e)
-{
-    return e->fts_info == FTS_DNR ||
-           (e->fts_info == FTS_D && access(e->fts_path, R_OK) == 0 &&
-            access(e->fts_path, X_OK) != 0);
-}
-
+/* What has come home is offered again: the run directory may have lost it, or
+ * may know this host by a second name. */
 static int
 make_offer(struct giver *g, struct err *err)
 {
-    char top[] = ".", *tops[] = {top, NULL};
-    FTS *walk = fts_open(tops, FTS_PHYSICAL | FTS_NOCHDIR, NULL);
-    int r = 0;
+    const struct record *all = &g->copy.record;
+    struct fetch_offer *o = &g->offer;
 
-    if (!walk)
-        return err_errno(err, "list the folder");
-    for (FTSENT *e; r == 0 && (e = fts_read(walk));) {
-        if (e->fts_info == FTS_D && e->fts_level > 0 && is_skipped(e))
-            (void)fts_set(walk, e, FTS_SKIP);
-        else if ((e->fts_info == FTS_F || e->fts_info == FTS_SL ||
-                  is_closed(e)) &&
-                 e->fts_level > 0 &&
-                 is_new(g, e->fts_path + strlen("./"), e->fts_statp))
-            r = add_file(&g->offer, e->fts_path + strlen("./"), e, err);
+    o->v = mem_alloc(all->n, sizeof *o->v);
+    if (!o->v)
+        return err_nomem(err);
+    for (size_t i = 0; i < all->n; i++) {
+        const struct record_file *f = &all->v[i];
+
+        if (f->origin != RECORD_UNFETCHED && f->origin != RECORD_FETCHED)
+            continue;
+        if (!fetch_is_name(f->name)) {
+            o->n_omitted++;
+            continue;
+        }
+        o->v[o->n] = (struct fetch_file){mem_strdup(f->name), f->size,
+                                         f->modified_ns, get_fate(g, f)};
+        if (!o->v[o->n++].name)
+            return err_nomem(err);
     }
-    (void)fts_close(walk);
-    keep_newest(&g->offer);
-    return r;
+    keep_newest(o);
+    return 0;
 }
 
 /* ---- the files ----------------------------------------------------------- */
@@ -151,14 +92,14 @@ is_as_offered(int fd, const struct fetch_file *f)
 
     return fstat(fd, &st) == 0 && S_ISREG(st.st_mode) &&
            (uint64_t)st.st_size == f->size &&
-           get_modified_ns(&st) == f->modified_ns;
+           send_get_ns(st.st_mtim) == f->modified_ns;
 }
 
 static int
 give_file(const struct giver *g, const struct fetch_file *f, char *block,
           struct err *err)
 {
-    struct send_place p = send_place_open(g->root, f->name, false);
+    struct send_place p = send_place_open(g->copy.root, f->name, false);
     int fd = openat(p.dir, p.base, SEND_OPEN_FILE), r = 0;
 
     send_place_close(p);
@@ -181,8 +122,7 @@ give(struct giver *g, struct err *err)
     char *block = mem_alloc(SEND_BLOCK, 1);
     int r;
 
-    g->offer.v = mem_alloc(2 * SEND_MAX_FILES, sizeof *g->offer.v);
-    r = block && g->offer.v ? make_offer(g, err) : err_nomem(err);
+    r = block ? make_offer(g, err) : err_nomem(err);
     fetch_offer_encode(&g->offer, &bytes);
     if (r != 0 || buf_ok(&bytes, err) != 0 ||
         send_write_block(g->out, bytes.data, bytes.len, err) != 0 ||
@@ -196,52 +136,87 @@ give(struct giver *g, struct err *err)
     return r;
 }
 
-/* ---- the request --------------------------------------------------------- */
+/* ---- the end ------------------------------------------------------------- */
 
+/* Libraries make links in every run, so these alone do not keep a copy. */
 static int
-enter_folder(struct giver *g, struct err *err)
+note_arrivals(struct giver *g)
 {
-    struct buf there = BUF_INIT(PATH_MAX);
-    char *dir = NULL;
-    int r = send_read_block(g->in, &there, err);
+    struct buf has_come = BUF_INIT(SEND_MAX_FILES);
+    struct record *all = &g->copy.record;
+    int r = send_read_block(g->in, &has_come, NULL);
 
-    if (r == 0 && !(dir = fs_home(there.data)))
-        r = err_nomem(err);
-    if (dir && (chdir(dir) != 0 || (g->root = open(".", SEND_OPEN_FOLDER)) < 0))
-        r = err_errno(err, "%s", dir);
-    mem_free(dir);
-    buf_release(&there);
-    return r;
+    for (size_t i = 0; r == 0 && i < g->offer.n && i < has_come.len; i++) {
+        struct record_file *f = record_find(all, g->offer.v[i].name);
+
+        if (f && has_come.data[i])
+            f->origin = RECORD_FETCHED;
+        else if (f && S_ISLNK(f->mode))
+            f->origin = RECORD_IGNORED;
+    }
+    buf_release(&has_come);
+    all->is_fetched = true;
+    return r == 0 ? record_write(all, g->copy.path, SEND_RECORD, NULL) : -1;
 }
 
-/* The clocks of two machines may differ, so the request has a duration. */
-static int
-read_age(struct giver *g, struct err *err)
+/* What fails here is left to the next command that sends the folder. */
+static void
+free_copy(struct giver *g)
 {
-    struct buf age = BUF_INIT(sizeof(uint64_t));
-    int r = send_read_block(g->in, &age, err);
-    struct rd bytes;
+    const struct copy *c = &g->copy;
+    const char *dot = strrchr(c->path, '.');
+    struct copies all = COPIES_INIT;
+    char first[PATH_MAX];
 
-    rd_init(&bytes, age.data, age.len);
-    g->since_ms = clock_real_ns() / 1000000 - SLACK_MS -
-                  (int64_t)(rd_u64(&bytes) & INT64_MAX);
-    buf_release(&age);
-    return r;
+    if (!c->record.owner.pid || note_arrivals(g) != 0)
+        return;
+    claim_drop(c->path, g->claim.data);
+    (void)str_printf(
+        first, sizeof first, "%.*s",
+        c->record.number > 1 && dot ? (int)(dot - c->path) : PATH_MAX, c->path);
+    if (c->record.number > 0 && copies_lock(&all, first, false, NULL) == 0 &&
+        copies_open(&all, NULL, g->in, g->out, NULL) == 0)
+        copies_tidy(&all, NULL);
+    copies_release(&all);
+}
+
+/* ---- the request --------------------------------------------------------- */
+
+/* A folder that has lost its record gives all of its files. */
+static int
+open_copy(struct giver *g, struct err *err)
+{
+    struct buf there = BUF_INIT(PATH_MAX);
+    struct copy *c = &g->copy;
+    int r = send_read_block(g->in, &there, err);
+
+    if (r == 0)
+        r = copy_open(c, there.data, err);
+    buf_release(&there);
+    if (r != 0 || send_read_block(g->in, &g->claim, err) != 0)
+        return -1;
+    if (strchr(g->claim.data, '/') ||
+        (c->record.owner.pid && !claim_is_of(g->claim.data, &c->record.owner)))
+        return err_set(err, ERR_SYS, "%s belongs to another run now", c->path);
+    if (copy_survey(c, RECORD_UNFETCHED, err) != 0)
+        return -1;
+    copy_find_sent(c);
+    return 0;
 }
 
 int
 fetch_run_giver(int in, int out, struct err *err)
 {
-    struct giver g = {.in = in, .out = out, .root = -1};
-    int r = -1;
+    struct giver g = {
+        .in = in, .out = out, .copy.root = -1, .claim = BUF_INIT(CLAIM_CAP)};
+    int r = open_copy(&g, err) == 0 ? give(&g, err) : -1;
 
-    if (enter_folder(&g, err) == 0 && read_age(&g, err) == 0) {
-        send_read_record(g.root, SEND_RECORD, &g.sent);
-        r = give(&g, err);
+    if (r == 0) {
+        free_copy(&g);
+        (void)send_write_block(out, "", 0, NULL); /* no further question */
     }
-    if (g.root >= 0)
-        close(g.root);
-    send_manifest_release(&g.sent);
+    copy_release(&g.copy);
+    buf_release(&g.claim);
     fetch_offer_release(&g.offer);
     return r;
 }

@@ -149,18 +149,13 @@ add_folder(struct listing *l, const char *dir, struct err *err)
 /* ---- limits -------------------------------------------------------------- */
 
 static int
-by_name(const void *a, const void *b)
-{
-    return strcmp(((const struct send_file *)a)->name,
-                  ((const struct send_file *)b)->name);
-}
-
-static int
 by_size(const void *a, const void *b)
 {
     const struct send_file *x = a, *y = b;
 
-    return x->size == y->size ? by_name(a, b) : x->size < y->size ? 1 : -1;
+    return x->size == y->size  ? strcmp(x->name, y->name)
+           : x->size < y->size ? 1
+                               : -1;
 }
 
 static int
@@ -276,7 +271,7 @@ fill(struct listing *l, struct err *err)
         return -1;
     if (l->n_bytes > l->limit.bytes)
         return refuse_size(l, err);
-    qsort(l->m.v, l->m.n, sizeof *l->m.v, by_name);
+    send_manifest_sort(&l->m);
     if (l->m.n > l->limit.files)
         return refuse_count(&l->m, l->limit.files, err);
     for (size_t i = 0; i < l->m.n; i++)

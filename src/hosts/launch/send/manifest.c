@@ -26,6 +26,19 @@ send_is_name(const char *name)
     }
 }
 
+static int
+by_name(const void *a, const void *b)
+{
+    return strcmp(((const struct send_file *)a)->name,
+                  ((const struct send_file *)b)->name);
+}
+
+void
+send_manifest_sort(struct send_manifest *m)
+{
+    qsort(m->v, m->n, sizeof *m->v, by_name);
+}
+
 void
 send_manifest_encode(const struct send_manifest *m, struct buf *to)
 {

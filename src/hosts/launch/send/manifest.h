@@ -11,7 +11,7 @@ struct buf;
 struct err;
 
 #define SEND_MAX_MANIFEST ((size_t)256 << 20)
-/* A host keeps the last manifest under this name, in the folder. */
+/* A copy keeps its record (launch/send/record.h) under this name. */
 #define SEND_RECORD ".ebsp-sent"
 
 struct send_file {
@@ -33,6 +33,7 @@ struct send_manifest {
 /* Returns whether the name stays inside the folder, and does not begin with
  * SEND_RECORD, as the receiver's own files do. */
 bool send_is_name(const char *name);
+void send_manifest_sort(struct send_manifest *m);
 void send_manifest_encode(const struct send_manifest *m, struct buf *to);
 /* The bytes are hostile.  ERR_PROTO.  Release it also after a failure. */
 int send_manifest_decode(struct send_manifest *m, const void *bytes, size_t n,

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "hosts/launch/send/place.h"
 
-#include "base/buf.h"
+#include "base/clock.h"
 #include "base/str.h"
 #include "hosts/launch/send/manifest.h"
 #include "hosts/launch/send/send.h"
@@ -42,23 +42,6 @@ send_place_close(struct send_place p)
         close(p.dir);
 }
 
-/* Reads a regular file of at most to->max bytes. */
-static bool
-read_file(struct send_place p, struct buf *to)
-{
-    int fd = openat(p.dir, p.base, SEND_OPEN_FILE);
-    struct stat st;
-    bool is_read = false;
-
-    if (fd < 0)
-        return false;
-    if (fstat(fd, &st) == 0 && S_ISREG(st.st_mode) &&
-        buf_grow(to, (size_t)st.st_size))
-        is_read = read(fd, to->data, to->len) == st.st_size;
-    close(fd);
-    return is_read;
-}
-
 bool
 send_place_has(struct send_place p, const struct send_file *f)
 {
@@ -77,14 +60,15 @@ send_place_has(struct send_place p, const struct send_file *f)
            found.hash == f->hash;
 }
 
-void
-send_read_record(int root, const char *name, struct send_manifest *to)
+int64_t
+send_get_ns(struct timespec t)
 {
-    struct buf bytes = BUF_INIT(SEND_MAX_MANIFEST);
+    return (int64_t)((uint64_t)t.tv_sec * NS_PER_S + (uint64_t)t.tv_nsec);
+}
 
-    *to = (struct send_manifest){0};
-    if (read_file((struct send_place){root, name}, &bytes) &&
-        send_manifest_decode(to, bytes.data, bytes.len, NULL) != 0)
-        send_manifest_release(to);
-    buf_release(&bytes);
+struct timespec
+send_get_timespec(int64_t ns)
+{
+    return ns > 0 ? (struct timespec){ns / NS_PER_S, ns % NS_PER_S}
+                  : (struct timespec){0};
 }

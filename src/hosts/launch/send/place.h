@@ -5,9 +5,10 @@
 
 #include <fcntl.h>
 #include <stdbool.h>
+#include <stdint.h>
+#include <time.h>
 
 struct send_file;
-struct send_manifest;
 
 #define SEND_OPEN_FOLDER (O_RDONLY | O_DIRECTORY | O_CLOEXEC)
 #define SEND_OPEN_FILE   (O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC)
@@ -22,8 +23,9 @@ struct send_place send_place_open(int root, const char *name,
 void send_place_close(struct send_place p);
 /* Is this file or link there, with the same content?  `f` may be NULL. */
 bool send_place_has(struct send_place p, const struct send_file *f);
-/* Reads a manifest that the folder keeps under this name.  It is empty unless
- * it is valid.  Release it. */
-void send_read_record(int root, const char *name, struct send_manifest *to);
+
+int64_t send_get_ns(struct timespec t);
+/* A time before 1970 becomes that year. */
+struct timespec send_get_timespec(int64_t ns);
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Makes a folder of this host equal to a manifest.  It follows no symbolic link
+/* Makes a copy on this host equal to a manifest.  It follows no symbolic link
  * below the folder, and replaces or removes only files that are as it has
  * written them. */
 #include "hosts/launch/send/send.h"
@@ -10,8 +10,9 @@
 #include "base/fs.h"
 #include "base/mem.h"
 #include "base/str.h"
-#include "hosts/launch/send/manifest.h"
+#include "hosts/launch/send/copy.h"
 #include "hosts/launch/send/place.h"
+#include "hosts/launch/send/request.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -19,49 +20,33 @@
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* Holds the manifest during a transfer, which may break off. */
-#define NEXT_RECORD SEND_RECORD "-next"
-
 struct receiver {
     int in, out;
-    int root; /* the folder */
+    struct send_request q;
     struct send_manifest m;
-    struct buf wanted; /* an enum send_answer for each of its files */
-    /* Those of the last complete transfer, and of a later one that broke off.
-     */
-    struct send_manifest earlier[2];
+    struct copies all;
+    struct copy *copy; /* the one of these that the run gets */
+    struct buf wanted; /* an enum send_answer for each file of a transfer */
 };
 
 /* ---- what is there ------------------------------------------------------- */
 
-/* Also removes the folders that become empty. */
-static void
-remove_unless_changed(int root, const struct send_file *f)
-{
-    struct send_place p = send_place_open(root, f->name, false);
-    bool is_removed = send_place_has(p, f) && unlinkat(p.dir, p.base, 0) == 0;
-    char name[PATH_MAX], *slash;
-
-    send_place_close(p);
-    (void)str_printf(name, sizeof name, "%s", f->name);
-    while (is_removed && (slash = strrchr(name, '/'))) {
-        *slash = '\0';
-        p = send_place_open(root, name, false);
-        is_removed = p.dir >= 0 && unlinkat(p.dir, p.base, AT_REMOVEDIR) == 0;
-        send_place_close(p);
-    }
-}
-
 static void
 remove_stale(const struct receiver *r, const struct send_manifest *old)
 {
-    for (size_t i = 0; i < old->n; i++)
-        if (!send_manifest_find(&r->m, old->v[i].name))
-            remove_unless_changed(r->root, &old->v[i]);
+    for (const struct send_file *f = old->v; f < old->v + old->n; f++) {
+        struct send_place p;
+
+        if (send_manifest_find(&r->m, f->name))
+            continue;
+        p = send_place_open(r->copy->root, f->name, false);
+        if (send_place_has(p, f))
+            copy_remove(r->copy, f->name);
+        send_place_close(p);
+    }
 }
 
 /* Some file systems have no modes. */
@@ -75,9 +60,11 @@ set_mode(struct send_place p, const struct send_file *f)
         (void)!fchmodat(p.dir, p.base, f->mode, 0);
 }
 
+/* A spare file may also have been taken from another copy. */
 static enum send_answer
-judge(const struct receiver *r, struct send_place p, const struct send_file *f)
+judge(const struct copy *c, struct send_place p, const struct send_file *f)
 {
+    const struct record_file *known = record_find(&c->record, f->name);
     struct stat st;
 
     if (p.dir < 0 || fstatat(p.dir, p.base, &st, AT_SYMLINK_NOFOLLOW) != 0)
@@ -86,19 +73,75 @@ judge(const struct receiver *r, struct send_place p, const struct send_file *f)
         set_mode(p, f);
         return SEND_EQUAL;
     }
-    for (size_t i = 0; i < ARRAY_LEN(r->earlier); i++)
-        if (send_place_has(p, send_manifest_find(&r->earlier[i], f->name)))
-            return SEND_WANTED;
-    return SEND_KEPT;
+    return (known && known->origin == RECORD_SPARE) ||
+                   send_place_has(p,
+                                  send_manifest_find(&c->record.sent, f->name))
+               ? SEND_WANTED
+               : SEND_KEPT;
+}
+
+/* For a file of an earlier session.  It may replace what has come home. */
+static enum send_answer
+judge_fetched(const struct copy *c, struct send_place p,
+              const struct send_file *f)
+{
+    const struct record_file *known = record_find(&c->record, f->name);
+
+    if (send_place_has(p, f))
+        return SEND_EQUAL;
+    return !known || known->origin == RECORD_SPARE ||
+                   known->origin == RECORD_EARLIER
+               ? SEND_WANTED
+               : SEND_KEPT;
+}
+
+typedef enum send_answer judge_fn(const struct copy *c, struct send_place p,
+                                  const struct send_file *f);
+
+/* Sets *need to the bytes of the wanted files. */
+static int
+judge_all(struct receiver *r, const struct send_manifest *m, judge_fn *fn,
+          double *need, struct err *err)
+{
+    *need = 0;
+    buf_clear(&r->wanted);
+    if (!buf_grow(&r->wanted, m->n))
+        return err_nomem(err);
+    for (size_t i = 0; i < m->n; i++) {
+        struct send_place p =
+            send_place_open(r->copy->root, m->v[i].name, false);
+
+        r->wanted.data[i] = (char)fn(r->copy, p, &m->v[i]);
+        send_place_close(p);
+        if (r->wanted.data[i] == SEND_WANTED)
+            *need += (double)m->v[i].size;
+    }
+    return 0;
+}
+
+/* Another copy may have the file, which then need not cross the network. */
+static bool
+take_from_others(const struct receiver *r, const struct send_file *f)
+{
+    for (const struct copy *c = r->all.v; c < r->all.v + r->all.n; c++) {
+        const struct send_file *sent =
+            send_manifest_find(&c->record.sent, f->name);
+        const struct record_file *there = record_find(&c->record, f->name);
+
+        if (c != r->copy && sent && sent->hash == f->hash && there &&
+            there->origin != RECORD_UNFETCHED && S_ISREG(there->mode) &&
+            copy_duplicate(c, there, r->copy->root, f))
+            return true;
+    }
+    return false;
 }
 
 /* ---- writing ------------------------------------------------------------- */
 
-/* Without `bytes` the content comes from the sender.  It may have changed since
- * it was listed, so *f is corrected. */
+/* The content may have changed since it was listed, so *f is corrected. */
 static int
 create(const struct receiver *r, struct send_place p, struct send_file *f,
-       const struct buf *bytes, struct err *err)
+       struct err *err)
 {
     int fd, x;
 
@@ -109,18 +152,16 @@ create(const struct receiver *r, struct send_place p, struct send_file *f,
     fd = openat(p.dir, p.base, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (fd < 0)
         return err_errno(err, "open");
-    x = bytes ? fs_write_all(fd, bytes->data, bytes->len, err)
-              : send_receive_content(r->in, fd, f, err);
+    x = send_receive_content(r->in, fd, f, err);
     (void)fchmod(fd, f->mode);
     return close(fd) == 0 ? x : err_errno(err, "write");
 }
 
-/* Replaces the file in one step: another run may be reading it. */
+/* Replaces the file in one step. */
 static int
-put(const struct receiver *r, struct send_file *f, const struct buf *bytes,
-    struct err *err)
+put(const struct receiver *r, struct send_file *f, struct err *err)
 {
-    struct send_place p = send_place_open(r->root, f->name, true);
+    struct send_place p = send_place_open(r->copy->root, f->name, true);
     char part[64];
     int x = 0;
 
@@ -133,7 +174,7 @@ put(const struct receiver *r, struct send_file *f, const struct buf *bytes,
         return err_errno(err, "%s", f->name);
     (void)str_printf(part, sizeof part, SEND_RECORD "-%" PRId64,
                      clock_real_ns());
-    if (create(r, (struct send_place){p.dir, part}, f, bytes, err) != 0)
+    if (create(r, (struct send_place){p.dir, part}, f, err) != 0)
         x = err_wrap(err, "%s", f->name);
     else if (renameat(p.dir, part, p.dir, p.base) != 0)
         x = err_errno(err, "%s", f->name);
@@ -144,29 +185,73 @@ put(const struct receiver *r, struct send_file *f, const struct buf *bytes,
 }
 
 static int
-put_record(const struct receiver *r, char *name, struct err *err)
+receive_wanted(struct receiver *r, struct send_manifest *m, struct err *err)
+{
+    if (send_write_block(r->out, r->wanted.data, m->n, err) != 0)
+        return -1;
+    for (size_t i = 0; i < m->n; i++)
+        if (r->wanted.data[i] == SEND_WANTED && put(r, &m->v[i], err) != 0)
+            return -1;
+    return 0;
+}
+
+/* Records the copy as it is after a transfer, whose files get this origin. */
+static int
+survey(const struct receiver *r, const struct send_manifest *m,
+       enum record_origin origin, struct err *err)
+{
+    if (copy_survey(r->copy, copy_explain_changes(r->copy), err) != 0)
+        return -1;
+    for (size_t i = 0; i < m->n; i++) {
+        struct record_file *f = record_find(&r->copy->record, m->v[i].name);
+
+        if (f && r->wanted.data[i] != SEND_KEPT)
+            f->origin = origin;
+    }
+    return 0;
+}
+
+/* ---- the transfers ------------------------------------------------------- */
+
+static int
+read_manifest(int in, struct send_manifest *m, struct err *err)
 {
     struct buf bytes = BUF_INIT(SEND_MAX_MANIFEST);
-    int x;
+    int x = send_read_block(in, &bytes, err);
 
-    send_manifest_encode(&r->m, &bytes);
-    x = buf_ok(&bytes, err);
     if (x == 0)
-        x = put(r, &(struct send_file){.name = name, .mode = 0600}, &bytes,
-                err);
+        x = send_manifest_decode(m, bytes.data, bytes.len, err);
     buf_release(&bytes);
     return x;
 }
 
 static int
-check_room(const struct receiver *r, struct err *err)
+receive_fetched(struct receiver *r, struct err *err)
 {
-    double need = 0, room = (double)send_get_room(r->root);
+    struct send_manifest m = {0};
+    double need;
+    int x = -1;
+
+    if (read_manifest(r->in, &m, err) == 0 &&
+        judge_all(r, &m, judge_fetched, &need, err) == 0) {
+        bool has_room = need <= (double)send_get_room(r->copy->root);
+
+        for (size_t i = 0; !has_room && i < m.n; i++)
+            if (r->wanted.data[i] == SEND_WANTED)
+                r->wanted.data[i] = SEND_KEPT;
+        if (receive_wanted(r, &m, err) == 0)
+            x = survey(r, &m, RECORD_EARLIER, err);
+    }
+    send_manifest_release(&m);
+    return x;
+}
+
+static int
+check_room(const struct receiver *r, double need, struct err *err)
+{
+    double room = (double)send_get_room(r->copy->root);
     char needed[32], left[32];
 
-    for (size_t i = 0; i < r->m.n; i++)
-        if (r->wanted.data[i] == SEND_WANTED)
-            need += (double)r->m.v[i].size;
     if (need <= room)
         return 0;
     return err_set(err, ERR_CONFIG,
@@ -176,95 +261,130 @@ check_room(const struct receiver *r, struct err *err)
 }
 
 static int
-receive_files(struct receiver *r, struct err *err)
+receive_folder(struct receiver *r, struct err *err)
 {
+    struct copy *c = r->copy;
+    double need;
+
+    remove_stale(r, &c->record.sent);
+    remove_stale(r, &c->next.sent);
+    if (judge_all(r, &r->m, judge, &need, err) != 0 ||
+        check_room(r, need, err) != 0 ||
+        record_write(&c->record, c->path, SEND_RECORD, err) != 0 ||
+        record_write(&(struct record){.sent = r->m}, c->path, COPY_NEXT_RECORD,
+                     err) != 0)
+        return -1;
     for (size_t i = 0; i < r->m.n; i++)
-        if (r->wanted.data[i] == SEND_WANTED &&
-            put(r, &r->m.v[i], NULL, err) != 0)
-            return -1;
+        if (r->wanted.data[i] == SEND_WANTED && !r->m.v[i].target &&
+            take_from_others(r, &r->m.v[i]))
+            r->wanted.data[i] = SEND_EQUAL;
+    if (receive_wanted(r, &r->m, err) != 0)
+        return -1;
+    return survey(r, &r->m, RECORD_SPARE, err);
+}
+
+/* Where times are whole seconds, or even two, a file that the program changed
+ * at once could keep its stamp. */
+static void
+outwait_coarse_times(int root)
+{
+    struct stat st;
+
+    if (fstat(root, &st) == 0 && st.st_ctim.tv_nsec == 0)
+        clock_sleep_until(clock_now_ns() + 2 * NS_PER_S);
+}
+
+static int
+finish(struct receiver *r, struct err *err)
+{
+    struct copy *c = r->copy;
+
+    send_manifest_release(&c->record.sent);
+    c->record.sent = r->m;
+    r->m = (struct send_manifest){0};
+    if (record_write(&c->record, c->path, SEND_RECORD, err) != 0)
+        return -1;
+    (void)unlinkat(c->root, COPY_NEXT_RECORD, 0);
+    copies_tidy(&r->all, c);
+    outwait_coarse_times(c->root);
     return 0;
 }
 
 /* ---- the folder ---------------------------------------------------------- */
 
+/* The empty block ends the questions. */
+static int
+tell_choice(const struct receiver *r, enum send_choice choice, uint32_t number,
+            struct err *err)
+{
+    struct buf b = BUF_INIT(16);
+    int x = 0;
+
+    buf_u8(&b, (uint8_t)choice);
+    buf_u32(&b, number);
+    if (buf_ok(&b, err) != 0 || send_write_block(r->out, "", 0, err) != 0 ||
+        send_write_block(r->out, b.data, b.len, err) != 0)
+        x = -1;
+    buf_release(&b);
+    return x;
+}
+
 static bool
-is_original(const struct receiver *r)
+is_original(const struct receiver *r, const char *dir)
 {
     struct stat st;
 
-    return fstat(r->root, &st) == 0 && st.st_ino == r->m.inode &&
-           st.st_ctim.tv_sec * NS_PER_S + st.st_ctim.tv_nsec == r->m.changed_ns;
+    return stat(dir, &st) == 0 && st.st_ino == r->m.inode &&
+           send_get_ns(st.st_ctim) == r->m.changed_ns;
 }
 
-static int
-transfer(struct receiver *r, struct err *err)
-{
-    char record[] = SEND_RECORD, next[] = NEXT_RECORD;
-
-    send_read_record(r->root, record, &r->earlier[0]);
-    send_read_record(r->root, next, &r->earlier[1]);
-    for (size_t i = 0; i < ARRAY_LEN(r->earlier); i++)
-        remove_stale(r, &r->earlier[i]);
-    for (size_t i = 0; i < r->m.n; i++) {
-        struct send_place p = send_place_open(r->root, r->m.v[i].name, false);
-
-        r->wanted.data[i] = (char)judge(r, p, &r->m.v[i]);
-        send_place_close(p);
-    }
-    if (check_room(r, err) != 0 || put_record(r, next, err) != 0 ||
-        send_write_block(r->out, r->wanted.data, r->m.n, err) != 0 ||
-        receive_files(r, err) != 0 || put_record(r, record, err) != 0)
-        return -1;
-    (void)unlinkat(r->root, next, 0);
-    return 0;
-}
-
-/* Hosts that share a file system take turns, where it has locks. */
+/* Commands take turns, so the files of a sweep cross the network once. */
 static int
 update(struct receiver *r, const char *dir, struct err *err)
 {
-    bool is_new = !fs_exists(dir);
+    bool is_new = !fs_exists(dir), is_own;
 
+    if (is_original(r, dir))
+        return tell_choice(r, SEND_ORIGINAL, 0, err);
     if (fs_mkdir(dir, true, err) != 0)
         return -1;
-    r->root = open(dir, SEND_OPEN_FOLDER);
-    if (r->root < 0)
-        return err_errno(err, "open");
     if (is_new)
-        (void)fchmod(r->root, 0700);
-    (void)flock(r->root, LOCK_EX);
-    if (!buf_grow(&r->wanted, r->m.n))
-        return err_nomem(err);
-    if (!is_original(r))
-        return transfer(r, err);
-    memset(r->wanted.data, SEND_EQUAL, r->m.n);
-    return send_write_block(r->out, r->wanted.data, r->m.n, err);
+        (void)chmod(dir, 0700);
+    if (copies_lock(&r->all, dir, true, err) != 0 ||
+        copies_open(&r->all, &r->q, r->in, r->out, err) != 0)
+        return -1;
+    r->copy = takeover_begin(&r->all, &r->q, &is_own, err);
+    if (!r->copy ||
+        tell_choice(r, is_own ? SEND_OWN : SEND_OTHER, r->copy->number, err) !=
+            0 ||
+        (!is_own && *r->q.files && receive_fetched(r, err) != 0) ||
+        receive_folder(r, err) != 0 ||
+        takeover_inherit(&r->all, r->copy, &r->q, is_own, &r->m, err) != 0)
+        return -1;
+    return finish(r, err);
 }
 
 int
 send_run_receiver(int in, int out, struct err *err)
 {
-    struct receiver r = {
-        .in = in, .out = out, .root = -1, .wanted = BUF_INIT(SEND_MAX_FILES)};
-    struct buf there = BUF_INIT(PATH_MAX),
-               manifest = BUF_INIT(SEND_MAX_MANIFEST);
+    struct receiver r = {.in = in,
+                         .out = out,
+                         .all = COPIES_INIT,
+                         .wanted = BUF_INIT(SEND_MAX_FILES)};
+    struct buf request = BUF_INIT(SEND_MAX_REQUEST);
     char *dir = NULL;
     int x = -1;
 
-    if (send_read_block(in, &there, err) == 0 &&
-        send_read_block(in, &manifest, err) == 0 &&
-        send_manifest_decode(&r.m, manifest.data, manifest.len, err) == 0) {
-        dir = fs_home(there.data);
+    if (send_read_block(in, &request, err) == 0 &&
+        send_request_decode(&r.q, request.data, request.len, err) == 0 &&
+        read_manifest(in, &r.m, err) == 0) {
+        dir = fs_home(r.q.there);
         x = dir ? update(&r, dir, err) : err_nomem(err);
     }
-    if (r.root >= 0)
-        close(r.root);
+    copies_release(&r.all);
     send_manifest_release(&r.m);
-    for (size_t i = 0; i < ARRAY_LEN(r.earlier); i++)
-        send_manifest_release(&r.earlier[i]);
-    buf_release(&manifest);
     buf_release(&r.wanted);
-    buf_release(&there);
+    buf_release(&request);
     mem_free(dir);
     return x;
 }

@@ -4,13 +4,18 @@
  * blocks, each a length in four bytes and so many bytes:
  *
  *   sender                          receiver
- *   the folder on the host    --->
- *   the manifest              --->  removes the files that are no longer in it
+ *   the request               --->
+ *   the manifest              --->
+ *                             <-->  questions about the owners of the copies
+ *                             <---  the copy that it has chosen
  *                             <---  an enum send_answer for each file
  *   each wanted file          --->  in blocks, and then an empty one
  *
- * So no name travels from the host to the sender.  launch/send/fetch.h is the
- * way back. */
+ * A run whose copy lacks the files of its earlier sessions first sends these in
+ * the same way, with a manifest of their own.
+ *
+ * So no name travels from the host to the sender.  launch/send/copy.h explains
+ * the copies, and launch/send/fetch.h is the way back. */
 #ifndef EBSP_HOSTS_LAUNCH_SEND_SEND_H
 #define EBSP_HOSTS_LAUNCH_SEND_SEND_H
 
@@ -30,6 +35,15 @@ enum send_answer {
     SEND_WANTED,
     SEND_KEPT /* the host has another one, which was not sent to it */
 };
+
+/* The choice of a receiver is one of these bytes, and the copy's number. */
+enum send_choice {
+    SEND_ORIGINAL, /* the host shares the very folder that is sent */
+    SEND_OWN,      /* the copy is as the run has left it */
+    SEND_OTHER
+};
+/* Begins the line of the sender's standard output that has that number. */
+#define SEND_COPY "ebsp-copy "
 
 /* ---- limit.c ------------------------------------------------------------- */
 
@@ -98,17 +112,19 @@ int send_read_content(int dir, const char *path, send_block_fn *take, void *ctx,
 int send_hash_content(int dir, const char *path, struct send_file *to,
                       struct err *err);
 /* A block of zeros becomes a hole, so a sparse file stays small. */
-int send_append_content(int fd, const struct buf *block, struct err *err);
+int send_append_content(int fd, const char *block, size_t n, struct err *err);
+/* Appends such a file, and sets size and hash. */
+int send_copy_content(int dir, const char *path, int fd, struct send_file *to);
 /* Appends the blocks from `in` up to an empty one, and sets size and hash. */
 int send_receive_content(int in, int fd, struct send_file *to, struct err *err);
 
 /* ---- sender.c, receiver.c ------------------------------------------------ */
 
 /* Passes the receiver's greeting on to standard output, and then reads the
- * block of send_list from standard input.  *status is that of waitpid for ssh:
- * a failure of the receiver shows there. */
-int send_run_sender(const char *dir, const char *there, const char *const *ssh,
-                    int *status, struct err *err);
+ * request and the block of send_list from standard input.  *status is that of
+ * waitpid for ssh: a failure of the receiver shows there. */
+int send_run_sender(const char *dir, const char *const *ssh, int *status,
+                    struct err *err);
 /* Reads blocks from `in` and answers on `out`. */
 int send_run_receiver(int in, int out, struct err *err);
 

@@ -113,7 +113,8 @@ agent_set_environment(struct job *job, const struct join *j, struct err *err)
 
     for (size_t i = 0; i < ARRAY_LEN(foreign); i++)
         (void)unsetenv(foreign[i]);
-    if (enter(&job->program, j, err) != 0)
+    if (program_env_hold_copy(j->program_env, err) != 0 ||
+        enter(&job->program, j, err) != 0)
         return -1;
     if ((job->program.is_lockstep ? setenv(PACKET_LOCKSTEP, "1", true)
                                   : unsetenv(PACKET_LOCKSTEP)) != 0)
