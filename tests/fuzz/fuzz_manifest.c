@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The list of the files of --send: no name in it leaves the folder, and it is
- * written as it was read. */
+ * written as it was read.  The same bytes are also taken as the record of a
+ * copy, and as a request. */
 #include "base/buf.h"
 #include "base/str.h"
-#include "hosts/launch/send/manifest.h"
+#include "hosts/launch/send/record.h"
+#include "hosts/launch/send/request.h"
 
 #include <limits.h>
 #include <stdlib.h>
@@ -23,6 +25,31 @@ check_file(const struct send_manifest *m, const struct send_file *f)
         abort();
 }
 
+static void
+check_record(const unsigned char *data, size_t n)
+{
+    struct record r;
+
+    if (record_decode(&r, data, n, NULL) == 0) {
+        for (size_t i = 0; i < r.sent.n; i++)
+            check_file(&r.sent, &r.sent.v[i]);
+        for (size_t i = 0; i < r.n; i++)
+            if (r.v[i].origin >= RECORD_ORIGINS)
+                abort();
+    }
+    record_release(&r);
+}
+
+static void
+check_request(const unsigned char *data, size_t n)
+{
+    struct send_request q;
+
+    if (send_request_decode(&q, data, n, NULL) == 0 &&
+        send_run_find(&q.run, &q.run.owner) > SEND_MAX_SESSIONS)
+        abort();
+}
+
 int
 LLVMFuzzerTestOneInput(const unsigned char *data, size_t n)
 {
@@ -38,5 +65,7 @@ LLVMFuzzerTestOneInput(const unsigned char *data, size_t n)
     }
     send_manifest_release(&m);
     buf_release(&again);
+    check_record(data, n);
+    check_request(data, n);
     return 0;
 }

@@ -83,8 +83,8 @@ void copies_release(struct copies *all);
  * user has named belongs to another run. */
 struct copy *takeover_begin(struct copies *all, const struct send_request *q,
                             bool *is_own, struct err *err);
-/* Gives the copy the files that were put into the others by hand, but for those
- * of the manifest. */
+/* Gives the copy what a program would find in the others, and what the manifest
+ * lacks: files that were put there by hand, and some of earlier runs. */
 int takeover_inherit(const struct copies *all, struct copy *c,
                      const struct send_request *q, bool is_own,
                      const struct send_manifest *m, struct err *err);

@@ -240,7 +240,7 @@ receive_fetched(struct receiver *r, struct err *err)
             if (r->wanted.data[i] == SEND_WANTED)
                 r->wanted.data[i] = SEND_KEPT;
         if (receive_wanted(r, &m, err) == 0)
-            x = survey(r, &m, RECORD_EARLIER, err);
+            x = survey(r, &m, RECORD_FETCHED, err);
     }
     send_manifest_release(&m);
     return x;

@@ -18,8 +18,11 @@
 #include <unistd.h>
 
 /* Has a folder for each run whose files were in the way. */
-#define KEPT     SEND_RECORD "-kept"
-#define SLACK_NS (2 * NS_PER_S) /* some file systems have coarse times */
+#define KEPT SEND_RECORD "-kept"
+/* A program may read what earlier runs have made, but most of that is unused.
+ */
+#define MAX_EARLIER_BYTES UINT64_C(1000000000)
+#define SLACK_NS          (2 * NS_PER_S) /* some file systems have coarse times */
 
 /* ---- choosing ------------------------------------------------------------ */
 
@@ -235,7 +238,7 @@ takeover_begin(struct copies *all, const struct send_request *q, bool *is_own,
     return c;
 }
 
-/* ---- what was put into another copy by hand ------------------------------ */
+/* ---- what a program would find in another copy --------------------------- */
 
 struct heir {
     struct copy *copy;
@@ -244,6 +247,7 @@ struct heir {
     int64_t now_ns;
     bool is_own;
     uint64_t room; /* bytes; the program needs the other half of the disk */
+    uint64_t n_earlier_bytes;
     struct send_names lacking;
 };
 
@@ -253,9 +257,12 @@ is_lacking(const struct heir *h, const struct record_file *f)
     const struct record_file *own = record_find(&h->copy->record, f->name);
     const char *base = strrchr(f->name, '/');
 
-    if (f->origin != RECORD_FOUND || send_manifest_find(h->m, f->name) ||
+    if (send_manifest_find(h->m, f->name) ||
         !strcmp(base ? base + 1 : f->name, ".git"))
         return false;
+    if (f->origin != RECORD_FOUND)
+        return f->origin == RECORD_EARLIER && !own &&
+               f->size <= MAX_EARLIER_BYTES - h->n_earlier_bytes;
     return !own ||
            (own->origin == RECORD_SPARE && S_ISREG(f->mode) &&
             (own->size != f->size || own->modified_ns != f->modified_ns));
@@ -280,6 +287,7 @@ inherit(struct heir *h, const struct copy *from, enum record_origin origin,
             continue;
         }
         h->room -= f->size;
+        h->n_earlier_bytes += f->origin == RECORD_EARLIER ? f->size : 0;
         has_taken = true;
     }
     return has_taken ? copy_survey(h->copy, origin, err) : 0;
@@ -304,7 +312,7 @@ takeover_inherit(const struct copies *all, struct copy *c,
     if (h.lacking.n > 0)
         dprintf(STDERR_FILENO,
                 JOIN_WARNING
-                "%s lacks files that were put into another copy of the folder: "
+                "%s lacks files that another copy of the folder has: "
                 "%s; keep large data outside of it, and link to them\n",
                 c->path, h.lacking.text);
     return 0;
