@@ -276,6 +276,7 @@ session_begin(struct session_options *o, struct err *err)
         o->run.is_restarted = true;
     }
     o->run.cluster.resumed = o->run.resume;
+    o->run.cluster.is_supervised = o->supervised.report_fd >= 0;
     o->run.cluster.takes_joiners =
         o->run.invite || (o->run.resume && roster_exists(o->run.resume));
     return r;

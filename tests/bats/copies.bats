@@ -21,7 +21,7 @@ setup() {
     cat >project/train.sh <<END
 set -e
 . "$PWD/\$1.sh"
-touch "$PWD/\$1.ready"
+pwd >"$PWD/\$1.ready"
 while [ -e "$PWD/\$1.wait" ]; do sleep 0.05; done
 exec "$EBSP_BUILDDIR/tests/tools/shares" 3
 END
@@ -42,7 +42,7 @@ launch() {
     bg "$1.log" ebsp run "${options[@]}" "${@:3}"
     pid[$1]=${pids[-1]}
 }
-is_ready() { within 30 test -e "$1.ready" || { cat "$1.log" && return 1; }; }
+is_ready() { within 30 test -s "$1.ready" || { cat "$1.log" && return 1; }; }
 begin() { launch "$@" && is_ready "$1"; }
 
 complete() {
@@ -55,10 +55,15 @@ complete() {
 abort() {
     kill "-$1" "${pid[$2]}"
     finish "${pid[$2]}"
-    within 20 has_no_program "$2"
+    within 20 has_no_worker "$2"
     rm "$2.wait" "$2.ready"
 }
-has_no_program() { ! pgrep -f "^sh train.sh $1\$" >/dev/null; }
+has_no_worker() {
+    local claim
+    for claim in "$(<"$1.ready")"/.ebsp-sent-claims/*; do
+        flock -n "$claim" true || return 1
+    done
+}
 
 # resume NAME COMMANDS [RUN]
 resume() {
@@ -125,7 +130,7 @@ count_bases() { find "$cache" -name base | wc -l; }
     kill -STOP "${pid[one]}"
     # shellcheck disable=SC2046 # process ids
     kill -KILL $(sshd_sessions)
-    within 20 has_no_program one
+    within 20 has_no_worker one
     run_ebsp check "${options[@]}" -- sh train.sh one
     kill -CONT "${pid[one]}"
     [ "$(cat "$cache"/project-????????{,.2}/setting | xargs)" = 'old new' ]
@@ -189,6 +194,34 @@ count_bases() { find "$cache" -name base | wc -l; }
     diff -r one/files/127.0.0.[12]
     diff -r two/files/127.0.0.[12]
     [ "$(count_bases)" -eq 1 ]
+}
+
+# bats test_tags=extra
+@test "a second name that is added to a run changes nothing in its copy" {
+    begin one 'rm -f base; echo one >model' -r one -p asp --max-workers 2 \
+        -- sh train.sh one
+    rm one.ready
+    echo 'ls >seen' >one.sh
+    expect 0 ctl one add-worker 127.0.0.2
+    is_ready one
+    [ "$(xargs <"$(echo "$cache"/*/seen)")" = 'model seen train.sh' ]
+    abort TERM one
+}
+
+# bats test_tags=extra
+@test "a supervised run keeps its folder while it has no coordinator" {
+    options+=(--hosts '127.0.0.1:1 dir=mine')
+    launch one "echo one >model; exec '$EBSP_BUILDDIR/tests/tools/shares' 100000000" \
+        -r one -p balance --supervise --pace 20 -- sh train.sh one
+    wait_for one/events.jsonl '"event":"push"'
+    kill -STOP "${pid[one]}"
+    kill -KILL "$(jq .pid one/coordinator.json)"
+    run_ebsp check "${options[@]}" -- sh train.sh one
+    kill -CONT "${pid[one]}"
+    stderr_has "in use by another run (process ${pid[one]} on"
+    wait_for one/events.jsonl '"event":"run".*"resumed":1'
+    kill "${pid[one]}"
+    finish "${pid[one]}"
 }
 
 # bats test_tags=extra

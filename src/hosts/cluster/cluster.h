@@ -30,6 +30,7 @@ struct cluster_options {
     enum remote_tunnel tunnel;
     bool insecure, tls_always, push_data, send_ebsp;
     bool takes_joiners; /* as in struct hosts */
+    bool is_supervised; /* the run lasts as long as the parent process */
     bool is_dry; /* nothing will be started: hosts need not be known here */
 };
 #define CLUSTER_OPTIONS_INIT                                                   \

@@ -16,6 +16,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #define NAME     "sent.json"
 #define CACHE    "~/.cache/ebsp/sent/"
@@ -50,6 +51,8 @@ choose_place(const char *machine, const char *folder)
 static void
 add_session(struct send_run *run, uint64_t id)
 {
+    if (run->n_sessions > 0 && run->session[run->n_sessions - 1] == id)
+        return;
     if (run->n_sessions == SEND_MAX_SESSIONS)
         memmove(run->session, run->session + 1,
                 --run->n_sessions * sizeof *run->session);
@@ -96,7 +99,10 @@ cluster_identify(const struct cluster *c, struct err *err)
     struct remotes *all = c->remotes;
     struct send_run *run = &all->identity;
 
-    *run = (struct send_run){.owner = send_owner_get_own(), .begun_ns = -1};
+    *run =
+        (struct send_run){.owner = send_owner_describe(
+                              c->options->is_supervised ? getppid() : getpid()),
+                          .begun_ns = -1};
     if (c->options->resumed)
         all->there = read_stored(run, c->options->resumed);
     add_session(run, send_owner_get_id(&run->owner));

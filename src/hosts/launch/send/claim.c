@@ -36,6 +36,14 @@ get_path(char to[PATH_MAX], const char *copy, const char *name)
     return str_printf(to, PATH_MAX, "%s/" CLAIMS "/%s", copy, name) ? to : "";
 }
 
+bool
+claim_exists(const char *copy, const char *name)
+{
+    char path[PATH_MAX];
+
+    return fs_exists(get_path(path, copy, name));
+}
+
 struct claims
 claims_read(const char *copy)
 {

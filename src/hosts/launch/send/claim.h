@@ -22,6 +22,7 @@ struct claims {
 const char *claim_name(char to[CLAIM_CAP], const struct send_owner *o,
                        uint64_t host);
 bool claim_is_of(const char *name, const struct send_owner *o);
+bool claim_exists(const char *copy, const char *name);
 struct claims claims_read(const char *copy);
 /* Also removes the claims of other owners. */
 int claim_make(const char *copy, const struct send_owner *o, uint64_t host,

@@ -78,6 +78,10 @@ void copies_release(struct copies *all);
 
 /* ---- takeover.c ---------------------------------------------------------- */
 
+/* Returns the copy in which the run's programs already work, if the request
+ * comes by a new name of the host; or NULL. */
+struct copy *takeover_find_running(const struct copies *all,
+                                   const struct send_request *q);
 /* Chooses a copy for the request, and makes it the run's own.  *is_own tells
  * whether the run has left its files in it.  ERR_CONFIG: the folder that the
  * user has named belongs to another run. */

@@ -28,16 +28,16 @@ hash_with_file(const char *text, const char *path)
 }
 
 struct send_owner
-send_owner_get_own(void)
+send_owner_describe(pid_t pid)
 {
-    struct send_owner o = {.pid = (uint32_t)getpid()};
+    struct send_owner o = {.pid = (uint32_t)pid};
     char space[32] = "";
 
     (void)gethostname(o.host, sizeof o.host - 1);
     (void)!readlink("/proc/self/ns/pid", space, sizeof space - 1);
     o.machine = hash_with_file(o.host, "/etc/machine-id");
     o.pids = hash_with_file(space, "/proc/sys/kernel/random/boot_id");
-    (void)proc_get_start(getpid(), &o.start);
+    (void)proc_get_start(pid, &o.start);
     return o;
 }
 
@@ -82,11 +82,11 @@ send_owner_ask(const struct send_owner *o, int in, int out)
     return life;
 }
 
-/* A machine with other processes has been started again meanwhile. */
+/* If this machine had another kernel or namespace, it was restarted since. */
 static enum send_life
 judge(const struct send_owner *o)
 {
-    struct send_owner own = send_owner_get_own();
+    struct send_owner own = send_owner_describe(getpid());
     uint64_t start;
 
     if (o->pids != own.pids)

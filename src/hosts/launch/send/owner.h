@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The process to which a copy of a folder belongs: a coordinator, or a command
- * such as ebsp check.  It owns the copy for as long as it lives, whatever
- * happens to its ssh.  Only its own machine can tell whether it does, so a host
- * asks the next command that comes. */
+/* The process to which a copy of a folder belongs: a coordinator, its
+ * supervisor, or a command such as ebsp check.  It owns the copy for as long as
+ * it lives, whatever happens to its ssh.  Only its own machine can tell whether
+ * it does, so a host asks the next command that comes. */
 #ifndef EBSP_HOSTS_LAUNCH_SEND_OWNER_H
 #define EBSP_HOSTS_LAUNCH_SEND_OWNER_H
 
 #include <limits.h>
 #include <stdint.h>
+#include <sys/types.h>
 
 struct buf;
 struct err;
@@ -23,7 +24,8 @@ struct send_owner {
 
 enum send_life { SEND_UNKNOWN, SEND_ALIVE, SEND_ENDED };
 
-struct send_owner send_owner_get_own(void);
+/* For a process of this machine. */
+struct send_owner send_owner_describe(pid_t pid);
 /* Returns a number that no other process of any machine has. */
 uint64_t send_owner_get_id(const struct send_owner *o);
 void send_owner_encode(const struct send_owner *o, struct buf *to);

@@ -338,6 +338,19 @@ is_original(const struct receiver *r, const char *dir)
            send_get_ns(st.st_ctim) == r->m.changed_ns;
 }
 
+/* Nothing is changed under a program that runs. */
+static int
+share_running(struct receiver *r, struct err *err)
+{
+    if (!buf_grow(&r->wanted, r->m.n))
+        return err_nomem(err);
+    memset(r->wanted.data, SEND_EQUAL, r->m.n);
+    if (claim_make(r->copy->path, &r->q.run.owner, r->q.host, err) != 0 ||
+        tell_choice(r, SEND_OWN, r->copy->number, err) != 0)
+        return -1;
+    return receive_wanted(r, &r->m, err);
+}
+
 /* Commands take turns, so the files of a sweep cross the network once. */
 static int
 update(struct receiver *r, const char *dir, struct err *err)
@@ -353,6 +366,9 @@ update(struct receiver *r, const char *dir, struct err *err)
     if (copies_lock(&r->all, dir, true, err) != 0 ||
         copies_open(&r->all, &r->q, r->in, r->out, err) != 0)
         return -1;
+    r->copy = takeover_find_running(&r->all, &r->q);
+    if (r->copy)
+        return share_running(r, err);
     r->copy = takeover_begin(&r->all, &r->q, &is_own, err);
     if (!r->copy ||
         tell_choice(r, is_own ? SEND_OWN : SEND_OTHER, r->copy->number, err) !=

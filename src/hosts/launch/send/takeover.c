@@ -32,8 +32,8 @@ find_session(const struct copy *c, const struct send_run *run)
 {
     uint32_t session = c->is_held ? 0 : send_run_find(run, &c->record.owner);
 
-    return session == run->n_sessions || copy_has(c, RECORD_UNFETCHED) ||
-                   copy_has(c, RECORD_FETCHED)
+    return (session == run->n_sessions && c->claims.exist) ||
+                   copy_has(c, RECORD_UNFETCHED) || copy_has(c, RECORD_FETCHED)
                ? session
                : 0;
 }
@@ -217,6 +217,19 @@ change_run(struct copy *c, const struct send_request *q, struct err *err)
 }
 
 struct copy *
+takeover_find_running(const struct copies *all, const struct send_request *q)
+{
+    struct copy *c = find_own(all, &q->run);
+    char name[CLAIM_CAP];
+
+    claim_name(name, &q->run.owner, q->host);
+    return c && claim_is_of(name, &c->record.owner) && c->claims.exist &&
+                   !c->claims.are_unused && !claim_exists(c->path, name)
+               ? c
+               : NULL;
+}
+
+struct copy *
 takeover_begin(struct copies *all, const struct send_request *q, bool *is_own,
                struct err *err)
 {
@@ -305,6 +318,8 @@ takeover_inherit(const struct copies *all, struct copy *c,
                      .is_own = is_own,
                      .room = send_get_room(c->root) / 2};
 
+    if (!c->claims.are_unused) /* it got them before its program began */
+        return 0;
     for (const struct copy *from = all->v; from < all->v + all->n; from++)
         if (from != c && (inherit(&h, from, RECORD_UNFETCHED, err) != 0 ||
                           inherit(&h, from, RECORD_SPARE, err) != 0))
