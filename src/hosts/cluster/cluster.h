@@ -138,7 +138,8 @@ int cluster_write_known(const struct cluster *c, const char *run,
 /* Lists the files of --send and --send-ebsp, and checks their limits. */
 int cluster_list_supplies(struct cluster *c, const struct job *j,
                           struct err *err);
-/* Names the run directory, once it exists and before its workers start. */
+/* Names the run directory, once it exists and before its workers start.  With
+ * --send it also stores there how the hosts recognize the run. */
 int cluster_set_run(const struct cluster *c, const char *run, struct err *err);
 /* Returns the path of `inner` relative to the folder `outer`, "" for that
  * folder itself; free it with mem_free.  NULL: it does not lie inside. */

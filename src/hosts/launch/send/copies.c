@@ -154,6 +154,27 @@ open_further(struct copies *all, struct err *err)
     return r;
 }
 
+/* Its program may have begun since the claims were read. */
+static int
+survey_held(struct copy *c, struct err *err)
+{
+    return copy_survey(c, RECORD_UNFETCHED, err);
+}
+
+/* Its run may have fetched the files since the record was read. */
+static int
+survey_ended(struct copy *c, struct err *err)
+{
+    if (c->claims.exist) {
+        record_release(&c->record);
+        record_read(&c->record, c->path, SEND_RECORD);
+    }
+    if (copy_survey(c, copy_explain_changes(c), err) != 0)
+        return -1;
+    copy_find_sent(c);
+    return 0;
+}
+
 int
 copies_open(struct copies *all, const struct send_request *q, int in, int out,
             struct err *err)
@@ -165,16 +186,9 @@ copies_open(struct copies *all, const struct send_request *q, int in, int out,
         return -1;
     for (struct copy *c = all->v; c < all->v + all->n; c++) {
         c->is_held = is_held(c, q, in, out);
-        if (!c->is_held &&
-            c->claims.exist) { /* it may have just been fetched */
-            record_release(&c->record);
-            record_read(&c->record, c->path, SEND_RECORD);
-        }
-        if ((q || !c->is_held) &&
-            copy_survey(c, copy_explain_changes(c), err) != 0)
+        if (c->is_held ? q && survey_held(c, err) != 0
+                       : survey_ended(c, err) != 0)
             return -1;
-        if (!c->is_held)
-            copy_find_sent(c);
     }
     return 0;
 }

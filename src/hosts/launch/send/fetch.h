@@ -9,8 +9,8 @@
  *                              <---   the offer: files, the newest first
  *   a byte for each; 1: wanted --->
  *                              <---   each wanted file, in blocks
- *   a byte for each; 1: it has --->   frees the copy, if nothing is left
- *   come                       <-->   questions about the owners of the copies
+ *   a byte for each; 1: here   --->   frees the copy, if nothing is left
+ *                              <-->   questions about the owners of the copies
  *
  * An empty block ends a file early: it has changed since it was offered.
  *
