@@ -111,6 +111,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_lockstep/passes.py \
 	python/ebsp/_lockstep/rates.py \
 	python/ebsp/_lockstep/replica.py \
+	python/ebsp/_lockstep/rescue.py \
 	python/ebsp/_lockstep/rows.py \
 	python/ebsp/_lockstep/run.py \
 	python/ebsp/_lockstep/singles.py \

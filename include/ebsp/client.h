@@ -80,6 +80,8 @@ enum {
  * it, so it needs no copy of its own.  It pins only the latest `sum` for a
  * device, and none during ENTER or with EBSP_RESULT_FLEETING. */
 #define EBSP_START_MOVING_SUMS 1u
+/* Since 1.12, in lockstep.  The program understands EBSP_RESULT_ABANDONED. */
+#define EBSP_START_RESCUES 2u
 
 /* All workers of a run tell the same, except for `ahead`, `precision` and
  * `flags`. */
@@ -459,6 +461,11 @@ struct ebsp_member {
 #define EBSP_RESULT_NO_CUTS    32768u
 /* Since 1.11.  The run plans windows: see ebsp_tell_passes. */
 #define EBSP_RESULT_PLANS 65536u
+/* Since 1.12, with EBSP_START_RESCUES.  The coordinator is lost for good.  This
+ * worker is the only member, and gets no sums.  Its next state becomes a
+ * checkpoint on its host, which lacks the `samples` of that call, and then the
+ * program is killed.  A program that has no state calls ENTER. */
+#define EBSP_RESULT_ABANDONED 33554432u
 
 /* Its pointers are valid until the next ebsp_collect. */
 struct ebsp_result {

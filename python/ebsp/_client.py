@@ -70,7 +70,7 @@ class Client:
         self.start = _abi.Start(
             sizeof(_abi.Start), sizeof(_abi.Tensor),
             (_abi.Tensor * n)(*map(Entry.to_struct, entries)), n,
-            flags=_abi.START_MOVING_SUMS,
+            flags=_abi.START_MOVING_SUMS | _abi.START_RESCUES,
             precision=(c_uint8 * n)(*(x.precision for x in entries)), **start)
         self.memory = _abi.Memory(sizeof(_abi.Memory))
         while self.pinned:

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* ebsp run: the coordinator of a user's own training loop.  See ebsp-run(1). */
 #include "base/err.h"
+#include "base/fs.h"
 #include "base/mem.h"
 #include "base/str.h"
 #include "cmd/cmd.h"
@@ -9,6 +10,7 @@
 #include "cmd/options/views.h"
 #include "cmd/options/words.h"
 #include "cmd/session.h"
+#include "core/checkpoint/rescue.h"
 #include "core/job/program_env.h"
 #include "live/run/prepare.h"
 
@@ -132,13 +134,55 @@ load_job(const struct options *o, struct job *j, struct err *err)
     return r;
 }
 
+static bool
+has_script(const struct program *p, const char *dir)
+{
+    for (size_t i = 0; p->argv[i]; i++)
+        if (*p->argv[i] != '/' && fs_has(dir, p->argv[i]) &&
+            program_is_script(p->argv[i]))
+            return true;
+    return false;
+}
+
+/* A run directory that a worker has left names a folder of the lost machine.
+ * If this one lacks it, the program runs in the current folder, or else where
+ * it ran on that worker's host. */
+static int
+move_rescued(struct options *o, struct job *j, struct err *err)
+{
+    const struct run_options *run = &o->session.run;
+    char *own = fs_home(j->program.dir), shown[STR_SHOWN];
+    char *dir = run->resume && !o->program.dir && own && !fs_is_dir(own)
+                    ? rescue_read_program_dir(run->resume)
+                    : NULL;
+    struct program_options moved = {.send = o->program.send};
+    int r = 0;
+
+    if (dir && fs_is_dir(dir) && !moved.send && !has_script(&j->program, "."))
+        moved.dir = dir;
+    if (dir) {
+        job_release(j);
+        r = program_options_override_dir(&moved, &o->session.overrides, err) == 0
+                ? load_job(o, j, err)
+                : -1;
+    }
+    if (dir && r == 0 && !run->quiet)
+        fprintf(stderr,
+                "ebsp run: note: this machine lacks the run's folder, so the "
+                "program runs in %s; --chdir names another\n",
+                str_show(shown, j->program.dir));
+    mem_free(own);
+    mem_free(dir);
+    return r;
+}
+
 static int
 run_program(struct options *o, struct train *t, struct err *err)
 {
     int r;
 
     t->program_env.max = JSON_MAX_BYTES;
-    if (load_job(o, &t->job, err) != 0 ||
+    if (load_job(o, &t->job, err) != 0 || move_rescued(o, &t->job, err) != 0 ||
         program_env_describe(&t->job.program, &t->program_env, err) != 0)
         return -1;
     o->session.run.is_policy_open = program_is_policy_open(&t->job);

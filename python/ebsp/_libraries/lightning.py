@@ -160,6 +160,13 @@ def count_turns(trainer: Any) -> int:
     return int(trainer.fit_loop.epoch_loop.batch_progress.current.ready)
 
 
+def note_counts(trainer: Any) -> Callable[[], None]:
+    """Returns what sets the counts within the epoch back to the present ones.
+    """
+    loop = trainer.fit_loop.epoch_loop
+    return functools.partial(loop.load_state_dict, loop.state_dict())
+
+
 def is_in_mini_batch(trainer: Any) -> bool:
     """True from on_train_batch_start to on_train_batch_end."""
     count = trainer.fit_loop.epoch_loop.batch_progress.current

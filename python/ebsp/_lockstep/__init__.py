@@ -29,6 +29,7 @@ part itself writes its attributes.
     exchange.py    the call that adds up the members' pushes
     link.py        warnings about the time that a link costs
     membership.py  entering, and giving and taking the state
+    rescue.py      the state of a worker that has lost the coordinator
     last_lines.py  the final state, and the lines behind the loop
     extent.py      the extent of a script's loop over its epochs
     chase.py       catching up with a stream before entering

@@ -33,6 +33,7 @@ Arrays = Mapping[str, NDArray[Any]]
 Sums = Iterable[Tuple[str, NDArray[Any]]]
 
 _LISTS_AT_ONCE = 64
+_STAMPED = 16  # numbers of each array
 
 
 def view_numbers(data: memoryview, precision: int) -> NDArray[Any]:
@@ -124,6 +125,13 @@ class _Replica:
     def fingerprint(self) -> int:
         return digest(np.ascontiguousarray(self._model[name], np.float32).data
                       for name in self.names)
+
+    def stamp(self) -> object:
+        return [x.flat[::x.size // _STAMPED + 1].tobytes()
+                for x in self.list_values()]
+
+    def has_statistics(self) -> bool:
+        return False
 
     def measure_untrained(self) -> dict[str, float]:
         return {}

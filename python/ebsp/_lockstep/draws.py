@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from .. import _process
+from .. import _abi, _process
 from .._generators import Generators, States, are_equal
 from .epochs import Epochs
 from .feeds import Feed
@@ -24,8 +24,8 @@ class Draws:
         self._group, self._generators = group, generators
         self._epochs, self._feed = epochs, feed
         self._is_apart = not feed  # without iterations it always trains
-        self._has_diverged = False
-        self._began: States = {}  # the current iteration
+        self.has_diverged = False  # from the lead
+        self.began: States = {}  # the current iteration
         self._origin: int | None = None  # stands for the first of these
         self._last_end: dict[int, States] = {}  # under its iteration
         self._ends: dict[int, States] = {}  # see `begin`
@@ -37,8 +37,8 @@ class Draws:
         """Goes on from the lead's generators, by default the present ones."""
         if states:
             self._generators.load(states)
-        self._has_diverged = self._is_apart and not self._group.leads
-        if self._has_diverged:
+        self.has_diverged = self._is_apart and not self._group.leads
+        if self.has_diverged:
             self._generators.diverge(self._group.rank, self._epochs.next)
 
     def part(self) -> None:
@@ -52,8 +52,8 @@ class Draws:
         Group.try_gather does."""
         group, self._is_apart = self._group, not self._feed
         while True:
-            if self._has_diverged and group.leads and self._feed:
-                self._has_diverged = False
+            if self.has_diverged and group.leads and self._feed:
+                self.has_diverged = False
                 self._feed.redraw()  # it has succeeded a lost lead
             own = self._generators.save() if group.leads else None
             told = group.try_gather("the end of an epoch",
@@ -68,6 +68,17 @@ class Draws:
         self._last_end = {self._epochs.current: own or self._generators.save()}
         return {rank: x[2] for rank, x in told.items()}
 
+    def succeed(self) -> None:
+        """Goes on from the generators of a lead that is lost, if that has drawn
+        only for its loader."""
+        has_diverged, self.has_diverged = self.has_diverged, False
+        if has_diverged and self._feed:
+            self._generators.load(self.began)
+            self._feed.redraw()
+        elif has_diverged:
+            self._group.judge(_abi.REPORT_SAME,
+                              "any random numbers after the loss of the lead")
+
     # ---- workers that skip iterations ----
 
     def _is_past_end(self) -> bool:
@@ -81,24 +92,24 @@ class Draws:
         generators that the script has used since, and only if a newcomer would
         not have it anyway."""
         if self._is_past_end():
-            self._began = {}
+            self.began = {}
             return
-        self._began, before = self._generators.save(), self._epochs.current - 1
+        self.began, before = self._generators.save(), self._epochs.current - 1
         if self._origin is None:
             self._origin = self._generators.describe_seeds()
         for name, end in self._last_end.get(before, {}).items():
-            if are_equal(end, self._began.get(name, end)):
+            if are_equal(end, self.began.get(name, end)):
                 continue
             replayed = self._replayed.get(name)
             if len(self._ends) < _MOST_ENDS and not (
                     replayed and are_equal(replayed, end)):
                 self._ends.setdefault(before, {})[name] = end
-            self._replayed[name] = self._began[name]
+            self._replayed[name] = self.began[name]
 
     def skip(self) -> None:
         """The members have ended the current iteration without this worker."""
         self._is_apart, current = False, self._epochs.current
-        self.take({**self._began, **self._ends.get(current, {}),
+        self.take({**self.began, **self._ends.get(current, {}),
                    **self._last_end.get(current, {})})
 
     def jump(self) -> None:

@@ -99,6 +99,8 @@ class Group:
         self._take_early: Callable[[int], bool] | None = None
         self._on_taking_lead: list[Callable[[], None]] = []
         self._on_avoiding: Callable[[], None] = lambda: None
+        self._on_abandoning: Callable[[int, bool], None] = lambda *_: None
+        self._has_pushed = False  # in the last call
         self._warned: set[str] = set()
         self._findings: set[tuple[int, str]] = set()  # that were reported
         self._waited_ns = 0  # for results
@@ -106,6 +108,7 @@ class Group:
 
         self.is_member = False
         self.is_over = False
+        self.is_abandoned = False  # the agent has given up the coordinator
         self.goes_on = False  # only a training is over, and another follows
         self.is_remote = False  # tensors go over a connection
         # Some member has a bus or a connection that can move its gradients
@@ -162,6 +165,12 @@ class Group:
     def call_on_avoiding(self, callback: Callable[[], None]) -> None:
         """It is called when another member has failed on its share."""
         self._on_avoiding = callback
+
+    def call_on_abandoning(self, callback: Callable[[int, bool], None]) -> None:
+        """It follows each result that the agent gives without the coordinator.
+        It gets the number of members before that, or 0 if this worker was
+        none, and whether the call had a push."""
+        self._on_abandoning = callback
 
     def allow_handover(self) -> None:
         """The script will come to its last lines even if this worker rests:
@@ -241,6 +250,7 @@ class Group:
               n_batches: int, fields: dict[str, Any]) -> None:
         self.catch_up()
         steps, mark, iteration = self._locate()
+        self._has_pushed = kind < _abi.COLLECT_STATE and "present" in fields
         fields["flags"] = fields.get("flags", 0) | self._get_lead_flags(kind)
         if self.client.can_map_states:
             fields["flags"] |= _abi.COLLECT_MAPS
@@ -266,10 +276,14 @@ class Group:
                 raise
             self.fail(str(error))
         self._waited_ns += monotonic_ns() - began_ns
+        had_members = self.size * (self.is_member
+                                   and kind != _abi.COLLECT_ENTER)
         has_led, result = self.leads, self._read_result()
         if self.leads and not has_led:
             for callback in self._on_taking_lead:
                 callback()
+        if self.is_abandoned:
+            self._on_abandoning(had_members, self._has_pushed)
         has_failed = self.cutter.avoid(result.flags & _AVOIDED)
         if result.shares and kind != _abi.COLLECT_ENTER:
             if has_failed and result.counts:
@@ -383,6 +397,9 @@ class Group:
             self.client.report(kind, reason,
                                0 if can_check else _abi.FINDING_NO_CHECK)
 
+    def list_findings(self) -> list[tuple[int, str]]:
+        return sorted(self._findings)
+
     def withdraw(self, difference: str, flags: int = 0) -> NoReturn:
         """This worker has chosen another training than the lead, or cannot
         make its steps. The run says so, and ends its process."""
@@ -407,6 +424,7 @@ class Group:
         flags, stride = r.flags, r.member_stride
         members = _read_members(r.member[:r.n_members * stride], stride)
         self.is_over = bool(flags & _abi.RESULT_OVER)
+        self.is_abandoned = bool(flags & _abi.RESULT_ABANDONED)
         self.goes_on = bool(flags & _abi.RESULT_AGAIN)
         self.is_remote = bool(flags & _abi.RESULT_REMOTE)
         self._was_astray = bool(flags & _abi.RESULT_ASTRAY)

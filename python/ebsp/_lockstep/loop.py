@@ -142,6 +142,8 @@ class Loop:
         self._check_own_count()
         # A newcomer may wait for this place, so it serves even if gradients of
         # the last epoch still wait for their step.
+        if not is_entry and passes.is_between_steps():
+            self._membership.rescue.mark(self._draws.began)
         if not is_entry and not passes.made:
             self._local.between_steps(begins_iteration=True)
         epochs.go_inside()
@@ -175,6 +177,7 @@ class Loop:
         self._reader.close()
         self._feed.close()
         self._turn = None
+        self._membership.rescue.forget()
         self._epochs.go_outside()
         # A loop that reads ahead may exhaust the loader before its first pass.
         is_epoch = self._has_passed() or self._ahead.is_exhausted
@@ -297,6 +300,8 @@ class Loop:
         began_ns = clock()
         if not (membership.is_live and self._reader.has_next()):
             return None
+        if passes.is_between_steps():
+            membership.rescue.mark()
         self._n_taken_before -= 1
         if self._n_taken_before < 0 and passes.is_between_steps():
             self._stopwatch.count_loading(clock() - began_ns)

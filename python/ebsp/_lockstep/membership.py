@@ -23,6 +23,7 @@ from .overtime import limit_overtime
 from .passes import Passes
 from .rates import Rates
 from .replica import Replica
+from .rescue import Rescue
 from .states import (Values, give, give_rest_to_all, give_values_to_all,
                      hashing, take)
 from .stream_feed import StreamFeed
@@ -65,6 +66,8 @@ class Membership:
         self.variables = Variables(group, replica)
         self.rates = Rates(group)
         self.last_lines = LastLines(group, replica, epochs, self._reload)
+        self.rescue = Rescue(group, replica, epochs, passes, self.draws,
+                             self._describe_place, self._save)
         self.state: dict[str, Any] | None = None  # to be taken when it is live
         self._values: Values = {}  # and these with it
         self._n_tensors = 0  # in both
@@ -246,6 +249,7 @@ class Membership:
 
     def _take_state(self, result: Result) -> None:
         group = self._group
+        self.rescue.forget()
         self._values, state = self._read_state(result)
         self.state = state
         self.has_gone_live = self.is_founder = False
@@ -264,6 +268,8 @@ class Membership:
         self.draws.load(state.get("draws"))
         self.datasets.load(state, has_members)
         self.is_resumed = not has_members
+        for kind, reason in state.get("findings", ()):
+            group.judge(kind, reason, can_check=False)
         if state.get("refused"):
             group.differ("the checkpoint was taken when ebsp refused the "
                          "script, and lacks the place in its epoch",
@@ -365,23 +371,30 @@ class Membership:
             self._group.cutter.abandon()
 
     def _save(self) -> dict[str, Any]:
+        """Without a coordinator only the state can keep the findings."""
         state = self._describe()
         self._gaps.check(state["replica"])
+        if self._group.is_abandoned:
+            state["findings"] = self._group.list_findings()
         return state
 
     def _describe(self) -> dict[str, Any]:
+        passes, replica = self._passes, self._replica
+        return {**self._describe_place(), "checks": self._drift.save(),
+                "generators": replica.generators.save(),
+                "variables": self.variables.save(), "final": False,
+                "replica": replica.save(passes.n_unstepped > 0)}
+
+    def _describe_place(self) -> dict[str, Any]:
+        """The entries that are quick to make."""
         passes, replica = self._passes, self._replica
         progress = self._epochs.describe(max(replica.steps))
         position = passes.ahead.n_computed
         return {"progress": progress.save(),
                 "position": position, "lag": passes.ahead.lag,
                 "pending": [cut.source for cut in passes.ahead.pending],
-                "checks": self._drift.save(),
                 "cutter": self._group.cutter.save(),
                 "feed": self._feed.save(position) if self._feed else None,
-                "generators": replica.generators.save(),
                 "draws": self.draws.save(), "datasets": self.datasets.save(),
-                "variables": self.variables.save(),
                 "rates": self.rates.save(replica.get_rates()),
-                "unstepped": passes.n_unstepped, "final": False,
-                "replica": replica.save(passes.n_unstepped > 0)}
+                "unstepped": passes.n_unstepped}

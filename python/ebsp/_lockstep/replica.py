@@ -29,6 +29,13 @@ class Replica(Protocol):
     def read_values(self, address: int) -> None: ...
     def fingerprint(self) -> int: ...
 
+    def stamp(self) -> object:
+        """Is quick, and differs after most changes to the values. It leaves
+        out running statistics."""
+
+    def has_statistics(self) -> bool:
+        """Whether each pass changes running statistics."""
+
     def measure_untrained(self) -> dict[str, float]:
         """The norms of the tensors that change although they are not trained.
         """

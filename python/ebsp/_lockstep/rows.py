@@ -56,6 +56,7 @@ class Rows:
         if not self._redelivered and membership.is_live:
             part = self._cut_rows(rows)
             if self._passes.is_between_steps():
+                membership.rescue.mark()
                 self._local.between_steps()
                 membership.rest_if_idle()
             if membership.is_live or self._group.is_over:
@@ -118,6 +119,7 @@ class Rows:
     def _prepare_unshared_pass(self) -> None:
         """The script draws its own samples, and does not call ebsp.share."""
         if self._membership.is_live and self._passes.is_between_steps():
+            self._membership.rescue.mark()
             self._local.between_steps()
         if not self._group.is_member:
             self._membership.note_astray()

@@ -176,6 +176,7 @@ class LockstepRun:
             self.evaluation.call_in_all("has a part that only the lead runs")
             if not self.has_trainer:
                 self._notes.expect_lead_part()
+                self.membership.rescue.note_lead_part()
         if not (self.group.leads and self.membership.has_arrived()):
             return False
         self.stopwatch.go_away()

@@ -206,6 +206,7 @@ class Steps:
         return factor * self.exchange(nothing, scale).factor
 
     def count_step(self, optimizer: int) -> None:
+        self._membership.rescue.note_step()
         if self._membership.is_live:
             self._replica.count_step(optimizer)
         self._passes.set_unstepped(0)

@@ -186,11 +186,18 @@ override_gpu_groups(const char *groups, struct overrides *to, struct err *err)
 }
 
 int
+program_options_override_dir(const struct program_options *o,
+                             struct overrides *overrides, struct err *err)
+{
+    return override_dir(choose_dir(o), overrides, err);
+}
+
+int
 program_options_override(const struct program_options *o,
                          struct overrides *overrides, struct err *err)
 {
     if (((o->dir || o->argv) &&
-         override_dir(choose_dir(o), overrides, err) != 0) ||
+         program_options_override_dir(o, overrides, err) != 0) ||
         (o->gpu_groups &&
          override_gpu_groups(o->gpu_groups, overrides, err) != 0) ||
         (o->env && override_env(o->env, overrides, err) != 0))

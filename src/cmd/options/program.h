@@ -24,6 +24,9 @@ extern const struct argp program_argp;
 /* Turns the options into overrides, for job_load_program. */
 int program_options_override(const struct program_options *o,
                              struct overrides *overrides, struct err *err);
+/* Adds only the override of the folder, even if no option names one. */
+int program_options_override_dir(const struct program_options *o,
+                                 struct overrides *overrides, struct err *err);
 /* Passes on the options about the files of hosts. */
 void program_options_pass_on(const struct program_options *o,
                              struct cluster_options *to);

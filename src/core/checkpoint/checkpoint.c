@@ -267,11 +267,14 @@ write_planes(struct manifest *m, const char *dir, const struct segtab *t,
     return 0;
 }
 
-static int
-write_program_state(struct manifest *m, const char *dir, const struct segtab *t,
-                    const struct blob *b, const struct tensors_meta *meta,
-                    size_t n_meta, struct err *err)
+int
+checkpoint_write_program_state(struct manifest *m, const char *dir,
+                               const struct checkpoint_place *place,
+                               const struct blob *b, struct err *err)
 {
+    const struct segtab *t = place->t;
+    struct tensors_meta meta[CHECKPOINT_META];
+    size_t n_meta = checkpoint_fill_meta(place, meta);
     struct program_state s;
     struct tensors_image f;
     int r;
@@ -307,7 +310,7 @@ write_numbers(struct manifest *m, const char *dir,
     }
     if (state)
         return program_state_hash(state, t, hash, err) == 0
-                   ? write_program_state(m, dir, t, state, meta, n_meta, err)
+                   ? checkpoint_write_program_state(m, dir, place, state, err)
                    : -1;
     *hash = wire_hash(s->params->v, n_bytes);
     if (write_tensors(m, dir, CHECKPOINT_MODEL, t, s->params->v, meta, n_meta,
@@ -363,29 +366,36 @@ add_sums(struct buf *b, const struct checkpoint_state *st)
     buf_adds(b, "],\n");
 }
 
+int
+snapshot_describe(const struct snapshot *s, uint64_t params_hash, struct buf *b,
+                  struct err *err)
+{
+    char now[32];
+
+    clock_iso(now);
+    buf_addf(b, "{\"format\": %d, \"written\": \"%s\",\n", CHECKPOINT_FORMAT,
+             now);
+    buf_addf(b, " \"version\": %" PRIu64 ", \"seed\": %" PRIu64 ",\n",
+             s->version, s->seed);
+    buf_addf(b, " \"optimizer_updates\": %" PRIu64 ",\n", s->updates);
+    if (s->outer_updates > 0)
+        buf_addf(b, " \"outer_updates\": %" PRIu64 ",\n", s->outer_updates);
+    buf_addf(b, " \"params_hash\": \"%016" PRIx64 "\",\n", params_hash);
+    buf_addf(b, " \"data_hash\": \"%016" PRIx64 "\",\n", s->state.data_hash);
+    buf_addf(b, " \"wall_seconds\": %.9f,\n", s->state.wall_seconds);
+    add_sums(b, &s->state);
+    buf_adds(b, s->program.data ? s->program.data : "");
+    buf_addf(b, " \"assignment\": %s}\n", s->assignment.data);
+    return buf_ok(b, err);
+}
+
 static int
 write_state(struct manifest *m, const char *dir, uint64_t params_hash,
             const struct snapshot *s, struct err *err)
 {
     struct buf b = BUF_INIT(JSON_MAX_BYTES);
-    char now[32];
-    int r;
+    int r = snapshot_describe(s, params_hash, &b, err);
 
-    clock_iso(now);
-    buf_addf(&b, "{\"format\": %d, \"written\": \"%s\",\n", CHECKPOINT_FORMAT,
-             now);
-    buf_addf(&b, " \"version\": %" PRIu64 ", \"seed\": %" PRIu64 ",\n",
-             s->version, s->seed);
-    buf_addf(&b, " \"optimizer_updates\": %" PRIu64 ",\n", s->updates);
-    if (s->outer_updates > 0)
-        buf_addf(&b, " \"outer_updates\": %" PRIu64 ",\n", s->outer_updates);
-    buf_addf(&b, " \"params_hash\": \"%016" PRIx64 "\",\n", params_hash);
-    buf_addf(&b, " \"data_hash\": \"%016" PRIx64 "\",\n", s->state.data_hash);
-    buf_addf(&b, " \"wall_seconds\": %.9f,\n", s->state.wall_seconds);
-    add_sums(&b, &s->state);
-    buf_adds(&b, s->program.data ? s->program.data : "");
-    buf_addf(&b, " \"assignment\": %s}\n", s->assignment.data);
-    r = buf_ok(&b, err);
     if (r == 0) {
         struct fs_part part = {b.data, b.len};
 

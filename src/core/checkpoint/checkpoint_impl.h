@@ -23,6 +23,15 @@
 size_t checkpoint_fill_meta(const struct checkpoint_place *place,
                             struct tensors_meta meta[CHECKPOINT_META]);
 
+struct manifest;
+/* Writes the two files for the state of a program in lockstep. */
+int checkpoint_write_program_state(struct manifest *m, const char *dir,
+                                   const struct checkpoint_place *place,
+                                   const struct blob *b, struct err *err);
+/* Appends the text of state.json. */
+int snapshot_describe(const struct snapshot *s, uint64_t params_hash,
+                      struct buf *b, struct err *err);
+
 /* Integer sums, by their name in state.json. */
 struct checkpoint_sum {
     const char *key;

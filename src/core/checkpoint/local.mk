@@ -7,4 +7,5 @@ libebsp_a_SOURCES += \
 	src/core/checkpoint/model.c src/core/checkpoint/model.h \
 	src/core/checkpoint/program_read.c \
 	src/core/checkpoint/program_state.c src/core/checkpoint/program_state.h \
-	src/core/checkpoint/read.c
+	src/core/checkpoint/read.c \
+	src/core/checkpoint/rescue.c src/core/checkpoint/rescue.h

@@ -102,6 +102,7 @@ struct coordinator_config {
     const struct policy_lib *policy;
     const char *run;      /* run directory */
     const char *resume;   /* checkpoint folder, or NULL */
+    const char *rescue;   /* the name in checkpoint/rescue.h; NULL: no rescue */
     bool is_restarted;    /* by ebsp: it has reached its hosts before */
     bool is_policy_open;  /* the user has chosen none, so a script may */
     bool is_second_start; /* a script has done so, and the run begins again */

@@ -83,6 +83,7 @@ libebsp_a_SOURCES += \
 	src/live/coordinator/lockstep/state/blobs.c \
 	src/live/coordinator/lockstep/state/offers.c \
 	src/live/coordinator/lockstep/state/recovery.c \
+	src/live/coordinator/lockstep/state/rescue.c \
 	src/live/coordinator/lockstep/state/risk.c \
 	src/live/coordinator/lockstep/state/saving.c \
 	src/live/coordinator/lockstep/state/state.h \

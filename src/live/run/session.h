@@ -7,6 +7,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "core/checkpoint/rescue.h"
 #include "live/coordinator/control/control.h"
 #include "live/coordinator/coordinator.h"
 #include "live/run/flusher.h"
@@ -23,6 +24,7 @@ struct running {
     struct recovery *recovery;
     char *run;        /* run directory */
     char *checkpoint; /* checkpoint to resume from, or NULL */
+    char rescue[RESCUE_CAP_NAME];
     bool reported;    /* the training has begun */
     bool is_model_saved;
     struct buf earlier_job; /* see stored_job_replace */

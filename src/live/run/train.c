@@ -241,6 +241,8 @@ run_all(struct running *r, struct err *err)
         .policy = &r->t->policy,
         .run = r->run,
         .resume = r->checkpoint,
+        /* Slurm ends the workers together with the coordinator. */
+        .rescue = cluster->srun || r->t->job.program.is_ddp ? NULL : r->rescue,
         .is_restarted = r->t->options->is_restarted,
         .is_policy_open = r->t->options->is_policy_open,
         .is_second_start = r->t->options->unstarted != NULL,
@@ -332,6 +334,7 @@ run_session(struct train *t, struct recovery *recovery, struct err *err)
         }
         if (running_open(r, train_get_old_dir(t) != NULL, err) == 0 &&
             running_find_checkpoint(r, err) == 0 &&
+            rescue_draw_name(r->rescue, r->run, err) == 0 &&
             script_seeds_choose(&r->script_seeds, &t->job, r->run, err) == 0 &&
             teacher_source_keep(&t->job, r->run, err) == 0)
             x = run_all(r, err);

@@ -39,6 +39,8 @@ struct engine {
     void (*on_ready)(struct worker *w);
     /* Comes every second; a peer may be silent for limit_ns.  May be NULL. */
     void (*on_beat)(struct worker *w, int64_t now_ns, int64_t limit_ns);
+    /* See uplink_handlers.on_give_up.  May be NULL. */
+    bool (*on_give_up)(struct worker *w, const struct err *why);
 
     /* Returns whether it is still being set up, or has an order. */
     bool (*is_busy)(const struct worker *w);

@@ -24,6 +24,7 @@ libebsp_a_SOURCES += \
 	src/live/worker/agent/lockstep.c \
 	src/live/worker/agent/ahead.c \
 	src/live/worker/agent/packet_in.c src/live/worker/agent/packet_in.h \
+	src/live/worker/agent/rescue.c src/live/worker/agent/rescue.h \
 	src/live/worker/agent/signal.c \
 	src/live/worker/agent/socket.c \
 	src/live/worker/agent/states.c src/live/worker/agent/states.h \

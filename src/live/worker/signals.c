@@ -12,6 +12,7 @@
 
 static volatile sig_atomic_t delayed; /* the first such signal; 0: none */
 static volatile sig_atomic_t must_stay;
+static volatile sig_atomic_t diverts, has_diverted;
 
 static int
 catch_signal(int signum, void (*handler)(int), struct err *err)
@@ -28,6 +29,24 @@ worker_must_stay(void)
     return must_stay;
 }
 
+void
+worker_stay(void)
+{
+    must_stay = true;
+}
+
+void
+worker_divert_signals(bool is_on)
+{
+    diverts = is_on;
+}
+
+bool
+worker_has_diverted_signal(void)
+{
+    return has_diverted;
+}
+
 /* ---- delaying ------------------------------------------------------------ */
 
 static void
@@ -37,12 +56,21 @@ on_stay(int signum)
     must_stay = true;
 }
 
+static bool
+divert(int signum)
+{
+    if (!diverts || (signum != SIGTERM && signum != SIGINT))
+        return false;
+    has_diverted = must_stay = true;
+    return true;
+}
+
 static void
 on_ending_signal(int signum)
 {
     const struct itimerval delay = {.it_value.tv_usec = JOIN_LINGER_MS * 1000L};
 
-    if (delayed)
+    if (divert(signum) || delayed)
         return;
     delayed = signum;
     (void)setitimer(ITIMER_REAL, &delay, NULL);
@@ -51,7 +79,7 @@ on_ending_signal(int signum)
 static void
 on_alarm(int signum)
 {
-    if (must_stay)
+    if (divert(delayed) || must_stay)
         return;
     if (delayed)
         signum = delayed;

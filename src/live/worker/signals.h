@@ -19,5 +19,12 @@ int worker_pass_signals_on(struct err *err);
 
 /* Has the coordinator been signalled, so that it ends this worker in order? */
 bool worker_must_stay(void);
+/* Has the same effect as that signal of the coordinator. */
+void worker_stay(void);
+
+/* While this is on, SIGTERM and SIGINT do not end the process.  The second
+ * function tells whether one of them has come meanwhile. */
+void worker_divert_signals(bool is_on);
+bool worker_has_diverted_signal(void);
 
 #endif

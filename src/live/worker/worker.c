@@ -89,6 +89,14 @@ on_beat(void *ctx, int64_t now)
     return limit_ns;
 }
 
+static bool
+on_give_up(void *ctx, const struct err *why)
+{
+    struct worker *w = ctx;
+
+    return w->engine->on_give_up && w->engine->on_give_up(w, why);
+}
+
 static void
 on_end(void *ctx)
 {
@@ -106,6 +114,7 @@ run_loop(struct worker *w, bool *computing, struct err *err)
                                              .on_connected = on_connected,
                                              .on_lost = on_lost,
                                              .on_beat = on_beat,
+                                             .on_give_up = on_give_up,
                                              .on_end = on_end,
                                              .returns = true};
     int r;

@@ -12,7 +12,7 @@
 #define CONNECT_LIMIT_MS 20000
 #define RETRY_MS         250 /* after a lost connection; doubles */
 #define MAX_RETRY_MS     1000
-#define ABSENCE_NS       (JOIN_ABSENCE_S * NS_PER_S) /* no more retries */
+#define ABSENCE_NS       clock_limit(JOIN_ABSENCE_S * NS_PER_S) /* retries */
 #define SUSPECT_NS       (3 * NS_PER_S) /* of silence, after a new address */
 #define ORPHANED         ERR_SYS        /* exit status when stdin ends */
 
@@ -46,6 +46,28 @@ uplink_fail(struct uplink *u, const struct err *why)
 
 static void on_retry(uv_timer_t *t);
 
+static void
+stop_waiting(struct uplink *u, const struct err *why)
+{
+    u->has_given_up = true;
+    uv_timer_stop(&u->retry);
+    if (!u->h->on_give_up || !u->h->on_give_up(u->ctx, why))
+        uplink_end(u, why);
+}
+
+void
+uplink_give_up(struct uplink *u, const struct err *why)
+{
+    if (u->has_given_up || u->ending)
+        return;
+    if (!u->conn) {
+        stop_waiting(u, why);
+        return;
+    }
+    u->has_given_up = true;
+    conn_fail(u->conn, why);
+}
+
 /* The connection is lost, or could not be made again. */
 static void
 lose(struct uplink *u, const struct err *why)
@@ -56,8 +78,12 @@ lose(struct uplink *u, const struct err *why)
         u->lost_ns = now;
         u->retry_ms = RETRY_MS;
     }
-    if (!u->h->returns || u->refused || now - u->lost_ns > ABSENCE_NS) {
+    if (!u->h->returns || u->refused) {
         uplink_end(u, why);
+        return;
+    }
+    if (u->has_given_up || now - u->lost_ns > ABSENCE_NS) {
+        stop_waiting(u, why);
         return;
     }
     uv_timer_start(&u->retry, on_retry, u->retry_ms, 0);
@@ -85,7 +111,7 @@ on_connected(void *ctx, struct conn *c, const struct err *why)
 {
     struct uplink *u = ctx;
 
-    if (u->ending) {
+    if (u->ending || u->has_given_up) {
         if (c)
             conn_close(c, false);
     } else if (c) {

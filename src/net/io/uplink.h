@@ -21,6 +21,9 @@ struct uplink_handlers {
     void (*on_lost)(void *ctx);
     /* Every second.  Returns how long the coordinator may be silent. */
     int64_t (*on_beat)(void *ctx, int64_t now_ns);
+    /* The process does not try to connect any more, and the coordinator has not
+     * refused it.  True: it will call uplink_end itself.  May be NULL. */
+    bool (*on_give_up)(void *ctx, const struct err *why);
     /* The process ends: closes everything else that is on the loop. */
     void (*on_end)(void *ctx);
     /* Connects again when the connection is lost; else that ends the
@@ -45,6 +48,7 @@ struct uplink {
     int64_t beat_ns;
     bool joined;  /* it has been connected */
     bool refused; /* the coordinator has sent ERROR */
+    bool has_given_up;
     uint64_t retry_ms;
     int64_t tried_ns; /* when the last try to connect began */
     int64_t lost_ns;  /* when the connection was lost; 0: it works */
@@ -64,6 +68,9 @@ void uplink_release(struct uplink *u);
 void uplink_end(struct uplink *u, const struct err *why);
 /* Like uplink_end, but also sends the reason to the coordinator. */
 void uplink_fail(struct uplink *u, const struct err *why);
+
+/* Stops waiting for the coordinator, as if the time for that were over. */
+void uplink_give_up(struct uplink *u, const struct err *why);
 
 /* The coordinator treats this connection as a good one: if it is lost, the time
  * for connecting again starts anew. */

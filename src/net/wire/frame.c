@@ -85,7 +85,7 @@ head_sum(const uint8_t head[FRAME_HEAD_BYTES], const void *body, size_t n)
 uint32_t
 frame_get_max_body(uint16_t type)
 {
-    return type == MSG_MODEL ? MAX_MODEL : FRAME_MAX_BODY;
+    return type == MSG_MODEL || type == MSG_RESCUE ? MAX_MODEL : FRAME_MAX_BODY;
 }
 
 void

@@ -39,8 +39,8 @@ struct frame_head {
     uint64_t head_sum;
 };
 
-/* Returns FRAME_MAX_BODY, or more for MODEL, which names all tensors.  A reader
- * whose limit is FRAME_MAX_BODY takes as much. */
+/* Returns FRAME_MAX_BODY, or more for MODEL and RESCUE, which name all tensors.
+ * A reader whose limit is FRAME_MAX_BODY takes as much. */
 uint32_t frame_get_max_body(uint16_t type);
 /* Fills `to` for a complete body and a bulk whose sum is known: a bulk for many
  * peers is hashed once. */

@@ -83,6 +83,7 @@ static const char *const names[] = {
     [MSG_PASSES] = "PASSES",
     [MSG_GRANT] = "GRANT",
     [MSG_BLOB] = "BLOB",
+    [MSG_RESCUE] = "RESCUE",
 };
 
 const char *

@@ -94,8 +94,9 @@ enum msg_type {
     MSG_MISSING, /* msg_servers.h */
     MSG_PASSES,  /* from here on: msg_windows.h */
     MSG_GRANT,
-    MSG_BLOB, /* msg_blob.h */
-    MSG_LAST = MSG_BLOB
+    MSG_BLOB,   /* msg_blob.h */
+    MSG_RESCUE, /* its body is a record of checkpoint/rescue.h */
+    MSG_LAST = MSG_RESCUE
 };
 const char *msg_name(uint16_t type); /* "ORDER"; "?" when unknown */
 

@@ -59,6 +59,8 @@ msg_put_result(struct buf *b, const struct msg_result *m)
 {
     buf_u32(b, m->flags);
     buf_u64(b, m->from);
+    buf_u64(b, m->version);
+    buf_u64(b, m->samples);
     buf_i64(b, m->held_ns);
     buf_u64(b, m->n_notes);
     buf_u32(b, m->way.steps);
@@ -145,6 +147,8 @@ msg_get_result(struct msg_result *m, const void *p, size_t n, struct err *err)
 
     m->flags = rd_u32(&in.r);
     m->from = rd_u64(&in.r);
+    m->version = in_u64(&in, "version", 0, INT64_MAX);
+    m->samples = in_u64(&in, "samples", 0, INT64_MAX);
     m->held_ns = in_time(&in, "held");
     m->n_notes = in_u64(&in, "notes", 0, FRAME_MAX_BULK);
     m->way.steps = rd_u32(&in.r);

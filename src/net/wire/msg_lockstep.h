@@ -4,6 +4,7 @@
  *
  *   coordinator                      agent
  *              <------------------  COLLECT (+ its note)
+ *   RESCUE               -------->                      now and then
  *   RESULT (+ all notes) -------->                      when all have called
  *              <------------------  TELL, REPORT        at any time
  *              <------------------  BYE
@@ -70,6 +71,7 @@ struct msg_way {
 struct msg_result {
     uint32_t flags;
     uint64_t from;
+    uint64_t version, samples; /* of the run, as a checkpoint has them */
     int64_t held_ns; /* the call has waited for those of others */
     uint64_t n_notes;
     struct msg_way way;

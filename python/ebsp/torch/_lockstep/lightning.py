@@ -105,7 +105,7 @@ class Strategy(_Base):  # type: ignore[misc]
         self.__dict__.pop("_loop", None)
         self._run: TorchRun | None = None
         self._turns: Turns | None = None
-        self._record = trainers.Record(self._describe)
+        self._record = trainers.Record(self._describe, self._note_counts)
         self._totals: dict[str, Any] = {}  # see lightning.add_totals
         self._loader: Any = None  # that trains
         self._joined: Any = None
@@ -306,6 +306,9 @@ class Strategy(_Base):  # type: ignore[misc]
     def _describe(self) -> Any:
         return self._has_begun and lightning.describe(
             self.lightning_module.trainer)
+
+    def _note_counts(self) -> Callable[[], None]:
+        return lightning.note_counts(self.lightning_module.trainer)
 
     def _begin_epoch(self, run: TorchRun, own: Any) -> None:
         """A newcomer begins the run's epoch, with the hooks of its start."""

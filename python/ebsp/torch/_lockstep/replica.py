@@ -20,7 +20,7 @@ from ..._error import Error
 from ..._generators import Generators
 from ..._libraries import python
 from ..._libraries.fabric import unwrap_optimizer
-from ..._libraries.pytorch import cut
+from ..._libraries.pytorch import cut, get_version
 from ..._objects import is_own
 from ..._values import Gap
 from .. import _bytes
@@ -169,6 +169,14 @@ class Replica:
         return digest(
             fingerprint(x.cpu().float() if x.dtype == torch.float64 else x)
             for x in self._tensors.trained)
+
+    def stamp(self) -> object:
+        levels = [x.get() for x in self._tensors.buffers if not x.is_statistic]
+        return sum(map(get_version, [*self._tensors.trained, *levels]))
+
+    def has_statistics(self) -> bool:
+        return any(x.is_statistic and x.has_changed()
+                   for x in self._tensors.buffers)
 
     def measure_untrained(self) -> dict[str, float]:
         return self._untrained.measure_changed()

@@ -15,6 +15,7 @@ from ..._libraries import names
 from ..._lockstep.choices import Choices
 from ..._lockstep.cuts import Grain, Plan
 from ..._lockstep.loop import Loop
+from ..._lockstep.rescue import Undo
 from ..._lockstep.way import Way
 from ..._lockstep.window import Window
 from . import TorchRun, exact, start
@@ -24,8 +25,10 @@ from .checks import STOPPING, Checks
 class Record:
     """The counts and callbacks of a trainer, as an object for `keep=`."""
 
-    def __init__(self, describe: Callable[[], Any]) -> None:
-        self._describe = describe
+    def __init__(self, describe: Callable[[], Any],
+                 note_counts: Callable[[], Undo | None] = lambda: None) -> None:
+        """See Rescue.watch_trainer for `note_counts`."""
+        self._describe, self.note_counts = describe, note_counts
         self.taken: Any = None  # from the run; the trainer restores it
 
     def freeze(self) -> None:
@@ -140,6 +143,7 @@ def join(model: Any, optimizers: Any, loader: Any, record: Record,
                         grain, chosen)
     assert run.loop
     run.loop.expect_trainer()
+    run.membership.rescue.watch_trainer(record.note_counts)
     for lost, reason in names.lacking.items():
         run.group.warn(f"the training goes on without {lost.value}, because "
                        f"for that {reason}")

@@ -132,6 +132,8 @@ put_body(struct worker_slot *w, const struct result *r)
             (saving_needs(w, w->lockstep.call.state.id) ? MSG_RESULT_KEEP : 0) |
             (co->lockstep.hiding.wants_few_parts ? EBSP_RESULT_FEW_PARTS : 0),
         .from = co->lockstep.from,
+        .version = store_get_version(co->model->ledger.store),
+        .samples = co->model->ledger.samples,
         .held_ns = clock_now_ns() - w->lockstep.called_ns -
                    w->lockstep.routes.moving_ns,
         .n_notes = r->notes ? r->notes->n : 0,
@@ -181,6 +183,7 @@ lockstep_send(struct worker_slot *w, const struct result *r)
     if (r->has_members && w->rank == co->lead)
         co->lockstep.is_lead_told = true;
     lockstep_note_result(w);
+    rescue_inform(w);
     put_body(w, r);
     notes_unref(w->lockstep.result_notes);
     w->lockstep.result_notes = notes_ref(r->notes);

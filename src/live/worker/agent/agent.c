@@ -96,6 +96,7 @@ on_lost(struct worker *w)
 
     mesh_close_all(a->mesh, false);
     a->way->on_lost(a);
+    agent_rescue_divert_signals(a, clock_now_ns());
 }
 
 static void
@@ -180,6 +181,7 @@ on_beat(struct worker *w, int64_t now_ns, int64_t limit_ns)
     else
         tell_waits(a);
     a->is_prompt = false;
+    agent_rescue_on_beat(a, now_ns);
 }
 
 /* ---- emulation ----------------------------------------------------------- */
@@ -374,7 +376,7 @@ init(struct worker *w, struct err *err)
     job = &a->job;
     a->w = w;
     a->activity.worked_ns = clock_now_ns();
-    a->listen_fd = a->fd = a->deal_fd = -1;
+    a->listen_fd = a->fd = a->deal_fd = a->rescue.home_fd = -1;
     a->turns = TURNS_INIT;
     a->model_text.max = frame_get_max_body(MSG_MODEL);
     a->told.max = a->arrays.max = a->ahead.arrays.max = FRAME_MAX_BODY;
@@ -431,7 +433,7 @@ close_handles(struct worker *w)
     uv_handle_t *all[] = {(uv_handle_t *)&a->guard_poll,
                           (uv_handle_t *)&a->listen_poll,
                           (uv_handle_t *)&a->poll, (uv_handle_t *)&a->timer,
-                          (uv_handle_t *)&a->linger};
+                          (uv_handle_t *)&a->linger, (uv_handle_t *)&a->rescue.timer};
 
     for (size_t i = 0; i < ARRAY_LEN(all); i++)
         if (all[i]->data && !uv_is_closing(all[i]))
@@ -478,6 +480,7 @@ agent_free(struct agent *a)
     close_socket(a->fd);
     agent_forget_model(a);
     agent_blobs_release(&a->blobs);
+    agent_rescue_release(&a->rescue);
     mesh_free(a->mesh);
     hosts_route_free(a->hosts);
     job_release(&a->job);
@@ -527,6 +530,7 @@ static const struct worker_frame frames[] = {
     {MSG_PIECES, agent_on_routed, agent_place_routed},
     {MSG_RESULT, agent_on_result, agent_place_notes},
     {MSG_GRANT, agent_on_grant, NULL},
+    {MSG_RESCUE, agent_on_rescue, NULL},
     {0},
 };
 
@@ -538,6 +542,7 @@ const struct engine worker_agent_engine = {
     .on_connected = on_connected,
     .on_ready = on_ready,
     .on_beat = on_beat,
+    .on_give_up = agent_rescue_begin,
     .is_busy = is_busy,
     .is_finishing = agent_is_finishing,
     .order = agent_order,

@@ -16,7 +16,8 @@
  *   lockstep.c  it runs in lockstep: from a collective call to its result
  *               (early_sums.c: the parts of a sum that come before it;
  *               grants.c: windows that the coordinator plans;
- *               states.c and blobs.c: the state of the program) */
+ *               states.c and blobs.c: the state of the program;
+ *               rescue.c: a checkpoint without the coordinator) */
 #ifndef EBSP_LIVE_WORKER_AGENT_AGENT_H
 #define EBSP_LIVE_WORKER_AGENT_AGENT_H
 
@@ -26,6 +27,7 @@
 #include "hosts/launch/guard.h"
 #include "live/worker/agent/blobs.h"
 #include "live/worker/agent/packet_in.h"
+#include "live/worker/agent/rescue.h"
 #include "live/worker/agent/turns.h"
 #include "live/worker/emulator.h"
 #include "live/worker/routes/mesh.h"
@@ -123,6 +125,7 @@ struct agent {
 
     struct lockstep *lockstep; /* lockstep.c has its state here */
     struct agent_blobs blobs;
+    struct agent_rescue rescue;
     struct {
         int64_t swing;     /* bytes that the program takes only within a step */
         int64_t copy_peak; /* its peak after it has last copied its state */
@@ -223,7 +226,10 @@ const float *agent_ahead_add(const struct agent *a, const float *params);
 /* Makes p, a->arrays and w->model->state.push stand for the kept push, too. */
 void agent_ahead_merge(struct agent *a, struct packet_push *p);
 
-/* lockstep.c: entries of struct worker_frame. */
+/* lockstep.c */
+/* The agent has its turn in rescue.h, and answers a call that is waiting. */
+void agent_answer_alone(struct agent *a);
+/* Entries of struct worker_frame. */
 int agent_place_routed(struct worker *w, const struct frame_head *h,
                        const void *body, void **bulk, struct err *err);
 int agent_on_routed(struct worker *w, const struct frame_head *h,

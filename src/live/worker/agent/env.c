@@ -127,6 +127,7 @@ agent_set_environment(struct job *job, const struct join *j, struct err *err)
         set_count("EBSP_RESTARTS", j->life, true) != 0 ||
         set_count("EBSP_SCRIPT_SEED", j->script_seeds.generators, true) != 0 ||
         set_count("EBSP_TURNS", j->script_seeds.generators, true) != 0 ||
+        set_count("EBSP_RESCUE", j->is_elsewhere && !j->is_joiner, true) != 0 ||
         set_count("PYTHONUNBUFFERED", 1, true) != 0 ||
         share_processors(job, j) != 0)
         return err_nomem(err);

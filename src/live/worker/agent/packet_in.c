@@ -106,6 +106,7 @@ read_open(struct model_in *m, const void *bytes, size_t n, struct err *err)
                      data, "tensors");
     m->is_lockstep = p.lockstep != 0;
     m->follows_sums = p.flags & EBSP_START_MOVING_SUMS;
+    m->rescues = p.flags & EBSP_START_RESCUES;
     m->minor = p.minor;
     m->precision = m->v ? mem_alloc(p.n_tensors, sizeof *m->precision) : NULL;
     if (!m->precision) {

@@ -15,6 +15,7 @@ struct program_model;
 struct model_in {
     bool is_lockstep;
     bool follows_sums; /* EBSP_START_MOVING_SUMS */
+    bool rescues;      /* EBSP_START_RESCUES */
     uint32_t minor;    /* of the ABI of the program's libebsp */
     json_t *v;
     uint32_t n_missing; /* tensors */

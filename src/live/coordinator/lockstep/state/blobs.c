@@ -121,6 +121,7 @@ void
 blobs_on_cut(struct worker_slot *w)
 {
     offer_end(w);
+    w->blobs.rescue = (struct slot_rescue){0};
     for (int i = 0; i < UPLOADS; i++) {
         struct upload *u = &w->coordinator->lockstep.state.upload[i];
 

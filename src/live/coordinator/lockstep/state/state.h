@@ -11,6 +11,7 @@
  *   offers.c    blobs that go to workers
  *   saving.c    checkpoints
  *   recovery.c  the way back to a checkpoint
+ *   rescue.c    lets workers write one without the coordinator
  *   risk.c      warns of a link that cannot carry the checkpoints */
 #ifndef EBSP_LIVE_COORDINATOR_LOCKSTEP_STATE_STATE_H
 #define EBSP_LIVE_COORDINATOR_LOCKSTEP_STATE_STATE_H
@@ -50,9 +51,18 @@ struct offer {
     int64_t moved_ns;
 };
 
+/* What a worker has been told over its connection. */
+struct slot_rescue {
+    bool has_files;
+    bool has_failed;  /* to make the first record */
+    uint64_t verdict; /* a hash */
+    int64_t sent_ns;
+};
+
 /* This outlives the rank's connections and processes. */
 struct slot_blobs {
     struct offer offer;
+    struct slot_rescue rescue;
     uint32_t n_offers;
     char *landing;               /* for blob_place */
     uint64_t n_received, n_sent; /* bytes of pieces and of requests for them */
@@ -69,7 +79,7 @@ struct run_state {
     struct upload upload[UPLOADS];
     bool wants_checkpoint;
     int64_t paused_ns; /* since then the members wait for a checkpoint; or 0 */
-    bool has_told_pause;
+    bool has_told_pause, has_told_rescue;
     int64_t retry_ns;   /* until then no worker is to get a state; 0: none has
                            failed */
     struct blob *saved; /* while a snapshot of it is being taken */
@@ -190,6 +200,10 @@ int lockstep_recover(struct coordinator *co, struct blob **state,
                      struct err *err);
 void recovery_advance(struct coordinator *co);
 void recovery_close(struct coordinator *co);
+
+/* rescue.c */
+/* Comes before each result, and sends the worker a record if one is due. */
+void rescue_inform(struct worker_slot *w);
 
 /* risk.c */
 void risk_on_tick(struct coordinator *co, int64_t now_ns);
