@@ -236,7 +236,7 @@ EXTRA_DIST += tests/bats/join.bash
 UNIT_TESTS += tests/unit/test_servers tests/unit/test_param_server
 UNIT_TESTS += tests/unit/test_ranges tests/unit/test_sum tests/unit/test_hiding
 UNIT_TESTS += tests/unit/test_blob
-FUZZERS += tests/fuzz/fuzz_state
+FUZZERS += tests/fuzz/fuzz_state tests/fuzz/fuzz_rescue
 UNIT_TESTS += tests/unit/test_grants
 tests_unit_test_grants_SOURCES = tests/unit/test_grants.c src/client/grants.c \
 	src/client/client.c src/client/lockstep.c src/client/memory.c src/client/signals.c

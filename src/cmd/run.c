@@ -144,36 +144,44 @@ has_script(const struct program *p, const char *dir)
     return false;
 }
 
+static bool
+lacks_folder(const struct options *o, const struct job *j)
+{
+    char *dir = fs_home(j->program.dir);
+    bool lacks = dir && !fs_is_dir(dir) && !o->program.dir &&
+                 (o->program.send || cluster_has_local_host(j));
+
+    mem_free(dir);
+    return lacks;
+}
+
 /* A run directory that a worker has left names a folder of the lost machine.
- * If this one lacks it, the program runs in the current folder, or else where
- * it ran on that worker's host. */
+ * If this one needs that folder and lacks it, the program runs in the current
+ * folder, or else where it ran on that worker's host. */
 static int
 move_rescued(struct options *o, struct job *j, struct err *err)
 {
-    const struct run_options *run = &o->session.run;
-    char *own = fs_home(j->program.dir), shown[STR_SHOWN];
-    char *dir = run->resume && !o->program.dir && own && !fs_is_dir(own)
-                    ? rescue_read_program_dir(run->resume)
-                    : NULL;
+    const char *run = o->session.run.resume;
+    char *dir = run && lacks_folder(o, j) ? rescue_read_program_dir(run) : NULL;
     struct program_options moved = {.send = o->program.send};
-    int r = 0;
+    char shown[STR_SHOWN];
+    int r;
 
-    if (dir && fs_is_dir(dir) && !moved.send && !has_script(&j->program, "."))
+    if (!dir)
+        return 0;
+    if (fs_is_dir(dir) && !moved.send && !has_script(&j->program, "."))
         moved.dir = dir;
-    if (dir) {
-        job_release(j);
-        r = program_options_override_dir(&moved, &o->session.overrides, err) == 0
-                ? load_job(o, j, err)
-                : -1;
-    }
-    if (dir && r == 0 && !run->quiet)
+    job_release(j);
+    r = program_options_override_dir(&moved, &o->session.overrides, err);
+    mem_free(dir);
+    if (r != 0 || load_job(o, j, err) != 0)
+        return -1;
+    if (!o->session.run.quiet)
         fprintf(stderr,
                 "ebsp run: note: this machine lacks the run's folder, so the "
                 "program runs in %s; --chdir names another\n",
                 str_show(shown, j->program.dir));
-    mem_free(own);
-    mem_free(dir);
-    return r;
+    return 0;
 }
 
 static int

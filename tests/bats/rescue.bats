@@ -38,12 +38,12 @@ begin() {
     touch go
     env -C laptop "$python" "${script[@]}"
     mv laptop/final alone
-    rm go ended
+    rm go
     bg log "${at_home[@]}" "$EBSP" run -r run -p balance --chdir laptop \
         --ssh "$sshd_client" --env EBSP_LIBRARY --env PYTHONDONTWRITEBYTECODE \
         "${@:3}" -- "$python" "${script[@]}"
     run=$!
-    within 120 test -e "waits-$2"
+    within 60 test -e "waits-$2"
     wait_for log 'each host leaves a checkpoint for --resume in ~/.local/state/ebsp/run-'
     left=$sshd_dir/home/$(sed -n 's/.* for --resume in ~.//p' log)
 }
@@ -105,14 +105,14 @@ rescues() {
     lose_coordinator
     gives_up
     has_left "$2"
-    expect 0 run --resume "$left" -n 1
+    expect 0 run --resume "$left" --hosts local -n 1
     is_right laptop/final
     json_true "$left/summary.json" '.samples == 96 and .verdict.result == "same"'
 }
 
 @test "hosts that have lost the coordinator leave one checkpoint, which resumes anywhere" {
     make_hosts 2
-    begin 'arrays 6 pass' 2 --hosts "$hosts:2" -n 3 --env SECRET=open \
+    begin 'arrays 6 pass' 2 --hosts "$hosts:2" -n 3 \
         --invite invitation --listen "$netns_listen"
     lose_coordinator
     gives_up
@@ -122,7 +122,7 @@ rescues() {
     mv "$left" copied
     mv laptop clone
     cd clone
-    expect 0 run --resume ../copied -n 2
+    expect 0 run --resume ../copied --hosts local:2 -n 2
     stderr_has "the program runs in $PWD;"
     cd ..
     is_right clone/final
@@ -141,7 +141,7 @@ rescues() {
     touch go
     within 120 hosts_are_empty
     has_left 5
-    expect 0 run --resume "$left"
+    expect 0 run --resume "$left" --hosts local
     stderr_has "the program runs in $sshd_dir/home/"
     is_right "$(find "$sshd_dir/home" -name final)"
 }
@@ -162,6 +162,12 @@ rescues() {
 @test "a PyTorch loop is rescued between two epochs" {
     needs torch
     rescues 'plain 4 epoch' 4
+}
+
+# bats test_tags=extra
+@test "a PyTorch loop is rescued before the lead has told the order of an epoch" {
+    needs torch
+    rescues 'plain 4 start' 4
 }
 
 # bats test_tags=extra
@@ -190,7 +196,7 @@ rescues() {
     lose_coordinator
     gives_up INT
     has_left 6
-    expect 0 run --resume "$left" -n 1
+    expect 0 run --resume "$left" --hosts local -n 1
     json_true "$left/summary.json" '.verdict.result == "different"'
     stdout_has 'after a step without the gradients of the others'
 }
@@ -215,4 +221,34 @@ rescues() {
     finish "$run" 60
     [ "$status" -eq 0 ]
     [ ! -e "$sshd_dir/home/.local" ]
+}
+
+# bats test_tags=extra
+@test "a worker that rests leaves its older state, which a newer one replaces" {
+    local all
+    make_hosts 2
+    begin 'arrays 3 pass' 0 --hosts "$hosts" \
+        -p "$EBSP_BUILDDIR/tests/tools/restless.so:rest=1,who=1"
+    wait_for log 'it rests'
+    lose_coordinator
+    mapfile -t all < <(agents | grep -xFf <(pgrep --ns "$(netns_pid 1)" --nslist net))
+    kill "${all[@]}"
+    ended "${all[0]}" 60
+    json_true "$left"/checkpoint-*/state.json '.steps == 2'
+    cp -r "$left" older
+    gives_up
+    has_left 3
+    expect 0 run --resume older --hosts local -n 1 -p balance
+    is_right laptop/final
+}
+
+# bats test_tags=extra
+@test "a checkpoint of the final state lets the resumed script run its last lines" {
+    make_hosts 1
+    begin 'arrays 12 end' 1 --hosts "local,$hosts"
+    lose_coordinator
+    gives_up
+    [ ! -e laptop/final ]
+    expect 0 run --resume "$left" --hosts local -n 1
+    is_right laptop/final
 }

@@ -57,7 +57,9 @@ def plain(accumulates=1):
         list(zip(X, Y)), BATCH // accumulates, shuffle=True))
     for _ in range(EPOCHS):
         come_to("epoch")
-        for n, (x, y) in enumerate(loader, ebsp.position() + 1):
+        first, batches = ebsp.position() + 1, iter(loader)
+        come_to("start")
+        for n, (x, y) in enumerate(batches, first):
             loss = (model(x)[:, 0] - y).square().mean()
             if n % accumulates == 0:
                 come_to("pass")
@@ -142,6 +144,9 @@ def lightning():
 try:
     weights = globals()[LOOP]()
 finally:
-    (SIGNS / "ended").touch()
-if ebsp.evaluates():
+    if os.getenv("EBSP_RESCUE") == "1":
+        (SIGNS / "ended").touch()
+saves = ebsp.evaluates()
+come_to("end")
+if saves:
     np.savetxt("final", np.ravel(weights.tolist()))

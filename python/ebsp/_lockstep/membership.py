@@ -375,7 +375,7 @@ class Membership:
         state = self._describe()
         self._gaps.check(state["replica"])
         if self._group.is_abandoned:
-            state["findings"] = self._group.list_findings()
+            state["findings"] = self.rescue.list_findings()
         return state
 
     def _describe(self) -> dict[str, Any]:

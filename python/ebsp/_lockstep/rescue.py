@@ -37,6 +37,7 @@ class _Mark(NamedTuple):
     undo: Undo | None  # for the counts of a trainer
     model: object  # see Replica.stamp
     rates: list[Any]
+    is_early: bool  # the script has got no mini-batch since
 
 
 class Rescue:
@@ -70,17 +71,19 @@ class Rescue:
         self._has_missed_lead |= not self._epochs.is_inside
 
     def mark(self, generators: States | None = None) -> None:
-        """A member is between two steps. `generators` are the lead's."""
+        """A member is between two steps. If an iteration is about to begin,
+        `generators` are those from which the lead will draw its order."""
         if not self._is_on:
             return
+        is_early = generators is not None
         if not (generators or self._draws.has_diverged):
             generators = self._replica.generators.save()
         if self._has_begun:
-            self._give(self._describe_as_it_is, 0)
+            self._give(self._save, 0)
         self._mark = _Mark(
             self._describe_place(), generators, self._copy_kept(),
             self._note_counts() if self._note_counts else None,
-            self._replica.stamp(), self._replica.get_rates())
+            self._replica.stamp(), self._replica.get_rates(), is_early)
 
     def forget(self) -> None:
         """The script has gone on, so the mark no longer fits its model."""
@@ -112,10 +115,11 @@ class Rescue:
         if not self._has_begun:
             self._has_begun, self._had_others = True, had_members > 1
             self._take_over()
-        if (mark := self._mark) and (has_pushed or not had_members):
-            before, now = mark.place["progress"]["drawn"], self._epochs.run.drawn
+        mark = self._mark
+        if mark and (has_pushed or mark.is_early or not had_members):
+            drawn = mark.place["progress"]["drawn"] or 0
             self._give(lambda: self._describe_marked(mark),
-                       (now or 0) - (before or 0))
+                       (self._epochs.run.drawn or 0) - drawn)
         elif not had_members:
             self._group.call(_abi.COLLECT_ENTER, "")
         elif has_pushed and self._had_others:
@@ -143,13 +147,13 @@ class Rescue:
         self._group.judge(_abi.REPORT_UNCHECKED, f"{_RESCUED} {how}",
                           can_check=False)
 
-    def _describe_as_it_is(self) -> dict[str, Any]:
-        """Since it was abandoned, ebsp.sum and ebsp.mean have given the script
-        only its own numbers."""
-        if self._had_others and not self._note_counts and (
+    def list_findings(self) -> list[tuple[int, str]]:
+        """For the state. A script that has gone on past its mark may have got
+        only its own numbers from ebsp.sum and ebsp.mean."""
+        if self._had_others and not (self._mark or self._note_counts) and (
                 self._replica.keep or self._replica.has_stepped_plateau()):
             self._doubt("without the last figures of the other workers")
-        return self._save()
+        return self._group.list_findings()
 
     def _describe_marked(self, mark: _Mark) -> dict[str, Any]:
         replica, passes = self._replica, self._passes
@@ -172,4 +176,4 @@ class Rescue:
         if replica.has_statistics():
             self._group.judge(_abi.REPORT_SAME,
                               "the running statistics of BatchNorm")
-        return {**state, "findings": self._group.list_findings()}
+        return {**state, "findings": self.list_findings()}

@@ -25,7 +25,7 @@
 #define ORIGIN "rescue.json"
 
 /* The other files of a run have secrets, or are about its machine. */
-static const char *const carried[] = {"job.json", "seeds.json"};
+static const char *const carried[] = {"job.json", "seeds.json", "sent.json"};
 
 /* ---- the record ---------------------------------------------------------- */
 
@@ -235,13 +235,12 @@ describe(const json_t *record, const struct rescue_checkpoint *c,
 
     clock_iso(now);
     (void)str_printf(hex, sizeof hex, "%016" PRIx64, hash);
-    if (r == 0 &&
-        json_object_update_new(
-            state, json_pack("{s:s, s:s, s:I, s:I, s:I}", "written", now,
-                             "params_hash", hex, "version",
-                             (json_int_t)c->version, "samples",
-                             (json_int_t)c->samples, "steps",
-                             (json_int_t)c->steps)) != 0)
+    if (r == 0 && json_object_update_new(
+                      state, json_pack("{s:s, s:s, s:I, s:I, s:I}", "written",
+                                       now, "params_hash", hex, "version",
+                                       (json_int_t)c->version, "samples",
+                                       (json_int_t)c->samples, "steps",
+                                       (json_int_t)c->steps)) != 0)
         r = err_nomem(err);
     if (r == 0)
         r = json_dump(state, 1, to, err);

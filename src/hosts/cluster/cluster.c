@@ -87,6 +87,19 @@ read_hosts(struct hosts *h, const struct job *j, struct err *err)
     return 0;
 }
 
+bool
+cluster_has_local_host(const struct job *j)
+{
+    struct err ignored = ERR_INIT;
+    struct hosts h = {0};
+    bool has = read_hosts(&h, j, &ignored) != 0 || h.n == 0;
+
+    for (size_t i = 0; i < h.n; i++)
+        has |= host_is_local(h.v[i].name);
+    hosts_release(&h);
+    return has;
+}
+
 int
 cluster_check_room(const struct cluster *c, const struct job *j,
                    struct err *err)

@@ -77,6 +77,9 @@ int cluster_limit_batches(const struct cluster *c, struct job *j,
 /* ERR_CONFIG if the hosts have fewer slots than the job has workers. */
 int cluster_check_room(const struct cluster *c, const struct job *j,
                        struct err *err);
+/* Has the job a worker on this machine?  True, too, if its hosts are invalid.
+ */
+bool cluster_has_local_host(const struct job *j);
 void cluster_release(struct cluster *c);
 
 /* ---- Slurm (allocation.c) ------------------------------------------------ */

@@ -25,7 +25,7 @@ struct running {
     char *run;        /* run directory */
     char *checkpoint; /* checkpoint to resume from, or NULL */
     char rescue[RESCUE_CAP_NAME];
-    bool reported;    /* the training has begun */
+    bool reported; /* the training has begun */
     bool is_model_saved;
     struct buf earlier_job; /* see stored_job_replace */
     uv_loop_t loop;

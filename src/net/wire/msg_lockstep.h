@@ -72,7 +72,7 @@ struct msg_result {
     uint32_t flags;
     uint64_t from;
     uint64_t version, samples; /* of the run, as a checkpoint has them */
-    int64_t held_ns; /* the call has waited for those of others */
+    int64_t held_ns;           /* the call has waited for those of others */
     uint64_t n_notes;
     struct msg_way way;
     struct msg_round round; /* for the next call */

@@ -430,10 +430,10 @@ static void
 close_handles(struct worker *w)
 {
     struct agent *a = w->model->engine_state;
-    uv_handle_t *all[] = {(uv_handle_t *)&a->guard_poll,
-                          (uv_handle_t *)&a->listen_poll,
-                          (uv_handle_t *)&a->poll, (uv_handle_t *)&a->timer,
-                          (uv_handle_t *)&a->linger, (uv_handle_t *)&a->rescue.timer};
+    uv_handle_t *all[] = {
+        (uv_handle_t *)&a->guard_poll, (uv_handle_t *)&a->listen_poll,
+        (uv_handle_t *)&a->poll,       (uv_handle_t *)&a->timer,
+        (uv_handle_t *)&a->linger,     (uv_handle_t *)&a->rescue.timer};
 
     for (size_t i = 0; i < ARRAY_LEN(all); i++)
         if (all[i]->data && !uv_is_closing(all[i]))

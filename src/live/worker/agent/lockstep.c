@@ -162,13 +162,13 @@ answer_alone(struct lockstep *l)
     struct agent *a = l->agent;
     bool lacks_state =
         m->kind >= EBSP_COLLECT_STATE && !(m->flags & EBSP_COLLECT_TO_ALL);
-    struct packet_result p = {
-        .flags = EBSP_RESULT_ABANDONED |
-                 (lacks_state ? EBSP_RESULT_WANTS_STATE : 0),
-        .n_members = 1,
-        .region = PACKET_FD_PULLED,
-        .from = m->uncut,
-        .n_notes = m->n_note};
+    struct packet_result p = {.flags =
+                                  EBSP_RESULT_ABANDONED |
+                                  (lacks_state ? EBSP_RESULT_WANTS_STATE : 0),
+                              .n_members = 1,
+                              .region = PACKET_FD_PULLED,
+                              .from = m->uncut,
+                              .n_notes = m->n_note};
     const struct packet_member self = {
         .rank = a->w->join.rank,
         .flags = EBSP_MEMBER_LEADS | EBSP_MEMBER_CALLED |
@@ -422,7 +422,7 @@ send_call(struct lockstep *l)
     if (l->agent->rescue.has_turn) {
         answer_alone(l);
     } else if (l->agent->job.program.is_ddp && !l->is_in_run &&
-        l->call.kind != EBSP_COLLECT_ENTER) {
+               l->call.kind != EBSP_COLLECT_ENTER) {
         answer_out(l);
     } else if (l->agent->w->ready) {
         l->is_in_run = l->is_queued = true;

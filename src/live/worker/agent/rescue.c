@@ -18,7 +18,7 @@
 
 #define LOOK_MS 100
 /* The program may first have to finish an evaluation. */
-#define LIMIT_NS clock_limit(JOIN_ABSENCE_S * NS_PER_S)
+#define LIMIT_NS clock_limit(JOIN_ABSENCE_S *NS_PER_S)
 /* A coordinator that has missed its heartbeats for so long will take no
  * checkpoint, even if the connection has not been closed yet. */
 #define SILENT_NS (3 * NS_PER_S)
@@ -72,7 +72,8 @@ agent_rescue_on_beat(struct agent *a, int64_t now_ns)
     agent_rescue_divert_signals(a, now_ns);
     if (!worker_has_diverted_signal())
         return;
-    err_set(&why, ERR_WORKERS, "a signal has ended the wait for the coordinator");
+    err_set(&why, ERR_WORKERS,
+            "a signal has ended the wait for the coordinator");
     uplink_give_up(&a->w->up, &why);
 }
 
@@ -185,7 +186,8 @@ agent_rescue_take_call(struct agent *a, const struct msg_collect *m)
         m->kind >= EBSP_COLLECT_STATE &&
         !(m->flags & (EBSP_COLLECT_TO_ALL | EBSP_COLLECT_ASKS_ROOM));
 
-    if (!a->rescue.has_answered || !(gives_state || m->kind == EBSP_COLLECT_ENTER)) {
+    if (!a->rescue.has_answered ||
+        !(gives_state || m->kind == EBSP_COLLECT_ENTER)) {
         a->rescue.has_answered = true;
         blob_drop(&a->blobs.given);
         return true;

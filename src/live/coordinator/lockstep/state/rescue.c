@@ -7,8 +7,8 @@
 
 #include <string.h>
 
-/* The sums of bytes and times in a worker's record may be so old. */
-#define STALE_NS (30 * NS_PER_S)
+/* The statistics in a worker's record may be so old. */
+#define STALE_NS (2 * NS_PER_S)
 
 /* A joiner does not trust the coordinator, so it takes no files from it. */
 static bool
