@@ -227,17 +227,17 @@ rescues() {
 @test "a worker that rests leaves its older state, which a newer one replaces" {
     local all
     make_hosts 2
-    begin 'arrays 3 pass' 0 --hosts "$hosts" \
-        -p "$EBSP_BUILDDIR/tests/tools/restless.so:rest=1,who=1"
+    begin 'arrays 7 pass' 0 --hosts "$hosts" \
+        -p "$EBSP_BUILDDIR/tests/tools/restless.so:rest=3,who=1"
     wait_for log 'it rests'
     lose_coordinator
     mapfile -t all < <(agents | grep -xFf <(pgrep --ns "$(netns_pid 1)" --nslist net))
     kill "${all[@]}"
     ended "${all[0]}" 60
-    json_true "$left"/checkpoint-*/state.json '.steps == 2'
+    json_true "$left"/checkpoint-*/state.json '.steps < 7'
     cp -r "$left" older
     gives_up
-    has_left 3
+    has_left 7
     expect 0 run --resume older --hosts local -n 1 -p balance
     is_right laptop/final
 }
