@@ -234,7 +234,7 @@ rescues() {
     mapfile -t all < <(agents | grep -xFf <(pgrep --ns "$(netns_pid 1)" --nslist net))
     kill "${all[@]}"
     ended "${all[0]}" 60
-    json_true "$left"/checkpoint-*/state.json '.steps < 7'
+    json_true "$left"/checkpoint-*/state.json '.steps < 7 and .samples == 8 * .steps'
     cp -r "$left" older
     gives_up
     has_left 7

@@ -69,8 +69,8 @@ class Draws:
         return {rank: x[2] for rank, x in told.items()}
 
     def succeed(self) -> None:
-        """Goes on from the generators of a lead that is lost, if that has drawn
-        only for its loader."""
+        """Goes on from the generators of a lead that is lost, if that has
+        drawn only for its loader."""
         has_diverged, self.has_diverged = self.has_diverged, False
         if has_diverged and self._feed:
             self._generators.load(self.began)

@@ -166,7 +166,8 @@ class Group:
         """It is called when another member has failed on its share."""
         self._on_avoiding = callback
 
-    def call_on_abandoning(self, callback: Callable[[int, bool], None]) -> None:
+    def call_on_abandoning(self,
+                           callback: Callable[[int, bool], None]) -> None:
         """It follows each result that the agent gives without the coordinator.
         It gets the number of members before that, or 0 if this worker was
         none, and whether the call had a push."""

@@ -140,10 +140,10 @@ class Loop:
         self._steps_before = list(self._replica.steps)
         self._draws.part()
         self._check_own_count()
-        # A newcomer may wait for this place, so it serves even if gradients of
-        # the last epoch still wait for their step.
         if not is_entry and passes.is_between_steps():
             self._membership.rescue.mark(self._draws.began)
+        # A newcomer may wait for this place, so it serves even if gradients of
+        # the last epoch still wait for their step.
         if not is_entry and not passes.made:
             self._local.between_steps(begins_iteration=True)
         epochs.go_inside()

@@ -2,10 +2,10 @@
 """The state of a worker whose agent has given up the coordinator.
 
 A state belongs between two steps, but the script waits in some call. If that
-is an exchange of gradients, the step cannot be made. The model is still that of
-the step before, so the state is the model and what was noted when the step
-began. From any other call the script goes on as the only member, until it comes
-to an exchange or to its next mini-batch.
+is an exchange of gradients, the step cannot be made. The model is still that
+of the step before, so the state is the model and what was noted when the step
+began. From any other call the script goes on as the only member, until it
+comes to an exchange or to its next mini-batch.
 """
 from __future__ import annotations
 
@@ -73,13 +73,13 @@ class Rescue:
     def mark(self, generators: States | None = None) -> None:
         """A member is between two steps. If an iteration is about to begin,
         `generators` are those from which the lead will draw its order."""
+        if self._has_begun:
+            self._give(self._save, 0)
         if not self._is_on:
             return
         is_early = generators is not None
         if not (generators or self._draws.has_diverged):
             generators = self._replica.generators.save()
-        if self._has_begun:
-            self._give(self._save, 0)
         self._mark = _Mark(
             self._describe_place(), generators, self._copy_kept(),
             self._note_counts() if self._note_counts else None,
@@ -117,9 +117,10 @@ class Rescue:
             self._take_over()
         mark = self._mark
         if mark and (has_pushed or mark.is_early or not had_members):
-            drawn = mark.place["progress"]["drawn"] or 0
+            n_since = ((self._epochs.run.drawn or 0)
+                       - (mark.place["progress"]["drawn"] or 0))
             self._give(lambda: self._describe_marked(mark),
-                       (self._epochs.run.drawn or 0) - drawn)
+                       n_since if had_members else 0)
         elif not had_members:
             self._group.call(_abi.COLLECT_ENTER, "")
         elif has_pushed and self._had_others:
@@ -139,7 +140,8 @@ class Rescue:
                             new in zip(mark.kept, before, now)]
 
     def _give(self, describe: Callable[[], Any], n_undone: int) -> None:
-        """The agent ends this process."""
+        """The agent ends this process. It has counted `n_undone` samples that
+        the state lacks."""
         give(self._group, self._replica, _abi.COLLECT_STATE, "a rescue",
              describe, _abi.COLLECT_ONLY_SAVES, samples=n_undone)
 

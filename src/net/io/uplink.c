@@ -12,7 +12,7 @@
 #define CONNECT_LIMIT_MS 20000
 #define RETRY_MS         250 /* after a lost connection; doubles */
 #define MAX_RETRY_MS     1000
-#define ABSENCE_NS       clock_limit(NS_PER_S * JOIN_ABSENCE_S) /* retries */
+#define ABSENCE_NS       (JOIN_ABSENCE_S * NS_PER_S) /* no more retries */
 #define SUSPECT_NS       (3 * NS_PER_S) /* of silence, after a new address */
 #define ORPHANED         ERR_SYS        /* exit status when stdin ends */
 
@@ -82,7 +82,7 @@ lose(struct uplink *u, const struct err *why)
         uplink_end(u, why);
         return;
     }
-    if (u->has_given_up || now - u->lost_ns > ABSENCE_NS) {
+    if (u->has_given_up || now - u->lost_ns > clock_limit(ABSENCE_NS)) {
         stop_waiting(u, why);
         return;
     }

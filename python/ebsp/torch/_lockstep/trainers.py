@@ -26,7 +26,8 @@ class Record:
     """The counts and callbacks of a trainer, as an object for `keep=`."""
 
     def __init__(self, describe: Callable[[], Any],
-                 note_counts: Callable[[], Undo | None] = lambda: None) -> None:
+                 note_counts: Callable[[], Undo | None] = lambda: None
+                 ) -> None:
         """See Rescue.watch_trainer for `note_counts`."""
         self._describe, self.note_counts = describe, note_counts
         self.taken: Any = None  # from the run; the trainer restores it

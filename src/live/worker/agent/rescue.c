@@ -18,7 +18,7 @@
 
 #define LOOK_MS 100
 /* The program may first have to finish an evaluation. */
-#define LIMIT_NS clock_limit(JOIN_ABSENCE_S *NS_PER_S)
+#define LIMIT_NS (JOIN_ABSENCE_S * NS_PER_S)
 /* A coordinator that has missed its heartbeats for so long will take no
  * checkpoint, even if the connection has not been closed yet. */
 #define SILENT_NS (3 * NS_PER_S)
@@ -145,7 +145,7 @@ agent_rescue_begin(struct worker *w, const struct err *why)
         return false;
     worker_stay();
     r->why = *why;
-    r->end_ns = clock_now_ns() + LIMIT_NS;
+    r->end_ns = clock_now_ns() + clock_limit(LIMIT_NS);
     r->home = rescue_make_home(&err);
     r->folder = r->home ? rescue_get_folder(r->record, r->home) : NULL;
     if (!r->folder) {
