@@ -56,7 +56,7 @@ hosts_are_empty() {
     no_leftovers && ! sshd_sessions | xargs -r ps -o comm= -p | grep -qv '^sshd'
 }
 has_only_ssh() {
-    [ -z "$(in_netns "$1" ss -Htnp state established dst "$netns_listen" | grep -v sshd)" ]
+    ! in_netns "$1" ss -Htnp state established dst "$netns_listen" | grep -qv sshd
 }
 
 # lose_coordinator: its ssh connections fall silent, as after a loss of power.  The
@@ -70,7 +70,7 @@ lose_coordinator() {
     finish "$run"
     for ((i = 0; i < ${#sshd_pids[@]}; i++)); do within 20 has_only_ssh "$i"; done
     rm -r run
-    [ -L go ] || touch go
+    [ -L go ] || touch go # a case may have put a dangling link there
 }
 
 # gives_up [SIGNAL]: the workers get this signal, and end.
@@ -93,7 +93,7 @@ has_left() {
 
 # is_right FILE: it has the weights of the script alone.
 is_right() {
-    paste alone "$1" | awk '{ print } NF == 2 && ($1 - $2) ^ 2 < 1e-9 { n++ }
+    paste "$BATS_TEST_TMPDIR/alone" "$1" | awk '{ print } NF == 2 && ($1 - $2) ^ 2 < 1e-9 { n++ }
         END { exit n != 3 }'
 }
 
@@ -124,9 +124,8 @@ rescues() {
     cd clone
     expect 0 run --resume ../copied --hosts local:2 -n 2
     stderr_has "the program runs in $PWD;"
-    cd ..
-    is_right clone/final
-    json_true copied/summary.json '.samples == 96'
+    is_right final
+    json_true ../copied/summary.json '.samples == 96'
 }
 
 # bats test_tags=extra
