@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+from functools import partial
 from typing import Any, Callable, NamedTuple
 
 from .. import _abi, _tree
@@ -119,7 +120,7 @@ class Rescue:
         if mark and (has_pushed or mark.is_early or not had_members):
             n_since = ((self._epochs.run.drawn or 0)
                        - (mark.place["progress"]["drawn"] or 0))
-            self._give(lambda: self._describe_marked(mark),
+            self._give(partial(self._describe_marked, mark),
                        n_since if had_members else 0)
         elif not had_members:
             self._group.call(_abi.COLLECT_ENTER, "")
@@ -162,8 +163,8 @@ class Rescue:
         if mark.undo:
             mark.undo()
         passes.set_unstepped(0)  # so that the state has no gradients
-        state = {**self._save(), **mark.place,
-                 "generators": mark.generators or self._generators}
+        state = {**self._save(), **mark.place}
+        state["generators"] = mark.generators or self._generators
         if mark.kept:
             state["replica"]["keep"] = [_tree.unpack(memoryview(x))
                                         for x in mark.kept]

@@ -154,49 +154,6 @@ place_notes(struct lockstep *l, uint64_t n_bytes, struct err *err)
     return l->in.shm.base;
 }
 
-/* The program is the only member.  It gets its own note back, and no sum. */
-static void
-answer_alone(struct lockstep *l)
-{
-    const struct msg_collect *m = &l->call;
-    struct agent *a = l->agent;
-    bool lacks_state =
-        m->kind >= EBSP_COLLECT_STATE && !(m->flags & EBSP_COLLECT_TO_ALL);
-    struct packet_result p = {.flags =
-                                  EBSP_RESULT_ABANDONED |
-                                  (lacks_state ? EBSP_RESULT_WANTS_STATE : 0),
-                              .n_members = 1,
-                              .region = PACKET_FD_PULLED,
-                              .from = m->uncut,
-                              .n_notes = m->n_note};
-    const struct packet_member self = {
-        .rank = a->w->join.rank,
-        .flags = EBSP_MEMBER_LEADS | EBSP_MEMBER_CALLED |
-                 (m->flags & EBSP_COLLECT_MAPS ? EBSP_MEMBER_MAPS : 0),
-        .share = 1,
-        .n_note = m->n_note};
-    struct err err = ERR_INIT;
-    char *note;
-
-    if (a->w->up.ending || !agent_rescue_take_call(a, m))
-        return;
-    note = place_notes(l, m->n_note, &err);
-    if (!note) {
-        uplink_end(&a->w->up, &err);
-        return;
-    }
-    memcpy(note, l->long_out ? l->long_out->shm.base : l->out, m->n_note);
-    buf_clear(&a->arrays);
-    buf_add(&a->arrays, &self, sizeof self);
-    for (size_t i = 0; i < get_tensors(l)->n; i++)
-        buf_u8(&a->arrays, 0);
-    if (m->n_note <= PACKET_MAX_INLINE)
-        buf_add(&a->arrays, note, m->n_note);
-    l->leads = true;
-    send_result(l, &p, &a->arrays, -1);
-    end_call(l);
-}
-
 /* Returns the descriptor of the result's state, or -1. */
 static int
 add_state(struct lockstep *l, struct msg_result *m, struct packet_result *p,
@@ -420,7 +377,10 @@ send_call(struct lockstep *l)
     if (!l->has_call || l->is_queued)
         return;
     if (l->agent->rescue.has_turn) {
-        answer_alone(l);
+        agent_rescue_answer(l->agent, &l->call,
+                            l->long_out ? l->long_out->shm.base : l->out);
+        l->leads = true;
+        end_call(l);
     } else if (l->agent->job.program.is_ddp && !l->is_in_run &&
                l->call.kind != EBSP_COLLECT_ENTER) {
         answer_out(l);

@@ -14,6 +14,7 @@
 
 #include <fcntl.h>
 #include <signal.h>
+#include <string.h>
 #include <unistd.h>
 
 #define LOOK_MS 100
@@ -178,25 +179,69 @@ write_state(struct agent *a, const struct msg_collect *m)
         fail(a, err.text);
 }
 
-/* The first call was meant for the coordinator, so it only gets an answer. */
-bool
-agent_rescue_take_call(struct agent *a, const struct msg_collect *m)
+/* The program is the only member.  It gets its own note back, and no sum. */
+static int
+send_result(struct agent *a, const struct msg_collect *m, const char *note,
+            struct err *err)
 {
-    bool gives_state =
-        m->kind >= EBSP_COLLECT_STATE &&
-        !(m->flags & (EBSP_COLLECT_TO_ALL | EBSP_COLLECT_ASKS_ROOM));
+    bool is_long = m->n_note > PACKET_MAX_INLINE;
+    struct packet_result p = {.head = {PACKET_RESULT, sizeof p},
+                              .flags = EBSP_RESULT_ABANDONED,
+                              .n_members = 1,
+                              .region = PACKET_FD_PULLED,
+                              .from = m->uncut,
+                              .n_notes = m->n_note};
+    struct packet_member self = {.rank = a->w->join.rank,
+                                 .flags =
+                                     EBSP_MEMBER_LEADS | EBSP_MEMBER_CALLED,
+                                 .share = 1,
+                                 .n_note = m->n_note};
+    struct shm shm = {0};
 
-    if (!a->rescue.has_answered ||
-        !(gives_state || m->kind == EBSP_COLLECT_ENTER)) {
+    if (m->kind >= EBSP_COLLECT_STATE && !(m->flags & EBSP_COLLECT_TO_ALL))
+        p.flags |= EBSP_RESULT_WANTS_STATE;
+    if (m->flags & EBSP_COLLECT_MAPS)
+        self.flags |= EBSP_MEMBER_MAPS;
+    buf_clear(&a->arrays);
+    buf_add(&a->arrays, &self, sizeof self);
+    for (size_t i = 0; i < m->n_tensors; i++)
+        buf_u8(&a->arrays, 0);
+    if (!is_long)
+        buf_add(&a->arrays, note, m->n_note);
+    else if (shm_new(&shm, "ebsp-notes", m->n_note, SHM_PEERS_READ, err) == 0)
+        memcpy(shm.base, note, m->n_note);
+    else
+        return -1;
+    /* Fails only if it has ended. */
+    (void)packet_send(a->fd, &p.head, a->arrays.data, a->arrays.len, &shm.fd,
+                      is_long);
+    shm_release(&shm);
+    return 0;
+}
+
+/* The first call was meant for the coordinator, so it only gets an answer. */
+void
+agent_rescue_answer(struct agent *a, const struct msg_collect *m,
+                    const char *note)
+{
+    bool is_last =
+        m->kind == EBSP_COLLECT_ENTER ||
+        (m->kind >= EBSP_COLLECT_STATE &&
+         !(m->flags & (EBSP_COLLECT_TO_ALL | EBSP_COLLECT_ASKS_ROOM)));
+    struct err err = ERR_INIT;
+
+    if (a->w->up.ending)
+        return;
+    if (!is_last || !a->rescue.has_answered) {
         a->rescue.has_answered = true;
         blob_drop(&a->blobs.given);
-        return true;
-    }
-    if (a->blobs.given)
+        if (send_result(a, m, note, &err) != 0)
+            fail(a, err.text);
+    } else if (a->blobs.given) {
         write_state(a, m);
-    else
+    } else {
         fail(a, "the program has no state to give");
-    return false;
+    }
 }
 
 void

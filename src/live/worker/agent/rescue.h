@@ -42,9 +42,9 @@ void agent_rescue_note_result(struct agent_rescue *r,
  * heartbeat.  The first function is also for the loss of the connection. */
 void agent_rescue_divert_signals(const struct agent *a, int64_t now_ns);
 void agent_rescue_on_beat(struct agent *a, int64_t now_ns);
-/* Takes a call of the program in the agent's turn.  Returns false if the agent
- * ends in place of an answer. */
-bool agent_rescue_take_call(struct agent *a, const struct msg_collect *m);
+/* Answers a call of the program in the agent's turn, or ends the agent. */
+void agent_rescue_answer(struct agent *a, const struct msg_collect *m,
+                         const char *note);
 void agent_rescue_release(struct agent_rescue *r);
 
 #endif
