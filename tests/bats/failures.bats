@@ -40,6 +40,7 @@ refused() { # JQ-FILTER TEXT...: exit 3, says each TEXT, starts nothing
     refused '.layers[2].untis = 3' 'layers[2].untis' 'did you mean "units"?'
     refused '.epochs = "many"' 'epochs' 'expected an integer'
     refused '.layers = []' 'layers' 'at least 1'
+    refused '.layers[0] = {"type": "maxpool", "size": 2}' 'layers[0].size' '(keys: ' kernel
     refused '.layers[0].type = "dens"' 'did you mean "dense"'
     refused '.workers = 0' 'workers'
     refused '.batch = 481' 'batch' '480'

@@ -203,9 +203,10 @@ refuse_key(const struct jcur *c, const char *key, const char *const *keys,
     const char *near = hint_find(key, keys);
     char what[HINT_CAP + 16], more[HINT_CAP] = "", path[PATH_CAP];
 
-    /* A key known elsewhere is more likely than a similar one here. */
+    /* A key known elsewhere is more likely than a similar one here, but not in
+     * an element of an array, such as a layer. */
     jcur_path(&at, path, sizeof path);
-    if (!near || !synonym_means(key, near))
+    if (!strchr(path, '[') && (!near || !synonym_means(key, near)))
         hint_places(more, key, path, c->doc->places);
     if (!*more && near)
         (void)str_printf(more, sizeof more, ", did you mean \"%s\"?", near);
