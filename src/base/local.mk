@@ -41,6 +41,7 @@ libebsp_a_SOURCES += \
 	src/base/os/machine.c src/base/os/machine.h \
 	src/base/os/shell.c src/base/os/shell.h \
 	src/base/os/shm.c src/base/os/shm.h \
+	src/base/os/spool.c src/base/os/spool.h \
 	src/base/os/subprocess.c src/base/os/subprocess.h \
 	src/base/os/ticker.c src/base/os/ticker.h \
 	src/base/os/thread_pool.c src/base/os/thread_pool.h

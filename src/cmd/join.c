@@ -5,6 +5,7 @@
 #include "base/fs.h"
 #include "base/log.h"
 #include "base/os/gpus.h"
+#include "base/os/spool.h"
 #include "base/str.h"
 #include "cmd/cmd.h"
 #include "cmd/options/numbers.h"
@@ -219,9 +220,11 @@ run(int argc, char **argv, struct err *err)
                     "it is complete, or until Ctrl-D");
     if (r == 0)
         r = invitation_load(&v, o.file, err);
+    spool_begin();
     if (r == 0)
         r = join(&o, &v, &signum, err);
     explicit_bzero(&v, sizeof v);
+    spool_end();
     if (signum) { /* so that the caller sees it */
         fflush(stdout);
         signal(signum, SIG_DFL);

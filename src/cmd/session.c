@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "base/fs.h"
 #include "base/mem.h"
+#include "base/os/spool.h"
 #include "base/os/ticker.h"
 #include "cmd/cmd.h"
 #include "cmd/options/cluster.h"
@@ -270,6 +271,8 @@ session_begin(struct session_options *o, struct err *err)
     if (r == 0 && o->supervise && !o->dry_run)
         r = supervise((uint32_t)o->max_coordinator_restarts, &o->supervised,
                       err);
+    if (r == 0)
+        spool_begin();
     if (r == 0 && *o->supervised.run) { /* restarted by supervise */
         o->run.resume = o->supervised.run;
         o->run.run_dir = NULL;
@@ -392,6 +395,7 @@ session_end(struct session_options *o, struct train *t)
     mem_free(o->unstarted);
     overrides_release(&o->overrides);
     emulate_release(&o->emulate);
+    spool_end();
     if (t->signal) { /* so that the caller sees it */
         fflush(stdout);
         signal(t->signal, SIG_DFL);

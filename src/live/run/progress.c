@@ -3,6 +3,7 @@
 
 #include "base/buf.h"
 #include "base/clock.h"
+#include "base/os/spool.h"
 #include "base/rate.h"
 #include "base/str.h"
 #include "core/job/evaluate.h"
@@ -25,7 +26,7 @@ progress_is_live(FILE *to)
 {
     const char *term = getenv("TERM");
 
-    return isatty(fileno(to)) && term && strcmp(term, "dumb") != 0;
+    return isatty(spool_get_fd(to)) && term && strcmp(term, "dumb") != 0;
 }
 
 const char *
@@ -159,7 +160,7 @@ draw(struct progress *p, const struct coordinator_status *st,
     struct winsize size;
     int width = 80, full;
 
-    if (ioctl(fileno(p->to), TIOCGWINSZ, &size) == 0 && size.ws_col > 0)
+    if (ioctl(spool_get_fd(p->to), TIOCGWINSZ, &size) == 0 && size.ws_col > 0)
         width = size.ws_col;
     if (wait) {
         add_wait(wait, (size_t)width, &b);
