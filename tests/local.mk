@@ -177,6 +177,8 @@ FUZZERS += tests/fuzz/fuzz_slurm
 UNIT_TESTS += tests/unit/test_events_pack
 FUZZERS += tests/fuzz/fuzz_events_block
 BATS_TESTS += tests/bats/packed.bats
+BATS_TESTS += tests/bats/start.bats tests/bats/join-middle.bats \
+	tests/bats/unread.bats
 EXTRA_DIST += tests/unit/variables.h
 BATS_TESTS += tests/bats/ssh.bats tests/bats/hosts.bats tests/bats/slurm.bats \
 	tests/bats/jump.bats tests/bats/links.bats tests/bats/send.bats \

@@ -16,6 +16,7 @@
 #include "live/worker/signals.h"
 #include "net/wire/join.h"
 
+#include <inttypes.h>
 #include <signal.h>
 #include <stdbool.h>
 #include <stdint.h>
@@ -104,6 +105,8 @@ run_receiver(const char *const *arg, int *status, struct err *err)
     (void)arg;
     *status = 0;
     greet();
+    if (worker_echo(err) != 0)
+        return -1;
     return send_run_receiver(STDIN_FILENO, STDOUT_FILENO, err);
 }
 
@@ -145,6 +148,21 @@ greet_with_client(const char *const *arg, int *status, struct err *err)
     return 0;
 }
 
+static int
+print_hashes(const char *const *arg, int *status, struct err *err)
+{
+    struct bundle b;
+    int r = bundle_init(&b, err);
+
+    (void)arg;
+    *status = 0;
+    if (r == 0)
+        dprintf(STDOUT_FILENO, "%016" PRIx64 " %016" PRIx64 "\n", b.program,
+                b.whole);
+    bundle_release(&b);
+    return r;
+}
+
 static const struct role {
     const char *option;
     int n_args; /* at least; the last one begins the command of ssh */
@@ -154,6 +172,7 @@ static const struct role {
     {"--send", 2, run_sender},       {"--receive", 0, run_receiver},
     {"--fetch", 6, run_fetcher},     {"--give", 0, run_giver},
     {"--install", 4, run_installer}, {"--has-client", 0, greet_with_client},
+    {"--hashes", 0, print_hashes},
 };
 
 /* Ends as its child has, so that the launcher can tell what has happened. */

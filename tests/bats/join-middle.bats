@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # bats file_tags=heavy,live
 # The recipe of ebsp-join(1) for two machines behind NAT.
-# shellcheck disable=SC2154 # variables of the loaded files
+# shellcheck disable=SC2154,SC2034 # variables of the loaded files
 load ebsp
 load python
 load program

@@ -121,6 +121,41 @@ listing() { (cd "$1" && find . ! -type d -printf '%p %y %m %s %l\n' | sort); }
     stderr_has '--send-ebsp copies this one there'
 }
 
+# copy_ebsp: gives the host an installation of its own, in ./own.
+copy_ebsp() {
+    mkdir -p own/plugins
+    cp "$EBSP" "$EBSP_BUILDDIR/libebsp.so.1" own
+    cp "$EBSP_BUILDDIR"/plugins/*.so own/plugins
+    cp -r "$EBSP_SRCDIR/python" own
+    ln -sf "$PWD/own/ebsp" "$sshd_dir/bin/ebsp"
+}
+
+# is_sent ARG...: the host would get the bundle.  Its tar saves the transfer.
+is_sent() {
+    host_has tar false
+    expect 3 "$@"
+    stderr_has 'sending ebsp ('
+}
+
+# bats test_tags=extra
+@test "other files of the same version are replaced with --send-ebsp, and else noted" {
+    copy_ebsp
+    blobs_job j.json 'del(.workers)'
+    send 0
+    [[ $stderr != *'another one'* ]]
+    send 0 --send-ebsp
+    echo '# older' >>own/python/ebsp/_error.py
+    send 0
+    stderr_has 'the Python package of ebsp on this host is another one'
+    is_sent run "${hosts[@]}" --send-ebsp -- true
+    expect 0 train j.json "${hosts[@]}" --send-ebsp
+    echo >>own/ebsp
+    is_sent train j.json "${hosts[@]}" --send-ebsp
+    host_has uname 'echo Linux vax'
+    send 0 --send-ebsp
+    stderr_has 'it keeps its own ebsp, which is not the same as this one: the host is Linux vax'
+}
+
 # host_has NAME SCRIPT: a program of the host.
 host_has() {
     printf '#!/bin/sh\n%s\n' "$2" >"$sshd_dir/bin/$1"

@@ -104,6 +104,9 @@ tick(void *ctx)
         a.per_second = rate_window_get(&recent, clock_now_ns(), a.done);
         str_printf(line, sizeof line, "%s: %s", t->task.what,
                    amount_describe(amount, &a));
+        if (t->task.is_idle)
+            str_printf(line, sizeof line, "waiting %u s for %s", n,
+                       t->task.what);
         if (t->task.on_line)
             t->task.on_line(line, a.done != earlier);
         else if (n % TICKER_LINE_S == TICKER_LINE_S / 2)

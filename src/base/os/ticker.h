@@ -9,6 +9,8 @@
 
 /* A shorter wait is not shown. */
 #define TICKER_SHORT_S 3
+/* A host that the start has waited for so long is named, with the cause. */
+#define TICKER_HOST_S 5
 /* The time between two lines about one wait. */
 #define TICKER_LINE_S 10
 
@@ -34,6 +36,7 @@ struct ticker_task {
     const char *what; /* "sending the folder"; borrowed */
     uint64_t total;   /* bytes; 0: it is not known */
     bool is_written;  /* else the bytes are read */
+    bool is_idle;     /* no bytes pass, so the line tells the time */
     /* Gets a line each second, on another thread.  NULL: a note goes to stderr
      * now and then, if ticker_allow_notes was called. */
     void (*on_line)(const char *line, bool has_advanced);

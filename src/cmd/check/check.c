@@ -5,6 +5,7 @@
 
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/os/ticker.h"
 #include "cmd/cmd.h"
 #include "cmd/load_job.h"
 #include "core/job/program_env.h"
@@ -95,14 +96,14 @@ static void
 on_note(void *ctx, bool is_warning, const char *text)
 {
     (void)ctx;
-    if (is_warning)
-        fprintf(stderr, "ebsp: warning: %s\n", text);
+    fprintf(stderr, "ebsp: %s: %s\n", is_warning ? "warning" : "note", text);
 }
 
 int
 check_machines(struct check *c, const struct check_options *o, struct err *err)
 {
-    *c = (struct check){0};
+    *c = (struct check){.on_note = on_note};
+    ticker_allow_notes();
     if (load_job(o, &c->job, err) != 0)
         return -1;
     if (cluster_is_spare_task(&c->job, "ebsp", stderr))
@@ -110,7 +111,6 @@ check_machines(struct check *c, const struct check_options *o, struct err *err)
     if (check_begin(c, &o->cluster, o->verbose, err) != 0 ||
         emulate_check(&o->emulate, c->job.workers, err) != 0)
         return -1;
-    c->cluster.remotes->on_note = on_note;
     return check_execute(c, err);
 }
 

@@ -198,21 +198,30 @@ on_line(void *ctx, uint32_t rank, const char *line)
     advance(r);
 }
 
+/* A finding names its host anyway. */
+static const char *
+skip_name(const struct check_node *n, const char *how)
+{
+    size_t len = strlen(n->name);
+
+    return strncmp(how, n->name, len) == 0 && strncmp(how + len, ": ", 2) == 0
+               ? how + len + 2
+               : how;
+}
+
 static void
 on_exit_of(void *ctx, uint32_t rank, uint32_t life, enum err_code code,
            const char *how)
 {
     struct check_run *r = ctx;
     struct check_node *n = &r->c->node[rank];
-    size_t len = strlen(n->name);
 
     (void)life;
-    if (strncmp(how, n->name, len) == 0 && strncmp(how + len, ": ", 2) == 0)
-        how += len + 2; /* a finding names its host anyway */
     if (n->state != CHECK_GONE && r->phase != END) {
-        check_note(
-            &n->findings, CHECK_ERROR, code == ERR_WORKERS ? ERR_SYS : code,
-            n->state == CHECK_STARTING ? "start" : n->question, "", "%s", how);
+        check_note(&n->findings, CHECK_ERROR,
+                   code == ERR_WORKERS ? ERR_SYS : code,
+                   n->state == CHECK_STARTING ? "start" : n->question, "", "%s",
+                   skip_name(n, how));
         n->state = CHECK_GONE;
     }
     advance(r);
@@ -222,11 +231,31 @@ on_exit_of(void *ctx, uint32_t rank, uint32_t life, enum err_code code,
 /* ---- time and signals ---------------------------------------------------- */
 
 static void
+tell_of_wait(const struct check_run *r, struct check_node *n)
+{
+    const char *why = "its probe has not answered yet: is the machine busy, "
+                      "or its disk slow";
+
+    if (n->state != CHECK_STARTING && n->state != CHECK_ASKED) {
+        n->overdue = (struct overdue){0};
+        return;
+    }
+    if (n->state == CHECK_STARTING)
+        why = launcher_describe(r->launcher, (uint32_t)(n - r->c->node));
+    else if (r->phase == COMPUTING)
+        why = "its speed is being measured";
+    else if (r->phase == LINKS)
+        why = "its link is being measured: is that slow, behind a firewall, "
+              "or does it drop large packets (MTU)";
+    overdue_tell(&n->overdue, r->c->cluster.remotes, n->name, why);
+}
+
+static void
 on_tick(uv_timer_t *t)
 {
     struct check_run *r = t->data;
     int64_t now = clock_now_ns();
-    char why[80];
+    char why[320];
 
     if (r->phase == END) {
         if (now - r->end_ns > END_LIMIT_NS)
@@ -236,6 +265,7 @@ on_tick(uv_timer_t *t)
     for (size_t i = 0; i < r->c->n_nodes; i++) {
         struct check_node *n = &r->c->node[i];
 
+        tell_of_wait(r, n);
         if (n->state == CHECK_STARTING &&
             !launcher_has_joined(r->launcher, (uint32_t)i))
             n->deadline_ns = 0; /* also when it starts again, in a tunnel */
@@ -248,8 +278,9 @@ on_tick(uv_timer_t *t)
             (void)str_printf(why, sizeof why, "no answer to \"%s\" in time",
                              n->question);
         else
-            (void)str_printf(why, sizeof why, "not ready within %d s",
-                             READY_LIMIT_S);
+            (void)str_printf(why, sizeof why, "not ready within %d s: %s",
+                             READY_LIMIT_S,
+                             launcher_describe(r->launcher, (uint32_t)i));
         check_run_give_up(r, n, ERR_SYS,
                           n->state == CHECK_ASKED ? n->question : "start", why);
     }
@@ -297,11 +328,12 @@ start(struct check_run *r, size_t i)
     j.gpu_groups = hosts_get_gpu_groups(&c->cluster.hosts, n->name,
                                         c->job.program.gpu_groups);
     door_direct(&r->door, &c->cluster, n->is_remote, &j);
-    if (cluster_adapt_program(&c->cluster, &c->job, n->name, &j.program_env,
+    if (cluster_take_failure(&c->cluster, n->name, &err) != 0 ||
+        cluster_adapt_program(&c->cluster, &c->job, n->name, &j.program_env,
                               &err) != 0 ||
         launch_start(r->launcher, n->name, &j, NULL, &err) != 0) {
         check_note(&n->findings, CHECK_ERROR, err.code, "start", "", "%s",
-                   err.text);
+                   skip_name(n, err.text));
         n->state = CHECK_GONE;
     }
     explicit_bzero(j.key, sizeof j.key);

@@ -8,6 +8,7 @@
 #include "base/err.h"
 #include "base/os/gpus.h"
 #include "core/job/job.h"
+#include "hosts/check/overdue.h"
 #include "hosts/cluster/cluster.h"
 
 #include <stdbool.h>
@@ -99,8 +100,9 @@ struct check_node {
     char question[16];
     int64_t deadline_ns; /* deadline of the answer; 0: none yet */
     int64_t asked_ns;    /* real time of the question */
-    int n_clocks;        /* clock questions sent */
-    double clock_s;      /* its clock minus this machine's; NAN: unknown */
+    struct overdue overdue;
+    int n_clocks;   /* clock questions sent */
+    double clock_s; /* its clock minus this machine's; NAN: unknown */
     double clock_error_s;
     bool computed; /* it was asked to compute */
     char address[ROUTE_CAP];
@@ -142,12 +144,14 @@ struct check {
     double median_step_s; /* NAN: unknown */
     int signal;           /* signal that interrupted the check, or 0 */
     bool verbose;         /* also print other output of the hosts */
+    /* As in struct remotes; its context is NULL. */
+    void (*on_note)(void *ctx, bool is_warning, const char *text);
 };
 
 /* ---- run.c  -------------------------------------------------------------- */
 
-/* Finds the machines of c->job, which the caller has loaded; all else in *c is
- * zero. */
+/* Finds the machines of c->job, which the caller has loaded; all else in *c but
+ * on_note is zero. */
 int check_begin(struct check *c, const struct cluster_options *o, bool verbose,
                 struct err *err);
 /* Runs the whole check.  -1 also when it was interrupted (c->signal). */

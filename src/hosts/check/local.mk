@@ -8,6 +8,7 @@ libebsp_a_SOURCES += \
 	src/hosts/check/drive.c \
 	src/hosts/check/judge.c \
 	src/hosts/check/links.c \
+	src/hosts/check/overdue.c src/hosts/check/overdue.h \
 	src/hosts/check/run.c \
 	src/hosts/check/reach.c src/hosts/check/reach.h \
 	src/hosts/check/read.c \

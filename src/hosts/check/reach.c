@@ -5,11 +5,13 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/os/ticker.h"
 #include "base/rng.h"
 #include "base/str.h"
 #include "core/job/program_env.h"
 #include "hosts/check/check.h"
 #include "hosts/check/door.h"
+#include "hosts/check/overdue.h"
 #include "hosts/cluster/cluster.h"
 #include "hosts/invite/roster.h"
 #include "net/io/conn.h"
@@ -46,6 +48,7 @@ struct prober {
     bool is_alone;           /* but not to itself */
     char address[ROUTE_CAP]; /* address for the others; "": unknown */
     uint16_t port;           /* port on which it listens; 0: none */
+    struct overdue overdue;
 };
 
 struct reach_run {
@@ -84,6 +87,7 @@ ask(struct reach_run *r, size_t i, const char *question)
     if (r->prober[i].gone)
         return;
     r->prober[i].left++;
+    r->prober[i].overdue = (struct overdue){0};
     if (launcher_send(r->launcher, (uint32_t)i, question, NULL) != 0)
         give_up_host(r, i);
 }
@@ -264,14 +268,25 @@ on_line(void *ctx, uint32_t rank, const char *line)
 }
 
 static void
+note_failure(struct reach_run *r, enum err_code code, const char *how)
+{
+    if (r->failure && remotes_have_supplies(r->c->remotes))
+        err_set(r->failure, code, "%s", how); /* else the run will report it */
+}
+
+static void
 on_exit_of(void *ctx, uint32_t rank, uint32_t life, enum err_code code,
            const char *how)
 {
     struct reach_run *r = ctx;
+    struct remote *host = remotes_find(r->c->remotes, r->c->hosts.v[rank].name);
 
     (void)life;
-    if (r->failure && r->phase == START && remotes_have_supplies(r->c->remotes))
-        err_set(r->failure, code, "%s", how); /* else the run will report it */
+    if (r->phase == START)
+        note_failure(r, code, how);
+    if (r->phase == START && host && !r->prober[rank].gone &&
+        clock_now_ns() - r->since_ns > clock_limit(TICKER_HOST_S * NS_PER_S))
+        err_set(&host->failure, code, "%s", how);
     r->prober[rank].gone = true;
     r->prober[rank].left = 0;
     advance(r);
@@ -323,6 +338,16 @@ on_peer(void *ctx, struct conn *c, const struct msg_hello *hello,
     return err_set(err, ERR_FAIL, "seen");
 }
 
+static const char *
+describe_wait(const struct reach_run *r, size_t i)
+{
+    if (r->phase == START)
+        return launcher_describe(r->launcher, (uint32_t)i);
+    return r->phase == COUNT
+               ? "it counts its GPUs: does their driver hang"
+               : "it tries its connections: does a firewall hold them up";
+}
+
 static void
 on_tick(uv_timer_t *t)
 {
@@ -331,6 +356,10 @@ on_tick(uv_timer_t *t)
 
     if (r->phase == END && lasted > END_LIMIT)
         launcher_kill(r->launcher, SIGKILL);
+    for (size_t i = 0; r->phase != END && i < r->c->hosts.n; i++)
+        if (r->prober[i].left > 0)
+            overdue_tell(&r->prober[i].overdue, r->c->remotes,
+                         r->c->hosts.v[i].name, describe_wait(r, i));
     /* Sending takes as long as the network needs. */
     if (r->phase == END ||
         (r->failure && remotes_have_supplies(r->c->remotes)) ||
@@ -348,6 +377,7 @@ static void
 start(struct reach_run *r, size_t i)
 {
     const char *host = r->c->hosts.v[i].name;
+    const struct remote *known = remotes_find(r->c->remotes, host);
     struct join j = {.task = JOIN_PROBE,
                      .rank = (uint32_t)i,
                      .threads = r->job->threads,
@@ -357,6 +387,11 @@ start(struct reach_run *r, size_t i)
                      .program_env = r->program_env.data,
                      .is_elsewhere = !host_is_local(host)};
 
+    if (known && known->failure.code != ERR_OK) {
+        note_failure(r, known->failure.code, known->failure.text);
+        r->prober[i].gone = true;
+        return;
+    }
     door_direct(&r->door, r->c, r->c->is_remote[i], &j);
     memcpy(j.key, r->key, sizeof j.key);
     if (cluster_adapt_program(r->c, r->job, host, &j.program_env, NULL) == 0 &&

@@ -167,6 +167,8 @@ check_begin(struct check *c, const struct cluster_options *o, bool verbose,
     c->verbose = verbose;
     if (cluster_init(&c->cluster, o, &c->job, err) != 0)
         return -1;
+    c->cluster.remotes->on_note = c->on_note;
+    c->cluster.remotes->has_told = true; /* the report names the tunnels */
     return slots_settle(&c->cluster, &c->job, err);
 }
 

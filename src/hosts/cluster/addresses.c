@@ -5,6 +5,7 @@
 
 #include "base/err.h"
 #include "base/fs.h"
+#include "base/os/ticker.h"
 #include "base/str.h"
 #include "hosts/launch/ssh_path.h"
 
@@ -100,6 +101,18 @@ resolve_alias(const struct cluster *c, const char *host,
     return strcasecmp(name, address) != 0;
 }
 
+/* Names the host while its name is resolved, which blocks.  `text` must outlive
+ * the ticker. */
+static struct ticker *
+tell_of_lookup(const char *host, char text[STR_SHOWN])
+{
+    (void)str_printf(text, STR_SHOWN,
+                     "%s: its address is being looked up: does a name server, "
+                     "or \"ssh -G\", not answer",
+                     host);
+    return ticker_start(&(struct ticker_task){.what = text, .is_idle = true});
+}
+
 /* `first` is the first host that connects to c->remote, or NULL. */
 static int
 find_address(struct cluster *c, size_t i, const char **first, struct err *err)
@@ -145,14 +158,19 @@ cluster_find_addresses(struct cluster *c, struct err *err)
     int r = 0;
 
     for (size_t i = 0; r == 0 && i < c->hosts.n && !c->no_address.code; i++) {
+        char text[STR_SHOWN];
+        struct ticker *ticker;
+
         if (host_is_local(c->hosts.v[i].name))
             continue;
+        ticker = tell_of_lookup(c->hosts.v[i].name, text);
         if (c->remotes->tunnel == TUNNEL_ALWAYS)
             r = give_tunnel(c, c->hosts.v[i].name, err);
         else if (c->options->listen) /* only ssh resolves the name */
             c->is_remote[i] = true;
         else
             r = find_address(c, i, &first, err);
+        ticker_stop(ticker);
     }
     return r;
 }
@@ -230,6 +248,25 @@ cluster_find(const struct cluster *c, const char *host, bool *is_remote,
 }
 
 /* ---- links between hosts ------------------------------------------------- */
+
+void
+cluster_find_number(const struct cluster *c, size_t i, char to[ROUTE_CAP])
+{
+    const char *host = c->hosts.v[i].name;
+    char address[HOST_MAX_NAME + 1], name[GATEWAY_CAP_NAME], text[STR_SHOWN];
+    struct ticker *ticker;
+
+    if (!c->is_remote[i]) {
+        memcpy(to, c->remote, ROUTE_CAP);
+        return;
+    }
+    ticker = tell_of_lookup(host, text);
+    host_address(address, host);
+    if (!route_resolve(address, to) &&
+        !(!c->srun && resolve_alias(c, host, name) && route_resolve(name, to)))
+        *to = '\0';
+    ticker_stop(ticker);
+}
 
 const char *
 cluster_name_links(const struct job *j, bool has_peers)

@@ -231,6 +231,18 @@ cluster_release(struct cluster *c)
 }
 
 int
+cluster_take_failure(const struct cluster *c, const char *host, struct err *err)
+{
+    struct remote *r = remotes_find(c->remotes, host);
+
+    if (!r || r->failure.code == ERR_OK)
+        return 0;
+    err_set(err, r->failure.code, "%s", r->failure.text);
+    err_clear(&r->failure);
+    return -1;
+}
+
+int
 cluster_try_listen(const struct cluster *c, struct err *err)
 {
     if (!*c->remote || route_try_listen(c->remote, c->remote_port, err) == 0)

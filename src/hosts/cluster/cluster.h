@@ -117,6 +117,9 @@ int cluster_tunnel_all(struct cluster *c, struct err *err);
 int cluster_find(const struct cluster *c, const char *host, bool *is_remote,
                  struct err *err);
 
+/* Writes the numeric address at which other hosts may reach host i, as far as
+ * this machine knows it; else "".  Resolves names. */
+void cluster_find_number(const struct cluster *c, size_t i, char to[ROUTE_CAP]);
 /* Names what makes the workers of a job connect to each other, for a message;
  * NULL: they do not. */
 const char *cluster_name_links(const struct job *j, bool has_peers);
@@ -161,6 +164,11 @@ int cluster_identify(const struct cluster *c, struct err *err);
 int cluster_write_identity(const struct cluster *c, struct err *err);
 
 /* ---- more ---------------------------------------------------------------- */
+
+/* Call it before a process is started on a host.  Fails once with the error of
+ * a probe that was waited for in vain there, so that nobody waits twice. */
+int cluster_take_failure(const struct cluster *c, const char *host,
+                         struct err *err);
 
 /* Tests whether this machine can listen for workers on other machines;
  * ERR_SYS. */

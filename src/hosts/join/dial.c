@@ -186,6 +186,8 @@ dial_watch(struct own_joiner *j, int64_t now)
     if (now - conn_get_last_heard(j->conn) <= SILENCE_NS ||
         now - j->excused_ns <= SILENCE_NS)
         return;
-    err_set(&why, ERR_SYS, "no sign of life from the coordinator");
+    err_set(&why, ERR_SYS,
+            "no sign of life from the coordinator: is it stopped or cut off, "
+            "or does the path drop large packets (MTU)");
     own_joiner_lose(j, &why);
 }

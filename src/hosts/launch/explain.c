@@ -41,6 +41,7 @@ add_last_lines(struct buf *to, const struct child *c)
         if (!join_is_greeting(line, &protocol, version) &&
             strncmp(line, JOIN_ANSWER, strlen(JOIN_ANSWER)) != 0 &&
             strncmp(line, PIPED_PROGRESS, strlen(PIPED_PROGRESS)) != 0 &&
+            strncmp(line, JOIN_ECHO, strlen(JOIN_ECHO)) != 0 &&
             strncmp(line, JOIN_GPU, strlen(JOIN_GPU)) != 0 &&
             strcmp(line, JOIN_SHARED_FOLDER) != 0)
             shown[n++] = line;

@@ -24,12 +24,7 @@
 #define MAX_REFUSALS  7
 #define FIRST_WAIT_MS 500
 #define LAST_WAIT_MS  4000
-/* Time for the network and for login scripts; ssh gives up earlier on a host
- * that does not answer.  Only a slow machine needs the local limit. */
-#define REMOTE_LIMIT_MS 20000
-#define LOCAL_LIMIT_MS  60000
-#define SRUN_LIMIT_MS   60000 /* Slurm may have to wake up the node */
-#define MAX_NOISE       1000  /* lines before the greeting */
+#define MAX_NOISE     1000 /* lines before the greeting */
 
 struct launcher *
 launcher_new(uv_loop_t *loop, const struct launch_options *options,
@@ -49,6 +44,7 @@ launcher_new(uv_loop_t *loop, const struct launch_options *options,
     l->id = (uint64_t)clock_real_ns();
     (void)rng_secret(&l->id, sizeof l->id);
     launcher_set_run(l, l->id);
+    join_make_padding(l->padding);
     return l;
 }
 
@@ -153,6 +149,7 @@ set_state(struct process *p, enum state to)
         p->ssh_path->gateway->n_starting += to == STARTING;
     }
     p->state = to;
+    p->owes_echo = false;
 }
 
 /* ---- the end ------------------------------------------------------------- */
@@ -325,6 +322,7 @@ direct_join(struct process *p)
     struct launcher *l = p->launcher;
     struct join *j = &p->join;
 
+    j->padding = p->owes_echo ? l->padding : NULL;
     j->knock = NULL;
     j->session = p->session.watch ? l->session : NULL;
     j->tunnel = JOIN_NO_TUNNEL;
@@ -393,6 +391,9 @@ on_greeting(struct process *p, uint32_t protocol, const char *version)
         return;
     }
     set_state(p, p->step == REMOTE_WORK ? JOINED : SUPPLYING);
+    p->owes_echo = p->remote && p->step != REMOTE_FETCH;
+    if (p->owes_echo)
+        process_set_limit(p);
     if (runs_program(p)) /* its guard holds the pipes until all have ended */
         child_linger(p->child, (uint64_t)JOIN_GRACE_S * 1000);
     if (runs_program(p) && p->remote)
@@ -461,7 +462,7 @@ on_line(void *ctx, enum child_stream from, const char *line)
     struct err why = ERR_INIT;
     uint32_t protocol;
 
-    if (take_own_line(p, line))
+    if (process_take_echo(p, from, line) || take_own_line(p, line))
         return;
     if (p->state == STARTING && from == CHILD_OUT &&
         p->refused.code == ERR_OK) {
@@ -502,32 +503,9 @@ on_alarm(void *ctx)
     struct process *p = ctx;
     struct err why = ERR_INIT;
 
-    if (is_step(p))
-        err_set(
-            &why, ERR_SYS,
-            "no word of \"%s worker\" within %d s, though srun runs: is the "
-            "node down, or its slurmd",
-            srun_get_remote_path(p->launcher->options.srun),
-            SRUN_LIMIT_MS / 1000);
-    else if (is_remote(p)) /* at the start the next try would fail, too */
-        err_set(&why, ERR_CONFIG,
-                "no word of \"%s worker\" within %d s, though ssh runs: does a "
-                "login script, or a jump host, wait for something there",
-                ssh_get_remote_path(p->launcher->options.ssh),
-                REMOTE_LIMIT_MS / 1000);
-    else
-        err_set(&why, ERR_SYS, "no word of \"ebsp worker\" within %d s",
-                LOCAL_LIMIT_MS / 1000);
+    process_explain_delay(p, &why);
     note_answer(p, false);
     refuse(p, &why);
-}
-
-static int64_t
-greeting_limit_ms(const struct process *p)
-{
-    if (is_step(p))
-        return SRUN_LIMIT_MS;
-    return is_remote(p) ? REMOTE_LIMIT_MS : LOCAL_LIMIT_MS;
 }
 
 static const struct child_handlers handlers = {.on_line = on_line,
@@ -562,8 +540,8 @@ spawn(struct process *p, struct err *err)
         return -1;
     if (p->remote)
         p->remote->is_busy = p->step != REMOTE_WORK;
-    child_set_alarm(p->child, (uint64_t)clock_limit(greeting_limit_ms(p)));
     set_state(p, STARTING);
+    process_set_limit(p);
     return 0;
 }
 
@@ -729,25 +707,7 @@ launcher_describe(const struct launcher *l, uint32_t rank)
 {
     const struct process *p = newest(l, rank);
 
-    if (!p)
-        return "no process";
-    if (p->remote && p->remote->is_busy && *p->remote->progress)
-        return p->remote->progress;
-    switch (p->state) {
-    case QUEUED:
-        return p->wait ? "its sshd refuses connections, it is tried again"
-                       : "others are being started first, see --fanout";
-    case ASKING:
-        return "\"ssh -G\" has not reported the address yet";
-    case STARTING:
-        return is_step(p)     ? "srun runs, no greeting yet"
-               : is_remote(p) ? "ssh runs, no greeting yet"
-                              : "started, no greeting yet";
-    case SUPPLYING:
-        return "its host is being sent files";
-    default:
-        return "it has greeted, and not connected yet";
-    }
+    return p ? process_describe(p) : "no process";
 }
 
 int

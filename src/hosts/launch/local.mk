@@ -2,6 +2,7 @@
 libebsp_a_SOURCES += \
 	src/hosts/launch/activity.c src/hosts/launch/activity.h \
 	src/hosts/launch/command.c \
+	src/hosts/launch/delays.c \
 	src/hosts/launch/explain.c \
 	src/hosts/launch/expand.c src/hosts/launch/expand.h \
 	src/hosts/launch/guard.c src/hosts/launch/guard.h \

@@ -2,6 +2,7 @@
 #include "hosts/launch/piped.h"
 
 #include "base/err.h"
+#include "base/fs.h"
 #include "base/mem.h"
 #include "base/os/subprocess.h"
 #include "net/wire/join.h"
@@ -138,6 +139,18 @@ piped_pass_lines(const struct piped *p, const char *start)
             return true;
     }
     return false;
+}
+
+bool
+piped_greet(const struct piped *p)
+{
+    char line[JOIN_ECHO_BYTES + 1];
+
+    if (!piped_pass_lines(p, JOIN_GREETING))
+        return false;
+    join_make_padding(line);
+    (void)fs_write_all(p->to, line, JOIN_ECHO_BYTES, NULL);
+    return piped_pass_lines(p, JOIN_ECHO);
 }
 
 int

@@ -31,6 +31,9 @@ int piped_fork(struct piped *p, struct err *err);
 /* Copies lines to this process' standard output, up to and including the first
  * one that begins with `start`.  False: the output has ended without one. */
 bool piped_pass_lines(const struct piped *p, const char *start);
+/* Passes lines up to the greeting of the far side, then sends the line of
+ * JOIN_ECHO (wire/join.h) and passes lines up to its echo.  False: as above. */
+bool piped_greet(const struct piped *p);
 /* Closes the pipes and waits for the end; returns a status of waitpid. */
 int piped_wait(struct piped *p);
 

@@ -40,6 +40,7 @@ struct process {
     enum state state;
     bool is_ping;         /* it gets no join, and only has to greet */
     bool has_answer;      /* from its host, so far */
+    bool owes_echo;       /* it has greeted; see JOIN_ECHO */
     bool cancelled;       /* it starts no further session */
     int shared[JOIN_FDS]; /* descriptors, until it is started; or -1 */
     struct child *child;  /* NULL while QUEUED */
@@ -68,6 +69,7 @@ struct launcher {
     char network[MACHINE_CAP_NETWORK]; /* of this process */
     uint64_t id;                       /* random */
     char session[JOIN_SESSION_CAP];    /* for struct join */
+    char padding[JOIN_ECHO_BYTES + 1];
 };
 
 static inline bool
@@ -100,5 +102,17 @@ struct child *process_start_child(struct process *p,
  * ends because of it (explain.c). */
 enum err_code process_explain_end(const struct process *p, int64_t status,
                                   int signal, struct buf *how);
+
+/* ---- delays.c ------------------------------------------------------------ */
+
+/* Sets the child's alarm for the echo if it owes one, else for the greeting. */
+void process_set_limit(const struct process *p);
+/* Ends the wait for the echo, and returns whether this line is it. */
+bool process_take_echo(struct process *p, enum child_stream from,
+                       const char *line);
+/* Sets the error of a process whose alarm has come. */
+void process_explain_delay(const struct process *p, struct err *why);
+/* As launcher_describe. */
+const char *process_describe(const struct process *p);
 
 #endif

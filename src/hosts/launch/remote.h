@@ -6,6 +6,7 @@
 #define EBSP_HOSTS_LAUNCH_REMOTE_H
 
 #include "base/buf.h"
+#include "base/err.h"
 #include "hosts/launch/send/bundle.h"
 #include "hosts/launch/send/claim.h"
 #include "hosts/launch/send/request.h"
@@ -14,7 +15,6 @@
 #include <stdbool.h>
 
 struct child;
-struct err;
 
 enum remote_tunnel { TUNNEL_AUTO, TUNNEL_ALWAYS, TUNNEL_NEVER };
 
@@ -31,6 +31,7 @@ struct remote {
     char reached[64];    /* its address, as its end of a tunnel says; or "" */
     bool is_unreachable; /* the last ssh that has ended did not get there */
     bool is_known;       /* an earlier session has trained with this name */
+    struct err failure;  /* of a probe; see cluster_take_failure */
     bool has_worked;     /* a program was started there */
     bool shares_folder;  /* that program runs in the user's own folder */
     bool has_bundle;     /* its ebsp is the one that was sent */

@@ -6,6 +6,8 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
+#include <ifaddrs.h>
+#include <net/if.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <stdint.h>
@@ -26,11 +28,20 @@ is_loopback_address(const struct sockaddr *a)
     return IN6_IS_ADDR_LOOPBACK(&a6->sin6_addr);
 }
 
+static bool
+write_number(const struct sockaddr *a, char to[ROUTE_CAP])
+{
+    socklen_t len = a->sa_family == AF_INET ? sizeof(struct sockaddr_in)
+                                            : sizeof(struct sockaddr_in6);
+
+    return getnameinfo(a, len, to, ROUTE_CAP, NULL, 0, NI_NUMERICHOST) == 0;
+}
+
 /* Connecting a datagram socket only looks up the route. */
 static int
 look_up(const struct addrinfo *to, char source[ROUTE_CAP], struct err *err)
 {
-    struct sockaddr_storage own;
+    struct sockaddr_storage own = {0};
     socklen_t len = sizeof own;
     int fd = socket(to->ai_family, SOCK_DGRAM | SOCK_CLOEXEC, 0), r = -1;
 
@@ -40,8 +51,7 @@ look_up(const struct addrinfo *to, char source[ROUTE_CAP], struct err *err)
         getsockname(fd, (struct sockaddr *)&own, &len) != 0)
         err_errno(err, "no route");
     else
-        r = getnameinfo((struct sockaddr *)&own, len, source, ROUTE_CAP, NULL,
-                        0, NI_NUMERICHOST) == 0
+        r = write_number((struct sockaddr *)&own, source)
                 ? 0
                 : err_set(err, ERR_SYS, "no numeric address");
     close(fd);
@@ -62,6 +72,50 @@ route_source(const char *address, char source[ROUTE_CAP], bool *is_loopback,
     r = look_up(found, source, err);
     freeaddrinfo(found);
     return r == 0 ? 0 : err_wrap(err, "%s", address);
+}
+
+bool
+route_resolve(const char *name, char to[ROUTE_CAP])
+{
+    struct addrinfo hints = {.ai_socktype = SOCK_DGRAM}, *found;
+    bool has_number;
+
+    if (getaddrinfo(name, ANY_PORT, &hints, &found) != 0)
+        return false;
+    has_number = !is_loopback_address(found->ai_addr) &&
+                 write_number(found->ai_addr, to);
+    freeaddrinfo(found);
+    return has_number;
+}
+
+/* Returns the first entry that has this address or name. */
+static const struct ifaddrs *
+find_entry(const struct ifaddrs *i, const char *key)
+{
+    char number[ROUTE_CAP];
+
+    for (; i; i = i->ifa_next)
+        if (i->ifa_addr && !(i->ifa_flags & IFF_LOOPBACK) &&
+            write_number(i->ifa_addr, number) &&
+            (!strcmp(number, key) || !strcmp(i->ifa_name, key)))
+            break;
+    return i;
+}
+
+bool
+route_find_interface(const char *address, char to[ROUTE_CAP], bool *is_first)
+{
+    const struct ifaddrs *found;
+    struct ifaddrs *all;
+    bool is_found;
+
+    if (getifaddrs(&all) != 0)
+        return false;
+    found = find_entry(all, address);
+    is_found = found && str_printf(to, ROUTE_CAP, "%s", found->ifa_name);
+    *is_first = is_found && find_entry(all, to) == found;
+    freeifaddrs(all);
+    return is_found;
 }
 
 static bool

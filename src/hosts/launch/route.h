@@ -17,6 +17,15 @@ struct err;
 int route_source(const char *address, char source[ROUTE_CAP], bool *is_loopback,
                  struct err *err);
 
+/* Writes the numeric address of a name.  False: it has none but of the
+ * loopback. */
+bool route_resolve(const char *name, char to[ROUTE_CAP]);
+
+/* Writes the name of the interface, other than the loopback, that has this
+ * numeric address.  *is_first: it has no other address before that one. */
+bool route_find_interface(const char *address, char to[ROUTE_CAP],
+                          bool *is_first);
+
 /* Reads "ADDRESS[:PORT]", numeric, IPv6 in brackets: one address, not the
  * wildcard.  port 0: none given.  ERR_USAGE. */
 int route_parse(const char *text, char address[ROUTE_CAP], unsigned *port,

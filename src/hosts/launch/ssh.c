@@ -284,7 +284,8 @@ static const struct meaning {
     {"Connection refused", ERR_SYS,
      "no sshd answers there: does it run, on this port"},
     {"timed out", ERR_SYS,
-     "no answer: is the host up, and not behind a firewall"},
+     "no answer: is the host up, and not behind a firewall or a path that "
+     "drops large packets (MTU)"},
     {"No route to host", ERR_SYS, "is the host up, and in this network"},
     {"administratively prohibited", ERR_SYS,
      "the jump host lets no connection through: see AllowTcpForwarding in its "

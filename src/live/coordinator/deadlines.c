@@ -3,6 +3,7 @@
 #include "base/buf.h"
 #include "base/clock.h"
 #include "base/os/test_hooks.h"
+#include "base/os/ticker.h"
 #include "base/str.h"
 #include "live/coordinator/coordinator_impl.h"
 #include "live/coordinator/scripted.h"
@@ -15,6 +16,10 @@
 /* After this time without an event, the log names the slow workers. */
 #define QUIET_NS  clock_limit(10 * NS_PER_S)
 #define MAX_NAMED 8 /* workers in one line of the log */
+/* The start names a worker after so long: on its way from another machine, and
+ * else. */
+#define HOST_NS    clock_limit(TICKER_HOST_S *NS_PER_S)
+#define LOADING_NS clock_limit(9 * NS_PER_S)
 
 /* Logs the workers that the policy waits for.  Once stalls.c has named one,
  * that file repeats the warning, less and less often. */
@@ -43,7 +48,10 @@ log_running(struct coordinator *co, int64_t now)
 static bool
 is_late(const struct worker_slot *w, enum slot_state state, int64_t now)
 {
-    return w->state == state && !w->start_at_ns && now - w->since_ns > QUIET_NS;
+    bool is_on_way = w->state == SLOT_EXPECTED && waits_is_remote(w);
+
+    return w->state == state && !w->start_at_ns &&
+           now - w->since_ns > (is_on_way ? HOST_NS : LOADING_NS);
 }
 
 /* Logs the workers that have connected but are not ready, all in one line.
@@ -94,7 +102,10 @@ log_starting(struct coordinator *co, int64_t now)
             now - waits_get_supplied(co) < QUIET_NS)
             continue;
         if (w->seat)
-            str_printf(how, sizeof how, "(%s): it has not connected", w->host);
+            str_printf(how, sizeof how,
+                       "(%s): it has not connected: does the path drop large "
+                       "packets (MTU)",
+                       w->host);
         else
             co->c.starter->describe(co->c.starter_ctx, i, how, sizeof how);
         log_warn(co->c.log, "run", "waiting %.0f s for worker %u %s",

@@ -174,6 +174,7 @@ take_marked(struct output *o, uint32_t rank, struct buf *line)
     }
     /* The launcher reads these lines. */
     if (!strncmp(line->data, JOIN_GPU, strlen(JOIN_GPU)) ||
+        !strncmp(line->data, JOIN_ECHO, strlen(JOIN_ECHO)) ||
         !strcmp(line->data, JOIN_SHARED_FOLDER))
         return true;
     /* These marks may stand behind an unfinished line. */

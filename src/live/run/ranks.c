@@ -5,7 +5,9 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/str.h"
 #include "core/job/job.h"
+#include "hosts/cluster/cluster.h"
 #include "net/wire/join.h"
 
 /* Rank 0 listens on one of these ports.  They lie below those that Linux gives
@@ -18,16 +20,33 @@ struct ranks {
     uint32_t id; /* of the run */
     char **text; /* the launcher reads each after its process has started */
     size_t n;
+    /* For JOIN_MASTER; "": all hosts are this machine. */
+    char master[HOST_MAX_NAME + 1 + 2 * ROUTE_CAP];
 };
 
+/* Rank 0 is on the first host. */
+static void
+describe_master(struct ranks *r, const struct cluster *c)
+{
+    char name[HOST_MAX_NAME + 1], number[ROUTE_CAP];
+
+    cluster_find_number(c, 0, number);
+    host_address(name, c->hosts.v[0].name);
+    (void)str_printf(r->master, sizeof r->master, "%s %s %s",
+                     host_is_local(c->hosts.v[0].name) ? number : name, number,
+                     c->remote);
+}
+
 struct ranks *
-ranks_new(const struct job *job)
+ranks_new(const struct job *job, const struct cluster *c)
 {
     struct ranks *r = mem_alloc(1, sizeof *r);
 
-    if (r)
-        *r =
-            (struct ranks){.job = job, .id = (uint32_t)(clock_now_ns() / 1000)};
+    if (!r)
+        return NULL;
+    *r = (struct ranks){.job = job, .id = (uint32_t)(clock_now_ns() / 1000)};
+    if (c->hosts.n > 1 && *c->remote)
+        describe_master(r, c);
     return r;
 }
 
@@ -36,6 +55,7 @@ static int
 add_variables(const struct ranks *r, struct ranks_hosts hosts,
               const struct join *j, json_t *env)
 {
+    bool is_spread = hosts.n > 1 && *r->master;
     const struct {
         const char *name;
         uint32_t value;
@@ -58,7 +78,8 @@ add_variables(const struct ranks *r, struct ranks_hosts hosts,
     const struct {
         const char *name, *value;
     } texts[] = {
-        {"MASTER_ADDR", hosts.master},
+        {is_spread ? JOIN_MASTER : "MASTER_ADDR",
+         is_spread ? r->master : "127.0.0.1"},
         {"ROLE_NAME", "default"},
         {"TORCHELASTIC_USE_AGENT_STORE", "True"},
         {"TORCHELASTIC_ERROR_FILE", ""},

@@ -5,18 +5,18 @@
 
 #include <stdint.h>
 
+struct cluster;
 struct err;
 struct job;
 struct join;
 struct ranks;
 
 struct ranks_hosts {
-    const char *master; /* the address of rank 0 */
-    uint32_t own, n;    /* the rank's host is number `own` of n */
+    uint32_t own, n; /* the rank's host is number `own` of n */
 };
 
-/* NULL: out of memory. */
-struct ranks *ranks_new(const struct job *job);
+/* Resolves the name of the first host.  NULL: out of memory. */
+struct ranks *ranks_new(const struct job *job, const struct cluster *c);
 /* Adds the variables of this process to j->program_env, except those that --env
  * sets.  The new text lives as long as `r`.
  */

@@ -40,6 +40,7 @@ struct workers {
     struct buf job; /* text of the job, the same for all workers */
     char *local, *remote, *data_dir; /* not const, for struct join */
     struct ranks *ranks;             /* NULL without --ddp */
+    uint32_t package;                /* as in struct join */
     struct place *place;
     size_t n;
 };
@@ -214,8 +215,7 @@ is_first_on_host(const struct workers *w, size_t rank)
 static struct ranks_hosts
 find_hosts(const struct workers *w, uint32_t rank)
 {
-    const char *first = w->place[0].host, *at = strrchr(first, '@');
-    struct ranks_hosts hosts = {.master = at ? at + 1 : first};
+    struct ranks_hosts hosts = {0};
 
     for (size_t i = 0; i < w->n; i++) {
         if (!is_first_on_host(w, i))
@@ -224,10 +224,6 @@ find_hosts(const struct workers *w, uint32_t rank)
             hosts.own = hosts.n;
         hosts.n++;
     }
-    if (hosts.n == 1 || !*w->remote)
-        hosts.master = "127.0.0.1";
-    else if (host_is_local(first))
-        hosts.master = w->remote;
     return hosts;
 }
 
@@ -283,12 +279,14 @@ start_worker(void *ctx, uint32_t rank, uint32_t life,
                      .program_env = w->c.program_env,
                      .script_seeds = w->c.script_seeds,
                      .is_elsewhere = !is_here,
+                     .package = is_here ? 0 : w->package,
                      .pace_ms = w->c.emulation->pace_ms,
                      .seed = w->c.job->seed};
     int r;
 
-    if (!settings || cluster_adapt_program(w->c.cluster, w->c.job, p->host,
-                                           &j.program_env, err) != 0)
+    if (!settings || cluster_take_failure(w->c.cluster, p->host, err) != 0 ||
+        cluster_adapt_program(w->c.cluster, w->c.job, p->host, &j.program_env,
+                              err) != 0)
         return -1;
     if (j.program_env)
         count_neighbours(w, &j);
@@ -320,6 +318,8 @@ start_server(void *ctx, uint32_t k, struct err *err)
                      .job = w->job.data};
     int r;
 
+    if (cluster_take_failure(c, servers_get_host(c, k), err) != 0)
+        return -1;
     memcpy(j.key, w->c.key, sizeof j.key);
     r = launch_start(w->launcher, servers_get_host(c, k), &j, NULL, err);
     explicit_bzero(j.key, sizeof j.key);
@@ -331,7 +331,7 @@ is_here(void *ctx, uint32_t rank)
 {
     struct workers *w = *(struct workers **)ctx;
 
-    return host_is_local(w->place[rank].host);
+    return host_is_local(workers_describe_host(w, rank));
 }
 
 static bool
@@ -463,7 +463,9 @@ workers_new(uv_loop_t *loop, const struct workers_config *c,
     w->local = mem_strdup(c->local);
     w->remote = mem_strdup(c->cluster->remote);
     w->data_dir = o->remote_data_dir ? mem_strdup(o->remote_data_dir) : NULL;
-    w->ranks = c->job->program.is_ddp ? ranks_new(c->job) : NULL;
+    w->ranks = c->job->program.is_ddp ? ranks_new(c->job, c->cluster) : NULL;
+    if (c->program_env && c->cluster->hosts.n > 0 && !o->send_ebsp)
+        w->package = bundle_hash_package();
     if (!w->local || !w->remote || (c->job->program.is_ddp && !w->ranks) ||
         (o->remote_data_dir && !w->data_dir))
         err_nomem(err);

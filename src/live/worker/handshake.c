@@ -7,6 +7,7 @@
 #include "net/wire/join.h"
 
 #include <errno.h>
+#include <poll.h>
 #include <signal.h>
 #include <string.h>
 #include <sys/prctl.h>
@@ -35,8 +36,14 @@ static int
 read_exactly(char *to, size_t n, struct err *err)
 {
     while (n > 0) {
-        ssize_t r = read(STDIN_FILENO, to, n);
+        struct pollfd in = {.fd = STDIN_FILENO, .events = POLLIN};
+        ssize_t r = poll(&in, 1, JOIN_INPUT_S * 1000);
 
+        if (r == 0)
+            return err_set(err, ERR_SYS, "stdin: nothing has come for %d s",
+                           JOIN_INPUT_S);
+        if (r > 0)
+            r = read(STDIN_FILENO, to, n);
         if (r < 0 && errno == EINTR)
             continue;
         if (r < 0)
@@ -99,7 +106,19 @@ worker_handshake(struct join *j, struct err *err)
         r = join_decode(j, text, n, err);
     if (r == 0 && j->data_dir)
         r = find_data_dir(j, err);
+    if (r == 0 && j->padding)
+        (void)fs_write_all(STDOUT_FILENO, j->padding, strlen(j->padding), NULL);
     explicit_bzero(text, n); /* the key is in it */
     mem_free(text);
     return r;
+}
+
+int
+worker_echo(struct err *err)
+{
+    char line[JOIN_ECHO_BYTES];
+
+    if (read_exactly(line, sizeof line, err) != 0)
+        return -1;
+    return fs_write_all(STDOUT_FILENO, line, sizeof line, err);
 }

@@ -17,7 +17,10 @@ int worker_die_with_parent(struct err *err);
 
 /* Writes "ebsp-worker PROTOCOL VERSION" (wire/join.h) to stdout, then reads the
  * join from stdin, and nothing beyond it.  After 0 the caller releases it with
- * join_release. */
+ * join_release.  Fails when nothing comes for JOIN_INPUT_S. */
 int worker_handshake(struct join *j, struct err *err);
+/* For a session without a join: reads the line of JOIN_ECHO from stdin, with
+ * the same time limit, and prints it. */
+int worker_echo(struct err *err);
 
 #endif

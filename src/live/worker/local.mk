@@ -22,6 +22,7 @@ libebsp_a_SOURCES += \
 	src/live/worker/agent/blobs.c src/live/worker/agent/blobs.h \
 	src/live/worker/agent/call_times.c src/live/worker/agent/call_times.h \
 	src/live/worker/agent/lockstep.c \
+	src/live/worker/agent/master.c \
 	src/live/worker/agent/ahead.c \
 	src/live/worker/agent/packet_in.c src/live/worker/agent/packet_in.h \
 	src/live/worker/agent/rescue.c src/live/worker/agent/rescue.h \

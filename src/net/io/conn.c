@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "net/io/conn_wait.h"
 
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -63,6 +64,19 @@ set_congestion(int fd)
 {
     if (setsockopt(fd, IPPROTO_TCP, TCP_CONGESTION, "cubic", 5) < 0)
         (void)setsockopt(fd, IPPROTO_TCP, TCP_CONGESTION, "reno", 4);
+}
+
+/* The pauses double from 0.2 s on, so four tries take 3 s at least. */
+bool
+conn_resends_in_vain(const struct conn *c)
+{
+    struct tcp_info info;
+    socklen_t n = sizeof info;
+    uv_os_fd_t fd;
+
+    return uv_fileno((const uv_handle_t *)&c->tcp, &fd) == 0 &&
+           getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &n) == 0 &&
+           info.tcpi_retransmits >= 4;
 }
 
 int

@@ -5,6 +5,7 @@
 #include "base/err.h"
 #include "base/json.h"
 #include "base/mem.h"
+#include "base/rng.h"
 #include "base/str.h"
 #include "net/wire/frame.h"
 
@@ -69,6 +70,17 @@ join_is_greeting(const char *line, uint32_t *protocol,
     return true;
 }
 
+void
+join_make_padding(char to[JOIN_ECHO_BYTES + 1])
+{
+    size_t n = strlen(JOIN_ECHO);
+
+    memcpy(to, JOIN_ECHO, sizeof JOIN_ECHO);
+    for (; n < JOIN_ECHO_BYTES - 1; n++)
+        to[n] = (char)('#' + rng_hash(0, 0, n) % ('z' - '#'));
+    memcpy(to + n, "\n", 2);
+}
+
 static const char *const tasks[] = {"train", "probe", "serve", NULL};
 static const char *const tunnels[] = {"none", "spare", "only", NULL};
 
@@ -111,12 +123,12 @@ add_program(json_t *v, const struct join *j)
     if (!j->program_env)
         return 0;
     return json_object_update_new(
-        v,
-        json_pack("{s:b, s:b, s:s, s:I, s:I, s:s*}", "hides_gpus",
-                  (int)j->hides_gpus, "elsewhere", (int)j->is_elsewhere,
-                  "surroundings", j->program_env, "local_rank",
-                  (json_int_t)j->local_rank, "local_workers",
-                  (json_int_t)j->local_workers, "gpu_groups", j->gpu_groups));
+        v, json_pack("{s:I, s:b, s:b, s:s, s:I, s:I, s:s*}", "package",
+                     (json_int_t)j->package, "hides_gpus", (int)j->hides_gpus,
+                     "elsewhere", (int)j->is_elsewhere, "surroundings",
+                     j->program_env, "local_rank", (json_int_t)j->local_rank,
+                     "local_workers", (json_int_t)j->local_workers,
+                     "gpu_groups", j->gpu_groups));
 }
 
 static int
@@ -153,6 +165,8 @@ join_encode(const struct join *j, struct buf *to, struct err *err)
     explicit_bzero(hex, sizeof hex);
     if (j->knock) /* without the key the process only fails later */
         (void)json_object_set_new(v, "knock", json_string(j->knock));
+    if (j->padding)
+        (void)json_object_set_new(v, "padding", json_string(j->padding));
     r = v && add_program(v, j) == 0 && add_session(v, j) == 0
             ? json_dump(v, 0, &text, err)
             : err_nomem(err);
@@ -227,7 +241,7 @@ read_emulation(struct join *j, const struct jcur *root, struct err *err)
 static int
 read_program(struct join *j, const struct jcur *root, struct err *err)
 {
-    int64_t rank = 0, workers = 0, seed = 0, hashes = 0;
+    int64_t rank = 0, workers = 0, seed = 0, hashes = 0, package = 0;
 
     if (jcur_int_or(root, "script_seed", 0, UINT32_MAX, &seed, err) != 0 ||
         jcur_int_or(root, "hash_seed", 0, UINT32_MAX, &hashes, err) != 0)
@@ -239,9 +253,11 @@ read_program(struct join *j, const struct jcur *root, struct err *err)
         jcur_bool_or(root, "hides_gpus", &j->hides_gpus, err) != 0 ||
         (jcur_has(root, "gpu_groups") &&
          copy(root, "gpu_groups", &j->gpu_groups, err) != 0) ||
+        jcur_int_or(root, "package", 0, UINT32_MAX, &package, err) != 0 ||
         jcur_int(root, "local_rank", 0, UINT32_MAX, &rank, err) != 0 ||
         jcur_int(root, "local_workers", 0, UINT32_MAX, &workers, err) != 0)
         return -1;
+    j->package = (uint32_t)package;
     j->local_rank = (uint32_t)rank;
     j->local_workers = (uint32_t)workers;
     return copy(root, "surroundings", &j->program_env, err);
@@ -281,6 +297,8 @@ read_fields(struct join *j, const struct jcur *root, struct err *err)
         (jcur_has(root, "data_dir") &&
          copy(root, "data_dir", &j->data_dir, err) != 0) ||
         (jcur_has(root, "knock") && copy(root, "knock", &j->knock, err) != 0) ||
+        (jcur_has(root, "padding") &&
+         copy(root, "padding", &j->padding, err) != 0) ||
         jcur_bool_or(root, "push_data", &j->push_data, err) != 0 ||
         jcur_bool_or(root, "joiner", &j->is_joiner, err) != 0 ||
         jcur_bool_or(root, "shared", &j->shared, err) != 0 ||
@@ -325,6 +343,7 @@ join_release(struct join *j)
     mem_free(j->host);
     mem_free(j->knock);
     mem_free(j->session);
+    mem_free(j->padding);
     mem_free(j->data_dir);
     mem_free(j->job_dir);
     mem_free(j->job);

@@ -78,6 +78,16 @@ enum join_tunnel {
 /* The line that says that the program's folder on a host is the very folder
  * that the user has. */
 #define JOIN_SHARED_FOLDER "ebsp-shared-folder"
+/* A path with a wrong MTU lets ssh log in, and then drops all large packets.
+ * So what follows a greeting over ssh has a line that fills a packet of any
+ * size, also when it is compressed, and the far side prints that line again. */
+#define JOIN_ECHO       "ebsp-echo "
+#define JOIN_ECHO_BYTES 12288 /* with the newline */
+/* Seconds for which the launcher waits for that, and the far side for input.
+ * The far side ends later: the last words of its sshd then meet a closed
+ * socket, which ends that sshd, too. */
+#define JOIN_ECHO_S  15
+#define JOIN_INPUT_S 25
 /* Seconds from SIGTERM to SIGKILL for the processes of a program. */
 #define JOIN_GRACE_S 5
 
@@ -92,6 +102,10 @@ enum join_tunnel {
 #define JOIN_FDS       3
 
 #define JOIN_HASH_SEED "PYTHONHASHSEED"
+/* A variable for the ranks of --ddp on several machines, with three words that
+ * single blanks divide: the name of rank 0's host, its address if the
+ * coordinator knows that, and the coordinator's address. */
+#define JOIN_MASTER "EBSP_MASTER"
 
 /* For a script that does not seed itself: the same in all workers of a run. */
 struct script_seeds {
@@ -109,6 +123,7 @@ struct join {
     /* The coordinator's network (machine_name_network), if a process in another
      * one is to knock before it does anything else; or NULL. */
     char *knock;
+    char *padding; /* the line of JOIN_ECHO, or NULL */
     /* "RUN.LAUNCHER" if the process is to outlast its ssh connection
      * (launch/session/session.h); or NULL. */
     char *session;
@@ -153,6 +168,8 @@ struct join {
     char *gpu_groups; /* of its host (os/gpu_groups.h); may be NULL */
     bool hides_gpus;  /* its program is to compute on the processors */
     struct script_seeds script_seeds;
+    /* The coordinator's bundle_hash_package; 0: it is not to be compared. */
+    uint32_t package;
 };
 
 #define JOIN_VERSION_CAP  32
@@ -167,6 +184,9 @@ bool join_is_greeting(const char *line, uint32_t *protocol,
                       char version[JOIN_VERSION_CAP]);
 /* Returns the version of this program: "0.1.0". */
 const char *join_version(void);
+
+/* Writes a line for JOIN_ECHO, with its newline. */
+void join_make_padding(char to[JOIN_ECHO_BYTES + 1]);
 
 /* A key as 64 hexadecimal digits in lower case; -1: the text is none. */
 #define JOIN_KEY_HEX_CAP (2 * JOIN_KEY_BYTES + 1)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "hosts/launch/send/bundle.h"
 
+#include "base/buf.h"
 #include "base/err.h"
 #include "base/fs.h"
 #include "base/mem.h"
@@ -170,11 +171,39 @@ bundle_has_client(void)
 
 /* ---- the whole ----------------------------------------------------------- */
 
-/* Sizes and times tell a change: to read all files would delay every run. */
+static uint64_t
+hash_files(const struct bundle *b, const char *pattern)
+{
+    struct buf bytes = BUF_INIT(BUNDLE_MAX_FILE);
+    uint64_t hash = 0;
+
+    for (const struct bundle_file *f = b->v; f < b->v + b->n; f++) {
+        buf_clear(&bytes);
+        if (fnmatch(pattern, f->name, 0) == 0 &&
+            fs_read_regular(f->source, &bytes, NULL) == 0)
+            hash += rng_hash(wire_hash(f->name, strlen(f->name)),
+                             wire_hash(bytes.data, bytes.len), 0);
+    }
+    buf_release(&bytes);
+    return hash;
+}
+
+uint32_t
+bundle_hash_package(void)
+{
+    struct bundle b = {0};
+    uint64_t hash = add_client(&b, NULL) == 0 ? hash_files(&b, "*.py") : 0;
+
+    bundle_release(&b);
+    return (uint32_t)hash;
+}
+
+/* Sizes and times tell a change of a library: to read these would delay every
+ * run. */
 static int
 choose_name(struct bundle *b, struct err *err)
 {
-    uint64_t hash = 0;
+    uint64_t hash = b->whole;
     struct stat st;
 
     for (const struct bundle_file *f = b->v; f < b->v + b->n; f++) {
@@ -201,6 +230,8 @@ bundle_init(struct bundle *b, struct err *err)
         add_installed(b, "tree/models", INSTALLED_JOBS, err) != 0 ||
         add_client(b, err) != 0)
         return -1;
+    b->program = hash_files(b, "tree/ebsp") + hash_files(b, "tree/plugins/*");
+    b->whole = b->program + hash_files(b, "tree/python/*");
     return choose_name(b, err);
 }
 

@@ -10,13 +10,13 @@
 #include "net/wire/frame.h"
 #include "net/wire/join.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/utsname.h>
 #include <unistd.h>
 
-#define WANTED   "ebsp-wanted"
-#define MAX_FILE ((size_t)2 << 30)
+#define WANTED "ebsp-wanted"
 
 /* packaging/manylinux reads this release of glibc 2, and builds for it. */
 #define WHEEL_GLIBC "28"
@@ -33,15 +33,19 @@
  * does not tell its C library gets the bundle on trial.  The user sees four
  * lines of 100 characters at most (launch/explain.c). */
 static const char script[] =
-    "echo; echo \"$greeting\"\n"
     "greets() {\n"
     "    \"$own\" worker $1 </dev/null 2>/dev/null | grep -qxF \"$greeting\"\n"
     "}\n"
-    "greets $trial && exit $not_needed\n"
+    "greets $trial && \"$own\" worker --hashes </dev/null 2>/dev/null |\n"
+    "    grep -qw $hash && exit $not_needed\n"
     "to=$HOME/" BUNDLE_CACHE "/$name\n"
     "[ ! -x \"$to/ebsp\" ] || exit 0\n"
     "refuse() {\n"
-    "    greets --receive && exit $not_needed\n"
+    "    if greets --receive; then\n"
+    "        echo \"" JOIN_WARNING "it keeps its own ebsp, which is not \\\n"
+    "the same as this one: $1\" >&2\n"
+    "        exit $not_needed\n"
+    "    fi\n"
     "    printf '%s\\n' \"$@\" >&2\n"
     "    exit 3\n"
     "}\n"
@@ -125,7 +129,7 @@ write_bundle(int fd, const struct bundle *b, struct err *lost, struct err *err)
 {
     struct ticker *ticker =
         piped_show_transfer("sending ebsp", b->n_bytes, true);
-    struct buf bytes = BUF_INIT(MAX_FILE);
+    struct buf bytes = BUF_INIT(BUNDLE_MAX_FILE);
     char size[32];
     int r = 0;
 
@@ -148,19 +152,31 @@ write_bundle(int fd, const struct bundle *b, struct err *lost, struct err *err)
 
 /* ---- the session --------------------------------------------------------- */
 
+/* This is short, so that it also arrives where large packets do not. */
+static void
+write_opening(int fd)
+{
+    dprintf(fd,
+            "greeting='" JOIN_GREETING "%d %s'; echo; echo \"$greeting\"; "
+            "$(command -v timeout >/dev/null && echo timeout %d) head -n 1 || "
+            "exit 3\n",
+            WIRE_VERSION, join_version(), JOIN_INPUT_S);
+}
+
 /* `own` has no character that is special to a shell, but for a leading ~/. */
 static void
 write_script(int fd, const char *name, const char *own, const char *trial,
-             unsigned glibc)
+             const struct bundle *b)
 {
     struct utsname u = {0};
 
     (void)uname(&u);
     dprintf(fd,
             "{\nname=%s own=%s trial=%s not_needed=%d system='%s %s'\n"
-            "glibc=%u greeting='" JOIN_GREETING "%d %s'\n%s}\n",
-            name, own, trial, BUNDLE_NOT_NEEDED, u.sysname, u.machine, glibc,
-            WIRE_VERSION, join_version(), script);
+            "glibc=%u hash=%016" PRIx64 "\n%s}\n",
+            name, own, trial, BUNDLE_NOT_NEEDED, u.sysname, u.machine,
+            bundle_find_glibc(b),
+            strcmp(trial, "--has-client") == 0 ? b->whole : b->program, script);
 }
 
 int
@@ -177,7 +193,9 @@ bundle_run_installer(const char *name, const char *own, const char *trial,
         bundle_release(&b);
         return -1;
     }
-    write_script(shell.to, name, own, trial, bundle_find_glibc(&b));
+    write_opening(shell.to);
+    if (piped_greet(&shell))
+        write_script(shell.to, name, own, trial, &b);
     if (piped_pass_lines(&shell, WANTED))
         r = write_bundle(shell.to, &b, &lost, err);
     bundle_release(&b);

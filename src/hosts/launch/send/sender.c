@@ -225,7 +225,7 @@ send_run_sender(const char *dir, const char *const *ssh, int *status,
 
     if (piped_start(&s.ssh, ssh, false, err) != 0)
         return -1;
-    has_greeted = piped_pass_lines(&s.ssh, JOIN_GREETING);
+    has_greeted = piped_greet(&s.ssh);
     if (has_greeted)
         r = send_all(&s, &t, err);
     *status = piped_wait(&s.ssh);

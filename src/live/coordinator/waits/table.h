@@ -23,13 +23,14 @@ struct wait {
 struct rank_waits {
     struct wait of[WAIT_ALL_KINDS];
     bool is_told_of_sum;
-    int64_t worked_ns;  /* see waits_get_idle */
-    int64_t counted_ns; /* when its program last advanced a task */
-    int64_t active_ns;  /* when its agent last saw its own program work */
-    uint64_t n_bytes;   /* that this program had read and written then */
-    uint64_t n_written; /* the written ones among these */
-    int64_t saved_ns;   /* when it last wrote more than a log does */
-    int64_t excused_ns; /* the wait whose length a warning has excused */
+    bool is_path_blamed; /* by a warning */
+    int64_t worked_ns;   /* see waits_get_idle */
+    int64_t counted_ns;  /* when its program last advanced a task */
+    int64_t active_ns;   /* when its agent last saw its own program work */
+    uint64_t n_bytes;    /* that this program had read and written then */
+    uint64_t n_written;  /* the written ones among these */
+    int64_t saved_ns;    /* when it last wrote more than a log does */
+    int64_t excused_ns;  /* the wait whose length a warning has excused */
 };
 
 struct waits {

@@ -316,11 +316,40 @@ watch_arrival(const struct worker_slot *w, int64_t now_ns)
         get(w)->worked_ns = now_ns;
 }
 
+bool
+waits_is_remote(const struct worker_slot *w)
+{
+    const struct coordinator_config *c = &w->coordinator->c;
+
+    return w->seat || !c->starter->is_here(c->starter_ctx, w->rank);
+}
+
+/* A connection may take another path than ssh, and that of a joiner is untried.
+ * Its first large frames come with the first step. */
+static void
+watch_first_step(const struct worker_slot *w, int64_t now_ns)
+{
+    const struct coordinator *co = w->coordinator;
+
+    if (w->steps.n > 0 || get(w)->is_path_blamed || !waits_is_remote(w) ||
+        (deadline_get_elapsed(co, conn_get_last_heard(w->conn), now_ns) <
+             TICKER_HOST_S * NS_PER_S &&
+         !conn_resends_in_vain(w->conn)))
+        return;
+    get(w)->is_path_blamed = true;
+    log_warn(co->c.log, "run",
+             "worker %u (%s): its connection stands still before the first "
+             "step: is the host down, or does the path drop large packets "
+             "(MTU)",
+             w->rank, w->host);
+}
+
 void
 waits_tick(const struct worker_slot *w, int64_t now_ns)
 {
     if (!w->conn)
         return;
+    watch_first_step(w, now_ns);
     for (int kind = WAIT_TOLD; kind <= WAIT_SERVED; kind++)
         if (now_ns - get(w)->of[kind].told_ns > TOLD_NS)
             get(w)->of[kind].since_ns = 0;

@@ -64,6 +64,9 @@ void waits_warn_of_excess(const struct worker_slot *w, int64_t since_ns,
 void waits_note_supply(const struct coordinator *co);
 int64_t waits_get_supplied(const struct coordinator *co); /* when; 0: never */
 
+/* Does the worker run on another host, or for a joiner? */
+bool waits_is_remote(const struct worker_slot *w);
+
 int waits_take_beat(struct worker_slot *w, const void *body, size_t n,
                     struct err *err);
 void waits_tick(const struct worker_slot *w, int64_t now_ns);

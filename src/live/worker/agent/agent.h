@@ -168,6 +168,10 @@ int agent_fail_unexpected(uint32_t type, struct err *err);
 int agent_set_environment(struct job *job, const struct join *j,
                           struct err *err);
 
+/* master.c: replaces JOIN_MASTER in the environment by MASTER_ADDR and the
+ * interface for gloo, each unless it is set. */
+int agent_find_master(struct err *err);
+
 /* socket.c */
 /* Listens, and names the socket in the environment. */
 int agent_listen(struct agent *a, struct err *err);

@@ -7,6 +7,7 @@
 #include "base/os/machine.h"
 #include "base/str.h"
 #include "core/job/program_env.h"
+#include "hosts/launch/send/bundle.h"
 #include "live/worker/agent/agent.h"
 #include "net/wire/join.h"
 
@@ -63,6 +64,8 @@ prepare_rank(struct err *err)
 {
     if (set_count("TORCH_NCCL_ASYNC_ERROR_HANDLING", 1, false) != 0)
         return err_nomem(err);
+    if (agent_find_master(err) != 0)
+        return -1;
     return program_env_add_hook(PROGRAM_HOOK_DDP, err);
 }
 
@@ -85,6 +88,17 @@ share_seeds(const struct program *p, const struct join *j, struct err *err)
                              : program_env_add_hook(PROGRAM_HOOK_SEEDS, err);
 }
 
+static void
+compare_package(const struct join *j, struct buf *notes)
+{
+    uint32_t own = j->package && j->local_rank == 0 ? bundle_hash_package() : 0;
+
+    if (own && own != j->package)
+        buf_adds(notes,
+                 "the Python package of ebsp on this host is another one than "
+                 "the coordinator's: install the same, or use --send-ebsp\n");
+}
+
 static int
 enter(struct program *p, const struct join *j, struct err *err)
 {
@@ -93,8 +107,10 @@ enter(struct program *p, const struct join *j, struct err *err)
                              : j->is_elsewhere ? PROGRAM_ON_HOST
                                                : PROGRAM_AT_HOME;
     int r = program_env_enter(p, j->program_env, site, &notes, err);
-    char *rest = notes.data;
+    char *rest;
 
+    compare_package(j, &notes);
+    rest = notes.data;
     if (r == 0 && program_env_shares_folder(j->program_env))
         dprintf(STDOUT_FILENO, JOIN_SHARED_FOLDER "\n");
     while (rest && *rest)
