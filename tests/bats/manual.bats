@@ -70,7 +70,7 @@ page_options() {
     sed 's/^[a-z]* /any /' known >anywhere
     # These are options of Slurm, pkg-config, pip and tar, and those of the hidden `ebsp worker`.
     printf '%s\n' 'any --'{gpus-per-node,ntasks-per-gpu,cflags,force-reinstall,no-deps,null} \
-        {any,worker}' --'{fetch,receive,tunnel-to,join-from-stdin} >other
+        {any,worker}' --'{fetch,hashes,receive,session,join-from-stdin} >other
     # The style sheet of reports has variables that look like options.
     find "$EBSP_SRCDIR"/{src,plugins,python} \( -name '*.[ch]' -o -name '*.py' \) \
         ! -path '*/report/style.c' -exec perl "$EBSP_SRCDIR/tests/bats/advised-options" {} + >advised
