@@ -23,10 +23,10 @@ struct piped {
 #define PIPED_CANNOT_RUN 127
 int piped_start(struct piped *p, const char *const *argv, bool is_quiet,
                 struct err *err);
+/* Like piped_start, with a pipe from its standard error, too. */
 int piped_start_with_errors(struct piped *p, const char *const *argv,
                             struct err *err);
-/* The same without another program: it returns in the child, too, with pid 0.
- */
+/* Like fork, with these three pipes; p->pid is 0 in the child. */
 int piped_fork(struct piped *p, struct err *err);
 /* Copies lines to this process' standard output, up to and including the first
  * one that begins with `start`.  False: the output has ended without one. */
