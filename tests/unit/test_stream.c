@@ -120,6 +120,7 @@ every_byte_arrives_once(void)
         }
     }
     ok(n_cuts > 10, "%d connections were lost", n_cuts);
+    is_int(stream_get_room(side[0].s), 0, "a closed stream takes no more");
     for (int i = 0; i < 2; i++)
         ok(is_closed(&side[i]) && side[i].n_taken == TOTAL && !side[i].is_wrong,
            "side %d has taken every byte once, and then the code", i);

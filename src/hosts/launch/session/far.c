@@ -18,8 +18,8 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
-/* The near end answers the first line within this time. */
-#define FIRST_WORD_NS (60 * NS_PER_S)
+/* The longest silence of the near end while the session cannot outlast one. */
+#define PATIENCE_NS (60 * NS_PER_S)
 /* The last output of a worker waits so long for a new connection. */
 #define LAST_WORD_NS (10 * NS_PER_S)
 
@@ -31,9 +31,10 @@ struct far {
     pid_t holder; /* the process that sshd has started for that connection */
     struct far_ends ends; /* of that connection */
     pid_t worker;         /* 0: it has ended */
-    bool is_dismissed;    /* nobody waits for the worker's output */
-    int status;           /* of the worker, once it has ended */
-    int64_t ended_ns;     /* when the worker has ended */
+    bool is_probe;
+    bool is_dismissed; /* nobody waits for the worker's output */
+    int status;        /* of the worker, once it has ended */
+    int64_t ended_ns;  /* when the worker has ended */
 };
 
 /* sshd takes a quarter of an hour to give up a connection that is silent. */
@@ -126,14 +127,18 @@ answer_call(struct far *f, int64_t now)
 
 /* ---- the worker's life --------------------------------------------------- */
 
-/* Until the near end has answered, it may end without a word. */
+/* Until the near end has answered, it may end without a word.  A probe has no
+ * time limit of its own. */
 static bool
-is_abandoned(const struct stream *s, int64_t now)
+is_abandoned(const struct far *f, int64_t now)
 {
-    return stream_was_aborted(s) ||
-           (!stream_has_heard(s) &&
-            (!stream_is_connected(s) ||
-             stream_get_silence(s, now) > FIRST_WORD_NS));
+    const struct stream *s = f->relay.stream;
+
+    if (stream_was_aborted(s))
+        return true;
+    if (stream_has_heard(s) && !f->is_probe)
+        return false;
+    return !stream_is_connected(s) || stream_get_silence(s, now) > PATIENCE_NS;
 }
 
 /* The guard of a program holds the worker's output open until all its processes
@@ -178,7 +183,7 @@ serve(struct far *f)
         now = clock_now_ns();
         if (relay_move(r, p, now, NULL) != 0)
             return;
-        if (is_abandoned(r->stream, now))
+        if (is_abandoned(f, now))
             dismiss(f, SIGKILL, now);
         if (p[RELAY_FDS].revents)
             answer_call(f, now);
@@ -221,6 +226,7 @@ session_fork_worker(struct join *j, struct err *err)
     if (r == 0 && worker.pid > 0) {
         f.relay.is_far = true;
         f.relay.is_spare = j->tunnel == JOIN_SPARE_TUNNEL;
+        f.is_probe = j->task == JOIN_PROBE;
         join_release(j);
         become_far_end(&f, &worker);
     }

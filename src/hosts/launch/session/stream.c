@@ -312,6 +312,8 @@ stream_send(struct stream *s, int64_t now)
 size_t
 stream_get_room(const struct stream *s)
 {
+    if (s->own_flags & CLOSED)
+        return 0;
     return STREAM_WINDOW - (size_t)(s->outbox.end - s->outbox.first);
 }
 

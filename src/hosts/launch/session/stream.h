@@ -54,6 +54,7 @@ bool stream_accept(struct stream *s, const uint8_t *bytes, size_t n);
 
 /* ---- bytes ---- */
 
+/* A stream that is closed has none. */
 size_t stream_get_room(const struct stream *s);
 /* Returns whether written bytes wait for the connection to take them. */
 bool stream_has_unsent(const struct stream *s);
