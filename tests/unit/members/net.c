@@ -340,6 +340,13 @@ conn_beat(struct conn *c)
     (void)c;
 }
 
+bool
+conn_resends_in_vain(const struct conn *c)
+{
+    (void)c;
+    return false;
+}
+
 const struct frame_head *
 conn_get_slow_frame(const struct conn *c, uint64_t *done)
 {
