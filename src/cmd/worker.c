@@ -6,6 +6,7 @@
 #include "base/str.h"
 #include "cmd/cmd.h"
 #include "hosts/launch/jump.h"
+#include "hosts/launch/piped.h"
 #include "hosts/launch/send/bundle.h"
 #include "hosts/launch/send/fetch.h"
 #include "hosts/launch/send/send.h"
@@ -99,6 +100,15 @@ greet(void)
     dprintf(STDOUT_FILENO, "%s", greeting);
 }
 
+/* A transfer on a host must not outlast a connection that has fallen silent. */
+static void
+limit_silence(void)
+{
+    piped_stop_blocking(STDIN_FILENO);
+    piped_stop_blocking(STDOUT_FILENO);
+    send_set_patience(SEND_PATIENCE_S);
+}
+
 static int
 run_receiver(const char *const *arg, int *status, struct err *err)
 {
@@ -107,6 +117,7 @@ run_receiver(const char *const *arg, int *status, struct err *err)
     greet();
     if (worker_echo(err) != 0)
         return -1;
+    limit_silence();
     return send_run_receiver(STDIN_FILENO, STDOUT_FILENO, err);
 }
 
@@ -127,6 +138,7 @@ run_giver(const char *const *arg, int *status, struct err *err)
     (void)arg;
     *status = 0;
     greet();
+    limit_silence();
     return fetch_run_giver(STDIN_FILENO, STDOUT_FILENO, err);
 }
 

@@ -48,13 +48,13 @@ ends() {
     [ "$status" -eq 0 ]
 }
 
-# counts_affected: the step without the share, and those that have taken its samples.
+# counts_affected ADVICE: the step without the share, and those that have taken its samples.
 counts_affected() {
     local n
     n=$(jq .verdict.affected_steps run/summary.json)
     ((n >= 2 && n <= 4))
     grep -q '^result: different from the script alone' log
-    grep -q "^$n steps were affected by a lost worker; .* ${SETTING[*]}\$" log
+    grep -q "^$n steps were affected by a lost worker; .*$1" log
 }
 
 is_undisturbed() {
@@ -70,7 +70,7 @@ is_undisturbed() {
     kill -KILL "$(agent_of 1)"
     touch go
     ends
-    counts_affected
+    counts_affected 'waits only while a connection lasts'
     expect 0 report run --text
     stdout_has 'steps were affected by a lost worker'
 }
@@ -83,7 +83,7 @@ is_undisturbed() {
     wait_for run/log 'cut rank=1' 60
     netns_up 1
     ends
-    counts_affected
+    counts_affected " ${SETTING[*]}\$"
 }
 
 # bats test_tags=extra
@@ -91,6 +91,18 @@ is_undisturbed() {
     starts_on_hosts "${SETTING[@]}"
     netns_down 1
     touch go
+    within 60 status_has '.workers[1].last_heard > 8'
+    netns_up 1
+    ends
+    is_undisturbed
+}
+
+# bats test_tags=extra
+@test "in a tunnel that setting also covers a dead ssh" {
+    starts_on_hosts "${SETTING[@]}" --tunnel always
+    netns_down 1
+    touch go
+    pkill -KILL -f "^ssh -F $sshd_dir/.* -- $(netns_address 1) "
     within 60 status_has '.workers[1].last_heard > 8'
     netns_up 1
     ends

@@ -204,6 +204,30 @@ prints=(sh -c '(until [ -e print ]; do sleep 0.1; done; seq "$0"; seq 3 >&2; tou
     kill -KILL $(processes_on 0)
 }
 
+# is_transferring FOLDER: a file is arriving there.
+is_transferring() { [ -n "$(find "$1" -name '.ebsp-sent-*' -type f -size +100k 2>/dev/null)" ]; }
+
+# bats test_tags=extra
+@test "sending and fetching outlast the death of ssh" {
+    mkdir project
+    head -c 3000000 /dev/urandom >project/data
+    netns_rate 0 8mbit
+    cd project
+    bg ../log nsenter --net="/proc/$(netns_pid c)/ns/net" -- "$EBSP" run -r ../run -p balance \
+        --ssh "$sshd_client" --hosts "$(netns_address 0):1" --send . -- \
+        sh -c 'cp data model && exec "$0" 3' "${shares[0]}"
+    run=$!
+    cd ..
+    within 60 is_transferring "$sshd_dir/home"
+    kill -KILL "$(ssh_to 0)"
+    within 60 is_transferring run/files
+    kill -KILL "$(processes_on 0 '^sshd.*@notty')"
+    ends_with 0
+    cmp project/data "run/files/$(netns_address 0)/model"
+    [ "$(grep -c 'ssh has died in a transfer' log)" -eq 2 ]
+    within 20 is_empty 0
+}
+
 # bats test_tags=extra
 @test "a host that has restarted gets a new worker" {
     start run -p balance:leave_out=0 -- "${shares[@]}"

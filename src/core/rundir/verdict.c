@@ -49,6 +49,7 @@ verdict_merge(struct verdict *v, const struct verdict *other)
     for (unsigned i = 0; i < other->n_reasons; i++)
         verdict_add(v, other->kind, other->reason[i]);
     v->is_beyond_check |= other->is_beyond_check;
+    v->was_patient |= other->was_patient;
     v->steps.cut += other->steps.cut;
     v->steps.compared += other->steps.compared;
     v->steps.watched += other->steps.watched;
@@ -65,13 +66,14 @@ verdict_to_json(const struct verdict *v)
             json_decref(reasons);
             return NULL;
         }
-    return json_pack(
-        "{s:s, s:o, s:I, s:{s:I, s:I, s:I}, s:I, s:b}", "result",
-        kinds[v->kind].key, "reasons", reasons, "untrained_samples",
-        (json_int_t)v->untrained, "steps", "cut", (json_int_t)v->steps.cut,
-        "compared", (json_int_t)v->steps.compared, "watched",
-        (json_int_t)v->steps.watched, "affected_steps",
-        (json_int_t)v->steps.affected, "beyond_check", v->is_beyond_check);
+    return json_pack("{s:s, s:o, s:I, s:{s:I, s:I, s:I}, s:I, s:b, s:b}",
+                     "result", kinds[v->kind].key, "reasons", reasons,
+                     "untrained_samples", (json_int_t)v->untrained, "steps",
+                     "cut", (json_int_t)v->steps.cut, "compared",
+                     (json_int_t)v->steps.compared, "watched",
+                     (json_int_t)v->steps.watched, "affected_steps",
+                     (json_int_t)v->steps.affected, "waits_for_silent",
+                     v->was_patient, "beyond_check", v->is_beyond_check);
 }
 
 static uint64_t
@@ -94,6 +96,7 @@ verdict_from_json(const json_t *object)
                                   .watched = get_count(steps, "watched")}};
 
     v.steps.affected = get_count(object, "affected_steps");
+    v.was_patient = json_is_true(json_object_get(object, "waits_for_silent"));
     v.is_beyond_check = json_is_true(json_object_get(object, "beyond_check"));
     for (int k = VERDICT_SAME; result && k <= VERDICT_DIFFERENT; k++)
         if (strcmp(result, kinds[k].key) == 0)
@@ -141,11 +144,15 @@ verdict_describe(const json_t *summary)
                          (unsigned long long)v.untrained,
                          v.untrained == 1 ? " was" : "s were");
     if (v.steps.affected > 0)
-        (void)str_printf(t.line[t.n++], VERDICT_CAP_LINE,
-                         "%llu step%s affected by a lost worker; to wait 10 "
-                         "minutes for a silent host, add --set "
-                         "faults.min_silence=600",
-                         (unsigned long long)v.steps.affected,
-                         v.steps.affected == 1 ? " was" : "s were");
+        (void)str_printf(
+            t.line[t.n++], VERDICT_CAP_LINE,
+            "%llu step%s affected by a lost worker; %s",
+            (unsigned long long)v.steps.affected,
+            v.steps.affected == 1 ? " was" : "s were",
+            v.was_patient
+                ? "faults.min_silence waits only while a connection lasts, and "
+                  "--tunnel always keeps it through a new address"
+                : "to wait 10 minutes for a silent host, add --set "
+                  "faults.min_silence=600");
     return t;
 }

@@ -30,6 +30,7 @@ struct verdict_steps {
 };
 
 struct verdict {
+    bool was_patient; /* the job has made the run wait for silent workers */
     enum verdict_kind kind;
     /* Clauses that can follow "because".  With VERDICT_SAME they name what is
      * left out, and can follow "apart from". */

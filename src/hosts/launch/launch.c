@@ -17,6 +17,7 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 /* After a refusal by an sshd the next tries follow after 0.5, 1, 2, 4, 4 ...
@@ -204,7 +205,7 @@ on_waited(uv_timer_t *timer)
 
 /* Queues the process again after a delay.  False: out of memory. */
 static bool
-retry_later(struct process *p)
+retry_later(struct process *p, const char *why)
 {
     int64_t ms = FIRST_WAIT_MS;
     char line[80];
@@ -220,8 +221,7 @@ retry_later(struct process *p)
     uv_timer_init(p->launcher->loop, p->wait);
     p->wait->data = p;
     loop_start_timer(p->wait, on_waited, ms);
-    (void)str_printf(line, sizeof line,
-                     "sshd refuses the connection, next try in %.1f s",
+    (void)str_printf(line, sizeof line, "%s, next try in %.1f s", why,
                      (double)ms / 1e3);
     p->launcher->h.on_line(p->launcher->ctx, p->join.rank, line);
     return true;
@@ -241,6 +241,26 @@ was_refused(struct process *p, int64_t status, int signal)
     if (g->limit >= g->n_starting)
         g->limit = g->n_starting > 1 ? g->n_starting - 1 : 1;
     return p->n_refusals < MAX_REFUSALS;
+}
+
+/* A transfer begins again when its ssh has died, and skips the files that have
+ * arrived.  The host may be out of reach for the first tries. */
+static bool
+has_broken_off(struct process *p, int status, int signal)
+{
+    if (p->step == REMOTE_WORK || p->cancelled || p->refused.code != ERR_OK ||
+        p->n_refusals >= MAX_REFUSALS ||
+        !ssh_has_died(W_EXITCODE(status, signal)))
+        return false;
+    if (p->state != SUPPLYING)
+        return p->has_broken_off;
+    remotes_note(
+        p->launcher->options.remotes, true,
+        "%s: ssh has died in a transfer of files, which is tried again",
+        p->host);
+    *p->remote->progress = '\0';
+    p->has_broken_off = true;
+    return true;
 }
 
 /* Returns whether the session has ended as planned, and another one follows. */
@@ -294,7 +314,10 @@ on_exit_of(void *ctx, int64_t status, int signal)
         start_queued(p->launcher);
         return;
     }
-    if (was_refused(p, status, signal) && retry_later(p)) {
+    if ((was_refused(p, status, signal) &&
+         retry_later(p, "sshd refuses the connection")) ||
+        (has_broken_off(p, (int)status, signal) &&
+         retry_later(p, "ssh has failed"))) {
         start_queued(p->launcher);
         return;
     }

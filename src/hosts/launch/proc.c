@@ -191,8 +191,8 @@ count_child(void *ctx, pid_t pid)
 }
 
 /* OpenSSH gives such a process the title "sshd: USER@notty". */
-pid_t
-proc_find_own_sshd(pid_t pid)
+void
+proc_end_own_sshd(pid_t pid)
 {
     struct buf title = BUF_INIT(MAX_FILE);
     struct found f = {0};
@@ -204,7 +204,8 @@ proc_find_own_sshd(pid_t pid)
         each_process(count_child, &f);
     }
     buf_release(&title);
-    return f.n == 1 ? f.parent : 0;
+    if (f.n == 1)
+        (void)kill(f.parent, SIGTERM);
 }
 
 static void

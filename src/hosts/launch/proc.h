@@ -28,9 +28,9 @@ size_t proc_marked(const char *marker, pid_t *to, size_t cap);
 bool proc_get_start(pid_t pid, uint64_t *start);
 /* Is it a child of `ancestor`, or of one of its descendants? */
 bool proc_descends(pid_t pid, pid_t ancestor);
-/* Returns the parent of a process if that is the sshd of one connection, and
- * serves no terminal and no other command; else 0. */
-pid_t proc_find_own_sshd(pid_t pid);
+/* Ends the parent of a process if that is the sshd of one connection, and
+ * serves no terminal and no other command. */
+void proc_end_own_sshd(pid_t pid);
 /* Sends a signal to all descendants of this process. */
 void proc_signal_descendants(int signum);
 /* Resident bytes and open descriptors; false: it has ended. */

@@ -4,6 +4,7 @@
 #include "hosts/launch/process.h"
 
 #include "base/str.h"
+#include "hosts/launch/route.h"
 #include "net/wire/msg_servers.h"
 
 #include <stdlib.h>
@@ -60,10 +61,16 @@ on_audible(struct process *p, const char *text)
     p->session.is_silent = false;
 }
 
+/* If this machine has lost its address, the worker's own connection has died,
+ * too, and a byte tells it so (io/uplink.c).  After a mere outage that
+ * connection may still deliver what the run waits for. */
 static void
 on_replaced(struct process *p, const char *text)
 {
     on_audible(p, text);
+    if (p->join.tunnel == JOIN_SPARE_TUNNEL &&
+        route_try_listen(p->join.host, 0, NULL) != 0)
+        (void)child_write(p->child, "\n", 1, NULL);
     if (!p->cancelled)
         tell(p, "a new one has reached the same process");
 }

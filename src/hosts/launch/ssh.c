@@ -8,8 +8,10 @@
 
 #include <assert.h>
 #include <ctype.h>
+#include <signal.h>
 #include <stddef.h>
 #include <string.h>
+#include <sys/wait.h>
 
 #define MAX_WORDS 64
 
@@ -37,10 +39,10 @@ static const char *const options[] = {
 };
 
 /* Routers forget connections that are idle for half a minute.  A transfer
- * outlasts two minutes of silence.  ssh takes the first value of an option, so
+ * outlasts a minute of silence.  ssh takes the first value of an option, so
  * those of --ssh have priority. */
 static const char *const keep_alive[] = {"-oServerAliveInterval=10",
-                                         "-oServerAliveCountMax=12"};
+                                         "-oServerAliveCountMax=6"};
 
 /* ---- options of the user ------------------------------------------------- */
 
@@ -314,6 +316,13 @@ find_meaning(const struct child *c)
     while (!has_printed(c, m->text))
         m++;
     return m;
+}
+
+bool
+ssh_has_died(int status)
+{
+    return WIFSIGNALED(status) ? WTERMSIG(status) != SIGPIPE
+                               : WEXITSTATUS(status) == SSH_FAILED;
 }
 
 bool

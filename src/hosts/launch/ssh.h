@@ -63,6 +63,10 @@ enum err_code ssh_explain(const struct ssh *s, const char *host, int status,
                           bool greeted, bool sends_ebsp, const struct child *c,
                           struct buf *to);
 
+/* Returns whether this status of waitpid means that ssh was killed, or has lost
+ * its connection. */
+bool ssh_has_died(int status);
+
 /* ssh has ended with this status before the greeting of ebsp: returns whether
  * an sshd has closed the connection before the login, as it does when too many
  * begin at the same time.  The next try may succeed. */

@@ -10,6 +10,7 @@
 #include "hosts/launch/send/manifest.h"
 #include "hosts/launch/send/owner.h"
 #include "hosts/launch/send/place.h"
+#include "hosts/launch/ssh.h"
 #include "net/wire/join.h"
 
 #include <libgen.h>
@@ -321,8 +322,10 @@ int
 fetch_run_fetcher(struct fetch_task t, const char *const *ssh, int *status,
                   struct err *err)
 {
-    struct fetch_result result;
+    struct fetch_result result = {0};
+    struct err why = ERR_INIT;
     struct piped giver;
+    bool has_greeted;
     int r = 0;
 
     t.on_begin = announce;
@@ -330,12 +333,15 @@ fetch_run_fetcher(struct fetch_task t, const char *const *ssh, int *status,
     if (piped_start(&giver, ssh, false, err) != 0)
         return -1;
     set_alarm();
-    if (piped_pass_lines(&giver, JOIN_GREETING)) {
-        r = fetch_take(&t, giver.from, giver.to, &result, err);
-        ticker_stop(ticker);
-        fetch_tell(&t, &result);
-        buf_release(&result.left);
-    }
+    has_greeted = piped_pass_lines(&giver, JOIN_GREETING);
+    if (has_greeted)
+        r = fetch_take(&t, giver.from, giver.to, &result, &why);
+    ticker_stop(ticker);
     *status = piped_wait(&giver);
-    return r;
+    if (r != 0 && ssh_has_died(*status)) /* the launcher tries again */
+        r = 0;
+    else if (has_greeted)
+        fetch_tell(&t, &result);
+    buf_release(&result.left);
+    return r == 0 ? 0 : err_set(err, why.code, "%s", why.text);
 }

@@ -13,6 +13,7 @@
 #include "hosts/launch/send/copy.h"
 #include "hosts/launch/send/place.h"
 #include "hosts/launch/send/request.h"
+#include "net/wire/join.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -187,11 +188,24 @@ put(const struct receiver *r, struct send_file *f, struct err *err)
 static int
 receive_wanted(struct receiver *r, struct send_manifest *m, struct err *err)
 {
+    struct send_names edited = {0};
+
     if (send_write_block(r->out, r->wanted.data, m->n, err) != 0)
         return -1;
-    for (size_t i = 0; i < m->n; i++)
+    for (size_t i = 0; i < m->n; i++) {
+        uint64_t listed = m->v[i].hash;
+
         if (r->wanted.data[i] == SEND_WANTED && put(r, &m->v[i], err) != 0)
             return -1;
+        if (m->v[i].hash != listed)
+            send_names_add(&edited, m->v[i].name);
+    }
+    if (edited.n > 0)
+        dprintf(STDERR_FILENO,
+                JOIN_WARNING
+                "these files have changed since the command began, "
+                "and this host has got them as they are now: %s\n",
+                edited.text);
     return 0;
 }
 
@@ -230,16 +244,19 @@ receive_fetched(struct receiver *r, struct err *err)
 {
     struct send_manifest m = {0};
     double need;
-    int x = -1;
+    int x;
 
-    if (read_manifest(r->in, &m, err) == 0 &&
-        judge_all(r, &m, judge_fetched, &need, err) == 0) {
+    send_set_patience(0); /* the sender reads all these files first */
+    x = read_manifest(r->in, &m, err);
+    send_set_patience(SEND_PATIENCE_S);
+    if (x == 0 && (x = judge_all(r, &m, judge_fetched, &need, err)) == 0) {
         bool has_room = need <= (double)send_get_room(r->copy->root);
 
         for (size_t i = 0; !has_room && i < m.n; i++)
             if (r->wanted.data[i] == SEND_WANTED)
                 r->wanted.data[i] = SEND_KEPT;
-        if (receive_wanted(r, &m, err) == 0)
+        x = receive_wanted(r, &m, err);
+        if (x == 0)
             x = survey(r, &m, RECORD_FETCHED, err);
     }
     send_manifest_release(&m);

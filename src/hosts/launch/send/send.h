@@ -99,6 +99,11 @@ bool send_is_private_folder(const char *path, size_t n);
 int send_write_block(int fd, const void *bytes, size_t n, struct err *err);
 /* Replaces the content of `to`; a block above to->max is an error. */
 int send_read_block(int fd, struct buf *to, struct err *err);
+/* From now on both fail when a descriptor that does not block has stood still
+ * for so long; 0: never.  A host waits longer than ssh does (launch/ssh.c), so
+ * a transfer that it gives up has been begun again. */
+void send_set_patience(int seconds);
+#define SEND_PATIENCE_S 80
 
 /* ---- content.c ----------------------------------------------------------- */
 

@@ -14,7 +14,7 @@
 #include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
-#include <string.h>
+#include <stdlib.h>
 #include <sys/prctl.h>
 #include <unistd.h>
 
@@ -29,8 +29,7 @@ struct far {
     int listener;
     int attached; /* the call of the process whose connection is used; or -1 */
     pid_t holder; /* the process that sshd has started for that connection */
-    struct far_ends ends; /* of that connection */
-    pid_t worker;         /* 0: it has ended */
+    pid_t worker; /* 0: it has ended */
     bool is_probe;
     bool is_dismissed; /* nobody waits for the worker's output */
     int status;        /* of the worker, once it has ended */
@@ -42,11 +41,9 @@ static void
 end_silent_sshd(const struct far *f, int64_t now)
 {
     const struct stream *s = f->relay.stream;
-    bool is_silent = stream_is_connected(s) && stream_get_uptime(s, now) < 0;
-    pid_t sshd = is_silent ? proc_find_own_sshd(f->holder) : 0;
 
-    if (sshd > 0)
-        (void)kill(sshd, SIGTERM);
+    if (stream_is_connected(s) && stream_get_uptime(s, now) < 0)
+        proc_end_own_sshd(f->holder);
 }
 
 static void
@@ -71,25 +68,24 @@ dismiss(struct far *f, int signum, int64_t now)
 
 /* ---- connections --------------------------------------------------------- */
 
+/* The line also names the host's address that the first ssh has reached. */
 static void
 use_connection(struct far *f, int in, int out, int64_t now)
 {
+    const char *ends = getenv("SSH_CONNECTION");
+    char address[64] = "";
+
+    if (ends)
+        (void)sscanf(ends, "%*s %*s %63s", address);
     dprintf(out, "\n" SESSION_READY "%s %u %s\n", f->name, f->relay.port,
-            f->ends.host);
+            address);
     stream_connect(f->relay.stream, in, out, now);
 }
 
-/* If ssh comes from another address, the worker's own connection has died, too.
- * After a mere outage that connection may still deliver what the run waits for.
- */
 static void
 attach(struct far *f, const struct far_call *call, int64_t now)
 {
     end_silent_sshd(f, now);
-    if (f->relay.is_spare &&
-        strncmp(f->ends.client, call->ends.client, sizeof f->ends.client) != 0)
-        (void)!write(f->relay.fd[RELAY_TEXT_OUT], "\n", 1);
-    memcpy(f->ends.client, call->ends.client, sizeof f->ends.client);
     piped_close(&f->attached);
     f->attached = call->fd;
     f->holder = call->pid;
@@ -202,7 +198,6 @@ become_far_end(struct far *f, const struct piped *worker)
     proc_set_title("ebsp-session");
     (void)dup2(nowhere, STDERR_FILENO);
     f->holder = getpid();
-    f->ends = far_get_ends();
     f->worker = worker->pid;
     relay_set_fd(&f->relay, RELAY_TEXT_OUT, worker->to);
     relay_set_fd(&f->relay, RELAY_TEXT_IN, worker->from);

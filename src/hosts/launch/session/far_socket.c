@@ -14,7 +14,6 @@
 #include <poll.h>
 #include <stddef.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/un.h>
@@ -29,32 +28,18 @@
 struct letter {
     struct msghdr m;
     struct iovec part;
-    struct {
-        uint8_t wish;
-        struct far_ends ends;
-    } text;
+    uint8_t wish;
     _Alignas(struct cmsghdr) char rights[CMSG_SPACE(2 * sizeof(int))];
 };
 
 static void
 letter_init(struct letter *l)
 {
-    *l = (struct letter){.part = {&l->text, sizeof l->text},
+    *l = (struct letter){.part = {&l->wish, 1},
                          .m = {.msg_iov = &l->part,
                                .msg_iovlen = 1,
                                .msg_control = l->rights,
                                .msg_controllen = sizeof l->rights}};
-}
-
-struct far_ends
-far_get_ends(void)
-{
-    const char *text = getenv("SSH_CONNECTION");
-    struct far_ends ends = {"", ""};
-
-    if (text)
-        (void)sscanf(text, "%63s %*s %63s", ends.client, ends.host);
-    return ends;
 }
 
 bool
@@ -126,17 +111,16 @@ read_wish(struct far_call *call)
 
     letter_init(&l);
     if (poll(&p, 1, WISH_MS) != 1 ||
-        recvmsg(call->fd, &l.m, MSG_CMSG_CLOEXEC) != sizeof l.text)
+        recvmsg(call->fd, &l.m, MSG_CMSG_CLOEXEC) != 1)
         return false;
     rights = CMSG_FIRSTHDR(&l.m);
     if (rights && rights->cmsg_type == SCM_RIGHTS)
         memcpy(fd, CMSG_DATA(rights), rights->cmsg_len - CMSG_LEN(0));
-    call->wish = (enum far_wish)l.text.wish;
-    call->ends = l.text.ends;
+    call->wish = (enum far_wish)l.wish;
     call->in = fd[0];
     call->out = fd[1];
-    return l.text.wish == FAR_ATTACH ? fd[1] >= 0
-                                     : l.text.wish <= FAR_RESUME && fd[0] < 0;
+    return l.wish == FAR_ATTACH ? fd[1] >= 0
+                                : l.wish <= FAR_RESUME && fd[0] < 0;
 }
 
 bool
@@ -174,8 +158,7 @@ call_on(const char *name, enum far_wish wish)
     struct letter l;
 
     letter_init(&l);
-    l.text.wish = (uint8_t)wish;
-    l.text.ends = far_get_ends();
+    l.wish = (uint8_t)wish;
     rights = CMSG_FIRSTHDR(&l.m);
     *rights = (struct cmsghdr){.cmsg_len = CMSG_LEN(sizeof connection),
                                .cmsg_level = SOL_SOCKET,
@@ -185,7 +168,7 @@ call_on(const char *name, enum far_wish wish)
         l.m.msg_controllen = 0;
     if (fd >= 0 &&
         (connect(fd, (struct sockaddr *)&a, make_address(&a, name)) != 0 ||
-         get_peer(fd) < 0 || sendmsg(fd, &l.m, MSG_NOSIGNAL) != sizeof l.text))
+         get_peer(fd) < 0 || sendmsg(fd, &l.m, MSG_NOSIGNAL) != 1))
         piped_close(&fd);
     return fd;
 }

@@ -21,22 +21,14 @@ enum far_wish {
     FAR_RESUME   /* another launcher has started a worker of this run */
 };
 
-/* The addresses of an ssh connection, as sshd names them; "": not known. */
-struct far_ends {
-    char client[64], host[64];
-};
-
 /* The caller waits until `fd` is closed, or the call is declined. */
 struct far_call {
     enum far_wish wish;
     int fd;
     pid_t pid;
-    int in, out;          /* of a new connection; else -1 */
-    struct far_ends ends; /* of the caller's ssh connection */
+    int in, out; /* of a new connection; else -1 */
 };
 
-/* Returns the ends of this process' ssh connection. */
-struct far_ends far_get_ends(void);
 bool far_socket_is_name(const char *name);
 
 /* Returns a listening socket that does not block, or -1. */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Whether a run in lockstep trains what its script trains alone.  The programs
  * examine their losses, and the coordinator knows how the gradients travel. */
+#include "base/clock.h"
 #include "live/coordinator/coordinator_impl.h"
 
 /* A step counts once, however many members and passes report it. */
@@ -20,6 +21,8 @@ count_affected(struct coordinator *co)
 
     co->verdict.steps.affected += step != co->lockstep.affected_step;
     co->lockstep.affected_step = step;
+    co->verdict.was_patient =
+        coordinator_faults(co)->silence.least_ns >= 60 * NS_PER_S;
 }
 
 void
