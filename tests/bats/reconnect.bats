@@ -229,6 +229,25 @@ is_transferring() { [ -n "$(find "$1" -name '.ebsp-sent-*' -type f -size +100k 2
 }
 
 # bats test_tags=extra
+@test "a transfer that stands still leaves no process, and no lock, on its host" {
+    sshd_extra='ForceCommand EBSP_TEST_SECOND=50 exec sh -c "$SSH_ORIGINAL_COMMAND"'
+    : >"$sshd_dir/ssh_config"
+    start_sshd --netns "$(netns_pid 0)" "$(netns_address 0)"
+    mkdir project
+    head -c 3000000 /dev/urandom >project/data
+    netns_rate 0 8mbit
+    bg log nsenter --net="/proc/$(netns_pid c)/ns/net" -- "$EBSP" run -r run -p balance \
+        --ssh "$sshd_client" --hosts "$(netns_address 0):1" --send project -- "${shares[0]}" 3
+    run=$!
+    within 60 is_transferring "$sshd_dir/home"
+    ssh=$(ssh_to 0)
+    kill -STOP "$ssh"
+    within 30 is_empty 0
+    kill -CONT "$ssh"
+    ends_with 0
+}
+
+# bats test_tags=extra
 @test "a host that has restarted gets a new worker" {
     start run -p balance:leave_out=0 -- "${shares[@]}"
     # shellcheck disable=SC2046 # one word for each
