@@ -229,8 +229,8 @@ session_fork_worker(struct join *j, struct err *err)
         dprintf(
             STDOUT_FILENO, JOIN_WARNING
             "an earlier worker of this run was still waiting on its host, and "
-            "was ended; a checkpoint that it has left there may be newer than "
-            "this one (see ebsp-hosts(5))\n");
+            "was ended; a script in lockstep leaves its last state there for "
+            "--resume, in ~/.local/state/ebsp (see ebsp-hosts(5))\n");
     j->tunnel_port = f.relay.port;
     piped_close(&f.listener);
     relay_release(&f.relay);
