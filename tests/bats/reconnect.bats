@@ -212,12 +212,10 @@ is_transferring() { [ -n "$(find "$1" -name '.ebsp-sent-*' -type f -size +100k 2
     mkdir project
     head -c 3000000 /dev/urandom >project/data
     netns_rate 0 8mbit
-    cd project
-    bg ../log nsenter --net="/proc/$(netns_pid c)/ns/net" -- "$EBSP" run -r ../run -p balance \
-        --ssh "$sshd_client" --hosts "$(netns_address 0):1" --send . -- \
+    bg log nsenter --net="/proc/$(netns_pid c)/ns/net" -- "$EBSP" run -r run -p balance \
+        --ssh "$sshd_client" --hosts "$(netns_address 0):1" --send project -- \
         sh -c 'cp data model && exec "$0" 3' "${shares[0]}"
     run=$!
-    cd ..
     within 60 is_transferring "$sshd_dir/home"
     kill -KILL "$(ssh_to 0)"
     within 60 is_transferring run/files

@@ -17,12 +17,10 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
-/* After a refusal by an sshd the next tries follow after 0.5, 1, 2, 4, 4 ...
+/* After a failure of ssh the next tries follow after 0.5, 1, 2, 4, 4 ...
  * seconds. */
-#define MAX_REFUSALS  7
 #define FIRST_WAIT_MS 500
 #define LAST_WAIT_MS  4000
 #define MAX_NOISE     1000 /* lines before the greeting */
@@ -213,9 +211,9 @@ retry_later(struct process *p, const char *why)
     p->wait = mem_alloc(1, sizeof *p->wait);
     if (!p->wait)
         return false;
-    for (int i = 0; i < p->n_refusals && ms < LAST_WAIT_MS; i++)
+    for (int i = 0; i < p->n_retries && ms < LAST_WAIT_MS; i++)
         ms *= 2;
-    p->n_refusals++;
+    p->n_retries++;
     set_state(p, QUEUED);
     p->child = NULL; /* frees itself afterwards */
     uv_timer_init(p->launcher->loop, p->wait);
@@ -224,42 +222,6 @@ retry_later(struct process *p, const char *why)
     (void)str_printf(line, sizeof line, "%s, next try in %.1f s", why,
                      (double)ms / 1e3);
     p->launcher->h.on_line(p->launcher->ctx, p->join.rank, line);
-    return true;
-}
-
-/* Too many logins at the same time, by this launcher or others: limits the
- * gateway to fewer than are starting. */
-static bool
-was_refused(struct process *p, int64_t status, int signal)
-{
-    struct gateway *g = p->ssh_path ? p->ssh_path->gateway : NULL;
-
-    if (p->state != STARTING || !is_remote(p) || is_step(p) || signal != 0 ||
-        p->refused.code != ERR_OK || !ssh_was_refused(p->child, (int)status))
-        return false;
-    /* NOLINTNEXTLINE(*NullDereference): ssh starts only with a path. */
-    if (g->limit >= g->n_starting)
-        g->limit = g->n_starting > 1 ? g->n_starting - 1 : 1;
-    return p->n_refusals < MAX_REFUSALS;
-}
-
-/* A transfer begins again when its ssh has died, and skips the files that have
- * arrived.  The host may be out of reach for the first tries. */
-static bool
-has_broken_off(struct process *p, int status, int signal)
-{
-    if (p->step == REMOTE_WORK || p->cancelled || p->refused.code != ERR_OK ||
-        p->n_refusals >= MAX_REFUSALS ||
-        !ssh_has_died(W_EXITCODE(status, signal)))
-        return false;
-    if (p->state != SUPPLYING)
-        return p->has_broken_off;
-    remotes_note(
-        p->launcher->options.remotes, true,
-        "%s: ssh has died in a transfer of files, which is tried again",
-        p->host);
-    *p->remote->progress = '\0';
-    p->has_broken_off = true;
     return true;
 }
 
@@ -299,6 +261,7 @@ on_exit_of(void *ctx, int64_t status, int signal)
 {
     struct process *p = ctx;
     struct buf how = BUF_INIT(4096);
+    const char *why;
     enum err_code code;
 
     session_watch_read(p->session.watch);
@@ -314,10 +277,8 @@ on_exit_of(void *ctx, int64_t status, int signal)
         start_queued(p->launcher);
         return;
     }
-    if ((was_refused(p, status, signal) &&
-         retry_later(p, "sshd refuses the connection")) ||
-        (has_broken_off(p, (int)status, signal) &&
-         retry_later(p, "ssh has failed"))) {
+    why = process_judge_retry(p, (int)status, signal);
+    if (why && retry_later(p, why)) {
         start_queued(p->launcher);
         return;
     }

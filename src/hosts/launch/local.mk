@@ -17,6 +17,7 @@ libebsp_a_SOURCES += \
 	src/hosts/launch/process.h \
 	src/hosts/launch/remote.c src/hosts/launch/remote.h \
 	src/hosts/launch/reports.c \
+	src/hosts/launch/retries.c \
 	src/hosts/launch/route.c src/hosts/launch/route.h \
 	src/hosts/launch/send/block.c \
 	src/hosts/launch/send/bundle.c src/hosts/launch/send/bundle.h \

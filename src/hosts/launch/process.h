@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Shared by launch.c, command.c, explain.c and reports.c. */
+/* A launcher and its processes, for the files that make up the launcher. */
 #ifndef EBSP_HOSTS_LAUNCH_PROCESS_H
 #define EBSP_HOSTS_LAUNCH_PROCESS_H
 
@@ -46,7 +46,7 @@ struct process {
     struct child *child;  /* NULL while QUEUED */
     const struct ssh_path *ssh_path; /* NULL: not known yet */
     uv_timer_t *wait;                /* delays a QUEUED process; or NULL */
-    int n_refusals;        /* by an sshd, and other tries that were repeated */
+    int n_retries;
     bool has_broken_off;   /* a transfer of files has */
     int n_lines;           /* while STARTING */
     struct err refused;    /* why it was killed before it joined */
@@ -99,6 +99,9 @@ void process_take_report(void *ctx, enum session_report kind, const char *text);
 struct child *process_start_child(struct process *p,
                                   const struct child_handlers *h,
                                   struct err *err);
+/* Its child has ended so.  Returns the reason to start that again, or NULL
+ * (retries.c). */
+const char *process_judge_retry(struct process *p, int status, int signal);
 /* Appends how its child has ended, and returns the exit status for a run that
  * ends because of it (explain.c). */
 enum err_code process_explain_end(const struct process *p, int64_t status,
