@@ -29,6 +29,9 @@ processes_on() {
 is_empty() { [ -z "$(processes_on "$1")" ]; }
 ssh_to() { processes_on c "^ssh .* -- $(netns_address "$1") "; }
 
+# kill_sshd I: those of its connections.  An earlier one may be ending by itself.
+kill_sshd() { processes_on "$1" '^sshd.*@notty' | xargs kill -KILL || true; }
+
 # start COMMAND ARG...: a run without an end, until worker 0 has pushed.
 start() {
     bg log nsenter --net="/proc/$(netns_pid c)/ns/net" -- "$EBSP" "$1" -r run \
@@ -72,9 +75,9 @@ prints=(sh -c '(until [ -e print ]; do sleep 0.1; done; seq "$0"; seq 3 >&2; tou
     kill -STOP "$ssh" # so that it dies with a part of the output
     touch print
     within 20 test -e printed
-    kill -KILL "$ssh"
+    kill -KILL "$ssh" || is_dead "$ssh" # a slow machine has replaced it by now
     within 20 has_reached 1
-    kill -KILL "$(processes_on 0 '^sshd.*@notty')"
+    kill_sshd 0
     within 20 has_reached 2
     works 0
     ends_whole
@@ -219,7 +222,7 @@ is_transferring() { [ -n "$(find "$1" -name '.ebsp-sent-*' -type f -size +100k 2
     within 60 is_transferring "$sshd_dir/home"
     kill -KILL "$(ssh_to 0)"
     within 60 is_transferring run/files
-    kill -KILL "$(processes_on 0 '^sshd.*@notty')"
+    kill_sshd 0
     ends_with 0
     cmp project/data "run/files/$(netns_address 0)/model"
     [ "$(grep -c 'ssh has died in a transfer' log)" -eq 2 ]

@@ -46,12 +46,12 @@ struct process {
     struct child *child;  /* NULL while QUEUED */
     const struct ssh_path *ssh_path; /* NULL: not known yet */
     uv_timer_t *wait;                /* delays a QUEUED process; or NULL */
-    int n_retries;
-    bool has_broken_off;   /* a transfer of files has */
-    int n_lines;           /* while STARTING */
-    struct err refused;    /* why it was killed before it joined */
-    struct remote *remote; /* of a host that ssh reaches; or NULL */
-    enum remote_step step; /* what `child` does */
+    int n_retries;                   /* after failures of ssh (retries.c) */
+    bool has_broken_off;             /* ssh has died in one of its transfers */
+    int n_lines;                     /* while STARTING */
+    struct err refused;              /* why it was killed before it joined */
+    struct remote *remote;           /* of a host that ssh reaches; or NULL */
+    enum remote_step step;           /* what `child` does */
     struct process_session session;
     char host[];
 };
