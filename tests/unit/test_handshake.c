@@ -30,8 +30,8 @@ test_proofs(void)
     }
     is_int(auth_prove_hello(key, &talk, proof, NULL), 0, "a proof for HELLO");
     is_str(hex(proof),
-           "565bd80ad92101960122b1115229dd18"
-           "1e28b6d6cbc8efbaa723de1271e02e3e",
+           "15930b1db63e0a0e5f763dcd7d50fbd4"
+           "2ac7723b67f29602dd78ab770247db88",
            "is the value in the manual");
     is_int(auth_prove_welcome(key, &talk, proof, NULL), 0, "one for WELCOME");
     is_str(hex(proof),

@@ -471,8 +471,8 @@ test_ways(void)
            GATEWAY_CAP_NAME - 1, "a long one is cut");
 
     ok(argv && !strcmp(argv[5], "1") && !strcmp(argv[6], "-G") &&
-           !strcmp(argv[17], "ada@::1") && !argv[18],
-       "ssh is asked with its own options");
+           !strcmp(argv[8], "ada@::1") && !argv[9],
+       "ssh is asked with the user's options only");
     ok(!ssh_config_argv(other, "a"), "another program is not asked");
     mem_free(argv);
     ssh_free(ssh);

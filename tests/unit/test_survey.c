@@ -179,6 +179,7 @@ begin(unsigned deaf_ranks, unsigned mute_ranks)
     }
     EACH_SLOT (w, &co) {
         w->conn = (struct conn *)w;
+        w->address = coordinator_get_address(&co, w->conn);
         w->lockstep.is_member = true;
         survey_on_attach(w);
     }
