@@ -146,6 +146,21 @@ rescues() {
 }
 
 # bats test_tags=extra
+@test "a later run from that folder leaves the copy of a rescued run alone" {
+    make_hosts 1
+    begin 'arrays 5 pass' 0 --hosts "$hosts" --send laptop
+    lose_coordinator
+    gives_up
+    in_netns c nft delete table ip lost
+    echo later >laptop/mark
+    "${at_home[@]}" "$EBSP" run -r later -p balance --ssh "$sshd_client" --hosts "$hosts" \
+        --send laptop -- "$EBSP_BUILDDIR/tests/tools/shares" 3 2>later.log
+    grep -q 'has its own copy of the folder' later.log
+    [ ! -e "$(jq -r .chdir "$left/rescue.json")/mark" ]
+    cmp laptop/rescued.py "$(jq -r .chdir "$left/rescue.json")/rescued.py"
+}
+
+# bats test_tags=extra
 @test "a PyTorch loop is rescued in the first pass of an epoch" {
     needs torch
     rescues 'plain 4 pass' 4

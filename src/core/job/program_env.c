@@ -150,14 +150,41 @@ program_env_place(const char *text, const char *dir, const char *claim,
 
 /* ---- entering ------------------------------------------------------------ */
 
+/* Returns -1 also if there is no copy; *claim is NULL then. */
+static int
+open_claim(const json_t *env, const char **claim)
+{
+    char *path;
+    int fd;
+
+    *claim = json_string_value(json_object_get(env, "claim"));
+    path = *claim ? fs_home(*claim) : NULL;
+    fd = path ? open(path, O_RDWR | O_CLOEXEC) : -1;
+    mem_free(path);
+    return fd;
+}
+
+void
+program_env_keep_copy(const char *text, const char *run)
+{
+    json_t *v = json_loads(text, 0, NULL);
+    const char *claim;
+    int fd = open_claim(v, &claim);
+
+    if (fd >= 0) {
+        (void)fs_write_all(fd, run, strlen(run) + 1, NULL);
+        close(fd);
+    }
+    json_decref(v);
+}
+
 /* The descriptor stays open, because the lock ends with it. */
 int
 program_env_hold_copy(const char *text, struct err *err)
 {
     json_t *v = json_loads(text, 0, NULL);
-    const char *claim = json_string_value(json_object_get(v, "claim"));
-    char *path = claim ? fs_home(claim) : NULL;
-    int fd = path ? open(path, O_RDWR | O_CLOEXEC) : -1, r = 0;
+    const char *claim;
+    int fd = open_claim(v, &claim), r = 0;
 
     if (claim && fd < 0)
         r = err_set(err, ERR_CONFIG,
@@ -168,7 +195,6 @@ program_env_hold_copy(const char *text, struct err *err)
         (void)flock(fd, LOCK_SH);
         (void)!ftruncate(fd, 1);
     }
-    mem_free(path);
     json_decref(v);
     return r;
 }

@@ -40,6 +40,9 @@ char *program_env_place(const char *text, const char *dir, const char *claim,
 /* Marks that copy as used by this process, until it ends.  Without a copy it
  * does nothing. */
 int program_env_hold_copy(const char *text, struct err *err);
+/* Keeps that copy from other runs for as long as this run directory exists on
+ * the host. */
+void program_env_keep_copy(const char *text, const char *run);
 
 enum program_site { PROGRAM_AT_HOME, PROGRAM_ON_HOST, PROGRAM_AT_JOINER };
 

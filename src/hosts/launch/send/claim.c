@@ -44,6 +44,14 @@ claim_exists(const char *copy, const char *name)
     return fs_exists(get_path(path, copy, name));
 }
 
+static bool
+names_folder(int fd)
+{
+    char path[PATH_MAX] = "";
+
+    return pread(fd, path, sizeof path - 1, 0) > 1 && fs_is_dir(path);
+}
+
 struct claims
 claims_read(const char *copy)
 {
@@ -61,6 +69,7 @@ claims_read(const char *copy)
         if (fd < 0)
             continue;
         all.are_unused &= lseek(fd, 0, SEEK_END) == 0;
+        all.are_rescued |= names_folder(fd);
         all.are_locked |=
             fs_lock(fd, path, &lock, NULL) == 0 && lock == FS_LOCKED_BY_OTHER;
         close(fd);

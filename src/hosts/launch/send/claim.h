@@ -2,7 +2,8 @@
 /* A claim says that a copy of a folder is in use.  It is a file in the copy,
  * one for each name by which the owner knows the host, and lasts from the
  * sending to the end of the fetch.  Each worker holds a shared lock on it, and
- * leaves a byte in it. */
+ * leaves a byte in it.  One that leaves a checkpoint on its host writes the
+ * path of that run directory into it. */
 #ifndef EBSP_HOSTS_LAUNCH_SEND_CLAIM_H
 #define EBSP_HOSTS_LAUNCH_SEND_CLAIM_H
 
@@ -14,8 +15,9 @@
 
 struct claims {
     bool exist;
-    bool are_unused; /* they exist, but no program has been started */
-    bool are_locked; /* a worker is running */
+    bool are_unused;  /* they exist, but no program has been started */
+    bool are_locked;  /* a worker is running */
+    bool are_rescued; /* such a run directory exists, and may be resumed here */
 };
 
 /* host: as in struct send_request. */

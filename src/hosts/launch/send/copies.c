@@ -91,6 +91,8 @@ is_held(struct copy *c, const struct send_request *q, int in, int out)
 
     if (!c->claims.exist || (q && session == q->run.n_sessions))
         return false;
+    if (c->claims.are_rescued && session == 0)
+        return true;
     life = send_owner_ask(&c->record.owner, in, out);
     if (life == SEND_ALIVE || (life == SEND_ENDED && session > 0))
         return life == SEND_ALIVE;

@@ -5,6 +5,7 @@
 #include "base/fs.h"
 #include "base/mem.h"
 #include "core/checkpoint/rescue.h"
+#include "core/job/program_env.h"
 #include "hosts/launch/proc.h"
 #include "live/worker/agent/agent.h"
 #include "live/worker/signals.h"
@@ -97,6 +98,7 @@ finish(struct agent *a, const char *outcome, const char *detail)
 static void
 succeed(struct agent *a)
 {
+    program_env_keep_copy(a->w->join.program_env, a->rescue.folder);
     finish(a, "a checkpoint is in ", a->rescue.folder);
 }
 
