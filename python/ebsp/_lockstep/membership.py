@@ -268,8 +268,8 @@ class Membership:
         self.draws.load(state.get("draws"))
         self.datasets.load(state, has_members)
         self.is_resumed = not has_members
-        for finding in state.get("findings", ()):
-            group.judge(*finding, can_check=False)
+        for kind, reason in state.get("findings", ()):
+            group.judge(kind, reason=reason, can_check=False)
         if state.get("refused"):
             group.differ("the checkpoint was taken when ebsp refused the "
                          "script, and lacks the place in its epoch",
