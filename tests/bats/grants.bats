@@ -167,7 +167,7 @@ ends_well() {
     invite run "${policy[@]}" -n 2 --hosts 127.0.0.1 --tunnel always --ssh ./ssh \
         --remote-path "$EBSP" -- "$python" "$programs/grants.py"
     run_pid=$run
-    while_running pgrep -P "$run" -f tunnel-to
+    while_running pgrep -P "$run" -f 'worker --session'
     joiner a invitation -- "$python" "$programs/grants.py"
     ends_well
     joiner_ends a 0

@@ -42,9 +42,11 @@ start() {
 
 # lose HOST [COMMAND]: the host stays down, and its processes are killed.
 lose() {
-    local victims
+    local logins victims
     touch "down.$1"
-    mapfile -t victims < <(pgrep -P "$run" | grep -xFf "pids.$1")
+    # The first process of each login is the parent of a worker or a server.
+    logins=$(pgrep -P "$(pgrep -d , -P "$run")" | grep -xFf "pids.$1")
+    mapfile -t victims < <(echo "$logins" && pgrep -P "${logins//$'\n'/,}")
     "${2:-kill_all}" "${victims[@]}"
 }
 kill_all() { kill -KILL "$@" || true; } # the run may end the last ones first
