@@ -17,7 +17,7 @@ from ._digest import derive_seed, digest
 from ._error import Error
 from ._libraries import python
 from ._lockstep import arrays as _lockstep
-from ._lockstep.datasets import Datasets
+from ._lockstep.events import Data
 from ._proof import arrays as _proof
 from ._proof import finding
 from ._script import find_caller
@@ -83,12 +83,12 @@ class _Variables:
             _sketch.split({name: x[i] for name, x in arrays.items()})
             for i in self._probes))
 
-    def watch(self, datasets: Datasets) -> None:
+    def describe(self) -> Data:
         """An array whose rows are all equal has no data, but will record
         something about this worker's shares."""
         self._names = [name for name, x in self.find().items() if len(
             {x[i:i + 1].tobytes() for i in self._probes}) > 1]
-        datasets.watch(self.find, self.sketch, self.sketch())
+        return Data(self.find, self.sketch, self.sketch())
 
 
 def join(model: Arrays, samples: Any, batch: int | None, epochs: int | None,
@@ -106,14 +106,14 @@ def join(model: Arrays, samples: Any, batch: int | None, epochs: int | None,
         return _proof.join(model, shuffled or samples, reduction)
     if _process.is_lockstep() and shuffled and batch:
         variables = _Variables(model, samples)
+        sketch = variables.sketch()  # of all arrays, as stored runs have it
         return _lockstep.join(model, shuffled, shuffled.sample,
-                              variables.watch, epochs, keep, reduction, unit,
-                              samples=samples, batch=min(batch, samples),
-                              sketch=variables.sketch())
+                              variables.describe(), epochs, keep, reduction,
+                              unit, samples=samples, batch=min(batch, samples),
+                              sketch=sketch)
     if _process.is_lockstep():
-        return _lockstep.join(
-            model, samples, None, lambda x: x.watch(lambda: samples, None, ()),
-            epochs, keep, reduction, unit)
+        return _lockstep.join(model, samples, None, Data(lambda: samples),
+                              epochs, keep, reduction, unit)
     if samples is None or keep or reduction != "mean":
         needs_balance("a join without samples, or with keep= or reduction=,")
     if not shuffled:

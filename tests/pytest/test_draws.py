@@ -12,6 +12,7 @@ from ebsp._generators import Generators
 from ebsp._lockstep.datasets import Datasets
 from ebsp._lockstep.draws import Draws
 from ebsp._lockstep.epochs import Epochs, Progress
+from ebsp._lockstep.events import Data, Epoch
 
 
 def make_lead():
@@ -100,10 +101,10 @@ def test_samples_are_read_in_each_short_epoch_only_if_they_change(
     epochs = Epochs()
     make = Mock(side_effect=lambda: [1 + step * epochs.current])
     datasets = Datasets(make_lead(), epochs, None)
-    datasets.watch(lambda: "a folder", make, [1])
+    datasets.on_data(Data(lambda: "a folder", make, [1]))
     for _ in range(5):
         epochs.begin()
-        datasets.begin_iteration()
+        datasets.on_epoch(Epoch.BEGINS)
     assert (make.call_count, epochs.run.data_vary) == (n_sketches, step > 0)
 
 
@@ -114,7 +115,7 @@ def test_a_resumed_stream_that_the_script_changes_is_not_checked(data_vary):
     epochs.jump()
     epochs.begin()
     datasets = Datasets(group, epochs, None)
-    datasets.load(send({"datasets": datasets.save(), "final": False}),
-                  has_members=False)
-    datasets.admit()
+    datasets.on_save(state := {"final": False})
+    datasets.on_load(send(state), has_members=False)
+    datasets.on_admission()
     assert group.judge.called == data_vary

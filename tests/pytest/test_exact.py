@@ -23,7 +23,8 @@ from ebsp.torch._lockstep import traces  # noqa: E402
 from ebsp.torch._lockstep.checks import choose_parts  # noqa: E402
 from ebsp.torch._lockstep.divisors import Divisors  # noqa: E402
 from ebsp.torch._lockstep.exact import (  # noqa: E402
-    CutTest, Outcome, Samples, Task)
+    CutTest, Outcome, Samples)
+from ebsp.torch._lockstep.trainers import Task  # noqa: E402
 
 X = torch.randn(8, 4, generator=torch.Generator().manual_seed(0))
 Y = torch.tensor([0, 0, 0, 1, 0, 1, 2, 2])

@@ -11,8 +11,8 @@ nn, F = torch.nn, torch.nn.functional
 checkpoint = importlib.import_module("torch.utils.checkpoint").checkpoint
 
 from ebsp._comparison import Cause  # noqa: E402
-from ebsp.torch._lockstep.graph import (  # noqa: E402
-    Schedule, Watch, mark_corrected)
+from ebsp.torch._lockstep.graph import Schedule, Watch  # noqa: E402
+from ebsp.torch._lockstep.nodes import mark_corrected  # noqa: E402
 
 N = 6  # samples; the other axes have this length, too
 LABELS = torch.arange(N)

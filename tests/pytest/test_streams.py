@@ -319,9 +319,9 @@ def test_a_lead_that_has_missed_an_epoch_is_not_checked(kind, epoch, peeks,
     late, _ = lead_to_epoch(kind, epoch, place=4)
     group, epochs = late._group, Epochs()
     epochs.run.peeks, epochs.next, group.leads = peeks, epoch + 1, leads
-    (datasets := Datasets(group, epochs, late)).admit()
+    (datasets := Datasets(group, epochs, late)).on_admission()
     late.open(epoch, 4)
-    datasets.check_step()
+    datasets.on_step()
     assert doubts == ("missed epochs" in str(group.judge.mock_calls))
 
 
@@ -329,8 +329,8 @@ def test_a_lead_that_has_missed_an_epoch_is_not_checked(kind, epoch, peeks,
 def test_a_plain_list_is_doubted_only_if_the_script_changes_it(varies):
     late, epochs = make_feed([[0], [1]]), Epochs()
     epochs.next, epochs.run.data_vary = 2, varies
-    (datasets := Datasets(late._group, epochs, late)).admit()
-    datasets.check_step()
+    (datasets := Datasets(late._group, epochs, late)).on_admission()
+    datasets.on_step()
     assert varies == ("missed epochs" in str(late._group.judge.mock_calls))
 
 

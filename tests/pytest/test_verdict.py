@@ -67,8 +67,7 @@ def test_unequal_rates_need_an_explanation(group, own, lead, scene, reports):
     (True, False, "SyncBatchNorm")])
 def test_only_a_trainer_with_windows_is_told_to_accumulate(
         group, has_trainer, has_windows, remedy):
-    verdict = Verdict(Mock(group=group, has_trainer=has_trainer),
-                      torch.nn.Identity(), *[Mock()] * 4)
+    verdict = Verdict(Mock(group=group, has_trainer=has_trainer))
     if has_windows:
         verdict.leave_to_trainer()
     verdict.blame(Cause.BATCH_NORM)
@@ -84,7 +83,7 @@ def test_a_pass_on_unknown_samples_proves_nothing(group, is_inside, n_new,
                                                   reports):
     run = Mock(group=group, is_whole=bool)
     run.epochs.is_inside, run.passes.current.n_new = is_inside, n_new
-    verdict = Verdict(run, torch.nn.Identity(), *[Mock()] * 4)
+    verdict = Verdict(run)
     verdict._take(Cause.STATISTIC, gathers=False)
     assert list_reports(group) == reports
 

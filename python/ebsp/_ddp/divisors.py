@@ -20,7 +20,7 @@ from .._advice import EQUAL_SHARES
 from .._cross_entropy import Labels, Need
 from .._libraries import losses
 from .._lockstep.group import Group
-from ..torch._lockstep.graph import mark_corrected
+from ..torch._lockstep.nodes import mark_corrected
 from .reading import Batch
 
 

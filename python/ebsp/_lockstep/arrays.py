@@ -11,7 +11,7 @@ from typing import Any, Callable, Iterable, Mapping, Sequence, Tuple
 import numpy as np
 from numpy.typing import NDArray
 
-from .. import _abi, _keep, _process, _tree
+from .. import _abi, _guards, _keep, _process, _tree
 from .._client import Client, Entry
 from .._digest import digest
 from .._error import Error
@@ -22,7 +22,7 @@ from .._stand_in import StandIn
 from .._kinds import Kinds
 from .._values import Gap, Saver
 from .cuts import Grain
-from .datasets import Datasets
+from .events import Data
 from .feeds import Feed, NumberedFeed
 from .group import Group
 from .run import LockstepRun
@@ -333,9 +333,8 @@ class ArrayRun(LockstepRun):
 
 def join(model: Arrays, whole: Any,
          sample: Callable[[int, int], Iterable[Any]] | None,
-         watch_data: Callable[[Datasets], None],
-         epochs: int | None, keep: Iterable[object], reduction: str,
-         unit: int, **start: Any) -> Any:
+         data: Data, epochs: int | None, keep: Iterable[object],
+         reduction: str, unit: int, **start: Any) -> Any:
     """`whole` has the mini-batches of the script alone, or is None. If they
     are numbers, `sample` gives them for a seed and an epoch."""
     end_previous()
@@ -358,9 +357,10 @@ def join(model: Arrays, whole: Any,
     run = ArrayRun(client, model, arrays, None if whole is None else make_feed,
                    reduction)
     run.group.cutter.keep_together(Grain(unit))
-    watch_data(run.membership.datasets)
-    _process.enter(run)
     with names.for_training():
+        _guards.attach(run, has_torch=False)
+        run.take_data(data)
+        _process.enter(run)
         run.begin()
     if not (run.loop and run.windowing):
         return None

@@ -9,13 +9,14 @@ the epochs are long enough to hide its cost.
 from __future__ import annotations
 
 from time import monotonic
-from typing import Any, Callable, Sequence
+from typing import Any, Sequence
 
 from .. import _abi, _process
 from .._objects import (glance, is_array, is_own, list_parts, pick_values,
                         read_frames, walk)
 from .._sketch import Field, are_alike, spread
 from .epochs import Epochs
+from .events import Data, Epoch, Listener
 from .group import Group
 from .replica import Replica
 from .stream_feed import StreamFeed
@@ -28,7 +29,7 @@ _ADVICE = ("let every worker change its data alike, between two epochs and "
            "with a generator that has a seed")
 
 
-class Datasets:
+class Datasets(Listener):
     def __init__(self, group: Group, epochs: Epochs,
                  stream: StreamFeed | None) -> None:
         self._group, self._epochs, self._stream = group, epochs, stream
@@ -36,22 +37,20 @@ class Datasets:
         self._stored: Sketch | None = None  # in the checkpoint that it resumes
         self._has_missed = False  # an epoch of its stream
         self._n_departures = 0  # at the last step
-        self.watch(lambda: None, None, ())
+        self.on_data(Data(lambda: None))
 
-    def watch(self, find: Callable[[], object],
-              make: Callable[[], Sketch] | None, sketch: Sketch,
-              is_persistent: bool = False) -> None:
-        """`find` returns the data set, and `make` a new sketch of it. A stream
-        has none: its feed compares it. See `note_reload` for the rest."""
-        self._is_persistent = is_persistent
-        self._find, self._make, self._sketch = find, make, list(sketch)
-        self._seen = self._sketched = glance(find())
+    def on_data(self, data: Data) -> None:
+        """The feed of a stream compares that itself."""
+        self._find, self._make = data.find, data.make_sketch
+        self._sketch = list(data.sketch)
+        self._is_persistent = data.is_persistent
+        self._seen = self._sketched = glance(data.find())
         self._due = 0.0  # the time for a new sketch
         self._hides_changes = False  # from a glance
 
     # ---- the own data ----
 
-    def describe(self) -> Sketch:
+    def describe_epoch(self) -> Sketch:
         self._seen = glance(self._find())
         if self._seen != self._sketched and (self._group.size > 1
                                              or self._epochs.run.data_vary):
@@ -82,7 +81,9 @@ class Datasets:
 
     # ---- comparisons ----
 
-    def begin_iteration(self) -> None:
+    def on_epoch(self, what: Epoch) -> None:
+        if what is not Epoch.BEGINS:
+            return
         seen, self._seen = self._seen, glance(self._find())
         if seen != self._seen:
             self._epochs.note_new_data()
@@ -92,10 +93,9 @@ class Datasets:
             self._renew()
         self._compare()
 
-    def admit(self) -> None:
-        """All members call this when some have entered, and so do those."""
+    def on_admission(self) -> None:
         stored, self._stored = self._stored, None
-        self.describe()
+        self.describe_epoch()
         self.note_reload()
         if stored is not None and self._epochs.run.data_vary:
             self._check_resumed(stored)
@@ -123,14 +123,13 @@ class Datasets:
                 "before", "make each epoch's data from the original ones, "
                 "with the epoch as the seed")
 
-    def end_iteration(self, told: dict[int, Sketch]) -> None:
-        """Gets what `describe` has returned in each member."""
+    def on_epoch_described(self, told: dict[int, Sketch]) -> None:
         if self._find_odd(told) - self._odd:
             self._group.differ(
                 "the workers' data have changed differently during an epoch",
                 _ADVICE)
 
-    def check_step(self) -> None:
+    def on_step(self) -> None:
         """The members may have loaded the samples of a lost one, and one with
         other data may be needed after all. A stream can keep its past where
         nothing shows it, so only a lead that has read every epoch is sure."""
@@ -157,7 +156,7 @@ class Datasets:
         odd = self._find_odd({rank: x[0] for rank, x in told.items()})
         if odd == self._odd or not group.is_active:
             return
-        self.check_step()
+        self.on_step()
         # A script that asks for its rank may choose its data by that.
         barred = set() if any(x[1] for x in told.values()) else odd
         self._odd = odd
@@ -182,10 +181,10 @@ class Datasets:
 
     # ---- the state ----
 
-    def save(self) -> list[Any]:
-        return [self._odd, self._sketch]
+    def on_save(self, state: dict[str, Any]) -> None:
+        state["datasets"] = [self._odd, self._sketch]
 
-    def load(self, state: dict[str, Any], has_members: bool) -> None:
+    def on_load(self, state: dict[str, Any], has_members: bool) -> None:
         """The feed has loaded the state already."""
         odd, sketch = (), ()
         if not state["final"]:

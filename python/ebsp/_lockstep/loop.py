@@ -13,6 +13,7 @@ from .. import _abi
 from .._error import PACKAGE, Error, Lost
 from .._objects import is_called_by_hand
 from .epochs import Epochs
+from .events import Epoch, Listener
 from .feeds import Feed
 from .files import check_open_files
 from .group import Group
@@ -60,15 +61,16 @@ class Loop:
 
     def __init__(self, group: Group, replica: Replica, epochs: Epochs,
                  passes: Passes, feed: Feed, membership: Membership,
-                 local: LocalSteps, totals: Totals) -> None:
-        self._group, self._replica = group, replica
+                 local: LocalSteps, totals: Totals,
+                 listeners: list[Listener]) -> None:
+        self._group, self._replica, self._listeners = group, replica, listeners
         self._epochs, self._passes, self._feed = epochs, passes, feed
         self._membership, self._local = membership, local
         self._ahead, self._stopwatch = passes.ahead, passes.stopwatch
         self._totals = totals
         self._singles = Singles(group, passes, feed, totals)
         self._reader: Reader = self._singles
-        self._draws, self._datasets = membership.draws, membership.datasets
+        self._draws = membership.draws
         self._thread, self._pid = threading.get_ident(), os.getpid()
         self._turn: object = None  # the iteration that reads the feed
         # Mini-batches before which the members have made their calls already.
@@ -135,8 +137,7 @@ class Loop:
         self._totals.begin_epoch(
             is_partial=self._is_entered_late and self._membership.is_resumed)
         self._go_live()
-        if not is_entry:
-            self._datasets.begin_iteration()
+        self._tell(Epoch.IS_ENTERED if is_entry else Epoch.BEGINS)
         self._steps_before = list(self._replica.steps)
         self._draws.part()
         self._check_own_count()
@@ -149,6 +150,10 @@ class Loop:
         epochs.go_inside()
         self._turn = turn = object()
         return self._deliver(turn)
+
+    def _tell(self, what: Epoch) -> None:
+        for listener in self._listeners:
+            listener.on_epoch(what)
 
     def _move_run(self) -> None:
         """A loop that was left at a limit of steps would have gone on in that
@@ -200,10 +205,11 @@ class Loop:
                 or sys.is_finalizing()):
             return
         self._n_passes_at_union = self._passes.n_begun
-        told = self._draws.unite(self._datasets.describe() if compares
-                                 else None)
+        own = [x.describe_epoch() for x in self._listeners if compares]
+        told = self._draws.unite(next((x for x in own if x is not None), None))
         if told and None not in told.values():
-            self._datasets.end_iteration(told)
+            for listener in self._listeners:
+                listener.on_epoch_described(told)
 
     def close(self) -> None:
         """From now on the loader gives what it gives alone."""
@@ -368,7 +374,8 @@ class Loop:
         if (not self._membership.is_live
                 or self._passes.n_begun == self._n_passes_at_union):
             return
-        self._datasets.check_step()
+        for listener in self._listeners:
+            listener.on_step()
         if (self._ahead.is_exhausted and not self._ahead.pending
                 and not self._has_stepped_last
                 and self._have_all_stepped()):
@@ -445,7 +452,7 @@ class Loop:
             self._n_taken_before = len(state["pending"]) + 1
         self._local.go_live()
         if state:
-            self._datasets.admit()
+            self._membership.admit()
 
     def _skip(self) -> None:
         """The iteration that has begun trains nothing."""

@@ -10,10 +10,10 @@ from .._exit import flush_files
 from .chase import Chase
 from .choices import Choices, compare
 from .cuts import make_key
-from .datasets import Datasets
 from .draws import Draws
 from .drift import Drift
 from .epochs import Epochs, Progress
+from .events import Listener
 from .feeds import Feed
 from .gaps import Gaps
 from .group import Group, Result
@@ -54,15 +54,15 @@ class Membership:
     state once more when it gets there."""
 
     def __init__(self, group: Group, replica: Replica, epochs: Epochs,
-                 passes: Passes, feed: Feed | None) -> None:
-        self._group, self._replica = group, replica
+                 passes: Passes, feed: Feed | None,
+                 listeners: list[Listener]) -> None:
+        self._group, self._replica, self._listeners = group, replica, listeners
         self._epochs, self._passes, self._feed = epochs, passes, feed
-        stream = feed if isinstance(feed, StreamFeed) else None
+        self.stream = stream = feed if isinstance(feed, StreamFeed) else None
         self._chase = stream and Chase(group, epochs, stream)
         self._drift = Drift(group, replica)
         self._gaps = Gaps(group, replica)
         self.draws = Draws(group, replica.generators, epochs, feed)
-        self.datasets = Datasets(group, epochs, stream)
         self.variables = Variables(group, replica)
         self.rates = Rates(group)
         self.last_lines = LastLines(group, replica, epochs, self._reload)
@@ -266,7 +266,8 @@ class Membership:
         if self._feed:
             self._feed.load(state["feed"])
         self.draws.load(state.get("draws"))
-        self.datasets.load(state, has_members)
+        for listener in self._listeners:
+            listener.on_load(state, has_members)
         self.is_resumed = not has_members
         for kind, reason in state.get("findings", ()):
             group.judge(kind, reason=reason, can_check=False)
@@ -333,7 +334,11 @@ class Membership:
         elif has_led and not group.leads:
             self.draws.take()
         if result.counts and group.n_changes > n_changes:
-            self.datasets.admit()
+            self.admit()
+
+    def admit(self) -> None:
+        for listener in self._listeners:
+            listener.on_admission()
 
     def rest_if_idle(self, flags: int = 0) -> None:
         """A worker without a share leaves, and waits until it is wanted."""
@@ -390,11 +395,13 @@ class Membership:
         passes, replica = self._passes, self._replica
         progress = self._epochs.describe(max(replica.steps))
         position = passes.ahead.n_computed
-        return {"progress": progress.save(),
-                "position": position, "lag": passes.ahead.lag,
-                "pending": [cut.source for cut in passes.ahead.pending],
-                "cutter": self._group.cutter.save(),
-                "feed": self._feed.save(position) if self._feed else None,
-                "draws": self.draws.save(), "datasets": self.datasets.save(),
-                "rates": self.rates.save(replica.get_rates()),
-                "unstepped": passes.n_unstepped}
+        state = {"progress": progress.save(),
+                 "position": position, "lag": passes.ahead.lag,
+                 "pending": [cut.source for cut in passes.ahead.pending],
+                 "cutter": self._group.cutter.save(),
+                 "feed": self._feed.save(position) if self._feed else None,
+                 "draws": self.draws.save(), "unstepped": passes.n_unstepped,
+                 "rates": self.rates.save(replica.get_rates())}
+        for listener in self._listeners:
+            listener.on_save(state)
+        return state

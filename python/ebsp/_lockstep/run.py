@@ -17,6 +17,7 @@ from .collectives import Collectives, join_rows
 from .ending import Ending
 from .epochs import Epochs
 from .evaluation import Evaluation
+from .events import Data, Listener
 from .exchange import Exchange
 from .failure import Failure
 from .feeds import Feed
@@ -55,6 +56,7 @@ class LockstepRun:
         """`make_feed` is None if the script has joined no loader. Without
         `has_optimizer` the script need not tell of its steps."""
         self._replica = replica
+        self.listeners: list[Listener] = []  # see _guards.py
         self.group = group = Group(client, self._locate)
         self.epochs = epochs = Epochs()
         self.stopwatch = Stopwatch(group.read_clock)
@@ -68,7 +70,7 @@ class LockstepRun:
         if replica.is_in_main_memory:
             group.cutter.allow_larger()
         self.membership = membership = Membership(group, replica, epochs,
-                                                  passes, feed)
+                                                  passes, feed, self.listeners)
         self._kept = kept = KeptNumbers(replica.keep)
         group.call_on_taking_lead(kept.take_over)
         self._notes = Notes(group, replica, epochs, kept, lambda: not (
@@ -79,7 +81,7 @@ class LockstepRun:
         self.local = local = LocalSteps(group, replica, passes, membership,
                                         self._exchange, bool(feed))
         self.loop = (Loop(group, replica, epochs, passes, feed, membership,
-                          local, totals) if feed else None)
+                          local, totals, self.listeners) if feed else None)
         self.windowing = (Windows(self._make_context(feed), self.loop, local)
                           if feed and self.loop else None)
         # The loader that the script has got, and what reads it in windows.
@@ -106,6 +108,10 @@ class LockstepRun:
         return Context(self.group, self.passes, feed, self._exchange,
                        self.totals, self.figures, supply,
                        Grants(self.group, self.stopwatch, supply))
+
+    def take_data(self, data: Data) -> None:
+        for listener in self.listeners:
+            listener.on_data(data)
 
     def begin(self, chosen: Choices | None = None) -> None:
         """A newcomer with a loader enters only when its loop needs it to, so

@@ -20,6 +20,8 @@ enum {
     OPT_MAX_BATCH,
     OPT_MINI_BATCHES,
     OPT_NO_AUTO_JOIN,
+    OPT_NO_CHECKS,
+    OPT_NO_PROTECT_FILES,
     OPT_JOIN_LIMIT,
     OPT_SEND,
     OPT_SEND_LIMIT,
@@ -52,6 +54,14 @@ static const struct argp_option options[] = {
     {"no-auto-join", OPT_NO_AUTO_JOIN, NULL, 0,
      "a trainer joins only if its script has the line for that "
      "(job: auto_join)",
+     GROUP_PROGRAM},
+    {"no-checks", OPT_NO_CHECKS, NULL, 0,
+     "under -p balance nothing checks whether the model is that of the script "
+     "alone (job: checks)",
+     GROUP_PROGRAM},
+    {"no-protect-files", OPT_NO_PROTECT_FILES, NULL, 0,
+     "under -p balance every worker writes the script's files and opens its "
+     "trackers (job: protect_files)",
      GROUP_PROGRAM},
     {"send", OPT_SEND, "DIR", 0,
      "copy this folder to the hosts, without what git ignores, and run it "
@@ -101,6 +111,12 @@ parse(int key, char *arg, struct argp_state *state)
         return 0;
     case OPT_NO_AUTO_JOIN:
         o->no_auto_join = true;
+        return 0;
+    case OPT_NO_CHECKS:
+        o->no_checks = true;
+        return 0;
+    case OPT_NO_PROTECT_FILES:
+        o->no_protect_files = true;
         return 0;
     case OPT_ENV:
         if (!o->env)
@@ -192,6 +208,27 @@ program_options_override_dir(const struct program_options *o,
     return override_dir(choose_dir(o), overrides, err);
 }
 
+static int
+override_switches(const struct program_options *o, struct overrides *overrides)
+{
+    const struct {
+        bool is_given;
+        const char *key, *value, *option;
+    } switches[] = {
+        {o->is_ddp, "ddp", "true", "--ddp"},
+        {o->no_auto_join, "auto_join", "false", "--no-auto-join"},
+        {o->no_checks, "checks", "false", "--no-checks"},
+        {o->no_protect_files, "protect_files", "false", "--no-protect-files"},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(switches); i++)
+        if (switches[i].is_given &&
+            overrides_add(overrides, switches[i].key, switches[i].value,
+                          switches[i].option) != 0)
+            return -1;
+    return 0;
+}
+
 int
 program_options_override(const struct program_options *o,
                          struct overrides *overrides, struct err *err)
@@ -202,10 +239,7 @@ program_options_override(const struct program_options *o,
          override_gpu_groups(o->gpu_groups, overrides, err) != 0) ||
         (o->env && override_env(o->env, overrides, err) != 0))
         return -1;
-    if (o->is_ddp && overrides_add(overrides, "ddp", "true", "--ddp") != 0)
-        return err_nomem(err);
-    if (o->no_auto_join &&
-        overrides_add(overrides, "auto_join", "false", "--no-auto-join") != 0)
+    if (override_switches(o, overrides) != 0)
         return err_nomem(err);
     if (o->join_limit && overrides_seconds(overrides, "join_limit",
                                            "join-limit", o->join_limit) != 0)

@@ -16,6 +16,8 @@ const struct job_key job_keys[] = {
     {"gpu_groups", KEY_PROGRAM},
     {"join_limit", KEY_PROGRAM | KEY_JOINER},
     {"auto_join", KEY_PROGRAM | KEY_JOINER},
+    {"checks", KEY_PROGRAM | KEY_JOINER},
+    {"protect_files", KEY_PROGRAM | KEY_JOINER},
     {"lockstep", KEY_PROGRAM | KEY_JOINER},
     {"max_batch", KEY_PROGRAM | KEY_JOINER},
     {"mini_batches", KEY_PROGRAM | KEY_JOINER},

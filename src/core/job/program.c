@@ -261,13 +261,15 @@ program_read(struct job *j, const struct jcur *root, struct err *err)
 
     p->dir = ".";
     p->join_limit = 600;
-    p->joins_trainers = true;
+    p->joins_trainers = p->has_checks = p->protects_files = true;
     if (read_words(root, "command", 1, &p->argv, err) != 0 ||
         read_words(root, "env", 0, &p->env, err) != 0 ||
         jcur_str_or(root, "chdir", &p->dir, err) != 0 ||
         jcur_num_or(root, "join_limit", 0.1, 1e6, &p->join_limit, err) != 0 ||
         jcur_bool_or(root, "lockstep", &p->is_lockstep, err) != 0 ||
         jcur_bool_or(root, "auto_join", &p->joins_trainers, err) != 0 ||
+        jcur_bool_or(root, "checks", &p->has_checks, err) != 0 ||
+        jcur_bool_or(root, "protect_files", &p->protects_files, err) != 0 ||
         read_max_batch(p, root, err) != 0 ||
         read_mini_batches(p, root, err) != 0 || read_ddp(j, root, err) != 0 ||
         read_gpu_groups(p, root, err) != 0 || quote_command(p, err) != 0 ||
@@ -279,9 +281,10 @@ program_read(struct job *j, const struct jcur *root, struct err *err)
      * says nothing about the next one. */
     if (!faults.v || !jcur_has(&faults, "min_iteration"))
         j->faults.iteration.least_ns = j->faults.iteration.most_ns;
-    /* These settings are about shares, which bsp would refuse. */
+    /* These settings are about lockstep, which bsp would refuse. */
     if (!jcur_has(root, "policy") && !p->is_ddp &&
-        (p->max_batch.text || p->mini_batches != PROGRAM_AUTO))
+        (p->max_batch.text || p->mini_batches != PROGRAM_AUTO ||
+         !p->has_checks || !p->protects_files))
         j->policy = "balance";
     j->eval_every = 0;
     follow_model(j);

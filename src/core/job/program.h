@@ -65,6 +65,7 @@ struct program {
     enum program_mini_batches mini_batches;
     bool joins_trainers; /* in lockstep, also without a line in the script */
     bool is_ddp;         /* in lockstep, with gradients that PyTorch carries */
+    bool has_checks, protects_files; /* the optional parts of the package */
     struct program_model model;
 };
 

@@ -60,7 +60,7 @@ import torch
 from torch.nn import Module
 from torch.optim import Optimizer
 
-from ... import _keep, _nested, _process
+from ... import _guards, _keep, _nested, _process
 from ..._client import Client
 from ..._libraries import accelerate, collectives, fabric, names, pytorch
 from ..._lockstep.choices import Choices
@@ -80,12 +80,11 @@ from .forward import ForwardWatch
 from .gathers import Gathers
 from .gradients import Gradients
 from .mapped import Mapped
-from .optimizers import Optimizers, StrangerWatch
+from .optimizers import Optimizers
 from .replica import Replica
 from .saving import guard_saves
 from .spread import map_memory
 from .tensors import Tensors, as_list
-from .verdict import Verdict
 
 
 class TorchRun(LockstepRun):
@@ -94,7 +93,7 @@ class TorchRun(LockstepRun):
     def __init__(self, client: Client, tensors: Tensors,
                  optimizers: list[Optimizer], loader: Any,
                  keep: Sequence[object], reduction: str) -> None:
-        self._tensors = tensors
+        self.tensors, self.loader = tensors, loader
         memory = self._map_memory(client)
         self.generators = generators = TorchGenerators(
             find_generators(loader), tensors.devices)
@@ -105,16 +104,17 @@ class TorchRun(LockstepRun):
         super().__init__(client, replica,
                          None if loader is None else make_feed, reduction,
                          has_optimizer=bool(optimizers))
-        _loader.watch_data(self.membership.datasets, loader,
-                           client.start.sketch)
+        if self.rows:
+            self.rows.expect_losses()
+        self.scalers = replica.scalers
         self._forward = ForwardWatch(tensors.models, self.passes)
         self._others = others = OtherLoaders(self, loader, self.sources,
                                              tensors.is_training)
         others.watch()
-        self._strangers = StrangerWatch(self.group, tensors.trained)
         self.divisors = Divisors(self.group, self.collectives, self.stepping)
         gradients = Gradients(self.group, self.stepping, tensors, memory,
-                              replica.scalers, self.divisors, self._begin_pass)
+                              replica.scalers, self.divisors, self._begin_pass,
+                              self.listeners)
         replica.scalers.watch()
         self.divisors.watch()
         self._gradients = gradients
@@ -123,8 +123,6 @@ class TorchRun(LockstepRun):
             self.windowing.combine_with(gradients)
         self.gathers = Gathers(self.group, self.collectives, self.stepping,
                                gradients)
-        self.verdict = Verdict(self, tensors.whole, loader, generators,
-                               self.gathers, replica.scalers)
         Optimizers(self.group, self.passes, self.stepping, replica, tensors,
                    gradients, self.gathers.abstain,
                    others.explain_pass).watch()
@@ -135,23 +133,22 @@ class TorchRun(LockstepRun):
         self._gather = pytorch.uncompiled(self._gather_any)
 
     def _map_memory(self, client: Client) -> Mapped:
-        return map_memory(client, self._tensors.devices,
+        return map_memory(client, self.tensors.devices,
                           lambda text: self.group.warn(text))
 
     def _follow_model(self) -> None:
         """Opens the run anew if the script has unfrozen or added parameters.
         """
-        if not (self.membership.is_live and self._tensors.has_grown()):
+        if not (self.membership.is_live and self.tensors.has_grown()):
             return
         client = self.group.client
         self.ending.end_tensors()
-        self._tensors.grow()
-        client.open(self._tensors.entries, **client.described)
-        _needs.tell(client, self._tensors, self._replica.optimizers)
+        self.tensors.grow()
+        client.open(self.tensors.entries, **client.described)
+        _needs.tell(client, self.tensors, self._replica.optimizers)
         memory = self._map_memory(client)
         self._replica.take_memory(memory)
         self._gradients.take_memory(memory)
-        self._strangers.forget()
         self.membership.enter_again()
         self.local.follow_tensors()
         self.stopwatch.spoil()
@@ -172,20 +169,18 @@ class TorchRun(LockstepRun):
         self.loop.end_iteration()
         plain = accelerate.unwrap(given)
         _loader.change(plain, self.sources, self.feed)
-        _loader.watch_data(self.membership.datasets, plain,
-                           _loader.describe(plain).get("sketch", ()))
+        self.take_data(_loader.describe_data(
+            plain, _loader.describe(plain).get("sketch", ())))
         self.epochs.note_new_data()
         return _join_loader(self, given)
 
     def _begin_pass(self, losses: Any) -> Pass:
         """Does all that comes before a backward pass on these losses."""
-        self._strangers.search_once()
         self._others.check_pass()
         self._replica.note_pass()
         self._forward.end()  # the guess of the pass needs what it has seen
         coming = self.stepping.begin_pass()
         self.divisors.begin_pass(coming.scale, losses)
-        self.verdict.examine(losses)  # with their corrected divisors
         return coming
 
     def gather(self, x: Any) -> Any:
@@ -231,6 +226,8 @@ def start(model: Module | Sequence[Module],
         pytorch.keep_backward_in_thread()
     run = TorchRun(client, tensors, optimizers, loader, kept, reduction)
     run.group.cutter.keep_together(grain)
+    _guards.attach(run, has_torch=True)
+    run.take_data(_loader.describe_data(loader, client.start.sketch))
     _process.enter(run)
     accelerate.adapt(run, as_list(opt), given)
     fabric.adapt(run)

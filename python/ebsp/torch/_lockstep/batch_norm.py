@@ -11,7 +11,7 @@ from typing import Any
 import torch
 from torch import Tensor
 
-from . import graph
+from . import nodes
 from .gathers import Gathers
 
 
@@ -22,7 +22,7 @@ def normalize(gathers: Gathers, module: Any, x: Tensor) -> Tensor | None:
     wide = x.to(torch.promote_types(x.dtype, torch.float32))
     variance, mean = torch.var_mean(wide, [0, *range(2, x.dim())],
                                     unbiased=False)
-    graph.mark_synchronized(mean)
+    nodes.mark_synchronized(mean)
     count = torch.full_like(mean, x.numel() // len(mean))
     counts, means, variances = gathers.gather_exactly(
         torch.stack([count, mean, variance])[None], "SyncBatchNorm").unbind(1)

@@ -9,18 +9,22 @@ from typing import Any
 
 from ... import _abi, _advice
 from ..._comparison import CERTAIN, REMEDIES, Cause, measure_pairs
+from ..._lockstep.datasets import Datasets
+from ..._lockstep.events import Listener
 from ..._lockstep.window import Window
 from .._survey import list_shapes
 from . import TorchRun, exact
 from .exact import Outcome
 from .graph import EXAMINED_PASSES
+from .trainers import Planner, Task
+from .verdict import Verdict
 
 # The first steps may show nothing, as behind a matrix that begins at zero. The
 # count of steps grows by these factors from one late comparison to the next.
 _GROWTH, _GROWTH_AT_EPOCHS, _FIRST_LATE = 4, 1.5, 16
 _LEAST_SAMPLES = 4  # two for each part
 # Whole mini-batches are right for these. With others the run goes on cutting.
-STOPPING = *CERTAIN, Cause.CARRIED_STATE, Cause.NOISE, Cause.FAILED
+_STOPPING = *CERTAIN, Cause.CARRIED_STATE, Cause.NOISE, Cause.FAILED
 
 
 def choose_parts(own: range, n: int, n_rows: int, is_shifted: bool,
@@ -41,10 +45,12 @@ def choose_parts(own: range, n: int, n_rows: int, is_shifted: bool,
     return rows[:-n_second], rows[-n_second:]
 
 
-class Checks:
-    def __init__(self, run: TorchRun) -> None:
+class CutTests(Listener):
+    def __init__(self, run: TorchRun, verdict: Verdict,
+                 datasets: Datasets) -> None:
         self._run, self._group = run, run.group
-        self._turns: Counter[tuple[int, bool]] = Counter()  # see take_turn
+        self._verdict, self._datasets = verdict, datasets
+        self._turns: Counter[tuple[int, bool]] = Counter()  # see _take_turn
         self._last_late: Counter[tuple[int, bool]] = Counter()  # a turn
         self._is_late = False
         self._n_made = 0
@@ -57,13 +63,57 @@ class Checks:
         # As pad_packed_sequence does, which needs a row of the full length.
         self._fails_on_slices = False
 
-    def take_turn(self, window: Window, own: exact.Task,
-                  is_common: bool) -> bool:
+    def on_trainer_pass(self, planner: Planner, window: Window,
+                        task: Task) -> None:
+        cutter, way = self._group.cutter, planner.way
+        if way:
+            way.test(lambda: self._allows_cutting(window, task))
+        self._verdict.leave_to_trainer()
+        self._verdict.note_step(window.ends_epoch or task.is_in_last_step)
+        if planner.needs_cut:
+            self._leave_untested(task.is_coupled)
+            return
+        may_stop = planner.plan.may_stop_cutting and window.may_become_whole()
+        cause = None
+        if not cutter.has_stopped_cutting and self._take_turn(
+                window, task, may_stop):
+            cause = self._find_cause(window, task)
+            if may_stop:
+                self._agree(cause)
+        if (may_stop and cutter.has_stopped_cutting
+                and cutter.can_hold(window.largest)):
+            task.batch = self._make_whole(window, task)
+            return
+        if cause and way:
+            way.forbid_cutting()
+        self._note_pass()
+        task.batch = self._choose_rows(window, task)
+
+    def _agree(self, own: Cause | None) -> None:
+        """The members hear whether any comparison has failed."""
+        group = self._group
+        told, uncut = zip(*group.gather("the test of the cut", [
+            own and own.name, group.cutter.uncut]).values())
+        if any(told):
+            group.cutter.stop_cutting(max(uncut))
+            self._explain_stop(next(
+                (x for x in _STOPPING if x.name in told),
+                Cause.COUPLED_SAMPLES))  # an older package names no cause
+
+    def _make_whole(self, window: Window, own: Task) -> Any:
+        """A stand-in takes as many rows as in later steps, because the loss
+        may fail on fewer."""
+        rows, = window.make_whole() or [window.slicer.load_together(
+            window.cut, range(self._count_fitting(window.largest)))]
+        return own.prepare(rows)
+
+    def _take_turn(self, window: Window, own: Task,
+                   is_common: bool) -> bool:
         """Whether a member may compare before the pass under way. The count
         begins anew with each newcomer, so all members answer alike for passes
         that are common to them. The last step shows any term that has begun
         late and stayed."""
-        if not self._run.verdict.is_divided():
+        if not self._verdict.is_divided():
             return False
         key = self._group.n_changes, is_common
         self._turns[key] += 1
@@ -75,20 +125,20 @@ class Checks:
             self._last_late[key] = turn
         return self._is_late or turn <= EXAMINED_PASSES
 
-    def find_cause(self, window: Window, own: exact.Task) -> Cause | None:
+    def _find_cause(self, window: Window, own: Task) -> Cause | None:
         """Returns a cause only if whole mini-batches are the answer to it."""
         cut = self._run.passes.current.cut
         if not self._cause and cut and cut.count and (
                 self._is_late or self._n_made < EXAMINED_PASSES):
             own.begin()
             cause = self._compare(window, own).cause
-            if cause in STOPPING:
+            if cause in _STOPPING:
                 self._cause = cause
             else:
                 self._doubt = cause
         return self._cause
 
-    def allows_cutting(self, window: Window, own: exact.Task) -> bool:
+    def _allows_cutting(self, window: Window, own: Task) -> bool:
         """For way.py: whether a cut is exact, and costs no round trip."""
         own.begin()
         if exact.has_batch_norm(own.model):
@@ -99,12 +149,12 @@ class Checks:
             self._group.doubt(cause.value, REMEDIES[cause].for_trainer)
         return outcome.has_passed and not outcome.is_corrected
 
-    def count_fitting(self, n: int) -> int:
+    def _count_fitting(self, n: int) -> int:
         """How many of so many samples this worker may compute at once."""
         return min([n, *(most for rank, _, most in self._group.cutter.latest
                          if most and rank == self._group.rank)])
 
-    def _compare(self, window: Window, own: exact.Task) -> Outcome:
+    def _compare(self, window: Window, own: Task) -> Outcome:
         """It takes about as many samples as the share has. Leaving out a
         quarter of the mini-batch makes room for the rows in hand."""
         cut = self._run.passes.current.cut
@@ -112,7 +162,7 @@ class Checks:
         self._run.stopwatch.spoil()
         self._n_made += 1
         n = max(min(len(cut.own), cut.n_rows * 3 // 4), _LEAST_SAMPLES)
-        n = self.count_fitting(min(n, cut.n_rows))
+        n = self._count_fitting(min(n, cut.n_rows))
         if n < 2 and self._group.cutter.can_hold(2):
             return Outcome(is_blank=True)  # another member compares
         outcome = Outcome(Cause.MEMORY)
@@ -125,7 +175,7 @@ class Checks:
             self._group.count_compared()
         return outcome
 
-    def _compare_parts(self, window: Window, own: exact.Task,
+    def _compare_parts(self, window: Window, own: Task,
                        parts: tuple[range, range]) -> Outcome:
         """Where the run slices only because of padding, this also finds out
         whether that is needed."""
@@ -166,42 +216,42 @@ class Checks:
             return test(as_share)
         return outcome
 
-    def choose_rows(self, window: Window, own: exact.Task) -> Any:
+    def _choose_rows(self, window: Window, own: Task) -> Any:
         """Those in hand, unless they are a slice that the loss fails on."""
         cut = self._run.passes.current.cut
         if self._fails_on_slices and cut and cut.whole is not None:
-            self._run.membership.datasets.note_reload()
+            self._datasets.note_reload()
             return own.prepare(window.slicer.load_apart(window.cut, cut.own))
         return own.batch
 
     # ---- the verdict ----
 
-    def note_pass(self) -> None:
+    def _note_pass(self) -> None:
         """The pass under way stays as it is, whatever has been found."""
         doubt, self._doubt = self._doubt, None
-        if not self._run.verdict.is_divided():
+        if not self._verdict.is_divided():
             return
         self._has_cut = True
         cause = self._cause or doubt
         if not cause and self._group.cutter.has_stopped_cutting:
             cause = Cause.COUPLED_SAMPLES  # a newcomer has not heard which
         if cause is Cause.GATHERS:
-            self._run.verdict.watch_next_pass()
+            self._verdict.watch_next_pass()
         elif cause:
-            self._run.verdict.blame(cause)
+            self._verdict.blame(cause)
 
-    def leave_untested(self, is_coupled: bool) -> None:
+    def _leave_untested(self, is_coupled: bool) -> None:
         """The trainer keeps state between its passes, so it cannot take whole
-        mini-batches either. See exact.Task for `is_coupled`."""
+        mini-batches either. See Task for `is_coupled`."""
         if is_coupled and not self._run.is_whole():
             cause = Cause.COUPLED_SAMPLES
             self._group.differ(cause.value, _advice.UNCOUPLE)
         else:
-            self._run.verdict.give_up(
+            self._verdict.give_up(
                 "the trainer keeps state between its passes, which a test of "
                 "the cut would disturb")
 
-    def explain_stop(self, cause: Cause) -> None:
+    def _explain_stop(self, cause: Cause) -> None:
         """Mini-batches are whole from the one in hand on."""
         self._cause = cause
         self._group.warn(

@@ -24,7 +24,7 @@ from ..._libraries.pytorch import get_version, would_be_compiled
 from ..._lockstep.collectives import Collectives
 from ..._lockstep.group import Group
 from ..._lockstep.steps import Steps
-from . import graph, quotients
+from . import nodes, quotients
 
 _ROUNDING = 1e-6  # between the devices of two workers
 
@@ -197,7 +197,7 @@ class Divisors:
                 own, described, _cross_entropy.number(x.site for x in own)):
             parts = found.get(key, [])
             if _has_special_divisor(parts):
-                graph.mark_corrected(loss.value)
+                nodes.mark_corrected(loss.value)
             if weight and (whole := _merge(parts)):
                 changes.append((loss.value, whole[1] - value))
                 merged.append(

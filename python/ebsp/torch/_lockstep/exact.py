@@ -11,7 +11,7 @@ import contextlib
 import copy
 import functools
 import math
-from typing import Any, Callable, Iterator, NamedTuple, Sequence
+from typing import Any, Callable, Iterator, NamedTuple
 
 import torch
 from torch import Tensor
@@ -28,30 +28,13 @@ from .._conditions import Conditions, list_layers, multiply, project
 from . import nodes, traces
 from .divisors import Divisors, Rehearsal
 from .tensors import as_list
+from .trainers import Task
 
 Load = Callable[[range], Any]
 
 # The loss is multiplied by the first of these that gives finite gradients,
 # because a gradient scaler begins with a scale that may be too large.
 _SCALES = 1, 2 ** -6, 2 ** -16
-
-
-class Task(NamedTuple):
-    """A pass that a trainer is about to make."""
-
-    model: Module
-    # Makes it on other rows. Before the backward pass it tells the second
-    # argument what the loss is a mean over, or None for the samples.
-    make: Callable[[Any, Callable[[float | None], None]], None]
-    batch: Any
-    owners: Sequence[object] = ()  # whose attributes `make` may change
-    # Does with rows from the loader what the trainer has done with `batch`.
-    prepare: Callable[[Any], Any] = lambda rows: rows
-    # Its loss is known to depend on the whole mini-batch, if only by less than
-    # 16 bits can show.
-    is_coupled: bool = False
-    begin: Callable[[], None] = lambda: None  # enters the mode of the pass
-    is_in_last_step: bool = False  # of the training, as it is planned
 
 
 class Samples(NamedTuple):

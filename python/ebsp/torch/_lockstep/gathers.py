@@ -21,7 +21,7 @@ from ..._libraries import pytorch
 from ..._lockstep.collectives import Collectives, Share
 from ..._lockstep.group import Group
 from ..._lockstep.steps import Steps
-from . import graph
+from . import nodes
 from .gradients import Gradients
 from .per_share import PerShare, Total
 
@@ -170,11 +170,11 @@ class Gathers:
         """Whether it is a loss on gathered rows only, which needs no factor.
         """
         return (self._has_gradients and isinstance(x, Tensor)
-                and x.requires_grad and not graph.has_own_samples(x))
+                and x.requires_grad and not nodes.has_own_samples(x))
 
     def _find_factor(self, dividend: Any) -> float:
         is_sum = (isinstance(dividend, Tensor) and dividend.numel() == 1
-                  and graph.is_sum(dividend))
+                  and nodes.is_sum(dividend))
         return self.count_like_shares(dividend, Total) if is_sum else 1.0
 
     def list_counts(self) -> set[float]:

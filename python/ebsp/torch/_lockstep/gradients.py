@@ -18,6 +18,7 @@ from torch import Tensor
 from ... import _abi
 from ..._libraries.names import on_undo
 from ..._libraries.pytorch import get_version, measure_all, wrap_backward
+from ..._lockstep.events import Listener
 from ..._lockstep.group import Group, Result
 from ..._lockstep.passes import Pass
 from ..._lockstep.steps import Steps
@@ -27,7 +28,6 @@ from .buckets import Buckets
 from .divisors import Divisors
 from .mapped import Mapped
 from .nodes import is_constant
-from .partial import PartialGradients
 from .queue import Queue
 from .scalers import Scalers
 from .tensors import Buffer, Tensors, as_list
@@ -47,7 +47,8 @@ def _mark(numbers: tuple[int, ...], n: int) -> bytes:
 class Gradients:
     def __init__(self, group: Group, steps: Steps, tensors: Tensors,
                  memory: Mapped, scalers: Scalers, divisors: Divisors,
-                 begin_pass: Callable[[Any], Pass]) -> None:
+                 begin_pass: Callable[[Any], Pass],
+                 listeners: list[Listener]) -> None:
         """`begin_pass` gets the losses of each pass before it runs."""
         self._group, self._steps, self._begin_pass = group, steps, begin_pass
         self._tensors, self._memory = tensors, memory
@@ -55,7 +56,7 @@ class Gradients:
         self._parameters = tensors.trained
         self._buckets = Buckets(group, tensors, memory)
         self._queue = Queue(tensors.devices)
-        self.partial = PartialGradients(group)
+        self._listeners = listeners
         self._aside: dict[int, Tensor] = {}
         self._new: dict[int, Tensor] = {}  # gradients that are not exchanged
         self._versions: dict[int, int] = {}  # of these, after their pass
@@ -105,7 +106,8 @@ class Gradients:
         self._follow_model()
         losses = args[0] if args else options.get("tensors")
         coming = self._begin_pass(losses)
-        self.partial.end(coming)
+        for listener in self._listeners:
+            listener.on_backward(coming, losses)
         keeps = self._steps.keeps_gradients()
         self._buckets.forget_pass()
         self._set_aside(coming, keeps)
@@ -132,8 +134,12 @@ class Gradients:
                 (self._keep if keeps else self._exchange)()
             elif (coming.scale and not keeps
                   and self._steps.has_partial_gradients):
-                self.partial.begin(coming)
+                self._tell_accumulation(coming)
         self._divisors.end_pass()
+
+    def _tell_accumulation(self, last: Pass | None) -> None:
+        for listener in self._listeners:
+            listener.on_accumulation(last)
 
     def _is_empty(self, made: Pass, losses: Any) -> bool:
         """Whether a constant stands for the loss of this share, while the
@@ -155,7 +161,7 @@ class Gradients:
     def combine(self) -> None:
         """Exchanges at the end of a window, also without any pass. All older
         gradients are set aside, so that Result.factor spares them."""
-        self.partial.end()
+        self._tell_accumulation(None)
         self._follow_model()
         keeps = self._steps.keeps_gradients()
         self._set_aside(_NO_PASS, keeps)
@@ -166,7 +172,7 @@ class Gradients:
     def abort_pass(self, discards: bool) -> None:
         """See grants.Accumulator, as for the next three."""
         self._divisors.end_pass()
-        self.partial.end()
+        self._tell_accumulation(None)
         if discards:
             self._buckets.forget_pass()
             for i in self._new:

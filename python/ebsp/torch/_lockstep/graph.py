@@ -30,8 +30,6 @@ _FIRST_LATE_PASS = 8
 
 _REDUCTIONS = {"Sum", "Mean", "Var", "Std", "VarMean", "StdMean", "Logsumexp"}
 _PRODUCTS = {"Mm", "Cdist", "EuclideanDist"}
-_CORRECTED = "ebsp corrects the divisor"  # a key in the metadata of a node
-_SYNCHRONIZED = "ebsp gathers the statistic"  # likewise
 _CLOSE = 1e-2  # which allows for numbers of 16 bits
 
 
@@ -64,45 +62,6 @@ class Schedule:
             return False
         self._next = self._n_passes * 3 // 2
         return True
-
-
-def mark_corrected(loss: Tensor, is_so: Callable[[], bool] = lambda: True
-                   ) -> None:
-    """This loss gets the divisor of the whole mini-batch, so its own is no
-    fault. Only a pass that is watched asks `is_so`."""
-    if loss.grad_fn:
-        node: Node = loss.grad_fn
-        node.metadata[_CORRECTED] = is_so
-
-
-def mark_synchronized(statistic: Tensor) -> None:
-    """It only serves to compute that of the whole mini-batch."""
-    if statistic.grad_fn:
-        node: Node = statistic.grad_fn
-        node.metadata[_SYNCHRONIZED] = True
-
-
-def has_own_samples(x: Tensor) -> bool:
-    return x.grad_fn in nodes.find_activations(nodes.sort([x.grad_fn]))
-
-
-def is_sum(x: Tensor) -> bool:
-    """Whether it adds up sums, perhaps with factors, and no mean."""
-    stack, seen = [x.grad_fn], set()
-    while stack:
-        node = stack.pop()
-        name = get_name(node)
-        if node in seen or "sum" in (name.lower(),
-                                     pytorch.get_reduction(node)):
-            continue
-        if node is None or name in ("Div", "Mean"):
-            return False
-        inputs = [x for x in list_inputs(node) if x is not None]
-        if not nodes.is_linear(node, inputs):
-            return False
-        seen.add(node)
-        stack += inputs
-    return True
 
 
 class Watch:
@@ -147,7 +106,7 @@ class Watch:
         for node in order:
             if get_name(node) in nodes.OPAQUE:
                 report(Cause.OPAQUE)
-            elif _SYNCHRONIZED in node.metadata:
+            elif nodes.SYNCHRONIZED in node.metadata:
                 if node not in self._activations:
                     report(Cause.UNCLEAR)
             elif node in self._activations and (look := self._choose(node)):
@@ -162,7 +121,7 @@ class Watch:
             if node not in bent:
                 self._tail.add(node)
                 if (node in self._corrected
-                        or node.metadata.get(_CORRECTED, bool)()):
+                        or node.metadata.get(nodes.CORRECTED, bool)()):
                     self._corrected.update([node, *inputs])
             # Each output of a sink has a way of its own.
             if pytorch.is_sink(node) or (

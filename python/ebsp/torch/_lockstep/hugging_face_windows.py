@@ -17,7 +17,7 @@ from torch import Tensor
 
 from ..._libraries import transformers, trl
 from ..._lockstep.window import Window
-from . import TorchRun, exact, trainers
+from . import TorchRun, trainers
 
 _OPEN: dict[str, Any] = {}  # the inputs of a turn that may get no pass
 
@@ -86,7 +86,7 @@ class Turns:
         trainer, window = self._trainer, self._window
         if window.tokens:
             self._run.divisors.leave_quotients()
-        inputs = self._planner.test_cut(window, exact.Task(
+        inputs = self._planner.begin_pass(window, trainers.Task(
             model, functools.partial(self._rehearse, step, model), inputs,
             [trainer, trainer.state, trainer.control],
             is_coupled=self._is_coupled,
@@ -149,7 +149,7 @@ class Turns:
 
     def _rehearse(self, step: Any, model: Any, rows: Any,
                   weigh: Callable[[float | None], None]) -> None:
-        """See exact.Task. A subclass may have its loss in `training_step`."""
+        """See trainers.Task. A subclass may have its loss in this step."""
         def backward(own: Any, loss: Tensor) -> Any:
             weigh(self._run.stepping.take_weight())
             return own(loss)

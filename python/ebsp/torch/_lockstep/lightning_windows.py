@@ -22,7 +22,7 @@ from ..._libraries import lightning
 from ..._lockstep.cuts import Cut
 from ..._lockstep.group import Group
 from ..._lockstep.window import Window
-from . import TorchRun, exact, trainers
+from . import TorchRun, trainers
 from .changes import describe
 
 _Function = Callable[..., Any]
@@ -196,7 +196,7 @@ class Turns:
                                           else loss)
 
         trainer = self._module.trainer
-        batch = self._planner.test_cut(window, exact.Task(
+        batch = self._planner.begin_pass(window, trainers.Task(
             self._module, rehearse, batch,
             is_in_last_step=trainer.global_step + 1 == trainer.max_steps or (
                 window.ends_epoch

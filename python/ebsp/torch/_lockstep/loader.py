@@ -15,7 +15,7 @@ from ..._digest import digest
 from ..._error import Error
 from ..._libraries import pytorch
 from ..._lockstep.collation import Collation
-from ..._lockstep.datasets import Datasets
+from ..._lockstep.events import Data
 from ..._lockstep.feeds import Feed, NumberedFeed, Samples
 from ..._lockstep.group import Group
 from ..._lockstep.loop import Loop
@@ -81,16 +81,15 @@ def describe(loader: Any) -> dict[str, Any]:
     return start
 
 
-def watch_data(datasets: Datasets, loader: Any,
-               sketch: Sequence[float]) -> None:
+def describe_data(loader: Any, sketch: Sequence[float]) -> Data:
     """`sketch` is that of `describe`."""
     def make() -> Sequence[float]:
         with torch.no_grad():  # so that no part takes its loop for a training
             return sketch_samples(loader)
 
-    datasets.watch(lambda: getattr(loader, "dataset", loader),
-                   make if _has_numbers(loader) else None, sketch,
-                   getattr(loader, "persistent_workers", False))
+    return Data(lambda: getattr(loader, "dataset", loader),
+                make if _has_numbers(loader) else None, sketch,
+                getattr(loader, "persistent_workers", False))
 
 
 def list_epochs(loader: Any) -> list[tuple[Any, int]]:

@@ -10,6 +10,7 @@ from torch import Tensor
 from torch.nn import Parameter
 
 from ..._error import Error
+from ..._libraries import pytorch
 
 Node = Any
 Gradients = Sequence[Any]  # tensors, or None where there is no gradient
@@ -26,6 +27,8 @@ _JOINS, _INDEXES = {"Add", "Cat"}, {"Index", "IndexSelect"}
 _LOOKUPS = {"Embedding", "EmbeddingBag"}
 OPAQUE = {"CompiledFunction", "CheckpointFunction"}
 _GATHERED = "Gathered"  # see gathers.py
+CORRECTED = "ebsp corrects the divisor"  # a key in the metadata of a node
+SYNCHRONIZED = "ebsp gathers the statistic"  # likewise
 
 # Hooks that have yet to run. Unless something else refers to them and their
 # nodes, the garbage collector of an old PyTorch removes all hooks of these.
@@ -144,3 +147,42 @@ def call_after(node: Node,
 def forget_hooks() -> None:
     """Earlier passes may have left out some nodes."""
     _pending.clear()
+
+
+def mark_corrected(loss: Tensor, is_so: Callable[[], bool] = lambda: True
+                   ) -> None:
+    """This loss gets the divisor of the whole mini-batch, so its own is no
+    fault. Only a pass that is watched asks `is_so`."""
+    if loss.grad_fn:
+        node: Node = loss.grad_fn
+        node.metadata[CORRECTED] = is_so
+
+
+def mark_synchronized(statistic: Tensor) -> None:
+    """It only serves to compute that of the whole mini-batch."""
+    if statistic.grad_fn:
+        node: Node = statistic.grad_fn
+        node.metadata[SYNCHRONIZED] = True
+
+
+def has_own_samples(x: Tensor) -> bool:
+    return x.grad_fn in find_activations(sort([x.grad_fn]))
+
+
+def is_sum(x: Tensor) -> bool:
+    """Whether it adds up sums, perhaps with factors, and no mean."""
+    stack, seen = [x.grad_fn], set()
+    while stack:
+        node = stack.pop()
+        name = get_name(node)
+        if node in seen or "sum" in (name.lower(),
+                                     pytorch.get_reduction(node)):
+            continue
+        if node is None or name in ("Div", "Mean"):
+            return False
+        inputs = [x for x in list_inputs(node) if x is not None]
+        if not is_linear(node, inputs):
+            return False
+        seen.add(node)
+        stack += inputs
+    return True

@@ -3,15 +3,13 @@
 made on gradients that were exchanged."""
 from __future__ import annotations
 
-from typing import Any, Callable, Iterable
+from typing import Any, Callable
 
 import torch
 from torch import Tensor
 from torch.optim import LBFGS, Optimizer
-from torch.utils.hooks import unserializable_hook
 
 from ..._libraries import accelerate, fabric, names, pytorch
-from ..._libraries.python import find_instances
 from ..._lockstep.group import Group
 from ..._lockstep.passes import Passes
 from ..._lockstep.steps import Steps
@@ -42,12 +40,8 @@ class Optimizers:
         pytorch.wrap_scaled_steps(self._step_scaled)
         if self._replica.optimizers:
             pytorch.watch_new_optimizers(self._adopt)
-            pytorch.watch_clipping(self._before_clipping)
-            accelerate.watch_clipping(self._before_clipping)
-
-    def _before_clipping(self) -> None:
-        self._abstain_if_due()
-        self._gradients.partial.note_use()
+            pytorch.watch_clipping(self._abstain_if_due)
+            accelerate.watch_clipping(self._abstain_if_due)
 
     def _abstain_if_due(self) -> None:
         """The script is about to use the gradient, and has made no pass. What
@@ -169,43 +163,3 @@ def _list_stepped(opt: Optimizer) -> list[Tensor]:
     return [tensor for tensor in list_parameters(opt)
             if tensor.grad is not None
             and (tensor.grad.is_sparse or tensor.grad.any())]
-
-
-class StrangerWatch:
-    """Warns if a backward pass reaches a parameter that only an optimizer has
-    which was not joined. Each worker would train it on its own shares."""
-
-    def __init__(self, group: Group, joined: Iterable[Tensor]) -> None:
-        self._group, self._joined = group, joined
-        self._has_searched = False
-        self._hooks: list[Any] = []
-        names.on_undo(self.forget)
-
-    def search_once(self) -> None:
-        """The search takes as long as a step, and all run the same script. So
-        only the lead searches, which is seldom the one that the others await.
-        """
-        group = self._group
-        if self._has_searched or group.size <= 1 or not group.leads:
-            return
-        self._has_searched = True
-
-        def warn(gradient: Tensor) -> None:
-            group.differ(
-                f"a parameter of the shape {list(gradient.shape)} is trained "
-                "by an optimizer that ebsp.join was not given, so it differs "
-                "from worker to worker", "pass a list of all optimizers")
-
-        known = set(self._joined)
-        for opt in find_instances(Optimizer):
-            for param_group in vars(opt).get("param_groups", ()):
-                for tensor in param_group["params"]:
-                    if tensor.requires_grad and tensor not in known:
-                        self._hooks.append(
-                            tensor.register_hook(unserializable_hook(warn)))
-
-    def forget(self) -> None:
-        """Those parameters may be joined now, or in the next training."""
-        self._has_searched = False
-        while self._hooks:
-            self._hooks.pop().remove()

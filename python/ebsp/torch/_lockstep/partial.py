@@ -16,10 +16,12 @@ from torch import Tensor
 from torch.nn import Parameter
 
 from ... import _advice
-from ..._libraries import names, pytorch
+from ..._libraries import accelerate, names, pytorch
 from ..._lockstep.cuts import Cut
+from ..._lockstep.events import Listener
 from ..._lockstep.group import Group
 from ..._lockstep.passes import Pass, Passes
+from ..._lockstep.steps import Steps
 from ..._script import get_module, is_library, is_of_script
 from .tensors import as_list
 
@@ -85,46 +87,61 @@ class ShareGradients:
                           f"{advice}, or {_advice.WINDOWS}")
 
 
-class PartialGradients:
+class PartialGradients(Listener):
     """Those in `grad` while they accumulate, even if nothing is cut."""
 
-    def __init__(self, group: Group) -> None:
-        self._group = group
+    def __init__(self, group: Group, steps: Steps) -> None:
+        self._group, self._steps = group, steps
         self._patch = contextlib.ExitStack()
         self._last: Pass | None = None  # that has left them
         self._were_read = self._has_counted = False
         self._measures: dict[Tensor, Tensor] = {}  # by parameter, when read
         names.on_undo(self._patch.close)
+        pytorch.watch_clipping(self._before_clipping)
+        accelerate.watch_clipping(self._before_clipping)
 
-    def begin(self, last: Pass) -> None:
+    def on_backward(self, coming: Pass, losses: Any) -> None:
+        self._end(coming)
+
+    def on_accumulation(self, last: Pass | None) -> None:
+        if last:
+            self._begin(last)
+        else:
+            self._end()
+
+    def _before_clipping(self) -> None:
+        """A worker that lacks its last pass now gets the whole gradients."""
+        if self._last and not self._steps.lacks_pass():
+            self._note_use()
+
+    def _begin(self, last: Pass) -> None:
         """A patch that stayed would slow down each of ebsp's own reads, which
         costs more than making it anew."""
         self._last, self._were_read = last, False
         with names.until(self._patch):
             pytorch.watch_gradient_reads(self._note_read)
 
-    def end(self, coming: Pass | None = None) -> None:
+    def _end(self, coming: Pass | None = None) -> None:
         """A further pass on the same samples builds on what the script has
         read, as in adversarial training."""
         if not self._last:
             return
         self._patch.close()
         if self._were_read and coming and coming.cut is self._last.cut:
-            self.note_use()
+            self._note_use()
         while self._measures:
             parameter, before = self._measures.popitem()
             if _was_changed(parameter.grad, before):
-                self.note_use()
+                self._note_use()
         self._last = None
 
-    def note_use(self) -> None:
-        if self._last:
-            self._group.doubt(
-                "the script uses gradients while they accumulate",
-                "until the step each worker has only its own; change them "
-                "only before the step (under Lightning in "
-                "on_before_optimizer_step), and train without accumulation if "
-                "a second pass depends on them", can_check=False)
+    def _note_use(self) -> None:
+        self._group.doubt(
+            "the script uses gradients while they accumulate",
+            "until the step each worker has only its own; change them "
+            "only before the step (under Lightning in "
+            "on_before_optimizer_step), and train without accumulation if "
+            "a second pass depends on them", can_check=False)
 
     def _note_read(self, reader: FrameType, parameter: Tensor) -> None:
         if is_of_script(get_module(reader)):

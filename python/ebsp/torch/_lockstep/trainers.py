@@ -6,10 +6,12 @@ epochs, but takes the lead's counts with the state and begins where they are.
 """
 from __future__ import annotations
 
-from typing import Any, Callable, Iterator
+from dataclasses import dataclass
+from typing import Any, Callable, Iterator, Sequence
+
+from torch.nn import Module
 
 from ... import _abi, _policy, _process
-from ..._comparison import Cause
 from ..._error import Error
 from ..._libraries import names
 from ..._lockstep.choices import Choices
@@ -18,8 +20,7 @@ from ..._lockstep.loop import Loop
 from ..._lockstep.rescue import Undo
 from ..._lockstep.way import Way
 from ..._lockstep.window import Window
-from . import TorchRun, exact, start
-from .checks import STOPPING, Checks
+from . import TorchRun, start
 
 
 class Record:
@@ -50,6 +51,26 @@ def begins_whole(size: int, needs_cut: bool = False) -> bool:
     return size > 1 and not needs_cut and _process.get_mini_batches() != "cut"
 
 
+@dataclass
+class Task:
+    """A pass that a trainer is about to make. A listener may replace its rows.
+    """
+
+    model: Module
+    # Makes it on other rows. Before the backward pass it tells the second
+    # argument what the loss is a mean over, or None for the samples.
+    make: Callable[[Any, Callable[[float | None], None]], None]
+    batch: Any
+    owners: Sequence[object] = ()  # whose attributes `make` may change
+    # Does with rows from the loader what the trainer has done with `batch`.
+    prepare: Callable[[Any], Any] = lambda rows: rows
+    # Its loss is known to depend on the whole mini-batch, if only by less than
+    # 16 bits can show.
+    is_coupled: bool = False
+    begin: Callable[[], None] = lambda: None  # enters the mode of the pass
+    is_in_last_step: bool = False  # of the training, as it is planned
+
+
 class Planner:
     """Has a trainer's mini-batches cut or assigned whole, as the option of the
     run says, or else as way.py finds best. Without an accumulation they are
@@ -58,10 +79,9 @@ class Planner:
     def __init__(self, run: TorchRun) -> None:
         self._run = run
         self._ways: dict[int, Way] = {}  # by the size of a window
-        self._plan = Plan(1)
-        self._needs_cut = False
-        self._way: Way | None = None  # of that plan
-        self._checks = Checks(run)
+        self.plan = Plan(1)
+        self.needs_cut = False
+        self.way: Way | None = None  # of that plan
 
     def iterate(self, size: int, end: int, skip: int = 0,
                 needs_cut: bool = False,
@@ -69,58 +89,20 @@ class Planner:
                 ) -> Iterator[Window]:
         """Begins an epoch; see Plan and Windows.iterate."""
         run, option = self._run, _process.get_mini_batches()
-        is_whole, self._needs_cut = begins_whole(size, needs_cut), needs_cut
-        self._way = way = (self._ways.setdefault(size, Way(run.group, size))
-                           if is_whole and option == "auto" else None)
-        self._plan = Plan(
+        is_whole, self.needs_cut = begins_whole(size, needs_cut), needs_cut
+        self.way = way = (self._ways.setdefault(size, Way(run.group, size))
+                          if is_whole and option == "auto" else None)
+        self.plan = Plan(
             size, end, is_whole, way=way, count_tokens=count_tokens,
             may_stop_cutting=size == 1 and not needs_cut and option != "cut")
         assert run.windowing
-        return run.windowing.iterate(self._plan, skip)
+        return run.windowing.iterate(self.plan, skip)
 
-    def test_cut(self, window: Window, own: exact.Task) -> Any:
+    def begin_pass(self, window: Window, task: Task) -> Any:
         """Comes before each pass, and returns its rows."""
-        run, checks = self._run, self._checks
-        cutter = run.group.cutter
-        if self._way:
-            self._way.test(lambda: checks.allows_cutting(window, own))
-        run.verdict.leave_to_trainer()
-        run.verdict.note_step(window.ends_epoch or own.is_in_last_step)
-        if self._needs_cut:
-            checks.leave_untested(own.is_coupled)
-            return own.batch
-        may_stop = self._plan.may_stop_cutting and window.may_become_whole()
-        cause = None
-        if not cutter.has_stopped_cutting and checks.take_turn(
-                window, own, may_stop):
-            cause = checks.find_cause(window, own)
-            if may_stop:
-                self._agree(cause)
-        if (may_stop and cutter.has_stopped_cutting
-                and cutter.can_hold(window.largest)):
-            return self._make_whole(window, own)
-        if cause and self._way:
-            self._way.forbid_cutting()
-        checks.note_pass()
-        return checks.choose_rows(window, own)
-
-    def _agree(self, own: Cause | None) -> None:
-        """The members hear whether any comparison has failed."""
-        group = self._run.group
-        told, uncut = zip(*group.gather("the test of the cut", [
-            own and own.name, group.cutter.uncut]).values())
-        if any(told):
-            group.cutter.stop_cutting(max(uncut))
-            self._checks.explain_stop(next(
-                (x for x in STOPPING if x.name in told),
-                Cause.COUPLED_SAMPLES))  # an older package names no cause
-
-    def _make_whole(self, window: Window, own: exact.Task) -> Any:
-        """A stand-in takes as many rows as in later steps, because the loss
-        may fail on fewer."""
-        rows, = window.make_whole() or [window.slicer.load_together(
-            window.cut, range(self._checks.count_fitting(window.largest)))]
-        return own.prepare(rows)
+        for listener in self._run.listeners:
+            listener.on_trainer_pass(self, window, task)
+        return task.batch
 
 
 def tell_steps_left(run: TorchRun, n: int) -> None:

@@ -11,35 +11,30 @@ from __future__ import annotations
 from typing import Any
 
 from torch import Tensor
-from torch.nn import Module
 
 from ... import _abi, _advice
 from ..._comparison import CERTAIN, REMEDIES, Cause
-from ..._generators import Generators
 from ..._libraries import names
 from ..._lockstep.cuts import Cut
-from ..._lockstep.run import LockstepRun
+from ..._lockstep.events import Listener
+from ..._lockstep.passes import Pass
 from ..._lockstep.stopwatch import UNTIMED_STEPS
 from .._noise import Noise
-from . import exact
+from . import TorchRun, exact
 from .carried import Carried, describe_carried
-from .gathers import Gathers
 from .graph import Schedule, Watch
 from .partial import ShareGradients
-from .scalers import Scalers
 from .tensors import as_list
 
 # A script that sums or weighs looks after these itself.
 _OF_DIVISOR = Cause.TOKEN_MEAN, Cause.COUNT, Cause.SUMMED_LOSS, Cause.FACTOR
 
 
-class Verdict:
-    def __init__(self, run: LockstepRun, model: Module, loader: Any,
-                 generators: Generators, gathers: Gathers,
-                 scalers: Scalers) -> None:
-        self._run, self._group, self._model = run, run.group, model
-        self._loader, self._noise = loader, Noise(generators)
-        self._gathers, self._scalers = gathers, scalers
+class Verdict(Listener):
+    def __init__(self, run: TorchRun) -> None:
+        self._run, self._group, self._model = run, run.group, run.tensors.whole
+        self._loader, self._noise = run.loader, Noise(run.generators)
+        self._gathers, self._scalers = run.gathers, run.scalers
         self._shares = ShareGradients(run.group, run.passes)
         # The run plans the shares and estimates its gain from that pass.
         self._schedule = Schedule(spared=UNTIMED_STEPS + 1)
@@ -52,8 +47,6 @@ class Verdict:
         self._carried = Carried(lambda: describe_carried(
             run.membership.variables.owners, not self._has_trainer))
         self._is_last = False  # the step ends an epoch or the training
-        if run.rows:
-            run.rows.expect_losses()
 
     def _can_examine(self) -> bool:
         cut = self._run.passes.current.cut
@@ -97,8 +90,8 @@ class Verdict:
 
     # ---- every backward pass ----
 
-    def examine(self, losses: Any) -> None:
-        """Comes before the pass."""
+    def on_backward(self, coming: Pass, losses: Any) -> None:
+        """The losses have their corrected divisors already."""
         if not self._has_named_versions:
             self._has_named_versions = True
             if untested := names.describe_untested():

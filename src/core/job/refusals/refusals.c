@@ -58,6 +58,9 @@ static const struct refusal refusals[] = {
     {RUN_DEALT | RUN_DDP, {CHOSEN_MINI_BATCHES}, ERR_CONFIG, NULL,
      "--mini-batches says how workers in lockstep share an accumulation: "
      "use it with -p balance, and without --ddp"},
+    {RUN_DEALT | RUN_DDP, {CHOSEN_NO_GUARD}, ERR_CONFIG, NULL,
+     "--no-checks and --no-protect-files are for workers in lockstep: use "
+     "them with -p balance, and without --ddp"},
     {RUN_DEALT, {ORDERS_BATCH_SIZE}, ERR_POLICY, NULL,
      "policy \"{policy}\" chooses the size of mini-batches, but they are the "
      "program's; for unequal machines try -p balance"},

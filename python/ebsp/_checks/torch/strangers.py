@@ -1,0 +1,56 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Warns if a backward pass reaches a parameter that only an optimizer has
+which was not joined. Each worker would train it on its own shares."""
+from __future__ import annotations
+
+from typing import Any, Sequence
+
+from torch import Tensor
+from torch.optim import Optimizer
+from torch.utils.hooks import unserializable_hook
+
+from ..._libraries import names
+from ..._libraries.python import find_instances
+from ..._lockstep.events import Listener
+from ..._lockstep.group import Group
+from ..._lockstep.passes import Pass
+
+
+class Strangers(Listener):
+    def __init__(self, group: Group, joined: Sequence[Tensor]) -> None:
+        """`joined` grows if the script unfreezes or adds parameters."""
+        self._group, self._joined = group, joined
+        self._n_joined = -1  # at the last search
+        self._hooks: list[Any] = []
+        names.on_undo(self._forget)
+
+    def on_backward(self, coming: Pass, losses: Any) -> None:
+        """The search takes as long as a step, and all run the same script. So
+        only the lead searches, which is seldom the one that the others await.
+        """
+        if self._n_joined != len(self._joined):
+            self._forget()
+            if self._group.size > 1 and self._group.leads:
+                self._search()
+
+    def _search(self) -> None:
+        group, self._n_joined = self._group, len(self._joined)
+
+        def warn(gradient: Tensor) -> None:
+            group.differ(
+                f"a parameter of the shape {list(gradient.shape)} is trained "
+                "by an optimizer that ebsp.join was not given, so it differs "
+                "from worker to worker", "pass a list of all optimizers")
+
+        known = set(self._joined)
+        for opt in find_instances(Optimizer):
+            for param_group in vars(opt).get("param_groups", ()):
+                for tensor in param_group["params"]:
+                    if tensor.requires_grad and tensor not in known:
+                        self._hooks.append(
+                            tensor.register_hook(unserializable_hook(warn)))
+
+    def _forget(self) -> None:
+        """Those parameters may be joined now, or in the next training."""
+        while self._hooks:
+            self._hooks.pop().remove()
