@@ -109,7 +109,6 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_lockstep/notes.py \
 	python/ebsp/_lockstep/overtime.py \
 	python/ebsp/_lockstep/passes.py \
-	python/ebsp/_lockstep/rates.py \
 	python/ebsp/_lockstep/replica.py \
 	python/ebsp/_lockstep/rescue.py \
 	python/ebsp/_lockstep/rows.py \
@@ -125,7 +124,6 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_lockstep/supply.py \
 	python/ebsp/_lockstep/totals.py \
 	python/ebsp/_lockstep/trainings.py \
-	python/ebsp/_lockstep/variables.py \
 	python/ebsp/_lockstep/way.py \
 	python/ebsp/_lockstep/window.py \
 	python/ebsp/_lockstep/windows.py \
@@ -221,7 +219,6 @@ nobase_dist_hook_DATA = \
 	python/ebsp/torch/_lockstep/settings.py \
 	python/ebsp/torch/_lockstep/source.py \
 	python/ebsp/torch/_lockstep/spread.py \
-	python/ebsp/torch/_lockstep/steering.py \
 	python/ebsp/torch/_lockstep/streams.py \
 	python/ebsp/torch/_lockstep/tensors.py \
 	python/ebsp/torch/_lockstep/traces.py \

@@ -93,12 +93,6 @@ def complete_advice(text: str) -> str | None:
     return None
 
 
-def keep() -> str:
-    return ("put it into a callback, and under Lightning into its state_dict"
-            if _tool.parts else "name it in `ebsp.join(..., keep=[...])`, a "
-            "number inside a dictionary")
-
-
 def leave_to_lead() -> str:
     """In a library such as ignite, one line of the script trains and saves."""
     return (f"put this line under `if {_tool.guard}:`; if it also trains, add "

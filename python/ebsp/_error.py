@@ -1,10 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """The exceptions and warnings of this package."""
-import linecache
 import os
 import re
 import sys
-import traceback
 import warnings
 from functools import lru_cache
 from typing import NoReturn
@@ -15,15 +13,6 @@ _NO_MEMORY = re.compile(
     r"|alloc(ation)?.?failed|status_memory_error", re.IGNORECASE)
 _OF_SHAPES = re.compile(r"size|shape|dim|len\b|length|\b\d-?d\b|index|batch"
                         r"|not iterable|more than 1", re.IGNORECASE)
-_OF_GPUS = re.compile(r"[gx]pu|cuda:[1-9]|devices|device.(count|i[dn]|map|\d)"
-                      r"|invalid device|offload|meta (tensor|device)|\bcards"
-                      r"|(cuda|hip).*out of memory", re.IGNORECASE)
-_COUNTS_GPUS = re.compile(r"device_count|gpus|n_?gpu|gpu_count|visible_dev",
-                          re.IGNORECASE)
-_SLIPS = (AttributeError, ImportError, NameError, OSError, SyntaxError,
-          TypeError)
-_N_LINES = 4  # from a condition to the line that raises the error
-_BAD_USAGE = 2  # the exit status of argparse
 
 # "ebsp", or the name under which _site/sitecustomize.py has loaded it.
 PACKAGE = __name__.partition(".")[0]
@@ -82,19 +71,6 @@ def is_out_of_memory(error: BaseException) -> bool:
     return (isinstance(error, MemoryError)
             or bool(_NO_MEMORY.search(f"{type(error).__name__} {error}"))
             or cause is not None and is_out_of_memory(cause))
-
-
-def is_about_gpus(error: BaseException) -> bool:
-    """Whether more GPUs may help. If the script itself has counted too few,
-    only its source may show that. Python may keep no place of an exit."""
-    if isinstance(error, SystemExit) and isinstance(error.code, int):
-        return error.code != _BAD_USAGE and any(
-            "device_count" in x for x in linecache.getlines(sys.argv[0]))
-    lines = [linecache.getline(x.filename, (x.lineno or 0) - i)
-             for x in traceback.extract_tb(error.__traceback__, -1)
-             for i in range(_N_LINES)]
-    return not isinstance(error, _SLIPS) and bool(
-        _OF_GPUS.search(str(error)) or _COUNTS_GPUS.search("".join(lines)))
 
 
 def get_gpu_advice() -> str:

@@ -6,7 +6,6 @@ An object may compute its attributes, even its class, so only `type` is asked.
 from __future__ import annotations
 
 import contextlib
-import dis
 import functools
 import itertools
 import pickle
@@ -111,15 +110,6 @@ def read_frames() -> Parts:
         if code.co_flags & CO_OPTIMIZED:
             found[f"{code.co_name}()"] = python.read_variables(frame)
     return found
-
-
-def is_called_by_hand() -> bool:
-    """Whether only calls in the script have led here, as of next(). A `for`
-    may count where no variable shows it, as in enumerate or islice."""
-    return all(
-        "CALL" in [x.opname for x in dis.get_instructions(frame.f_code)
-                   if x.offset <= frame.f_lasti][-1]
-        for frame in _list_own_frames())
 
 
 def is_own(x: Any) -> bool:

@@ -13,7 +13,7 @@ from typing import (Any, ContextManager, Iterable, Protocol, Sequence,
 
 from . import _abi, _advice, _exit
 from ._client import Client, Entry
-from ._error import PACKAGE, Error, get_gpu_advice, is_about_gpus
+from ._error import PACKAGE, Error, get_gpu_advice
 from ._grouped import Grouped
 from ._script import digest_code
 
@@ -181,7 +181,7 @@ def _advise_at_exit(pid: int) -> None:
         if advice := _advice.for_failure(error, not _run and workers() > 1):
             print(f"{type(error).__name__}: {error}; {advice}",
                   file=sys.stderr)
-        elif not _client and get_gpu_advice() and is_about_gpus(error):
+        elif not _client and get_gpu_advice():
             # The run shows such a line once. A script may have silenced warn.
             print(f"ebsp:0: UserWarning: {get_gpu_advice()}", file=sys.stderr)
 

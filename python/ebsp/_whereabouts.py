@@ -15,7 +15,7 @@ from typing import Callable
 
 from . import _abi, _exit
 from ._client import Client
-from ._error import Error, get_gpu_advice, is_about_gpus
+from ._error import Error, get_gpu_advice
 from ._libraries.names import on_undo
 from ._script import LOADER, get_module, name_place
 
@@ -88,5 +88,6 @@ def _report_error(client: Client, pid: int) -> None:
     with contextlib.suppress(Error):
         if error.__traceback__:
             client.report(_abi.REPORT_ERROR, name_error(error))
-        if (advice := get_gpu_advice()) and is_about_gpus(error):
+        if (advice := get_gpu_advice()) and not isinstance(
+                error, (Error, KeyboardInterrupt)):
             client.report(_abi.REPORT_WARNING, advice)

@@ -330,7 +330,7 @@ EOF
     expect 0 run -r run -n 1 -p balance -- "$python" train.py 1
     json_true run/summary.json '.verdict.result == "same"'
     expect 0 run --resume run -- "$python" train.py 2
-    stderr_has "begin that count at"
+    stderr_has "begin a count of steps at"
     stdout_has "result: not checked, because the lead's script has missed steps"
 }
 

@@ -148,7 +148,7 @@ END
         expect 0 run --resume run
     }
     resumes 1 copy
-    stdout_has "not checked, because the lead has missed epochs of its stream"
+    stdout_has "because the lead has missed epochs of its stream"
     have_same_weight weight unbroken
     for n in 1 2; do
         resumes $n one-seed
@@ -160,7 +160,7 @@ END
     rm -r run
     expect 0 run -r run -n 1 -p balance -- "$python" shards.py in-place 2
     expect 0 run --resume run -- "$python" shards.py in-place 3
-    stdout_has "not checked, because the script changes its data between epochs"
+    stdout_has "because the script changes its data between epochs"
 }
 
 @test "a worker that rests shuffles like the others" {

@@ -21,7 +21,7 @@ generate() {
     generate sampler=shuffled collator=time_major model=gru_without_mask \
         optimizer=adamw_groups schedule=cosine epochs=reshuffle saving=renamed \
         shares=changing fault=resumed
-    [[ $output == *"seed 1: right, and"*" 1  went through a fault"* ]]
+    [[ $output == *"seed 1: right, but"*" 1  went through a fault"* ]]
 }
 
 @test "a generated trainer without a seed or a line trains the samples of its script" {

@@ -77,16 +77,12 @@ have_seen() { diff <(printf '%s\n' "$@") <(cat gpus-*); }
 @test "a script that fails before its join learns of GPUs only if it lacks some" {
     local advice="sees 1 of its host's 2 GPUs: if the script needs more, give --gpu-groups"
     export CUDA_VISIBLE_DEVICES=3,5
-    printf '%s\n' 'import os, sys, ebsp' \
-        'device_count = len(os.environ["CUDA_VISIBLE_DEVICES"].split(","))' \
-        'sys.exit(1)' >count.py
+    echo 'import sys, ebsp; sys.exit(1)' >count.py
     expect 1 run -p balance -- "$python" count.py
     [ "$(grep -cF "$advice" <<<"$stderr")" -eq 1 ]
     run_ebsp check -p balance -- "$python" count.py
     stderr_has "$advice"
     expect 1 run -p balance --gpu-groups all -- "$python" count.py
-    [[ $stderr != *--gpu-groups* ]]
-    expect 1 run -p balance -- "$python" -c 'import ebsp; n_gpus'
     [[ $stderr != *--gpu-groups* ]]
 }
 

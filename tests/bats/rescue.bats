@@ -107,7 +107,11 @@ rescues() {
     has_left "$2"
     expect 0 run --resume "$left" --hosts local -n 1
     is_right laptop/final
-    json_true "$left/summary.json" '.samples == 96 and .verdict.result == "same"'
+    json_true "$left/summary.json" '.samples == 96'
+    case $1 in
+    transformers* | lightning*) json_true "$left/summary.json" '.verdict.result == "same"' ;;
+    *) json_true "$left/summary.json" '.verdict.reasons | length == 1 and (.[0] | test("missed steps"))' ;;
+    esac
 }
 
 @test "hosts that have lost the coordinator leave one checkpoint, which resumes anywhere" {

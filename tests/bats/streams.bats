@@ -95,7 +95,7 @@ END
         expect 0 run -r run -n 1 -p balance -- "$python" epochs.py $kind "$EBSP"
         [ -d run/checkpoint-000000000008 ]
         expect 0 run --resume run
-        stdout_has "not checked, because the lead has missed epochs of its stream"
+        stdout_has "because the lead has missed epochs of its stream"
         have_same_weight weight alone
     done
 }

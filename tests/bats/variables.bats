@@ -1,9 +1,8 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: Apache-2.0
 # bats file_tags=live
-# What a script in lockstep holds in its own variables: state that the run does not
-# keep, and the data behind ebsp.share.
-# shellcheck disable=SC2154 # setup sets $python and $programs; run sets $stderr
+# What a script in lockstep holds in its own variables, which the run does not keep.
+# shellcheck disable=SC2154,SC2016 # variables of the loaded files; backticks
 load ebsp
 load python
 
@@ -18,38 +17,28 @@ resumes() {
     expect 0 run --resume run
 }
 
-@test "a resumed script is told which average and which count it lacks" {
-    resumes variables.py average count
-    stdout_has "result: not checked, because the lead's script has missed changes of \"average\""
-    stderr_has 'old values of "count": '
+MISSED="the lead's script has missed steps of the run"
+
+@test "a resumed loop is not checked, and is told of keep=" {
+    resumes variables.py
+    stdout_has "result: not checked, because $MISSED"
+    stderr_has 'keep=[...]'
+    json_true run/summary.json '.verdict.beyond_check'
 }
 
-@test "a kept average, a running loss and a time draw no warning" {
-    resumes variables.py average keep
+# bats test_tags=extra
+@test "a finished run that is extended has missed steps, too" {
+    expect 0 run -r run -n 1 -p balance -- "$python" "$programs/variables.py" 3
     json_true run/summary.json '.verdict | .result == "same" and .reasons == []'
+    expect 0 run --resume run -- "$python" "$programs/variables.py" 4
+    stdout_has "result: not checked, because $MISSED"
 }
 
 # bats test_tags=extra
-@test "the state of an object that serves a library's layer is missed" {
-    need_newest_python
-    resumes adalora.py
-    stdout_has "not checked, because the lead's script has missed changes of \"RankAllocator\""
-}
-
-# bats test_tags=extra
-@test "a finished run that is extended knows the variables of its function" {
-    expect 0 run -r run -n 1 -p balance -- "$python" "$programs/variables.py" 3 count
-    expect 0 run --resume run -- "$python" "$programs/variables.py" 4 count
-    json_true run/summary.json '.verdict | .result == "same" and
-        .reasons == ["missed changes of \"count\""]'
-}
-
-# bats test_tags=extra
-@test "a newcomer lacks the average, and says so again as the lead" {
+@test "a newcomer is doubted when it becomes the lead" {
     expect 0 run -r run -n 2 -p "$EBSP_BUILDDIR/tests/tools/restless.so" \
-        --on-worker-loss replace -- "$python" "$programs/variables.py" 1000000 average dies
-    stderr_has 'old values of "average": '
-    stderr_has "the lead's script has missed changes of \"average\""
+        --on-worker-loss replace -- "$python" "$programs/variables.py" 1000000 dies
+    stderr_has "$MISSED"
 }
 
 @test "a function keeps what locals() has given it, and is watched like any other" {
@@ -73,40 +62,15 @@ END
     [ "$(<behind)" = once ]
 }
 
-@test "a script without a loader may shuffle its numbers, but not its data" {
-    cat >shuffle.py <<'END'
-import sys, numpy as np, ebsp
-x, order, seen, w = np.random.randn(24, 3), np.arange(24), np.zeros(24), np.ones(3)
-ebsp.join({"w": w})
-for epoch in range(2):
-    for rows in order.reshape(3, 8):
-        rows = ebsp.share(rows)
-        w -= x[rows].mean(0)
-        seen[rows] += 1
-        ebsp.step()
-    np.random.shuffle(globals()[sys.argv[1]])
-END
-    expect 0 run -n 2 -p balance -- "$python" shuffle.py x
-    stdout_has 'the workers have different values in "x"'
-    expect 0 run -n 2 -p balance -- "$python" shuffle.py order
-    [[ $output != *'different values'* ]]
-}
-
-@test "a count that begins after iter() is named, or confirmed if no for hides another" {
+@test "a loop that enters an epoch in its middle, and leaves it early, has to ask for its position" {
     cat >count.py <<'END'
 import sys, numpy as np, ebsp
 w = np.ones(3)
 batches = iter(ebsp.join({"w": w}, 800, batch=8))
-step = 0 if "zero" in sys.argv else ebsp.steps()
-while step < 16:
-    if "for" in sys.argv:
-        for _ in batches:
-            break
-    else:
-        next(batches)
+for _ in range(ebsp.position() if "asks" in sys.argv else 0, 16):
+    next(batches)
     w += 1
     ebsp.step()
-    step += 1
 END
     hold 7
     bg log ebsp run -r zero -n 1 -p balance -- "$python" count.py
@@ -114,14 +78,11 @@ END
     expect 0 ctl zero stop
     finish "${pids[-1]}"
     release
-    cp -r zero steps
-    cp -r zero hidden
-    expect 0 run --resume zero -- "$python" count.py zero
-    stderr_has 'old values of "step"'
-    stderr_has 'begin a count of steps at'
-    json_true zero/summary.json '.verdict | .result == "not_checked" and .beyond_check'
-    expect 0 run --resume steps
-    json_true steps/summary.json '.verdict.result == "same"'
-    expect 0 run --resume hidden -- "$python" count.py for
+    cp -r zero asks
+    expect 0 run --resume zero
     stdout_has 'has entered an epoch in its middle'
+    stderr_has 'begin that count at `ebsp.position()`'
+    expect 0 run --resume asks -- "$python" count.py asks
+    json_true asks/summary.json '.samples == 128 and
+        (.verdict.reasons | all(test("middle") | not))'
 }

@@ -83,7 +83,7 @@ EOF
     stdout_has 'result: as the script alone'
     expect 0 run --resume whole "${program[@]}" again
     # The new script has not seen the first epoch.
-    stdout_has 'result: no difference found'
+    stdout_has "result: not checked, because the lead's script has missed steps"
 }
 
 @test "the command that compares can be pasted" {

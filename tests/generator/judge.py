@@ -106,7 +106,8 @@ def _judge_wrong(recipe: Recipe, verdict: str, lacks_file: bool) -> Outcome:
     if claim.startswith(COMPARED):
         return Outcome.FALSE_COMPARED
     traits = {trait for idiom in idioms for trait in idiom.has}
-    if traits & {"unseen", "mixes"} or {"memory", "takeover"} <= traits:
+    if traits & {"unseen", "mixes"} or traits >= {"memory", "takeover",
+                                                  "trainer"}:
         return Outcome.UNSEEN_WATCHED
     return Outcome.FALSE_WATCHED
 

@@ -5,8 +5,6 @@ from unittest import mock
 
 import pytest
 
-from ebsp._error import is_about_gpus
-
 torch = pytest.importorskip("torch", reason="needs: torch")
 
 from ebsp.torch import _cards  # noqa: E402
@@ -55,16 +53,3 @@ def test_cards_are_told_apart():
 def test_only_the_given_card_is_shared_on_purpose():
     assert not identify("1", "1", is_shared=True)
     assert identify("1", "0", is_shared=True)
-
-
-def test_an_error_about_gpus_is_known_by_its_text_or_its_line():
-    assert is_about_gpus(RuntimeError("CUDA error: invalid device ordinal"))
-    assert is_about_gpus(RuntimeError("CUDA error: out of memory"))
-    assert is_about_gpus(ValueError("Device 1 is not recognized"))
-    assert not is_about_gpus(KeyError("labels"))
-    assert not is_about_gpus(NameError("name 'gpu' is not defined"))
-    assert not is_about_gpus(RuntimeError("CUDA error: device-side assert"))
-    n_gpus = 0
-    with pytest.raises(ZeroDivisionError) as caught:
-        8 // n_gpus
-    assert is_about_gpus(caught.value)

@@ -52,7 +52,7 @@ def test_unequal_rates_need_an_explanation(group, own, lead, scene, reports):
                    set_rates=lambda rates: setattr(replica, "rates", rates),
                    has_stepped_plateau=lambda: "plateau" in scene)
     notes = Notes(group, replica, None, None, lambda: scene == "newcomer",
-                  Mock(), Mock())
+                  Mock())
     if "lead's part" in scene:
         notes.expect_lead_part()
     for replica.rates, told in ([1.0], [1.0]), ([own], [lead]):

@@ -1,8 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A loop with variables of its own. It gets its epochs, and then habits."""
+"""A loop with variables of its own. It gets its epochs, and perhaps "dies"."""
 import os
 import sys
-import time
 
 import numpy as np
 
@@ -25,20 +24,13 @@ def has_taken_over() -> bool:
 
 def train(epochs: int, habits: list[str]) -> None:
     x, w = np.random.RandomState(0).randn(32, 3), np.arange(3.0)
-    average, count = {"w": w.copy()}, 0
-    batches = ebsp.join({"w": w}, len(x), batch=8,
-                        keep=[average] if "keep" in habits else [])
-    for epoch in range(epochs):
-        total, began = 0.0, time.time()
+    batches = ebsp.join({"w": w}, len(x), batch=8)
+    for _ in range(epochs):
+        total = 0
         for rows in batches:
-            gradient = x[rows].mean(0)
-            w -= 0.1 * gradient
+            w -= 0.1 * x[rows].mean(0)
             ebsp.step()
-            total += float(gradient @ w)
-            count += "count" in habits
-            if "average" in habits:
-                average["w"] = 0.9 * average["w"] + 0.1 * w
-        print(epoch, total, count, time.time() - began)
+            total += 1
         if "dies" in habits and total and has_taken_over():
             break
 

@@ -35,9 +35,7 @@ part itself writes its attributes.
     chase.py       catching up with a stream before entering
     overtime.py    ends a script that only repeats the lead's last lines
     notes.py       what the lead tells with a push: rates and progress
-    rates.py       learning rates that do not go on from a state
     kept.py        the numbers of keep= that only the lead changes
-    variables.py   what the script holds and the run does not keep
     gaps.py        what the state cannot hold
     drift.py       finds and repairs models that differ
     datasets.py    finds members whose data differ

@@ -148,15 +148,6 @@ class _Replica:
     def has_inner_steps(self) -> bool:
         return False
 
-    def list_owners(self) -> list[object]:
-        return []
-
-    def list_kept(self) -> list[object]:
-        return [*self.keep, *self._model.values()]
-
-    def list_steering(self, x: object) -> dict[str, Any]:
-        return {}
-
     def has_scheduler(self) -> bool:
         return False
 

@@ -12,18 +12,15 @@ from time import monotonic
 from typing import Any, Callable, Sequence
 
 from .. import _abi, _process
-from .._objects import (glance, is_array, is_own, list_parts, pick_values,
-                        read_frames, walk)
-from .._sketch import Field, are_alike, spread
+from .._objects import glance
+from .._sketch import are_alike
 from .epochs import Epochs
 from .group import Group
-from .replica import Replica
 from .stream_feed import StreamFeed
 
 Sketch = Sequence[float]
 
 _TIME_PER_SKETCH = 200  # as a multiple of the time that one takes
-_PROBES = 16  # rows of an array
 _ADVICE = ("let every worker change its data alike, between two epochs and "
            "with a generator that has a seed")
 
@@ -195,55 +192,3 @@ class Datasets:
         if (self._stream and not has_members
                 and self._stream.compare_resumed(self._judge_resumed)):
             self._stored = None
-
-
-class SharedData:
-    """A script without a loader does not say where its samples are. They are
-    taken to be in its mapped files, and in the arrays and lists that it has
-    when it joins, if these are long enough for the numbers that it shares."""
-
-    def __init__(self, group: Group, replica: Replica) -> None:
-        self._group, self._replica, self._n_changes = group, replica, -1
-        self._sizes = {path: len(x) for path, x in self._find().items()
-                       if _may_be_data(x)}
-
-    def _find(self) -> dict[Any, Any]:
-        def enter(x: Any) -> dict[Any, Any]:
-            is_open = is_own(x) or hasattr(type(x), "__getitem__")
-            is_data = is_open and not hasattr(type(x), "state_dict")
-            return list_parts(x, n_items=4 * (type(x) is tuple)) if (
-                is_data and id(x) not in kept) else {}
-
-        kept = set(map(id, self._replica.list_kept()))
-        return {path: x for path, x in walk(read_frames(), enter)
-                if id(x) not in kept and (type(x) is list or is_array(x)
-                                          and pick_values(x)[1:])}
-
-    def is_due(self, position: int) -> bool:
-        """It is with each new member, and at ever fewer mini-batches."""
-        before, self._n_changes = self._n_changes, self._group.n_changes
-        return self._group.size > 1 and (before != self._n_changes
-                                         or bin(position).count("1") == 1)
-
-    def compare(self, numbers: list[int] | None) -> None:
-        """Rows that are no numbers are the lead's samples themselves."""
-        own = {path: Field([x[i] for i in spread(len(x), _PROBES)]).sum_up()
-               for path, x in self._find().items()
-               if numbers and len(x) > max(numbers) and (
-                   len(x) == self._sizes.get(path) or hasattr(x, "filename"))}
-        told = self._group.try_gather("a comparison of the data", own)
-        for path, sketch in told.get(self._group.lead, {}).items():
-            if not are_alike(sketch, own.get(path, ())):
-                self._group.doubt(
-                    f'the workers have different values in "{path[1]}"',
-                    "if these are samples, give all workers the same, and "
-                    "shuffle only the numbers that ebsp.share gets")
-
-
-def _may_be_data(x: Any) -> bool:
-    """Equal rows will record something, and distinct integers are an order."""
-    rows = [x[i] for i in spread(len(x), 4 * _PROBES)]
-    n_distinct = len(set(map(glance, rows)))
-    return n_distinct > 1 and not (n_distinct == len(rows) and all(
-        "int" in str(getattr(row, "dtype", type(row)))
-        and not getattr(row, "ndim", 0) for row in rows))

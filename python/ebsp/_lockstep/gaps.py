@@ -3,6 +3,7 @@
 
 The lead finds it in the first steps, long before anybody needs the state. Each
 state lists its gaps, so that a worker which takes one knows what it lacks.
+No state has the script's own variables, and no run knows if they matter.
 """
 from __future__ import annotations
 
@@ -19,6 +20,9 @@ _MOST_NAMED = 2
 _ADVICE = "let a state_dict() give tensors, numbers and texts in its place"
 _MISMATCH_ADVICE = ("create it before ebsp.join, or before the loop if "
                     "ebsp.steps() is past the step that creates it")
+_MISSED_ADVICE = ("if it has an average, a best score or a schedule, name "
+                  "that in `ebsp.join(..., keep=[...])`, and begin a count of "
+                  "steps at `ebsp.steps()`")
 
 
 def _read(saved: Any) -> list[Gap]:
@@ -37,6 +41,25 @@ class Gaps:
     def __init__(self, group: Group, replica: Replica) -> None:
         self._group, self._replica = group, replica
         self._due = 1  # in steps
+        self._has_trainer = self._has_missed_steps = False
+        group.call_on_taking_lead(self._doubt_lead)
+
+    def expect_trainer(self) -> None:
+        """The state has the counts and the callbacks of a trainer."""
+        self._has_trainer = True
+
+    def note_missed_steps(self) -> None:
+        """This worker has loaded a state, but has kept its own variables."""
+        if any(self._replica.steps) and not self._has_trainer:
+            self._has_missed_steps = True
+            self._group.count_watched()
+            self._doubt_lead()
+
+    def _doubt_lead(self) -> None:
+        """The lead sets the learning rate, ends the training, and saves."""
+        if self._has_missed_steps and self._group.leads:
+            self._group.doubt("the lead's script has missed steps of the run",
+                              _MISSED_ADVICE, can_check=False)
 
     def look_if_due(self) -> None:
         """An optimizer may get its state late, as behind a gradient scaler."""

@@ -10,8 +10,7 @@ import threading
 from typing import Any, Iterable, Iterator, Protocol
 
 from .. import _abi
-from .._error import PACKAGE, Error, Lost
-from .._objects import is_called_by_hand
+from .._error import Error, Lost
 from .epochs import Epochs
 from .feeds import Feed
 from .files import check_open_files
@@ -79,9 +78,6 @@ class Loop:
         self._steps_before: list[int] = []  # likewise, of each optimizer
         self._is_entered_late = False  # this iteration, after its start
         self._has_asked_position = False
-        # In an iteration that was entered late: the script calls next(), and
-        # has begun its counts where the lead's were.
-        self._calls_next = self._counts_on = False
         self.has_trainer = False
         self.is_closed = False  # the script has begun another training
         self._n_late = 0  # iterations since the run has ended
@@ -110,7 +106,6 @@ class Loop:
         self._local.begin_iteration()
         self.end_iteration(is_late=True)
         has_work = self._prepare()
-        self._membership.variables.begin_epoch(epochs.epoch())
         epochs.begin()
         self._draws.begin()
         if not has_work:
@@ -127,7 +122,6 @@ class Loop:
             self._ahead.forget_lag()
             self._group.cutter.abandon()
         self._is_entered_late = self._ahead.n_computed > 0
-        self._counts_on = False
         self._ahead.skip(skip)
         self._n_earlier_passes = passes.n_begun
         self._n_taken_before, self._has_stepped_last = 1, False
@@ -139,7 +133,6 @@ class Loop:
             self._datasets.begin_iteration()
         self._steps_before = list(self._replica.steps)
         self._draws.part()
-        self._check_own_count()
         if not is_entry and passes.is_between_steps():
             self._membership.rescue.mark(self._draws.began)
         # A newcomer may wait for this place, so it serves even if gradients of
@@ -218,48 +211,21 @@ class Loop:
     def _note_end(self, has_failed: bool) -> None:
         ahead = self._ahead
         if self._is_entered_late and not (
-                ahead.is_exhausted or self._has_asked_position
-                or self._counts_on or has_failed):
+                ahead.is_exhausted or self._has_asked_position or has_failed):
             outcome = ("ebsp has ended it where the script left the one before"
                        if self._has_enough() else "it has left it early, but "
                        "if it counts its mini-batches, it has taken too many")
-            advice = ("begin a count of steps at `ebsp.steps()`, and one "
-                      "within the epoch at `ebsp.position()`"
-                      if self._calls_next
-                      else "write `enumerate(loader, ebsp.position())`")
-            self._group.doubt("the script has entered an epoch in its middle",
-                              f"{outcome}; {advice}", can_check=False)
-        self._check_own_count()
+            self._group.doubt(
+                "the script has entered an epoch in its middle",
+                f"{outcome}; begin that count at `ebsp.position()`, as in "
+                "`enumerate(loader, ebsp.position())`", can_check=False)
         self._epochs.note_end(0 if ahead.is_exhausted else ahead.n_computed)
 
-    def _check_own_count(self) -> None:
-        """A loop that has joined by itself cannot ask for the run's steps, and
-        the lead's script decides when the run ends."""
-        if (PACKAGE != "ebsp" and not self.has_trainer and self._group.leads
-                and not self._membership.is_founder
-                and any(self._replica.steps)):
-            self._group.doubt(
-                "the lead's script has missed steps of the run",
-                "if it counts steps to end the training or to name its "
-                "checkpoints, it trains too long and replaces older ones; "
-                "begin that count at `ebsp.steps()`", can_check=False)
-
     # ---- mini-batches ----
-
-    def _begin_reading(self) -> None:
-        """Only in the first epoch does a state have all counts: later it lacks
-        those that each epoch begins anew."""
-        variables = self._membership.variables
-        variables.begin_reading()
-        if self._is_entered_late and not self._has_asked_position:
-            self._calls_next = is_called_by_hand()
-            self._counts_on = (self._calls_next and self._epochs.current == 0
-                               and variables.counts_like_lead())
 
     def _deliver(self, turn: object) -> Iterator[Any]:
         membership = self._membership
         try:
-            self._begin_reading()
             if self._turn is turn and not membership.is_live:
                 self._return()
             while self._turn is turn and membership.is_live:
@@ -392,7 +358,7 @@ class Loop:
         raises Left in place of waiting inside its loader; see `arrive`."""
         self.has_trainer = True
         self._singles.expect_trainer()
-        self._membership.last_lines.expect_trainer()
+        self._membership.expect_trainer()
 
     def arrive(self) -> bool:
         """Waits until this worker is a member or the run is over. Returns
@@ -421,7 +387,7 @@ class Loop:
 
     def _return(self) -> None:
         """A worker that has ceased to be a member waits inside its loader."""
-        epochs, self._counts_on = self._epochs, False
+        epochs = self._epochs
         self._membership.note_astray()
         with epochs.repeating():
             self._enter()

@@ -21,13 +21,11 @@ from .last_lines import LastLines
 from .notes import read_progress
 from .overtime import limit_overtime
 from .passes import Passes
-from .rates import Rates
 from .replica import Replica
 from .rescue import Rescue
 from .states import (Values, give, give_rest_to_all, give_values_to_all,
                      hashing, take)
 from .stream_feed import StreamFeed
-from .variables import Variables
 
 _MOST_ASTRAY = 3  # times that a newcomer falls out of step before it gives up
 _CONSTANTS_IN_CALL = 40_000  # each takes about 500 bytes of a note's 64 MiB
@@ -63,8 +61,6 @@ class Membership:
         self._gaps = Gaps(group, replica)
         self.draws = Draws(group, replica.generators, epochs, feed)
         self.datasets = Datasets(group, epochs, stream)
-        self.variables = Variables(group, replica)
-        self.rates = Rates(group)
         self.last_lines = LastLines(group, replica, epochs, self._reload)
         self.rescue = Rescue(group, replica, epochs, passes, self.draws,
                              self._describe_place, self._save)
@@ -79,6 +75,10 @@ class Membership:
     @property
     def is_live(self) -> bool:
         return self.has_gone_live and self._group.is_active
+
+    def expect_trainer(self) -> None:
+        self._gaps.expect_trainer()
+        self.last_lines.expect_trainer()
 
     def has_arrived(self) -> bool:
         """False while the script skips epochs to get to its state."""
@@ -166,11 +166,9 @@ class Membership:
         if state and self._values:
             if not self.last_lines.settle():
                 self._load(state, self._epochs.n_skipped == 0, False)
-            self.rates.load(state, self._replica.get_rates(),
-                            self._replica.has_scheduler())
             self._gaps.compare(state["replica"], not self.is_resumed,
                                state["final"])
-            self.variables.compare(state, self._passes.n_begun > 0)
+            self._gaps.note_missed_steps()
             del state["replica"]  # others may still refer to the rest
         self._values = {}
         # A script that extends a run has drawn its data since the final state.
@@ -381,8 +379,7 @@ class Membership:
     def _describe(self) -> dict[str, Any]:
         passes, replica = self._passes, self._replica
         return {**self._describe_place(), "checks": self._drift.save(),
-                "generators": replica.generators.save(),
-                "variables": self.variables.save(), "final": False,
+                "generators": replica.generators.save(), "final": False,
                 "replica": replica.save(passes.n_unstepped > 0)}
 
     def _describe_place(self) -> dict[str, Any]:
@@ -396,5 +393,4 @@ class Membership:
                 "cutter": self._group.cutter.save(),
                 "feed": self._feed.save(position) if self._feed else None,
                 "draws": self.draws.save(), "datasets": self.datasets.save(),
-                "rates": self.rates.save(replica.get_rates()),
                 "unstepped": passes.n_unstepped}

@@ -13,7 +13,6 @@ from .. import _abi, _process, _tree
 from .epochs import Epochs, Progress
 from .group import Group, Result
 from .kept import KeptNumbers
-from .rates import Rates
 from .replica import Replica
 
 _encode = json.JSONEncoder(default=float).encode
@@ -45,10 +44,10 @@ def _are_close(a: float | None, b: float | None) -> bool:
 class Notes:
     def __init__(self, group: Group, replica: Replica, epochs: Epochs,
                  kept: KeptNumbers, is_newcomer: Callable[[], bool],
-                 write_place: Callable[[], Any], history: Rates) -> None:
+                 write_place: Callable[[], Any]) -> None:
         self._group, self._replica, self._epochs = group, replica, epochs
         self._kept, self._is_newcomer = kept, is_newcomer
-        self._write_place, self._history = write_place, history
+        self._write_place = write_place
         self._has_lead_part = False
         self._rates: list[Any] = []  # after the last exchange
 
@@ -64,8 +63,7 @@ class Notes:
         if not (leads or figures or scale):
             return []
         progress = self._epochs.describe(max(self._replica.steps))
-        if rates := self._replica.get_rates() if leads else None:
-            self._history.note(rates)
+        rates = self._replica.get_rates() if leads else None
         note = [rates, progress.save(), figures, scale,
                 digests if leads else [],
                 self._write_place() if leads else None,
@@ -98,16 +96,14 @@ class Notes:
             rates = self._replica.get_rates()  # as this worker rounds them
             if not all(map(_are_close, own, rates)):
                 self._judge_rates(has_set_own=own != (self._rates or own))
-        self._history.note(rates)
         self._rates = rates
 
     def _judge_rates(self, has_set_own: bool) -> None:
         """Workers that run the same lines get other rates only from figures of
         their own samples, and then the lead's rate is wrong, too."""
         if self._is_newcomer():
-            if has_set_own or not self._has_lead_part:
-                self._history.note_astray()
-        elif self._replica.has_stepped_plateau():
+            return
+        if self._replica.has_stepped_plateau():
             self._group.differ(
                 "ReduceLROnPlateau decides otherwise than in the lead", "it "
                 "has got the loss of a worker's shares, so add up "

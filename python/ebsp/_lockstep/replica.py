@@ -59,18 +59,8 @@ class Replica(Protocol):
                         tolerance: float) -> str | None:
         """Names a trained tensor that differs from these by more."""
 
-    def list_owners(self) -> list[object]:
-        """The parts of the model that may have a state of their own."""
-
-    def list_kept(self) -> list[object]:
-        """The objects that the values and the state cover."""
-
-    def list_steering(self, x: object) -> dict[str, Any]:
-        """The attributes of an object, if that steers an optimizer and the
-        state does not have it."""
-
     def has_scheduler(self) -> bool:
-        """Whether `load` has restored an object that sets the rates."""
+        """Whether the state has an object that may set the rates."""
 
     def save_kept(self) -> list[Any]:
         """The entry "keep" of `save`."""

@@ -8,7 +8,6 @@ from typing import Any, Iterable
 from .. import _abi
 from .._digest import digest
 from .cuts import make_key
-from .datasets import SharedData
 from .group import Group
 from .local import LocalSteps
 from .membership import Membership
@@ -33,7 +32,6 @@ class Rows:
         self._generators: dict[str, Any] | None = None  # follow these
         self._shares_once = False  # for each pass
         self._n_late = 0
-        self._data = SharedData(group, replica)
         self._has_losses = False
         group.digests.call_on_comparing(self._judge_losses)
 
@@ -44,15 +42,11 @@ class Rows:
 
     def share(self, rows: Any) -> Any:
         size, membership = _count(rows), self._membership
-        membership.variables.begin()
         if self._group.is_over:
             self._go_on_late()
         if not self._redelivered and membership.is_live:
             if not isinstance(rows, int):
                 rows = _take_from_lead(self._group, rows)
-            if self._data.is_due(0 if type(rows) is int else self.position()):
-                self._data.compare(
-                    [rows] if type(rows) is int else _list_numbers(rows))
         if not self._redelivered and membership.is_live:
             part = self._cut_rows(rows)
             if self._passes.is_between_steps():

@@ -73,7 +73,7 @@ class LockstepRun:
         group.call_on_taking_lead(kept.take_over)
         self._notes = Notes(group, replica, epochs, kept, lambda: not (
             membership.is_founder or membership.is_resumed),
-            membership.write_place, membership.rates)
+            membership.write_place)
         self._exchange = Exchange(group, replica, epochs, passes, self._notes,
                                   bool(feed))
         self.local = local = LocalSteps(group, replica, passes, membership,

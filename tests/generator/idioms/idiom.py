@@ -16,7 +16,7 @@ class Idiom:
         noise     the model depends on chance, so the samples are compared
         unseen    "What no run can see" in ebsp-python(7) lists the idiom
         mixes     that list has it for loops that are only watched
-        memory    that list has it if the run also has a takeover
+        memory    that list has it for a trainer whose run has a takeover
         takeover  a process that began late may save the model
         stops     another model may end sooner, and so save fewer files
 

@@ -109,7 +109,7 @@ SAVINGS = {
                         "optimizer": ${optimizer}.state_dict()}
             torch.save(snapshot, f"out/epoch-{${epoch}}.pt")"""),
     "best_reloaded": Idiom(
-        has="memory", avoids="trainer", before_loop='best = float("inf")',
+        avoids="trainer", before_loop='best = float("inf")',
         loop_epoch_end="""
             if (score := evaluate(model)) < best:
                 best = score
@@ -147,6 +147,7 @@ SAVINGS = {
             os.makedirs(folder)
             save_file(model.state_dict(), f"{folder}/model.safetensors")"""),
     "averaged": Idiom(
+        has="memory",
         before_fit="average = copy.deepcopy(model.state_dict())",
         epoch_end="""
             for name, value in model.state_dict().items():

@@ -25,7 +25,6 @@
     objects.py     the part of that state which optimizers and objects give
     constants.py   the part of that state which every worker loads itself
     wrappers.py    optimizers that have others inside
-    steering.py    objects that steer an optimizer, and give no state
     untrained.py   the tensors that the script changes without a gradient
     loader.py      cuts the mini-batches of a DataLoader
     source.py      draws and loads them, also through a subclass
@@ -124,7 +123,8 @@ class TorchRun(LockstepRun):
         self.gathers = Gathers(self.group, self.collectives, self.stepping,
                                gradients)
         self.verdict = Verdict(self, tensors.whole, loader, generators,
-                               self.gathers, replica.scalers)
+                               self.gathers, replica.scalers,
+                               replica.list_owners())
         Optimizers(self.group, self.passes, self.stepping, replica, tensors,
                    gradients, self.gathers.abstain,
                    others.explain_pass).watch()

@@ -8,14 +8,15 @@ compared with the first one of their epoch.
 """
 from __future__ import annotations
 
+import inspect
 from io import IOBase
 from numbers import Number
 from typing import Any, Callable, Iterable
 
 from torch import Tensor
 
-from ..._lockstep.variables import list_named
-from ..._objects import mark, read_frames, walk
+from ... import _objects
+from ..._objects import Parts, mark, read_frames, walk
 from .changes import describe
 
 _LEAST_GAP = 16  # steps between two looks in the middle of an epoch
@@ -23,12 +24,31 @@ _LEAST_GAP = 16  # steps between two looks in the middle of an epoch
 _FREE_LOOKS, _STEPS_PER_LOOK = 64, 32
 
 
+def _list_named(x: Any) -> Parts:
+    """The parts in which the script may count. Lists are taken for data or
+    logs, and what a base class of a library counts is left out."""
+    kind = type(x)
+    if hasattr(kind, "update_count"):  # a metric of TorchMetrics
+        return {"update_count": x.update_count}
+    if not _objects.is_own(x):
+        return {}
+    parts = _objects.list_parts(x, n_items=int(kind is list and len(x) == 1))
+    members = _objects.list_members(kind)
+    found = {} if members and kind.__base__ is not object else dict(parts)
+    if hasattr(kind, "named_buffers"):
+        parts.update([*x.named_buffers(recurse=False), *x.named_children()])
+    for method in filter(inspect.isfunction, members):
+        if inspect.isfunction(method := inspect.unwrap(method)):
+            found.update(_objects.list_variables(method, parts))
+    return found
+
+
 def describe_carried(owners: Iterable[object], has_loop: bool) -> list[Any]:
     """In a loop of the script's own, each pass replaces the mini-batch and the
     loss. An iterator hides its position, so it always counts as changed."""
-    held = [x for _, x in walk(dict(enumerate(owners)), list_named)]
+    held = [x for _, x in walk(dict(enumerate(owners)), _list_named)]
     frames = read_frames() if has_loop else {}
-    of_loop = [x for _, x in walk(frames, list_named)]
+    of_loop = [x for _, x in walk(frames, _list_named)]
     if any(hasattr(kind, "__next__") and not issubclass(kind, IOBase)
            for kind in set(map(type, held + of_loop))):
         return [object()]

@@ -96,7 +96,7 @@ class _Methods:
                 "a mini-batch has per_device_train_batch_size samples; spread "
                 "the model with device_map, or give each GPU a worker")
         sentence_transformers.gather_in_losses(trainer, self._run.gathers)
-        self._run.membership.variables.watch(
+        self._run.verdict.watch_owners(
             [trainer, *trainer.callback_handler.callbacks])
         self._turns = Turns(trainer, self._run)
         hugging_face_evaluation.leave_to_one(trainer, self._run.evaluation)

@@ -273,8 +273,7 @@ class Strategy(_Base):  # type: ignore[misc]
         self._run, self._loop, self._joined = trainers.join(
             *parts, self._record, self._read_choices())
         names.on_undo(self._forget_training)
-        self._run.membership.variables.watch(
-            self.lightning_module.trainer.callbacks)
+        self._run.verdict.watch_owners(self.lightning_module.trainer.callbacks)
         self._turns = Turns(self.lightning_module, self._run,
                             super().training_step, super().backward)
         self._run.collectives.require(functools.partial(

@@ -31,7 +31,6 @@ from .constants import Constants
 from .mapped import Mapped
 from .objects import States
 from .scalers import Scalers, is_scaler
-from .steering import list_steering
 from .tensors import Tensors
 from .untrained import Untrained
 from .vector import TYPES
@@ -228,20 +227,8 @@ class Replica:
             x for kind, layer in others.items() for x in vars(layer).values()
             if not is_own(x) and is_plain(cast(type, type(x)), (kind,)))]
 
-    def list_kept(self) -> list[object]:
-        whole = self._tensors.whole
-        return [*self.keep, *whole.parameters(), *whole.buffers(),
-                *(x for x in whole.modules() if not is_own(x)),
-                *(x for opt in self.optimizers for x in list_states(opt)),
-                *self.generators.objects]
-
-    def list_steering(self, x: object) -> dict[str, Any]:
-        parts = list_steering(x, self.optimizers)
-        return {} if parts and self._is_scheduler(x) else parts
-
     def has_scheduler(self) -> bool:
-        return any(map(self._is_scheduler, self._helpers)) or any(
-            map(self.list_steering, self.keep))
+        return bool(self.keep) or any(map(self._is_scheduler, self._helpers))
 
     def _is_scheduler(self, x: object) -> bool:
         return _has_state(type(x)) and any(
