@@ -25,7 +25,6 @@
     objects.py     the part of that state which optimizers and objects give
     constants.py   the part of that state which every worker loads itself
     wrappers.py    optimizers that have others inside
-    steering.py    objects that steer an optimizer, and give no state
     untrained.py   the tensors that the script changes without a gradient
     loader.py      cuts the mini-batches of a DataLoader
     source.py      draws and loads them, also through a subclass
@@ -107,6 +106,7 @@ class TorchRun(LockstepRun):
         if self.rows:
             self.rows.expect_losses()
         self.scalers = replica.scalers
+        self.owners = replica.list_owners()  # whose code runs in a step
         self._forward = ForwardWatch(tensors.models, self.passes)
         self._others = others = OtherLoaders(self, loader, self.sources,
                                              tensors.is_training)
@@ -152,6 +152,10 @@ class TorchRun(LockstepRun):
         self.membership.enter_again()
         self.local.follow_tensors()
         self.stopwatch.spoil()
+
+    def add_owners(self, owners: Iterable[object]) -> None:
+        """A trainer calls these in its steps, besides the model."""
+        self.owners += owners
 
     def can_take(self, loader: Any) -> bool:
         return _loader.can_follow(accelerate.unwrap(loader), self.sources,

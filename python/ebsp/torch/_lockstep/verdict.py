@@ -45,7 +45,7 @@ class Verdict(Listener):
         self._n_uses = 0  # of collectives, up to the last backward pass
         self._seeks_carried = True
         self._carried = Carried(lambda: describe_carried(
-            run.membership.variables.owners, not self._has_trainer))
+            run.owners, not self._has_trainer))
         self._is_last = False  # the step ends an epoch or the training
 
     def _can_examine(self) -> bool:
