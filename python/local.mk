@@ -59,6 +59,8 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_libraries/losses.py \
 	python/ebsp/_libraries/names.py \
 	python/ebsp/_libraries/python.py \
+	python/ebsp/_libraries/audit.py \
+	python/ebsp/_libraries/tracing.py \
 	python/ebsp/_libraries/pytorch.py \
 	python/ebsp/_libraries/safetensors.py \
 	python/ebsp/_libraries/sentence_transformers.py \
@@ -104,6 +106,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_lockstep/loading.py \
 	python/ebsp/_lockstep/local.py \
 	python/ebsp/_lockstep/loop.py \
+	python/ebsp/_lockstep/loop_end.py \
 	python/ebsp/_lockstep/means.py \
 	python/ebsp/_lockstep/membership.py \
 	python/ebsp/_lockstep/notes.py \

@@ -15,7 +15,7 @@ import tempfile
 import time
 from typing import Any, Callable
 
-from ._libraries import python, safetensors
+from ._libraries import audit, safetensors
 
 # The first bytes of what torch.save, pickle, NumPy and safetensors write.
 _SIGNATURE = re.compile(rb"PK\x03\x04|\x80|\x93NUM|.{4}\0{4}\{", re.DOTALL)
@@ -57,8 +57,8 @@ class EarlierModels:
         safetensors.watch_saves(self.note_replacement)
 
     def watch_events(self) -> None:
-        python.watch_events({"open", "os.rename"}, lambda *event:
-                            self.note_replacement(find_replaced_path(*event)))
+        audit.watch_events({"open", "os.rename"}, lambda *event:
+                           self.note_replacement(find_replaced_path(*event)))
 
     def extend(self) -> None:
         """Another worker may have been the lead until now."""

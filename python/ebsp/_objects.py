@@ -101,6 +101,12 @@ def _list_own_frames() -> list[FrameType]:
             if is_of_script(get_module(frame))]
 
 
+def can_read_frames_freely() -> bool:
+    """Whether `read_frames` leaves no trace in the script."""
+    return python.HAS_VIEWS or not any(
+        x.f_code.co_flags & CO_OPTIMIZED for x in _list_own_frames())
+
+
 def read_frames() -> Parts:
     """The variables of the script's functions that have led to this call, and
     of their modules, under the name of each."""

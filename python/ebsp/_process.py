@@ -15,7 +15,7 @@ from . import _abi, _advice, _exit
 from ._client import Client, Entry
 from ._error import PACKAGE, Error, get_gpu_advice
 from ._grouped import Grouped
-from ._script import digest_code
+from ._script import digest_code, mentions_rank
 
 _T = TypeVar("_T")
 
@@ -63,6 +63,12 @@ def has_told_rank() -> bool:
     """Whether the script has called `rank`. It may then leave something to one
     worker, such as saving, which no other would do in its place."""
     return _has_told_rank
+
+
+def tells_workers_apart() -> bool:
+    """Whether the script has asked for its rank, or may yet. Such a script may
+    let its workers wait for each other's files."""
+    return _has_told_rank or mentions_rank()
 
 
 def leads() -> bool:

@@ -3,16 +3,16 @@
 an epoch's length."""
 from __future__ import annotations
 
+import ast
 import contextlib
 import functools
 import linecache
 import os
-import re
 import sys
 import traceback
 from pathlib import Path
 from types import FrameType, ModuleType
-from typing import Iterable, Iterator
+from typing import Iterable, Iterator, NamedTuple
 
 from ._digest import digest
 from ._error import PACKAGE
@@ -21,13 +21,19 @@ from ._error import PACKAGE
 LIBRARIES = ("ebsp", PACKAGE, "rich", "torch", "tqdm")
 LOADER = "torch.utils.data"  # the package whose code calls a data set
 
-_SITE = re.compile(r"/(site|dist)-packages/")
-LENGTH = re.compile(r"\blen\([\w.]+\)")
-DIVISION = re.compile(r"/=? *len\([\w.]+\)")
-DIVISION_BY_SAMPLES = re.compile(r"/=? *len\([\w.]+\.(dataset|sampler)\)")
-# The test for worker 0 that ebsp advises before the join does not count.
-_RANK = re.compile(rb'ebsp[\w.]*(\.| import .*)\brank\b|'
-                   rb'EBSP_RANK(?!", "0"\) == "0")')
+# The test for worker 0 that ebsp advises before the join.
+_ADVISED = "('EBSP_RANK', '0') == '0'"
+
+
+class Use(NamedTuple):
+    """A way in which a script uses the len() of a variable or an attribute."""
+
+    divides: bool
+    endings: tuple[str, ...] = (")",)  # of the text of that call
+
+
+LENGTH, DIVISION = Use(False), Use(True)
+DIVISION_BY_SAMPLES = Use(True, (".dataset)", ".sampler)"))
 
 
 @functools.lru_cache(maxsize=None)
@@ -43,7 +49,7 @@ def _list_recorded(folder: str) -> frozenset[str]:
 @functools.lru_cache(maxsize=None)
 def is_installed_file(file: str) -> bool:
     """Packages may lie in any folder, as after `pip install --target`."""
-    if _SITE.search(file):
+    if "/site-packages/" in file or "/dist-packages/" in file:
         return True
     with contextlib.suppress(OSError):  # the current folder may be gone
         file = os.path.abspath(file)
@@ -122,14 +128,40 @@ def owns_process() -> bool:
         hasattr(sys.modules["__main__"], "__file__") or sys.argv[:1] == ["-c"])
 
 
-def find_use(caller: FrameType, use: re.Pattern[str]) -> str | None:
+def list_nodes(file: str) -> list[ast.AST]:
+    """Those of its syntax tree, outer ones first; none without a source."""
+    with contextlib.suppress(RecursionError, SyntaxError, ValueError):
+        return list(ast.walk(ast.parse("".join(linecache.getlines(file)))))
+    return []
+
+
+def find_divisor(node: ast.AST) -> ast.expr | None:
+    if isinstance(getattr(node, "op", None), (ast.Div, ast.FloorDiv)):
+        return getattr(node, "right", None) or getattr(node, "value", None)
+    return None
+
+
+def is_length(node: ast.AST | None) -> bool:
+    """Whether it is the len() of a variable or of an attribute."""
+    return (isinstance(node, ast.Call) and isinstance(node.func, ast.Name)
+            and node.func.id == "len" and len(node.args) == 1
+            and isinstance(node.args[0], (ast.Name, ast.Attribute)))
+
+
+@functools.lru_cache(maxsize=None)
+def _list_uses(file: str, use: Use) -> dict[int, str]:
+    """Their texts, by line."""
+    nodes = (find_divisor(x) if use.divides else x for x in list_nodes(file))
+    return {x.lineno: text for x in nodes if x and is_length(x)
+            if (text := ast.unparse(x)).endswith(use.endings)}
+
+
+def find_use(caller: FrameType, use: Use) -> str | None:
     """Names the place at which a script takes the length of an epoch. list()
     takes it, too, so the line of the call decides."""
     file, number = caller.f_code.co_filename, caller.f_lineno
-    found = use.search(linecache.getline(file, number))
-    if not found or is_library(caller):
-        return None
-    return f"{file}:{number}: {found[0].lstrip('/= ')}"
+    text = not is_library(caller) and _list_uses(file, use).get(number)
+    return f"{file}:{number}: {text}" if text else None
 
 
 def list_files() -> Iterator[str]:
@@ -164,12 +196,36 @@ def digest_code() -> int:
     return digest(texts) if texts else 0
 
 
+def _names_rank_function(nodes: list[ast.AST]) -> bool:
+    """Whether the code names ebsp.rank, however it has imported that."""
+    imported = {"ebsp": "ebsp"}  # the full name of each import, by its own
+    for node in nodes:
+        if isinstance(node, (ast.Import, ast.ImportFrom)):
+            above = f"{node.module}." if hasattr(node, "module") else ""
+            imported.update({x.asname or x.name: above + x.name
+                             for x in node.names})
+    own = {x for x, full in imported.items() if full.split(".")[0] == "ebsp"}
+    return any(imported[x].endswith(".rank") for x in own) or any(
+        isinstance(x, ast.Attribute) and x.attr == "rank"
+        and not own.isdisjoint(ast.unparse(x.value).split("."))
+        or isinstance(x, ast.Name) and x.id == "rank" and "*" in own
+        for x in nodes)
+
+
+def _names_rank_variable(nodes: list[ast.AST]) -> bool:
+    """Whether a text names EBSP_RANK, other than a docstring or our advice."""
+    harmless = {x.value for x in nodes if isinstance(x, ast.Expr)}
+    for node in nodes:
+        if isinstance(node, ast.Compare) and _ADVISED in ast.unparse(node):
+            harmless.update(getattr(node.left, "args", ()))
+    return any(isinstance(x, ast.Constant) and isinstance(x.value, str)
+               and "EBSP_RANK" in x.value and x not in harmless for x in nodes)
+
+
 @functools.lru_cache(maxsize=None)
-def tells_workers_apart() -> bool:
-    """Whether the script's source asks for the rank. Such a script may let its
-    workers wait for each other's files."""
-    for file in list_files():
-        with contextlib.suppress(OSError):
-            if _RANK.search(Path(file).read_bytes()):
-                return True
-    return False
+def mentions_rank() -> bool:
+    """Whether the script's own source files ask for the rank anywhere."""
+    files = [x for x in list_files()
+             if "ebsp" in "".join(linecache.getlines(x)).lower()]
+    return any(_names_rank_function(nodes) or _names_rank_variable(nodes)
+               for nodes in map(list_nodes, files))

@@ -66,7 +66,7 @@ equals_alone() {
 }
 
 # bats test_tags=extra
-@test "a file from a skipped epoch is doubted, and so is a script under a debugger" {
+@test "a file from a skipped epoch is doubted, and so is a script under a debugger before Python 3.12" {
     script '' 'if ebsp.evaluates(): np.save("log", log)' ''
     trains 0
     expect 0 run --resume run
@@ -75,7 +75,11 @@ equals_alone() {
     sed -i 's/^main()/sys.settrace(lambda *_: None); main()/' train.py
     trains 0
     expect 0 run --resume run
-    stdout_has 'repeated or lost a change'
+    if "$python" -c 'import sys; sys.monitoring'; then
+        equals_alone 3
+    else
+        stdout_has 'repeated or lost a change'
+    fi
 }
 
 # bats test_tags=extra

@@ -153,13 +153,23 @@ print("end", me, file=log)'
 }
 
 @test "an exit with a status inside an epoch leaves out no step" {
-    script '' 'if ebsp.steps() == 6 and os.path.exists("fail"): raise SystemExit(1)' \
+    script '' 'if ebsp.steps() == 6 and os.path.exists("fail"): sys.exit(1)' \
         '' 'print("weight", round(w[0]))'
     touch fail
     trains 8 --max-restarts 0 --set checkpoint_every=1
     rm fail
     expect 0 run --resume run
     stdout_has 'weight 12'
+}
+
+@test "a status that only the agent sees fails the run, too" {
+    script '' 'if ebsp.steps() == 6 and os.path.exists("fail"): raise SystemExit(1)' '' ''
+    touch fail
+    trains 1
+    [ "$(saved_weight)" = 6 ]
+    rm fail
+    expect 0 run --resume run
+    stdout_has 'because the extended run has left out the rest of an unfinished epoch'
 }
 
 @test "an exit with a status after the training keeps the model" {

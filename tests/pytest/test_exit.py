@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The package knows whether its process fails, however the script exits."""
+"""The package knows whether its process fails, and which exception is behind
+that."""
 import os
 import subprocess
 import sys
@@ -35,12 +36,22 @@ def test_a_lost_run_takes_one_line_and_hides_no_other_error() -> None:
 @pytest.mark.parametrize("lines, status, failure", [
     ("main(); sys.exit(0)", 0, "NoneType"),
     ("main(); 1 / 0", 1, "ZeroDivisionError"),
-    ("main(); raise SystemExit('why')", 1, "SystemExit"),
-    ("sys.exit(main())", 3, "SystemExit"),
+    ("main(); sys.exit('why')", 1, "SystemExit"),
+    ("from sys import exit; main(); exit(3)", 3, "SystemExit"),
+    ("main(); quit(code=3)", 3, "SystemExit"),
+    ("main()\ntry: sys.exit(3)\nfinally: pass", 3, "SystemExit"),
+    ("main(); raise SystemExit(3)", 3, "NoneType"),  # only the agent sees it
     ("main(); import _ebsp_of_run._process; exit(2)", 2, "SystemExit"),
     ("try: main() / 0\nexcept Exception: sys.exit(1)", 1, "ZeroDivisionError"),
     ("try: main() / 0\nexcept Exception: sys.exit()", 0, "NoneType"),
-    ("try: sys.exit(main())\nexcept SystemExit as x: x.code", 0, "NoneType")])
+    ("main()\ntry: exit(3)\nexcept SystemExit: exit(0)", 0, "NoneType"),
+    ("main()\ntry: exit(3)\nexcept SystemExit as x: kept = x", 0, "NoneType"),
+    ("main()\ntry: exit(3)\nexcept SystemExit: pass", 0, "NoneType")])
 def test_the_failure_is_found(lines: str, status: int, failure: str) -> None:
     done = run(lines)
     assert (done.returncode, done.stdout) == (status, f"{failure}\n")
+    assert "Exception ignored" not in done.stderr
+
+
+def test_a_process_that_has_not_imported_the_package_keeps_its_exit() -> None:
+    assert run("print(type(sys.exit) is type(len))").stdout == "True\n"

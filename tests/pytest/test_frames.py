@@ -1,16 +1,23 @@
 # SPDX-License-Identifier: Apache-2.0
 """A look at a function's variables, or at its lines, changes nothing in it."""
+import contextlib
 import inspect
 import sys
 import weakref
 
 import pytest
 
-from ebsp._libraries import python
+from ebsp._libraries import python, tracing
 
 
 class Batch:
     pass
+
+
+@pytest.fixture(autouse=True)
+def no_watchers_left():
+    yield
+    tracing.unwatch_lines()
 
 
 def look():
@@ -18,45 +25,84 @@ def look():
 
 
 def watch(lines, last):
-    """Notes the variables before each of the caller's next lines."""
+    """Notes the caller's next lines, counted from this one, and its end."""
     def note(frame, returns):
-        lines.append(set(python.read_variables(frame)))
+        lines.append("end" if returns else frame.f_lineno - first)
         if returns or len(lines) == last:
-            python.unwatch_lines(note)
+            tracing.unwatch_lines(note)
 
-    python.watch_lines([sys._getframe(1)], note)
-
-
-def get_arguments():
-    return inspect.getargvalues(sys._getframe(1)).locals
+    first = sys._getframe(1).f_lineno
+    tracing.watch_lines([sys._getframe(1)], note)
 
 
-@pytest.mark.parametrize("how", [locals, vars, get_arguments])
-def test_a_function_keeps_the_settings_that_it_has_taken(how):
-    def train(how, rate):
-        settings = how()
-        rate /= 2
-        seen = look()["rate"]
-        watch(lines := [], 2)
-        model = Batch()
-        rate /= 2
-        return settings, seen, rate, "model" in lines[1], model
+@pytest.mark.parametrize("divisor, expected", [(1, [1, 2, "end"]),
+                                               (0, [1, "end"])])
+def test_a_watcher_gets_the_lines_of_its_frame_alone(divisor, expected):
+    def train(is_inner=False):
+        is_inner or watch(lines, 100)
+        is_inner or train(is_inner=True) / divisor
+        return 1
 
-    settings, *found, _ = train(how, 1)
-    assert found == [0.5, 0.25, True]
-    if how is not get_arguments or sys.version_info < (3, 13):  # later a view
-        assert settings == {"how": how, "rate": 1}
+    lines = []
+    with contextlib.suppress(ZeroDivisionError):
+        train()
+    assert lines == expected
 
 
-@pytest.mark.parametrize("n_lines", [1, 2, 100])
-def test_a_function_may_take_its_settings_on_a_traced_line(n_lines):
-    def train(n_lines):
-        watch([], n_lines)
+def test_a_debugger_keeps_its_events():
+    def debug(frame, event, arg):
+        if frame.f_code is train.__code__:
+            events.append(event)
+            return debug
+
+    def train():
+        watch(lines, 1)
+        return sys.gettrace()
+
+    events, lines, before = [], [], sys.gettrace()
+    sys.settrace(debug)
+    try:
+        assert train() is debug is sys.gettrace()
+    finally:
+        sys.settrace(before)
+    assert events == ["call", "line", "line", "return"]
+    assert lines == [1] * hasattr(sys, "monitoring")
+
+
+def test_a_look_from_a_debugger_deletes_no_variable():
+    def debug(frame, event, arg):
+        python.read_variables(frame)
+        return debug
+
+    def train(rate):
+        return rate
+
+    before = sys.gettrace()
+    sys.settrace(debug)
+    try:
+        assert train(1) == 1
+    finally:
+        sys.settrace(before)
+
+
+def test_a_function_keeps_the_settings_that_it_has_taken():
+    def train(rate):
         settings = locals()
-        model = look()
-        return settings, model
+        rate /= 2
+        seen = look().get("rate")
+        watch([], 2)
+        rate /= 2
+        return settings, seen, rate
 
-    assert train(n_lines)[0] == {"n_lines": n_lines}
+    assert train(1) == ({"rate": 1}, 0.5 if python.HAS_VIEWS else None, 0.25)
+
+
+def test_a_look_takes_nothing_from_the_result_of_vars():
+    def train(rate):
+        settings = vars()
+        return look()["rate"], settings["rate"]
+
+    assert train(1) == (1, 1)
 
 
 def test_a_look_keeps_no_variable_alive():
@@ -74,7 +120,8 @@ def test_the_end_of_a_trace_keeps_no_variable_alive():
     def train():
         batch = Batch()
         last = weakref.ref(batch)
-        watch([], 1)
+        watch([], 2)
+        look()
         del batch
         inspect.isclass(last)  # a call of Python ends the trace
         return last()
@@ -84,8 +131,8 @@ def test_the_end_of_a_trace_keeps_no_variable_alive():
 
 def test_a_look_keeps_the_names_that_a_function_has_made_up():
     def train():
-        locals()["layer1"] = 1
+        vars()["layer1"] = 1
         look()
-        return locals().get("layer1")
+        return vars().get("layer1")
 
     assert train() == (1 if sys.version_info < (3, 13) else None)

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Rules for the shape of the package, read from its source."""
 import ast
+import functools
 import re
 from pathlib import Path
 
@@ -14,6 +15,14 @@ LIBRARIES = {"accelerate", "lightning", "torch", "transformers"}
 PUBLIC = {"_asdict", "_current_frames", "_exit", "_fields", "_getframe",
           "_replace"}
 OF_THE_INTERPRETER = {"addaudithook", "get_objects", "get_referrers"}
+# Ways into the interpreter, with the only modules that may name them.
+INSIDES = {
+    "pythonapi py_object PyDLL PYFUNCTYPE __basicsize__ get_referents": [],
+    "dis opcode co_code f_lasti": [],
+    "getline getsource getsourcelines": [],
+    "getlines": ["_lockstep/extent.py", "_script.py"],
+    "f_locals": ["_libraries/python.py"],
+    "settrace setprofile f_trace monitoring": ["_libraries/tracing.py"]}
 
 
 def find(kinds, modules=MODULES):
@@ -115,6 +124,28 @@ def test_only_the_module_of_a_library_touches_its_insides():
             if not name.startswith("_libraries/")
             for found in (*list_private_names(module), *list_patches(module))
             ] == []
+
+
+@functools.cache
+def list_words(name):
+    """The names, attributes and imports of a module."""
+    return {getattr(node, field, None) for node in ast.walk(MODULES[name])
+            for field in ("id", "attr", "name", "module")}
+
+
+def list_users(words):
+    return [x for x in MODULES if list_words(x).intersection(words.split())]
+
+
+def test_the_interpreter_is_left_alone():
+    """Only ctypes or get_referents could edit a frame or a built-in type."""
+    assert {words: list_users(words) for words in INSIDES} == INSIDES
+
+
+def test_only_the_scan_of_commands_searches_source_by_regular_expressions():
+    readers = "linecache list_files list_nodes read_bytes read_text"
+    assert set(list_users(readers)) & set(list_users("re")) == {
+        "_auto/command.py", "selftest/runs.py"}  # which reads the log of a run
 
 
 def test_each_private_name_is_in_the_table_of_its_library():

@@ -68,7 +68,10 @@ with refused("while not ebsp.over"):
         list(loader)
 
 
-def report(size=12, other=5):
+size, other = 12, 5
+
+
+def report():
     check_divisions(sys._getframe(), data)
     return 1 / len(data), 1 / size, 1 / other
 

@@ -2,22 +2,22 @@
 """Notices loops that mean something else in a worker than alone."""
 from __future__ import annotations
 
-import dis
-import linecache
-import re
+import ast
+import functools
 from types import FrameType
 from typing import Sized
 
 from .._error import warn
 from .._libraries import python
-from .._script import find_caller, find_use
+from .._script import (Use, find_caller, find_divisor, find_use, is_length,
+                       list_nodes)
 
 # An epoch that ends with so many mini-batches before the first step has not
 # just begun to accumulate.
 _MANY_BATCHES = 16
 
-_DIVISOR = re.compile(r"/ *(len\((\w+)\)|(\w+))(?![\w.(\[])")
 _LINES_OF_A_LOOP = 40  # and of the report that follows it
+_EVALUATIONS = "no_grad", "inference_mode"
 
 
 def _warn_of_length(place: str) -> None:
@@ -27,26 +27,35 @@ def _warn_of_length(place: str) -> None:
          "the mean to ebsp.mean(), or use ebsp run -p balance")
 
 
+@functools.lru_cache(maxsize=None)
+def _list_divisors(file: str, first: int) -> list[ast.expr]:
+    """Those from this line on, in its function and before an evaluation."""
+    nodes, ends = list_nodes(file), [first + _LINES_OF_A_LOOP]
+    for x in nodes:
+        if isinstance(x, ast.FunctionDef):
+            ends += x.lineno, (x.end_lineno or 0) + 1
+        elif getattr(x, "attr", getattr(x, "id", "")) in _EVALUATIONS:
+            ends.append(x.lineno)
+    lines = range(first, min(x for x in ends if x > first))
+    return [x for x in map(find_divisor, nodes) if x and x.lineno in lines]
+
+
 def check_divisions(caller: FrameType, dataset: Sized) -> None:
     """For one of several workers whose script begins a loop. Its data set is
-    the script's own object, so only the text shows a division by its size."""
+    the script's own object, so only the source shows a division by its size.
+    """
     caller = find_caller(caller)
-    file, first = caller.f_code.co_filename, caller.f_lineno
-    names = python.read_scope(caller)
-    own = {number for _, number in dis.findlinestarts(caller.f_code)}
-    for number in filter(own.__contains__,
-                         range(first, first + _LINES_OF_A_LOOP)):
-        line = linecache.getline(file, number)
-        if "no_grad" in line or "inference_mode" in line:  # an evaluation
-            return
-        for text, sized, count in _DIVISOR.findall(line):
-            size = names.get(count)
-            if names.get(sized) is dataset or (type(size) is int
-                                               and size == len(dataset)):
-                _warn_of_length(f"{file}:{number}: {text}")
+    file = caller.f_code.co_filename
+    names = python.read_scope(caller) if python.HAS_VIEWS else caller.f_globals
+    for divisor in _list_divisors(file, caller.f_lineno):
+        text = ast.unparse(divisor)
+        sized = is_length(divisor) and names.get(text[len("len("):-1])
+        size = names.get(text)
+        if sized is dataset or type(size) is int and size == len(dataset):
+            _warn_of_length(f"{file}:{divisor.lineno}: {text}")
 
 
-def check_length(caller: FrameType, use: re.Pattern[str]) -> None:
+def check_length(caller: FrameType, use: Use) -> None:
     """For one of several workers that are dealt mini-batches."""
     if place := find_use(caller, use):
         _warn_of_length(place)

@@ -17,7 +17,9 @@ it uses. The rest of the package uses only their public interfaces.
     torchdata.py     the iterator that a StatefulDataLoader prepares
     trackers.py      the trackers, which only the lead opens
     turns.py         main_process_first and its like
-    python.py        the audit hook, tracing, the exit, and the heap
+    audit.py         the audit hook, and the functions that change files
+    tracing.py       the tracing of lines
+    python.py        the heap, variables, and wrappers of built-in functions
     names.py         the tested versions, and the check of names
     signatures.py    the check of arguments, and the passing on of new ones
 

@@ -10,6 +10,7 @@ part itself writes its attributes.
     run.py         builds the parts, and has the functions that a script calls
     failure.py     refusals, and failures over the lead's files
     following.py   how the other workers keep out of the lead's files
+    loop_end.py    sees the script leave its loop over the epochs
     ending.py      the end of a training, and of the process
     evaluation.py  a trainer's evaluation, which the fastest member makes
     sizes.py       shares on which the script fails

@@ -10,7 +10,8 @@ from .. import _abi
 from .._error import exit_now, is_out_of_memory
 from .._exit import flush_files
 from .._libraries import python
-from .._script import owns_process, tells_workers_apart
+from .._process import tells_workers_apart
+from .._script import owns_process
 from .broadcasts import Broadcasts
 from .epochs import Epochs
 from .group import Group
@@ -35,6 +36,11 @@ class Ending:
         self._membership, self._local = membership, local
         self._broadcasts = broadcasts
         self._last_generators: Any = None  # when a trainer has ended
+        self._on_leaving: Callable[[], None] = lambda: None
+
+    def call_on_leaving(self, callback: Callable[[], None]) -> None:
+        """It comes before `leave_to_lead` removes the temporary files."""
+        self._on_leaving = callback
 
     # ---- the end of a trainer's work ----
 
@@ -80,6 +86,7 @@ class Ending:
         flush_files()
         if self._group.is_active:
             self.finish()
+        self._on_leaving()
         python.remove_temporary_files()
         _exit(0, "the lead runs the rest of the script")
 

@@ -15,7 +15,7 @@ import traceback
 from types import CodeType, FrameType
 from typing import Iterator, Tuple
 
-from .._script import is_installed, is_users
+from .._script import is_installed, is_users, list_nodes
 
 Extent = Tuple[CodeType, range]  # a function, and the lines of a loop in it
 
@@ -23,11 +23,7 @@ Extent = Tuple[CodeType, range]  # a function, and the lines of a loop in it
 @functools.lru_cache(maxsize=None)
 def _list_loops(file: str) -> list[range]:
     """The lines of each loop. An inner one comes before those around it."""
-    try:
-        nodes = ast.walk(ast.parse("".join(linecache.getlines(file))))
-    except (SyntaxError, ValueError):
-        return []
-    return [range(x.lineno, (x.end_lineno or 0) + 1) for x in nodes
+    return [range(x.lineno, (x.end_lineno or 0) + 1) for x in list_nodes(file)
             if isinstance(x, (ast.For, ast.While))][::-1]
 
 

@@ -15,9 +15,9 @@ from typing import Any, Callable, Iterator
 
 from .. import _advice
 from .._earlier import EarlierModels, find_replaced_path, find_watched_path
-from .._libraries import python
-from .._script import (LOADER, get_module, is_users, name_line, name_place,
-                       tells_workers_apart)
+from .._libraries import audit
+from .._process import tells_workers_apart
+from .._script import LOADER, get_module, is_users, name_line, name_place
 from .claims import Claims
 from .group import Group
 from .sinks import list_outputs
@@ -89,7 +89,7 @@ class Files:
         the lead changes it in an epoch that it skips."""
         self._skips_as_lead = skips_as_lead
         self._since_ns, self._has_led = time.time_ns(), self._group.leads
-        python.watch_events(_CHANGES, self._on_event)
+        audit.watch_events(_CHANGES, self._on_event)
 
     def is_watching(self) -> bool:
         """Whether the script's own thread runs, and ebsp writes nothing."""

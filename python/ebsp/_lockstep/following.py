@@ -15,14 +15,15 @@ from typing import Any, Callable
 
 from .._earlier import find_watched_path
 from .._error import PACKAGE, Lost
-from .._libraries import python, safetensors
-from .._script import tells_workers_apart
+from .._libraries import audit, names, safetensors, tracing
+from .._process import tells_workers_apart
 from .ending import Ending
 from .epochs import Epochs
 from .extent import Extent, find_loops, is_within, list_frames
 from .files import Files
 from .group import Group
 from .loop import Loop
+from .loop_end import LoopEnd
 from .membership import Membership
 from .passes import Passes
 from .sinks import divert, list_outputs, open_sink, restore
@@ -48,7 +49,8 @@ class Following:
         self._group, self._epochs, self._passes = group, epochs, passes
         self._membership, self._files = membership, files
         self._ending, self._loop = ending, loop
-        self._is_wanted = not tells_workers_apart()
+        self.loop_end = LoopEnd(group, epochs, membership.last_lines, loop)
+        ending.call_on_leaving(audit.unwatch_events)
         self._private: set[str] = set()  # with all that is below them
         self._own: set[str] = set()  # what this worker has changed
         self._seen: set[str] = set()  # what the script has wanted to change
@@ -65,7 +67,8 @@ class Following:
     def watch(self) -> None:
         """Comes after the entry, when all first members have made their
         claims."""
-        if not self._is_wanted:
+        names.on_undo(tracing.unwatch_lines)
+        if tells_workers_apart():
             return
         self._group.call_on_taking_lead(restore)
         self._group.call_on_taking_lead(self._own.clear)
@@ -76,11 +79,11 @@ class Following:
         if self._group.leads:
             restore()
         if self._group.size > 1 or not self._group.leads:
-            python.allow_vetoes()
-            python.watch_events(_CHANGES, self._on_change)
-            python.watch_events({"open"}, self._on_open)
-            python.watch_events({"tempfile.mkdtemp", "shutil.rmtree"},
-                                self._on_tree)
+            audit.allow_vetoes()
+            audit.watch_events(_CHANGES, self._on_change)
+            audit.watch_events({"open"}, self._on_open)
+            audit.watch_events({"tempfile.mkdtemp", "shutil.rmtree"},
+                               self._on_tree)
             safetensors.watch_saves(lambda x: self._leaves_out(self._find(x)))
             self._epochs.call_on_move(self._on_move)
 
@@ -89,13 +92,13 @@ class Following:
     def _on_move(self, begins: bool) -> None:
         """Lines are traced only between two iterations, so no step is slower.
         """
-        python.unwatch_lines(self._before_line)
+        tracing.unwatch_lines(self._before_line)
         self._is_beside_lead()
         if self._loop and not self._loop.has_trainer:
             if begins:
                 self._loops, self._left_at = find_loops(), -1
             if self._loops and not self._epochs.is_inside and self._follows():
-                python.watch_lines(list_frames(), self._before_line)
+                tracing.watch_lines(list_frames(), self._before_line)
 
     def _before_line(self, frame: FrameType, returns: bool) -> None:
         """A script that has stored its mini-batches trains behind that loop.
@@ -105,7 +108,7 @@ class Following:
         if self._left_at < 0:
             self._left_at = self._group.count_steps()
         if not (self._follows() and self.is_after_training()):
-            python.unwatch_lines(self._before_line)
+            tracing.unwatch_lines(self._before_line)
             return
         with contextlib.suppress(Lost):  # the line may be handling that
             self._give_way()
@@ -125,7 +128,7 @@ class Following:
         """Lets the lead come to its next call, where this worker can wait.
         Returns whether the lead's script has come to its end."""
         group = self._group
-        if group.leads or not self._is_wanted or group.client.is_waiting:
+        if group.leads or tells_workers_apart() or group.client.is_waiting:
             return False
         if group.is_over:
             return not group.goes_on
@@ -229,7 +232,7 @@ class Following:
             self._private.add(path)
         elif mode and (os.path.isfile(path) or not os.path.exists(path)
                        ) and self._leaves_out(path):
-            python.veto(drop)
+            audit.veto(drop)
             self._files.warn_of_clash()
 
     def _on_change(self, event: str, args: tuple[Any, ...]) -> None:
@@ -238,11 +241,11 @@ class Following:
         source = "".join(moved)
         if event == "os.mkdir" and os.path.isdir(path):
             if self._is_leads(path):
-                python.veto(lambda _: None)
+                audit.veto(lambda _: None)
         elif self._leaves_out(path, source):
             self._own.discard(os.path.dirname(path))  # which is not empty
-            python.veto(lambda _: self._discard(source, args[0]) if moved
-                        else None)
+            audit.veto(lambda _: self._discard(source, args[0]) if moved
+                       else None)
             self._files.warn_of_clash()
         elif source or event in ("os.remove", "os.rmdir"):
             self._own.discard(source or path)

@@ -11,7 +11,6 @@ from typing import Any, Callable, Mapping, NamedTuple, NoReturn, Sequence
 from .. import _abi, _advice, _process, _tree
 from .._client import TIMEOUT_MS, Client, State
 from .._error import Error, exit_now
-from .._script import tells_workers_apart
 from .cuts import Cutter, Shares
 from .digests import Digests
 
@@ -200,7 +199,7 @@ class Group:
         may save in worker 0 alone. Its source is read before the end, when
         Python no longer knows its file."""
         is_successor = self.leads and self.rank > 0
-        needs_first = is_successor and tells_workers_apart()
+        needs_first = is_successor and _process.tells_workers_apart()
         if is_successor and kind == _abi.COLLECT_END:
             is_bound = needs_first
         else:

@@ -5,22 +5,17 @@ The final state is taken after these lines. A script that gets it may change
 its objects in the epochs that it skips, so it takes the state once more behind
 them. That is exact if the last lines of the lead have changed nothing. So the
 lead compares its objects before and after these lines, and the state names
-those that differ.
+those that differ. For a loop of the script's own, loop_end.py says when these
+lines begin.
 """
 from __future__ import annotations
 
 import contextlib
-import sys
-from types import FrameType
 from typing import Any, Callable
 
 from .. import _keep, _progress
-from .._earlier import find_replaced_path
-from .._libraries import names, python, safetensors
 from .._objects import mark
 from .epochs import Epochs
-from .extent import (Extent, find_loops, has_left, is_outside_of_loops,
-                     list_frames)
 from .group import Group
 from .replica import Replica
 from .states import digest_tree, hashing
@@ -36,9 +31,6 @@ class LastLines:
         """`restore` loads the final state; see `is_early` of Replica.load."""
         self._group, self._replica, self._epochs = group, replica, epochs
         self._restore = restore
-        self._around_join = find_loops(None)
-        self._loop: Extent | None = None
-        self._head = 0  # its first line, if it is known to be the outermost
         self._has_trainer = False
         # When the script left the loop: the steps, the marks and the rates.
         self._left: tuple[list[int], list[object], list[Any]] | None = None
@@ -48,7 +40,12 @@ class LastLines:
         self._changed: list[str] | None = None  # None: the lead could not tell
         self._is_restored = False  # since the last iteration
         self._has_written = False  # a file
+        self._on_taking: Callable[[], None] = lambda: None
         epochs.call_on_move(self._on_move)
+
+    def call_on_taking(self, callback: Callable[[], None]) -> None:
+        """It is called when this worker has loaded a final state."""
+        self._on_taking = callback
 
     def expect_trainer(self) -> None:
         """A trainer skips no epochs, and tells when it leaves its loop."""
@@ -72,30 +69,8 @@ class LastLines:
     # ---- where the script is ----
 
     def _on_move(self, begins: bool) -> None:
-        """A loop around ebsp.join is one over trainings, unless the script has
-        joined by itself, inside its loops."""
-        python.unwatch_lines(self._before_line)
         if begins and not self._has_trainer:
             self._left, self._is_restored = None, False
-            loops = find_loops(None)
-            inner = [x for x in loops if x not in self._around_join]
-            self._loop = (inner or loops[:2])[-1] if loops else None
-            self._head = inner[-1][1].start if inner[1:] else 0
-        if self._loop and not self._epochs.is_inside:
-            code, lines = self._loop
-            python.watch_lines([x for x in list_frames() if x.f_code is code
-                                and x.f_lineno in lines][:1],
-                               self._before_line)
-
-    def _before_line(self, frame: FrameType, returns: bool) -> None:
-        if returns or self._loop and frame.f_lineno not in self._loop[1]:
-            python.unwatch_lines(self._before_line)
-            if not has_left(sys.exc_info()[1], self._loop):
-                self._undo_skipped()
-                self.note_exit()
-        elif (frame.f_lineno == self._head and self._group.is_active
-              and not self._epochs.is_behind()):  # a new epoch may follow
-            self._undo_skipped()
 
     def note_exit(self) -> None:
         """The script or its trainer has left the loop."""
@@ -103,15 +78,9 @@ class LastLines:
             replica = self._replica
             self._left = list(replica.steps), self._mark(), replica.get_rates()
 
-    def is_from_loop(self, error: BaseException | None) -> bool:
-        return has_left(error, self._loop)
-
-    def have_raised(self, error: BaseException, has_loader: bool) -> bool:
-        """Whether the exception is known to come from the last lines."""
-        if not has_loader:
-            return is_outside_of_loops(error)
-        return bool(self._left and self._left[0] == self._replica.steps
-                    and not self.is_from_loop(error))
+    def have_begun(self) -> bool:
+        """Whether the script has left its loop, and made no step since."""
+        return bool(self._left and self._left[0] == self._replica.steps)
 
     # ---- giving the final state ----
 
@@ -135,21 +104,17 @@ class LastLines:
         self._taken = self._mark() if state["final"] else []
         self._changed, self._is_restored = state.get("changed"), False
         if self._taken:
-            with names.for_training():
-                python.watch_events({"open", "os.rename"}, self._on_event)
-                safetensors.watch_saves(self._note_write)
+            self._on_taking()
 
-    def _on_event(self, event: str, args: tuple[Any, ...]) -> None:
-        self._has_written |= bool(self._taken
-                                  and find_replaced_path(event, args))
-
-    def _note_write(self, path: object) -> None:
-        self._has_written = True
+    def note_write(self) -> None:
+        """The script is about to replace a file."""
+        self._has_written |= bool(self._taken)
 
     def _is_exact(self) -> bool:
         return self._changed == [] and not self._epochs.is_behind()
 
-    def _undo_skipped(self) -> None:
+    def undo_skipped(self) -> None:
+        """Takes back what the script has changed in skipped epochs."""
         if not self._taken:
             return
         if self._has_written and self._group.leads:

@@ -11,8 +11,9 @@ from typing import Any
 from .._earlier import find_watched_path
 from .._error import exit_now
 from .._exit import flush_files
-from .._libraries import python, safetensors
-from .._script import owns_process, tells_workers_apart
+from .._libraries import audit, safetensors
+from .._process import tells_workers_apart
+from .._script import owns_process
 from .sinks import list_outputs
 
 _SECONDS = 10.0
@@ -27,7 +28,7 @@ class Overtime:
         self._lock = threading.RLock()  # no change begins during the exit
         self._has_written = False
         self._outputs = set(list_outputs(of_any_kind=True))
-        python.watch_events(_CHANGES, self._on_event)
+        audit.watch_events(_CHANGES, self._on_event)
         safetensors.watch_saves(self._note_write)
 
     def _on_event(self, event: str, args: tuple[Any, ...]) -> None:

@@ -10,7 +10,6 @@ from .. import _abi, _process, _whereabouts
 from .._client import Client
 from .._error import Error, Lost
 from .._grouped import Grouped
-from .._libraries import names, python
 from .broadcasts import Broadcasts
 from .choices import Choices
 from .collectives import Collectives, join_rows
@@ -116,7 +115,6 @@ class LockstepRun:
         if not self._replica.keep:
             self.files.keep_earlier(self.membership.is_founder)
         self._following.watch()
-        names.on_undo(python.unwatch_lines)
         _whereabouts.watch(self.group.client, self.stopwatch.is_away)
 
     def end_training(self) -> None:
@@ -291,11 +289,11 @@ class LockstepRun:
         """A script may judge its model after an epoch, and exit with a
         status. That fails the run, but only after the last checkpoint. So
         does an error after the training that has ended the lead before."""
-        last_lines = self.membership.last_lines
+        loop_end = self._following.loop_end
         if self.passes.ahead.is_exhausted and (
                 isinstance(error, SystemExit) or self.group.leads
                 and self._following.is_after_training()
-                and not last_lines.is_from_loop(error)):
+                and not loop_end.is_from_loop(error)):
             error = None
         with contextlib.suppress(Lost):
             if error is not None:
@@ -304,8 +302,7 @@ class LockstepRun:
                     self.windowing.blame(error)
                 self.ending.explain(error)
                 self._failure.settle(error)
-                if type(error) is not Error and last_lines.have_raised(
-                        error, bool(self.loop)):
+                if type(error) is not Error and loop_end.is_behind(error):
                     self.ending.save_work()
                 return
             if self.group.client.is_waiting:  # no further call is possible

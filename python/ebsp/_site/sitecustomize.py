@@ -16,7 +16,7 @@ from importlib.machinery import ModuleSpec, PathFinder
 TYPE_CHECKING = False  # importing typing would take milliseconds
 if TYPE_CHECKING:
     from types import ModuleType
-    from typing import Any, Callable, NoReturn
+    from typing import Any, Callable
 
 _HERE = os.path.dirname(os.path.abspath(__file__))
 _PACKAGE = "_ebsp_of_run"
@@ -118,12 +118,6 @@ def _share_seeds(run_seed: str, seeded: str) -> None:
     sys.meta_path.insert(0, _Finder(_GENERATORS, seed))
 
 
-def _raise_exit(status: object = None, /) -> NoReturn:
-    """See watch_exit in _libraries/python.py. That comes too late for a line
-    `sys.exit(main())` whose main imports the libraries."""
-    raise SystemExit() if status is None else SystemExit(status)
-
-
 def _run_hidden_module() -> None:
     """Runs the sitecustomize that Python would have found without this one."""
     folders = [os.path.abspath(x) for x in sys.path]
@@ -140,5 +134,4 @@ if {"EBSP_HOOK", "EBSP_SCRIPT_SEED", "EBSP_HOOK_SEEDED"} <= set(os.environ):
                  os.environ["EBSP_HOOK_SEEDED"])
 sys.meta_path.insert(0, _Finder(_HOOKS.get(os.getenv("EBSP_HOOK", ""), {}),
                                 _install))
-sys.exit = _raise_exit
 _run_hidden_module()

@@ -45,7 +45,10 @@ def _list_named(x: Any) -> Parts:
 
 def describe_carried(owners: Iterable[object], has_loop: bool) -> list[Any]:
     """In a loop of the script's own, each pass replaces the mini-batch and the
-    loss. An iterator hides its position, so it always counts as changed."""
+    loss. An iterator hides its position, so it always counts as changed. So
+    does a function whose variables are not read."""
+    if has_loop and not _objects.can_read_frames_freely():
+        return [object()]
     held = [x for _, x in walk(dict(enumerate(owners)), _list_named)]
     frames = read_frames() if has_loop else {}
     of_loop = [x for _, x in walk(frames, _list_named)]
