@@ -19,8 +19,13 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_auto/loops.py \
 	python/ebsp/_auto/trackers.py \
 	python/ebsp/_checkpoint.py \
+	python/ebsp/_checks/listeners.py \
+	python/ebsp/_checks/torch/listeners.py \
+	python/ebsp/_checks/torch/strangers.py \
 	python/ebsp/_classes.py \
 	python/ebsp/_client.py \
+	python/ebsp/_comparison.py \
+	python/ebsp/_cross_entropy.py \
 	python/ebsp/_ddp/__init__.py \
 	python/ebsp/_ddp/divisors.py \
 	python/ebsp/_ddp/gathers.py \
@@ -39,8 +44,6 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_dealt/sources.py \
 	python/ebsp/_dealt/watch.py \
 	python/ebsp/_dealt/worker.py \
-	python/ebsp/_comparison.py \
-	python/ebsp/_cross_entropy.py \
 	python/ebsp/_digest.py \
 	python/ebsp/_earlier.py \
 	python/ebsp/_error.py \
@@ -48,10 +51,12 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_forms.py \
 	python/ebsp/_generators.py \
 	python/ebsp/_grouped.py \
+	python/ebsp/_guards.py \
 	python/ebsp/_keep.py \
 	python/ebsp/_kinds.py \
 	python/ebsp/_libraries/__init__.py \
 	python/ebsp/_libraries/accelerate.py \
+	python/ebsp/_libraries/audit.py \
 	python/ebsp/_libraries/collectives.py \
 	python/ebsp/_libraries/ddp.py \
 	python/ebsp/_libraries/fabric.py \
@@ -59,17 +64,16 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_libraries/losses.py \
 	python/ebsp/_libraries/names.py \
 	python/ebsp/_libraries/python.py \
-	python/ebsp/_libraries/audit.py \
-	python/ebsp/_libraries/tracing.py \
 	python/ebsp/_libraries/pytorch.py \
 	python/ebsp/_libraries/safetensors.py \
 	python/ebsp/_libraries/sentence_transformers.py \
 	python/ebsp/_libraries/signatures.py \
 	python/ebsp/_libraries/torchdata.py \
+	python/ebsp/_libraries/tracing.py \
 	python/ebsp/_libraries/trackers.py \
-	python/ebsp/_libraries/trl.py \
 	python/ebsp/_libraries/transformers.py \
 	python/ebsp/_libraries/transformers4.py \
+	python/ebsp/_libraries/trl.py \
 	python/ebsp/_libraries/turns.py \
 	python/ebsp/_lockstep/__init__.py \
 	python/ebsp/_lockstep/arrays.py \
@@ -90,9 +94,9 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_lockstep/ending.py \
 	python/ebsp/_lockstep/epochs.py \
 	python/ebsp/_lockstep/evaluation.py \
+	python/ebsp/_lockstep/events.py \
 	python/ebsp/_lockstep/exchange.py \
 	python/ebsp/_lockstep/extent.py \
-	python/ebsp/_lockstep/failure.py \
 	python/ebsp/_lockstep/feeds.py \
 	python/ebsp/_lockstep/figures.py \
 	python/ebsp/_lockstep/files.py \
@@ -133,6 +137,8 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_needs.py \
 	python/ebsp/_nested.py \
 	python/ebsp/_objects.py \
+	python/ebsp/_output/listeners.py \
+	python/ebsp/_output/torch/listeners.py \
 	python/ebsp/_policy.py \
 	python/ebsp/_process.py \
 	python/ebsp/_progress.py \
@@ -146,8 +152,8 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_sketch.py \
 	python/ebsp/_stand_in.py \
 	python/ebsp/_tree.py \
-	python/ebsp/_values.py \
 	python/ebsp/_turns.py \
+	python/ebsp/_values.py \
 	python/ebsp/_whereabouts.py \
 	python/ebsp/lightning.py \
 	python/ebsp/selftest/__init__.py \
@@ -179,11 +185,6 @@ nobase_dist_hook_DATA = \
 	python/ebsp/torch/_lockstep/__init__.py \
 	python/ebsp/torch/_lockstep/batch_norm.py \
 	python/ebsp/torch/_lockstep/buckets.py \
-	python/ebsp/torch/_lockstep/forwarding.py \
-	python/ebsp/torch/_lockstep/gate.py \
-	python/ebsp/torch/_lockstep/gathers.py \
-	python/ebsp/torch/_lockstep/partial.py \
-	python/ebsp/torch/_lockstep/per_share.py \
 	python/ebsp/torch/_lockstep/carried.py \
 	python/ebsp/torch/_lockstep/changes.py \
 	python/ebsp/torch/_lockstep/checks.py \
@@ -193,14 +194,12 @@ nobase_dist_hook_DATA = \
 	python/ebsp/torch/_lockstep/derived.py \
 	python/ebsp/torch/_lockstep/divisors.py \
 	python/ebsp/torch/_lockstep/exact.py \
-	python/ebsp/torch/_lockstep/graph.py \
-	python/ebsp/torch/_lockstep/untrained.py \
-	python/ebsp/torch/_lockstep/updates.py \
-	python/ebsp/torch/_lockstep/vector.py \
-	python/ebsp/torch/_lockstep/verdict.py \
-	python/ebsp/torch/_lockstep/wrappers.py \
 	python/ebsp/torch/_lockstep/forward.py \
+	python/ebsp/torch/_lockstep/forwarding.py \
+	python/ebsp/torch/_lockstep/gate.py \
+	python/ebsp/torch/_lockstep/gathers.py \
 	python/ebsp/torch/_lockstep/gradients.py \
+	python/ebsp/torch/_lockstep/graph.py \
 	python/ebsp/torch/_lockstep/hugging_face.py \
 	python/ebsp/torch/_lockstep/hugging_face_evaluation.py \
 	python/ebsp/torch/_lockstep/hugging_face_windows.py \
@@ -212,6 +211,8 @@ nobase_dist_hook_DATA = \
 	python/ebsp/torch/_lockstep/nodes.py \
 	python/ebsp/torch/_lockstep/objects.py \
 	python/ebsp/torch/_lockstep/optimizers.py \
+	python/ebsp/torch/_lockstep/partial.py \
+	python/ebsp/torch/_lockstep/per_share.py \
 	python/ebsp/torch/_lockstep/pinned.py \
 	python/ebsp/torch/_lockstep/queue.py \
 	python/ebsp/torch/_lockstep/quotients.py \
@@ -226,6 +227,11 @@ nobase_dist_hook_DATA = \
 	python/ebsp/torch/_lockstep/tensors.py \
 	python/ebsp/torch/_lockstep/traces.py \
 	python/ebsp/torch/_lockstep/trainers.py \
+	python/ebsp/torch/_lockstep/untrained.py \
+	python/ebsp/torch/_lockstep/updates.py \
+	python/ebsp/torch/_lockstep/vector.py \
+	python/ebsp/torch/_lockstep/verdict.py \
+	python/ebsp/torch/_lockstep/wrappers.py \
 	python/ebsp/torch/_memory.py \
 	python/ebsp/torch/_needs.py \
 	python/ebsp/torch/_noise.py \
@@ -233,8 +239,8 @@ nobase_dist_hook_DATA = \
 	python/ebsp/torch/_seed.py \
 	python/ebsp/torch/_sketch.py \
 	python/ebsp/torch/_survey.py \
-	python/ebsp/torch/_values.py \
 	python/ebsp/torch/_table.py \
+	python/ebsp/torch/_values.py \
 	python/ebsp/transformers.py \
 	python/ebsp/py.typed
 

@@ -32,3 +32,5 @@ def attach(run: LockstepRun, has_torch: bool) -> None:
         run.listeners += module.make_listeners(run)
     if not is_on("_checks"):
         run.group.judge(_abi.REPORT_UNCHECKED, "the run has --no-checks")
+    if not is_on("_output"):  # nothing knows which files a successor lacks
+        run.group.keep_lead()

@@ -6,7 +6,7 @@ from __future__ import annotations
 import sys
 from typing import Any
 
-from .. import _process
+from .. import _guards, _process
 from .._libraries import trackers
 from .._proof import finding
 from . import claim
@@ -27,5 +27,5 @@ def _may_open() -> bool:
 
 
 def install(module: Any) -> None:
-    if not _process.is_alone():
+    if not _process.is_alone() and _guards.is_on("_output"):
         trackers.guard(module, _may_open)

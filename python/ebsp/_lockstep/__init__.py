@@ -8,7 +8,6 @@ part itself writes its attributes.
     arrays.py      a model of NumPy arrays
     trainings.py   from one training of a script to its next
     run.py         builds the parts, and has the functions that a script calls
-    failure.py     refusals, and failures over the lead's files
     following.py   how the other workers keep out of the lead's files
     loop_end.py    sees the script leave its loop over the epochs
     ending.py      the end of a training, and of the process

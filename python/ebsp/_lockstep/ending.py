@@ -14,6 +14,7 @@ from .._process import tells_workers_apart
 from .._script import owns_process
 from .broadcasts import Broadcasts
 from .epochs import Epochs
+from .events import Listener
 from .group import Group
 from .local import LocalSteps
 from .membership import Membership
@@ -30,17 +31,12 @@ _samples: Counter[str] = Counter()  # of the trainings that have ended
 class Ending:
     def __init__(self, group: Group, replica: Replica, epochs: Epochs,
                  passes: Passes, membership: Membership, local: LocalSteps,
-                 broadcasts: Broadcasts) -> None:
+                 broadcasts: Broadcasts, listeners: list[Listener]) -> None:
         self._group, self._replica = group, replica
         self._epochs, self._passes = epochs, passes
         self._membership, self._local = membership, local
-        self._broadcasts = broadcasts
+        self._broadcasts, self._listeners = broadcasts, listeners
         self._last_generators: Any = None  # when a trainer has ended
-        self._on_leaving: Callable[[], None] = lambda: None
-
-    def call_on_leaving(self, callback: Callable[[], None]) -> None:
-        """It comes before `leave_to_lead` removes the temporary files."""
-        self._on_leaving = callback
 
     # ---- the end of a trainer's work ----
 
@@ -86,7 +82,8 @@ class Ending:
         flush_files()
         if self._group.is_active:
             self.finish()
-        self._on_leaving()
+        for listener in self._listeners:
+            listener.on_exit(None)
         python.remove_temporary_files()
         _exit(0, "the lead runs the rest of the script")
 
@@ -169,6 +166,16 @@ class Ending:
             entries = self._describe_end()
             self._local.average(_abi.COLLECT_LAST)
             self._membership.give_before_failing(what, entries)
+
+    def end_refused(self) -> None:
+        """Another process would break the same rule. The lead keeps what it
+        has trained, though a step may be half made."""
+        group = self._group
+        group.client.report(_abi.REPORT_HOPELESS)
+        if (group.leads and self._membership.is_live
+                and any(self._replica.steps)):
+            self._membership.give_before_failing("a refusal",
+                                                 {"refused": True})
 
     def explain(self, error: BaseException) -> None:
         """The script has raised an exception."""

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import contextlib
 from dataclasses import dataclass
-from typing import Any, Callable, Iterator
+from typing import Any, Iterator
 
 
 @dataclass
@@ -48,15 +48,6 @@ class Epochs:
         self.has_jumped = False  # over an iteration, without skipping it
         self.not_before = 0  # it enters no earlier iteration
         self.is_aligned = False  # the script has said where its loop begins
-        self._callbacks: list[Callable[[bool], None]] = []
-
-    def call_on_move(self, callback: Callable[[bool], None]) -> None:
-        """It gets True when an iteration begins, and False when one ends."""
-        self._callbacks.append(callback)
-
-    def _on_move(self, begins: bool) -> None:
-        for callback in reversed(self._callbacks):
-            callback(begins)
 
     @property
     def current(self) -> int:
@@ -107,15 +98,12 @@ class Epochs:
     def skip(self) -> None:
         """The iteration that has begun is empty."""
         self.n_skipped += 1
-        self._on_move(True)
 
     def go_inside(self) -> None:
         self.is_inside = True
-        self._on_move(True)
 
     def go_outside(self) -> None:
         self.is_inside = False
-        self._on_move(False)
 
     @contextlib.contextmanager
     def repeating(self) -> Iterator[None]:

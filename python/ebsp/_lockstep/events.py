@@ -32,6 +32,10 @@ class Epoch(enum.Enum):
     IS_SKIPPED = enum.auto()  # because the run is past it
     ENDS = enum.auto()
 
+    @property
+    def has_steps_ahead(self) -> bool:
+        return self in (Epoch.BEGINS, Epoch.IS_ENTERED)
+
 
 class Listener:
     """A guard overrides the events that it needs."""
@@ -91,5 +95,11 @@ class Listener:
     def on_turn(self) -> None:
         """The script begins a block such as main_process_first."""
 
-    def on_failure(self, error: Exception) -> None:
-        """The process ends with this exception of the script."""
+    def is_after_training(self, error: BaseException) -> bool:
+        """Whether this worker had finished its training, as no lead, before
+        the script raised this exception."""
+        return False
+
+    def on_exit(self, error: BaseException | None) -> None:
+        """The process ends with this exception of the script. With None it
+        ends at once, and leaves the rest of the script to the lead."""

@@ -15,15 +15,15 @@ from typing import Any, Callable
 
 from .._earlier import find_watched_path
 from .._error import PACKAGE, Lost
-from .._libraries import audit, names, safetensors, tracing
+from .._libraries import audit, safetensors, tracing
 from .._process import tells_workers_apart
 from .ending import Ending
 from .epochs import Epochs
+from .events import Epoch
 from .extent import Extent, find_loops, is_within, list_frames
 from .files import Files
 from .group import Group
 from .loop import Loop
-from .loop_end import LoopEnd
 from .membership import Membership
 from .passes import Passes
 from .sinks import divert, list_outputs, open_sink, restore
@@ -49,8 +49,7 @@ class Following:
         self._group, self._epochs, self._passes = group, epochs, passes
         self._membership, self._files = membership, files
         self._ending, self._loop = ending, loop
-        self.loop_end = LoopEnd(group, epochs, membership.last_lines, loop)
-        ending.call_on_leaving(audit.unwatch_events)
+        self._is_watching = False
         self._private: set[str] = set()  # with all that is below them
         self._own: set[str] = set()  # what this worker has changed
         self._seen: set[str] = set()  # what the script has wanted to change
@@ -67,7 +66,6 @@ class Following:
     def watch(self) -> None:
         """Comes after the entry, when all first members have made their
         claims."""
-        names.on_undo(tracing.unwatch_lines)
         if tells_workers_apart():
             return
         self._group.call_on_taking_lead(restore)
@@ -85,19 +83,21 @@ class Following:
             audit.watch_events({"tempfile.mkdtemp", "shutil.rmtree"},
                                self._on_tree)
             safetensors.watch_saves(lambda x: self._leaves_out(self._find(x)))
-            self._epochs.call_on_move(self._on_move)
+            self._is_watching = True
 
     # ---- the lead goes first ----
 
-    def _on_move(self, begins: bool) -> None:
+    def note_epoch(self, what: Epoch) -> None:
         """Lines are traced only between two iterations, so no step is slower.
         """
+        if not self._is_watching:
+            return
         tracing.unwatch_lines(self._before_line)
         self._is_beside_lead()
         if self._loop and not self._loop.has_trainer:
-            if begins:
+            if what is not Epoch.ENDS:
                 self._loops, self._left_at = find_loops(), -1
-            if self._loops and not self._epochs.is_inside and self._follows():
+            if self._loops and not what.has_steps_ahead and self._follows():
                 tracing.watch_lines(list_frames(), self._before_line)
 
     def _before_line(self, frame: FrameType, returns: bool) -> None:

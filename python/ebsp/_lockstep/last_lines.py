@@ -40,12 +40,6 @@ class LastLines:
         self._changed: list[str] | None = None  # None: the lead could not tell
         self._is_restored = False  # since the last iteration
         self._has_written = False  # a file
-        self._on_taking: Callable[[], None] = lambda: None
-        epochs.call_on_move(self._on_move)
-
-    def call_on_taking(self, callback: Callable[[], None]) -> None:
-        """It is called when this worker has loaded a final state."""
-        self._on_taking = callback
 
     def expect_trainer(self) -> None:
         """A trainer skips no epochs, and tells when it leaves its loop."""
@@ -68,8 +62,8 @@ class LastLines:
 
     # ---- where the script is ----
 
-    def _on_move(self, begins: bool) -> None:
-        if begins and not self._has_trainer:
+    def begin_epoch(self) -> None:
+        if not self._has_trainer:
             self._left, self._is_restored = None, False
 
     def note_exit(self) -> None:
@@ -103,8 +97,6 @@ class LastLines:
         """This worker has loaded a state."""
         self._taken = self._mark() if state["final"] else []
         self._changed, self._is_restored = state.get("changed"), False
-        if self._taken:
-            self._on_taking()
 
     def note_write(self) -> None:
         """The script is about to replace a file."""

@@ -14,7 +14,6 @@ from .._error import Error, Lost
 from .epochs import Epochs
 from .events import Epoch, Listener
 from .feeds import Feed
-from .files import check_open_files
 from .group import Group
 from .local import LocalSteps
 from .membership import Membership
@@ -145,6 +144,8 @@ class Loop:
         return self._deliver(turn)
 
     def _tell(self, what: Epoch) -> None:
+        if what is not Epoch.ENDS:
+            self._membership.last_lines.begin_epoch()
         for listener in self._listeners:
             listener.on_epoch(what)
 
@@ -177,6 +178,7 @@ class Loop:
         self._turn = None
         self._membership.rescue.forget()
         self._epochs.go_outside()
+        self._tell(Epoch.ENDS)
         # A loop that reads ahead may exhaust the loader before its first pass.
         is_epoch = self._has_passed() or self._ahead.is_exhausted
         if self._membership.is_live and is_epoch:
@@ -435,8 +437,7 @@ class Loop:
             if self._group.is_member:
                 self._group.fail(_OWN_CHECKPOINT)
             raise Error(_OWN_CHECKPOINT)
-        elif epochs.n_skipped == 1 and self._membership.skips_as_lead():
-            check_open_files(self._group)
+        self._tell(Epoch.IS_SKIPPED)
 
     def _stand_in(self, is_window: bool) -> Iterator[Any]:
         """A script does not expect its worker to rest, and may divide by the

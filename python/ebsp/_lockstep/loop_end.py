@@ -10,6 +10,7 @@ from typing import Any
 from .._earlier import find_replaced_path
 from .._libraries import audit, names, safetensors, tracing
 from .epochs import Epochs
+from .events import Epoch
 from .extent import (Extent, find_loops, has_left, is_outside_of_loops,
                      list_frames)
 from .group import Group
@@ -25,19 +26,18 @@ class LoopEnd:
         self._around_join = find_loops(None)
         self._extent: Extent | None = None
         self._head = 0  # its first line, if it is known to be the outermost
-        epochs.call_on_move(self._on_move)
-        last_lines.call_on_taking(self._watch_writes)
 
-    def _on_move(self, begins: bool) -> None:
+    def note_epoch(self, what: Epoch) -> None:
         """A loop around ebsp.join is one over trainings, unless the script has
         joined by itself, inside its loops."""
         tracing.unwatch_lines(self._before_line)
-        if begins and self._loop and not self._loop.has_trainer:
+        if (what is not Epoch.ENDS and self._loop
+                and not self._loop.has_trainer):
             loops = find_loops(None)
             inner = [x for x in loops if x not in self._around_join]
             self._extent = (inner or loops[:2])[-1] if loops else None
             self._head = inner[-1][1].start if inner[1:] else 0
-        if self._extent and not self._epochs.is_inside:
+        if self._extent and not what.has_steps_ahead:
             code, lines = self._extent
             tracing.watch_lines([x for x in list_frames() if x.f_code is code
                                  and x.f_lineno in lines][:1],
@@ -62,7 +62,7 @@ class LoopEnd:
             return is_outside_of_loops(error)
         return self._last_lines.have_begun() and not self.is_from_loop(error)
 
-    def _watch_writes(self) -> None:
+    def watch_writes(self) -> None:
         with names.for_training():
             audit.watch_events({"open", "os.rename"}, self._on_event)
             safetensors.watch_saves(lambda _: self._last_lines.note_write())

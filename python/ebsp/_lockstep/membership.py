@@ -19,7 +19,6 @@ from .gaps import Gaps
 from .group import Group, Result
 from .last_lines import LastLines
 from .notes import read_progress
-from .overtime import limit_overtime
 from .passes import Passes
 from .replica import Replica
 from .rescue import Rescue
@@ -125,8 +124,6 @@ class Membership:
                                           self._epochs.not_before))
             if result.flags & _abi.RESULT_STATE:
                 self._take_state(result)
-                if group.is_over and not group.goes_on:
-                    limit_overtime()
             elif result.flags & _abi.RESULT_BEHIND and result.state:
                 self._epochs.follow(read_progress(result.state))
             elif result.shares:
@@ -264,8 +261,6 @@ class Membership:
         if self._feed:
             self._feed.load(state["feed"])
         self.draws.load(state.get("draws"))
-        for listener in self._listeners:
-            listener.on_load(state, has_members)
         self.is_resumed = not has_members
         for kind, reason in state.get("findings", ()):
             group.judge(kind, reason=reason, can_check=False)
@@ -275,6 +270,8 @@ class Membership:
                          "for the exact model, start a new run")
         self._load(state, False, is_early=True)
         self.last_lines.take(state)
+        for listener in self._listeners:
+            listener.on_load(state, has_members)
 
     def _compare_settings(self, state: dict[str, Any]) -> None:
         """A resumed run may have a new command."""

@@ -18,11 +18,8 @@ from .epochs import Epochs
 from .evaluation import Evaluation
 from .events import Data, Listener
 from .exchange import Exchange
-from .failure import Failure
 from .feeds import Feed
 from .figures import Figures
-from .files import Files
-from .following import Following
 from .grants import Grants
 from .group import Group, Place
 from .kept import KeptNumbers
@@ -55,6 +52,7 @@ class LockstepRun:
         """`make_feed` is None if the script has joined no loader. Without
         `has_optimizer` the script need not tell of its steps."""
         self._replica = replica
+        self.keeps_objects = bool(replica.keep)
         self.listeners: list[Listener] = []  # see _guards.py
         self.group = group = Group(client, self._locate)
         self.epochs = epochs = Epochs()
@@ -62,7 +60,6 @@ class LockstepRun:
         self.passes = passes = Passes(self.stopwatch, has_optimizer)
         self.totals = totals = Totals(group)
         self.figures = Figures(group)
-        self.files = Files(group)
         self.feed = feed = make_feed(group) if make_feed else None
         if feed:
             group.allow_handover()
@@ -97,10 +94,7 @@ class LockstepRun:
         self._sizes = Sizes(group, replica, passes)
         self._broadcasts = Broadcasts(group, replica, membership)
         self.ending = Ending(group, replica, epochs, passes, membership,
-                             local, self._broadcasts)
-        self._following = Following(group, epochs, passes, membership,
-                                    self.files, self.ending, self.loop)
-        self._failure = Failure(group, replica, membership, self._following)
+                             local, self._broadcasts, self.listeners)
 
     def _make_context(self, feed: Feed) -> Context:
         supply = Supply(feed, self.stopwatch, self.group.read_clock)
@@ -117,10 +111,8 @@ class LockstepRun:
         that the others do not wait while it gets ready."""
         self.membership.enter(_abi.COLLECT_IF_FIRST if self.loop else 0,
                               chosen)
-        self.files.watch(self.membership.skips_as_lead)
-        if not self._replica.keep:
-            self.files.keep_earlier(self.membership.is_founder)
-        self._following.watch()
+        for listener in self.listeners:
+            listener.on_join()
         _whereabouts.watch(self.group.client, self.stopwatch.is_away)
 
     def end_training(self) -> None:
@@ -136,7 +128,6 @@ class LockstepRun:
             self.loop.close()
         self.totals.check()
         self.ending.end_training()
-        self.files.claims.release()
 
     def offer_windows(self, joined: Any, read: ReadWindows) -> None:
         """`read` begins an iteration over windows of a size, or returns None
@@ -176,7 +167,7 @@ class LockstepRun:
 
     def evaluates(self) -> bool:
         if not self.group.leads:
-            self._following.note_skipped()
+            self._tell_lead_part(is_run=False)
             self.evaluation.call_in_all("has a part that only the lead runs")
             if not self.has_trainer:
                 self._notes.expect_lead_part()
@@ -185,11 +176,15 @@ class LockstepRun:
             return False
         self.stopwatch.go_away()
         self._kept.note_evaluation()
-        if not self.has_trainer:  # which follows the lead
-            self.files.note_evaluation()
-            if self.passes.n_begun == 0:  # what it sets up, no other has
-                self.group.keep_lead()
+        self._tell_lead_part(is_run=True)
+        # No other worker has what the lead sets up before the first pass.
+        if not self.has_trainer and self.passes.n_begun == 0:
+            self.group.keep_lead()
         return True
+
+    def _tell_lead_part(self, is_run: bool) -> None:
+        for listener in self.listeners:
+            listener.on_lead_part(is_run)
 
     def tell(self, numbers: dict[str, float]) -> None:
         if (self.membership.state and not self.evaluates()
@@ -270,7 +265,8 @@ class LockstepRun:
                                      _abi.COLLECT_BY_USER).values())
 
     def await_lead(self) -> None:
-        self._following.await_lead()
+        for listener in self.listeners:
+            listener.on_turn()
 
     def barrier(self) -> None:
         if self.membership.is_live and not self._is_on_its_own():
@@ -295,21 +291,13 @@ class LockstepRun:
         """A script may judge its model after an epoch, and exit with a
         status. That fails the run, but only after the last checkpoint. So
         does an error after the training that has ended the lead before."""
-        loop_end = self._following.loop_end
-        if self.passes.ahead.is_exhausted and (
+        if error is not None and self.passes.ahead.is_exhausted and (
                 isinstance(error, SystemExit) or self.group.leads
-                and self._following.is_after_training()
-                and not loop_end.is_from_loop(error)):
+                and any(x.is_after_training(error) for x in self.listeners)):
             error = None
         with contextlib.suppress(Lost):
             if error is not None:
-                self._sizes.blame(error)
-                if self.windowing:
-                    self.windowing.blame(error)
-                self.ending.explain(error)
-                self._failure.settle(error)
-                if type(error) is not Error and loop_end.is_behind(error):
-                    self.ending.save_work()
+                self._end_with(error)
                 return
             if self.group.client.is_waiting:  # no further call is possible
                 return
@@ -317,3 +305,15 @@ class LockstepRun:
                 self.loop.end_iteration()
             self.totals.check()
             self.ending.finish()
+
+    def _end_with(self, error: BaseException) -> None:
+        self._sizes.blame(error)
+        if self.windowing:
+            self.windowing.blame(error)
+        self.ending.explain(error)
+        with contextlib.suppress(Error):
+            if type(error) is Error:
+                self.ending.end_refused()
+                return
+            for listener in self.listeners:
+                listener.on_exit(error)

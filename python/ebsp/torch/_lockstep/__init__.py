@@ -81,7 +81,6 @@ from .gradients import Gradients
 from .mapped import Mapped
 from .optimizers import Optimizers
 from .replica import Replica
-from .saving import guard_saves
 from .spread import map_memory
 from .tensors import Tensors, as_list
 
@@ -244,8 +243,6 @@ def start(model: Module | Sequence[Module],
               else chosen)
     if warning := tensors.explain_offloading():
         run.group.warn(warning)
-    guard_saves(run.files, run.membership, run.local,
-                run.group.count_steps)
     joined = _join_loader(run, given)
     if "accelerate" in sys.modules:
         collectives.replace_in_accelerate(run.gathers, run)

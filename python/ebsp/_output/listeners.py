@@ -1,0 +1,89 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The protection of files in any run in lockstep."""
+from __future__ import annotations
+
+from typing import Any
+
+from .. import _advice
+from .._error import exit_now
+from .._libraries import audit, names, tracing
+from .._lockstep.events import Epoch, Listener
+from .._lockstep.files import Files, check_open_files
+from .._lockstep.following import Following
+from .._lockstep.loop_end import LoopEnd
+from .._lockstep.overtime import limit_overtime
+from .._lockstep.run import LockstepRun
+from .._whereabouts import name_error
+
+
+class Protection(Listener):
+    """Passes each event on to the parts that need it."""
+
+    def __init__(self, run: LockstepRun) -> None:
+        self._run = run
+        self._group, self._membership = run.group, run.membership
+        self.files = Files(run.group)
+        self._following = Following(run.group, run.epochs, run.passes,
+                                    run.membership, self.files, run.ending,
+                                    run.loop)
+        self._loop_end = LoopEnd(run.group, run.epochs,
+                                 run.membership.last_lines, run.loop)
+        names.on_undo(self.files.claims.release)
+        names.on_undo(tracing.unwatch_lines)
+
+    def on_join(self) -> None:
+        self.files.watch(self._membership.skips_as_lead)
+        if not self._run.keeps_objects:
+            self.files.keep_earlier(self._membership.is_founder)
+        self._following.watch()
+
+    def on_epoch(self, what: Epoch) -> None:
+        self._following.note_epoch(what)
+        self._loop_end.note_epoch(what)
+        if (what is Epoch.IS_SKIPPED and self._run.epochs.n_skipped == 1
+                and self._membership.skips_as_lead()
+                and not self._group.is_over):
+            check_open_files(self._group)
+
+    def on_load(self, state: dict[str, Any], has_members: bool) -> None:
+        if state["final"]:
+            self._loop_end.watch_writes()
+        if self._group.is_over and not self._group.goes_on:
+            limit_overtime()
+
+    def on_lead_part(self, is_run: bool) -> None:
+        if not is_run:
+            self._following.note_skipped()
+        elif not self._run.has_trainer:  # which follows the lead
+            self.files.note_evaluation()
+
+    def on_turn(self) -> None:
+        self._following.await_lead()
+
+    def is_after_training(self, error: BaseException) -> bool:
+        return (self._following.is_after_training()
+                and not self._loop_end.is_from_loop(error))
+
+    def on_exit(self, error: BaseException | None) -> None:
+        if error is None:
+            audit.unwatch_events()
+            return
+        if isinstance(error, Exception):
+            self._blame_files(error)
+        if self._loop_end.is_behind(error):
+            self._run.ending.save_work()
+
+    def _blame_files(self, error: Exception) -> None:
+        group = self._group
+        if self._following.await_lead():
+            group.warn(
+                f"{name_error(error)} has ended this worker after the "
+                "training, which does not affect the lead's files: if it "
+                f"needs one of these, {_advice.leave_to_lead()}")
+            exit_now(0, "ebsp: the lead has run the rest of the script")
+        if group.size > 1 and (clash := _advice.explain_clash(error)):
+            group.warn(clash)
+
+
+def make_listeners(run: LockstepRun) -> list[Listener]:
+    return [Protection(run)]
