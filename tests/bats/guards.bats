@@ -44,9 +44,9 @@ ends_with() {
     sed -i 's/epoch(), 2/epoch(), 3/' train.py
     expect 0 run --resume run
     [ "$(sort -u ended)" = 12 ]
-    expect 2 run -n 2 -p asp --no-checks -- "$python" train.py
+    expect 3 run -n 2 -p asp --no-checks -- "$python" train.py
     stderr_has 'are for workers in lockstep'
-    expect 2 run -n 2 --ddp --no-protect-files -- "$python" train.py
+    expect 3 run -n 2 --ddp --no-protect-files -- "$python" train.py
     stderr_has 'are for workers in lockstep'
 }
 
