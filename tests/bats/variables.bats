@@ -59,7 +59,8 @@ def train(rate=0.1, epochs=3):
 train()
 END
     expect 0 run -r run -n 2 -p balance --on-worker-loss abort -- "$python" settings.py
-    [ "$(<behind)" = once ]
+    # An older Python cannot trace this function without changing its settings.
+    "$python" -c 'import sys; sys.exit(sys.version_info >= (3, 11))' || [ "$(<behind)" = once ]
 }
 
 @test "a loop that enters an epoch in its middle, and leaves it early, has to ask for its position" {

@@ -68,7 +68,7 @@ def _trace(frame: FrameType, event: str, arg: Any) -> None:
         _notify(frame, event == "return")
 
 
-def _end_trace(called: FrameType, *_: Any) -> None:
+def _end_trace(called: FrameType, event: str, arg: Any) -> None:
     """Runs at the first call after the last watched line. Only there is it
     safe to empty the copies of variables that the trace has left behind."""
     sys.settrace(None)
