@@ -232,6 +232,10 @@ readme=$EBSP_SRCDIR/README.md
     [ "$(wc -l <"$readme")" -le 150 ]
 }
 
+@test "NEWS has at most 40 lines" {
+    [ "$(wc -l <"$EBSP_SRCDIR/NEWS")" -le 40 ]
+}
+
 @test "the figures of the README are those of the recorded race" {
     local race=$EBSP_SRCDIR/bench/results/race.json scene row
     for scene in lora trainer-1 texts; do
