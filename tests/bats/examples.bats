@@ -299,7 +299,7 @@ links() { grep -oP '\]\(\K[^):#]+(?=[)#])' "$1" | sort -u; }
 @test "the README links every page of docs/, and one of these the whole manual" {
     cd "$EBSP_SRCDIR"
     diff <(links README.md | grep '^docs/.*\.md$') <(printf '%s\n' docs/*.md | sort)
-    diff <(links docs/manual.md) <(printf '../%s\n' man/*.pod | sort)
+    diff <(links docs/manual.md | grep '\.pod$') <(printf '../%s\n' man/*.pod | sort)
 }
 
 @test "the index of examples/ links every program" {

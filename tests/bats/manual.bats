@@ -118,7 +118,9 @@ page_options() {
     [ "$(grep -c '^[A-Z]' groups)" -ge 4 ]
     sed -n '/^=head1 SUBCOMMANDS/,/^=head1 OPTIONS/{s/^=head2 //p
         s/^=item L<ebsp-\(.*\)(1)>/\1/p}' "$man/ebsp.1.pod" | diff groups -
-    sed -n '/^\* \*\*Scripts:/q; /^\* \*\*Train:/,$p' "$EBSP_SRCDIR/docs/manual.md" |
+    # That page has further groups, which are not of subcommands.
+    awk -F '[*][*]|:' 'NR == FNR { group[$0]; next } /^[^ ]/ { on = $2 in group } on' \
+        groups "$EBSP_SRCDIR/docs/manual.md" |
         grep -oP '^\* \*\*\K[^:]+|man/ebsp-\K[a-z]+(?=\.1\.pod)' | diff groups -
 }
 
