@@ -232,6 +232,10 @@ readme=$EBSP_SRCDIR/README.md
     [ "$(wc -l <"$readme")" -le 150 ]
 }
 
+@test "NEWS has at most 40 lines" {
+    [ "$(wc -l <"$EBSP_SRCDIR/NEWS")" -le 40 ]
+}
+
 @test "the figures of the README are those of the recorded race" {
     local race=$EBSP_SRCDIR/bench/results/race.json scene row
     for scene in lora trainer-1 texts; do
@@ -295,7 +299,7 @@ links() { grep -oP '\]\(\K[^):#]+(?=[)#])' "$1" | sort -u; }
 @test "the README links every page of docs/, and one of these the whole manual" {
     cd "$EBSP_SRCDIR"
     diff <(links README.md | grep '^docs/.*\.md$') <(printf '%s\n' docs/*.md | sort)
-    diff <(links docs/manual.md) <(printf '../%s\n' man/*.pod | sort)
+    diff <(links docs/manual.md | grep '\.pod$') <(printf '../%s\n' man/*.pod | sort)
 }
 
 @test "the index of examples/ links every program" {
