@@ -295,8 +295,9 @@ tell_of_moves(struct coordinator *co)
         return;
     co->lockstep.has_told_moves = true;
     log_warn(co->c.log, "run",
-             "each worker takes steps of its own between two means of the "
-             "models, so the result is not that of the script alone");
+             "each worker takes steps of its own before the models are "
+             "averaged (local SGD), so the result is not that of the script "
+             "alone");
 }
 
 /* True if the lead's STEP has more mini-batches than the optimizer has taken
@@ -332,10 +333,9 @@ tell_if_indivisible(struct coordinator *co)
         l->has_told_indivisible = true;
         log_warn(co->c.log, "run",
                  "a step has one mini-batch of %llu sample%s, which cannot be "
-                 "divided, so a second worker saves no time: accumulate "
-                 "several in a step (gradient_accumulation_steps of the "
-                 "Trainer, accumulate_grad_batches of Lightning, or "
-                 "ebsp.windows), or raise the batch size",
+                 "divided: for a second worker to help, raise the batch size "
+                 "or accumulate (gradient_accumulation_steps, "
+                 "accumulate_grad_batches, ebsp.windows)",
                  (unsigned long long)l->total, l->total > 1 ? "s" : "");
     }
     l->last_step.steps = lead->lockstep.call.steps;
@@ -511,7 +511,8 @@ lockstep_limit_share(struct worker_slot *w, uint64_t samples)
                  w->rank, w->host,
                  co->c.job->program.is_ddp
                      ? ""
-                     : ", or leave it to the lead with `if ebsp.evaluates():`");
+                     : ", or leave it to one worker with `if "
+                       "ebsp.evaluates():`");
         return;
     }
     if (most < co->c.job->program.model.least || most > INT32_MAX ||
