@@ -386,7 +386,7 @@ tell_of_lead(struct balance *b, const struct worker *lead, double together_ns,
              "worker %u makes each step take %.2f times as long, but cannot "
              "rest, because it evaluates and saves and no other worker can "
              "take that over: make a fast machine worker 0, or leave this one "
-             "out (see \"A slow lead\" in ebsp-policy-balance(7))",
+             "out (ebsp-policy-balance(7))",
              (unsigned)(lead - b->workers), best_ns / free_ns);
     b->host->log(b->host->ctx, EBSP_LOG_WARNING, line);
     l->has_told_of_lead = 1;

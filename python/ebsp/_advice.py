@@ -13,22 +13,17 @@ from ._error import PACKAGE, Error
 from ._script import get_module
 from ._whereabouts import name_error
 
-ACCUMULATE = ("give the workers whole mini-batches, several for each step: "
-              "set gradient_accumulation_steps of the Trainer or "
-              "accumulate_grad_batches of Lightning to at least the number of "
-              "workers, without `--mini-batches cut`; that changes the "
-              "training, because a step then has more samples")
-WINDOWS = ("give the workers whole mini-batches, several for each step, with "
-           "`for window in ebsp.windows(loader, N):`; a loop under "
-           "accelerator.accumulate needs only `--mini-batches whole`")
-UNCOUPLE = ("this trainer cannot take whole mini-batches, so set "
-            "router_aux_loss_coef and entropy_coef to 0, and choose another "
+ACCUMULATE = ("raise gradient_accumulation_steps or accumulate_grad_batches "
+              "to the number of workers")
+WINDOWS = ("use `ebsp.windows(loader, N)`, or `--mini-batches whole` with "
+           "accelerator.accumulate")
+UNCOUPLE = ("set router_aux_loss_coef and entropy_coef to 0, and use another "
             "loss_type than bnpo")
-GATHER = ("with manual optimization, L-BFGS or a loader without a length, "
-          "Lightning cannot take whole mini-batches, so compute the loss on "
-          "`self.all_gather(x)`, and use SyncBatchNorm in place of BatchNorm")
+GATHER = ("compute the loss on `self.all_gather(x)`, and use SyncBatchNorm in "
+          "place of BatchNorm")
 SYNCHRONIZE = ("write `model = torch.nn.SyncBatchNorm.convert_sync_batchnorm("
                "model)`")
+OR_ACCUMULATE = "; or accumulate, see ebsp-troubleshooting(7)"
 EQUAL_SHARES = "use -p bsp, under which the ranks keep equal shares"
 
 
@@ -78,7 +73,7 @@ def note_join() -> None:
 def for_loop(line: str) -> str:
     """For `ebsp check`, whose advice is one text."""
     return (line if PACKAGE == "ebsp"
-            else f"{line}; a line for ebsp also needs {_LOOP}")
+            else f"{line}; a function of ebsp also needs {_LOOP}")
 
 
 def complete_advice(text: str) -> str | None:
@@ -101,8 +96,8 @@ def keep() -> str:
 
 def leave_to_lead() -> str:
     """In a library such as ignite, one line of the script trains and saves."""
-    return (f"put this line under `if {_tool.guard}:`; if it also trains, add "
-            "only the handler that saves under that condition")
+    return (f"put this line under `if {_tool.guard}:` (if it also trains, "
+            "only its saving)")
 
 
 def explain_clash(error: BaseException) -> str | None:
@@ -115,8 +110,8 @@ def explain_clash(error: BaseException) -> str | None:
     elif _IS_LOCKED.search(text):
         remedy = leave_to_lead()
     elif _IS_MISSING.search(text):
-        remedy = ("let every worker make the file that it reads, or put the "
-                  f"code that handles the file under `if {_tool.guard}:`")
+        remedy = ("let every worker make the file, or use it only under "
+                  f"`if {_tool.guard}:`")
     else:
         return None
     return (f"{name_error(error)}: all workers run this line, so they may "

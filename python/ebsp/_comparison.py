@@ -63,12 +63,12 @@ class Cause(enum.Enum):
                        "losses of its shares")
     CARRIED_STATE = "the script carries state from one mini-batch to the next"
     NOISE = "the step draws random numbers, which hide any other cause"
-    SLIGHT = "a cut changes the gradient by little more than rounding"
+    SLIGHT = "cutting changes the gradient by little more than rounding"
     # Only a trainer finds the following ones.
     FAILED = "the loss cannot be computed on a part of a mini-batch"
     GATHERS = "the loss gathers from all workers"
     LOADING = "the loader gives a sample another way each time"
-    MEMORY = "a worker has too little memory for the test of the cut"
+    MEMORY = "a worker has too little memory to test cut mini-batches"
     # Only a pass that is watched shows the following ones.
     COUNT = "the loss divides the sum of a share by a count of all workers"
     DIVISORS = "the terms of the loss divide by different numbers"
@@ -91,12 +91,11 @@ class Remedy(NamedTuple):
     for_trainer: str = _advice.ACCUMULATE
 
 
-_RESET = ("if it belongs to the samples, as a hidden state does, reset it for "
-          "each mini-batch")
+_RESET = "reset a hidden state for each mini-batch"
 _MULTIPLY = ("multiply it by `accelerator.num_processes` or `world_size`, "
              "read inside the loop")
-_GATHER = ("to keep the model, compute the loss on `ebsp.gather((output, "
-           f"target))`; or {_advice.WINDOWS}")
+_GATHER = ("compute the loss on `ebsp.gather((output, target))`, or use "
+           "`ebsp.windows(loader, N)`")
 _USE_FLOAT32 = "to tell a small cause from rounding, check once in float32"
 _SUM = 'write `ebsp.join(..., reduction="sum")`'
 REMEDIES = {
@@ -104,23 +103,17 @@ REMEDIES = {
     Cause.SUMMED_LOSS: Remedy(_SUM),
     Cause.MEAN_LOSS: Remedy('remove reduction="sum" from ebsp.join'),
     Cause.TOKEN_MEAN: Remedy(
-        "call `ebsp.weigh(n)` before backward(), with the number that the "
-        f"loss divides by; but if that number is a constant, {_SUM}; if the "
-        "loss has several divisors or a library computes it, "
-        f"{_advice.WINDOWS}"),
-    Cause.COUNT: Remedy(f"{_MULTIPLY}; or else {_SUM}", _MULTIPLY),
+        "call `ebsp.weigh(n)` before backward(), where n is its divisor; see "
+        "ebsp-troubleshooting(7)"),
+    Cause.COUNT: Remedy(_MULTIPLY, _MULTIPLY),
     Cause.STATISTIC: Remedy(_GATHER),
     Cause.PRODUCT: Remedy(_GATHER),
     Cause.COUPLED_SAMPLES: Remedy(
-        f"{_advice.WINDOWS}; a loop with ebsp.join can also use -p bsp"),
+        "use `ebsp.windows(loader, N)` or -p bsp; with accelerate, "
+        "`--mini-batches whole`"),
     Cause.CARRIED_STATE: Remedy(
-        f"{_RESET}, or use a policy that deals whole mini-batches, such as -p "
-        "bsp; these look the same and do no harm: a factor that follows the "
-        "count of steps, noise from a generator of the script's own, and a "
-        "position in a text or the samples of a second loader that are not "
-        "passed to ebsp.share",
-        f"{_RESET}; if it counts steps, use the trainer's global_step; if it "
-        "averages the weights, update it in a hook of the optimizer's step"),
+        f"{_RESET}, or use -p bsp; see ebsp-troubleshooting(7)",
+        f"{_RESET}, and count steps with the trainer's global_step"),
     Cause.NOISE: Remedy(
         "noise does no harm in a run; to rule out other causes, check once "
         "without it",

@@ -72,7 +72,7 @@ class EarlierModels:
         self._replaced.add(path)
         if _copy_model(path, range(self._first_ns, self._end_ns)):
             self._warn("the script replaces a model from before a restart or "
-                       "a change of the lead, which is kept as "
+                       "a new lead worker, which is kept as "
                        "NAME.earlier-DATE-TIME beside it: if it saves its "
                        f"best model, {self._advice}")
 

@@ -191,7 +191,7 @@ for _ in range(2):
     opt.step()
     assert not sys.modules["torch.optim.optimizer"]._global_optimizer_pre_hooks
     print("stepped", file=sys.stderr)'
-    stderr_has $'loader = ebsp.join(model, opt, loader)\nstepped\nstepped'
+    stderr_has $'loader = ebsp.join(model, opt, loader)`; see ebsp-tutorial(7)\nstepped\nstepped'
 }
 
 # bats test_tags=extra
@@ -266,7 +266,7 @@ runpy.run_path("loop.py")'
 @test "a subclass of the Trainer joins behind python3 -m" {
     alone hugging_face
     equals_alone "$python" -m unchanged hugging_face
-    stderr_has "keeps figures of its own in state.n_passes"
+    stderr_has "keeps metrics of its own in state.n_passes"
 }
 
 # bats test_tags=slow
@@ -294,7 +294,7 @@ runpy.run_path("loop.py")'
         -p "$EBSP_BUILDDIR/tests/tools/restless.so:rest=4,who=1" -- \
         "$python" -m unchanged resting
     have_passed 2
-    stderr_has "the script logs figures without gathering them"
+    stderr_has "the script logs metrics without gathering them"
 }
 
 # bats test_tags=slow
@@ -310,7 +310,7 @@ runpy.run_path("loop.py")'
     expect 0 run -r run -n 2 -p balance --mini-batches whole \
         --on-worker-loss abort -- "$python" -m unchanged accumulating
     have_passed 2
-    stderr_has "the script logs figures of whole mini-batches"
+    stderr_has "the script logs metrics of whole mini-batches"
 }
 
 # bats test_tags=slow

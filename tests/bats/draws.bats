@@ -148,7 +148,7 @@ END
         expect 0 run --resume run
     }
     resumes 1 copy
-    stdout_has "not checked, because the lead has missed epochs of its stream"
+    stdout_has "not checked, because the lead worker has missed epochs of its stream"
     have_same_weight weight unbroken
     for n in 1 2; do
         resumes $n one-seed
@@ -201,11 +201,11 @@ END
     trains "--odd during"
     stderr_has "the workers' data have changed differently during an epoch"
     trains "--odd between" --max-batch 0:8
-    stderr_has "a worker has trained on other data than the lead's"
+    stderr_has "a worker has trained on other data than the lead worker's"
     trains "--odd between --fail 0 kill" --on-worker-loss drop
-    stderr_has "a worker has trained on other data than the lead's"
+    stderr_has "a worker has trained on other data than the lead worker's"
     trains "--odd by-rank"
-    stderr_has "a worker has trained on other data than the lead's"
+    stderr_has "a worker has trained on other data than the lead worker's"
     [ "$(awk 'END { print $NF }' end-0)" != "$(awk 'END { print $NF }' end-1)" ]
 }
 

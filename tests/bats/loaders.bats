@@ -102,7 +102,7 @@ avoids() {
     script_shares 4:4 7:1
     collates "$1"
     stderr_has "at collators.py:"
-    stderr_has "may come from the cut"
+    stderr_has "may be because this worker had"
     stderr_has "from now on $2"
     json_true run/summary.json '.workers_lost == 0'
 }
@@ -116,7 +116,7 @@ avoids() {
 # bats test_tags=extra
 @test "a script with a constant batch size gets whole mini-batches" {
     avoids fixed "one worker computes each mini-batch"
-    stderr_has "any number of samples, and make any hidden state anew for each mini-batch"
+    stderr_has "any number of samples, and reset any hidden state"
     json_true run/summary.json '.verdict.result == "same"'
 }
 

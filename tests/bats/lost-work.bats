@@ -434,7 +434,7 @@ n.savetxt("expected", w)'
 @test "the loss of a lead whose partner rests is not that of all workers" {
     starts 'fail=15 failer=0' -p "$(restless :rest=4,who=1)"
     ends_with 0
-    says "the lead was lost while the other workers rested, .* goes back by 300 samples"
+    says "the lead worker was lost while the other workers rested, .* goes back by 300 samples"
 }
 
 # bats test_tags=extra

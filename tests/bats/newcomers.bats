@@ -54,7 +54,7 @@ rest_on_poor_link() {
 
 @test "a newcomer with a hopeless link gets no state, not even the last one" {
     add_worker 1 "${poor[@]}"
-    while_running grep -qF 'over its link (1 Mbit/s), because the exchange would take 8 s' log
+    while_running grep -qF 'over its link (1 Mbit/s), because the all-reduce would take 8 s' log
     ends_with 1
     grep -F 'does not get the final model' log
     run ! has_pushed 1
@@ -119,7 +119,7 @@ catches_up() {
 @test "under auto the first exact exchanges count, too" {
     script_lockstep_times 0+10
     add_worker '1 200' "${poor[@]}" -p auto
-    while_running grep -qF 'with the first exchanges' log
+    while_running grep -qF 'with the first all-reduces' log
     ends_with 1
     run ! grep -F 'next to no time' log
 }
@@ -200,7 +200,7 @@ np.save("passed-lead", w)
 END
     real_times
     programs=. program=drops.py add_worker '' --max-workers 2 --net 1:rate=1gbit
-    while_running grep -q 'without worker 1 .* an exchange over its link (about' log
+    while_running grep -q 'without worker 1 .* an all-reduce over its link (about' log
     while_running is_resting 1
     while_running has_pushed 0 $(($(count_pushes 0) + 3))
     ends_with 1

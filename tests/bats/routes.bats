@@ -363,7 +363,7 @@ stop_halfway() {
     netns_down 1
     touch go "${agents[@]/#/$EBSP_TEST_HOLD/silent.}"
     held 0
-    grep "note: the sums wait for worker . ($(netns_address 1))" log
+    grep "note: the all-reduce waits for worker . ($(netns_address 1))" log
     netns_up 1
     in_netns 1 ip route add 10.77.0.0/16 via "$netns_listen"
     ends_well 2

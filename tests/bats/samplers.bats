@@ -7,7 +7,7 @@
 load ebsp
 load python
 
-DOUBT="not checked, because the lead has missed draws of its sampler"
+DOUBT="not checked, because the lead worker has missed draws of its sampler"
 
 trains_alone() {
     needs torch

@@ -114,7 +114,7 @@ for _ in loop:
     ebsp.step()'
     expect 0 run -r run -n 1 -p balance -- "$python" -c "$script" 50000000
     [ "$(grep -c 'needs about' run/log)" -eq 1 ]
-    grep 'needs about 100.0 TB .* which has [0-9.]* [GT]B: .* 50.* TB during a check' run/log
+    grep 'needs about 100.0 TB .* which has [0-9.]* [GT]B: .* 50.* TB for a checkpoint' run/log
     expect 0 run -r small -n 1 -p balance -- "$python" -c "$script" 1
     run ! grep 'needs about' small/log
 }
@@ -127,7 +127,7 @@ for _ in ebsp.join({"w": numpy.zeros(10**6, "f4")}, 4, batch=4, epochs=1):
     ebsp.step()'
     expect 0 run -r run -n 1 -p bsp -- "$python" -c "$script"
     [ "$(grep -c 'needs about' run/log)" -eq 1 ]
-    grep 'needs about 100.0 TB .* 12.0 MB for the exchange, and 4.0 MB during' run/log
+    grep 'needs about 100.0 TB .* 12.0 MB for the all-reduce, 4.0 MB for a check' run/log
 }
 
 # bats test_tags=extra
@@ -135,7 +135,7 @@ for _ in ebsp.join({"w": numpy.zeros(10**6, "f4")}, 4, batch=4, epochs=1):
     touch full
     EBSP_TEST_SECOND=200 starts 20 -n 1 --on-worker-loss abort
     ebsp ctl run add-worker local
-    awaits 'no worker can get the state of the lead'
+    awaits 'no worker can get the state of the lead worker'
     rm full
     awaits '"event":"push".*"rank":1'
     touch full

@@ -53,7 +53,7 @@ END
         held 0
         expect 0 ctl run add-worker local
         release
-        while_running grep -q "worker 1 .* its stream is not the lead's" log
+        while_running grep -q "worker 1 .* its stream is not the lead worker's" log
         touch end
         finish "${pids[-1]}"
         [ "$status" -eq 0 ]
@@ -95,7 +95,7 @@ END
         expect 0 run -r run -n 1 -p balance -- "$python" epochs.py $kind "$EBSP"
         [ -d run/checkpoint-000000000008 ]
         expect 0 run --resume run
-        stdout_has "not checked, because the lead has missed epochs of its stream"
+        stdout_has "not checked, because the lead worker has missed epochs of its stream"
         have_same_weight weight alone
     done
 }

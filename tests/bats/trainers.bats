@@ -78,7 +78,7 @@ takes() {
     need_newest_python
     passes 2 'comparisons.py fixed_size' -p balance
     stderr_has 'because the loss cannot be computed on a part'
-    stderr_has 'that changes the training'
+    stderr_has 'accumulate_grad_batches to the number of workers'
     stdout_has 'result: as the script alone'
 }
 

@@ -86,7 +86,7 @@ equals_alone() {
 # bats test_tags=extra
 @test "a worker that chooses other settings is removed" {
     LONELY=1 equals_alone other_dropout
-    stderr_has 'its p of layer "1" is 0.5, but the lead has 0.0'
+    stderr_has 'its p of layer "1" is 0.5, but the lead worker has 0.0'
     have_passed 1
 }
 

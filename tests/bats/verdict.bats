@@ -61,7 +61,7 @@ EOF
     write_program
     judges different 'because the workers take local steps' \
         -p balance:steps=2 -- "$python" train.py
-    judges different 'because what the workers exchange is compressed' \
+    judges different 'because the all-reduce is compressed' \
         -p balance:bits=8 -- "$python" train.py
 }
 
@@ -205,7 +205,7 @@ examines() {
 @test "the first passes of a loop of one's own are watched" {
     needs torch
     examines 'no difference found' 'ebsp.windows(loader, N)'
-    stderr_has 'to keep the model, compute the loss on `ebsp.gather'
+    stderr_has ': compute the loss on `ebsp.gather'
     judges same 'no difference found' -p balance -- \
         "$python" "$programs/verdict.py" weights
     # A mini-batch of 1 is never cut.

@@ -71,10 +71,13 @@ def test_only_a_trainer_with_windows_is_told_to_accumulate(
                       torch.nn.Identity(), *[Mock()] * 4)
     if has_windows:
         verdict.leave_to_trainer()
-    verdict.blame(Cause.BATCH_NORM)
-    assert list_reports(group) == DIFFERENT
+    verdict.blame(Cause.COUPLED_SAMPLES)
     assert remedy in group.client.report.call_args.args[1]
-    assert "itself: write `model = " in group.client.report.call_args.args[1]
+    verdict.blame(Cause.BATCH_NORM)
+    assert list_reports(group) == DIFFERENT * 2
+    warning = group.client.report.call_args.args[1]
+    assert "itself: write `model = " in warning
+    assert ("or accumulate" in warning) == (has_windows or not has_trainer)
 
 
 @pytest.mark.parametrize("is_inside, n_new, reports", [

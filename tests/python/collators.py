@@ -55,7 +55,7 @@ def await_restarts():
         return all(re.search(f"rank={i} waits to enter|ready rank={i} life=1",
                              log) for i in range(2))
 
-    if "from the cut" in Path("run/log").read_text() and int(
+    if "because this worker had" in Path("run/log").read_text() and int(
             os.environ["EBSP_RESTARTS"]):
         wait_until(have_come)
 

@@ -331,7 +331,7 @@ test_words(void)
     is_str(t.line[0], "1.31 times as fast as worker 2 alone (estimated)",
            "the gain");
     is_str(t.line[1],
-           "of the workers' time: waiting 10%, exchange 2%, evaluation 0%, "
+           "of the workers' time: waiting 10%, all-reduce 2%, evaluation 0%, "
            "passes that did not count 30%, repeated fixed costs 0%",
            "the rest");
     g.is_bound = true;

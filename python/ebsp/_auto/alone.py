@@ -12,10 +12,8 @@ from . import claim, command
 
 _WARNING = """\
 ebsp: warning: the script trains without the run, which will fail unless \
-something joins later. A loop of your own needs these two lines before it; \
-see ebsp-tutorial(7):
-    import ebsp.torch as ebsp
-    loader = ebsp.join(model, opt, loader)"""
+something joins later: before a loop of your own, add `import ebsp.torch as \
+ebsp` and `loader = ebsp.join(model, opt, loader)`; see ebsp-tutorial(7)"""
 
 _handles: list[Any] = []
 _spent: list[Any] = []

@@ -101,9 +101,9 @@ class Loop:
             return  # its predecessor was lost after the last step
         untrained = self._epochs - self.epoch
         text = (f"the script ends in epoch {self.epoch}, and the first "
-                f"{self._skipped} were empty because the run had done them. "
-                "If the script skips epochs that are done, too, write "
-                '"for epoch in range(ebsp.epoch(), epochs)" instead')
+                f"{self._skipped} were empty because the run had done them: "
+                'if the script skips them too, write "for epoch in '
+                'range(ebsp.epoch(), epochs)" instead')
         if untrained > 0 and (not self._has_yielded
                               or abs(untrained - self._skipped) <= 1):
             self.worker.client.report(_abi.REPORT_HOPELESS)

@@ -62,10 +62,9 @@ class Means:
         if self._lonely[key] >= (1 if self._loop.is_between_epochs()
                                  else _LONELY_CALLS):
             warn(f"{caller.f_code.co_filename}:{caller.f_lineno}: ebsp.mean() "
-                 "has only this worker's value, because the others have not "
-                 "come to this line or the policy holds them back: call it "
-                 "in all workers, and use -p bsp or -p balance for an exact "
-                 "mean")
+                 "has only this worker's value, because the others are not at "
+                 "this line: call it in all workers, and use -p bsp or -p "
+                 "balance for an exact mean")
 
 
 def _flatten(x: Any) -> list[float]:

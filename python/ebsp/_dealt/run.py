@@ -46,8 +46,8 @@ class DealtRun:
 
     def step(self) -> None:
         if self._worker.client.start.optimizer != _abi.OPTIMIZER_OWN:
-            raise Error("ebsp.join was given an optimizer, whose step() is "
-                        "the exchange: leave out ebsp.step()")
+            raise Error("ebsp.join was given an optimizer, whose step() sends "
+                        "the gradients: leave out ebsp.step()")
         self._worker.count_local_step()
 
     def epoch(self) -> int:

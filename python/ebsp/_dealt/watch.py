@@ -21,10 +21,9 @@ _LINES_OF_A_LOOP = 40  # and of the report that follows it
 
 
 def _warn_of_length(place: str) -> None:
-    warn(f"{place} counts an epoch of all workers, but this "
-         "one gets only a part of it, so its own count never reaches that "
-         "number and a mean over it is too small: count in the loop and pass "
-         "the mean to ebsp.mean(), or use ebsp run -p balance")
+    warn(f"{place} counts an epoch of all workers, but this one gets only a "
+         "part of it, so a mean is too small: count in the loop and use "
+         "ebsp.mean(), or use -p balance")
 
 
 def check_divisions(caller: FrameType, dataset: Sized) -> None:

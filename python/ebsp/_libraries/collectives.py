@@ -27,12 +27,12 @@ _CALLS = [("accelerate", "Accelerator", "gather reduce"),
           ("lightning.pytorch", "LightningModule", "all_gather"),
           ("pytorch_lightning", "LightningModule", "all_gather"),
           ("torch.distributed", "", "all_gather all_gather_into_tensor")]
-_OWN_FIGURES = ("the script logs figures without gathering them, so its own "
-                "counts and sums, such as of tokens, cover only the lead's "
-                "shares; the model is not affected")
-_OWN_BATCHES = ("the script logs figures of whole mini-batches, so its own "
+_OWN_FIGURES = ("the script logs metrics without gathering them, so its own "
+                "counts and sums, such as of tokens, cover only the lead "
+                "worker's shares; the model is not affected")
+_OWN_BATCHES = ("the script logs metrics of whole mini-batches, so its own "
                 "counts and sums, such as of the loss, cover only those of "
-                "the lead; the model is not affected")
+                "the lead worker; the model is not affected")
 
 
 def _is_library(module: str) -> bool:

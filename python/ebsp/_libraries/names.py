@@ -32,7 +32,7 @@ class Convenience(enum.Enum):
     OPERATIONS = "counting the operations of all workers"
     TOKENS = "counting the input tokens of all workers"
     LOSS = "correcting the logged loss after local steps and in new workers"
-    HYPERPARAMETERS = "logging the hyperparameters again in a new lead"
+    HYPERPARAMETERS = "logging the hyperparameters again in a new lead worker"
 
 
 class Names(NamedTuple):

@@ -35,7 +35,7 @@ def _read_trial() -> Choices:
 
 def find_difference(own: Choices, of_lead: Choices) -> str | None:
     """Names that only one has may come from its device or its versions."""
-    return next((f"its {name} is {x}, but the lead has {of_lead[name]}"
+    return next((f"its {name} is {x}, but the lead worker has {of_lead[name]}"
                  for name, x in own.items()
                  if x == x and of_lead.get(name, x) != x), None)
 

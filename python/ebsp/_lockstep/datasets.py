@@ -136,8 +136,8 @@ class Datasets:
         nothing shows it, so only a lead that has read every epoch is sure."""
         group = self._group
         if self._has_missed and group.leads:
-            group.judge(_abi.REPORT_UNCHECKED, "the lead has missed epochs of "
-                        "its stream, which may depend on them",
+            group.judge(_abi.REPORT_UNCHECKED, "the lead worker has missed "
+                        "epochs of its stream, which may depend on them",
                         can_check=False)
         if self._n_departures != group.n_departures:
             self._n_departures = group.n_departures
@@ -145,8 +145,8 @@ class Datasets:
         if self._odd and (group.lead in self._odd or any(
                 share and rank in self._odd
                 for rank, share, _ in group.cutter.latest)):
-            group.differ("a worker has trained on other data than the lead's",
-                         _ADVICE)
+            group.differ("a worker has trained on other data than the lead "
+                         "worker's", _ADVICE)
 
     def _compare(self) -> None:
         group = self._group
@@ -165,7 +165,7 @@ class Datasets:
         for rank in barred:
             group.keep_lead()
             group.warn(f"worker {rank} gets no samples while its data differ "
-                       f"from the lead's: {_ADVICE}")
+                       f"from the lead worker's: {_ADVICE}")
 
     def _find_odd(self, told: dict[int, Sketch]) -> set[int]:
         """Some sketches may be old, so any news is confirmed with new ones."""

@@ -77,7 +77,8 @@ class Draws:
             self._feed.redraw()
         elif has_diverged:
             self._group.judge(_abi.REPORT_SAME,
-                              "any random numbers after the loss of the lead")
+                              "any random numbers after the loss of the lead "
+                              "worker")
 
     # ---- workers that skip iterations ----
 

@@ -93,5 +93,6 @@ class Drift:
                        f"more than rounding after {max(self._replica.steps)} "
                        f"steps: {_BLAME}")
         group.doubt(f'"{name}" has needed a large repair between unlike '
-                    "machines", "that does no harm if the optimizer magnifies "
-                    f"rounding, as Muon does, but it does if {_BLAME}")
+                    "machines", "that is harmless if the optimizer magnifies "
+                    "rounding, as Muon does; to rule out the script, try two "
+                    "workers on one machine")

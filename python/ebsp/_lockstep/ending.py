@@ -81,7 +81,7 @@ class Ending:
         if self._group.is_active:
             self.finish()
         python.remove_temporary_files()
-        _exit(0, "the lead runs the rest of the script")
+        _exit(0, "the lead worker runs the rest of the script")
 
     # ---- before the run is opened again ----
 
@@ -153,7 +153,7 @@ class Ending:
     def save_work(self) -> None:
         """The script has failed behind its loop. A checkpoint is needed only
         if no member goes on. Members that let the lead go first always do."""
-        group, what = self._group, "a failure behind the loop"
+        group, what = self._group, "a failure after the loop"
         if not (self._membership.is_live and self._passes.is_between_steps()
                 and self._passes.n_begun):
             return

@@ -99,7 +99,7 @@ class Evaluation:
         if not group.leads:
             group.warn("this worker evaluates for all because it is the "
                        "fastest, so what the steps of an evaluation print or "
-                       "write does not come from the lead")
+                       "write does not come from the lead worker")
         self._is_awaited = False
         group.gather(_END, [outcome, seeds])
 

@@ -43,8 +43,8 @@ class Failure:
         if self._following.await_lead():
             group.warn(
                 f"{name_error(error)} has ended this worker after the "
-                "training, which does not affect the lead's files: if it "
-                f"needs one of these, {_advice.leave_to_lead()}")
-            exit_now(0, "ebsp: the lead has run the rest of the script")
+                "training: if it needs a file of the lead worker, "
+                f"{_advice.leave_to_lead()}")
+            exit_now(0, "ebsp: the lead worker has run the rest of the script")
         if group.size > 1 and (clash := _advice.explain_clash(error)):
             group.warn(clash)

@@ -404,8 +404,8 @@ class NumberedFeed:
             self._group.keep_lead()
         if self._has_strayed or self._has_missed and self._has_past:
             self._group.judge(
-                _abi.REPORT_UNCHECKED, "the lead has missed draws of its "
-                "sampler, which may depend on them", can_check=False)
+                _abi.REPORT_UNCHECKED, "the lead worker has missed draws of "
+                "its sampler, which may depend on them", can_check=False)
 
     def _open_sampler(self) -> Iterator[Any]:
         self._kept = self._past.save()

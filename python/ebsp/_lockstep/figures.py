@@ -38,7 +38,7 @@ class Figures:
 
     def share(self) -> None:
         """Makes a call for the entries that no exchange has carried."""
-        found = self._group.gather("the logged figures",
+        found = self._group.gather("the logged metrics",
                                    json.dumps(self.send(), default=float))
         self.receive(map(json.loads, found.values()))
 

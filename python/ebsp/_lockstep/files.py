@@ -55,9 +55,8 @@ def _in_turn(folder: str) -> Iterator[None]:
 def _warn_of_skipping(group: Group, file: str) -> None:
     group.warn(
         f"{name_line()}: what the script writes to {file} in the epochs that "
-        "it skips comes from the checkpoint's model, and may replace true "
-        "figures: write `for epoch in range(ebsp.epoch(), E)`, and append to "
-        "a log")
+        "it skips comes from the checkpoint's model: write `for epoch in "
+        "range(ebsp.epoch(), E)`, and append to a log")
 
 
 def check_open_files(group: Group) -> None:

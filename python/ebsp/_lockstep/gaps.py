@@ -65,7 +65,7 @@ class Gaps:
         if failure := next((x.failure for x in gaps if x.failure), None):
             raise Error(failure)
         if gaps:
-            self._group.warn("checkpoints and newcomers will lack "
+            self._group.warn("checkpoints and new workers will lack "
                              f"{_name(gaps)}, which ebsp cannot store: "
                              f"{_ADVICE}")
 

@@ -26,7 +26,7 @@ from .replica import Replica
 from .states import digest_tree, hashing
 
 _ADVICE = ("what it saves may differ from the script alone; write `for epoch "
-           "in range(ebsp.epoch(), E)`, and change only copies behind that "
+           "in range(ebsp.epoch(), E)`, and change only copies after that "
            "loop")
 
 

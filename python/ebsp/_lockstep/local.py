@@ -94,9 +94,9 @@ class LocalSteps:
     def note_save(self) -> None:
         if self.is_on and self._has_moved and self._group.size > 1:
             self._group.warn(
-                "the script saves between two means of the models, so the "
+                "the script saves while the workers take local steps, so the "
                 "file has the model of one worker: save after the loader has "
-                "ended, or take the mean from the run's checkpoint with "
+                "ended, or take the average from the run's checkpoint with "
                 "ebsp.load")
 
     def _count_steps(self) -> int:
@@ -172,7 +172,7 @@ class LocalSteps:
             self._group.warn(
                 f"the workers wait for each other at every step, for {what}, "
                 "so the overlap has no effect and each step costs a round "
-                'trip: see "Rules for local steps" in ebsp-python(7)')
+                "trip: see ebsp-troubleshooting(7)")
         return True
 
     def _begin_overlap(self) -> None:

@@ -221,8 +221,8 @@ class Loop:
                 ahead.is_exhausted or self._has_asked_position
                 or self._counts_on or has_failed):
             outcome = ("ebsp has ended it where the script left the one before"
-                       if self._has_enough() else "it has left it early, but "
-                       "if it counts its mini-batches, it has taken too many")
+                       if self._has_enough() else "if it counts its "
+                       "mini-batches, it has taken too many")
             advice = ("begin a count of steps at `ebsp.steps()`, and one "
                       "within the epoch at `ebsp.position()`"
                       if self._calls_next
@@ -340,16 +340,16 @@ class Loop:
                 or self._group.size == 1):
             self._group.doubt(
                 "a loop over the joined loader had no backward pass", "each "
-                "worker saw only its share of the samples; to evaluate on "
-                "them or to take statistics, read it under torch.no_grad(); "
-                "to train, do not store the mini-batches or test their size")
+                "worker saw only its share; to evaluate, read it under "
+                "torch.no_grad(); to train, do not store the mini-batches or "
+                "test their size")
         elif (passes.has_optimizer and passes.n_unstepped
               >= max(self._ahead.n_computed, _FEW_PASSES)
               and not self._replica.has_inner_steps()):
             self._group.warn(
                 "an epoch had no step of a joined optimizer: that is fine if "
                 "it only measures gradients; if another optimizer steps, pass "
-                "it to ebsp.join too, or newcomers and checkpoints lack its "
+                "it to ebsp.join too, or new workers and checkpoints lack its "
                 "state")
         self._local.exhaust_loader()
 

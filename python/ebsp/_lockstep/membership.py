@@ -144,13 +144,13 @@ class Membership:
             return
         self._n_astray += 1
         if self._n_astray > _MOST_ASTRAY:
-            raise Error("this newcomer steps at other times than the others: "
-                        "let the script count on from ebsp.position() and "
-                        "ebsp.steps()")
+            raise Error("this new worker steps at other times than the "
+                        "others: let the script count on from ebsp.position() "
+                        "and ebsp.steps()")
         if self._feed:
             self._epochs.wait_for_next()
             self._group.warn(
-                "this newcomer steps at other times than the others, and "
+                "this new worker steps at other times than the others, and "
                 "waits for the next epoch: if the loop counts its "
                 "mini-batches, write `enumerate(loader, ebsp.position())`")
 
@@ -281,8 +281,8 @@ class Membership:
         """A resumed run may have a new command."""
         if self.is_resumed and (
                 details := self._replica.compare_settings(state["replica"])):
-            self._group.differ("the script's new settings are not used, and "
-                               "those of the checkpoint hold", details)
+            self._group.differ("the script's new settings are not used",
+                               details)
 
     def enter_again(self) -> None:
         """All members have opened the run anew, with further parameters. These

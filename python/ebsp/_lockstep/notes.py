@@ -109,17 +109,17 @@ class Notes:
                 self._history.note_astray()
         elif self._replica.has_stepped_plateau():
             self._group.differ(
-                "ReduceLROnPlateau decides otherwise than in the lead", "it "
-                "has got the loss of a worker's shares, so add up "
-                "`ebsp.mean(loss.item())` in each step, and give it that")
+                "ReduceLROnPlateau decides otherwise than in the lead "
+                "worker", "add up `ebsp.mean(loss.item())` in each step, and "
+                "give it that")
         elif not (self._has_lead_part or _process.has_told_rank()):
             self._group.differ(
                 "the workers have set unequal learning rates", "all take the "
-                "lead's; if the rate follows a count of samples or a loss, "
-                "use `ebsp.sum(len(x))` or `ebsp.mean(loss)` in each step")
+                "lead worker's; compute the rate from `ebsp.sum(len(x))` or "
+                "`ebsp.mean(loss)`")
         elif has_set_own:
             self._group.judge(_abi.REPORT_UNCHECKED, "the learning rate may "
-                              "depend on the lead's own samples")
+                              "depend on the lead worker's own samples")
 
     def _read_lead_note(self, note: Any) -> Any:
         """Takes the digests and kept numbers of a parsed note, and returns its

@@ -131,7 +131,8 @@ class Rescue:
     def _take_over(self) -> None:
         """Makes up for what only the lost lead had, as far as possible."""
         if self._has_missed_lead:
-            self._doubt("without what only the lead does between two epochs")
+            self._doubt("without what only the lead worker does between two "
+                        "epochs")
         self._draws.succeed()
         self._generators = self._replica.generators.save()
         mark, before = self._mark, self._kept_as_follower
@@ -155,7 +156,7 @@ class Rescue:
         only its own numbers from ebsp.sum and ebsp.mean."""
         if self._had_others and not (self._mark or self._note_counts) and (
                 self._replica.keep or self._replica.has_stepped_plateau()):
-            self._doubt("without the last figures of the other workers")
+            self._doubt("without the last metrics of the other workers")
         return self._group.list_findings()
 
     def _describe_marked(self, mark: _Mark) -> dict[str, Any]:

@@ -178,8 +178,8 @@ def share_like_batch(group: Group, passes: Passes, rows: Any) -> Any:
         group.doubt(
             "the rows of ebsp.share do not divide in the ratio of their "
             "mini-batch", "a mean over them gets the wrong weight; give both "
-            "the same size, with drop_last=True, or put both kinds of samples "
-            "into the joined data set", can_check=False)
+            "the same size, with drop_last=True, or put both into the joined "
+            "data set", can_check=False)
     return (len(cut.own) if isinstance(rows, int)
             else cut.take(_take_from_lead(group, rows)))
 

@@ -173,7 +173,8 @@ class LockstepRun:
     def evaluates(self) -> bool:
         if not self.group.leads:
             self._following.note_skipped()
-            self.evaluation.call_in_all("has a part that only the lead runs")
+            self.evaluation.call_in_all("has a part that only the lead worker "
+                                        "runs")
             if not self.has_trainer:
                 self._notes.expect_lead_part()
                 self.membership.rescue.note_lead_part()

@@ -5,6 +5,7 @@ from __future__ import annotations
 from time import monotonic
 from typing import Any
 
+from .. import _advice
 from .cuts import Cut
 from .feeds import Feed
 from .group import Group
@@ -75,8 +76,7 @@ class Singles:
         if self._n_stored == _STORED_STEPS and self._group.size > 1:
             self._group.doubt(
                 "the script goes on stepping after the joined loader has "
-                "ended", "shares no longer change and are right only in "
-                "their first order; loop over the loader again, in place of "
+                "ended", "loop over the loader again, in place of "
                 "itertools.cycle or a list of its mini-batches",
                 can_check=False)
 
@@ -97,9 +97,4 @@ class Singles:
                         and monotonic() - self._began > _LONG_SECONDS):
             self._group.warn(
                 "the script accumulates gradients, and each worker pays for a "
-                "pass on its share of every mini-batch: to give them whole "
-                "ones, write `for window in ebsp.windows(loader, N):` with "
-                "`for batch in window:` inside; a loop under "
-                "accelerator.accumulate needs only `--mini-batches whole`; in "
-                "a tool that you cannot edit, choose larger mini-batches and "
-                "accumulate fewer")
+                f"pass on every mini-batch: to be faster, {_advice.WINDOWS}")

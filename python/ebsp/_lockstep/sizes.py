@@ -24,12 +24,10 @@ _ANSWERS = {
                              "give squeeze() its axis"),
     _abi.RESULT_NO_SLICES: ("each share is padded by itself",
                             "take the length from the padded tensor, as with "
-                            "total_length= of pad_packed_sequence"),
-    _abi.RESULT_NO_CUTS: ("one worker computes each mini-batch, if any has "
-                          "room for it",
-                          "let that line take any number of samples, and make "
-                          "any hidden state anew for each mini-batch; if the "
-                          "training does not allow that, use one worker")}
+                            "total_length="),
+    _abi.RESULT_NO_CUTS: ("one worker computes each mini-batch",
+                          "let that line take any number of samples, and "
+                          "reset any hidden state")}
 
 
 class Sizes:
@@ -46,9 +44,9 @@ class Sizes:
             return
         answer = _ANSWERS[kind]
         group.warn(
-            f"{name_error(error)} may come from the cut, because this worker "
-            f"had {len(cut.own)} of the {cut.size} samples of a mini-batch; "
-            f"from now on {answer[0]}: in the script, {answer[1]}")
+            f"{name_error(error)} may be because this worker had "
+            f"{len(cut.own)} of the {cut.size} samples; from now on "
+            f"{answer[0]}: {answer[1]}")
         needed = {_abi.RESULT_NO_SINGLES: 2, _abi.RESULT_NO_CUTS: cut.size}
         if not group.cutter.can_hold(needed.get(kind, 1)):
             return

@@ -146,9 +146,9 @@ class StreamFeed:
 
     def _withdraw(self) -> NoReturn:
         self._group.withdraw(
-            "its stream is not the lead's, after the epochs that it has "
-            "missed: make each epoch's stream from a seed and the number of "
-            "the epoch", _abi.CHOICE_FORCED)
+            "its stream is not the lead worker's, after the epochs that it "
+            "has missed: make each epoch's stream from a seed and the number "
+            "of the epoch", _abi.CHOICE_FORCED)
 
     def _read_first(self, iteration: int, is_late: bool) -> None:
         numbers, seeds = self._numbers, self._seeds or self._generators.save()
@@ -364,7 +364,5 @@ class StreamFeed:
         if not are_equal and self._group.size > 1:
             self._group.differ(
                 "the workers read different streams, and each trains on a "
-                "part of its own, so samples are lost or repeated", "seed the "
-                "stream alike in all of them, and do not divide it by rank; "
-                "if the steps fill it, as a replay buffer, let them draw from "
-                "a generator of their own, such as `random.Random(0)`")
+                "part of its own", "seed the stream alike in all of them, and "
+                "do not divide it by rank")

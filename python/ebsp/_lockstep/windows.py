@@ -88,7 +88,7 @@ class Windows:
     def has_next(self) -> bool:
         if self.current and self.current.is_due and self._group.is_active:
             self._group.fail("the loop has left a window before its end, but "
-                             "the gradients are exchanged there: use "
+                             "the gradients are all-reduced there: use "
                              "`continue` in place of `break`")
         self._end()
         return self._feed.has_next() or self._ahead is not None
@@ -116,8 +116,8 @@ class Windows:
         if self._has_lacked_passes:
             self._group.fail(
                 "the backward passes of a window must be made inside the loop "
-                "over it, because the gradients are exchanged when that ends: "
-                "do not make a list of it")
+                "over it, because the gradients are all-reduced when that "
+                "ends: do not make a list of it")
         if self.current:
             return self.current.find_pass()
         return Pass(self._passes.current.cut, 1.0)

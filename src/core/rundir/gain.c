@@ -14,7 +14,7 @@ static const struct {
     const char *key, *words;
 } losses[GAIN_LOSSES] = {
     [GAIN_WAITING] = {"waiting", "waiting"},
-    [GAIN_EXCHANGE] = {"exchange", "exchange"},
+    [GAIN_EXCHANGE] = {"exchange", "all-reduce"},
     [GAIN_EVALUATION] = {"evaluation", "evaluation"},
     [GAIN_UNUSED] = {"unused", "passes that did not count"},
     [GAIN_REPEATED] = {"repeated", "repeated fixed costs"},

@@ -87,9 +87,9 @@ class Rates:
                 and worker.client.memory.workers > 1
                 and not worker.has_asked_place):
             warn("the learning rate follows the steps of this worker, which "
-                 "takes only some of them: pass the scheduler to ebsp.join as "
-                 "schedule= and make no second one, count from ebsp.steps() "
-                 "if there is none, or use ebsp run -p balance")
+                 "takes only some: pass the scheduler to ebsp.join as "
+                 "schedule= and make no second one, count from ebsp.steps(), "
+                 "or use ebsp run -p balance")
         return rates
 
     def _read(self) -> list[float]:

@@ -21,7 +21,7 @@ def take_over(schedule: Schedule, worker: Worker, rates: Rates) -> None:
     """Steps the schedule once for each step of any worker."""
     if isinstance(schedule, ReduceLROnPlateau):
         raise Error("schedule= is for a schedule per step: step "
-                    "ReduceLROnPlateau yourself, behind ebsp.evaluates()")
+                    "ReduceLROnPlateau yourself, under `if ebsp.evaluates():`")
     step, taken = schedule.step, 0
 
     def catch_up(steps: int) -> None:

@@ -109,6 +109,6 @@ class HabitWatch:
             return
         if name := self._replica.find_change(address):
             warn(f'the script writes to parameter "{name}", but opt.step() '
-                 "sends only gradients and undoes that: load parameters "
-                 "before ebsp.join; to clamp or prune them, join with None "
-                 "for the optimizer and call ebsp.step() afterwards")
+                 "undoes that: load parameters before ebsp.join; to clamp or "
+                 "prune them, join with None for the optimizer and call "
+                 "ebsp.step() afterwards")

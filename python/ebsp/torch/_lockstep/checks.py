@@ -140,8 +140,9 @@ class Checks:
                 run.generators, run.collectives, run.divisors).run()
             if outcome.has_left_trace:
                 self._group.doubt(
-                    "the test of the cut has changed state that it cannot "
-                    "restore", "if the step reads from an iterator, let the "
+                    "the test of cut mini-batches has changed state that it "
+                    "cannot restore",
+                    "if the step reads from an iterator, let the "
                     "training loader deliver these samples")
             return outcome
 
@@ -199,14 +200,13 @@ class Checks:
         else:
             self._run.verdict.give_up(
                 "the trainer keeps state between its passes, which a test of "
-                "the cut would disturb")
+                "cut mini-batches would disturb")
 
     def explain_stop(self, cause: Cause) -> None:
         """Mini-batches are whole from the one in hand on."""
         self._cause = cause
         self._group.warn(
-            f"one worker computes each mini-batch, because {cause.value}, so "
-            "the run is no faster than that worker: "
+            f"one worker computes each mini-batch, because {cause.value}: "
             f"{REMEDIES[cause].for_trainer}")
         if cause is Cause.CARRIED_STATE:  # which a worker that rests misses
             self._group.count_watched()
@@ -215,4 +215,5 @@ class Checks:
 
     def _doubt_earlier_steps(self) -> None:
         self._group.judge(_abi.REPORT_UNCHECKED, "the first mini-batches were "
-                          "cut before a test of the cut has failed")
+                          "cut before a test has shown that this changes the "
+                          "gradient")

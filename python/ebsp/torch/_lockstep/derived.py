@@ -122,9 +122,8 @@ class OtherLoaders:
             self._is_doubted = True
             self._run.group.doubt(
                 "the steps also read a loader that is not joined",
-                "each worker has whole mini-batches of it, in an order of its "
-                "own; " + (_FOR_TRAINER if self._run.has_trainer
-                           else _FOR_LOOP))
+                "each worker reads it in its own order; "
+                + (_FOR_TRAINER if self._run.has_trainer else _FOR_LOOP))
 
     def note_share(self, rows: Any) -> None:
         """Beside a whole mini-batch ebsp.share cuts nothing."""

@@ -377,10 +377,9 @@ class Gradients:
                 own.data.copy_(views[i])
                 self._group.doubt(
                     f'the buffer "{level.name}" depends on a worker\'s own '
-                    "samples", "all take its mean, which is right for a "
-                    "running average; compute a count, a queue or a maximum "
-                    "from `ebsp.gather(x)`, or under Lightning from "
-                    "`self.all_gather(x)`")
+                    "samples", "all take its mean; unless it is a running "
+                    "average, compute it from `ebsp.gather(x)`, or under "
+                    "Lightning from `self.all_gather(x)`")
             level.remember()
         return targets
 

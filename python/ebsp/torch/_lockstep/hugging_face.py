@@ -220,8 +220,8 @@ class _Methods:
         group, lead = self._run.group, self._run.group.lead
         self._run.ending.take_lead_result()
         if group.lead != lead and self._trainer.args.load_best_model_at_end:
-            group.differ("the lead was lost while it loaded the best model",
-                         "take that model from the Trainer's checkpoints")
+            group.differ("the lead worker was lost while it loaded the best "
+                         "model", "take it from the Trainer's checkpoints")
 
     # ---- steps ----
 

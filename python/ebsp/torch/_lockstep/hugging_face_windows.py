@@ -127,8 +127,9 @@ class Turns:
         after = transformers.describe_added_state(self._trainer)
         for name, _ in sorted(after.items() - before.items()):
             self._run.group.warn(
-                f"the trainer keeps figures of its own in state.{name}, which "
-                "cover only the lead's shares; the model is not affected")
+                f"the trainer keeps metrics of its own in state.{name}, which "
+                "cover only the lead worker's shares; the model is not "
+                "affected")
 
     def _step(self, step: Any, *args: Any) -> tuple[Tensor, dict[str, Any]]:
         """Returns the loss, and the figures of TRL unless it has gathered

@@ -318,8 +318,8 @@ class Strategy(_Base):  # type: ignore[misc]
             lightning.begin_epoch_again(trainer)
             if (trainer.reload_dataloaders_every_n_epochs > 1
                     and run.group.leads):
-                run.group.judge(_abi.REPORT_UNCHECKED, "the lead has made its "
-                                "loader anew when it went on from a "
+                run.group.judge(_abi.REPORT_UNCHECKED, "the lead worker has "
+                                "made its loader anew when it went on from a "
                                 "checkpoint")
             self._follow_lead()
         if run.over() or run.membership.state and trainer.fit_loop.done:

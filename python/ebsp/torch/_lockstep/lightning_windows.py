@@ -232,7 +232,7 @@ class Turns:
         if group.size > 1 and not _find_reduction(value, {}):
             group.doubt(f'the monitored metric "{name}" covers only the '
                         "samples of one worker", "monitor the loss, or a "
-                        "figure of the validation")
+                        "validation metric")
         elif self._run.is_whole() or not (cut and cut.count):
             return
         elif value != loss.item():

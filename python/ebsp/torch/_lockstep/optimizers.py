@@ -68,7 +68,7 @@ class Optimizers:
         if self._edits_gradients and self._has_abstained_late:
             self._group.differ(
                 "a worker without a backward pass has missed the script's "
-                "changes to the gradients", "for a share without a loss, call "
+                "changes to the gradients", "if it has no loss, call "
                 "`torch.zeros((), requires_grad=True).backward()`")
 
     def _adopt(self, opt: Optimizer) -> None:
@@ -105,8 +105,8 @@ class Optimizers:
         if self._replica.optimizers[index] is not opt:
             self._group.warn(
                 "an optimizer steps after the script has created another for "
-                "its parameters, so newcomers and checkpoints lack its state: "
-                "create both before ebsp.join, and pass a list")
+                "its parameters, so new workers and checkpoints lack its "
+                "state: create both before ebsp.join, and pass a list")
         self._steps.count_step(index)
 
     def _step_scaled(self, optimizer: Any, step: Callable[[], Any]) -> Any:
@@ -153,7 +153,7 @@ class Optimizers:
                            "outside of ebsp.no_sync()")
             if not unexchanged and self._group.size > 1:
                 self._fail(tensor, self._explain_pass()
-                           or "only backward() exchanges gradients, and "
+                           or "only backward() all-reduces gradients, and "
                            "torch.autograd.grad does not")
 
     def _has_new_batch(self) -> bool:
@@ -162,7 +162,7 @@ class Optimizers:
 
     def _fail(self, tensor: Tensor, advice: str) -> None:
         self._group.fail(f'a step of "{self._tensors.name(tensor)}" on a '
-                         f"gradient that was not exchanged: {advice}")
+                         f"gradient that was not all-reduced: {advice}")
 
 
 def _list_stepped(opt: Optimizer) -> list[Tensor]:
@@ -193,8 +193,8 @@ class StrangerWatch:
         def warn(gradient: Tensor) -> None:
             group.differ(
                 f"a parameter of the shape {list(gradient.shape)} is trained "
-                "by an optimizer that ebsp.join was not given, so it differs "
-                "from worker to worker", "pass a list of all optimizers")
+                "by an optimizer that ebsp.join was not given",
+                "pass a list of all optimizers")
 
         known = set(self._joined)
         for opt in find_instances(Optimizer):

@@ -15,7 +15,6 @@ import torch
 from torch import Tensor
 from torch.nn import Parameter
 
-from ... import _advice
 from ..._libraries import names, pytorch
 from ..._lockstep.cuts import Cut
 from ..._lockstep.group import Group
@@ -82,7 +81,7 @@ class ShareGradients:
 
     def _doubt(self, use: str, advice: str) -> None:
         self._group.doubt(f"{use} the gradient of one worker's share",
-                          f"{advice}, or {_advice.WINDOWS}")
+                          f"{advice}, or use `ebsp.windows(loader, N)`")
 
 
 class PartialGradients:
@@ -121,10 +120,9 @@ class PartialGradients:
         if self._last:
             self._group.doubt(
                 "the script uses gradients while they accumulate",
-                "until the step each worker has only its own; change them "
-                "only before the step (under Lightning in "
-                "on_before_optimizer_step), and train without accumulation if "
-                "a second pass depends on them", can_check=False)
+                "each worker has only its own; change them just before the "
+                "step (under Lightning in on_before_optimizer_step), or train "
+                "without gradient accumulation", can_check=False)
 
     def _note_read(self, reader: FrameType, parameter: Tensor) -> None:
         if is_of_script(get_module(reader)):

@@ -67,5 +67,5 @@ def compare(pairs: list[tuple[Settings, Settings]]) -> str | None:
     key = found[0].partition("=")[0]
     place = (f"scheduler.{key}" if key in _OF_A_SCHEDULER
              else f'opt.param_groups[0]["{key}"]')
-    return (f"{', '.join(found[:_MOST_NAMED])}; to change one, set it inside "
-            f"the training loop, as in `{place} = x`")
+    return (f"the checkpoint has {', '.join(found[:_MOST_NAMED])}; set "
+            f"`{place} = x` inside the loop")

@@ -222,5 +222,5 @@ class Streamed(Mapped):
             self._client, vector.whole, READ_ONLY if is_sum else WRITABLE,
             self._device, lambda: self._warn(
                 f"the driver of {_cuda.get_device_name(self._device)} cannot "
-                f"pin {'read-only ' * is_sum}shared memory, so each exchange "
-                "takes one more copy in main memory"))
+                f"pin {'read-only ' * is_sum}shared memory, so each "
+                "all-reduce takes one more copy in main memory"))

@@ -141,8 +141,8 @@ class Tensors(Table):
         if len(places) < 2 or places.isdisjoint({"cpu", "disk"}):
             return None
         advice = get_gpu_advice() or "quantize it, or leave that GPU out"
-        return ("device_map has left a part of the model in main memory or on "
-                f"disk, which makes it very slow; {advice}")
+        return ("device_map has offloaded some layers, which is slow; "
+                f"{advice}")
 
     def is_training(self) -> bool:
         return any(model.training for model in self.models)

@@ -107,7 +107,7 @@ class Planner:
     def _agree(self, own: Cause | None) -> None:
         """The members hear whether any comparison has failed."""
         group = self._run.group
-        told, uncut = zip(*group.gather("the test of the cut", [
+        told, uncut = zip(*group.gather("the test of cut mini-batches", [
             own and own.name, group.cutter.uncut]).values())
         if any(told):
             group.cutter.stop_cutting(max(uncut))

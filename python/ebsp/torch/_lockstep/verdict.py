@@ -81,7 +81,7 @@ class Verdict:
         if cause is not Cause.BATCH_NORM:
             return advice
         return _advice.SYNCHRONIZE + (
-            "" if advice == _advice.GATHER else f"; or {advice}")
+            "" if advice == _advice.GATHER else _advice.OR_ACCUMULATE)
 
     def _find_remedy(self, cause: Cause) -> str:
         if not self._run.has_trainer:

@@ -381,7 +381,7 @@ compare(struct worker_slot *w, const struct price *p)
 
     if (caution * p->exchange_s >= step_s)
         str_printf(why, sizeof why,
-                   "the exchange would take %.3g s in each step, and the "
+                   "the all-reduce would take %.3g s in each step, and the "
                    "others need %.3g s for a whole step",
                    p->exchange_s, step_s);
     else if (entry_s > SHORT_TRY_S && caution * entry_s >= saved_s)
@@ -389,7 +389,7 @@ compare(struct worker_slot *w, const struct price *p)
             why, sizeof why,
             "the state would take %s%s, and at most %s are left to save%s",
             str_duration(cost, entry_s),
-            p->timing_s > SHORT_TRY_S ? " with the first exchanges" : "",
+            p->timing_s > SHORT_TRY_S ? " with the first all-reduces" : "",
             str_duration(use, saved_s),
             count_steps_left(co) < 0
                 ? " if the run is half done (it can enter later, or sooner if "

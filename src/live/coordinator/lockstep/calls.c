@@ -393,8 +393,8 @@ complete_without_state(struct coordinator *co, struct result *r,
         return;
     }
     log_line(co->c.log, s->retry_ns ? LOG_INFO : LOG_WARN, "run",
-             "no worker can get the state of the lead: the members train on, "
-             "and the run tries again now and then");
+             "no worker can get the state of the lead worker: the others train "
+             "on, and the run tries again now and then");
     s->retry_ns = clock_now_ns() + RETRY_NS;
     complete_save(co, r, state);
 }

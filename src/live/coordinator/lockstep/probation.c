@@ -183,7 +183,7 @@ blame_link(struct worker_slot *w)
 
     str_printf(
         why, sizeof why,
-        "an exchange over its link (about %s) takes far longer than their "
+        "an all-reduce over its link (about %s) takes far longer than their "
         "whole step",
         routes_show_rate(rate, w->lockstep.newcomer.hopeless_rate));
     survey_renew_host(w);

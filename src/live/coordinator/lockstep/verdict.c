@@ -91,11 +91,11 @@ lockstep_judge_step(struct coordinator *co)
         return;
     if (lead->flags & EBSP_COLLECT_MOVES)
         verdict_add(&co->verdict, VERDICT_DIFFERENT,
-                    "the workers take local steps between two means of their "
+                    "the workers take local steps, and then average their "
                     "models");
     if (is_compressed(co))
         verdict_add(&co->verdict, VERDICT_DIFFERENT,
-                    "what the workers exchange is compressed");
+                    "the all-reduce is compressed");
 }
 
 void

@@ -76,9 +76,8 @@ compare(const struct coordinator *co, const char *machine,
         return false;
     log_warn(
         co->c.log, "run",
-        "the run needs about %s of main memory on %s, which has %s: %s "
-        "for the script in %u worker%s, %s for the exchange, and %s during "
-        "a checkpoint; %s, or train fewer parameters",
+        "the run needs about %s of main memory on %s, which has %s: %s for %u "
+        "worker%s, %s for the all-reduce, %s for a checkpoint; %s",
         str_bytes(all, training + n->state), machine,
         str_bytes(has, (double)memory), str_bytes(programs, n->programs),
         n->n_workers, n->n_workers == 1 ? "" : "s",

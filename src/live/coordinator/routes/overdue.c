@@ -51,14 +51,15 @@ routes_check_wait(struct coordinator *co, uint64_t round)
         return false;
     if (!r->wait.trusts_none && !sum_plan_is_central(&r->plan)) {
         log_warn(co->c.log, "run",
-                 "the hosts have not finished a sum in time, so it is made "
-                 "again");
+                 "the hosts have not finished an all-reduce in time, so it is "
+                 "made again");
         r->wait.trusts_none = true;
         return true;
     }
     if ((late = find_late(co, round)))
         coordinator_worker_lost(co, late, ERR_WORKERS,
-                                "its part of a sum has not come in time");
+                                "its part of an all-reduce has not come in "
+                                "time");
     return false;
 }
 

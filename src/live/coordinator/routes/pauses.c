@@ -39,8 +39,9 @@ routes_name_silent(struct coordinator *co, int64_t now_ns)
 
         if (is_missed && !is_host_missed(w) && lockstep_count_members(co) > 1)
             log_line(co->c.log, LOG_NOTE, "run",
-                     "the sums wait for worker %u (%s), which does not answer; "
-                     "after %.0f s of silence they are planned without it",
+                     "the all-reduce waits for worker %u (%s), which does not "
+                     "answer; after %.0f s of silence it is planned without "
+                     "that worker",
                      w->rank, w->host,
                      (double)adaptive_timeout_limit_ns(&w->beats, b) /
                          (double)NS_PER_S);
@@ -66,7 +67,7 @@ routes_name_breaks(struct coordinator *co)
         if (other && other->lockstep.routes.parted_from == w)
             log_line(co->c.log, LOG_NOTE, "run",
                      "worker %u (%s) has lost its connection to worker %u "
-                     "(%s), so the sums have a new plan",
+                     "(%s), so the all-reduce has a new plan",
                      w->rank, w->host, other->rank, other->host);
     }
 }

@@ -202,8 +202,8 @@ go_back_to_checkpoint(struct coordinator *co, const char *path,
     } else if (has_resting_worker(co)) {
         str_printf(
             cause, sizeof cause,
-            "the lead was lost while the other workers rested, and "
-            "with it %s of training",
+            "the lead worker was lost while the other workers rested, and with "
+            "it %s of training",
             str_duration(time, trained_model_get_unsaved_seconds(co->model)));
     }
     co->lockstep.starts_again = false;

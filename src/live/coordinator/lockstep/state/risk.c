@@ -65,10 +65,9 @@ judge(const struct worker_slot *w, double n_bytes, double rate, double interval)
         return;
     co->lockstep.state.risk.told_s = travel;
     log_warn(co->c.log, "checkpoint",
-             "a checkpoint of %s needs about %s to come from worker %u (%s) "
-             "beside the training, so there cannot be one "
-             "every %s: up to %s of work are at risk; a run that is started on "
-             "that machine saves there",
+             "a checkpoint of %s needs about %s to come from worker %u (%s), "
+             "so there cannot be one every %s: up to %s of work are at risk; "
+             "start the run on that machine",
              str_bytes(size, n_bytes), str_duration(time, travel), w->rank,
              w->host, str_duration(wanted, interval),
              str_duration(risk, 2 * travel));
