@@ -3,7 +3,8 @@
 
 A message is a warning, or a reason in the line "result:" of a run. An item of
 the page quotes some consecutive words of one in B<...>, with I<NAME> for a
-value. It may begin with "... ".
+value. It may begin with "... ". The page has the room that a warning lacks:
+no warning, from Python or from C, may be longer than three lines.
 """
 import ast
 import functools
@@ -12,6 +13,9 @@ import re
 from pathlib import Path
 
 import pytest
+
+from ebsp import _advice
+from ebsp._comparison import REMEDIES, Cause
 
 ROOT = Path(__file__).parents[2]
 PACKAGE = ROOT / "python" / "ebsp"
@@ -22,6 +26,13 @@ LEAST_WORDS = 4  # of an item, so that it cannot fit a message by chance
 # The functions that take a message, and its place among their arguments.
 SPEAKERS = {"warn": 0, "_warn": 0, "differ": 0, "doubt": 0, "give_up": 0,
             "count_affected": 0, "judge": 1}
+
+# What the functions that warn make of their first arguments.
+FORMS = {"warn": "{}", "_warn": "{}", "doubt": "{}: {}",
+         "differ": "the result differs from the script alone, because {}: {}"}
+WORKER = "worker 0 (local): "  # the run puts it before a script's warning
+USUAL_VALUE = "train.py:120"
+THREE_LINES = 3 * 80
 
 parse = functools.cache(ast.parse)
 
@@ -52,6 +63,18 @@ class Package:
                 for text in self._trace(argument, module) or [VALUE]:
                     yield f"{name}:{call.lineno} {get_callee(call)}", text
 
+    def list_warnings(self):
+        """Yields each warning together with its advice. Those with a Cause are
+        left out, because only the table REMEDIES pairs it with its advice."""
+        for module in self._parse("|".join(FORMS)).values():
+            for call, first in self._list_calls(module):
+                form = FORMS.get(get_callee(call))
+                if form and ast.unparse(first) != "cause.value":
+                    parts = [self._trace(x, module) or [VALUE]
+                             for x in call.args[:2]]
+                    yield from itertools.starmap(
+                        form.format, itertools.product(*parts, [""]))
+
     def _list_calls(self, module):
         """Leaves out the calls that only pass a message on, the verdict "as
         the script alone", and the findings of `ebsp check`."""
@@ -76,9 +99,9 @@ class Package:
         way = *way, node
         if isinstance(node, ast.Constant):
             return [node.value] if isinstance(node.value, str) else []
-        if isinstance(node, ast.JoinedStr):
-            parts = [self._trace(x, module, way) or [VALUE]
-                     for x in node.values]
+        if isinstance(node, (ast.JoinedStr, ast.BinOp)):
+            values = getattr(node, "values", None) or (node.left, node.right)
+            parts = [self._trace(x, module, way) or [VALUE] for x in values]
             return list(map("".join, itertools.product(*parts)))
         return [text for source, home in self._list_sources(node, module)
                 for text in self._trace(source, home, way)]
@@ -88,19 +111,22 @@ class Package:
         if isinstance(node, ast.IfExp):
             return [(node.body, module), (node.orelse, module)]
         if isinstance(node, ast.FormattedValue):
-            is_name = isinstance(node.value, ast.Name)
-            return [(node.value, module)] if is_name else []
+            is_text = re.fullmatch(r"\w+|_advice\..*", ast.unparse(node.value))
+            return [(node.value, module)] if is_text else []
         if isinstance(node, ast.Call):
             return [(x.value, home)
                     for home in self._parse(f"def {get_callee(node)}").values()
                     for function in find(home, ast.FunctionDef)
                     if function.name == get_callee(node)
-                    for x in find(function, ast.Return)]
+                    for x in find(function, ast.Return) if x.value]
         if isinstance(node, ast.Attribute) and node.attr == "value":
             return [(x.value, home) for home in self._parse("Enum").values()
                     for enum in find(home, ast.ClassDef)
                     if enum.name.lower() == ast.unparse(node.value)
                     for x in find(enum, ast.Assign)]
+        if re.fullmatch(r"_advice\.\w+", ast.unparse(node)):
+            return [(ast.Name(node.attr), home)
+                    for home in self._parse("def complete_advice").values()]
         if isinstance(node, (ast.Name, ast.Attribute)):
             return [(x.value, module)
                     for x in find(module, ast.Assign, ast.NamedExpr)
@@ -115,12 +141,30 @@ def list_items(page):
                                    re.MULTILINE | re.DOTALL)]
 
 
+def list_warnings_of_c(source):
+    """The formats of log_warn, with VALUE for each conversion."""
+    for literals in re.findall(r'(?:log_warn\(|LOG_WARN,)[^";]*"\w+",'
+                               r'((?:\s*"(?:\\.|[^"\\])*")+)', source):
+        yield re.sub(r"%[\d.*]*[hlz]*[a-z]", VALUE,
+                     ast.literal_eval(f"({literals})"))
+
+
+def find_long(warnings):
+    return [text for text in warnings if THREE_LINES < len(
+        f"ebsp: warning: {text}".replace(VALUE, USUAL_VALUE))]
+
+
 @pytest.fixture(scope="module")
-def messages():
-    return list(Package({
+def package():
+    return Package({
         str(path.relative_to(PACKAGE)): path.read_text()
         for path in sorted(PACKAGE.rglob("*.py"))
-        if path.parent.name != "_proof"}).list_messages())  # of `ebsp check`
+        if path.parent.name != "_proof"})  # of `ebsp check`
+
+
+@pytest.fixture(scope="module")
+def messages(package):
+    return list(package.list_messages())
 
 
 @pytest.fixture(scope="module")
@@ -147,6 +191,26 @@ def test_a_warning_of_a_difference_changes_the_verdict(messages):
             if place.endswith("warn")
             and any(text.lstrip(f"{VALUE} ").startswith(item)
                     for item in items)] == ["_lockstep/group.py"]
+
+
+def test_a_warning_of_the_package_has_at_most_three_lines(package):
+    assert find_long(WORKER + text for text in package.list_warnings()) == []
+
+
+def test_a_cause_with_its_remedy_has_at_most_three_lines():
+    pairs = [(cause, advice) for cause, remedy in REMEDIES.items()
+             for advice in (*remedy, _advice.GATHER, _advice.UNCOUPLE,
+                            _advice.EQUAL_SHARES)]
+    pairs += [(Cause.BATCH_NORM, _advice.SYNCHRONIZE + _advice.OR_ACCUMULATE)]
+    assert find_long(WORKER + FORMS["differ"].format(cause.value, advice)
+                     for cause, advice in pairs) == []
+
+
+def test_a_warning_of_the_command_has_at_most_three_lines():
+    warnings = [text for path in (ROOT / "src").rglob("*.c")
+                for text in list_warnings_of_c(path.read_text())]
+    assert f"worker {VALUE} did not say goodbye" in warnings
+    assert find_long(warnings) == []
 
 
 def test_a_message_is_traced_through_variables_and_functions():
