@@ -7,7 +7,7 @@
 load ebsp
 load python
 
-DOUBT="because the lead has missed draws of its sampler"
+DOUBT="because the lead worker has missed draws of its sampler"
 
 # is_undoubted: the run doubts only what it doubts in every resumed loop.
 is_undoubted() {

@@ -221,12 +221,12 @@ class Loop:
         if self._is_entered_late and not (
                 ahead.is_exhausted or self._has_asked_position or has_failed):
             outcome = ("ebsp has ended it where the script left the one before"
-                       if self._has_enough() else "it has left it early, but "
-                       "if it counts its mini-batches, it has taken too many")
+                       if self._has_enough() else "if it counts its "
+                       "mini-batches, it has taken too many")
             self._group.doubt(
                 "the script has entered an epoch in its middle",
-                f"{outcome}; begin that count at `ebsp.position()`, as in "
-                "`enumerate(loader, ebsp.position())`", can_check=False)
+                f"{outcome}; write `enumerate(loader, ebsp.position())`",
+                can_check=False)
         self._epochs.note_end(0 if ahead.is_exhausted else ahead.n_computed)
 
     # ---- mini-batches ----
@@ -314,16 +314,16 @@ class Loop:
                 or self._group.size == 1):
             self._group.doubt(
                 "a loop over the joined loader had no backward pass", "each "
-                "worker saw only its share of the samples; to evaluate on "
-                "them or to take statistics, read it under torch.no_grad(); "
-                "to train, do not store the mini-batches or test their size")
+                "worker saw only its share; to evaluate, read it under "
+                "torch.no_grad(); to train, do not store the mini-batches or "
+                "test their size")
         elif (passes.has_optimizer and passes.n_unstepped
               >= max(self._ahead.n_computed, _FEW_PASSES)
               and not self._replica.has_inner_steps()):
             self._group.warn(
                 "an epoch had no step of a joined optimizer: that is fine if "
                 "it only measures gradients; if another optimizer steps, pass "
-                "it to ebsp.join too, or newcomers and checkpoints lack its "
+                "it to ebsp.join too, or new workers and checkpoints lack its "
                 "state")
         self._local.exhaust_loader()
 

@@ -39,8 +39,8 @@ class Strangers(Listener):
         def warn(gradient: Tensor) -> None:
             group.differ(
                 f"a parameter of the shape {list(gradient.shape)} is trained "
-                "by an optimizer that ebsp.join was not given, so it differs "
-                "from worker to worker", "pass a list of all optimizers")
+                "by an optimizer that ebsp.join was not given",
+                "pass a list of all optimizers")
 
         known = set(self._joined)
         for opt in find_instances(Optimizer):

@@ -92,7 +92,7 @@ class CutTests(Listener):
     def _agree(self, own: Cause | None) -> None:
         """The members hear whether any comparison has failed."""
         group = self._group
-        told, uncut = zip(*group.gather("the test of the cut", [
+        told, uncut = zip(*group.gather("the test of cut mini-batches", [
             own and own.name, group.cutter.uncut]).values())
         if any(told):
             group.cutter.stop_cutting(max(uncut))
@@ -190,8 +190,9 @@ class CutTests(Listener):
                 run.generators, run.collectives, run.divisors).run()
             if outcome.has_left_trace:
                 self._group.doubt(
-                    "the test of the cut has changed state that it cannot "
-                    "restore", "if the step reads from an iterator, let the "
+                    "the test of cut mini-batches has changed state that it "
+                    "cannot restore",
+                    "if the step reads from an iterator, let the "
                     "training loader deliver these samples")
             return outcome
 
@@ -249,14 +250,13 @@ class CutTests(Listener):
         else:
             self._verdict.give_up(
                 "the trainer keeps state between its passes, which a test of "
-                "the cut would disturb")
+                "cut mini-batches would disturb")
 
     def _explain_stop(self, cause: Cause) -> None:
         """Mini-batches are whole from the one in hand on."""
         self._cause = cause
         self._group.warn(
-            f"one worker computes each mini-batch, because {cause.value}, so "
-            "the run is no faster than that worker: "
+            f"one worker computes each mini-batch, because {cause.value}: "
             f"{REMEDIES[cause].for_trainer}")
         if cause is Cause.CARRIED_STATE:  # which a worker that rests misses
             self._group.count_watched()
@@ -265,4 +265,5 @@ class CutTests(Listener):
 
     def _doubt_earlier_steps(self) -> None:
         self._group.judge(_abi.REPORT_UNCHECKED, "the first mini-batches were "
-                          "cut before a test of the cut has failed")
+                          "cut before a test has shown that this changes the "
+                          "gradient")
