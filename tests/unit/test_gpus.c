@@ -166,6 +166,27 @@ wsl_has_a_program(void)
 }
 
 static void
+device_files_may_be_missing_or_surplus(void)
+{
+    char path[256];
+
+    start_over();
+    put("/usr/bin", "nvidia-smi",
+        "#!/bin/sh\nfor i in 0 1; do echo \"GPU $i: Card\"; done\n");
+    str_printf(path, sizeof path, "%s/usr/bin/nvidia-smi", root);
+    chmod(path, 0700);
+    setenv("PATH", "/usr/bin", true);
+    put("/proc/driver/nvidia", "version", "");
+    is_str(show("", 1), "1 of 2: CUDA=1", "a driver has made no files yet");
+    put("/dev", "nvidia0", "");
+    put("/dev", "nvidia1", "");
+    put("/dev", "nvidia2", "");
+    is_str(show("", 2), "2 of 3: CUDA=2", "files need no program");
+    put("/etc", "nv_tegra_release", "");
+    is_str(show("", 2), "0 of 2: CUDA=0", "a Jetson has one for its display");
+}
+
+static void
 put_amd_node(int node, int size, int architecture)
 {
     char dir[64], text[128];
@@ -229,6 +250,7 @@ main(void)
     sharing_is_known();
     nvidia_has_device_files();
     wsl_has_a_program();
+    device_files_may_be_missing_or_surplus();
     amd_has_a_topology();
     intel_has_render_nodes();
     fs_remove(root, NULL);

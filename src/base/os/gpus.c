@@ -113,13 +113,24 @@ find_number(const char *text, const char *key)
     return at ? strtoul(at + strlen(key), NULL, 10) : 0;
 }
 
+static bool
+has_file(const char *root, const char *name)
+{
+    char path[PATH_MAX];
+
+    return str_printf(path, sizeof path, "%s%s", root, name) && fs_exists(path);
+}
+
 /* A container may show device files that its control group forbids.  access()
- * asks that group as open() does, but wakes no GPU. */
+ * asks that group as open() does, but wakes no GPU.  On a Jetson the display
+ * may have such a file, too. */
 static void
 list_nvidia(const char *root, struct gpus *to)
 {
     glob_t found;
 
+    if (has_file(root, "/etc/nv_tegra_release"))
+        return;
     find_files(root, "/dev/nvidia[0-9]*", &found);
     for (size_t i = 0, n = 0; i < found.gl_pathc; i++)
         if (access(found.gl_pathv[i], R_OK | W_OK) == 0)
@@ -148,14 +159,16 @@ static bool
 find_smi(const char *root, char path[PATH_MAX])
 {
     return find_smi_in(root, "/usr/lib/wsl/lib", path) ||
-           (str_printf(path, PATH_MAX, "%s/dev/dxg", root) && fs_exists(path) &&
+           ((has_file(root, "/dev/dxg") ||
+             has_file(root, "/proc/driver/nvidia")) &&
             find_smi_in(root, getenv("PATH"), path));
 }
 
-/* WSL has one device file for all GPUs.  NVIDIA's driver brings a program that
- * prints a line "GPU 0: ..." for each. */
+/* WSL has one device file for all GPUs, and a server may have none before its
+ * first CUDA program.  NVIDIA's driver brings a program that prints a line
+ * "GPU 0: ..." for each. */
 static void
-list_wsl(const char *root, struct gpus *to)
+list_by_smi(const char *root, struct gpus *to)
 {
     char path[PATH_MAX], line[256];
     const char *const argv[] = {path, "-L", NULL};
@@ -251,8 +264,8 @@ static const struct source {
     const char *variable;
     void (*list)(const char *root, struct gpus *to);
 } sources[] = {
-    {CUDA, list_nvidia}, {CUDA, list_wsl}, {HIP, NULL}, {CUDA, NULL},
-    {ROCR, NULL},        {HIP, list_amd},  {ZE, NULL},  {ZE, list_intel},
+    {CUDA, list_nvidia}, {CUDA, list_by_smi}, {HIP, NULL}, {CUDA, NULL},
+    {ROCR, NULL},        {HIP, list_amd},     {ZE, NULL},  {ZE, list_intel},
 };
 
 static const char *
