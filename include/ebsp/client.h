@@ -712,6 +712,11 @@ int32_t ebsp_report(struct ebsp_run *run, uint32_t kind, const char *text,
  * ignores these signals unless they come from its parent or from ebsp. */
 void ebsp_shield_helper(void);
 
+/* Since 1.12.  A helper that the program has not forked itself, such as the
+ * child of a fork server, names the program's process in place of its parent.
+ */
+void ebsp_shield_helper_of(int32_t program);
+
 #ifdef __cplusplus
 }
 #endif

@@ -24,7 +24,7 @@ static struct caught {
 
 static struct {
     pid_t pid;    /* that puts signals off; a forked child does not */
-    pid_t master; /* whose signals hold at once: the agent, or a parent */
+    pid_t master; /* whose signals hold at once: the agent, or the program */
     pid_t guard;  /* so do those of the leader of its session */
     int fd;       /* to the agent; -1 in a helper */
 } shield;
@@ -128,7 +128,13 @@ client_release_signals(const struct ebsp_run *run)
 }
 
 void
+ebsp_shield_helper_of(int32_t program)
+{
+    catch_all(program, -1);
+}
+
+void
 ebsp_shield_helper(void)
 {
-    catch_all(getppid(), -1);
+    ebsp_shield_helper_of(getppid());
 }
