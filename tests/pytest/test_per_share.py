@@ -21,6 +21,12 @@ def test_a_rank_compares_and_prints_as_one_number(role):
     assert bool(rank) == bool(role)
 
 
+@pytest.mark.parametrize("number", [0, 1, 2])
+@pytest.mark.parametrize("leads", [False, True])
+def test_only_the_lead_is_in_a_set_with_0(number, leads):
+    assert (RankOfRole.of(number, lambda: leads) in {0, -1}) == leads
+
+
 def test_both_divisions_by_the_workers_give_the_share():
     for whole in range(1, 40):
         for share in range(1, whole + 1):

@@ -179,6 +179,9 @@ class RankOfRole(Rank):
     def __eq__(self, n: Any) -> Any:
         return self._get_role() == n
 
+    def __hash__(self) -> int:
+        return self._get_role()
+
     def __ne__(self, n: Any) -> Any:
         return self._get_role() != n
 
@@ -203,8 +206,6 @@ class RankOfRole(Rank):
     def __reduce__(self) -> Any:
         """A copy is a plain number."""
         return int, (int(self),)
-
-    __hash__ = Rank.__hash__
 
 
 def _keep_count(x: Any, scaled: Any) -> Any:
