@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """The check of the names that ebsp uses in other libraries."""
+import gc
 import importlib
 import sys
+import weakref
 from pathlib import Path
 from types import SimpleNamespace
 from unittest.mock import Mock
@@ -124,6 +126,23 @@ def test_instances_are_found_among_few_and_many_classes(n_others):
     made = [base(), type("Grandchild", (kinds[1], kinds[2]), {})()]
     assert sorted(map(id, python.find_instances(base))) == sorted(
         map(id, made))
+
+
+def test_a_frozen_heap_hides_no_instance_and_keeps_no_garbage():
+    kind = type("Scheduler", (), {})
+    early, dropped = kind(), kind()
+    dropped.cycle, dropped = dropped, weakref.ref(dropped)
+    gc.freeze()
+    try:
+        late = kind()
+        assert set(python.find_instances(kind)) == {early, late}
+        assert set(python.find_objects(lambda x: x is kind)) == {early, late}
+        assert dropped() is None
+        assert not any(x is early for x in gc.get_objects())
+    finally:
+        gc.unfreeze()
+    assert set(python.find_instances(kind)) == {early, late}
+    assert gc.get_freeze_count() < 1000
 
 
 @pytest.mark.parametrize("reduction, expected", [

@@ -72,6 +72,7 @@ def own_loop():
         found += train(model, opt, loader)
         if width == 9:
             first, first_loader = weakref.ref(model), loader
+            gc.freeze()  # which hides the parts of the run from collections
     gc.collect()
     assert first() is None and list(first_loader)
 

@@ -2,6 +2,7 @@
 """What ebsp does to the interpreter as a whole."""
 from __future__ import annotations
 
+import contextlib
 import ctypes
 import functools
 import gc
@@ -12,7 +13,7 @@ import traceback
 import weakref
 from inspect import CO_OPTIMIZED
 from types import FrameType
-from typing import Any, Callable, Iterable, NoReturn, Tuple
+from typing import Any, Callable, Iterable, Iterator, NoReturn, Tuple
 
 from .names import assign, list_holders, on_undo
 
@@ -21,6 +22,7 @@ _Watcher = Callable[[FrameType, bool], None]
 
 # With more classes, a search for their referrers is slower than a plain one.
 _FEW_CLASSES = 32
+_FEW_FROZEN = 1000  # Python 3.12 itself freezes some hundred objects
 _FINALIZERS, _CHILDREN = "_exitfunc", "_run_finalizers"
 _CHANGERS = "open remove unlink rmdir mkdir rename replace symlink link"
 # The number of the field `f_locals` in the C structure of a frame.
@@ -30,10 +32,24 @@ _listeners: dict[str, list[_Listener]] = {}  # by event
 _watchers: dict[_Watcher, set[int]] = {}  # with the ids of their frames
 
 
+@contextlib.contextmanager
+def thawed() -> Iterator[None]:
+    """gc.freeze hides objects from searches and collections, but not in this
+    context. Afterwards the younger ones are frozen, too, so each use collects
+    what has become garbage since the last."""
+    with contextlib.ExitStack() as stack:
+        if gc.get_freeze_count() > _FEW_FROZEN:
+            gc.unfreeze()
+            stack.callback(gc.freeze)
+            gc.collect()
+        yield
+
+
 def find_objects(is_wanted: Callable[[type], bool]) -> list[Any]:
     """Searches the heap for the objects whose class is wanted. A script does
     not pass all of its schedulers, scalers and optimizers to ebsp.join."""
-    objects = gc.get_objects()
+    with thawed():
+        objects = gc.get_objects()
     kinds = set(filter(is_wanted, set(map(type, objects))))
     return [x for x in objects if type(x) in kinds]
 
@@ -46,7 +62,8 @@ def find_instances(base: type) -> list[Any]:
         kinds += type.__subclasses__(kind)
     if len(kinds) > _FEW_CLASSES:
         return find_objects(lambda kind: issubclass(kind, base))
-    return [x for x in gc.get_referrers(*kinds) if type(x) in kinds]
+    with thawed():
+        return [x for x in gc.get_referrers(*kinds) if type(x) in kinds]
 
 
 def remove_temporary_files() -> None:

@@ -12,7 +12,7 @@ from typing import Iterator
 
 from .. import _process
 from .._error import Error
-from .._libraries import names
+from .._libraries import names, python
 from .run import LockstepRun
 
 
@@ -40,4 +40,5 @@ def end_previous() -> None:
         _process.leave_training(run.group.leads)
         names.undo()
         del run
-        gc.collect()  # the parts of a run refer to each other
+        with python.thawed():
+            gc.collect()  # the parts of a run refer to each other
