@@ -237,8 +237,11 @@ def load_library() -> CDLL:
     return lib
 
 
-def shield_helper() -> None:
-    """See ebsp_shield_helper, of ABI 1.5."""
+def shield_helper(script: int) -> None:
+    """See ebsp_shield_helper_of. An older library obeys only the parent, so
+    the script could not end the child of a fork server."""
     lib = load_library()
-    if hasattr(lib, "ebsp_shield_helper"):
+    if hasattr(lib, "ebsp_shield_helper_of"):  # ABI 1.12
+        lib.ebsp_shield_helper_of(script)
+    elif hasattr(lib, "ebsp_shield_helper") and script == os.getppid():
         lib.ebsp_shield_helper()

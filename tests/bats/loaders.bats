@@ -33,6 +33,15 @@ runs() {
 }
 
 # bats test_tags=extra
+@test "each way to start a loader's process outlives a shutdown, and ends" {
+    needs torch
+    for method in fork spawn forkserver; do
+        timeout -s KILL 100 "$python" "$programs/shielded.py" "$method" shutdown
+    done
+    timeout -s KILL 100 "$python" "$programs/shielded.py" forkserver
+}
+
+# bats test_tags=extra
 @test "loaders that are made from the joined one, and an unread iteration" {
     runs derived
     run ! grep "makes a backward pass" run/log

@@ -100,6 +100,12 @@ have_equal_models() { cmp <(tail -n 1 model-0) <(tail -n 1 model-1); }
 }
 
 # bats test_tags=heavy,live,extra
+@test "loaders serve a default device, strides stay, and a capture is refused" {
+    need_standin
+    passes 2 standin_habits.py -p "$restless"
+}
+
+# bats test_tags=heavy,live,extra
 @test "gradients of 16 bits pass a small ring, and cuda may be the default device" {
     need_standin
     STANDIN_PIN=all,none passes 2 'narrow.py cuda' -p balance --net 1:delay=1

@@ -39,6 +39,17 @@ def test_the_state_has_the_buffers_that_may_be_averaged():
     client.report.assert_any_call(_abi.REPORT_STATE_SIZE, samples=440)
 
 
+@pytest.mark.parametrize("is_integrated", [0, 1])
+def test_an_integrated_gpu_takes_main_memory(is_integrated):
+    x = mock.Mock(device=torch.device("cuda:0"), grad=None,
+                  numel=lambda: 10 ** 12, element_size=lambda: 4)
+    client, card = mock.Mock(), mock.Mock(is_integrated=is_integrated)
+    with mock.patch("torch.cuda.get_device_properties", return_value=card):
+        tell(client, mock.Mock(trained=[x], levels=list), [])
+    told = {x.args[0]: x.kwargs["samples"] for x in client.report.mock_calls}
+    assert told[_abi.REPORT_OWN_MEMORY] // 10 ** 12 == 8 * is_integrated
+
+
 @pytest.mark.newest
 def test_measuring_gradients_of_16_bits_leaves_no_copy_in_the_heap():
     if torch.__version__ < "2.4":

@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """What workers compare of their samples."""
+import multiprocessing
 import random
 import socket
+import threading
 
 import pytest
 
@@ -9,7 +11,7 @@ torch = pytest.importorskip("torch", reason="needs: torch")
 
 from torch.utils.data import DataLoader, TensorDataset  # noqa: E402
 
-from ebsp.torch._sketch import sketch_samples  # noqa: E402
+from ebsp.torch._sketch import call_in_fork, sketch_samples  # noqa: E402
 
 X = torch.randn(500, 3, 8, generator=torch.Generator().manual_seed(0))
 Y = torch.arange(500) % 2
@@ -79,13 +81,47 @@ def test_looking_draws_no_random_number_of_the_script():
     assert get_states() == before
 
 
-def test_looking_moves_no_open_file(tmp_path):
+@pytest.mark.parametrize("mode", ["rb", "r+b", "a+b"])
+def test_looking_moves_no_open_file(tmp_path, mode):
     (tmp_path / "lines").write_text("".join(f"{i:7}\n" for i in range(5000)))
-    with open(tmp_path / "lines", "rb") as file:
+    with open(tmp_path / "lines", mode) as file:
         data = Lines(file)
         assert data[0] == 0
+        offset = file.raw.tell()
         assert any(sketch_samples(DataLoader(data)))
+        assert file.raw.tell() == offset
         assert [data[i] for i in range(5000)] == list(range(5000))
+
+
+def beside_a_fork(function):
+    """Returns what a thread has got from it while a forked trial was at work.
+    """
+    context, found = multiprocessing.get_context("fork"), []
+    has_begun, is_done = context.Event(), context.Event()
+
+    def work():
+        has_begun.wait(60)
+        found.append(function())
+        is_done.set()
+
+    thread = threading.Thread(target=work)
+    thread.start()
+    assert call_in_fork(lambda: has_begun.set() or is_done.wait(60))
+    thread.join()
+    return found[0]
+
+
+def test_a_thread_reads_no_byte_twice(tmp_path):
+    (tmp_path / "model").write_text("abcdef")
+    with open(tmp_path / "model", "rb", buffering=0) as file:
+        assert beside_a_fork(lambda: file.read(2)) + file.read() == b"abcdef"
+
+
+def test_a_thread_draws_the_random_numbers_of_the_script():
+    random.seed(5)
+    expected = random.random(), random.random()
+    random.seed(5)
+    assert (beside_a_fork(random.random), random.random()) == expected
 
 
 def test_looking_uses_no_connection_of_the_script():

@@ -7,9 +7,11 @@ import functools
 import inspect
 import numbers
 import operator
+import os
 import re
 import sys
 import traceback
+from multiprocessing.process import BaseProcess
 from types import FrameType, MethodType
 from typing import Any, Callable, Hashable, Iterator
 
@@ -44,6 +46,7 @@ def list_names() -> list[Names]:
         present(torch, "autograd.backward(tensors, grad_tensors, ...) "
                 "save(obj, f, ...) serialization.save _foreach_mul_ "
                 "utils.data._utils.pin_memory.pin_memory(data) "
+                "utils.data._utils.worker.ManagerWatchdog.is_alive(self) "
                 "utils.data.dataloader._BaseDataLoaderIter "
                 "nn.modules.batchnorm._BatchNorm.forward(self, input) "
                 "nn.modules.batchnorm._NormBase"),
@@ -105,6 +108,16 @@ def uncompiled(function: _Function) -> Any:
 
 # Counts the changes of a tensor in place.
 get_version: Callable[[Tensor], int] = operator.attrgetter("_version")
+
+
+def get_default_device() -> torch.device:
+    return torch.empty(0).device
+
+
+def on_device(device: torch.device | None) -> Any:
+    """Makes it the default device in this context, from PyTorch 2 on."""
+    is_other = hasattr(device, "__enter__") and device != get_default_device()
+    return device if is_other else contextlib.nullcontext()
 
 
 def is_view(tensor: Tensor) -> bool:
@@ -267,6 +280,14 @@ def pin_batch(batch: Any) -> Any:
 def forget_processes(loader: Any) -> None:
     """A copy of a loader must not use the persistent ones of the original."""
     vars(loader)["_iterator"] = None
+
+
+def follow_process(script: BaseProcess) -> None:
+    """A loader's process ends with its parent. If that is a fork server, which
+    a shutdown ends at once, the process ends with the script instead."""
+    if script.pid != os.getppid():
+        wrap(_torch.utils.data._utils.worker.ManagerWatchdog, "is_alive",
+             lambda own, watchdog: script.is_alive())
 
 
 def get_batch_sampler(iterator: Any) -> Any:
@@ -630,16 +651,35 @@ def without_compiler() -> Any:
 def offloading_compiled() -> Any:
     """The compiler saves fewer activations than the code as it is written. So
     in this context such code keeps them in main memory."""
-    def pack(x: Tensor) -> tuple[Tensor, torch.device]:
+    def pack(x: Tensor) -> Callable[[], Tensor]:
         is_weight = isinstance(x._base if is_view(x) else x, nn.Parameter)
         moves = x.is_cuda and not is_weight and would_be_compiled()
-        return x.detach().to("cpu" if moves else x.device), x.device
+        return _offload(x.detach()) if moves else x.detach().detach
 
     frames = sys.modules.get("torch._dynamo.eval_frame")
     if torch.cuda.is_initialized() and getattr(frames, "cached_backends", ()):
         return torch.autograd.graph.saved_tensors_hooks(
-            pack, lambda saved: saved[0].to(saved[1]))
+            pack, lambda fetch: fetch())
     return contextlib.nullcontext()
+
+
+def _offload(x: Tensor) -> Callable[[], Tensor]:
+    """The result fetches the tensor back with the strides that it had. Kernels
+    may rely on these, as efficient attention does for a padded mask."""
+    if type(x) is not Tensor or x.layout != torch.strided or x.is_nested:
+        return functools.partial(x.cpu().to, x.device)
+    shape, strides, device = x.shape, x.stride(), x.device
+    # What an expansion repeats is copied once.
+    values = x[tuple(slice(None if n else 1) for n in strides)].cpu()
+    return lambda: values.new_empty_strided(
+        values.shape, strides, device=device).copy_(values).as_strided(
+            shape, strides)
+
+
+def has_compiled() -> bool:
+    """Whether torch.compile has made any code in this process."""
+    counters = getattr(sys.modules.get("torch._dynamo.utils"), "counters", {})
+    return bool(counters.get("stats", {}).get("unique_graphs"))
 
 
 def would_be_compiled() -> bool:

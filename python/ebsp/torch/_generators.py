@@ -9,16 +9,20 @@ import torch
 
 from .._digest import derive_seed, digest
 from .._generators import Generators
+from .._libraries.pytorch import get_default_device
 from . import _memory
 from ._table import fingerprint
 
 
 class TorchGenerators(Generators):
-    """Those of the process, of a loader, and of the model's devices."""
+    """Those of the process, of a loader, and of the model's devices, or else
+    of the default device."""
 
     def __init__(self, of_loader: Sequence[torch.Generator] = (),
-                 devices: Sequence[torch.device] = ()) -> None:
+                 devices: Sequence[torch.device] | None = None) -> None:
         self.objects = [torch.default_generator, *of_loader]
+        if devices is None:
+            devices = [get_default_device()]
         for device in devices:
             self.objects += _memory.find_generators(device)
 

@@ -11,6 +11,7 @@ import torch
 from torch import Tensor
 
 from .._client import Client
+from .._error import Error
 
 # Flags of cudaHostRegister. With the lowest bit it holds for all devices.
 WRITABLE, READ_ONLY = 0x01, 0x09
@@ -74,6 +75,7 @@ class Staged:
         self.outgoing = split(client, self._stage)
 
     def send(self) -> None:
+        refuse_capture(self._stage.device)
         shared, pinned = self._routes(self._client.memory.push, WRITABLE)
         pinned.copy_(self._stage)  # waits for the device
         if pinned is not shared:
@@ -113,6 +115,21 @@ def find_gpus(device: torch.device) -> Any:
 def synchronize(device: torch.device) -> None:
     if gpus := find_gpus(device):
         gpus.current_stream(device).synchronize()
+
+
+def refuse_capture(device: torch.device) -> None:
+    """ebsp waits for the GPU, and a replay of the graph would leave it out."""
+    cuda: Any = torch.cuda
+    if device.type == "cuda" and cuda.is_current_stream_capturing():
+        raise Error("a CUDA graph cannot capture the exchange of gradients: "
+                    "call backward() and step() outside of torch.cuda.graph")
+
+
+def is_main_memory(device: torch.device) -> bool:
+    """The GPUs of Jetson and DGX Spark have no memory of their own."""
+    cuda: Any = torch.cuda
+    return device.type == "cpu" or device.type == "cuda" and bool(
+        getattr(cuda.get_device_properties(device), "is_integrated", False))
 
 
 def find_generators(device: torch.device) -> list[torch.Generator]:

@@ -11,6 +11,7 @@ from torch.optim import Optimizer
 from .. import _abi
 from .._client import Client
 from .._needs import tell_needs
+from ._memory import is_main_memory
 from ._table import Table
 
 
@@ -42,7 +43,7 @@ def tell(client: Client, table: Table, optimizers: list[Optimizer]) -> None:
         size, moment = _count_bytes(x), moments.get(x, 0)
         state += size + moment
         gradient += size
-        if x.device.type == "cpu":
+        if is_main_memory(x.device):
             on_host += size
             growth += size * (x.grad is None) + moment * (x not in stepped)
     tell_needs(client, state, on_host, growth)

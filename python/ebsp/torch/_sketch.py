@@ -8,16 +8,20 @@ import os
 import stat
 import warnings
 from functools import partial
-from typing import Any, Callable, Iterator
+from typing import Any, Callable
 
+import torch
 from torch.utils.data import DataLoader, Subset, TensorDataset
 
+from .._libraries.pytorch import on_device
 from .._sketch import UNKNOWN, Field, flatten, split, spread, sum_up
 from ._generators import TorchGenerators
 
 _PROBES = 16  # samples that have to be loaded
 _PROBES_IN_MEMORY = 64
 _TIMEOUT_S = 30  # for a sample
+_FILES = stat.S_IFREG, stat.S_IFDIR, stat.S_IFBLK
+_REOPENING_FLAGS = os.O_ACCMODE | os.O_APPEND | os.O_DIRECT
 
 
 def sketch_samples(loader: Any) -> tuple[float, ...]:
@@ -65,20 +69,24 @@ def call_in_fork(function: Callable[[], Any]) -> Any:
 def _read(dataset: Any, keys: list[int], convert: Callable[[Any], Any],
           prepare: Callable[[int], None] | None, context: Any,
           timeout: float = 0) -> list[Any]:
-    with TorchGenerators().seeded(0), _keeping_offsets():
-        with warnings.catch_warnings():
-            warnings.simplefilter("ignore")  # about a fork beside threads
-            return list(DataLoader(
-                dataset, None, sampler=keys, num_workers=1, collate_fn=convert,
-                timeout=timeout or _TIMEOUT_S,
-                worker_init_fn=partial(_begin, prepare),
-                multiprocessing_context=context))
+    """Only the other process is seeded, because the script's threads may draw
+    random numbers meanwhile. After a fork it cannot use a GPU."""
+    with on_device(torch.device("cpu")), warnings.catch_warnings():
+        warnings.simplefilter("ignore")  # about a fork beside threads
+        results = iter(DataLoader(
+            dataset, None, sampler=keys, num_workers=1, collate_fn=convert,
+            timeout=timeout or _TIMEOUT_S,
+            generator=torch.Generator().manual_seed(0),
+            worker_init_fn=partial(_begin, prepare),
+            multiprocessing_context=context))
+    return list(results)
 
 
 def _begin(prepare: Callable[[int], None] | None, number: int) -> None:
+    _reopen_files()
     if prepare:
         prepare(number)
-    TorchGenerators().seed_each(0)
+    TorchGenerators(devices=()).seed_each(0)
 
 
 def _list_descriptors() -> list[int]:
@@ -106,18 +114,23 @@ def _hang_up(connections: set[tuple[int, int]], number: int) -> None:
             os.dup2(nothing.fileno(), fd)
 
 
-@contextlib.contextmanager
-def _keeping_offsets() -> Iterator[None]:
-    """A forked process shares the offsets of open files, and moves them when
-    it reads. This puts them back."""
-    offsets = {}
+def _reopen_files() -> None:
+    """A forked process shares the offsets of open files with the script, whose
+    threads may be using them. This gives it offsets of its own."""
     for fd in _list_descriptors():
         with contextlib.suppress(OSError):  # a pipe or a socket has none
-            if fcntl.fcntl(fd, fcntl.F_GETFL) & os.O_ACCMODE == os.O_RDONLY:
-                offsets[fd] = os.lseek(fd, 0, os.SEEK_CUR)
-    try:
-        yield
-    finally:
-        for fd, offset in offsets.items():
-            with contextlib.suppress(OSError):
+            offset = os.lseek(fd, 0, os.SEEK_CUR)
+            flags = fcntl.fcntl(fd, fcntl.F_GETFL) & _REOPENING_FLAGS
+            is_log = flags & os.O_ACCMODE == os.O_WRONLY or fd in (1, 2)
+            if not is_log and stat.S_IFMT(os.fstat(fd).st_mode) in _FILES:
+                _reopen(fd, flags)
                 os.lseek(fd, offset, os.SEEK_SET)
+
+
+def _reopen(fd: int, flags: int) -> None:
+    try:
+        own = os.open(f"/proc/self/fd/{fd}", flags)
+    except OSError:  # it is better to fail than to move the script's offset
+        own = os.open(os.devnull, os.O_PATH)
+    os.dup2(own, fd, os.get_inheritable(fd))
+    os.close(own)

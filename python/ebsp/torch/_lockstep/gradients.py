@@ -21,7 +21,7 @@ from ..._libraries.pytorch import get_version, measure_all, wrap_backward
 from ..._lockstep.group import Group, Result
 from ..._lockstep.passes import Pass
 from ..._lockstep.steps import Steps
-from .._memory import synchronize
+from .._memory import refuse_capture, synchronize
 from .._table import as_real
 from .buckets import Buckets
 from .divisors import Divisors
@@ -102,6 +102,7 @@ class Gradients:
         if self._running or not self._steps.takes_part():
             own(*args, **options)
             return
+        refuse_capture(self._tensors.devices[0])
         self._follow_model()
         losses = args[0] if args else options.get("tensors")
         coming = self._begin_pass(losses)

@@ -4,6 +4,7 @@ lists of numbers, and the rest loads them. ebsp cuts the lists in between."""
 from __future__ import annotations
 
 import itertools
+import multiprocessing
 from functools import partial
 from typing import Any, Callable, Iterable, Iterator, Sized
 
@@ -40,7 +41,9 @@ def count_ahead(loader: Any) -> int:
 
 
 def _start_process(own: Callable[[int], None] | None, number: int) -> None:
-    _abi.shield_helper()
+    if (script := multiprocessing.parent_process()) and script.pid:
+        _abi.shield_helper(script.pid)
+        pytorch.follow_process(script)
     if own:
         own(number)
 
@@ -63,10 +66,22 @@ def _make_constant(value: object) -> property:
 def _draw_seed(loader: Any) -> torch.Generator:
     """Draws what an iterator of the loader draws for its processes. Returns a
     generator from which one can draw the same."""
-    generator, copy = loader.generator, torch.Generator()
-    copy.set_state((generator or torch.default_generator).get_state())
-    torch.empty((), dtype=torch.int64).random_(generator=generator)
+    copy = _copy_generator(loader)
+    torch.empty((), dtype=torch.int64).random_(generator=loader.generator)
     return copy
+
+
+def _copy_generator(loader: Any) -> torch.Generator:
+    """Without one of its own a loader uses that of the default device."""
+    generator = loader.generator or TorchGenerators().objects[-1]
+    return torch.Generator(generator.device).set_state(generator.get_state())
+
+
+def _begin(loader: Any) -> Iterator[Any]:
+    """An iterator draws its seed on the default device, which refuses the
+    generator of another one."""
+    with pytorch.on_device(loader.generator and loader.generator.device):
+        return iter(loader)
 
 
 def _wait_at(gate: Gate, batches: Iterator[Any]) -> Iterator[Any]:
@@ -191,8 +206,8 @@ class Source:
             vars(fed)[name] = self._restart(fed)
         # Persistent processes keep the sampler that they have begun with.
         if self._is_plain or pytorch.has_processes(fed):
-            return iter(fed)
-        batches = iter(fed)
+            return _begin(fed)
+        batches = _begin(fed)
         # A subclass may begin only with its first mini-batch, for which ebsp
         # has drawn the order already. Alone the seed comes before that.
         if not given.is_read:
@@ -203,8 +218,9 @@ class Source:
         """The script alone draws no seed for new processes here."""
         self._n_restarts += 1
         seed = digest([fingerprint(torch.get_rng_state()), self._n_restarts])
-        return iter(clone(fed, DataLoader, persistent_workers=False,
-                          generator=torch.Generator().manual_seed(seed >> 1)))
+        generator = _copy_generator(self._loader).manual_seed(seed >> 1)
+        return _begin(clone(fed, DataLoader, persistent_workers=False,
+                            generator=generator))
 
     def _check(self, batches: Iterator[Any], given: Lists) -> Iterator[Any]:
         for batch in batches:
