@@ -9,10 +9,15 @@ import warnings
 from functools import lru_cache
 from typing import NoReturn
 
-# How PyTorch, the drivers, and libraries such as cuBLAS and cuDNN say it.
+# How PyTorch, the drivers, and libraries such as cuBLAS and cuDNN say it. The
+# texts from the third line on have other causes, too, which a smaller share
+# does not cure.
 _NO_MEMORY = re.compile(
     r"out.?of.?(device.|host.)?memory|can't allocate memory"
-    r"|alloc(ation)?.?failed|status_memory_error", re.IGNORECASE)
+    r"|alloc(ation)?.?failed|status_memory_error"
+    r"|unable to find (an engine|a valid cudnn)|cudnn_status_not_supported\b"
+    r"|cu(blas|dnn)_status_not_initialized|cusolverdncreate|nvml_success == ",
+    re.IGNORECASE)
 _OF_SHAPES = re.compile(r"size|shape|dim|len\b|length|\b\d-?d\b|index|batch"
                         r"|not iterable|more than 1", re.IGNORECASE)
 _OF_GPUS = re.compile(r"[gx]pu|cuda:[1-9]|devices|device.(count|i[dn]|map|\d)"

@@ -8,6 +8,7 @@ import pytest
 from ebsp import Error
 from ebsp._error import is_out_of_memory
 from ebsp._lockstep import membership
+from ebsp._lockstep.replica import COMPILED
 
 torch = pytest.importorskip("torch", reason="needs: torch")
 
@@ -15,6 +16,7 @@ from ebsp._libraries import pytorch  # noqa: E402
 from ebsp.torch import _memory  # noqa: E402
 from ebsp.torch._lockstep import loader  # noqa: E402
 from ebsp.torch._lockstep.constants import Constants  # noqa: E402
+from ebsp.torch._lockstep.replica import Replica  # noqa: E402
 from ebsp.torch._lockstep.scalers import Scalers  # noqa: E402
 from ebsp.torch._lockstep.tensors import Tensors  # noqa: E402
 from ebsp.torch._table import fingerprint  # noqa: E402
@@ -155,12 +157,30 @@ def test_offloaded_layers_are_named():
 def test_a_lack_of_memory_is_known_in_the_words_of_each_library():
     for text in ("CUBLAS_STATUS_ALLOC_FAILED", "miopenStatusAllocFailed",
                  "CUDNN_STATUS_INTERNAL_ERROR_DEVICE_ALLOCATION_FAILED",
-                 "UR_RESULT_ERROR_OUT_OF_DEVICE_MEMORY", "CUDA out of memory"):
+                 "UR_RESULT_ERROR_OUT_OF_DEVICE_MEMORY", "CUDA out of memory",
+                 "GET was unable to find an engine to execute this",
+                 "Unable to find a valid cuDNN algorithm to run convolution",
+                 "cuDNN error: CUDNN_STATUS_NOT_SUPPORTED. This error may",
+                 "CUBLAS_STATUS_NOT_INITIALIZED when calling `cublasCreate`",
+                 "STATUS_INTERNAL_ERROR, when calling `cusolverDnCreate`",
+                 "NVML_SUCCESS == r INTERNAL ASSERT FAILED"):
         assert is_out_of_memory(RuntimeError(text))
     error = RuntimeError("an illegal memory access was encountered")
     assert not is_out_of_memory(error)
     error.__cause__ = MemoryError()
     assert is_out_of_memory(error)
+
+
+@pytest.mark.newest
+def test_a_machine_tells_when_it_has_run_compiled_code():
+    utils = pytest.importorskip("torch._dynamo.utils",
+                                reason="needs: the newest PyTorch")
+    utils.counters.clear()
+    replica = Replica(Tensors(nn.Linear(1, 1), []), None, [], None, ())
+    compiled = torch.compile(lambda x: x.sin(), backend="eager")
+    assert not replica.machine.endswith(COMPILED)
+    compiled(torch.ones(1))
+    assert replica.machine.endswith(COMPILED)
 
 
 def test_an_xpu_gives_its_generator_and_its_name():

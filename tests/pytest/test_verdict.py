@@ -89,9 +89,10 @@ def test_a_pass_on_unknown_samples_proves_nothing(group, is_inside, n_new,
     assert list_reports(group) == reports
 
 
-def check_drift(group, monkeypatch, fingerprint=1, machine="own", norm=1.0):
-    """The arguments describe the lead."""
-    replica = Mock(steps=[1], machine="own", fingerprint=lambda: 1,
+def check_drift(group, monkeypatch, fingerprint=1, machine="own", norm=1.0,
+                own="own"):
+    """The arguments before the last describe the lead."""
+    replica = Mock(steps=[1], machine=own, fingerprint=lambda: 1,
                    measure_untrained=lambda: {"count": 1.0},
                    find_difference=lambda *_: "weight")
     lead = iter([[fingerprint, machine + drift._UNTRAINED],
@@ -110,6 +111,12 @@ def test_only_equal_machines_blame_the_script_for_drift(group, monkeypatch):
     assert list_reports(group) == [_abi.REPORT_UNCHECKED, _abi.REPORT_WARNING]
     with pytest.raises(Error, match="more than rounding"):
         check_drift(group, monkeypatch, 2)
+
+
+def test_compiled_code_may_explain_drift_on_equal_machines(group, monkeypatch):
+    machine = "own" + drift.COMPILED
+    check_drift(group, monkeypatch, 2, machine, own=machine)
+    assert list_reports(group) == [_abi.REPORT_UNCHECKED, _abi.REPORT_WARNING]
 
 
 def test_untrained_tensors_are_compared(group, monkeypatch):

@@ -7,7 +7,7 @@ import math
 
 from .. import _abi
 from .group import Group
-from .replica import Replica
+from .replica import COMPILED, Replica
 from .states import Values, give_values_to_all
 
 _MOST_STEPS_UNCHECKED = 256
@@ -56,7 +56,7 @@ class Drift:
             "the next mini-batch", [replica.fingerprint(), machine]).values())
         group.note_transfers(any(x.endswith(_TRANSFERS) for x in machines))
         is_alike = len({x.replace(_TRANSFERS, "").replace(_UNTRAINED, "")
-                        for x in machines}) == 1
+                        .replace(COMPILED, "") for x in machines}) == 1
         tolerance = _ROUNDING if is_alike else _FOREIGN_ROUNDING
         if all(_UNTRAINED in x for x in machines):
             self._compare_untrained(norms, tolerance)
@@ -70,7 +70,8 @@ class Drift:
 
         give_values_to_all(group, replica, "a repair of the model", examine)
         if names and names[-1]:
-            self._explain(names[-1], is_alike)
+            self._explain(names[-1], is_alike and not any(
+                COMPILED in x for x in machines))
 
     def _compare_untrained(self, own: dict[str, float],
                            tolerance: float) -> None:
@@ -86,12 +87,14 @@ class Drift:
 
     def _explain(self, name: str, is_alike: bool) -> None:
         """An optimizer can magnify rounding without a limit, as Muon does. So
-        only machines that round alike can prove a fault of the script."""
+        only machines that round alike can prove a fault of the script.
+        Equal ones need not, if a compiler has timed their kernels."""
         group = self._group
         if is_alike:
             group.fail(f'"{name}" differs from that of worker {group.lead} by '
                        f"more than rounding after {max(self._replica.steps)} "
                        f"steps: {_BLAME}")
         group.doubt(f'"{name}" has needed a large repair between unlike '
-                    "machines", "that does no harm if the optimizer magnifies "
+                    "machines or compiled kernels",
+                    "that does no harm if the optimizer magnifies "
                     f"rounding, as Muon does, but it does if {_BLAME}")

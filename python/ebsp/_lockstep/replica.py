@@ -7,6 +7,9 @@ from typing import Any, Mapping, Protocol, Sequence
 from .._generators import Generators
 from .._values import Gap
 
+# This ends the description of a machine that may choose kernels by timing.
+COMPILED = " with compiled code"
+
 
 class Replica(Protocol):
     """The script's model and optimizers. Their values are the tensors of the
@@ -14,11 +17,14 @@ class Replica(Protocol):
 
     generators: Generators
     keep: Sequence[object]  # the further objects that the script has named
-    machine: str  # differs where rounding may
     is_in_main_memory: bool
     steps: list[int]  # of each optimizer
     is_trained: bool  # an optimizer had a state when it was joined
     n_trained: int  # the first tensors of the vector; the others are levels
+
+    @property
+    def machine(self) -> str:
+        """It differs where rounding may, or ends with COMPILED."""
 
     def count_step(self, optimizer: int) -> None: ...
 

@@ -20,7 +20,8 @@ from ..._error import Error
 from ..._generators import Generators
 from ..._libraries import python
 from ..._libraries.fabric import unwrap_optimizer
-from ..._libraries.pytorch import cut, get_version
+from ..._libraries.pytorch import cut, get_version, has_compiled
+from ..._lockstep.replica import COMPILED
 from ..._objects import is_own
 from ..._values import Gap
 from .. import _bytes
@@ -87,7 +88,7 @@ class Replica:
         # The classes of those that were created after ebsp.join, by index.
         self._later: dict[int, str] = {}
         types = sorted({str(x.dtype) for x in tensors.trained})
-        self.machine = f"{tensors.describe_devices()} {types}"
+        self._machine = f"{tensors.describe_devices()} {types}"
         self.is_in_main_memory = tensors.devices[0].type == "cpu"
         self.steps = [0] * max(len(optimizers), 1)
         self.n_trained = len(tensors.trained)
@@ -106,6 +107,10 @@ class Replica:
         self._helpers: list[Any] = []
         self._loaded_epochs: dict[Any, int] = {}  # of each ReduceLROnPlateau
         self._searched = -float("inf")
+
+    @property
+    def machine(self) -> str:
+        return self._machine + COMPILED * has_compiled()
 
     def take_memory(self, memory: Mapped) -> None:
         """The tensors have grown, and the run has new vectors for them."""
