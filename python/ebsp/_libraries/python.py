@@ -3,6 +3,7 @@
 and wrappers around built-in functions."""
 from __future__ import annotations
 
+import contextlib
 import copyreg
 import functools
 import gc
@@ -11,7 +12,7 @@ import sys
 import weakref
 from inspect import CO_OPTIMIZED
 from types import BuiltinFunctionType, FrameType, ModuleType
-from typing import Any, Callable
+from typing import Any, Callable, Iterator
 
 from .names import assign, list_holders
 
@@ -20,14 +21,29 @@ HAS_VIEWS = sys.version_info >= (3, 13)
 
 # With more classes, a search for their referrers is slower than a plain one.
 _FEW_CLASSES = 32
+_FEW_FROZEN = 1000  # Python 3.12 itself freezes some hundred objects
 _FINALIZERS, _CHILDREN = "_exitfunc", "_run_finalizers"
 _OWN_REFERENCES = 3  # those of a frame, of a variable and of an argument
+
+
+@contextlib.contextmanager
+def thawed() -> Iterator[None]:
+    """gc.freeze hides objects from searches and collections, but not in this
+    context. Afterwards the younger ones are frozen, too, so each use collects
+    what has become garbage since the last."""
+    with contextlib.ExitStack() as stack:
+        if gc.get_freeze_count() > _FEW_FROZEN:
+            gc.unfreeze()
+            stack.callback(gc.freeze)
+            gc.collect()
+        yield
 
 
 def find_objects(is_wanted: Callable[[type], bool]) -> list[Any]:
     """Searches the heap for the objects whose class is wanted. A script does
     not pass all of its schedulers, scalers and optimizers to ebsp.join."""
-    objects = gc.get_objects()
+    with thawed():
+        objects = gc.get_objects()
     kinds = set(filter(is_wanted, set(map(type, objects))))
     return [x for x in objects if type(x) in kinds]
 
@@ -40,7 +56,8 @@ def find_instances(base: type) -> list[Any]:
         kinds += type.__subclasses__(kind)
     if len(kinds) > _FEW_CLASSES:
         return find_objects(lambda kind: issubclass(kind, base))
-    return [x for x in gc.get_referrers(*kinds) if type(x) in kinds]
+    with thawed():
+        return [x for x in gc.get_referrers(*kinds) if type(x) in kinds]
 
 
 def remove_temporary_files() -> None:
