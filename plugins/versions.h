@@ -7,6 +7,7 @@
 #include <ebsp/policy.h>
 
 #include <stdbool.h>
+#include <stdlib.h>
 #include <string.h>
 
 #define VERSION_OPTION(newest, all)                                            \
@@ -20,6 +21,15 @@ static inline bool
 version_is(const struct ebsp_host *host, const char *version)
 {
     return !strcmp(host->option_text(host->ctx, "version"), version);
+}
+
+/* Returns N of the version 1.N. */
+static inline unsigned
+version_get_minor(const struct ebsp_host *host)
+{
+    const char *version = host->option_text(host->ctx, "version");
+
+    return (unsigned)strtoul(version + strlen("1."), NULL, 10);
 }
 
 #endif

@@ -18,15 +18,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* In lockstep version 1.0 never overlaps, and counts the exchange as a part of
- * the computing.  Up to 1.1 a plan has no least time to stay, and no exchange
- * is too short to be avoided; see also balance/legacy.c.  Versions 1.2 to 1.6
- * have the shares and rests of balance 1.4 to 1.8.  Up to 1.5 a script's worker
- * that is left out always makes its last exchanges with the fewest bits.  Up
- * to 1.7 a plan may change while the routes are unsettled.  Up to 1.8 the
- * coordinator may not plan windows.  Up to 1.9 one long exchange decides
- * nothing, and some short sums can end local steps. */
 #define AUTO_VERSION "1.10"
+
+/* For each version of auto, the one of balance whose rounds it has. */
+static const enum balance_version balance_of[] = {
+    BALANCE_RESTS_LATE,    BALANCE_RESTS_LATE,   BALANCE_EAGER,
+    BALANCE_CORRECTS_LATE, BALANCE_RECALLS_LATE, BALANCE_ROBUST,
+    BALANCE_PROBES,        BALANCE_KNOWS_TRIALS, BALANCE_KNOWS_TRIALS,
+    BALANCE_KNOWS_PLANS,   BALANCE_COUNTS_TIME};
 
 #define YOUNG_ROUNDS   5   /* after a worker has joined */
 #define MUCH_FASTER    1.5 /* such a plan needs no patience */
@@ -105,22 +104,13 @@ auto_create(const struct ebsp_host *host)
         auto_destroy(c);
         return NULL;
     }
-    c->is_version_1_0 = version_is(host, "1.0");
-    c->b.is_eager = !c->is_version_1_0 && !version_is(host, "1.1");
-    c->b.corrects_late = c->b.is_eager && !version_is(host, "1.2");
-    c->b.recalls_late = c->b.corrects_late && !version_is(host, "1.3");
-    c->b.is_robust = c->b.recalls_late && !version_is(host, "1.4");
-    c->b.probes = c->b.is_robust && !version_is(host, "1.5");
-    c->b.knows_trials = c->b.probes && !version_is(host, "1.6");
-    c->awaits_settling = c->b.knows_trials && !version_is(host, "1.7");
-    c->b.knows_plans = c->awaits_settling && !version_is(host, "1.8");
-    c->doubts_short_sums = c->b.knows_plans && !version_is(host, "1.9");
-    c->b.counts_time = c->doubts_short_sums;
-    c->keeps_bits = c->b.probes;
+    c->version = version_get_minor(host);
+    c->b.version = balance_of[c->version];
     c->b.may_overlap = c->problem.may_overlap =
-        !c->is_version_1_0 && (host->can & EBSP_CAN_OVERLAP);
-    c->problem.is_quiet_alone = !c->is_version_1_0;
-    c->problem.least_exchange_ns = c->b.is_eager ? PLAN_LEAST_EXCHANGE_NS : 0;
+        c->version >= AUTO_OVERLAPS && (host->can & EBSP_CAN_OVERLAP);
+    c->problem.is_quiet_alone = c->version >= AUTO_OVERLAPS;
+    c->problem.least_exchange_ns =
+        c->version >= AUTO_STAYS ? PLAN_LEAST_EXCHANGE_NS : 0;
     c->problem.exposure = (struct exposure){1, EXPOSURE_MOST_HIDDEN, 0};
     c->plan = plan_exact(&c->problem);
     c->batches = 1;
@@ -197,7 +187,7 @@ take_plan(struct chooser *c, struct plan plan)
     uint32_t k = plan_count_links(&c->problem, &plan);
 
     /* In lockstep the times that decide about rests contain the exchanges. */
-    if (c->b.is_eager && c->problem.is_lockstep && c->problem.n > 1)
+    if (c->version >= AUTO_STAYS && c->problem.is_lockstep && c->problem.n > 1)
         lockstep_forget_times(&c->b);
     c->plan = plan;
     c->n_wanted = c->n_calm = 0;
@@ -230,7 +220,8 @@ needs_fewest_bits(const struct chooser *c, const struct plan_machine *m)
 
     if (c->awaits_routes && is_exact(&c->plan))
         return false;
-    return p->is_lockstep && (!c->keeps_bits || saved_ns > c->plan.step_ns);
+    return p->is_lockstep &&
+           (c->version < AUTO_KEEPS_BITS || saved_ns > c->plan.step_ns);
 }
 
 /* Sets up the next round. */
@@ -334,7 +325,7 @@ is_change_due(struct chooser *c, const struct plan *now,
 static void
 prolong_stay(struct chooser *c, int64_t now_ns)
 {
-    if (!c->b.is_eager || c->n_young > 0)
+    if (c->version < AUTO_STAYS || c->n_young > 0)
         return;
     if (now_ns - c->changed_ns >= LONG_STAY * c->stay_ns)
         c->stay_ns = FIRST_STAY_NS;
@@ -350,7 +341,7 @@ choose_interim(const struct chooser *c, const struct plan *best)
 {
     struct plan_problem p = c->problem;
 
-    if (c->awaits_settling && best->steps == 1) {
+    if (c->version >= AUTO_AWAITS_SETTLING && best->steps == 1) {
         p.most_steps = 1;
         p.fewest_bits = best->bits;
     }

@@ -34,8 +34,20 @@ struct settled {
     uint64_t last; /* machines.n_timed, when it was last looked at */
 };
 
+/* N of the version 1.N.  The others differ only in their rounds. */
+enum auto_version {
+    /* Lockstep overlaps, and does not count the exchange as computing. */
+    AUTO_OVERLAPS = 1,
+    /* A plan has a least time to stay, and short exchanges are not avoided. */
+    AUTO_STAYS = 2,
+    AUTO_KEEPS_BITS = 6,        /* see needs_fewest_bits */
+    AUTO_AWAITS_SETTLING = 8,   /* no plan changes while routes are unsettled */
+    AUTO_DOUBTS_SHORT_SUMS = 10 /* see get_transfer */
+};
+
 struct chooser {
     struct balance b;
+    enum auto_version version;
     struct measured *measured;   /* by number */
     struct plan_problem problem; /* of the workers that are present */
     struct plan plan;            /* in force */
@@ -43,12 +55,8 @@ struct chooser {
     double least_byte_ns; /* of the fastest link; 0: there is none */
     uint32_t n_sharing;   /* links in use in this round */
     double batches;       /* in an optimizer step of a program */
-    bool is_version_1_0;
-    bool keeps_bits;      /* see needs_fewest_bits */
-    bool awaits_settling; /* false up to version 1.7 */
     bool is_unsettled;    /* the last push has had EBSP_SHARE_UNSETTLED */
     struct settled settled;
-    bool doubts_short_sums; /* see get_transfer; false up to version 1.9 */
     bool has_had_local_steps;
     bool has_told;
     bool awaits_routes; /* a JOIN has had EBSP_SHARE_ROUTED */

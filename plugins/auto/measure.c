@@ -65,7 +65,7 @@ measure_exchange(struct chooser *c, const struct ebsp_event *e)
     m->n_sharing = c->n_sharing > 0 ? c->n_sharing : 1;
     ns = fmax(ns / 10, ns - plan_get_overhead(&link, c->problem.values,
                                               c->plan.bits, m->n_sharing));
-    if (e->bytes < BURST_BYTES && !c->is_version_1_0)
+    if (e->bytes < BURST_BYTES && c->version >= AUTO_OVERLAPS)
         ns = fmax(ns, (double)e->bytes * m->byte_ns);
     m->stretch[m->n_exchanges++ % LINK_MEMORY] =
         ns / (double)e->bytes / get_expected_byte_ns(c, m);
@@ -74,7 +74,7 @@ measure_exchange(struct chooser *c, const struct ebsp_event *e)
 static int64_t
 get_busy(const struct chooser *c, const struct ebsp_event *e)
 {
-    if (c->is_version_1_0)
+    if (c->version < AUTO_OVERLAPS)
         return e->interval_ns - (e->total > 0 ? 0 : e->transfer_ns);
     return balance_get_busy(e);
 }
@@ -115,7 +115,8 @@ measure_push(struct chooser *c, const struct ebsp_event *e)
         !machines_are_told(e))
         measure_exchange(c, e);
     m->has_pushed = true;
-    c->is_unsettled = c->awaits_settling && (e->flags & EBSP_SHARE_UNSETTLED);
+    c->is_unsettled =
+        c->version >= AUTO_AWAITS_SETTLING && (e->flags & EBSP_SHARE_UNSETTLED);
     if (e->total > 0)
         measure_share(c, e);
     else if (e->samples >= e->steps)
@@ -277,7 +278,8 @@ count_round(struct chooser *c)
 bool
 measure_knows_exchange(const struct chooser *c)
 {
-    if (!c->awaits_settling || !(c->b.lockstep.machines.kind.cable_ns > 0))
+    if (c->version < AUTO_AWAITS_SETTLING ||
+        !(c->b.lockstep.machines.kind.cable_ns > 0))
         return true;
     return !c->is_unsettled &&
            (c->settled.n >= LEAST_ROUNDS || machines_dwarf_round(&c->b));
@@ -298,10 +300,10 @@ get_transfer(const struct chooser *c, double doubt_ns)
     uint64_t n = sorted.n < MACHINES_MEMORY ? sorted.n : MACHINES_MEMORY;
     double median_ns;
 
-    if (!c->awaits_settling)
+    if (c->version < AUTO_AWAITS_SETTLING)
         return machines_get_usual(&c->b.lockstep.machines, ROUND_TRANSFER);
     median_ns = median_find(sorted.transfer_ns, n);
-    if (c->doubts_short_sums && kind->steps > 1 && n > 0)
+    if (c->version >= AUTO_DOUBTS_SHORT_SUMS && kind->steps > 1 && n > 0)
         return fmax(median_ns, fmin(sorted.transfer_ns[n - 1],
                                     kind->cable_ns + kind->detour_ns));
     return fmax(sorted.transfer_ns[0], median_ns - doubt_ns);

@@ -8,19 +8,6 @@
 
 #include <stdlib.h>
 
-/* Before 1.11 a program's worker is tried for several steps, however long its
- * link makes them.
- * Before 1.10 the coordinator may not plan windows.
- * Before 1.9 the length of a trainer's trial is guessed, and no release tells
- * of a probe.
- * Before 1.8 a program's shares are never changed only to time them.
- * Before 1.7 a few unsteady steps can upset a program's shares and rests, and
- * the short last windows of its epochs do not count.
- * Before 1.6 a few slow steps of the only worker call the others back.
- * Before 1.5 a small steady loss stays after many splits.  For programs before
- * 1.4 see legacy.c.  Before 1.3 a worker in lockstep rests however little time
- * it has wasted, and before 1.2 any worker rests after every try; for 1.0 see
- * common/split.h. */
 #define BALANCE_VERSION "1.11"
 
 static void
@@ -40,17 +27,7 @@ configure(struct balance *b, const struct ebsp_host *host)
     b->bits = (uint32_t)strtoul(host->option_text(host->ctx, "bits"), NULL, 10);
     b->overlap = (uint32_t)host->option_number(host->ctx, "overlap");
     b->may_overlap = b->overlap > 0;
-    b->is_version_1_0 = version_is(host, "1.0");
-    b->tries_again = !b->is_version_1_0 && !version_is(host, "1.1");
-    b->rests_early = !b->tries_again || version_is(host, "1.2");
-    b->is_eager = !b->rests_early && !version_is(host, "1.3");
-    b->corrects_late = b->is_eager && !version_is(host, "1.4");
-    b->recalls_late = b->corrects_late && !version_is(host, "1.5");
-    b->is_robust = b->recalls_late && !version_is(host, "1.6");
-    b->probes = b->is_robust && !version_is(host, "1.7");
-    b->knows_trials = b->probes && !version_is(host, "1.8");
-    b->knows_plans = b->knows_trials && !version_is(host, "1.9");
-    b->counts_time = b->knows_plans && !version_is(host, "1.10");
+    b->version = version_get_minor(host);
     if (b->bits != 0 && !(host->can & EBSP_CAN_BITS))
         return "bits does not go with --ddp, where PyTorch carries the "
                "gradients";

@@ -14,6 +14,22 @@
 
 #include <ebsp/policy.h>
 
+/* N of the version 1.N, named after what that version has added.  From
+ * BALANCE_RESTS_LATE on, these concern only programs in lockstep. */
+enum balance_version {
+    BALANCE_SPLITS_WHOLE = 1, /* see common/split.h */
+    BALANCE_TRIES_AGAIN,      /* a recovering worker is tried again at once */
+    BALANCE_RESTS_LATE,       /* only much wasted time leads to a rest */
+    BALANCE_EAGER,            /* sizes.c and rest.c replace legacy.c */
+    BALANCE_CORRECTS_LATE,    /* small errors are mended after many splits */
+    BALANCE_RECALLS_LATE,     /* a few slow steps call no worker back */
+    BALANCE_ROBUST,           /* outliers upset nothing; short windows count */
+    BALANCE_PROBES,           /* see probe.c */
+    BALANCE_KNOWS_TRIALS,     /* EBSP_SHARE_TRIAL and EBSP_RELEASE_TRIAL */
+    BALANCE_KNOWS_PLANS,      /* EBSP_RELEASE_PLANS */
+    BALANCE_COUNTS_TIME       /* see machines_dwarf_round */
+};
+
 enum state {
     ABSENT,
     WAITING, /* for the next round */
@@ -37,20 +53,10 @@ struct worker {
 
 struct balance {
     const struct ebsp_host *host;
-    uint32_t most;     /* most samples for one worker; 0: no limit */
-    uint32_t smallest; /* fewest samples for a worker that takes part */
-    int leaves_out;    /* leave out a worker whose fixed time is too long */
-    int is_version_1_0;
-    int tries_again;      /* try a recovering worker again at once */
-    int rests_early;      /* in lockstep, however little time it has wasted */
-    int is_eager;         /* in lockstep; false: the rules of version 1.3 */
-    int corrects_late;    /* in lockstep, also after many different splits */
-    int recalls_late;     /* in lockstep, only when rests have cost time */
-    int is_robust;        /* in lockstep; false: the rules of version 1.6 */
-    int probes;           /* in lockstep; see probe.c */
-    int knows_trials;     /* uses EBSP_SHARE_TRIAL and EBSP_RELEASE_TRIAL */
-    int knows_plans;      /* uses EBSP_RELEASE_PLANS */
-    int counts_time;      /* in lockstep; see machines_dwarf_round */
+    enum balance_version version;
+    uint32_t most;        /* most samples for one worker; 0: no limit */
+    uint32_t smallest;    /* fewest samples for a worker that takes part */
+    int leaves_out;       /* leave out a worker whose fixed time is too long */
     double gain;          /* sizes change to save this fraction of the time */
     uint32_t steps;       /* of each worker in a round */
     uint32_t overlap;     /* as in a RELEASE */

@@ -55,7 +55,7 @@ legacy_puts_off_rests(const struct balance *b)
 {
     const struct lockstep *l = &b->lockstep;
 
-    if (!b->is_eager)
+    if (b->version < BALANCE_EAGER)
         return awaits_cut(b, l->n_whole_rounds);
     return lockstep_is_frozen(b) || awaits_cut(b, l->n_rounds) ||
            (l->window == 0 && l->has_had_window && l->n_of_kind < CUT_ROUNDS);
@@ -89,7 +89,8 @@ leave_out(const struct balance *b, struct worker *w, const struct part *p,
     m->wasted_ns += own_ns - round_ns;
     m->n_useless = is_useless ? m->n_useless + 1 : 0;
     m->rests = may_rest(b, w) && m->n_useless >= USELESS_ROUNDS &&
-               (is_spare || b->rests_early || m->wasted_ns >= USELESS_NS);
+               (is_spare || b->version < BALANCE_RESTS_LATE ||
+                m->wasted_ns >= USELESS_NS);
 }
 
 /* Like lockstep_collect.  Whole mini-batches are divided after one timed step,

@@ -49,7 +49,7 @@ describe_work(const struct balance *b, const struct ebsp_event *e)
 
         work.share = is_usual(b, e) ? (uint64_t)fmax(1, ceil(count)) : 0;
         work.times = b->steps;
-    } else if (e->samples == 0 && b->is_eager &&
+    } else if (e->samples == 0 && b->version >= BALANCE_EAGER &&
                e->total < (uint64_t)m->least * b->n_present) {
         work.share = m->least < e->total ? m->least : e->total;
     }
@@ -135,7 +135,7 @@ observe(const struct balance *b, const struct ebsp_event *e, struct cost *c,
 {
     if (e->flags & EBSP_SHARE_WHOLE)
         cost_observe(c, share, ns);
-    else if (b->is_robust)
+    else if (b->version >= BALANCE_ROBUST)
         cost_observe_robustly(c, share, ns);
     else
         cost_observe_eagerly(c, share, ns);
@@ -202,7 +202,7 @@ lockstep_observe(struct balance *b, const struct ebsp_event *e)
     machines_observe(b, e);
     if (work.share > 0 || b->total == 0)
         b->total = e->total;
-    if (b->is_eager) {
+    if (b->version >= BALANCE_EAGER) {
         if ((window > 0) != (b->lockstep.window > 0))
             change_kind(b);
         time_push(b, e);
@@ -212,7 +212,7 @@ lockstep_observe(struct balance *b, const struct ebsp_event *e)
     if (is_usual(b, e)) {
         b->lockstep.window = window;
         b->lockstep.is_planned = planned_is_told(e);
-    } else if (b->is_robust && b->steps == 1) {
+    } else if (b->version >= BALANCE_ROBUST && b->steps == 1) {
         note_short_window(&b->lockstep, window);
     }
     if (window > 0)
@@ -273,7 +273,7 @@ lockstep_is_frozen(const struct balance *b)
 int
 lockstep_puts_off_rests(const struct balance *b)
 {
-    if (!b->knows_trials)
+    if (b->version < BALANCE_KNOWS_TRIALS)
         return legacy_puts_off_rests(b);
     return lockstep_is_frozen(b) ||
            (b->lockstep.has_other_trial && !machines_dwarf_round(b));
@@ -316,7 +316,8 @@ lockstep_collect(struct balance *b, uint64_t n_timed, struct split_goal *goal)
         p->most = lockstep_get_limit(b, &b->workers[p->worker], n);
         if (p->order == 0) /* equal shares that add up to the total */
             p->order = (uint32_t)((goal->total + n - 1 - i) / n);
-        if (b->is_robust && p->order > (goal->total + n - 1) / n)
+        if (b->version >= BALANCE_ROBUST &&
+            p->order > (goal->total + n - 1) / n)
             p->cost.error = fmin(p->cost.error, MOST_ERROR);
     }
     return n;
@@ -328,7 +329,7 @@ lockstep_choose(struct balance *b)
     b->lockstep.n_rounds++;
     b->lockstep.n_of_kind++;
     b->lockstep.is_probing = 0;
-    if (!b->is_eager)
+    if (b->version < BALANCE_EAGER)
         legacy_choose(b);
     else if (!rest_choose(b) && !b->lockstep.is_planned && !probe_choose(b) &&
              !lockstep_is_frozen(b))

@@ -105,7 +105,7 @@ machines_get_usual(const struct machines *m, enum round_time what)
 static int
 dwarfs(const struct balance *b, double exchange_ns, double busy_ns)
 {
-    return b->counts_time &&
+    return b->version >= BALANCE_COUNTS_TIME &&
            fmin(exchange_ns, b->lockstep.machines.kind.cable_ns) >
                fmax(NOISY_NS, FAR_LONGER * b->n_present * busy_ns);
 }

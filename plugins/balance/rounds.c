@@ -37,7 +37,6 @@ balance_init(struct balance *b, const struct ebsp_host *host)
         .smallest = (uint32_t)host->option_number(host->ctx, "min"),
         .leaves_out = host->option_number(host->ctx, "leave_out") > 0,
         .gain = host->option_number(host->ctx, "gain") / 100,
-        .tries_again = 1,
         .steps = 1,
         .lockstep.freeze = (uint32_t)host->option_number(host->ctx, "freeze"),
         .workers = calloc(host->max_workers, sizeof *b->workers),
@@ -83,9 +82,10 @@ release(struct balance *b, uint32_t i, enum state state)
     int is_cheap = state == TRYING && w->is_barred;
     uint32_t steps = is_cheap ? 1 : b->steps;
     int is_local = steps > 1 || w->is_ahead;
-    int is_trial = b->knows_trials && b->lockstep.is_probing;
+    int is_trial = b->version >= BALANCE_KNOWS_TRIALS && b->lockstep.is_probing;
     /* Shares that are to freeze must be the policy's own. */
-    int plans = b->knows_plans && !is_local && b->lockstep.freeze == 0;
+    int plans = b->version >= BALANCE_KNOWS_PLANS && !is_local &&
+                b->lockstep.freeze == 0;
     struct ebsp_action a = {
         .struct_size = sizeof a,
         .kind = EBSP_ACTION_RELEASE,
@@ -205,8 +205,8 @@ observe(struct balance *b, const struct ebsp_event *e)
     uint64_t samples = e->samples / e->steps; /* of one step */
     int64_t ns = balance_get_time(b, e) / (int64_t)e->steps;
 
-    w->is_recovering =
-        b->tries_again && w->state == TRYING && is_much_faster(w, samples, ns);
+    w->is_recovering = b->version >= BALANCE_TRIES_AGAIN &&
+                       w->state == TRYING && is_much_faster(w, samples, ns);
     cost_observe(&w->cost, samples, ns);
     if (w->order == 0 && samples > b->batch)
         b->batch = samples;
@@ -239,7 +239,8 @@ take_worker(struct balance *b, uint32_t i)
     struct worker *w = &b->workers[i];
     /* One that comes back from a rest has to show its speed on few samples,
      * unless it was called back. */
-    uint32_t least = b->is_eager ? lockstep_get_least(b, w) : w->lockstep.least;
+    uint32_t least = b->version >= BALANCE_EAGER ? lockstep_get_least(b, w)
+                                                 : w->lockstep.least;
     uint32_t order = w->lockstep.rests ? least : 0;
 
     if (!w->lockstep.is_recalled)
@@ -268,7 +269,8 @@ forget(struct balance *b, uint32_t i)
     w->state = ABSENT;
     b->n_present--;
     b->lockstep.plans.round = (struct cost){0};
-    if (b->is_eager && !w->lockstep.rests) /* the others may be of use now */
+    /* Those that rest may be of use now. */
+    if (b->version >= BALANCE_EAGER && !w->lockstep.rests)
         rest_recall(b);
 }
 
@@ -314,7 +316,8 @@ balance_bounds(void *self, struct ebsp_bounds *bounds)
     bounds->flags =
         EBSP_BOUND_STALENESS | (b->may_overlap ? EBSP_BOUND_OVERLAP : 0);
     bounds->max_staleness = 0;
-    if (b->leaves_out && b->counts_time && b->lockstep.freeze == 0 &&
+    if (b->leaves_out && b->version >= BALANCE_COUNTS_TIME &&
+        b->lockstep.freeze == 0 &&
         EBSP_HAS(bounds, struct ebsp_bounds, most_steps)) {
         bounds->flags |= EBSP_BOUND_RESTS;
         bounds->fewest_bits = b->bits;
