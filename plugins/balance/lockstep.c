@@ -34,7 +34,8 @@ is_usual(const struct balance *b, const struct ebsp_event *e)
 }
 
 /* The work of a push, whether or not it is timed.  A worker without a share
- * computes a stand-in, which is worth timing if there is too little for all. */
+ * computes a dummy batch, which is worth timing if there is too little for
+ * all. */
 static struct work
 describe_work(const struct balance *b, const struct ebsp_event *e)
 {
@@ -85,8 +86,8 @@ lockstep_forget_times(struct balance *b)
 {
     for (uint32_t i = 0; i < b->n_workers; i++)
         forget_times(&b->workers[i]);
-    b->lockstep.by_workers = b->lockstep.possible = (struct loss){0};
-    b->lockstep.by_lead = (struct loss){0};
+    b->lockstep.by_workers = b->lockstep.possible = (struct wasted_time){0};
+    b->lockstep.by_lead = (struct wasted_time){0};
     b->lockstep.plans.round = (struct cost){0};
     b->lockstep.probe = (struct probe){.n = b->lockstep.probe.n};
 }
@@ -234,7 +235,7 @@ lockstep_get_last_round(const struct balance *b)
     for (uint32_t i = 0; i < b->n_workers; i++)
         if (lockstep_takes_part(&b->workers[i]))
             ns = fmax(ns, b->workers[i].lockstep.last_ns);
-    return ns > 0 ? planned_normalize(b, ns) + machines_get_last_loss(b) : 0;
+    return ns > 0 ? planned_normalize(b, ns) + machines_get_last_waste(b) : 0;
 }
 
 /* ---- limits -------------------------------------------------------------- */

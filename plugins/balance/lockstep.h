@@ -64,12 +64,12 @@ struct member {
     double wasted_ns;   /* by which it has prolonged these */
 };
 
-/* The time that rounds in a row have lost against some other choice. */
-struct loss {
+/* The time that rounds in a row have wasted against some other choice. */
+struct wasted_time {
     uint32_t n;
     double sum_ns;  /* as the medians of the times say */
     double sum_log; /* of the ratios of these medians */
-    /* Each of the last n_steady rounds has itself lost at least least_ns. */
+    /* Each of the last n_steady rounds has itself wasted at least least_ns. */
     uint32_t n_steady;
     double least_ns;
 };
@@ -120,8 +120,8 @@ struct lockstep {
     double missed_ns;   /* by not changing to a new split yet */
 
     /* rest.c */
-    struct loss by_workers, by_lead;
-    struct loss possible; /* like by_workers, but the most that it may be */
+    struct wasted_time by_workers, by_lead;
+    struct wasted_time possible; /* the most that by_workers may be */
     double together_ns; /* before the last rest; 0: nothing is to be compared */
     double saved_ns;    /* by the last rest; below 0 it has cost time */
     uint32_t n_mistakes; /* rests that have turned out to cost time */

@@ -75,7 +75,7 @@ time_round(struct balance *b)
     }
     m->recent[ROUND_BUSY][k] = busy_ns;
     m->recent[ROUND_TRANSFER][k] = fdim(busy_ns + transfer_ns, own_ns);
-    m->recent[ROUND_LOST][k] = fdim(round_ns, own_ns);
+    m->recent[ROUND_WASTED][k] = fdim(round_ns, own_ns);
 }
 
 /* A push has the time of the exchange before it, so the first round of a kind
@@ -130,7 +130,7 @@ machines_dwarf_round(const struct balance *b)
         if (b->workers[i].state != ABSENT && b->workers[i].lockstep.rests)
             return 0;
     return m->n_timed > 0 && !m->is_unsettled &&
-           dwarfs(b, m->recent[ROUND_LOST][k], m->recent[ROUND_BUSY][k]);
+           dwarfs(b, m->recent[ROUND_WASTED][k], m->recent[ROUND_BUSY][k]);
 }
 
 static double
@@ -140,20 +140,20 @@ count_shares(const struct balance *b)
 }
 
 double
-machines_get_usual_loss(const struct balance *b)
+machines_get_usual_waste(const struct balance *b)
 {
-    return machines_get_usual(&b->lockstep.machines, ROUND_LOST) /
+    return machines_get_usual(&b->lockstep.machines, ROUND_WASTED) /
            count_shares(b);
 }
 
 double
-machines_get_last_loss(const struct balance *b)
+machines_get_last_waste(const struct balance *b)
 {
     const struct machines *m = &b->lockstep.machines;
 
     if (m->n_timed == 0)
         return 0;
-    return m->recent[ROUND_LOST][(m->n_timed - 1) % MACHINES_MEMORY] /
+    return m->recent[ROUND_WASTED][(m->n_timed - 1) % MACHINES_MEMORY] /
            count_shares(b);
 }
 
@@ -240,7 +240,7 @@ machines_choose(struct balance *b, int is_lead_free)
     const struct machines *m = &b->lockstep.machines;
     uint32_t n = m->kind.n_machines;
     double busy_ns = machines_get_usual(m, ROUND_BUSY);
-    double lost_ns = machines_get_usual(m, ROUND_LOST);
+    double lost_ns = machines_get_usual(m, ROUND_WASTED);
     struct search s = {.b = b,
                        .goal.least = 1,
                        .is_lead_free = is_lead_free,

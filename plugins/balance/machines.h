@@ -23,7 +23,7 @@ struct route {
 enum round_time {
     ROUND_BUSY,     /* of the slowest worker */
     ROUND_TRANSFER, /* of the exchange, beyond the workers' round trips */
-    ROUND_LOST,     /* the same with all other calls, less an overlap */
+    ROUND_WASTED,   /* the same with all other calls, less an overlap */
     ROUND_TIMES
 };
 
@@ -68,9 +68,9 @@ int machines_dwarf_push(const struct balance *b, const struct ebsp_event *e);
 int machines_dwarf_round(const struct balance *b);
 
 /* The next three return times for one share, or 0 if the pushes name no
- * machines.  A loss is the time ROUND_LOST. */
-double machines_get_usual_loss(const struct balance *b);
-double machines_get_last_loss(const struct balance *b);
+ * machines.  The waste is the time ROUND_WASTED. */
+double machines_get_usual_waste(const struct balance *b);
+double machines_get_last_waste(const struct balance *b);
 /* The part of the worker's time that is its round trip. */
 double machines_get_lag(const struct balance *b, const struct worker *w);
 

@@ -4,14 +4,14 @@
 #include <math.h>
 
 #define JITTER_MEMORY 256 /* pushes */
-/* A loss is tested in every round, so it needs many standard errors.  A jitter
+/* Waste is tested in every round, so it needs many standard errors.  A jitter
  * that rests on FEW_PUSHES counts twice. */
 #define ERRORS     4
 #define FEW_PUSHES 4.0
 
-/* A stand-in may be far shorter than a usual mini-batch.  So it shows neither
- * that its worker has become faster, nor that it beats one that has had work.
- */
+/* A dummy batch may be far shorter than a usual mini-batch.  So it shows
+ * neither that its worker has become faster, nor that it beats one that has had
+ * work. */
 double
 planned_find_pass(const struct balance *b, const struct ebsp_event *e,
                   int64_t busy_ns)

@@ -16,8 +16,8 @@ struct balance;
 
 struct planned_member {
     struct cost outside; /* the time of a push in which it was not busy */
-    double work;         /* of its last timed push; 0: a stand-in */
-    /* These are for a usual mini-batch, and no stand-in changes them. */
+    double work;         /* of its last timed push; 0: a dummy batch */
+    /* These are for a usual mini-batch, and no dummy batch changes them. */
     double last_ns, median_ns;
 };
 

@@ -46,7 +46,7 @@ count_round(struct balance *b, const struct part *largest, double round_ns)
 
     round_ns =
         fmin(round_ns, PAUSE * (cost_time(&largest->cost, largest->order) +
-                                machines_get_usual_loss(b)));
+                                machines_get_usual_waste(b)));
     probe->n_counted++;
     probe->spent_ns += round_ns;
     probe->at_stake_ns += round_ns - best_ns;

@@ -23,11 +23,11 @@
 #define DOUBT 0.07
 
 /* On a busy machine short rounds lose time by chance, and a rest and a return
- * cost more than they have.  So a loss counts when it adds up to NOISY_NS, or
- * to STEADY_NS with only the smallest loss of any of its rounds.  The same two
- * times decide when a rest is taken back; see has_lost_time. */
+ * cost more than they have.  So wasted time counts when it adds up to
+ * NOISY_NS, or to STEADY_NS with only the least of any of its rounds.  The same
+ * two times decide when a rest is taken back; see has_lost_time. */
 #define STEADY_NS   3e8
-#define FEW_ROUNDS  3 /* of a steady loss that is certain */
+#define FEW_ROUNDS  3 /* of a steady waste that is certain */
 #define MANY_ROUNDS 8 /* of any other */
 
 #define TRIAL_ROUNDS  8 /* at least, from the start of a rest to the return */
@@ -85,10 +85,10 @@ split_freely(struct balance *b, uint32_t least, uint32_t *n)
 }
 
 /* Every worker makes a pass in the short last window of an epoch, if only on a
- * stand-in.  That can take longer than the fastest needs for the whole window.
- * Returns this loss, spread over the usual steps of an epoch. */
+ * dummy batch.  That can take longer than the fastest needs for the whole
+ * window.  Returns this waste, spread over the usual steps of an epoch. */
 static double
-get_short_loss(const struct balance *b)
+get_short_waste(const struct balance *b)
 {
     const struct lockstep *l = &b->lockstep;
     const struct short_window *s = &l->last_short;
@@ -121,7 +121,7 @@ get_time_together(struct balance *b, uint32_t *n)
         if (sizes_have_settled(b))
             ns = fmax(ns, cost_time(&p->cost,
                                     b->workers[p->worker].lockstep.in_force));
-    return ns + get_short_loss(b) + machines_get_usual_loss(b);
+    return ns + get_short_waste(b) + machines_get_usual_waste(b);
 }
 
 /* Marks the workers that the best split gives nothing.  Among them a lead stays
@@ -149,7 +149,7 @@ leave_slow_out(struct balance *b, int is_lead_free)
             n_needless++;
         }
     }
-    ns += machines_get_usual_loss(b);
+    ns += machines_get_usual_waste(b);
     return n_needless > 0 ? (struct choice){.least_ns = ns, .most_ns = ns}
                           : no_choice;
 }
@@ -254,7 +254,7 @@ find_choice(struct balance *b, double together_ns, int is_lead_free)
                : alone;
 }
 
-/* ---- whether a loss is steady -------------------------------------------- */
+/* ---- whether time is wasted steadily ------------------------------------- */
 
 /* 0: it was not timed. */
 static double
@@ -262,45 +262,44 @@ get_last_round(const struct balance *b)
 {
     double ns = lockstep_get_last_round(b);
 
-    return ns > 0 ? ns + get_short_loss(b) : 0;
+    return ns > 0 ? ns + get_short_waste(b) : 0;
 }
 
-/* A step of step_ns usually loses usual_ns, and the last one has lost last_ns.
- */
+/* A step of step_ns usually wastes usual_ns, and the last one last_ns. */
 static void
-add_loss(const struct balance *b, struct loss *l, double step_ns,
-         double usual_ns, double last_ns)
+add_waste(const struct balance *b, struct wasted_time *t, double step_ns,
+          double usual_ns, double last_ns)
 {
     double times = (double)b->lockstep.times;
     double steady_ns = times * fmin(usual_ns, last_ns);
 
     if (!(usual_ns > 0)) {
-        *l = (struct loss){0};
+        *t = (struct wasted_time){0};
         return;
     }
-    l->n++;
-    l->sum_ns += times * usual_ns;
-    l->sum_log -= log1p(-usual_ns / step_ns);
-    l->least_ns = l->n_steady > 0 ? fmin(l->least_ns, steady_ns) : steady_ns;
-    l->n_steady = steady_ns > 0 ? l->n_steady + 1 : 0;
+    t->n++;
+    t->sum_ns += times * usual_ns;
+    t->sum_log -= log1p(-usual_ns / step_ns);
+    t->least_ns = t->n_steady > 0 ? fmin(t->least_ns, steady_ns) : steady_ns;
+    t->n_steady = steady_ns > 0 ? t->n_steady + 1 : 0;
 }
 
-/* price_ns: what it may cost to act on the loss; 0: the loss is certain.  Each
+/* price_ns: what it may cost to act on the waste; 0: that is certain.  Each
  * mistake asks for four times the evidence. */
 static int
-is_steady(const struct balance *b, const struct loss *l, double price_ns)
+is_steady(const struct balance *b, const struct wasted_time *t, double price_ns)
 {
     double caution = pow(4, b->lockstep.n_mistakes);
 
     if (machines_dwarf_round(b) && !(price_ns > 0) &&
-        l->n_steady * l->least_ns >= caution * NOISY_NS)
+        t->n_steady * t->least_ns >= caution * NOISY_NS)
         return 1;
-    if (l->sum_log < l->n * planned_get_doubt(b, l->n))
+    if (t->sum_log < t->n * planned_get_doubt(b, t->n))
         return 0;
-    return (l->n >= MANY_ROUNDS &&
-            l->sum_ns >= caution * fmax(NOISY_NS, price_ns)) ||
-           (l->n_steady >= (price_ns > 0 ? MANY_ROUNDS : FEW_ROUNDS) &&
-            l->n_steady * l->least_ns >= caution * fmax(STEADY_NS, price_ns));
+    return (t->n >= MANY_ROUNDS &&
+            t->sum_ns >= caution * fmax(NOISY_NS, price_ns)) ||
+           (t->n_steady >= (price_ns > 0 ? MANY_ROUNDS : FEW_ROUNDS) &&
+            t->n_steady * t->least_ns >= caution * fmax(STEADY_NS, price_ns));
 }
 
 /* True if the worker's time may not depend on the size at all, and it spends a
@@ -323,17 +322,17 @@ get_flat_time(const struct balance *b, const struct worker *w,
     const struct member *m = &w->lockstep;
     struct cost_line busy = cost_get(&m->busy);
 
-    return has_slack(m, &w->cost, together_ns - machines_get_usual_loss(b))
+    return has_slack(m, &w->cost, together_ns - machines_get_usual_waste(b))
                ? cost_time(&busy, m->in_force) + machines_get_lag(b, w)
                : INFINITY;
 }
 
-/* Counts the last round, and returns whether the loss is steady.  If `is_open`,
+/* Counts the last round, and returns whether waste is steady.  If `is_open`,
  * the most that the choice may save counts, and has to pay for a trial.  Where
  * only a long exchange hints at a saving, CURIOSITY of each round counts, so a
  * trial comes after NOISY_NS / CURIOSITY = 200 s at the earliest. */
 static int
-count_round(struct balance *b, struct loss *l, const struct choice *c,
+count_round(struct balance *b, struct wasted_time *t, const struct choice *c,
             double together_ns, int is_open)
 {
     double hope_ns = is_open ? c->least_ns : c->most_ns;
@@ -343,14 +342,14 @@ count_round(struct balance *b, struct loss *l, const struct choice *c,
     if (c->may_try)
         hope_ns = fmin(hope_ns, get_flat_time(b, c->only, together_ns));
     if (is_faster(hope_ns, together_ns))
-        add_loss(b, l, together_ns, together_ns - hope_ns,
-                 get_last_round(b) - hope_ns);
+        add_waste(b, t, together_ns, together_ns - hope_ns,
+                  get_last_round(b) - hope_ns);
     else if (is_open && has_slack(&c->only->lockstep, &c->only->lockstep.busy,
                                   together_ns))
-        add_loss(b, l, together_ns, CURIOSITY * together_ns, 0);
+        add_waste(b, t, together_ns, CURIOSITY * together_ns, 0);
     else
-        add_loss(b, l, together_ns, 0, 0);
-    return is_steady(b, l, is_open ? price_ns * (double)b->lockstep.times : 0);
+        add_waste(b, t, together_ns, 0, 0);
+    return is_steady(b, t, is_open ? price_ns * (double)b->lockstep.times : 0);
 }
 
 /* A small saving that is certain takes long to add up.  It must not put off the
@@ -378,9 +377,9 @@ tell_of_lead(struct balance *b, const struct worker *lead, double together_ns,
     double free_ns = find_choice(b, together_ns, 1).most_ns;
     char line[400];
 
-    add_loss(b, &l->by_lead, best_ns,
-             is_faster(free_ns, best_ns) ? best_ns - free_ns : 0,
-             get_last_round(b) - free_ns);
+    add_waste(b, &l->by_lead, best_ns,
+              is_faster(free_ns, best_ns) ? best_ns - free_ns : 0,
+              get_last_round(b) - free_ns);
     if (l->by_lead.n < MANY_ROUNDS || !is_steady(b, &l->by_lead, 0))
         return;
     snprintf(line, sizeof line,
@@ -441,7 +440,7 @@ take_choice(struct balance *b, const struct choice *c, double together_ns)
         else
             w->lockstep.alone = (struct cost){0};
     }
-    b->lockstep.by_workers = b->lockstep.possible = (struct loss){0};
+    b->lockstep.by_workers = b->lockstep.possible = (struct wasted_time){0};
     /* Unlike the workers' costs, the probe's mean includes the waiting for
      * whichever worker was slow by chance. */
     b->lockstep.together_ns =
@@ -513,7 +512,7 @@ rest_recall(struct balance *b)
 }
 
 /* Counts a round of those that stay, at its usual time.  Their first steps
- * are slow, and so are all steps while the machine is busy.  So a loss first
+ * are slow, and so are all steps while the machine is busy.  So waste first
  * uses up what the latest rest has saved, of which at most NOISY_NS are kept.
  */
 static int

@@ -13,7 +13,7 @@
 #define EARLY_GAIN    0.25
 #define EARLY_GAIN_NS 2e7
 #define SURE_ROUNDS   10   /* with the same shares, before they are corrected */
-#define SMALL_LOSS    0.02 /* of a step's time, for sizes that suit a GPU */
+#define SMALL_WASTE   0.02 /* of a step's time, for sizes that suit a GPU */
 #define MULTIPLE      8    /* matrix units work on such tiles */
 /* PyTorch compiles a function for 8 sizes at most, and the last mini-batch of
  * an epoch doubles them.  Further splits need so many times the gain. */
@@ -186,7 +186,7 @@ settle_split(struct balance *b, uint32_t n, uint32_t least, double before_ns,
              double after_ns)
 {
     double limit_ns =
-        fmin((1 + SMALL_LOSS) * after_ns, (before_ns + after_ns) / 2);
+        fmin((1 + SMALL_WASTE) * after_ns, (before_ns + after_ns) / 2);
 
     if (b->lockstep.window > 0 || take_kept(b, n, limit_ns))
         return 1;

@@ -386,7 +386,7 @@ has_prospect(const struct window_planner *p, const struct member *m)
         return false;
     if (p->n_expected > 0)
         return true;
-    /* It has to begin its stand-in. */
+    /* It has to begin its dummy batch. */
     if (!m->has_had_any && !m->is_paused)
         return false;
     for (uint32_t i = p->n_batches; i-- > 0;) {
