@@ -10,9 +10,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#define READ_AT_ONCE                                                           \
-    4096 /* bytes of a login script that prints without end                    \
-          */
+/* A login script that prints without end must not hold up the caller. */
+#define READ_AT_ONCE 4096
 
 void
 login_init(struct login *l)
