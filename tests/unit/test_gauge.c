@@ -65,17 +65,16 @@ answer(struct gauge *g, uint32_t bytes)
     return gauge_on_echo(g, &(struct frame_head){.body_len = bytes}, NULL);
 }
 
-static void
-test_scene(void)
+static struct gauge_result
+measure(uint32_t in_bytes)
 {
-    double mbit = fmin(scene->out_mbit, scene->in_mbit);
-    const struct msg_path *path;
+    struct gauge_result r;
     struct gauge *g;
 
     now = 0;
     out_empty = in_empty = -100;
     n_echoes = 0;
-    g = gauge_start(NULL, GAUGE_MAX_BYTES);
+    g = gauge_start(NULL, GAUGE_MAX_BYTES, in_bytes);
     ok(answer(g, 4) != 0, "an ECHO of another size is refused");
     for (size_t i = 0; i < n_echoes; i++) {
         now = fmax(now + 1e-6, echo[i].at);
@@ -83,13 +82,34 @@ test_scene(void)
         if (answer(g, echo[i].bytes) != 0)
             abort();
     }
-    path = gauge_get_path(g);
-    ok(fabs(path->rate * 8 / 1e6 / mbit - 1) < 0.02,
-       "%g Mbit/s are found as %g", mbit, path->rate * 8 / 1e6);
-    ok(fabs(path->latency - scene->delay) < 1e-3, "the latency is found");
-    ok(now < scene->most_seconds, "that takes %.2f s", now);
+    r = *gauge_get_result(g);
     ok(answer(g, 0) != 0, "an ECHO too many is refused");
     mem_free(g);
+    return r;
+}
+
+static void
+rate_is(double rate, double mbit, const char *what)
+{
+    ok(fabs(rate * 8 / 1e6 / mbit - 1) < 0.02, "%s: %g Mbit/s are found as %g",
+       what, mbit, rate * 8 / 1e6);
+}
+
+static void
+test_scene(void)
+{
+    struct gauge_result r = measure(GAUGE_MAX_BYTES);
+
+    rate_is(r.path.rate, fmin(scene->out_mbit, scene->in_mbit), "path");
+    rate_is(r.out_rate, scene->out_mbit, "out");
+    rate_is(r.in_rate, scene->in_mbit, "in");
+    ok(fabs(r.path.latency - scene->delay) < 1e-3, "the latency is found");
+    ok(fabs(r.median_round_trip - 2 * scene->delay) < 2e-3,
+       "so is the median round trip");
+    ok(now < scene->most_seconds, "that takes %.2f s", now);
+    r = measure(0);
+    rate_is(r.path.rate, scene->out_mbit, "only out");
+    ok(r.in_rate == WIRE_MAX_RATE, "the other direction is left out");
 }
 
 int

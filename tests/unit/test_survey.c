@@ -132,7 +132,7 @@ deliver(void)
         now_ns +=
             (int64_t)((m.gauge.n_wanted + m.gauge.n_filling) / HOME_RATE * 1e9);
         if (m.type == MSG_LINK ? obey(m.to->rank, &m.link)
-                               : survey_on_echo(m.to, &echo, NULL, NULL))
+                               : link_meter_on_echo(m.to, &echo, NULL, NULL))
             abort();
     }
 }

@@ -1,26 +1,63 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The coordinator sends PROBEs, one at a time, and the worker answers each with
- * an empty one.  The first are empty and show the latency.  Then they double in
- * size until two in a row take long enough to be timed; the first of these may
- * have profited from the burst of a traffic shaper, or have met a busy machine.
- * So a slow link costs about a tenth of a second, and few bytes.
- *
- * Workers are measured one after the other, because they share the
- * coordinator's link. */
 #include "base/clock.h"
 #include "base/mem.h"
 #include "core/job/codec_bytes.h"
 #include "live/coordinator/coordinator_impl.h"
+#include "net/io/gauge.h"
 
 #include <ebsp/policy.h>
 
-#include <math.h>
-
-#define EMPTY_PROBES 3
-#define FIRST_BYTES  ((uint32_t)8 << 10)
-#define LONG_NS      (NS_PER_S / 50)
-/* A probe that takes longer than this no longer holds up the other workers. */
+/* A link that is silent for longer no longer holds up the other workers. */
 #define TURN_NS (2 * NS_PER_S)
+
+/* ---- the gauge of a connection ------------------------------------------- */
+
+void
+link_meter_clear(struct link_meter *m)
+{
+    mem_free(m->gauge);
+    *m = (struct link_meter){0};
+}
+
+void
+link_meter_start_gauge(struct worker_slot *w, uint32_t out_bytes,
+                       uint32_t in_bytes, link_meter_fn *on_gauged)
+{
+    w->meter.gauge = gauge_start(w->conn, out_bytes, in_bytes);
+    w->meter.on_gauged = on_gauged;
+    w->meter.heard_ns = clock_now_ns();
+}
+
+bool
+link_meter_awaits_echo(const struct worker_slot *w)
+{
+    return w->meter.gauge;
+}
+
+int
+link_meter_on_echo(struct worker_slot *w, const struct frame_head *h,
+                   const void *body, struct err *err)
+{
+    struct link_meter *m = &w->meter;
+    struct gauge *g = m->gauge;
+    const struct gauge_result *r;
+
+    (void)body;
+    if (gauge_on_echo(g, h, err) != 0)
+        return -1;
+    m->heard_ns = clock_now_ns();
+    w->sums.bytes_echoed += h->body_len;
+    r = gauge_get_result(g);
+    if (!r)
+        return 0;
+    w->sums.bytes_probed += r->n_sent;
+    m->gauge = NULL; /* on_gauged may start the next one */
+    m->on_gauged(w, &r->path);
+    mem_free(g);
+    return 0;
+}
+
+/* ---- what a policy is told at a join ------------------------------------- */
 
 bool
 link_meter_is_wanted(const struct coordinator *co)
@@ -28,30 +65,11 @@ link_meter_is_wanted(const struct coordinator *co)
     return co->c.policy->p.needs & EBSP_CAN_BITS;
 }
 
-static void
-send_probe(struct worker_slot *w, uint32_t bytes)
-{
-    void *zeros = mem_alloc(bytes, 1);
-
-    w->meter.bytes = bytes;
-    w->meter.sent_ns = clock_now_ns();
-    if (!zeros || conn_send(w->conn, MSG_PROBE, zeros, bytes, NULL, 0, NULL,
-                            NULL, NULL) != 0)
-        conn_close(w->conn, false);
-    mem_free(zeros);
-}
-
-bool
-link_meter_is_running(const struct worker_slot *w)
-{
-    return w->conn && w->meter.state == LINK_METER_RUNNING;
-}
-
 static bool
 has_turn(const struct worker_slot *w)
 {
-    return link_meter_is_running(w) &&
-           clock_now_ns() - w->meter.sent_ns < TURN_NS;
+    return w->conn && w->meter.state == LINK_METER_RUNNING &&
+           clock_now_ns() - w->meter.heard_ns < TURN_NS;
 }
 
 static bool
@@ -69,6 +87,24 @@ link_meter_is_busy(const struct coordinator *co)
     return false;
 }
 
+static void
+finish(struct worker_slot *w, const struct msg_path *path)
+{
+    struct link_meter *m = &w->meter;
+
+    m->state = LINK_METER_DONE;
+    m->path = *path;
+    w->coordinator->n_links_metered++;
+    log_info(w->coordinator->c.log, "run",
+             "link rank=%u rate=%.3gMbit/s latency=%.3fms", w->rank,
+             path->rate * 8 / 1e6, path->latency * 1e3);
+    link_meter_advance(w->coordinator);
+    if (m->delays_ready && w->state == SLOT_JOINED)
+        slot_become_ready(w);
+}
+
+/* Workers are measured one after the other, because they share the
+ * coordinator's link. */
 void
 link_meter_advance(struct coordinator *co)
 {
@@ -77,13 +113,13 @@ link_meter_advance(struct coordinator *co)
     for (struct worker_slot *w = co->slot; w < co->slot + co->n_slots; w++) {
         if (has_turn(w))
             return;
-        if (!next && is_waiting(w))
+        if (!next && is_waiting(w) && !w->meter.gauge)
             next = w;
     }
     if (!next || ASK_OPTIONAL(co->placement->is_measuring, co))
         return;
     next->meter.state = LINK_METER_RUNNING;
-    send_probe(next, 0);
+    link_meter_start_gauge(next, GAUGE_MAX_BYTES, 0, finish);
 }
 
 void
@@ -94,61 +130,6 @@ link_meter_begin(struct worker_slot *w)
         return;
     w->meter.state = LINK_METER_WAITING;
     link_meter_advance(w->coordinator);
-}
-
-/* Takes the time of a probe, and returns the size of the next; 0: none follows.
- * A distant link needs longer probes, while TCP's window opens. */
-static uint32_t
-time_probe(struct link_meter *m, int64_t ns)
-{
-    int64_t bulk_ns = ns > m->round_trip_ns ? ns - m->round_trip_ns : 1;
-    double rate = m->bytes / (double)bulk_ns * (double)NS_PER_S;
-    bool is_long = bulk_ns >= LONG_NS && bulk_ns >= 2 * m->round_trip_ns;
-    bool is_timed = is_long || m->bytes == FRAME_MAX_BODY;
-    bool is_done = is_timed && m->was_long;
-
-    m->rate = is_done && !is_long ? fmax(m->rate, rate) : rate;
-    m->was_long = is_timed;
-    return is_done ? 0 : is_timed ? m->bytes : 2 * m->bytes;
-}
-
-static void
-finish(struct worker_slot *w)
-{
-    struct link_meter *m = &w->meter;
-
-    m->state = LINK_METER_DONE;
-    w->coordinator->n_links_metered++;
-    log_info(w->coordinator->c.log, "run",
-             "link rank=%u rate=%.3gMbit/s latency=%.3fms", w->rank,
-             m->rate * 8 / 1e6, (double)m->round_trip_ns / 2e6);
-    link_meter_advance(w->coordinator);
-    if (m->delays_ready && w->state == SLOT_JOINED)
-        slot_become_ready(w);
-}
-
-int
-link_meter_on_probe(struct worker_slot *w, const struct frame_head *h,
-                    const void *body, struct err *err)
-{
-    struct link_meter *m = &w->meter;
-    int64_t ns = clock_now_ns() - m->sent_ns;
-    uint32_t bytes;
-
-    (void)body;
-    if (h->body_len > 0)
-        return err_set(err, ERR_PROTO, "PROBE: an answer has no body");
-    w->sums.bytes_probed += m->bytes;
-    if (m->n_probes++ == 0 || ns < m->round_trip_ns)
-        m->round_trip_ns = ns;
-    if (m->n_probes <= EMPTY_PROBES)
-        bytes = m->n_probes < EMPTY_PROBES ? 0 : FIRST_BYTES;
-    else if ((bytes = time_probe(m, ns)) == 0) {
-        finish(w);
-        return 0;
-    }
-    send_probe(w, bytes);
-    return 0;
 }
 
 /* Where workers go on by themselves, a late one is taking part already. */
@@ -174,8 +155,8 @@ link_meter_get(const struct worker_slot *w, struct policy_host_link *link,
     *link = (struct policy_host_link){0};
     if (!link_meter_is_wanted(co))
         return 0;
-    link->rate = (uint64_t)w->meter.rate;
-    link->latency_ns = w->meter.round_trip_ns / 2;
+    link->rate = (uint64_t)w->meter.path.rate;
+    link->latency_ns = (int64_t)(w->meter.path.latency * NS_PER_S);
     link->is_routed = ASK_OPTIONAL(co->placement->has_routes, co);
     link->values = co->model->t->n_floats;
     return job_count_codec_bytes(co->c.job, &link->bytes, err);

@@ -245,6 +245,7 @@ slot_release(struct worker_slot *w)
 {
     order_release(&w->order);
     liars_release(w);
+    link_meter_clear(&w->meter);
     release_params(w);
     if (!w->shared.base)
         mem_free(w->push);

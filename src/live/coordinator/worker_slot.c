@@ -60,7 +60,7 @@ slot_attach(struct worker_slot *w, struct conn *c,
     w->has_sent_ready = false;
     w->coming = (struct pieces){0};
     w->pushed = false;
-    w->meter = (struct link_meter){0};
+    link_meter_clear(&w->meter);
     waits_forget(w);
     conn_set_handlers(c, &slot_handlers, w);
     slot_set_limits(w);
@@ -213,7 +213,7 @@ static const struct slot_frame common_frames[] = {
     {MSG_PUSH, may_push, transfer_place_push, push_on_frame},
     {MSG_PIECE, may_push, transfer_place_piece, transfer_on_piece},
     {MSG_BEAT, at_any_time, NULL, on_beat},
-    {MSG_PROBE, link_meter_is_running, NULL, link_meter_on_probe},
+    {MSG_ECHO, link_meter_awaits_echo, NULL, link_meter_on_echo},
     {MSG_ERROR, at_any_time, NULL, on_error},
     {0},
 };

@@ -2,6 +2,7 @@
 /* Handles the frames from the coordinator that every worker gets, and passes
  * the others on to the engine or the placement. */
 #include "live/worker/worker_impl.h"
+#include "net/io/gauge.h"
 
 #include "base/clock.h"
 #include "base/mem.h"
@@ -149,14 +150,11 @@ on_beat(struct worker *w, const struct frame_head *h, const void *body,
     return 0;
 }
 
-/* The coordinator times the answer; the body is only there to be large. */
 static int
-on_probe(struct worker *w, const struct frame_head *h, const void *body,
+on_gauge(struct worker *w, const struct frame_head *h, const void *body,
          struct err *err)
 {
-    (void)h;
-    (void)body;
-    return conn_send(w->up.conn, MSG_PROBE, NULL, 0, NULL, 0, NULL, NULL, err);
+    return gauge_answer(w->up.conn, h, body, err);
 }
 
 static int
@@ -180,7 +178,7 @@ on_error(struct worker *w, const struct frame_head *h, const void *body,
 static const struct worker_frame common_frames[] = {
     {MSG_ORDER, on_order, place_params},
     {MSG_BEAT, on_beat, NULL},
-    {MSG_PROBE, on_probe, NULL},
+    {MSG_GAUGE, on_gauge, NULL},
     {MSG_EMULATE, worker_on_emulate, NULL},
     {MSG_STOP, on_stop, NULL},
     {MSG_ERROR, on_error, NULL},

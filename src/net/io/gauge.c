@@ -12,6 +12,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/rng.h"
+#include "base/sort.h"
 
 #include <math.h>
 
@@ -49,12 +50,11 @@ struct train {
 
 struct gauge {
     struct conn *conn;
-    uint32_t max_bytes;
+    uint32_t max_bytes[STAGE_DONE];
     enum stage stage;
-    struct train train; /* the probes of this stage */
-    int64_t round_trip_ns;
-    uint64_t sent;
-    struct msg_path path;
+    struct train train;         /* the probes of this stage */
+    int64_t ping_ns[MAX_PINGS]; /* sorted when that stage is over */
+    struct gauge_result result;
 };
 
 /* The bytes are random, because a tunnel may compress them. */
@@ -90,7 +90,7 @@ send_probe(struct gauge *g, uint32_t bytes)
                           .n_filling = g->stage == STAGE_OUT ? bytes : 0};
 
     m.filling = get_filling(m.n_filling);
-    g->sent += m.n_filling;
+    g->result.n_sent += m.n_filling;
     t->bytes += bytes;
     t->in_flight += bytes;
     t->probe[t->n_sent++] = (struct probe){
@@ -105,7 +105,7 @@ fill_window(struct gauge *g)
 {
     const struct train *t = &g->train;
 
-    while (t->in_flight < t->window && t->bytes < g->max_bytes &&
+    while (t->in_flight < t->window && t->bytes < g->max_bytes[g->stage] &&
            t->n_sent < MAX_PROBES)
         send_probe(g, MIN_PROBE + t->bytes / PROBE_PART);
 }
@@ -140,8 +140,7 @@ follow_ping(struct gauge *g, const struct probe *p)
 {
     const struct train *t = &g->train;
 
-    if (p->answered_ns - p->sent_ns < g->round_trip_ns)
-        g->round_trip_ns = p->answered_ns - p->sent_ns;
+    g->ping_ns[p - t->probe] = p->answered_ns - p->sent_ns;
     if (t->n_sent < 2 || (t->n_sent < MAX_PINGS &&
                           p->answered_ns - t->probe[1].sent_ns < PINGS_NS))
         send_probe(g, 0);
@@ -152,7 +151,7 @@ static void
 follow_probe(struct gauge *g, const struct probe *p)
 {
     struct train *t = &g->train;
-    int64_t queue_ns = p->answered_ns - p->sent_ns - 2 * g->round_trip_ns;
+    int64_t queue_ns = p->answered_ns - p->sent_ns - 2 * g->ping_ns[0];
     int64_t gap_ns = p > t->probe ? p->answered_ns - p[-1].answered_ns : 0;
     int64_t most_ns = t->gap_ns + MAX_GAP_NS;
 
@@ -170,14 +169,25 @@ follow_probe(struct gauge *g, const struct probe *p)
 static void
 end_stage(struct gauge *g)
 {
-    if (g->stage == STAGE_PING)
-        g->path.latency = fmin((double)g->round_trip_ns / 2 / (double)NS_PER_S,
-                               WIRE_MAX_LATENCY);
-    else
-        g->path.rate = fmin(g->path.rate, estimate_rate(&g->train));
+    struct gauge_result *r = &g->result;
+    uint32_t n = g->train.n_answered;
+
+    if (g->stage == STAGE_PING) {
+        sort_i64(g->ping_ns, n);
+        r->path.latency =
+            fmin(clock_seconds(g->ping_ns[0]) / 2, WIRE_MAX_LATENCY);
+        r->median_round_trip = clock_seconds(g->ping_ns[(n - 1) / 2]);
+    } else if (g->stage == STAGE_OUT) {
+        r->out_rate = estimate_rate(&g->train);
+    } else {
+        r->in_rate = estimate_rate(&g->train);
+    }
+    r->path.rate = fmin(r->out_rate, r->in_rate);
     g->train = (struct train){.window = FIRST_WINDOW};
-    if (++g->stage != STAGE_DONE)
+    if (++g->stage != STAGE_DONE && g->max_bytes[g->stage] > 0)
         fill_window(g);
+    else
+        g->stage = STAGE_DONE;
 }
 
 int
@@ -202,7 +212,7 @@ gauge_on_echo(struct gauge *g, const struct frame_head *h, struct err *err)
 }
 
 struct gauge *
-gauge_start(struct conn *c, uint32_t max_bytes)
+gauge_start(struct conn *c, uint32_t out_bytes, uint32_t in_bytes)
 {
     struct gauge *g = mem_alloc(1, sizeof *g);
 
@@ -211,21 +221,15 @@ gauge_start(struct conn *c, uint32_t max_bytes)
         return NULL;
     }
     g->conn = c;
-    g->max_bytes = max_bytes;
-    g->round_trip_ns = INT64_MAX;
-    g->path.rate = WIRE_MAX_RATE;
+    g->max_bytes[STAGE_OUT] = out_bytes;
+    g->max_bytes[STAGE_IN] = in_bytes;
+    g->result.in_rate = WIRE_MAX_RATE;
     send_probe(g, 0);
     return g;
 }
 
-const struct msg_path *
-gauge_get_path(const struct gauge *g)
+const struct gauge_result *
+gauge_get_result(const struct gauge *g)
 {
-    return g->stage == STAGE_DONE ? &g->path : NULL;
-}
-
-uint64_t
-gauge_get_sent(const struct gauge *g)
-{
-    return g->sent;
+    return g->stage == STAGE_DONE ? &g->result : NULL;
 }

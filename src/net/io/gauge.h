@@ -15,15 +15,23 @@
 
 struct gauge;
 
-/* Sends the first GAUGE.  Free the result with mem_free.  Any failure of these
- * functions to allocate or send closes the connection; this one may return NULL
- * then. */
-struct gauge *gauge_start(struct conn *c, uint32_t max_bytes);
+struct gauge_result {
+    struct msg_path path; /* its latency is that of the shortest round trip */
+    /* Bytes per second from and to this end; WIRE_MAX_RATE: not measured. */
+    double out_rate, in_rate;
+    double median_round_trip; /* seconds */
+    uint64_t n_sent;          /* bytes of filling that this end has sent */
+};
+
+/* Sends the first GAUGE.  The sizes are at most GAUGE_MAX_BYTES, and an
+ * in_bytes of 0 leaves that direction out.  Free the gauge with mem_free.  Any
+ * failure of these functions to allocate or send closes the connection; this
+ * one may return NULL then. */
+struct gauge *gauge_start(struct conn *c, uint32_t out_bytes,
+                          uint32_t in_bytes);
 int gauge_on_echo(struct gauge *g, const struct frame_head *h, struct err *err);
 /* NULL: further ECHOs are to come. */
-const struct msg_path *gauge_get_path(const struct gauge *g);
-/* The bytes of filling that this end has sent. */
-uint64_t gauge_get_sent(const struct gauge *g);
+const struct gauge_result *gauge_get_result(const struct gauge *g);
 
 /* Handles a GAUGE at the other end. */
 int gauge_answer(struct conn *c, const struct frame_head *h, const void *body,

@@ -58,7 +58,6 @@ static const char *const names[] = {
     [MSG_REPORT] = "REPORT",
     [MSG_SQUARE] = "SQUARE",
     [MSG_TOTAL] = "TOTAL",
-    [MSG_PROBE] = "PROBE",
     [MSG_SENT] = "SENT",
     [MSG_OFFER] = "OFFER",
     [MSG_ADMIT] = "ADMIT",

@@ -68,11 +68,10 @@ enum msg_type {
     MSG_RESULT,
     MSG_RANGE,
     MSG_REPORT,
-    MSG_SQUARE, /* from here on: msg_servers.h */
-    MSG_TOTAL,  /* msg_program.h */
-    MSG_PROBE,  /* its body has no fields */
-    MSG_SENT,   /* msg_servers.h */
-    MSG_OFFER,  /* from here on: msg_joiner.h */
+    MSG_SQUARE,    /* from here on: msg_servers.h */
+    MSG_TOTAL,     /* msg_program.h */
+    MSG_SENT = 43, /* msg_servers.h */
+    MSG_OFFER,     /* from here on: msg_joiner.h */
     MSG_ADMIT,
     MSG_START,
     MSG_KILL,

@@ -50,17 +50,17 @@ hosts_get_rate(unsigned a, unsigned b)
 
 /* A real measurement has hundreds of frames.  This one has a single probe. */
 struct gauge {
-    struct msg_path path;
+    struct gauge_result result;
 };
 
 struct gauge *
-gauge_start(struct conn *c, uint32_t max_bytes)
+gauge_start(struct conn *c, uint32_t out_bytes, uint32_t in_bytes)
 {
     struct gauge *g = mem_alloc(1, sizeof *g);
 
-    (void)max_bytes;
+    (void)out_bytes, (void)in_bytes;
     if (g)
-        g->path =
+        g->result.path =
             (struct msg_path){.rate = net_get_rate(c), .latency = LATENCY};
     (void)conn_send_type(c, MSG_GAUGE);
     return g;
@@ -81,17 +81,10 @@ gauge_on_echo(struct gauge *g, const struct frame_head *h, struct err *err)
     return 0;
 }
 
-const struct msg_path *
-gauge_get_path(const struct gauge *g)
+const struct gauge_result *
+gauge_get_result(const struct gauge *g)
 {
-    return &g->path;
-}
-
-uint64_t
-gauge_get_sent(const struct gauge *g)
-{
-    (void)g;
-    return 0;
+    return &g->result;
 }
 
 /* ---- shared memory ------------------------------------------------------- */

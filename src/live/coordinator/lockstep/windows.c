@@ -258,9 +258,9 @@ get_round_trip(const struct worker_slot *w)
 
     if (ns >= 0)
         return ns;
-    if (w->meter.round_trip_ns == 0 && routes_have_members(w->coordinator))
+    if (w->meter.path.latency == 0 && routes_have_members(w->coordinator))
         return routes_get_round_trip(w);
-    return w->meter.round_trip_ns;
+    return (int64_t)(2 * w->meter.path.latency * NS_PER_S);
 }
 
 /* The part of a sum that a backward pass could hide.  Where no cable is

@@ -80,11 +80,10 @@ forget_worker(struct survey *s, const struct worker_slot *w)
     if (!x->host)
         return;
     survey_drop_links(s, w);
-    if (x->gauge)
+    if (x->is_measuring)
         survey_end_measurement(s, &s->home, x->host, NULL);
     if (x->host->head == w)
         x->host->head = NULL;
-    mem_free(x->gauge);
     mem_free(x->link);
     *x = (struct survey_worker){0};
     s->has_new_roles = true;
@@ -247,10 +246,8 @@ survey_release(struct coordinator *co)
         next = h->next;
         mem_free(h);
     }
-    for (uint32_t i = 0; i < co->n_slots; i++) {
+    for (uint32_t i = 0; i < co->n_slots; i++)
         mem_free(s->worker[i].link);
-        mem_free(s->worker[i].gauge);
-    }
     mem_free(s->worker);
     mem_free(s);
     co->survey = NULL;

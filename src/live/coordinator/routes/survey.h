@@ -63,8 +63,7 @@ uint64_t survey_count_breaks(const struct coordinator *co);
     .is_measuring = survey_is_measuring, \
     .on_attach = survey_on_attach
 #define SURVEY_FRAMES \
-    {MSG_LINKED, survey_may_report, NULL, survey_on_linked}, \
-    {MSG_ECHO, survey_awaits_echo, NULL, survey_on_echo}
+    {MSG_LINKED, survey_may_report, NULL, survey_on_linked}
 /* clang-format on */
 
 void survey_release(struct coordinator *co);
@@ -75,8 +74,5 @@ void survey_on_attach(struct worker_slot *w);
 bool survey_may_report(const struct worker_slot *w);
 int survey_on_linked(struct worker_slot *w, const struct frame_head *h,
                      const void *body, struct err *err);
-bool survey_awaits_echo(const struct worker_slot *w);
-int survey_on_echo(struct worker_slot *w, const struct frame_head *h,
-                   const void *body, struct err *err);
 
 #endif

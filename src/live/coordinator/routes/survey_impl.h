@@ -97,7 +97,7 @@ struct survey_worker {
     struct survey_host *host;  /* NULL: it is not connected from elsewhere */
     enum survey_role role;     /* when the heads were chosen */
     struct survey_link **link; /* [its rank], to the lower ranks; or NULL */
-    struct gauge *gauge;       /* NULL: its connection is not being measured */
+    bool is_measuring;         /* with the coordinator */
 };
 
 /* With which others each host measures.  After slow sums the survey takes some

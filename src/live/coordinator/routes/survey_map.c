@@ -48,13 +48,11 @@ place_member(struct survey_map *m, const struct worker_slot *w)
 static struct sum_host
 describe_link(const struct worker_slot *w)
 {
-    struct sum_host h = {.is_trusted = !w->seat};
+    struct sum_host h = {.rate = w->meter.path.rate,
+                         .latency = w->meter.path.latency,
+                         .is_trusted = !w->seat};
     struct link_spec emulated;
 
-    if (w->meter.state == LINK_METER_DONE) {
-        h.rate = w->meter.rate;
-        h.latency = (double)w->meter.round_trip_ns / 2 / (double)NS_PER_S;
-    }
     if (w->has_link &&
         coordinator_get_link(w->coordinator, w->rank, &emulated)) {
         h.rate = emulated.bytes_per_s > 0 ? emulated.bytes_per_s : h.rate;

@@ -4,7 +4,6 @@
  * and it is known to be the host's own limit only if a partner has shown more.
  * Each host measures with one partner at a time. */
 #include "base/clock.h"
-#include "base/mem.h"
 #include "live/coordinator/routes/survey_impl.h"
 
 #include <assert.h>
@@ -224,7 +223,7 @@ can_measure(const struct survey *s, const struct survey_host *a,
     if (a == b || a->partner || b->partner || !head)
         return false;
     if (a == &s->home || b == &s->home)
-        return !s->worker[head->rank].gauge;
+        return !head->meter.gauge;
     l = a->head && b->head ? survey_find_open(s, a->head->rank, b->head->rank)
                            : NULL;
     return l && !l->is_measuring;
@@ -254,20 +253,33 @@ choose_partner(struct survey *s, const struct survey_host *a)
 }
 
 static void
+on_gauged(struct worker_slot *w, const struct msg_path *path)
+{
+    struct survey *s = w->coordinator->survey;
+    struct survey_worker *x = &s->worker[w->rank];
+
+    x->is_measuring = false;
+    survey_end_measurement(s, &s->home, x->host, w->has_link ? NULL : path);
+    survey_proceed(s);
+}
+
+static void
 begin_turn(struct survey *s, struct survey_host *a, struct survey_host *b)
 {
-    const struct worker_slot *head = a->head ? a->head : b->head;
+    struct worker_slot *head = a->head ? a->head : b->head;
+    uint32_t bytes = has_choice(s) ? GAUGE_MAX_BYTES : FEW_BYTES;
 
     assert(head); /* can_measure has found one */
     a->partner = b;
     b->partner = a;
     a->since_ns = b->since_ns = clock_now_ns();
     s->n_measuring++;
-    if (a->head && b->head)
+    if (a->head && b->head) {
         survey_measure_link(survey_find_open(s, a->head->rank, b->head->rank));
-    else
-        s->worker[head->rank].gauge = gauge_start(
-            head->conn, has_choice(s) ? GAUGE_MAX_BYTES : FEW_BYTES);
+        return;
+    }
+    s->worker[head->rank].is_measuring = true;
+    link_meter_start_gauge(head, bytes, bytes, on_gauged);
 }
 
 static void
@@ -424,36 +436,4 @@ bool
 survey_is_renewing(const struct coordinator *co)
 {
     return survey_get_pause_left(co) > 0;
-}
-
-/* ---- the coordinator's own connections ----------------------------------- */
-
-bool
-survey_awaits_echo(const struct worker_slot *w)
-{
-    return survey_may_report(w) &&
-           w->coordinator->survey->worker[w->rank].gauge;
-}
-
-int
-survey_on_echo(struct worker_slot *w, const struct frame_head *h,
-               const void *body, struct err *err)
-{
-    struct survey *s = w->coordinator->survey;
-    struct survey_worker *x = &s->worker[w->rank];
-    const struct msg_path *path;
-
-    (void)body;
-    if (gauge_on_echo(x->gauge, h, err) != 0)
-        return -1;
-    w->sums.bytes_echoed += h->body_len;
-    path = gauge_get_path(x->gauge);
-    if (!path)
-        return 0;
-    w->sums.bytes_probed += gauge_get_sent(x->gauge);
-    survey_end_measurement(s, &s->home, x->host, w->has_link ? NULL : path);
-    mem_free(x->gauge);
-    x->gauge = NULL;
-    survey_proceed(s);
-    return 0;
 }

@@ -12,7 +12,6 @@
 #include "live/worker/routes/hosts.h"
 #include "live/worker/worker_impl.h"
 #include "net/io/conn_wait.h"
-#include "net/io/gauge.h"
 
 #include <limits.h>
 #include <stdio.h>
@@ -144,13 +143,6 @@ on_link(struct worker *w, const struct frame_head *h, const void *body,
     struct agent *a = w->model->engine_state;
 
     return mesh_on_order(a->mesh, w->up.conn, h, body, err);
-}
-
-static int
-on_gauge(struct worker *w, const struct frame_head *h, const void *body,
-         struct err *err)
-{
-    return gauge_answer(w->up.conn, h, body, err);
 }
 
 /* Tells the coordinator what advances while the program makes no call. */
@@ -519,7 +511,6 @@ static const struct worker_frame frames[] = {
     {MSG_DEAL, agent_on_deal, NULL},
     {MSG_TOTAL, agent_on_total, NULL},
     {MSG_LINK, on_link, NULL},
-    {MSG_GAUGE, on_gauge, NULL},
     {MSG_SCRIPT, on_script, NULL},
     {MSG_TRAINER, agent_on_trainer_declined, NULL},
     {MSG_ACCEPT, on_accept, NULL},

@@ -2,61 +2,30 @@
 /* Delay and bandwidth between two probes, over the same kind of connection as
  * between worker and coordinator: same handshake, same frames, same TLS.
  *
- * After the handshake one side asks and the other answers:
- *
- *   BEAT                        BEAT with the address of the asking side
- *   DATA with a bulk            BEAT
- *   FETCH with a number n       DATA with n bytes */
-#include "base/buf.h"
-#include "base/clock.h"
+ * After the handshake one side sends BEAT, and the other answers with a BEAT
+ * that has the address of the first.  That one then runs a gauge. */
 #include "base/mem.h"
-#include "base/rd.h"
-#include "base/rng.h"
-#include "base/sort.h"
 #include "base/str.h"
 #include "live/worker/probe/probe_impl.h"
-#include "net/io/conn.h"
+#include "net/io/gauge.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#define MAX_BULK   ((uint32_t)16 << 20)
-#define FIRST_BULK ((uint32_t)64 << 10)
-/* Small frames are sent until ROUNDS or ROUNDS_NS is reached. */
-#define ROUNDS     50
-#define ROUNDS_NS  (NS_PER_S / 5)
-#define MIN_ROUNDS 3
-#define BULK_NS    (NS_PER_S / 20) /* a bulk this long is the result */
-#define LIMIT_MS   12000           /* for the whole measurement */
+#define LIMIT_MS   12000 /* for the whole measurement */
 #define CONNECT_MS 6000
-
-enum stage { ROUND, UP, DOWN };
-
-/* The side that asks. */
-struct asking {
-    struct conn *conn;
-    enum stage stage;
-    bool busy;
-    int64_t sent_ns;
-    int64_t begun_ns;
-    int64_t round_ns[ROUNDS];
-    size_t n_rounds;
-    int64_t median_ns;
-    uint32_t n_bytes; /* size of the current bulk */
-    uint32_t wanted;  /* size of the bulk in the next answer */
-    char seen_as[64];
-};
 
 struct links {
     uv_loop_t *loop;
     const struct join *join;
     struct listener *listener;
     struct conn *peer; /* connection of the one probe that asks */
+    bool is_asking;
+    struct conn *conn;   /* on which this probe asks; or NULL */
+    struct gauge *gauge; /* of that connection; NULL: it has not begun */
     uv_timer_t limit;
-    struct asking a;
     char own[CONN_CAP_HOST]; /* own address on the last connection, or "" */
     bool closing;
-    uint8_t *bulk;
 };
 
 /* ---- words of a question ------------------------------------------------- */
@@ -91,52 +60,17 @@ forget(struct conn *c)
 /* ---- the side that answers ----------------------------------------------- */
 
 static int
-reply(struct links *l, struct conn *c, uint16_t type, const char *text,
-      uint32_t n_bulk, struct err *err)
-{
-    return conn_send(c, type, text, strlen(text), n_bulk ? l->bulk : NULL,
-                     n_bulk, NULL, NULL, err);
-}
-
-static int
-on_asked_body(void *ctx, struct conn *c, const struct frame_head *h,
-              const void *body, void **bulk, struct err *err)
-{
-    struct links *l = ctx;
-
-    (void)c;
-    (void)body;
-    if (h->bulk_len == 0)
-        return 0;
-    if (h->type != MSG_DATA || h->bulk_len > MAX_BULK)
-        return err_set(err, ERR_PROTO, "unexpected %s", msg_name(h->type));
-    *bulk = l->bulk;
-    return 0;
-}
-
-static int
 on_asked(void *ctx, struct conn *c, const struct frame_head *h,
          const void *body, void *bulk, struct err *err)
 {
-    struct links *l = ctx;
-    struct rd r;
-    uint32_t n;
+    const char *peer = conn_get_peer(c);
 
-    (void)bulk;
-    rd_init(&r, body, h->body_len);
-    switch (h->type) {
-    case MSG_BEAT:
-        return reply(l, c, MSG_BEAT, conn_get_peer(c), 0, err);
-    case MSG_DATA:
-        return reply(l, c, MSG_BEAT, "", 0, err);
-    case MSG_FETCH:
-        n = rd_u32(&r);
-        if (rd_done(&r) && n > 0 && n <= MAX_BULK && n % 4 == 0)
-            return reply(l, c, MSG_DATA, "", n, err);
-        return err_set(err, ERR_PROTO, "FETCH of %u bytes", n);
-    default:
+    (void)ctx, (void)bulk;
+    if (h->type == MSG_GAUGE)
+        return gauge_answer(c, h, body, err);
+    if (h->type != MSG_BEAT)
         return err_set(err, ERR_PROTO, "unexpected %s", msg_name(h->type));
-    }
+    return conn_send(c, MSG_BEAT, peer, strlen(peer), NULL, 0, NULL, NULL, err);
 }
 
 static void
@@ -153,8 +87,7 @@ static int
 on_peer(void *ctx, struct conn *c, const struct msg_hello *hello,
         struct err *err)
 {
-    static const struct conn_handlers h = {.on_body = on_asked_body,
-                                           .on_frame = on_asked,
+    static const struct conn_handlers h = {.on_frame = on_asked,
                                            .on_closed = on_peer_closed};
     struct links *l = ctx;
 
@@ -162,7 +95,6 @@ on_peer(void *ctx, struct conn *c, const struct msg_hello *hello,
     if (l->peer) /* its probe may have gone without closing it */
         return err_set(err, ERR_SYS, "another link is being measured");
     l->peer = c;
-    conn_set_limits(c, 64, MAX_BULK);
     conn_set_handlers(c, &h, l);
     return 0;
 }
@@ -204,15 +136,15 @@ links_listen(struct links *l, const char *args)
 static void
 finish(struct links *l, const struct err *why)
 {
-    struct asking *a = &l->a;
-
-    if (!a->busy)
+    if (!l->is_asking)
         return;
-    a->busy = false;
+    l->is_asking = false;
     uv_timer_stop(&l->limit);
-    if (a->conn)
-        forget(a->conn);
-    a->conn = NULL;
+    if (l->conn)
+        forget(l->conn);
+    l->conn = NULL;
+    mem_free(l->gauge);
+    l->gauge = NULL;
     if (l->closing)
         return;
     if (why)
@@ -221,114 +153,31 @@ finish(struct links *l, const struct err *why)
         probe_done("link");
 }
 
-static void
-put(struct asking *a, uint16_t type, const struct buf *body, const void *bulk,
-    uint32_t n)
-{
-    struct err err = ERR_INIT;
-
-    a->sent_ns = clock_now_ns();
-    if (conn_send(a->conn, type, body ? body->data : NULL, body ? body->len : 0,
-                  bulk, n, NULL, NULL, &err) != 0)
-        conn_close(a->conn, false); /* on_lost follows */
-}
-
-static void
-send_bulk(struct links *l, uint32_t n)
-{
-    struct asking *a = &l->a;
-    struct buf body = BUF_INIT(16);
-
-    a->n_bytes = n;
-    if (a->stage == UP) {
-        put(a, MSG_DATA, NULL, l->bulk, n);
-    } else {
-        a->wanted = n;
-        buf_u32(&body, n);
-        put(a, MSG_FETCH, &body, NULL, 0);
-    }
-    buf_release(&body);
-}
-
-static void
-end_rounds(struct links *l)
-{
-    struct asking *a = &l->a;
-
-    sort_i64(a->round_ns, a->n_rounds);
-    a->median_ns = a->round_ns[a->n_rounds / 2];
-    probe_print("rtt_s", "%.9f", (double)a->median_ns / NS_PER_S);
-    probe_print("rtt_min_s", "%.9f", (double)a->round_ns[0] / NS_PER_S);
-    probe_print("seen_as", "%s", a->seen_as);
-    a->stage = UP;
-    send_bulk(l, FIRST_BULK);
-}
-
-/* Small bulks measure delay: sends larger ones until one takes long enough. */
-static void
-end_bulk(struct links *l, int64_t took)
-{
-    struct asking *a = &l->a;
-    int64_t way = took - a->median_ns;
-
-    if (took < BULK_NS && a->n_bytes < MAX_BULK) {
-        send_bulk(l, a->n_bytes * 4);
-        return;
-    }
-    if (way < took / 2)
-        way = took / 2;
-    if (way < 1)
-        way = 1;
-    probe_print(a->stage == UP ? "up_bytes_per_s" : "down_bytes_per_s", "%.0f",
-                (double)a->n_bytes * NS_PER_S / (double)way);
-    if (a->stage == UP) {
-        a->stage = DOWN;
-        send_bulk(l, FIRST_BULK);
-    } else {
-        finish(l, NULL);
-    }
-}
-
-static int
-on_answer_body(void *ctx, struct conn *c, const struct frame_head *h,
-               const void *body, void **bulk, struct err *err)
-{
-    struct links *l = ctx;
-    struct asking *a = &l->a;
-
-    (void)c;
-    (void)body;
-    if (h->type != (a->stage == DOWN ? MSG_DATA : MSG_BEAT) ||
-        h->bulk_len != a->wanted)
-        return err_set(err, ERR_PROTO, "unexpected %s", msg_name(h->type));
-    if (a->wanted)
-        *bulk = l->bulk;
-    return 0;
-}
-
 static int
 on_answer(void *ctx, struct conn *c, const struct frame_head *h,
           const void *body, void *bulk, struct err *err)
 {
     struct links *l = ctx;
-    struct asking *a = &l->a;
-    int64_t now = clock_now_ns();
+    const struct gauge_result *r;
 
-    (void)c;
     (void)bulk;
-    (void)err;
-    if (a->stage != ROUND) {
-        end_bulk(l, now - a->sent_ns);
+    if (h->type != (l->gauge ? MSG_ECHO : MSG_BEAT))
+        return err_set(err, ERR_PROTO, "unexpected %s", msg_name(h->type));
+    if (!l->gauge) {
+        probe_print("seen_as", "%.*s", (int)h->body_len, (const char *)body);
+        l->gauge = gauge_start(c, GAUGE_MAX_BYTES, GAUGE_MAX_BYTES);
         return 0;
     }
-    snprintf(a->seen_as, sizeof a->seen_as, "%.*s", (int)h->body_len,
-             (const char *)body);
-    a->round_ns[a->n_rounds++] = now - a->sent_ns;
-    if (a->n_rounds == ROUNDS ||
-        (a->n_rounds >= MIN_ROUNDS && now - a->begun_ns > ROUNDS_NS))
-        end_rounds(l);
-    else
-        put(a, MSG_BEAT, NULL, NULL, 0);
+    if (gauge_on_echo(l->gauge, h, err) != 0)
+        return -1;
+    r = gauge_get_result(l->gauge);
+    if (!r)
+        return 0;
+    probe_print("rtt_s", "%.9f", r->median_round_trip);
+    probe_print("rtt_min_s", "%.9f", 2 * r->path.latency);
+    probe_print("up_bytes_per_s", "%.0f", r->out_rate);
+    probe_print("down_bytes_per_s", "%.0f", r->in_rate);
+    finish(l, NULL);
     return 0;
 }
 
@@ -338,9 +187,9 @@ on_lost(void *ctx, struct conn *c, const struct err *why)
     struct links *l = ctx;
     struct err e = ERR_INIT;
 
-    if (l->a.conn != c)
+    if (l->conn != c)
         return;
-    l->a.conn = NULL;
+    l->conn = NULL;
     err_set(&e, why->code ? why->code : ERR_SYS, "%s",
             why->code ? why->text : "the connection was closed");
     finish(l, &e);
@@ -349,24 +198,23 @@ on_lost(void *ctx, struct conn *c, const struct err *why)
 static void
 on_connected(void *ctx, struct conn *c, const struct err *why)
 {
-    static const struct conn_handlers h = {
-        .on_body = on_answer_body, .on_frame = on_answer, .on_closed = on_lost};
+    static const struct conn_handlers h = {.on_frame = on_answer,
+                                           .on_closed = on_lost};
     struct links *l = ctx;
 
     if (!c) {
         finish(l, why);
         return;
     }
-    if (!l->a.busy || l->a.conn || l->closing) { /* too late */
+    if (!l->is_asking || l->conn || l->closing) { /* too late */
         conn_close(c, false);
         return;
     }
     conn_get_own_host(c, l->own);
-    l->a.conn = c;
-    l->a.begun_ns = clock_now_ns();
-    conn_set_limits(c, 64, MAX_BULK);
+    l->conn = c;
     conn_set_handlers(c, &h, l);
-    put(&l->a, MSG_BEAT, NULL, NULL, 0);
+    if (conn_send_type(c, MSG_BEAT) != 0)
+        conn_close(c, false); /* on_lost follows */
 }
 
 static void
@@ -386,12 +234,12 @@ links_connect(struct links *l, const char *args)
     struct err err = ERR_INIT;
     char host[64];
 
-    if (l->a.busy || l->a.conn) {
+    if (l->is_asking) {
         err_set(&err, ERR_SYS, "another link is being measured");
         probe_failed("link", &err);
         return;
     }
-    l->a = (struct asking){.busy = true};
+    l->is_asking = true;
     uv_timer_start(&l->limit, on_limit, LIMIT_MS, 0);
     to.host = host;
     if (parse(args, host, &to.port, &to.how, &err) != 0 ||
@@ -455,18 +303,9 @@ links_new(uv_loop_t *loop, const struct join *j, struct err *err)
 {
     struct links *l = mem_alloc(1, sizeof *l);
 
-    if (l)
-        l->bulk = mem_alloc(MAX_BULK, 1);
-    if (!l || !l->bulk) {
-        mem_free(l);
+    if (!l) {
         err_nomem(err);
         return NULL;
-    }
-    /* Random bytes, so that nothing on the path can compress them. */
-    for (uint32_t i = 0; i < MAX_BULK / 8; i++) {
-        uint64_t word = rng_hash(i, 0, 0);
-
-        memcpy(l->bulk + 8 * (size_t)i, &word, sizeof word);
     }
     l->loop = loop;
     l->join = j;
@@ -489,8 +328,5 @@ links_close(struct links *l)
 void
 links_free(struct links *l)
 {
-    if (!l)
-        return;
-    mem_free(l->bulk);
     mem_free(l);
 }

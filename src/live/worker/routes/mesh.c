@@ -150,15 +150,15 @@ on_body(void *ctx, struct conn *c, const struct frame_head *h, const void *body,
 static int
 on_echo(struct edge *e, const struct frame_head *h, struct err *err)
 {
-    const struct msg_path *path;
+    const struct gauge_result *r;
 
     if (gauge_on_echo(e->gauge, h, err) != 0)
         return -1;
-    path = gauge_get_path(e->gauge);
-    if (!path)
+    r = gauge_get_result(e->gauge);
+    if (!r)
         return 0;
     report(e,
-           &(struct msg_linked){.state = MSG_LINKED_MEASURED, .path = *path});
+           &(struct msg_linked){.state = MSG_LINKED_MEASURED, .path = r->path});
     mem_free(e->gauge);
     e->gauge = NULL;
     return 0;
@@ -357,7 +357,7 @@ mesh_on_order(struct mesh *m, struct conn *up, const struct frame_head *h,
     if (o.verb == MSG_LINK_CLOSE)
         give_up(e, false);
     else if (e->conn && !e->dials && !e->gauge)
-        e->gauge = gauge_start(e->conn, GAUGE_MAX_BYTES);
+        e->gauge = gauge_start(e->conn, GAUGE_MAX_BYTES, GAUGE_MAX_BYTES);
     else
         return refuse(h, err);
     return 0;
