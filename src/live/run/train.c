@@ -154,7 +154,8 @@ close_all(struct running *r)
         uv_close((uv_handle_t *)&r->signal[i], NULL);
     if (r->coordinator)
         coordinator_close(r->coordinator);
-    uv_run(&r->loop, UV_RUN_DEFAULT);
+    while (uv_run(&r->loop, UV_RUN_DEFAULT) != 0)
+        ; /* a pending uv_stop ends uv_run early */
 }
 
 /* Runs the loop until it is known how the training has ended. */
