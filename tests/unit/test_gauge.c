@@ -66,7 +66,7 @@ answer(struct gauge *g, uint32_t bytes)
 }
 
 static struct gauge_result
-measure(uint32_t in_bytes)
+measure(uint32_t out_bytes, uint32_t in_bytes)
 {
     struct gauge_result r;
     struct gauge *g;
@@ -74,7 +74,7 @@ measure(uint32_t in_bytes)
     now = 0;
     out_empty = in_empty = -100;
     n_echoes = 0;
-    g = gauge_start(NULL, GAUGE_MAX_BYTES, in_bytes);
+    g = gauge_start(NULL, out_bytes, in_bytes);
     ok(answer(g, 4) != 0, "an ECHO of another size is refused");
     for (size_t i = 0; i < n_echoes; i++) {
         now = fmax(now + 1e-6, echo[i].at);
@@ -98,7 +98,7 @@ rate_is(double rate, double mbit, const char *what)
 static void
 test_scene(void)
 {
-    struct gauge_result r = measure(GAUGE_MAX_BYTES);
+    struct gauge_result r = measure(GAUGE_MAX_BYTES, GAUGE_MAX_BYTES);
 
     rate_is(r.path.rate, fmin(scene->out_mbit, scene->in_mbit), "path");
     rate_is(r.out_rate, scene->out_mbit, "out");
@@ -107,7 +107,7 @@ test_scene(void)
     ok(fabs(r.median_round_trip - 2 * scene->delay) < 2e-3,
        "so is the median round trip");
     ok(now < scene->most_seconds, "that takes %.2f s", now);
-    r = measure(0);
+    r = measure(GAUGE_MAX_BYTES, 0);
     rate_is(r.path.rate, scene->out_mbit, "only out");
     ok(r.in_rate == WIRE_MAX_RATE, "the other direction is left out");
 }
@@ -124,5 +124,7 @@ main(void)
 
     for (scene = scenes; scene < scenes + ARRAY_LEN(scenes); scene++)
         test_scene();
+    scene = &(struct scene){10000, 10000, 5e-5, 0, 0};
+    rate_is(measure(6 * GAUGE_MAX_BYTES, 0).out_rate, 10000, "with more bytes");
     return done();
 }

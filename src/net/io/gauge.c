@@ -106,8 +106,11 @@ fill_window(struct gauge *g)
     const struct train *t = &g->train;
 
     while (t->in_flight < t->window && t->bytes < g->max_bytes[g->stage] &&
-           t->n_sent < MAX_PROBES)
-        send_probe(g, MIN_PROBE + t->bytes / PROBE_PART);
+           t->n_sent < MAX_PROBES) {
+        uint32_t bytes = MIN_PROBE + t->bytes / PROBE_PART;
+
+        send_probe(g, bytes < WIRE_MAX_FILLING ? bytes : WIRE_MAX_FILLING);
+    }
 }
 
 /* Returns the slope of the upper convex hull at half of the time.  The first

@@ -23,10 +23,10 @@ struct gauge_result {
     uint64_t n_sent;          /* bytes of filling that this end has sent */
 };
 
-/* Sends the first GAUGE.  The sizes are at most GAUGE_MAX_BYTES, and an
- * in_bytes of 0 leaves that direction out.  Free the gauge with mem_free.  Any
- * failure of these functions to allocate or send closes the connection; this
- * one may return NULL then. */
+/* Sends the first GAUGE.  The sizes limit the two directions, and an in_bytes
+ * of 0 leaves that one out.  Free the gauge with mem_free.  Any failure of
+ * these functions to allocate or send closes the connection; this one may
+ * return NULL then. */
 struct gauge *gauge_start(struct conn *c, uint32_t out_bytes,
                           uint32_t in_bytes);
 int gauge_on_echo(struct gauge *g, const struct frame_head *h, struct err *err);

@@ -12,6 +12,8 @@
 #include <stdio.h>
 #include <string.h>
 
+/* Users compare the figures also of links beyond GAUGE_PRECISE_RATE. */
+#define MAX_BYTES  (6 * GAUGE_MAX_BYTES)
 #define LIMIT_MS   12000 /* for the whole measurement */
 #define CONNECT_MS 6000
 
@@ -165,7 +167,7 @@ on_answer(void *ctx, struct conn *c, const struct frame_head *h,
         return err_set(err, ERR_PROTO, "unexpected %s", msg_name(h->type));
     if (!l->gauge) {
         probe_print("seen_as", "%.*s", (int)h->body_len, (const char *)body);
-        l->gauge = gauge_start(c, GAUGE_MAX_BYTES, GAUGE_MAX_BYTES);
+        l->gauge = gauge_start(c, MAX_BYTES, MAX_BYTES);
         return 0;
     }
     if (gauge_on_echo(l->gauge, h, err) != 0)
