@@ -46,7 +46,7 @@ count_round(struct balance *b, const struct part *largest, double round_ns)
 
     round_ns =
         fmin(round_ns, PAUSE * (cost_time(&largest->cost, largest->order) +
-                                machines_get_usual_loss(b)));
+                                machines_get_usual_waste(b)));
     probe->n_counted++;
     probe->spent_ns += round_ns;
     probe->at_stake_ns += round_ns - best_ns;
@@ -174,7 +174,8 @@ probe_choose(struct balance *b)
     uint32_t n;
 
     /* Shares must not freeze in the middle of a probe. */
-    if (!b->probes || l->freeze > 0 || l->window > 0 || !rest_is_possible(b))
+    if (b->version < BALANCE_PROBES || l->freeze > 0 || l->window > 0 ||
+        !rest_is_possible(b))
         return 0;
     n = lockstep_collect(b, COST_FEW, &goal);
     if (n < 2)
