@@ -63,9 +63,9 @@ msg_put_result(struct buf *b, const struct msg_result *m)
     buf_u64(b, m->samples);
     buf_i64(b, m->held_ns);
     buf_u64(b, m->n_notes);
-    buf_u32(b, m->way.steps);
-    buf_u32(b, m->way.bits);
-    buf_u32(b, m->way.overlap);
+    buf_u32(b, m->sync.steps);
+    buf_u32(b, m->sync.bits);
+    buf_u32(b, m->sync.overlap);
     msg_put_round(b, &m->round);
     buf_u32(b, m->n_members);
     buf_u32(b, m->n_tensors);
@@ -151,9 +151,9 @@ msg_get_result(struct msg_result *m, const void *p, size_t n, struct err *err)
     m->samples = in_u64(&in, "samples", 0, INT64_MAX);
     m->held_ns = in_time(&in, "held");
     m->n_notes = in_u64(&in, "notes", 0, FRAME_MAX_BULK);
-    m->way.steps = rd_u32(&in.r);
-    m->way.bits = in_u32(&in, "bits", 0, 32);
-    m->way.overlap = rd_u32(&in.r);
+    m->sync.steps = rd_u32(&in.r);
+    m->sync.bits = in_u32(&in, "bits", 0, 32);
+    m->sync.overlap = rd_u32(&in.r);
     m->round = msg_read_round(&in);
     m->n_members = in_u32(&in, "members", 0, WIRE_MAX_MEMBERS);
     m->n_tensors = in_u32(&in, "tensors", 1, WIRE_MAX_TENSORS);

@@ -62,8 +62,8 @@ struct msg_member {
     uint64_t n_note;
 };
 
-/* How the policy wants the members to exchange from now on. */
-struct msg_way {
+/* The sync interval and the compression that the policy wants from now on. */
+struct msg_sync {
     uint32_t steps; /* of the optimizer for each STEP; 0: it is not told */
     uint32_t bits, overlap; /* as in RELEASE */
 };
@@ -74,7 +74,7 @@ struct msg_result {
     uint64_t version, samples; /* of the run, as a checkpoint has them */
     int64_t held_ns;           /* the call has waited for those of others */
     uint64_t n_notes;
-    struct msg_way way;
+    struct msg_sync sync;
     struct msg_round round; /* for the next call */
     uint32_t n_members, n_tensors;
     struct rd members;

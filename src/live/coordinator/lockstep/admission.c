@@ -124,14 +124,14 @@ get_price(const struct worker_slot *w)
 {
     const struct coordinator *co = w->coordinator;
     struct price p = {.state_s = admission_time_state(w)};
-    struct msg_way way = lockstep_get_way(co);
+    struct msg_sync sync = lockstep_get_sync(co);
 
     EACH_MEMBER (member, co)
         p.rate = fmax(p.rate, get_rate(w, member->rank));
     p.exchange_s = time_exchange(w, p.rate);
     p.timing_s =
-        TIMED_EXCHANGES * fmax(0, count_exchanged_bytes(w, way.bits) / p.rate -
-                                      way.steps * p.exchange_s);
+        TIMED_EXCHANGES * fmax(0, count_exchanged_bytes(w, sync.bits) / p.rate -
+                                      sync.steps * p.exchange_s);
     p.state_s = fmax(p.state_s, (double)lockstep_get_state_bytes(co) /
                                     get_rate(w, co->lead));
     return p;
@@ -164,7 +164,7 @@ admission_count_step(struct coordinator *co)
 {
     struct run_newcomers *r = &co->lockstep.newcomers;
     const struct gain_step *step = &co->lockstep.gain.meter.step;
-    double n_steps = lockstep_get_way(co).steps;
+    double n_steps = lockstep_get_sync(co).steps;
     uint32_t n_members = lockstep_count_members(co);
 
     EACH_MEMBER (w, co)
@@ -351,7 +351,7 @@ admission_judge_exchange(const struct worker_slot *w, double seconds)
     if (seconds <= SHORT_TRY_S || co->lockstep.newcomers.steps.n == 0 ||
         !may_be_refused(w) || may_train_alone(w))
         return 0;
-    rate = count_exchanged_bytes(w, lockstep_get_way(co).bits) / seconds;
+    rate = count_exchanged_bytes(w, lockstep_get_sync(co).bits) / seconds;
     return time_exchange(w, rate) > FAR_LONGER * admission_time_step(co) ? rate
                                                                          : 0;
 }

@@ -148,7 +148,7 @@ lockstep_has_work(const struct worker_slot *w)
 void
 lockstep_describe_order(const struct worker_slot *w, struct events *e)
 {
-    events_uint(e, "steps", w->lockstep.way.steps);
+    events_uint(e, "steps", w->lockstep.sync.steps);
 }
 
 int

@@ -122,7 +122,7 @@ struct slot_lockstep {
     bool rests;              /* the policy wants none for it */
     int64_t least_pause_ns;  /* that it wants for that rest */
     double last_share; /* samples of its last mini-batch, or whole window */
-    struct msg_way way;
+    struct msg_sync sync;
     /* Its time on the link since its last STEP, as its last call has told. */
     int64_t link_ns;
     int64_t notes_ns;            /* the part of the calls that had only notes */
@@ -395,9 +395,9 @@ int lockstep_check_room(const struct coordinator *co, uint64_t total,
                         struct err *err);
 /* Fails the run with that error, after a last checkpoint. */
 void lockstep_require_room(struct coordinator *co, uint64_t total);
-/* The most steps and overlap and the fewest bits that the policy wants for a
- * member. */
-struct msg_way lockstep_get_way(const struct coordinator *co);
+/* The longest sync interval and overlap, and the fewest bits, that the policy
+ * wants for any member. */
+struct msg_sync lockstep_get_sync(const struct coordinator *co);
 uint32_t lockstep_get_share(const struct worker_slot *w, uint32_t n_members);
 /* The worker's program had no memory for a share of so many samples. */
 void lockstep_limit_share(struct worker_slot *w, uint64_t samples);

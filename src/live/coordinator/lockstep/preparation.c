@@ -40,7 +40,7 @@ has_fallen_behind(const struct worker_slot *w)
            clock_now_ns() - s->called_ns > SOON_NS &&
            w->model->ledger.steps - s->newcomer.asked_steps >
                (uint64_t)SOON_EXCHANGES *
-                   lockstep_get_way(w->coordinator).steps;
+                   lockstep_get_sync(w->coordinator).steps;
 }
 
 void

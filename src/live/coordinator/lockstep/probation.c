@@ -111,7 +111,7 @@ check_program(struct worker_slot *w, int64_t now_ns)
              clock_seconds(w->stall.delay_ns));
     double limit_s = fmax(admission_time_state(w),
                           SILENT_S + SILENT_STEPS * admission_time_step(co) *
-                                         lockstep_get_way(co).steps);
+                                         lockstep_get_sync(co).steps);
 
     if (!lead->has_called || co->lockstep.stop.asked_ns ||
         idle_s <= ldexp(limit_s, w->lockstep.rank.n_let_go) ||

@@ -137,7 +137,7 @@ put_body(struct worker_slot *w, const struct result *r)
         .held_ns = clock_now_ns() - w->lockstep.called_ns -
                    w->lockstep.routes.moving_ns,
         .n_notes = r->notes ? r->notes->n : 0,
-        .way = r->has_members ? lockstep_get_way(co) : (struct msg_way){0},
+        .sync = r->has_members ? lockstep_get_sync(co) : (struct msg_sync){0},
         .round = get_round(co, r),
         .n_members = r->has_members ? lockstep_count_members(co) : 0,
         .n_tensors = (uint32_t)co->model->t->n};

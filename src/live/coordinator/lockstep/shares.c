@@ -309,7 +309,7 @@ accumulates(const struct coordinator *co)
     const struct msg_collect *m = &lead->lockstep.call;
 
     if (lead->sums.iterations < 2)
-        return m->batches > lockstep_get_way(co).steps;
+        return m->batches > lockstep_get_sync(co).steps;
     return co->lockstep.last_step.steps + m->batches > m->steps;
 }
 
@@ -399,29 +399,29 @@ lockstep_take(struct worker_slot *w, const struct policy_host_release *how,
     if (how->is_trial)
         trials_claim(&w->coordinator->lockstep.trials, TRIAL_OF_POLICY,
                      w->program.ahead);
-    w->lockstep.way = (struct msg_way){how->steps, how->bits, how->overlap};
+    w->lockstep.sync = (struct msg_sync){how->steps, how->bits, how->overlap};
     return 0;
 }
 
-struct msg_way
-lockstep_get_way(const struct coordinator *co)
+struct msg_sync
+lockstep_get_sync(const struct coordinator *co)
 {
-    struct msg_way way = {.steps = 1};
+    struct msg_sync sync = {.steps = 1};
 
     for (const struct worker_slot *w = co->slot; w < co->slot + co->n_slots;
          w++) {
-        const struct msg_way *own = &w->lockstep.way;
+        const struct msg_sync *own = &w->lockstep.sync;
 
         if (!w->lockstep.is_member)
             continue;
-        if (own->steps > way.steps)
-            way.steps = own->steps;
-        if (own->overlap > way.overlap)
-            way.overlap = own->overlap;
-        if (own->bits > 0 && (way.bits == 0 || own->bits < way.bits))
-            way.bits = own->bits;
+        if (own->steps > sync.steps)
+            sync.steps = own->steps;
+        if (own->overlap > sync.overlap)
+            sync.overlap = own->overlap;
+        if (own->bits > 0 && (sync.bits == 0 || own->bits < sync.bits))
+            sync.bits = own->bits;
     }
-    return way;
+    return sync;
 }
 
 /* What the shares add up to.  Only policy and planner know how many whole

@@ -53,7 +53,7 @@ lockstep_judge_report(struct coordinator *co, const struct msg_report *m)
 static bool
 is_compressed(const struct coordinator *co)
 {
-    uint32_t bits = lockstep_get_way(co).bits;
+    uint32_t bits = lockstep_get_sync(co).bits;
 
     return codecs_get_spec(co->c.job, CODEC_PUSH, bits).kind != CODEC_NONE ||
            codecs_get_spec(co->c.job, CODEC_PULL, bits).kind != CODEC_NONE;

@@ -25,11 +25,11 @@ is_open(const struct coordinator *co)
 bool
 windows_are_planned(const struct coordinator *co)
 {
-    struct msg_way way = lockstep_get_way(co);
+    struct msg_sync sync = lockstep_get_sync(co);
 
     return co->slot[co->lead].lockstep.window.is_allowed &&
-           !co->lockstep.keeps_members && way.steps == 1 && way.overlap == 0 &&
-           lockstep_count_members(co) > 1;
+           !co->lockstep.keeps_members && sync.steps == 1 &&
+           sync.overlap == 0 && lockstep_count_members(co) > 1;
 }
 
 bool

@@ -52,7 +52,7 @@ routes_count_bytes(struct coordinator *co, uint32_t bits, struct err *err)
 {
     struct run_costs *c = &co->lockstep.routes.costs;
     uint64_t n_narrow = co->slot[co->lead].lockstep.call.traffic.n_narrow;
-    bool has_moves = lockstep_get_way(co).steps > 1;
+    bool has_moves = lockstep_get_sync(co).steps > 1;
 
     if (count_bytes(co, 0, n_narrow, &c->exact_bytes, err) != 0)
         return -1;
@@ -287,7 +287,7 @@ routes_check_forecast(struct coordinator *co)
 static bool
 is_sum_empty(const struct coordinator *co)
 {
-    if (lockstep_get_way(co).steps == 1)
+    if (lockstep_get_sync(co).steps == 1)
         return false;
     EACH_MEMBER (w, co)
         if (w->lockstep.has_called && msg_has_tensors(&w->lockstep.call))

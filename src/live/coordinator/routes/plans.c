@@ -147,7 +147,7 @@ does_plan_fit(const struct coordinator *co, uint32_t bits)
         if (w->lockstep.routes.is_shared != lockstep_shares_sum(w))
             return false;
     return routes_have_members(co) && r->planned.bits == bits &&
-           r->planned.has_moves == (lockstep_get_way(co).steps > 1) &&
+           r->planned.has_moves == (lockstep_get_sync(co).steps > 1) &&
            r->planned.trusts_none == r->wait.trusts_none &&
            r->planned.survey_version == survey_get_version(co);
 }
@@ -164,7 +164,7 @@ routes_update_plan(struct coordinator *co, uint32_t bits, struct err *err)
     r->planned.survey_version = survey_get_version(co);
     r->planned.n_members = lockstep_count_members(co);
     r->planned.bits = bits;
-    r->planned.has_moves = lockstep_get_way(co).steps > 1;
+    r->planned.has_moves = lockstep_get_sync(co).steps > 1;
     r->planned.trusts_none = r->wait.trusts_none;
     survey_map_release(&r->map);
     sum_plan_release(&r->plan);

@@ -82,7 +82,7 @@ open_round(struct coordinator *co, bool is_second)
 {
     struct run_routes *r = &co->lockstep.routes;
     struct msg_round round = {get_status(co).round.id + 1, r->n_sums,
-                              lockstep_get_way(co).bits, is_second};
+                              lockstep_get_sync(co).bits, is_second};
     struct err err = ERR_INIT;
 
     routes_end_round(co, false);

@@ -17,7 +17,7 @@ sum(struct coordinator *co, struct result *r)
                                             EBSP_COLLECT_MOVES
                                         ? EBSP_PUSH_DELTA
                                         : EBSP_PUSH_GRADIENT,
-                            .bits = lockstep_get_way(co).bits};
+                            .bits = lockstep_get_sync(co).bits};
 
     r->has_sum = lockstep_find_present(co);
     if (!r->has_sum)

@@ -192,8 +192,8 @@ pass_result(struct lockstep *l, struct msg_result *m,
                               .from = m->from,
                               .n_notes = m->n_notes,
                               .transfer_ns = transfer_ns,
-                              .steps = m->way.steps,
-                              .overlap = m->way.overlap};
+                              .steps = m->sync.steps,
+                              .overlap = m->sync.overlap};
     struct buf *arrays = &l->agent->arrays;
     bool is_member = false;
     int state_fd = -1;

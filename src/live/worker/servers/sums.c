@@ -206,7 +206,7 @@ end(void *route, const struct msg_result *m, struct err *err)
     if (m && (m->flags & EBSP_RESULT_OUT))
         range_codec_forget(&s->pushed);
     return m && m->n_members > 0
-               ? range_codec_choose(&s->pushed, m->way.bits, err)
+               ? range_codec_choose(&s->pushed, m->sync.bits, err)
                : 0;
 }
 
