@@ -157,6 +157,13 @@ verdict "the coordinator's common files know no engine and no placement" "$(
         -e '\b(job_is_program|store_is_remote|has_replica)\b' \
         /dev/null "${common[@]}")"
 
+engines='program|lockstep|routes|ddp|servers|peers|stages|models'
+verdict "the coordinator's common headers include no engine and no placement" "$(
+    files 'src/live/coordinator/*.h' |
+        matches -vE "^src/live/coordinator/($engines)/" |
+        while read -r header; do includes "$header"; done |
+        matches -E " \"live/coordinator/($engines)/")"
+
 mapfile -t others < <(files 'src/live/coordinator/*.[ch]' | matches -v '/slot_state[.]c$')
 state='(\b[vw]->|slot->|slot\[[^]]*\][.])state'
 verdict "only slot_set_state changes a rank's state, and states have no order" "$(

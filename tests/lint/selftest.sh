@@ -75,6 +75,8 @@ red layers "not written from src/" src/base/b.c '#include "a.h"'
 red layers "not written from src/" src/base/b.c '#include "../base/a.h"'
 red layers "src/live/coordinator/b.c:2:int b = w->program" src/live/coordinator/b.c \
     'int b = w->program.steps;'
+red layers "src/live/coordinator/b.h 2" src/live/coordinator/b.h \
+    '#include "live/coordinator/lockstep/b.h"'
 for line in 'lead->state = SLOT_CUT;' 'co->slot[i].state = next;' 'b = s <= SLOT_CUT;'; do
     red layers "b.c:2:$line" src/live/coordinator/lockstep/b.c "$line"
 done

@@ -14,6 +14,7 @@
 
 /* A slot's address also stands for its connection. */
 static struct worker_slot slot[N];
+static struct slot_lockstep lockstep[N];
 static uint32_t n_slots = 6;
 static struct coordinator co;
 static const char *hosts = "aabbct"; /* t is behind a tunnel */
@@ -162,6 +163,7 @@ begin(unsigned deaf_ranks, unsigned mute_ranks)
 
     survey_release(&co);
     memset(slot, 0, sizeof slot);
+    memset(lockstep, 0, sizeof lockstep);
     co = (struct coordinator){.c = {.starter = &starter,
                                     .policy = &policy,
                                     .emulation = &emulation,
@@ -175,12 +177,13 @@ begin(unsigned deaf_ranks, unsigned mute_ranks)
     for (uint32_t i = 0; i < n_slots; i++) {
         slot[i].coordinator = &co;
         slot[i].rank = i;
+        slot[i].lockstep = &lockstep[i];
         *slot[i].host = hosts[i];
     }
     EACH_SLOT (w, &co) {
         w->conn = (struct conn *)w;
         w->address = coordinator_get_address(&co, w->conn);
-        w->lockstep.is_member = true;
+        w->lockstep->is_member = true;
         survey_on_attach(w);
     }
     deliver();
@@ -229,11 +232,11 @@ test_changes(void)
        "that is one break, and nobody waits");
     pass(3);
     map_is(all, "they connect again");
-    slot[0].lockstep.is_member = false;
+    slot[0].lockstep->is_member = false;
     ok(survey_is_connecting(&co), "the sums wait for a new head");
     deliver();
     map_is("1@100 23@100-1 4@10-1-2 5@100-1-2-4", "it has its host's rate");
-    slot[0].lockstep.is_member = true;
+    slot[0].lockstep->is_member = true;
     ok(!survey_is_connecting(&co), "a head that returns has its connections");
     slot[2].has_link = true;
     pass(1);
@@ -250,8 +253,8 @@ test_firewalls(void)
     pass(1000);
     ok(n_dials >= 5 && n_dials <= 5 * 9, "the pauses grow: %u tries", n_dials);
     slot[0].conn = NULL;
-    slot[0].lockstep.is_member = slot[2].lockstep.is_member =
-        slot[3].lockstep.is_member = false;
+    slot[0].lockstep->is_member = slot[2].lockstep->is_member =
+        slot[3].lockstep->is_member = false;
     ok(!survey_is_connecting(&co), "a new head waits at no known firewall");
     deliver();
 }
@@ -332,13 +335,13 @@ test_renewal(void)
     renew(SURVEY_ALL);
     ok(is_map_right() && !survey_is_renewing(&co),
        "a cable and a path have become slower");
-    slot[2].lockstep.is_member = false;
-    slot[2].lockstep.has_rested = true;
+    slot[2].lockstep->is_member = false;
+    slot[2].lockstep->has_rested = true;
     pass(1);
     ok(!survey_renew(&co, SURVEY_BACK_FROM_REST),
        "a resting host is left alone");
-    slot[2].lockstep.is_member = true;
-    slot[2].lockstep.has_rested = false;
+    slot[2].lockstep->is_member = true;
+    slot[2].lockstep->has_rested = false;
     rate[2] = rate[0];
     pass(1);
     renew(SURVEY_BACK_FROM_REST);

@@ -262,6 +262,14 @@ driver_get_model(void *ctx, uint32_t model)
     return ledger_describe_model(&co->model[model].ledger);
 }
 
+static int
+driver_exchange(void *ctx, struct exchange *x, struct err *err)
+{
+    struct coordinator *co = ctx;
+
+    return co->placement->exchange(co, x, err);
+}
+
 const struct policy_host_driver coordinator_driver = {
     .add = driver_add,
     .retain = driver_retain,
@@ -272,7 +280,7 @@ const struct policy_host_driver coordinator_driver = {
     .release = driver_release,
     .mix = mixing_run,
     .add_shared = shared_add,
-    .exchange = peering_start,
+    .exchange = driver_exchange,
     .timer = driver_timer,
     .note = driver_note,
     .get_progress = driver_get_progress,

@@ -7,8 +7,10 @@
 #include "core/job/models/models.h"
 #include "core/ledger/stages.h"
 #include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/network/step_thread.h"
 #include "live/coordinator/waits/waits.h"
 #include "net/wire/msg_joiner.h"
+#include "net/wire/msg_servers.h"
 
 #include <string.h>
 
@@ -228,8 +230,6 @@ load(struct coordinator *co, struct err *err)
     if (!co->model)
         return err_nomem(err);
     co->n_models = n_models;
-    if (co->engine->load(co, err) != 0)
-        return -1;
     co->waits = waits_new(co->n_slots);
     co->slot = co->waits ? mem_alloc(co->n_slots, sizeof *co->slot) : NULL;
     if (!co->slot)
@@ -240,7 +240,7 @@ load(struct coordinator *co, struct err *err)
         co->slot[i].rank = co->slot[i].order.rank = i;
         co->slot[i].shared = SHM_NONE;
     }
-    return 0;
+    return co->engine->load(co, err);
 }
 
 static int
@@ -381,6 +381,25 @@ const struct err *
 coordinator_get_failure(const struct coordinator *co)
 {
     return &co->state.failure;
+}
+
+bool
+coordinator_lacks_saver(const struct coordinator *co)
+{
+    return co->lacks_saver && co->state.concluded && !co->state.hasty &&
+           co->model->saved.path && trained_model_count_unsaved(co->model) == 0;
+}
+
+bool
+coordinator_is_past_first_training(const struct coordinator *co)
+{
+    return co->model->earlier_trainings > 0;
+}
+
+bool
+coordinator_wants_lockstep(const struct coordinator *co)
+{
+    return co->wants_lockstep;
 }
 
 void

@@ -42,20 +42,16 @@
 #include "core/policy/host.h"
 #include "core/policy/lib.h"
 #include "core/rundir/events.h"
+#include "core/rundir/gain.h"
 #include "core/rundir/verdict.h"
 #include "live/coordinator/coordinator.h"
 #include "live/coordinator/engine.h"
 #include "live/coordinator/joiners/joiners.h"
 #include "live/coordinator/liars/liars.h"
 #include "live/coordinator/link_meter.h"
-#include "live/coordinator/lockstep/lockstep.h"
-#include "live/coordinator/network/step_thread.h"
 #include "live/coordinator/outage.h"
-#include "live/coordinator/peers/peering.h"
 #include "live/coordinator/placement.h"
-#include "live/coordinator/program/program.h"
 #include "live/coordinator/recurrence.h"
-#include "live/coordinator/servers/servers.h"
 #include "live/coordinator/shared/shared.h"
 #include "live/coordinator/silence.h"
 #include "live/coordinator/slot_state.h"
@@ -172,14 +168,12 @@ struct worker_slot {
     bool has_bye;
     struct msg_bye bye; /* sum over the rank's processes */
 
-    /* Only the folder of an engine or a placement uses its member here. */
-    struct slot_program program;
-    struct slot_lockstep lockstep;
-    struct slot_blobs blobs;
-    struct slot_needs needs;
-    struct slot_peering peering;
+    /* Each of these belongs to the folder of an engine or a placement, and is
+     * NULL in a run without that. */
+    struct slot_program *program;
+    struct slot_lockstep *lockstep;
+    struct slot_peering *peering;
     uint64_t ranges; /* bits of the servers that have their part of the push */
-    struct slot_missing missing;
 };
 
 struct coordinator {
@@ -260,17 +254,25 @@ struct coordinator {
     void *news_ctx;
     bool log_lost; /* the event stream failed, and a warning was logged */
 
-    /* Only the folder of an engine or a placement uses its member here. */
-    struct run_program program;
-    struct run_lockstep lockstep;
     struct gain gain;       /* the engine's latest estimate */
     struct verdict verdict; /* what the engine has found in this session */
+    bool wants_lockstep;    /* see coordinator_wants_lockstep */
+    bool lacks_saver; /* a program's lead was lost, and no other took over */
+
+    /* Each of these belongs to the folder of an engine or a placement, and is
+     * NULL in a run without that. */
+    struct run_program *program;
+    struct run_lockstep *lockstep;
     struct param_servers *servers;
-    struct run_peering peering;
-    struct survey *survey; /* NULL: the run has made none */
+    struct run_peering *peering;
+    struct survey *survey;
     struct run_stages *stages;
     struct run_models *models;
 };
+
+#define EACH_SLOT(w, co)                                                       \
+    for (struct worker_slot * (w) = (co)->slot;                                \
+         (w) < (co)->slot + (co)->n_slots; (w)++)
 
 static inline const struct faults *
 coordinator_faults(const struct coordinator *co)

@@ -20,8 +20,8 @@ struct policy_host_release;
 struct engine_ops {
     /* ---- the run ---- */
 
-    /* Initializes the models, and loads them: from the job, or from a
-     * checkpoint. */
+    /* Allocates the engine's state for the run and for each slot.  Initializes
+     * the models, and loads them: from the job, or from a checkpoint. */
     int (*load)(struct coordinator *co, struct err *err);
     /* Sets up the rest, once the checkpoint writers exist. */
     int (*open)(struct coordinator *co, struct err *err);

@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "base/str.h"
 #include "live/coordinator/coordinator_impl.h"
+#include "net/wire/msg_servers.h"
 
 #include <string.h>
 

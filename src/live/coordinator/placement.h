@@ -12,6 +12,7 @@
 
 struct checkpoint_state;
 struct conn;
+struct exchange;
 struct msg_hello;
 struct msg_order;
 struct params;
@@ -72,6 +73,8 @@ struct placement_ops {
     void (*on_tick)(struct coordinator *co, int64_t now_ns);
     /* Optional.  True: it measures links, and probes would disturb that. */
     bool (*is_measuring)(const struct coordinator *co);
+    /* Optional.  The longest time for which the training may pause for that. */
+    int64_t (*get_pause_left)(const struct coordinator *co);
     /* Optional.  Ends the run if all mini-batches are done, and returns true
      * then.  Without this entry `start_due` has to end the run. */
     bool (*end_if_done)(struct coordinator *co);
@@ -145,6 +148,9 @@ struct placement_ops {
     void (*on_add)(struct worker_slot *w, double weight);
     void (*on_drop)(struct worker_slot *w);
     void (*on_commit)(struct coordinator *co); /* after ledger_commit */
+    /* Only under a decentralized policy: policy_host_driver.exchange. */
+    int (*exchange)(struct coordinator *co, struct exchange *x,
+                    struct err *err);
     /* Optional, only in lockstep.  The members have made a call that is no
      * state: has their tensors added up, and says so in the result. */
     void (*sum)(struct coordinator *co, struct result *r);
@@ -153,6 +159,8 @@ struct placement_ops {
     bool (*has_routes)(const struct coordinator *co);
     /* Optional.  The value of "routes" in summary.json, borrowed; or NULL. */
     json_t *(*get_routes)(const struct coordinator *co);
+    /* Optional.  The worker whose link holds up the sum for this one. */
+    const struct worker_slot *(*find_bottleneck)(const struct worker_slot *w);
 
     /* ---- gathering the current parameters ---- */
 

@@ -169,7 +169,7 @@ agent_lose_script(struct process *p)
 static const float *
 get_published(void)
 {
-    return (void *)rig.co->lockstep.shared.base;
+    return (void *)rig.co->lockstep->shared.base;
 }
 
 static const float *

@@ -169,7 +169,7 @@ static void
 remove_worker(struct process *p)
 {
     p->is_removed |= coordinator_remove_worker(rig.co, p->rank, NULL) == 0 &&
-                     !rig.co->slot[p->rank].lockstep.rank.is_leaving;
+                     !rig.co->slot[p->rank].lockstep->rank.is_leaving;
 }
 
 static void

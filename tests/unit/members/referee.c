@@ -31,7 +31,7 @@ referee_begin(void)
 uint64_t
 referee_get_occasion(void)
 {
-    return rig.co->lockstep.n_calls + rig.co->lockstep.n_entries;
+    return rig.co->lockstep->n_calls + rig.co->lockstep->n_entries;
 }
 
 static bool
@@ -233,10 +233,10 @@ referee_is_deserted(void)
     const struct coordinator *co = rig.co;
 
     if (co->state.phase != COORDINATOR_TRAINING ||
-        coordinator_count(co, SLOT_REMAINING) != 1 || co->lockstep.lacks_saver)
+        coordinator_count(co, SLOT_REMAINING) != 1 || co->lockstep->lacks_saver)
         return false;
     EACH_SLOT (w, co)
-        if (slot_is(w, SLOT_REMAINING) && w->conn && !w->lockstep.is_member)
+        if (slot_is(w, SLOT_REMAINING) && w->conn && !w->lockstep->is_member)
             return rig.process[w->rank]->agent.has_ended;
     return false;
 }
@@ -244,7 +244,7 @@ referee_is_deserted(void)
 static void
 watch_states(const struct coordinator *co)
 {
-    const struct upload *u = &co->lockstep.state.upload[UPLOAD_OF_CHECKPOINT];
+    const struct upload *u = &co->lockstep->state.upload[UPLOAD_OF_CHECKPOINT];
     bool *saw = rig.outcome.saw;
 
     saw[SAW_ORPHAN] |= u->is_orphaned;
@@ -252,10 +252,10 @@ watch_states(const struct coordinator *co)
                                  u->in.pace.n_open > 0 &&
                                  u->in.pace.base_ns == 0;
     EACH_SLOT (w, co) {
-        const struct offer *o = &w->blobs.offer;
+        const struct offer *o = &w->lockstep->blobs.offer;
 
         saw[SAW_OVERTAKING] |=
-            restart_get_awaited(co) && w->lockstep.newcomer.seen_state_s > 0;
+            restart_get_awaited(co) && w->lockstep->newcomer.seen_state_s > 0;
         if (!o->blob || blob_is_whole(o->blob))
             continue;
         saw[SAW_RELAYED_STATE] |= o->n_sent > 0;
@@ -272,7 +272,7 @@ referee_check_members(void)
 
     watch_states(co);
     EACH_SLOT (w, co) /* a removal may have waited for a checkpoint */
-        if (w->request == RANK_REMOVED && !w->lockstep.rank.is_leaving &&
+        if (w->request == RANK_REMOVED && !w->lockstep->rank.is_leaving &&
             rig.process[w->rank])
             rig.process[w->rank]->is_removed = true;
     if (co->state.phase != COORDINATOR_TRAINING)
@@ -281,9 +281,9 @@ referee_check_members(void)
         must(w->conn && w->state == SLOT_READY &&
                  policy_host_knows(co->host, w->rank),
              "member %u does not take part", w->rank);
-        must(co->slot[co->lead].lockstep.is_member, "the lead is no member");
-        must(w->lockstep.is_newcomer ||
-                 !co->slot[co->lead].lockstep.is_newcomer,
+        must(co->slot[co->lead].lockstep->is_member, "the lead is no member");
+        must(w->lockstep->is_newcomer ||
+                 !co->slot[co->lead].lockstep->is_newcomer,
              "a newcomer leads although worker %u was there from the start",
              w->rank);
     }
@@ -312,7 +312,7 @@ classify_plan(const struct sum_plan *p, bool is[N_SIGHTS])
 void
 referee_watch_plans(void)
 {
-    const struct run_routes *r = &rig.co->lockstep.routes;
+    const struct run_routes *r = &rig.co->lockstep->routes;
 
     for (int i = 0; r->n_sums > watched.n_sums && i < N_SIGHTS; i++)
         rig.outcome.saw[i] |= watched.is[i];
@@ -346,6 +346,6 @@ referee_check_end(void)
     else
         must(failure->code != ERR_BUG &&
                  (lacks_saver ||
-                  ((rig.costs & COSTS_REST) && rig.co->program.lacks_saver)),
+                  ((rig.costs & COSTS_REST) && rig.co->lacks_saver)),
              "the run fails: %s", failure->text);
 }

@@ -295,7 +295,7 @@ pass_point(void)
     rig.outcome.saw[SAW_RENEWAL] |= survey_is_renewing(rig.co);
     if (rig.co->state.phase == COORDINATOR_STARTING)
         rig.outcome.start_point = rig.outcome.n_points;
-    if (rig.co->lockstep.n_calls == 0)
+    if (rig.co->lockstep->n_calls == 0)
         rig.outcome.step_point = rig.outcome.n_points;
     rig.outcome.n_points++;
 }

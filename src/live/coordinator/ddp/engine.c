@@ -4,14 +4,14 @@
  * carries the gradients and the script keeps its own checkpoints, so no call
  * has tensors, and no worker can enter a run that has begun. */
 #include "live/coordinator/central/central.h"
-#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/lockstep/lockstep.h"
 
 /* A process group needs all of its ranks. */
 static int
 open_engine(struct coordinator *co, struct err *err)
 {
     co->c.job->faults.min_workers = co->c.job->workers;
-    co->lockstep.keeps_members = true;
+    co->lockstep->keeps_members = true;
     return lockstep_open(co, err);
 }
 
@@ -107,7 +107,7 @@ static bool
 have_all_asked(const struct coordinator *co)
 {
     for (uint32_t i = 0; i < co->c.job->workers; i++)
-        if (!co->slot[i].lockstep.has_called)
+        if (!co->slot[i].lockstep->has_called)
             return false;
     return true;
 }
@@ -116,7 +116,7 @@ have_all_asked(const struct coordinator *co)
 static void
 advance(struct coordinator *co)
 {
-    struct run_lockstep *l = &co->lockstep;
+    struct run_lockstep *l = co->lockstep;
     const struct result entry = {.has_members = true};
     uint32_t n = co->c.job->workers;
 

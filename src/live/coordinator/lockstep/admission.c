@@ -6,7 +6,7 @@
 #include "base/clock.h"
 #include "base/str.h"
 #include "core/job/emulation.h"
-#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/lockstep/lockstep.h"
 #include "live/coordinator/scripted.h"
 
 #include <ebsp/policy.h>
@@ -70,7 +70,7 @@ time_download(const struct worker_slot *w)
 {
     double bytes = (double)lockstep_get_state_bytes(w->coordinator);
 
-    return fmax(w->lockstep.newcomer.seen_state_s,
+    return fmax(w->lockstep->newcomer.seen_state_s,
                 is_judged(w) ? bytes / get_rate(w, SURVEY_COORDINATOR) : 0);
 }
 
@@ -78,7 +78,7 @@ double
 admission_time_state(const struct worker_slot *w)
 {
     return isinf(get_rate(w, w->coordinator->lead))
-               ? w->lockstep.newcomer.seen_state_s
+               ? w->lockstep->newcomer.seen_state_s
                : time_download(w);
 }
 
@@ -97,14 +97,16 @@ static double
 count_exchanged_bytes(const struct worker_slot *w, uint32_t bits)
 {
     const struct coordinator *co = w->coordinator;
-    double bytes = co->lockstep.routes.costs.exact_bytes;
+    double bytes = co->lockstep->routes.costs.exact_bytes;
 
-    if (w->needs.push > 0)
-        bytes = fmin(bytes, (double)w->needs.push);
+    if (w->program->needs.push > 0)
+        bytes = fmin(bytes, (double)w->program->needs.push);
     if (bits > 0)
         bytes = fmin(bytes, (double)co->model->t->n_floats * bits / 8);
-    if (w->needs.gradient > 0 && w->needs.gradient < w->needs.push)
-        bytes *= (double)w->needs.gradient / (double)w->needs.push;
+    if (w->program->needs.gradient > 0 &&
+        w->program->needs.gradient < w->program->needs.push)
+        bytes *=
+            (double)w->program->needs.gradient / (double)w->program->needs.push;
     return bytes;
 }
 
@@ -141,7 +143,7 @@ get_price(const struct worker_slot *w)
 static bool
 measure_if_due(struct worker_slot *w)
 {
-    struct slot_newcomer *n = &w->lockstep.newcomer;
+    struct slot_newcomer *n = &w->lockstep->newcomer;
     int64_t now_ns = clock_now_ns();
     bool is_stale = n->admission == ADMISSION_REFUSED &&
                     now_ns - n->measured_ns > n->interval_ns;
@@ -162,13 +164,13 @@ measure_if_due(struct worker_slot *w)
 void
 admission_count_step(struct coordinator *co)
 {
-    struct run_newcomers *r = &co->lockstep.newcomers;
-    const struct gain_step *step = &co->lockstep.gain.meter.step;
+    struct run_newcomers *r = &co->lockstep->newcomers;
+    const struct gain_step *step = &co->lockstep->gain.meter.step;
     double n_steps = lockstep_get_sync(co).steps;
     uint32_t n_members = lockstep_count_members(co);
 
     EACH_MEMBER (w, co)
-        if (w->lockstep.newcomer.is_on_probation) /* it is about to leave */
+        if (w->lockstep->newcomer.is_on_probation) /* it is about to leave */
             return;
     if (n_members != r->n_members)
         r->steps.n = 0;
@@ -184,9 +186,9 @@ static double
 count_steps_left(const struct coordinator *co)
 {
     const struct ledger *l = &co->model->ledger;
-    const struct run_newcomers *r = &co->lockstep.newcomers;
-    uint64_t last_step = co->slot[co->lead].needs.last_step;
-    double done = (double)(l->samples - co->lockstep.began.samples);
+    const struct run_newcomers *r = &co->lockstep->newcomers;
+    uint64_t last_step = co->slot[co->lead].program->needs.last_step;
+    double done = (double)(l->samples - co->lockstep->began.samples);
 
     if (last_step > 0)
         return (double)last_step - (double)l->steps;
@@ -211,7 +213,7 @@ expect_steps_left(const struct coordinator *co)
 double
 admission_time_step(const struct coordinator *co)
 {
-    const struct adaptive_timeout *steps = &co->lockstep.newcomers.steps;
+    const struct adaptive_timeout *steps = &co->lockstep->newcomers.steps;
     const struct checkpoint_state *before = &co->model->before;
 
     if (steps->n > 0)
@@ -230,16 +232,16 @@ admission_time_rest(const struct coordinator *co)
 static bool
 lacks_room(const struct coordinator *co, const struct worker_slot *without)
 {
-    const struct run_lockstep *l = &co->lockstep;
+    const struct run_lockstep *l = co->lockstep;
     uint64_t total = l->total ? l->total : co->c.job->program.model.batch;
     uint64_t room = 0;
 
     EACH_MEMBER (w, co) {
-        uint32_t most = w->lockstep.rank.most;
+        uint32_t most = w->lockstep->rank.most;
 
         if (w == without ||
-            w->lockstep.newcomer.admission == ADMISSION_REFUSED ||
-            w->lockstep.rank.failed_size > 0)
+            w->lockstep->newcomer.admission == ADMISSION_REFUSED ||
+            w->lockstep->rank.failed_size > 0)
             continue;
         room = (l->is_whole ? 0 : room) + most;
         if (most == 0 || (total > 0 && room >= total))
@@ -274,8 +276,8 @@ may_replace_lead(const struct worker_slot *w)
     const struct coordinator *co = w->coordinator;
     const struct worker_slot *lead = &co->slot[co->lead];
 
-    return !w->seat && (w->program.n_cards > 0 || co->c.emulation->slow ||
-                        (lead->program.n_cards == 0 &&
+    return !w->seat && (w->program->n_cards > 0 || co->c.emulation->slow ||
+                        (lead->program->n_cards == 0 &&
                          strcmp(w->hostname, lead->hostname) != 0));
 }
 
@@ -288,16 +290,16 @@ admission_may_let_go(const struct worker_slot *w)
 
     if (lacks_room(co, w))
         return false;
-    return co->lockstep.stop.asked_ns ||
+    return co->lockstep->stop.asked_ns ||
            (may_be_refused(w) &&
-            (w->lockstep.is_newcomer || !may_replace_lead(w) ||
+            (w->lockstep->is_newcomer || !may_replace_lead(w) ||
              count_steps_left(co) >= 0));
 }
 
 void
 admission_put_off(struct worker_slot *w)
 {
-    struct slot_lockstep *s = &w->lockstep;
+    struct slot_lockstep *s = w->lockstep;
 
     s->has_rested = true;
     s->newcomer.admission = ADMISSION_REFUSED;
@@ -313,11 +315,11 @@ admission_put_off(struct worker_slot *w)
 static enum admission
 refuse(struct worker_slot *w, double rate, const char *why)
 {
-    struct slot_newcomer *n = &w->lockstep.newcomer;
-    bool has_rested = w->lockstep.rank.pause_ns > 0;
+    struct slot_newcomer *n = &w->lockstep->newcomer;
+    bool has_rested = w->lockstep->rank.pause_ns > 0;
     char shown[32];
 
-    w->lockstep.has_rested = true;
+    w->lockstep->has_rested = true;
     if (n->interval_ns > 0)
         return ADMISSION_REFUSED;
     /* After a rest the last measurement is old already. */
@@ -337,8 +339,8 @@ may_train_alone(const struct worker_slot *w)
 {
     const struct coordinator *co = w->coordinator;
 
-    return co->slot[co->lead].lockstep.is_newcomer &&
-           co->lockstep.may_hand_over && w->lockstep.rank.pause_ns == 0 &&
+    return co->slot[co->lead].lockstep->is_newcomer &&
+           co->lockstep->may_hand_over && w->lockstep->rank.pause_ns == 0 &&
            may_replace_lead(w);
 }
 
@@ -348,7 +350,7 @@ admission_judge_exchange(const struct worker_slot *w, double seconds)
     const struct coordinator *co = w->coordinator;
     double rate;
 
-    if (seconds <= SHORT_TRY_S || co->lockstep.newcomers.steps.n == 0 ||
+    if (seconds <= SHORT_TRY_S || co->lockstep->newcomers.steps.n == 0 ||
         !may_be_refused(w) || may_train_alone(w))
         return 0;
     rate = count_exchanged_bytes(w, lockstep_get_sync(co).bits) / seconds;
@@ -375,7 +377,7 @@ compare(struct worker_slot *w, const struct price *p)
     const struct coordinator *co = w->coordinator;
     double step_s = admission_time_step(co);
     double entry_s = p->state_s + p->timing_s;
-    double caution = w->lockstep.newcomer.interval_ns > 0 ? HYSTERESIS : 1;
+    double caution = w->lockstep->newcomer.interval_ns > 0 ? HYSTERESIS : 1;
     double saved_s = expect_steps_left(co) * (step_s - p->exchange_s);
     char why[256], cost[32], use[32];
 
@@ -408,21 +410,21 @@ decide(struct worker_slot *w)
     if (!may_be_refused(w))
         return ADMISSION_GRANTED;
     if (measure_if_due(w))
-        return w->lockstep.newcomer.admission;
+        return w->lockstep->newcomer.admission;
     p = get_price(w);
     if (may_train_alone(w))
         p.exchange_s = p.timing_s = 0;
     if (p.state_s + p.timing_s + TRY_EXCHANGES * p.exchange_s < SHORT_TRY_S)
         return ADMISSION_GRANTED;
-    if (w->coordinator->lockstep.newcomers.steps.n < KNOWN_STEPS)
-        return w->lockstep.newcomer.admission;
+    if (w->coordinator->lockstep->newcomers.steps.n < KNOWN_STEPS)
+        return w->lockstep->newcomer.admission;
     return compare(w, &p);
 }
 
 static bool
 is_pausing(const struct worker_slot *w)
 {
-    return clock_now_ns() < w->lockstep.rank.rest_end_ns;
+    return clock_now_ns() < w->lockstep->rank.rest_end_ns;
 }
 
 /* A worker has the name of its host only when it has connected. */
@@ -430,7 +432,7 @@ static bool
 is_starting_beside(const struct worker_slot *other, const struct worker_slot *w)
 {
     const struct coordinator_config *c = &w->coordinator->c;
-    const struct slot_lockstep *s = &other->lockstep;
+    const struct slot_lockstep *s = other->lockstep;
 
     if (other->state == SLOT_EXPECTED)
         return !w->has_link &&
@@ -447,7 +449,7 @@ awaits_neighbours(const struct worker_slot *w)
 {
     double state_s = admission_time_state(w);
     double waited_s =
-        (double)(clock_now_ns() - w->lockstep.called_ns) / NS_PER_S;
+        (double)(clock_now_ns() - w->lockstep->called_ns) / NS_PER_S;
 
     if (state_s < SHARED_STATE_S || waited_s > STARTING_S + state_s)
         return false;
@@ -460,8 +462,8 @@ awaits_neighbours(const struct worker_slot *w)
 void
 admission_judge(struct worker_slot *w)
 {
-    struct slot_newcomer *n = &w->lockstep.newcomer;
-    uint64_t now = 1 + w->coordinator->lockstep.n_calls;
+    struct slot_newcomer *n = &w->lockstep->newcomer;
+    uint64_t now = 1 + w->coordinator->lockstep->n_calls;
     bool was_granted = n->admission == ADMISSION_GRANTED;
 
     if (is_pausing(w) ||
@@ -480,7 +482,7 @@ admission_allows(const struct worker_slot *w)
 {
     return program_is_proven(w->coordinator) && w->state != SLOT_STOPPING &&
            !is_pausing(w) &&
-           (w->lockstep.newcomer.admission == ADMISSION_GRANTED ||
+           (w->lockstep->newcomer.admission == ADMISSION_GRANTED ||
             admission_is_urgent(w->coordinator));
 }
 
@@ -516,24 +518,24 @@ admission_judge_first(struct coordinator *co, bool has_state)
     bool all_stay;
 
     if (!ASK_OPTIONAL(co->placement->has_routes, co) ||
-        (!(co->lockstep.routes.costs.exact_bytes > 0) &&
+        (!(co->lockstep->routes.costs.exact_bytes > 0) &&
          routes_count_bytes(co, 0, NULL) != 0))
         return;
     EACH_MEMBER (w, co)
         if (seems_hopeless(w, has_state)) {
-            w->lockstep.newcomer.admission = ADMISSION_REFUSED;
+            w->lockstep->newcomer.admission = ADMISSION_REFUSED;
             n++;
         }
     all_stay = 2 * n > lockstep_count_members(co) || admission_is_urgent(co);
     EACH_MEMBER (w, co) {
-        if (w->lockstep.newcomer.admission == ADMISSION_REFUSED && !all_stay) {
+        if (w->lockstep->newcomer.admission == ADMISSION_REFUSED && !all_stay) {
             log_warn(co->c.log, "run",
                      "the run begins without worker %u (%s), because its link "
                      "is slow; to train on that machine, make it worker 0",
                      w->rank, w->host);
-            w->lockstep.has_rested = true;
+            w->lockstep->has_rested = true;
             lockstep_dismiss(w, "it rests");
         }
-        w->lockstep.newcomer.admission = ADMISSION_OPEN;
+        w->lockstep->newcomer.admission = ADMISSION_OPEN;
     }
 }

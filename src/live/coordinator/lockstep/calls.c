@@ -3,7 +3,7 @@
  * that counts; a member that has made another one is sent out or fails. */
 #include "base/clock.h"
 #include "base/str.h"
-#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/lockstep/lockstep.h"
 
 #include <string.h>
 
@@ -20,10 +20,10 @@ static bool
 is_complete(const struct coordinator *co)
 {
     EACH_SLOT (w, co)
-        if (w->lockstep.is_member && !w->lockstep.has_called)
+        if (w->lockstep->is_member && !w->lockstep->has_called)
             return false;
     return co->state.phase == COORDINATOR_TRAINING &&
-           get_lead(co)->lockstep.is_member;
+           get_lead(co)->lockstep->is_member;
 }
 
 /* ---- calls that differ --------------------------------------------------- */
@@ -50,7 +50,8 @@ agrees(const struct msg_collect *m, const struct msg_collect *lead)
 static void
 refuse(struct worker_slot *w, const struct worker_slot *other)
 {
-    const struct msg_collect *m = &w->lockstep.call, *o = &other->lockstep.call;
+    const struct msg_collect *m = &w->lockstep->call,
+                             *o = &other->lockstep->call;
     char why[WIRE_TEXT_CAP];
 
     if (is_same_kind(m, o))
@@ -82,12 +83,13 @@ send_out(struct worker_slot *w, uint32_t flags, const char *why)
 static void
 settle_difference(struct worker_slot *w, struct worker_slot *lead)
 {
-    const struct msg_collect *m = &w->lockstep.call, *l = &lead->lockstep.call;
+    const struct msg_collect *m = &w->lockstep->call,
+                             *l = &lead->lockstep->call;
 
-    if (w->lockstep.is_newcomer && m->kind != EBSP_COLLECT_END) {
+    if (w->lockstep->is_newcomer && m->kind != EBSP_COLLECT_END) {
         send_out(w, EBSP_RESULT_ASTRAY, "it is out of step");
     } else if ((l->flags & ~m->flags & EBSP_COLLECT_BY_USER) &&
-               !w->lockstep.is_newcomer) {
+               !w->lockstep->is_newcomer) {
         refuse(lead, w);
     } else if (m->kind == EBSP_COLLECT_END) {
         log_warn(w->coordinator->c.log, "run",
@@ -111,13 +113,13 @@ may_follow_loop(const struct msg_collect *m)
 static bool
 is_leaving(const struct worker_slot *w)
 {
-    const struct msg_collect *m = &w->lockstep.call;
+    const struct msg_collect *m = &w->lockstep->call;
 
     if (!may_follow_loop(m) || !lockstep_is_signalled(w))
         return false;
     EACH_MEMBER (other, w->coordinator)
-        if (!is_same_kind(m, &other->lockstep.call) ||
-            !may_follow_loop(&other->lockstep.call))
+        if (!is_same_kind(m, &other->lockstep->call) ||
+            !may_follow_loop(&other->lockstep->call))
             return true;
     return false;
 }
@@ -127,8 +129,8 @@ is_leaving(const struct worker_slot *w)
 static bool
 is_refused_alone(const struct worker_slot *w)
 {
-    return w->is_hopeless && w->lockstep.is_member &&
-           (w->lockstep.call.flags & EBSP_COLLECT_ONLY_SAVES) &&
+    return w->is_hopeless && w->lockstep->is_member &&
+           (w->lockstep->call.flags & EBSP_COLLECT_ONLY_SAVES) &&
            lockstep_count_members(w->coordinator) > 1;
 }
 
@@ -147,12 +149,12 @@ send_out_leavers(struct coordinator *co)
 static void
 turn_down_if_optional(struct worker_slot *w)
 {
-    const struct msg_collect *lead = &get_lead(w->coordinator)->lockstep.call;
+    const struct msg_collect *lead = &get_lead(w->coordinator)->lockstep->call;
     bool lead_ends =
         lead->kind == EBSP_COLLECT_END && !lockstep_ends_training(lead);
 
-    if (w->lockstep.call.kind != EBSP_COLLECT_PLAIN ||
-        !(w->lockstep.call.flags & EBSP_COLLECT_OPTIONAL))
+    if (w->lockstep->call.kind != EBSP_COLLECT_PLAIN ||
+        !(w->lockstep->call.flags & EBSP_COLLECT_OPTIONAL))
         return;
     lockstep_count_wait(w, clock_now_ns());
     lockstep_answer(w, lead_ends ? EBSP_RESULT_LEAD_ENDS : 0);
@@ -162,15 +164,15 @@ turn_down_if_optional(struct worker_slot *w)
 static void
 turn_down_optional_calls(struct coordinator *co)
 {
-    const struct msg_collect *lead = &get_lead(co)->lockstep.call;
+    const struct msg_collect *lead = &get_lead(co)->lockstep->call;
     bool has_other = false;
 
     if (!is_complete(co))
         return;
     EACH_SLOT (w, co) {
-        const struct msg_collect *m = &w->lockstep.call;
+        const struct msg_collect *m = &w->lockstep->call;
 
-        if (w->lockstep.is_member &&
+        if (w->lockstep->is_member &&
             !(is_same_kind(m, lead) && agrees(m, lead))) {
             has_other = true;
             turn_down_if_optional(w);
@@ -179,7 +181,7 @@ turn_down_optional_calls(struct coordinator *co)
     if (!has_other || !is_complete(co))
         return;
     EACH_SLOT (w, co)
-        if (w->lockstep.is_member)
+        if (w->lockstep->is_member)
             turn_down_if_optional(w);
 }
 
@@ -190,8 +192,8 @@ settle_differences(struct coordinator *co)
     turn_down_optional_calls(co);
     send_out_leavers(co);
     EACH_SLOT (w, co)
-        if (is_complete(co) && w->lockstep.is_member &&
-            !agrees(&w->lockstep.call, &get_lead(co)->lockstep.call))
+        if (is_complete(co) && w->lockstep->is_member &&
+            !agrees(&w->lockstep->call, &get_lead(co)->lockstep->call))
             settle_difference(w, get_lead(co));
     return is_complete(co);
 }
@@ -201,11 +203,11 @@ settle_differences(struct coordinator *co)
 static bool
 may_enter(const struct worker_slot *w)
 {
-    const struct msg_collect *m = &w->lockstep.call;
+    const struct msg_collect *m = &w->lockstep->call;
 
     return lockstep_is_entering(w) &&
            (!(m->flags & EBSP_COLLECT_IN_EPOCH) ||
-            m->epoch <= get_lead(w->coordinator)->lockstep.call.epoch);
+            m->epoch <= get_lead(w->coordinator)->lockstep->call.epoch);
 }
 
 /* The start of an epoch is too rare to be missed for a checkpoint. */
@@ -214,7 +216,7 @@ get_wishes_of_workers(const struct coordinator *co, bool has_room)
 {
     uint32_t flags = 0;
 
-    if (co->clock.now_ns < co->lockstep.state.retry_ns)
+    if (co->clock.now_ns < co->lockstep->state.retry_ns)
         return 0;
     if (has_room && lockstep_find_successor(co))
         return EBSP_RESULT_WANTS_STATE;
@@ -235,10 +237,10 @@ get_wishes(const struct coordinator *co)
     bool has_room = saving_has_room(co);
     uint32_t flags;
 
-    if (co->lockstep.stop.asked_ns)
+    if (co->lockstep->stop.asked_ns)
         return has_room ? EBSP_RESULT_WANTS_STATE : 0;
     flags = get_wishes_of_workers(co, has_room);
-    if (has_room && co->lockstep.state.wants_checkpoint &&
+    if (has_room && co->lockstep->state.wants_checkpoint &&
         !(flags & EBSP_RESULT_WANTS_STATE))
         flags |= EBSP_RESULT_WANTS_STATE | EBSP_RESULT_ONLY_SAVES;
     return flags;
@@ -250,19 +252,19 @@ answer_members(struct coordinator *co, const struct result *r,
                const struct result *state)
 {
     EACH_SLOT (w, co)
-        if (w->lockstep.is_member && w->lockstep.has_called && w->conn)
-            lockstep_send(w, w->lockstep.call.kind == EBSP_COLLECT_ENTER ? state
-                                                                         : r);
+        if (w->lockstep->is_member && w->lockstep->has_called && w->conn)
+            lockstep_send(
+                w, w->lockstep->call.kind == EBSP_COLLECT_ENTER ? state : r);
     EACH_SLOT (w, co)
-        if (w->lockstep.is_member && w->lockstep.has_called)
+        if (w->lockstep->is_member && w->lockstep->has_called)
             lockstep_end_call(w);
 }
 
 static void
 complete_sum(struct coordinator *co)
 {
-    struct run_lockstep *l = &co->lockstep;
-    const struct slot_lockstep *lead = &get_lead(co)->lockstep;
+    struct run_lockstep *l = co->lockstep;
+    const struct slot_lockstep *lead = get_lead(co)->lockstep;
     struct result r = {.has_members = true};
 
     if (lead->call.kind == EBSP_COLLECT_STEP) {
@@ -302,8 +304,8 @@ complete_run(struct coordinator *co, struct result *r, struct result *state)
     r->flags = EBSP_RESULT_OVER;
     state->flags |= EBSP_RESULT_OVER;
     EACH_SLOT (w, co)
-        if (!co->state.hasty && state->blob && w->lockstep.has_called &&
-            !w->lockstep.is_member && parting_gives_state(w)) {
+        if (!co->state.hasty && state->blob && w->lockstep->has_called &&
+            !w->lockstep->is_member && parting_gives_state(w)) {
             slot_set_state(w, SLOT_STOPPING);
             lockstep_send(w, state);
             lockstep_end_call(w);
@@ -320,7 +322,7 @@ complete_training(struct coordinator *co, struct result *r,
     co->model->earlier_trainings++;
     if (co->placement->servers)
         co->placement->servers->retire(co);
-    if (co->lockstep.stop.asked_ns || *co->lockstep.stop.why)
+    if (co->lockstep->stop.asked_ns || *co->lockstep->stop.why)
         complete_run(co, r, state);
     else
         lockstep_end_training(co, state);
@@ -333,7 +335,7 @@ complete_without_saver(struct coordinator *co, struct blob *state)
 {
     lockstep_keep_state(co, state);
     EACH_SLOT (w, co)
-        if (w->lockstep.is_member)
+        if (w->lockstep->is_member)
             send_out(w, EBSP_RESULT_OVER, "its program has ended");
 }
 
@@ -343,7 +345,7 @@ pass_state_on(struct coordinator *co, struct result *r, struct result *state)
 {
     struct worker_slot *successor;
 
-    if (co->lockstep.state.wants_checkpoint)
+    if (co->lockstep->state.wants_checkpoint)
         lockstep_keep_state(co, state->blob);
     EACH_SLOT (w, co)
         if (may_enter(w) && offer_is_safe(w, state->blob) &&
@@ -373,10 +375,10 @@ complete_save(struct coordinator *co, struct result *r,
 {
     if (state->blob) {
         lockstep_keep_state(co, state->blob);
-    } else if (co->lockstep.state.wants_checkpoint) {
+    } else if (co->lockstep->state.wants_checkpoint) {
         trained_model_skip_checkpoint(co->model,
                                       "the program could not give its state");
-        co->lockstep.state.wants_checkpoint = false;
+        co->lockstep->state.wants_checkpoint = false;
     }
     r->flags = get_wishes(co) & EBSP_RESULT_WANTS_STATE_LATER;
     answer_members(co, r, NULL);
@@ -386,9 +388,9 @@ static void
 complete_without_state(struct coordinator *co, struct result *r,
                        struct result *state)
 {
-    struct run_state *s = &co->lockstep.state;
+    struct run_state *s = &co->lockstep->state;
 
-    if (co->lockstep.stop.asked_ns) {
+    if (co->lockstep->stop.asked_ns) {
         complete_run(co, r, state);
         return;
     }
@@ -416,7 +418,7 @@ stop_for_signal(struct coordinator *co)
         if (!lockstep_is_signalled(w))
             continue;
         lockstep_blame_signal(w);
-        if (get_lead(co)->lockstep.call.epoch > co->lockstep.last_step.epoch)
+        if (get_lead(co)->lockstep->call.epoch > co->lockstep->last_step.epoch)
             return false;
         lockstep_end_run(co);
         return true;
@@ -427,8 +429,8 @@ stop_for_signal(struct coordinator *co)
 static void
 complete_state(struct coordinator *co)
 {
-    struct run_lockstep *l = &co->lockstep;
-    const struct slot_lockstep *lead = &get_lead(co)->lockstep;
+    struct run_lockstep *l = co->lockstep;
+    const struct slot_lockstep *lead = get_lead(co)->lockstep;
     const struct upload *u = l->is_lead_told ? uploads_find(co) : NULL;
     bool is_end = lead->call.kind == EBSP_COLLECT_END;
     bool goes_on = lockstep_ends_training(&lead->call);
@@ -468,15 +470,16 @@ complete_state(struct coordinator *co)
 static void
 complete(struct coordinator *co)
 {
-    const struct msg_collect *lead = &get_lead(co)->lockstep.call;
+    const struct msg_collect *lead = &get_lead(co)->lockstep->call;
     /* The members wait for a worker with room for so many samples. */
     uint64_t awaited = lead->kind == EBSP_COLLECT_PLAIN ? lead->total : 0;
 
     EACH_SLOT (w, co)
-        if (w->lockstep.is_member && w->lockstep.call.uncut > co->lockstep.from)
-            co->lockstep.from = w->lockstep.call.uncut;
+        if (w->lockstep->is_member &&
+            w->lockstep->call.uncut > co->lockstep->from)
+            co->lockstep->from = w->lockstep->call.uncut;
     co->model->ledger.steps = lead->steps;
-    co->lockstep.n_calls++;
+    co->lockstep->n_calls++;
     if (lead->kind != EBSP_COLLECT_PLAIN)
         windows_end(co);
     lockstep_count_gain(co);
@@ -507,12 +510,12 @@ static bool
 will_take_state(const struct worker_slot *w, const struct worker_slot *lead,
                 bool is_final)
 {
-    if (lead->lockstep.call.flags & EBSP_COLLECT_TO_ALL)
-        return w->lockstep.is_member;
+    if (lead->lockstep->call.flags & EBSP_COLLECT_TO_ALL)
+        return w->lockstep->is_member;
     if (is_final)
-        return w->lockstep.has_called && !w->lockstep.is_member &&
+        return w->lockstep->has_called && !w->lockstep->is_member &&
                blobs_are_neighbours(w, lead);
-    return may_enter(w) || (w->lockstep.is_member &&
+    return may_enter(w) || (w->lockstep->is_member &&
                             w == lockstep_find_successor(w->coordinator));
 }
 
@@ -520,8 +523,8 @@ will_take_state(const struct worker_slot *w, const struct worker_slot *lead,
 static bool
 begins_next_training(const struct coordinator *co)
 {
-    return lockstep_ends_training(&get_lead(co)->lockstep.call) &&
-           !co->lockstep.stop.asked_ns && !*co->lockstep.stop.why &&
+    return lockstep_ends_training(&get_lead(co)->lockstep->call) &&
+           !co->lockstep->stop.asked_ns && !*co->lockstep->stop.why &&
            !has_signalled_member(co);
 }
 
@@ -531,7 +534,7 @@ static bool
 may_travel_behind(const struct coordinator *co)
 {
     EACH_SLOT (w, co)
-        if (w->lockstep.has_called && !w->lockstep.is_member &&
+        if (w->lockstep->has_called && !w->lockstep->is_member &&
             !blobs_are_neighbours(w, get_lead(co)) && parting_is_state_quick(w))
             return false;
     return begins_next_training(co);
@@ -540,10 +543,10 @@ may_travel_behind(const struct coordinator *co)
 static bool
 awaits_upload(struct coordinator *co, struct upload *u)
 {
-    const struct msg_collect *m = &get_lead(co)->lockstep.call;
+    const struct msg_collect *m = &get_lead(co)->lockstep->call;
     bool is_end = m->kind == EBSP_COLLECT_END;
     bool is_for_all = m->flags & EBSP_COLLECT_TO_ALL;
-    bool is_final = is_end || (co->lockstep.stop.asked_ns && !is_for_all);
+    bool is_final = is_end || (co->lockstep->stop.asked_ns && !is_for_all);
     bool is_new = !saving_needs(u->giver, u->place.id), waits = false;
 
     if (!is_end && (m->flags & EBSP_COLLECT_ONLY_SAVES))
@@ -557,7 +560,7 @@ awaits_upload(struct coordinator *co, struct upload *u)
     if (is_final)
         return waits || !upload_is_whole(u);
     return waits || (!is_for_all && is_new &&
-                     co->lockstep.state.wants_checkpoint && saving_await(co));
+                     co->lockstep->state.wants_checkpoint && saving_await(co));
 }
 
 /* False if only workers on the lead's machine need the state of its call. */
@@ -569,15 +572,15 @@ will_fetch_state(const struct coordinator *co)
     EACH_SLOT (w, co)
         if (will_take_state(w, lead, false) && !blobs_are_neighbours(w, lead))
             return true;
-    return !(lead->lockstep.call.flags & EBSP_COLLECT_OPTIONAL) ||
-           co->lockstep.stop.asked_ns || co->lockstep.state.wants_checkpoint;
+    return !(lead->lockstep->call.flags & EBSP_COLLECT_OPTIONAL) ||
+           co->lockstep->stop.asked_ns || co->lockstep->state.wants_checkpoint;
 }
 
 /* Returns false if the run has failed. */
 static bool
 open_upload(struct coordinator *co)
 {
-    struct msg_collect *m = &get_lead(co)->lockstep.call;
+    struct msg_collect *m = &get_lead(co)->lockstep->call;
     struct err err = ERR_INIT;
 
     if (uploads_open(co, may_lack_state(m) && will_fetch_state(co), &err) == 0)
@@ -596,7 +599,7 @@ open_upload(struct coordinator *co)
 static bool
 awaits_state(struct coordinator *co)
 {
-    const struct msg_collect *m = &get_lead(co)->lockstep.call;
+    const struct msg_collect *m = &get_lead(co)->lockstep->call;
     bool is_end = m->kind == EBSP_COLLECT_END;
     struct upload *u;
 
@@ -604,7 +607,7 @@ awaits_state(struct coordinator *co)
         return false;
     if (is_end && has_signalled_member(co) && saving_await(co))
         return true;
-    if (!co->lockstep.is_lead_told)
+    if (!co->lockstep->is_lead_told)
         return false;
     if (begins_next_training(co) && saving_await_if_overdue(co))
         return true;
@@ -618,7 +621,7 @@ awaits_state(struct coordinator *co)
     u = uploads_find(co);
     if (u)
         return awaits_upload(co, u);
-    return (is_end || co->lockstep.stop.asked_ns) &&
+    return (is_end || co->lockstep->stop.asked_ns) &&
            !begins_next_training(co) && saving_await(co);
 }
 
@@ -629,7 +632,7 @@ awaits_state(struct coordinator *co)
 void
 lockstep_advance(struct coordinator *co)
 {
-    struct run_lockstep *l = &co->lockstep;
+    struct run_lockstep *l = co->lockstep;
 
     if (l->is_advancing)
         return;
@@ -652,7 +655,7 @@ lockstep_advance(struct coordinator *co)
     } while (l->has_changed && co->state.phase == COORDINATOR_TRAINING);
     blobs_advance(co);
     EACH_SLOT (w, co)
-        if (w->lockstep.has_called) /* it is not the one that is stuck */
+        if (w->lockstep->has_called) /* it is not the one that is stuck */
             w->ordered_ns = co->clock.now_ns;
         else if (windows_is_waiting(w))
             w->waited_until_ns = clock_now_ns();
@@ -667,7 +670,7 @@ take_step(struct worker_slot *w)
 {
     turn_down_optional_calls(w->coordinator);
     send_out_leavers(w->coordinator);
-    if (w->lockstep.is_member)
+    if (w->lockstep->is_member)
         lockstep_push(w);
 }
 
@@ -675,7 +678,7 @@ void
 lockstep_take_call(struct worker_slot *w)
 {
     struct coordinator *co = w->coordinator;
-    struct slot_lockstep *s = &w->lockstep;
+    struct slot_lockstep *s = w->lockstep;
 
     s->has_called = true;
     s->called_ns = clock_now_ns();

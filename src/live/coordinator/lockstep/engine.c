@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The table of the engine of programs in lockstep, and its small entries. */
 #include "base/mem.h"
-#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/lockstep/lockstep.h"
 
 #include <string.h>
 
@@ -15,8 +15,8 @@ set_limit(struct worker_slot *w, uint32_t max_batch, struct err *err)
     if (max_batch_get(&w->coordinator->c.job->program.max_batch, w->rank, &own,
                       err) != 0)
         return -1;
-    memset(&w->lockstep.rank, 0, sizeof w->lockstep.rank);
-    w->lockstep.rank.most = own ? own : max_batch;
+    memset(&w->lockstep->rank, 0, sizeof w->lockstep->rank);
+    w->lockstep->rank.most = own ? own : max_batch;
     return 0;
 }
 
@@ -28,6 +28,20 @@ on_added(struct worker_slot *w, uint32_t max_batch, struct err *err)
     windows_plan(w->coordinator,
                  (struct plan_input){.kind = PLAN_FORGET, .rank = w->rank});
     return set_limit(w, max_batch, err);
+}
+
+int
+lockstep_load(struct coordinator *co, struct err *err)
+{
+    struct run_lockstep *l =
+        mem_alloc(1, sizeof *l + co->n_slots * sizeof *l->slot);
+
+    if (!l)
+        return err_nomem(err);
+    co->lockstep = l;
+    EACH_SLOT (w, co)
+        w->lockstep = &l->slot[w->rank];
+    return program_load(co, err);
 }
 
 int
@@ -51,7 +65,7 @@ lockstep_open(struct coordinator *co, struct err *err)
 void
 lockstep_release_slot(struct worker_slot *w)
 {
-    struct slot_lockstep *s = &w->lockstep;
+    struct slot_lockstep *s = w->lockstep;
 
     lockstep_clear_slot(w);
     mem_free(s->present);
@@ -61,16 +75,19 @@ lockstep_release_slot(struct worker_slot *w)
 void
 lockstep_release(struct coordinator *co)
 {
-    struct run_lockstep *l = &co->lockstep;
+    struct run_lockstep *l = co->lockstep;
 
-    for (uint32_t i = 0; co->slot && i < co->n_slots; i++)
-        lockstep_release_slot(&co->slot[i]);
+    if (!l)
+        return;
+    EACH_SLOT (w, co)
+        lockstep_release_slot(w);
     notes_unref(l->last_step.note);
     blobs_release(co);
     gain_meter_release(&l->gain.meter);
     lockstep_close_sum(co);
     routes_release(co);
     shm_release(&l->shared);
+    mem_free(l);
     program_close(co);
 }
 
@@ -80,7 +97,7 @@ check_limits(const struct coordinator *co, struct err *err)
     const struct program_model *m = &co->c.job->program.model;
 
     for (uint32_t i = 0; i < co->c.job->workers; i++) {
-        uint32_t most = co->slot[i].lockstep.rank.most;
+        uint32_t most = co->slot[i].lockstep->rank.most;
 
         if (most > 0 && most < m->least)
             return err_set(err, ERR_CONFIG,
@@ -116,7 +133,7 @@ lockstep_describe_start(const struct coordinator *co, struct events *e)
 bool
 lockstep_is_proven(const struct coordinator *co)
 {
-    return co->lockstep.has_lacked_memory || program_is_proven(co);
+    return co->lockstep->has_lacked_memory || program_is_proven(co);
 }
 
 /* A program that is no member waits, or skips epochs, for as long as it takes.
@@ -124,31 +141,31 @@ lockstep_is_proven(const struct coordinator *co)
 void
 lockstep_check_joined(struct worker_slot *w, int64_t now_ns)
 {
-    if (!w->program.has_trained)
+    if (!w->program->has_trained)
         program_check_joined(w, now_ns);
 }
 
 void
 lockstep_forget(struct worker_slot *w)
 {
-    w->lockstep.goes_on = false;
+    w->lockstep->goes_on = false;
     lockstep_on_cut(w);
     blobs_forget(w);
-    w->lockstep.held = (struct slot_state_held){0};
-    w->lockstep.has_rested = false;
+    w->lockstep->held = (struct slot_state_held){0};
+    w->lockstep->has_rested = false;
     program_forget(w);
 }
 
 bool
 lockstep_has_work(const struct worker_slot *w)
 {
-    return w->lockstep.is_member;
+    return w->lockstep->is_member;
 }
 
 void
 lockstep_describe_order(const struct worker_slot *w, struct events *e)
 {
-    events_uint(e, "steps", w->lockstep.sync.steps);
+    events_uint(e, "steps", w->lockstep->sync.steps);
 }
 
 int
@@ -169,7 +186,7 @@ close_engine(struct coordinator *co)
 static bool
 is_resting(const struct worker_slot *w)
 {
-    return w->lockstep.has_rested;
+    return w->lockstep->has_rested;
 }
 
 const struct engine_ops lockstep_engine = {

@@ -2,7 +2,7 @@
 /* The frames of an agent whose program runs in lockstep. */
 #include "base/mem.h"
 #include "base/str.h"
-#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/lockstep/lockstep.h"
 
 #include <string.h>
 
@@ -18,9 +18,9 @@ has_chosen_otherwise(const struct worker_slot *w, const struct err *err)
 
     if (err->code != ERR_CONFIG)
         return false;
-    return w->lockstep.goes_on ||
-           (w->program.has_same_code && !w->seat && co->program.dealer.queue &&
-            !co->c.job->program.is_ddp &&
+    return w->lockstep->goes_on ||
+           (w->program->has_same_code && !w->seat &&
+            co->program->dealer.queue && !co->c.job->program.is_ddp &&
             co->state.phase == COORDINATOR_STARTING);
 }
 
@@ -34,8 +34,8 @@ lockstep_on_model(struct worker_slot *w, const struct frame_head *h,
         coordinator_worker_dismiss(co, w, COORDINATOR_NO_NEWCOMERS);
         return 0;
     }
-    if (co->lockstep.stage == STAGE_OPENING) /* it has left the old tensors */
-        w->has_sent_ready = w->program.is_accepted = false;
+    if (co->lockstep->stage == STAGE_OPENING) /* it has left the old tensors */
+        w->has_sent_ready = w->program->is_accepted = false;
     if (program_put_off_model(w, h, body, lockstep_on_model)) {
         coordinator_settle(co);
         return 0;
@@ -47,18 +47,18 @@ lockstep_on_model(struct worker_slot *w, const struct frame_head *h,
         err_clear(err);
         return 0;
     }
-    w->lockstep.signal.number = 0; /* this is a new process */
+    w->lockstep->signal.number = 0; /* this is a new process */
     if (lockstep_open_sum(co, err) != 0) {
         coordinator_fail(co, err);
         return -1;
     }
-    if (!w->lockstep.present)
-        w->lockstep.present = mem_alloc(co->model->t->n, 1);
-    if (!w->lockstep.present)
+    if (!w->lockstep->present)
+        w->lockstep->present = mem_alloc(co->model->t->n, 1);
+    if (!w->lockstep->present)
         return err_nomem(err);
     if (program_send_accept(w, err) != 0)
         return -1;
-    if (w->rank == co->program.owner)
+    if (w->rank == co->program->owner)
         program_retry_models(co);
     return 0;
 }
@@ -68,14 +68,14 @@ lockstep_on_model(struct worker_slot *w, const struct frame_head *h,
 bool
 lockstep_may_call(const struct worker_slot *w)
 {
-    return w->has_sent_ready && !w->lockstep.has_called;
+    return w->has_sent_ready && !w->lockstep->has_called;
 }
 
 /* A lead that has lost its connection repeats its call. */
 static bool
 may_give_state(const struct worker_slot *w)
 {
-    const struct slot_state_held *h = &w->lockstep.held;
+    const struct slot_state_held *h = &w->lockstep->held;
 
     return w->rank == w->coordinator->lead || (h->may_return && h->was_lead);
 }
@@ -85,7 +85,7 @@ lockstep_place_note(struct worker_slot *w, const struct frame_head *h,
                     const void *body, void **bulk, struct err *err)
 {
     const struct coordinator *co = w->coordinator;
-    struct slot_lockstep *s = &w->lockstep;
+    struct slot_lockstep *s = w->lockstep;
     struct msg_collect *m = &s->call;
 
     if (msg_get_collect(m, body, h->body_len, err) != 0)
@@ -111,7 +111,7 @@ lockstep_on_collect(struct worker_slot *w, const struct frame_head *h,
                     const void *body, struct err *err)
 {
     (void)h, (void)body, (void)err;
-    w->program.has_trained = true;
+    w->program->has_trained = true;
     program_check_needs(w);
     lockstep_take_call(w);
     coordinator_settle(w->coordinator);
@@ -127,7 +127,7 @@ fails_alone(const struct worker_slot *w)
 {
     const struct coordinator *co = w->coordinator;
 
-    return (w->lockstep.is_newcomer || !w->lockstep.is_member) && !w->seat &&
+    return (w->lockstep->is_newcomer || !w->lockstep->is_member) && !w->seat &&
            w->rank != co->lead && lockstep_count_members(co) > 0;
 }
 
@@ -138,22 +138,22 @@ take_report(struct worker_slot *w, const struct msg_report *m)
         w->tries = coordinator_faults(w->coordinator)->max_restarts;
         return;
     }
-    if (m->kind == EBSP_REPORT_NO_MEMORY && w->lockstep.window.lacks_memory)
-        w->has_new_limit = w->lockstep.window.has_new_limit;
+    if (m->kind == EBSP_REPORT_NO_MEMORY && w->lockstep->window.lacks_memory)
+        w->has_new_limit = w->lockstep->window.has_new_limit;
     else if (m->kind == EBSP_REPORT_NO_MEMORY)
         lockstep_limit_share(w, m->samples);
     if (m->kind == EBSP_REPORT_BAD_SHARE)
-        w->coordinator->lockstep.avoided |=
+        w->coordinator->lockstep->avoided |=
             (uint32_t)m->samples &
             (EBSP_RESULT_NO_SINGLES | EBSP_RESULT_NO_SLICES |
              EBSP_RESULT_NO_CUTS);
     if (m->kind == MSG_REPORT_SIGNAL)
         lockstep_note_signal(w, m->samples);
     lockstep_judge_report(w->coordinator, m);
-    w->is_too_far |= m->kind == EBSP_REPORT_TOO_FAR && w->lockstep.is_member;
-    if (m->kind == EBSP_REPORT_TOO_FAR && w->lockstep.is_member &&
-        w->coordinator->lockstep.avoided)
-        w->coordinator->lockstep.starts_again = true;
+    w->is_too_far |= m->kind == EBSP_REPORT_TOO_FAR && w->lockstep->is_member;
+    if (m->kind == EBSP_REPORT_TOO_FAR && w->lockstep->is_member &&
+        w->coordinator->lockstep->avoided)
+        w->coordinator->lockstep->starts_again = true;
     program_take_report(w, m);
 }
 
@@ -197,7 +197,7 @@ static bool
 is_deserted(const struct coordinator *co)
 {
     return coordinator_count(co, SLOT_REMAINING) == 0 &&
-           !co->lockstep.lacks_saver && co->lockstep.stop.asked_ns == 0;
+           !co->lockstep->lacks_saver && co->lockstep->stop.asked_ns == 0;
 }
 
 /* A member's program may end without END.  If it is the lead's, the run ends,
@@ -209,16 +209,16 @@ on_bye(struct worker_slot *w, const struct frame_head *h, const void *body,
     struct coordinator *co = w->coordinator;
     bool is_training = co->state.phase == COORDINATOR_TRAINING;
     bool is_signalled = is_training && lockstep_is_signalled(w);
-    bool has_led = is_training && w->lockstep.is_member && w->rank == co->lead;
-    bool had_state = w->lockstep.is_member || w->lockstep.held.may_return;
+    bool has_led = is_training && w->lockstep->is_member && w->rank == co->lead;
+    bool had_state = w->lockstep->is_member || w->lockstep->held.may_return;
     bool is_last_training = is_training && lockstep_is_between(co) &&
-                            w->lockstep.goes_on && w->rank == co->lead;
+                            w->lockstep->goes_on && w->rank == co->lead;
 
     if (slot_read_bye(w, h, body, err) != 0)
         return -1;
-    w->lockstep.goes_on = is_last_training; /* so that no other one leads */
+    w->lockstep->goes_on = is_last_training; /* so that no other one leads */
     lockstep_on_cut(w);
-    w->lockstep.held.may_return = false;
+    w->lockstep->held.may_return = false;
     coordinator_leave_policy(co, w, "its program has ended");
     coordinator_worker_left(co, w);
     if (is_signalled && lockstep_count_members(co) > 0) {
@@ -246,7 +246,7 @@ on_bye(struct worker_slot *w, const struct frame_head *h, const void *body,
 static bool
 may_move_blob(const struct worker_slot *w)
 {
-    return w->program.has_trained || w->has_sent_ready;
+    return w->program->has_trained || w->has_sent_ready;
 }
 
 const struct slot_frame lockstep_frames[] = {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Gives the members' times to gain/meter.h, and logs its estimates. */
 #include "base/clock.h"
-#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/lockstep/lockstep.h"
 #include "live/coordinator/scripted.h"
 
 #include <math.h>
@@ -18,7 +18,7 @@ seconds(int64_t ns)
 static struct gain_step
 describe_step(const struct coordinator *co, int64_t since_ns, int64_t now_ns)
 {
-    const struct msg_collect *lead = &co->slot[co->lead].lockstep.call;
+    const struct msg_collect *lead = &co->slot[co->lead].lockstep->call;
     struct gain_step step = {.seconds = seconds(now_ns - since_ns),
                              .batches = lead->batches,
                              .total = lead->total,
@@ -26,7 +26,7 @@ describe_step(const struct coordinator *co, int64_t since_ns, int64_t now_ns)
                              .is_whole = lead->flags & EBSP_COLLECT_WHOLE};
 
     for (uint32_t i = 0; i < co->n_slots; i++) {
-        const struct slot_lockstep *s = &co->slot[i].lockstep;
+        const struct slot_lockstep *s = co->slot[i].lockstep;
 
         if (s->is_member && s->call.kind == EBSP_COLLECT_STEP) {
             step.samples += s->call.samples;
@@ -40,7 +40,7 @@ describe_step(const struct coordinator *co, int64_t since_ns, int64_t now_ns)
 static struct gain_part
 describe_part(const struct worker_slot *w, int64_t since_ns, int64_t now_ns)
 {
-    const struct slot_lockstep *s = &w->lockstep;
+    const struct slot_lockstep *s = w->lockstep;
     const struct msg_collect *m = &s->call;
     int64_t joined_ns = w->sums.present_since_ns;
     int64_t present_ns =
@@ -69,7 +69,7 @@ describe_part(const struct worker_slot *w, int64_t since_ns, int64_t now_ns)
 static double
 get_scripted_seconds(const struct worker_slot *w)
 {
-    const struct slot_lockstep *s = &w->lockstep;
+    const struct slot_lockstep *s = w->lockstep;
     bool has_stepped = s->is_member && s->call.kind == EBSP_COLLECT_STEP;
 
     return has_stepped ? scripted_get_share_seconds(w) : 0;
@@ -104,7 +104,7 @@ script_part(const struct worker_slot *w, const struct gain_step *step,
 static void
 count_step(struct coordinator *co, int64_t now_ns)
 {
-    struct run_lockstep *l = &co->lockstep;
+    struct run_lockstep *l = co->lockstep;
     int64_t since_ns = l->gain.step_ns ? l->gain.step_ns : co->state.start_ns;
     struct gain_step step = describe_step(co, since_ns, now_ns);
 
@@ -113,11 +113,11 @@ count_step(struct coordinator *co, int64_t now_ns)
     for (struct worker_slot *w = co->slot; w < co->slot + co->n_slots; w++) {
         struct gain_part part;
 
-        if (!w->lockstep.is_member)
+        if (!w->lockstep->is_member)
             continue;
         part = describe_part(w, since_ns, now_ns);
         script_part(w, &step, &part);
-        w->lockstep.behind_ns = w->lockstep.silent_ns = 0;
+        w->lockstep->behind_ns = w->lockstep->silent_ns = 0;
         if (gain_meter_add(&l->gain.meter, &part) != 0)
             log_warn(co->c.log, "run", "no memory to estimate the gain");
     }
@@ -131,7 +131,7 @@ lockstep_count_silence(struct coordinator *co)
     int64_t now_ns = clock_now_ns();
 
     EACH_SLOT (w, co) {
-        struct slot_lockstep *s = &w->lockstep;
+        struct slot_lockstep *s = w->lockstep;
         int64_t heard_ns = w->conn ? conn_get_last_heard(w->conn) : now_ns;
 
         if (!s->is_member || now_ns - heard_ns < OUTAGE_NS)
@@ -146,22 +146,22 @@ lockstep_count_silence(struct coordinator *co)
 void
 lockstep_count_wait(struct worker_slot *w, int64_t until_ns)
 {
-    w->lockstep.behind_ns += until_ns - w->lockstep.called_ns;
+    w->lockstep->behind_ns += until_ns - w->lockstep->called_ns;
 }
 
 void
 lockstep_count_gain(struct coordinator *co)
 {
-    uint32_t kind = co->slot[co->lead].lockstep.call.kind;
+    uint32_t kind = co->slot[co->lead].lockstep->call.kind;
     int64_t now_ns = clock_now_ns();
 
     for (struct worker_slot *w = co->slot; w < co->slot + co->n_slots; w++)
-        if (w->lockstep.is_member)
-            lockstep_count_wait(w, now_ns - w->lockstep.routes.moving_ns);
+        if (w->lockstep->is_member)
+            lockstep_count_wait(w, now_ns - w->lockstep->routes.moving_ns);
     if (kind != EBSP_COLLECT_STEP && kind != EBSP_COLLECT_END)
         return;
     count_step(co, now_ns);
-    if (now_ns - co->lockstep.gain.logged_ns >= LOG_EVERY_NS)
+    if (now_ns - co->lockstep->gain.logged_ns >= LOG_EVERY_NS)
         lockstep_log_gain(co);
 }
 
@@ -169,7 +169,7 @@ lockstep_count_gain(struct coordinator *co)
 void
 lockstep_log_gain(struct coordinator *co)
 {
-    struct run_lockstep *l = &co->lockstep;
+    struct run_lockstep *l = co->lockstep;
 
     if (co->c.job->workers < 2 && l->gain.meter.n_workers < 2)
         return;

@@ -3,7 +3,7 @@
  * policy wants it to rest.  Then it gives its state to a successor, if its
  * program allows that and the successor's files will reach the user.  A joiner
  * that leads does so as soon as a worker of the run's own is there. */
-#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/lockstep/lockstep.h"
 
 #include <string.h>
 
@@ -11,8 +11,8 @@
 static bool
 has_model(const struct worker_slot *w)
 {
-    return !w->lockstep.is_newcomer ||
-           w->lockstep.call.kind != EBSP_COLLECT_ENTER;
+    return !w->lockstep->is_newcomer ||
+           w->lockstep->call.kind != EBSP_COLLECT_ENTER;
 }
 
 /* A newcomer comes last even if its rank is lower, because its script lacks
@@ -24,11 +24,11 @@ comes_before(const struct worker_slot *a, const struct worker_slot *b)
     bool prefers_a = !a->seat && has_model(a);
     bool prefers_b = !b->seat && has_model(b);
 
-    if (a->lockstep.is_newcomer != b->lockstep.is_newcomer)
-        return b->lockstep.is_newcomer;
+    if (a->lockstep->is_newcomer != b->lockstep->is_newcomer)
+        return b->lockstep->is_newcomer;
     if (prefers_a != prefers_b)
         return prefers_a;
-    return a->lockstep.entry < b->lockstep.entry;
+    return a->lockstep->entry < b->lockstep->entry;
 }
 
 static void
@@ -39,14 +39,14 @@ set_lead(const struct worker_slot *w)
     co->lead = w->rank;
     if (co->first_output != FIRST_HIDDEN)
         co->first_output = w->rank ? FIRST_SHOWN_UNTIL_REPLACED : FIRST_SHOWN;
-    co->lockstep.is_lead_told = co->lockstep.may_hand_over = false;
+    co->lockstep->is_lead_told = co->lockstep->may_hand_over = false;
 }
 
 static bool
 may_lead(const struct worker_slot *w)
 {
-    return lockstep_is_between(w->coordinator) ? w->lockstep.goes_on
-                                               : w->lockstep.is_member;
+    return lockstep_is_between(w->coordinator) ? w->lockstep->goes_on
+                                               : w->lockstep->is_member;
 }
 
 void
@@ -54,7 +54,7 @@ lockstep_choose_lead(struct coordinator *co)
 {
     const struct worker_slot *lead = NULL;
 
-    if (may_lead(&co->slot[co->lead]) && co->lockstep.is_lead_told)
+    if (may_lead(&co->slot[co->lead]) && co->lockstep->is_lead_told)
         return;
     for (const struct worker_slot *w = co->slot; w < co->slot + co->n_slots;
          w++)
@@ -68,13 +68,13 @@ void
 lockstep_watch_lead(const struct worker_slot *w)
 {
     struct coordinator *co = w->coordinator;
-    const struct msg_collect *m = &w->lockstep.call;
+    const struct msg_collect *m = &w->lockstep->call;
 
     if (w->rank != co->lead || m->kind == EBSP_COLLECT_ENTER ||
         m->kind == EBSP_COLLECT_PLAIN)
         return;
-    co->lockstep.may_hand_over = m->flags & EBSP_COLLECT_MAY_HAND_OVER;
-    co->lockstep.has_lead_saved = m->flags & EBSP_COLLECT_HAS_SAVED;
+    co->lockstep->may_hand_over = m->flags & EBSP_COLLECT_MAY_HAND_OVER;
+    co->lockstep->has_lead_saved = m->flags & EBSP_COLLECT_HAS_SAVED;
 }
 
 /* True if the worker's files are no harder to get than those of the lead.  A
@@ -90,7 +90,7 @@ writes_as_well(const struct worker_slot *w, const struct worker_slot *lead)
         return !w->seat;
     way = co->c.starter->get_files_way(co->c.starter_ctx, w->rank);
     if (way == FILES_ARE_HERE ||
-        (way == FILES_ARE_FETCHED && !co->lockstep.has_lead_saved))
+        (way == FILES_ARE_FETCHED && !co->lockstep->has_lead_saved))
         return true;
     return !co->c.starter->is_here(co->c.starter_ctx, lead->rank) &&
            !strcmp(co->c.starter->get_host(co->c.starter_ctx, w->rank),
@@ -102,8 +102,8 @@ writes_as_well(const struct worker_slot *w, const struct worker_slot *lead)
 static bool
 knows_enough(const struct worker_slot *w, const struct worker_slot *lead)
 {
-    return !w->lockstep.is_newcomer ||
-           ((lead->lockstep.is_newcomer || lead->seat) && has_model(w));
+    return !w->lockstep->is_newcomer ||
+           ((lead->lockstep->is_newcomer || lead->seat) && has_model(w));
 }
 
 bool
@@ -112,7 +112,7 @@ lockstep_may_take_lead(const struct worker_slot *w)
     const struct coordinator *co = w->coordinator;
     const struct worker_slot *lead = &co->slot[co->lead];
 
-    return co->lockstep.may_hand_over && w != lead && w->lockstep.is_member &&
+    return co->lockstep->may_hand_over && w != lead && w->lockstep->is_member &&
            knows_enough(w, lead) && writes_as_well(w, lead);
 }
 
@@ -123,11 +123,11 @@ lockstep_find_successor(const struct coordinator *co)
     const struct worker_slot *lead = &co->slot[co->lead];
     struct worker_slot *best = NULL;
 
-    if (!lead->lockstep.rests && !lead->seat)
+    if (!lead->lockstep->rests && !lead->seat)
         return NULL;
     for (struct worker_slot *w = co->slot; w < co->slot + co->n_slots; w++)
-        if (!w->lockstep.rests && lockstep_may_take_lead(w) &&
-            (!best || w->lockstep.share > best->lockstep.share))
+        if (!w->lockstep->rests && lockstep_may_take_lead(w) &&
+            (!best || w->lockstep->share > best->lockstep->share))
             best = w;
     return best;
 }
@@ -137,12 +137,12 @@ lockstep_hand_over(struct coordinator *co)
 {
     struct worker_slot *old = &co->slot[co->lead];
     struct worker_slot *successor = lockstep_find_successor(co);
-    uint64_t entry = old->lockstep.entry;
+    uint64_t entry = old->lockstep->entry;
 
     if (!successor)
         return NULL;
-    old->lockstep.entry = successor->lockstep.entry;
-    successor->lockstep.entry = entry;
+    old->lockstep->entry = successor->lockstep->entry;
+    successor->lockstep->entry = entry;
     set_lead(successor);
     co->first_output = FIRST_HIDDEN;
     log_warn(co->c.log, "run",

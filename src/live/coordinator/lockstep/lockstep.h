@@ -46,25 +46,21 @@
 #include "base/buf.h"
 #include "base/os/shm.h"
 #include "core/sum/sum.h"
-#include "live/coordinator/engine.h"
 #include "live/coordinator/gain/meter.h"
 #include "live/coordinator/lockstep/hiding.h"
 #include "live/coordinator/lockstep/newcomers.h"
 #include "live/coordinator/lockstep/state/state.h"
 #include "live/coordinator/lockstep/trials.h"
 #include "live/coordinator/lockstep/windows.h"
-#include "live/coordinator/placement.h"
+#include "live/coordinator/program/program.h"
 #include "live/coordinator/routes/routes.h"
 #include "net/wire/msg_lockstep.h"
 
 #include <ebsp/client.h>
 
-#define EACH_SLOT(w, co)                                                       \
-    for (struct worker_slot * (w) = (co)->slot;                                \
-         (w) < (co)->slot + (co)->n_slots; (w)++)
 #define EACH_MEMBER(w, co)                                                     \
     EACH_SLOT (w, co)                                                          \
-        if ((w)->lockstep.is_member)
+        if ((w)->lockstep->is_member)
 
 /* Notes of programs, which live until the last frame with them is sent. */
 struct notes {
@@ -145,7 +141,8 @@ struct slot_lockstep {
     struct buf result; /* the body of RESULT, while it waits for its state */
     struct notes *result_notes;
 
-    /* This outlives the rank's process. */
+    /* These outlive the rank's process. */
+    struct slot_blobs blobs;
     struct {
         uint32_t most;        /* the limit of its share; 0: none */
         uint32_t proven;      /* the largest share that it has computed */
@@ -219,12 +216,14 @@ struct run_lockstep {
     bool starts_again;      /* the members do, after a failure on a share */
     bool has_lacked_memory; /* some program has */
     bool was_warned;        /* about a slow evaluation */
+
+    struct slot_lockstep slot[]; /* the workers' slots point here */
 };
 
 /* The entries of struct engine_ops that the engine of ddp/ has, too. */
 /* clang-format off */
 #define LOCKSTEP_COMMON_OPS \
-    .load = program_load, \
+    .load = lockstep_load, \
     .release = lockstep_release, \
     .delays_start = lockstep_delays_start, \
     .describe_start = lockstep_describe_start, \
@@ -252,6 +251,7 @@ struct run_lockstep {
 /* Functions without a comment are entries of the two tables. */
 
 /* engine.c */
+int lockstep_load(struct coordinator *co, struct err *err);
 int lockstep_open(struct coordinator *co, struct err *err);
 void lockstep_release(struct coordinator *co);
 /* Frees what the slot has for the tensors of one training. */

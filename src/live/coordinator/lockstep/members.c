@@ -4,7 +4,7 @@
  * checkpoint if no member is left and none comes back (returns.c). */
 #include "base/clock.h"
 #include "base/str.h"
-#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/lockstep/lockstep.h"
 
 #include <math.h>
 
@@ -20,7 +20,7 @@ lockstep_count_members(const struct coordinator *co)
     uint32_t n = 0;
 
     for (uint32_t i = 0; i < co->n_slots; i++)
-        n += co->slot[i].lockstep.is_member;
+        n += co->slot[i].lockstep->is_member;
     return n;
 }
 
@@ -47,10 +47,10 @@ static void
 remove_member(struct worker_slot *w)
 {
     windows_leave(w);
-    w->lockstep.is_member = false;
+    w->lockstep->is_member = false;
     /* The survey counts no breaks of its connections from now on. */
-    w->lockstep.routes.plan = 0;
-    w->coordinator->lockstep.has_changed = true;
+    w->lockstep->routes.plan = 0;
+    w->coordinator->lockstep->has_changed = true;
     if (w->coordinator->state.phase == COORDINATOR_TRAINING)
         lockstep_choose_lead(w->coordinator);
 }
@@ -102,8 +102,8 @@ get_first_rest(const struct worker_slot *w)
 static const char *
 explain_rest(const struct worker_slot *w, char *to, size_t cap)
 {
-    const struct run_lockstep *l = &w->coordinator->lockstep;
-    uint32_t most = w->lockstep.rank.most;
+    const struct run_lockstep *l = w->coordinator->lockstep;
+    uint32_t most = w->lockstep->rank.most;
     char link[64];
 
     if (l->is_whole && most > 0 && most < l->total)
@@ -129,19 +129,19 @@ explain_rest(const struct worker_slot *w, char *to, size_t cap)
 static void
 begin_rest(struct worker_slot *w)
 {
-    int64_t last_ns = w->lockstep.rank.pause_ns;
+    int64_t last_ns = w->lockstep->rank.pause_ns;
     int64_t pause_ns = last_ns == 0 ? get_first_rest(w) : 2 * last_ns;
     char why[WIRE_TEXT_CAP];
 
-    if (pause_ns < w->lockstep.least_pause_ns)
-        pause_ns = clamp_ns(w->lockstep.least_pause_ns, MOST_REST_NS - 1);
-    w->lockstep.rank.pause_ns = pause_ns < MOST_REST_NS ? pause_ns : last_ns;
-    w->lockstep.rank.rest_end_ns = clock_now_ns() + w->lockstep.rank.pause_ns;
+    if (pause_ns < w->lockstep->least_pause_ns)
+        pause_ns = clamp_ns(w->lockstep->least_pause_ns, MOST_REST_NS - 1);
+    w->lockstep->rank.pause_ns = pause_ns < MOST_REST_NS ? pause_ns : last_ns;
+    w->lockstep->rank.rest_end_ns = clock_now_ns() + w->lockstep->rank.pause_ns;
     log_line(w->coordinator->c.log, last_ns == 0 ? LOG_WARN : LOG_INFO, "run",
              "worker %u (%s) %s: it rests, and is tried again now and then",
              w->rank, w->host, explain_rest(w, why, sizeof why));
-    w->lockstep.has_rested = true;
-    w->lockstep.rests = false; /* the policy decides anew when it returns */
+    w->lockstep->has_rested = true;
+    w->lockstep->rests = false; /* the policy decides anew when it returns */
     lockstep_dismiss(w, "it rests");
     /* No new process could begin this training again if the lead is lost. */
     if (coordinator_is_past_first_training(w->coordinator) &&
@@ -153,8 +153,8 @@ void
 lockstep_turn_away(struct coordinator *co)
 {
     for (struct worker_slot *w = co->slot; w < co->slot + co->n_slots; w++)
-        if (w->lockstep.is_member && w->lockstep.rests && w->rank != co->lead &&
-            w->lockstep.call.kind == EBSP_COLLECT_ENTER)
+        if (w->lockstep->is_member && w->lockstep->rests &&
+            w->rank != co->lead && w->lockstep->call.kind == EBSP_COLLECT_ENTER)
             begin_rest(w);
 }
 
@@ -162,9 +162,9 @@ void
 lockstep_recall(struct coordinator *co)
 {
     for (struct worker_slot *w = co->slot; w < co->slot + co->n_slots; w++) {
-        if (w->lockstep.is_member || w->lockstep.rank.rest_end_ns == 0)
+        if (w->lockstep->is_member || w->lockstep->rank.rest_end_ns == 0)
             continue;
-        w->lockstep.rank.pause_ns = w->lockstep.rank.rest_end_ns = 0;
+        w->lockstep->rank.pause_ns = w->lockstep->rank.rest_end_ns = 0;
         log_warn(co->c.log, "run",
                  "worker %u (%s) is needed again, and is called back", w->rank,
                  w->host);
@@ -176,7 +176,7 @@ lockstep_recall(struct coordinator *co)
 bool
 lockstep_is_entering(const struct worker_slot *w)
 {
-    const struct slot_lockstep *s = &w->lockstep;
+    const struct slot_lockstep *s = w->lockstep;
 
     return s->has_called && !s->is_member && !s->held.may_return &&
            admission_allows(w) && !preparation_only_asks(w);
@@ -186,9 +186,9 @@ void
 lockstep_admit(struct worker_slot *w)
 {
     struct coordinator *co = w->coordinator;
-    struct slot_lockstep *s = &w->lockstep;
+    struct slot_lockstep *s = w->lockstep;
 
-    s->entry = co->lockstep.n_entries++;
+    s->entry = co->lockstep->n_entries++;
     s->is_newcomer = w->state != SLOT_READY;
     s->is_member = true;
     s->has_rested = s->has_only_final = false;
@@ -203,13 +203,13 @@ lockstep_admit(struct worker_slot *w)
 static bool
 is_behind(const struct worker_slot *w)
 {
-    const struct msg_collect *m = &w->lockstep.call;
+    const struct msg_collect *m = &w->lockstep->call;
     bool has_to_wait =
         (m->flags & EBSP_COLLECT_PREPARES) && !preparation_only_asks(w);
 
     return ((m->flags & EBSP_COLLECT_IF_FIRST) && !has_to_wait) ||
            ((m->flags & EBSP_COLLECT_IN_EPOCH) &&
-            m->epoch < w->coordinator->lockstep.last_step.epoch);
+            m->epoch < w->coordinator->lockstep->last_step.epoch);
 }
 
 void
@@ -220,11 +220,11 @@ lockstep_ask_entry(struct worker_slot *w)
     preparation_note_call(w);
     if (co->state.phase == COORDINATOR_STARTING)
         slot_become_ready(w);
-    else if (w->lockstep.is_member && w->rank == co->lead)
+    else if (w->lockstep->is_member && w->rank == co->lead)
         lockstep_answer(w, 0); /* it has become the lead meanwhile */
-    else if (w->lockstep.is_member && w->lockstep.rests)
+    else if (w->lockstep->is_member && w->lockstep->rests)
         begin_rest(w);
-    else if (w->lockstep.is_member)
+    else if (w->lockstep->is_member)
         lockstep_dismiss(w, "it enters again");
     else if (!is_behind(w) || lockstep_count_members(co) == 0)
         log_info(co->c.log, "run", "rank=%u waits to enter", w->rank);
@@ -236,19 +236,19 @@ lockstep_ask_entry(struct worker_slot *w)
 static void
 admit_first(struct coordinator *co, struct worker_slot *first)
 {
-    co->lockstep.from = 0;
-    co->lockstep.lacks_saver = false;
+    co->lockstep->from = 0;
+    co->lockstep->lacks_saver = false;
     for (uint32_t i = 0; i < co->n_slots; i++)
-        co->slot[i].lockstep.held = (struct slot_state_held){0};
+        co->slot[i].lockstep->held = (struct slot_state_held){0};
     if (first->state != SLOT_READY) {
         lockstep_admit(first);
         return;
     }
     for (struct worker_slot *w = first; w < co->slot + co->n_slots; w++)
-        if (w->state == SLOT_READY && !w->lockstep.rests)
+        if (w->state == SLOT_READY && !w->lockstep->rests)
             lockstep_admit(w);
     for (struct worker_slot *w = first; w < co->slot + co->n_slots; w++)
-        if (w->state == SLOT_READY && !w->lockstep.is_member)
+        if (w->state == SLOT_READY && !w->lockstep->is_member)
             lockstep_admit(w);
 }
 
@@ -265,9 +265,9 @@ begin_with(struct coordinator *co, struct worker_slot *first,
     admit_first(co, first);
     lockstep_turn_away(co);
     admission_judge_first(co, r.flags & EBSP_RESULT_STATE);
-    co->lockstep.has_changed = true;
+    co->lockstep->has_changed = true;
     for (struct worker_slot *w = first; w < co->slot + co->n_slots; w++)
-        if (w->lockstep.is_member && w->conn) {
+        if (w->lockstep->is_member && w->conn) {
             lockstep_send(w, &r);
             lockstep_end_call(w);
         }
@@ -297,7 +297,7 @@ lockstep_answer_behind(struct worker_slot *w)
 {
     lockstep_send(
         w, &(struct result){.flags = EBSP_RESULT_OUT | EBSP_RESULT_BEHIND,
-                            .notes = w->coordinator->lockstep.last_step.note});
+                            .notes = w->coordinator->lockstep->last_step.note});
     lockstep_end_call(w);
 }
 
@@ -309,8 +309,8 @@ lockstep_answer_entries(struct coordinator *co)
         return;
     }
     EACH_SLOT (w, co) {
-        if (!w->lockstep.has_called || w->lockstep.is_member ||
-            w->lockstep.held.may_return)
+        if (!w->lockstep->has_called || w->lockstep->is_member ||
+            w->lockstep->held.may_return)
             continue;
         if (is_behind(w))
             lockstep_answer_behind(w);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The main memory that lockstep adds; see MEMORY in ebsp-run(1). */
-#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/lockstep/lockstep.h"
 
 /* Unless a program says otherwise, a state has the parameters and two vectors
  * of an optimizer like Adam. */
@@ -9,11 +9,11 @@
 uint64_t
 lockstep_get_state_bytes(const struct coordinator *co)
 {
-    uint64_t told = co->slot[co->lead].needs.state;
+    uint64_t told = co->slot[co->lead].program->needs.state;
 
     EACH_SLOT (w, co)
         if (told == 0)
-            told = w->needs.state;
+            told = w->program->needs.state;
     return told ? told : STATE_VECTORS * co->model->t->n_floats * sizeof(float);
 }
 

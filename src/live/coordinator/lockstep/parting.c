@@ -5,7 +5,7 @@
  * evaluates an old model. */
 #include "base/clock.h"
 #include "base/str.h"
-#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/lockstep/lockstep.h"
 #include "live/coordinator/scripted.h"
 #include "live/coordinator/waits/waits.h"
 
@@ -20,7 +20,7 @@
 static double
 get_patience(const struct coordinator *co, int64_t until_ns, double least_s)
 {
-    int64_t began_ns = co->lockstep.newcomers.began_ns;
+    int64_t began_ns = co->lockstep->newcomers.began_ns;
     int64_t ns = until_ns - (began_ns ? began_ns : co->state.start_ns);
 
     return fmax(least_s, PART_OF_TRAINING * (double)ns / NS_PER_S);
@@ -42,7 +42,7 @@ may_be_saver(const struct worker_slot *w)
 {
     const struct coordinator *co = w->coordinator;
 
-    return w->rank == 0 && (!co->lockstep.may_hand_over ||
+    return w->rank == 0 && (!co->lockstep->may_hand_over ||
                             (do_files_reach_user(w) &&
                              !do_files_reach_user(&co->slot[co->lead])));
 }
@@ -51,7 +51,7 @@ bool
 parting_is_state_quick(const struct worker_slot *w)
 {
     const struct coordinator *co = w->coordinator;
-    const struct slot_lockstep *lead = &co->slot[co->lead].lockstep;
+    const struct slot_lockstep *lead = co->slot[co->lead].lockstep;
 
     return may_be_saver(w) ||
            admission_time_state(w) <=
@@ -85,7 +85,7 @@ bool
 parting_ignores_call(const struct worker_slot *w)
 {
     return w->state == SLOT_STOPPING && !w->may_finish &&
-           w->lockstep.call.kind == EBSP_COLLECT_ENTER;
+           w->lockstep->call.kind == EBSP_COLLECT_ENTER;
 }
 
 /* A script that visibly works between two trainings may be replacing the lead's

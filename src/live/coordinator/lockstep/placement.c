@@ -5,7 +5,7 @@
 #include "base/clock.h"
 #include "base/str.h"
 #include "live/coordinator/central/central.h"
-#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/lockstep/lockstep.h"
 #include "live/coordinator/routes/survey.h"
 
 /* How long an early end waits for that, and how long if a program evaluates. */
@@ -17,7 +17,7 @@
 void
 lockstep_end_run(struct coordinator *co)
 {
-    struct run_lockstep *l = &co->lockstep;
+    struct run_lockstep *l = co->lockstep;
 
     l->stop.is_due = true;
     coordinator_begin_ending(co, *l->stop.why ? l->stop.why : NULL);
@@ -26,11 +26,11 @@ lockstep_end_run(struct coordinator *co)
 static bool
 has_script_ended_well(const struct coordinator *co)
 {
-    const struct slot_lockstep *lead = &co->slot[co->lead].lockstep;
+    const struct slot_lockstep *lead = co->slot[co->lead].lockstep;
 
     return lead->is_member && lead->call.kind == EBSP_COLLECT_END &&
-           !co->lockstep.stop.asked_ns && !*co->lockstep.stop.why &&
-           !co->lockstep.lacks_saver;
+           !co->lockstep->stop.asked_ns && !*co->lockstep->stop.why &&
+           !co->lockstep->lacks_saver;
 }
 
 /* The lead gives its state with the last call, if it gets that far. */
@@ -66,7 +66,7 @@ static bool
 can_get_state(const struct coordinator *co)
 {
     return lockstep_count_members(co) > 0 || lockstep_awaits_return(co) ||
-           (lockstep_is_between(co) && co->lockstep.state.snapshot);
+           (lockstep_is_between(co) && co->lockstep->state.snapshot);
 }
 
 /* A failure that spoils the model ends the run at once, and does not come here.
@@ -86,14 +86,14 @@ awaits_state(const struct coordinator *co)
 {
     if (saving_has_orphan(co) && co->state.failure.code != ERR_POLICY)
         return true;
-    return !co->lockstep.stop.is_due && is_worth_saving(co) &&
+    return !co->lockstep->stop.is_due && is_worth_saving(co) &&
            can_get_state(co);
 }
 
 static bool
 defer_stop(struct coordinator *co, const char *why)
 {
-    struct run_lockstep *l = &co->lockstep;
+    struct run_lockstep *l = co->lockstep;
 
     if (co->state.phase != COORDINATOR_TRAINING || !awaits_state(co))
         return false;
@@ -109,7 +109,7 @@ bool
 lockstep_defer(struct coordinator *co, enum snapshot_request what,
                const char *why)
 {
-    struct run_lockstep *l = &co->lockstep;
+    struct run_lockstep *l = co->lockstep;
 
     if (what == REQUEST_STOP)
         return defer_stop(co, why);
@@ -124,14 +124,14 @@ static void
 extend_stop(struct coordinator *co, int64_t now)
 {
     const struct worker_slot *lead = &co->slot[co->lead];
-    const struct routes_wait *sum = &co->lockstep.routes.wait;
+    const struct routes_wait *sum = &co->lockstep->routes.wait;
     bool is_away = stalls_is_away(lead) &&
                    now - co->clock.stop_waits_ns < STOP_AWAY_NS - STOP_NS;
 
     if (blobs_are_moving(co) || is_away)
-        co->lockstep.stop.asked_ns = now;
-    else if (sum->trusts_none && sum->round_ns > co->lockstep.stop.asked_ns)
-        co->lockstep.stop.asked_ns = sum->round_ns;
+        co->lockstep->stop.asked_ns = now;
+    else if (sum->trusts_none && sum->round_ns > co->lockstep->stop.asked_ns)
+        co->lockstep->stop.asked_ns = sum->round_ns;
 }
 
 static bool
@@ -139,11 +139,11 @@ is_stop_overdue(struct coordinator *co)
 {
     int64_t now = clock_now_ns();
 
-    if (co->lockstep.stop.asked_ns == 0)
+    if (co->lockstep->stop.asked_ns == 0)
         return false;
     extend_stop(co, now);
     return !can_get_state(co) ||
-           deadline_get_elapsed(co, co->lockstep.stop.asked_ns, now) > STOP_NS;
+           deadline_get_elapsed(co, co->lockstep->stop.asked_ns, now) > STOP_NS;
 }
 
 bool
@@ -153,7 +153,7 @@ lockstep_end_if_done(struct coordinator *co)
 
     if (!is_stop_overdue(co) && coordinator_count(co, SLOT_REMAINING) > 0)
         return false;
-    if (co->lockstep.lacks_saver && co->lockstep.stop.asked_ns == 0) {
+    if (co->lockstep->lacks_saver && co->lockstep->stop.asked_ns == 0) {
         err_set(&err, ERR_WORKERS,
                 "the program that evaluates and saves was lost after the last "
                 "step: %s",
@@ -170,14 +170,14 @@ void
 lockstep_let_finish(struct coordinator *co)
 {
     for (struct worker_slot *w = co->slot; w < co->slot + co->n_slots; w++) {
-        bool has_model = w->lockstep.is_member || w->state == SLOT_STOPPING;
+        bool has_model = w->lockstep->is_member || w->state == SLOT_STOPPING;
 
         if (!w->conn ||
             !(has_model || (w->has_sent_ready && !lockstep_is_between(co))))
             continue;
         slot_set_state(w, SLOT_STOPPING);
         w->may_finish = has_model;
-        if (has_model && w->lockstep.has_called)
+        if (has_model && w->lockstep->has_called)
             lockstep_answer(w, EBSP_RESULT_OVER);
     }
 }
@@ -218,7 +218,7 @@ void
 lockstep_start_due(struct coordinator *co)
 {
     struct trained_model *m = co->model;
-    struct run_lockstep *l = &co->lockstep;
+    struct run_lockstep *l = co->lockstep;
     double passes = (double)l->last_step.epoch;
 
     if (ledger_get_per_epoch(&m->ledger) > 0) {
@@ -245,6 +245,7 @@ const struct placement_ops programs_placement = {
     .is_bypassed = true,
     .has_routes = has_routes,
     .get_routes = routes_get_summary,
+    .find_bottleneck = routes_find_bottleneck,
 
     .defer = lockstep_defer,
     .save = lockstep_save,

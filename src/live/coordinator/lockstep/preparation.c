@@ -3,7 +3,7 @@
  * it enters.  It learns that place from the lead's notes, which the coordinator
  * passes on without reading them. */
 #include "base/clock.h"
-#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/lockstep/lockstep.h"
 
 /* A call with EBSP_COLLECT_IF_SOON waits for both of these. */
 #define SOON_EXCHANGES 3
@@ -12,9 +12,9 @@
 void
 preparation_note_call(struct worker_slot *w)
 {
-    struct slot_newcomer *n = &w->lockstep.newcomer;
+    struct slot_newcomer *n = &w->lockstep->newcomer;
 
-    n->is_preparing |= (w->lockstep.call.flags & EBSP_COLLECT_PREPARES) != 0;
+    n->is_preparing |= (w->lockstep->call.flags & EBSP_COLLECT_PREPARES) != 0;
     n->is_place_asked = false;
     n->asked_steps = w->model->ledger.steps;
 }
@@ -24,9 +24,9 @@ bool
 preparation_only_asks(const struct worker_slot *w)
 {
     const struct coordinator *co = w->coordinator;
-    const struct slot_lockstep *lead = &co->slot[co->lead].lockstep;
+    const struct slot_lockstep *lead = co->slot[co->lead].lockstep;
 
-    return (w->lockstep.call.flags & EBSP_COLLECT_PREPARES) &&
+    return (w->lockstep->call.flags & EBSP_COLLECT_PREPARES) &&
            !(lead->has_called && lead->call.kind == EBSP_COLLECT_END) &&
            !admission_is_urgent(co);
 }
@@ -34,7 +34,7 @@ preparation_only_asks(const struct worker_slot *w)
 static bool
 has_fallen_behind(const struct worker_slot *w)
 {
-    const struct slot_lockstep *s = &w->lockstep;
+    const struct slot_lockstep *s = w->lockstep;
 
     return (s->call.flags & EBSP_COLLECT_IF_SOON) &&
            clock_now_ns() - s->called_ns > SOON_NS &&
@@ -46,9 +46,9 @@ has_fallen_behind(const struct worker_slot *w)
 void
 preparation_count_step(struct coordinator *co)
 {
-    co->lockstep.newcomers.wants_place = false;
+    co->lockstep->newcomers.wants_place = false;
     EACH_SLOT (w, co) {
-        struct slot_lockstep *s = &w->lockstep;
+        struct slot_lockstep *s = w->lockstep;
 
         if (s->is_member || !s->has_called ||
             s->call.kind != EBSP_COLLECT_ENTER || !admission_allows(w))
@@ -56,7 +56,7 @@ preparation_count_step(struct coordinator *co)
         if (s->newcomer.is_place_asked || has_fallen_behind(w))
             lockstep_answer_behind(w);
         else if (preparation_only_asks(w))
-            s->newcomer.is_place_asked = co->lockstep.newcomers.wants_place =
+            s->newcomer.is_place_asked = co->lockstep->newcomers.wants_place =
                 true;
     }
 }

@@ -4,7 +4,7 @@
  * for it no longer pays. */
 #include "base/clock.h"
 #include "base/str.h"
-#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/lockstep/lockstep.h"
 #include "live/coordinator/waits/waits.h"
 
 #include <math.h>
@@ -24,10 +24,10 @@ static void
 let_go(struct worker_slot *w, const char *why)
 {
     log_line(w->coordinator->c.log,
-             w->lockstep.rank.n_let_go == 0 ? LOG_WARN : LOG_INFO, "run",
+             w->lockstep->rank.n_let_go == 0 ? LOG_WARN : LOG_INFO, "run",
              "the others go on without worker %u (%s), because %s%s", w->rank,
              w->host, why,
-             w->coordinator->lockstep.stop.asked_ns
+             w->coordinator->lockstep->stop.asked_ns
                  ? ""
                  : ": it rests, and is tried again later");
     admission_put_off(w);
@@ -40,8 +40,8 @@ let_go(struct worker_slot *w, const char *why)
 static bool
 awaits_state(const struct worker_slot *w)
 {
-    return w->blobs.offer.holds_result &&
-           w->lockstep.call.kind == EBSP_COLLECT_ENTER;
+    return w->lockstep->blobs.offer.holds_result &&
+           w->lockstep->call.kind == EBSP_COLLECT_ENTER;
 }
 
 /* The workers of a machine wait for the same transfer.  Their results have not
@@ -55,10 +55,10 @@ end_transfer(const struct worker_slot *receiver, double state_s)
         if (!awaits_state(w) || !blobs_are_neighbours(w, receiver) ||
             !admission_may_let_go(w))
             continue;
-        w->blobs.offer.holds_result = false;
-        w->lockstep.has_called = true;
-        w->lockstep.newcomer.seen_state_s = state_s;
-        let_go(w, co->lockstep.stop.asked_ns
+        w->lockstep->blobs.offer.holds_result = false;
+        w->lockstep->has_called = true;
+        w->lockstep->newcomer.seen_state_s = state_s;
+        let_go(w, co->lockstep->stop.asked_ns
                       ? "the run stops before its state has arrived"
                       : "its state would take longer than the run is expected "
                         "to last");
@@ -70,9 +70,9 @@ static void
 check_transfer(struct worker_slot *w, int64_t now_ns)
 {
     const struct coordinator *co = w->coordinator;
-    const struct offer *o = &w->blobs.offer;
-    struct slot_newcomer *n = &w->lockstep.newcomer;
-    bool stops = co->lockstep.stop.asked_ns != 0;
+    const struct offer *o = &w->lockstep->blobs.offer;
+    struct slot_newcomer *n = &w->lockstep->newcomer;
+    bool stops = co->lockstep->stop.asked_ns != 0;
     double all = (double)o->blob->shm.n_bytes, sent = (double)o->n_sent;
     double since_s = clock_seconds(now_ns - n->paid_ns);
     double moved = sent - n->paid_bytes;
@@ -105,7 +105,7 @@ static void
 check_program(struct worker_slot *w, int64_t now_ns)
 {
     const struct coordinator *co = w->coordinator;
-    const struct slot_lockstep *lead = &co->slot[co->lead].lockstep;
+    const struct slot_lockstep *lead = co->slot[co->lead].lockstep;
     double idle_s =
         fmin(clock_seconds(waits_get_idle(w, lead->called_ns, now_ns)),
              clock_seconds(w->stall.delay_ns));
@@ -113,8 +113,8 @@ check_program(struct worker_slot *w, int64_t now_ns)
                           SILENT_S + SILENT_STEPS * admission_time_step(co) *
                                          lockstep_get_sync(co).steps);
 
-    if (!lead->has_called || co->lockstep.stop.asked_ns ||
-        idle_s <= ldexp(limit_s, w->lockstep.rank.n_let_go) ||
+    if (!lead->has_called || co->lockstep->stop.asked_ns ||
+        idle_s <= ldexp(limit_s, w->lockstep->rank.n_let_go) ||
         !admission_may_let_go(w))
         return;
     cut_loose(w, "its program does not come to its first step");
@@ -126,15 +126,15 @@ static void
 watch_sum(struct worker_slot *w, int64_t now_ns)
 {
     EACH_MEMBER (member, w->coordinator)
-        if (w->lockstep.newcomer.flow_ns == 0 && waits_is_sum_moving(member))
-            w->lockstep.newcomer.flow_ns = now_ns;
+        if (w->lockstep->newcomer.flow_ns == 0 && waits_is_sum_moving(member))
+            w->lockstep->newcomer.flow_ns = now_ns;
 }
 
 static bool
 brings_slowest_link(const struct worker_slot *w)
 {
     EACH_MEMBER (other, w->coordinator)
-        if (!other->lockstep.newcomer.is_on_probation &&
+        if (!other->lockstep->newcomer.is_on_probation &&
             blobs_are_neighbours(w, other))
             return false;
     return routes_find_bottleneck(w) == w;
@@ -147,10 +147,10 @@ time_first_exchange(const struct worker_slot *w)
 {
     const struct coordinator *co = w->coordinator;
 
-    return fmin(clock_seconds(co->slot[co->lead].lockstep.routes.moving_ns),
+    return fmin(clock_seconds(co->slot[co->lead].lockstep->routes.moving_ns),
                 UNSEEN_S +
                     clock_seconds(deadline_get_elapsed(
-                        co, w->lockstep.newcomer.flow_ns, clock_now_ns())));
+                        co, w->lockstep->newcomer.flow_ns, clock_now_ns())));
 }
 
 /* The policy would hear of this exchange only at the end of the next. */
@@ -158,7 +158,7 @@ void
 probation_count_step(struct coordinator *co)
 {
     EACH_MEMBER (w, co) {
-        struct slot_newcomer *n = &w->lockstep.newcomer;
+        struct slot_newcomer *n = &w->lockstep->newcomer;
 
         n->hopeless_rate = 0;
         if (n->flow_ns && w->rank != co->lead && brings_slowest_link(w))
@@ -167,12 +167,12 @@ probation_count_step(struct coordinator *co)
         n->flow_ns = 0;
     }
     EACH_MEMBER (w, co) {
-        struct slot_newcomer *n = &w->lockstep.newcomer;
+        struct slot_newcomer *n = &w->lockstep->newcomer;
 
         n->is_on_probation = n->hopeless_rate > 0 && admission_may_let_go(w);
-        co->lockstep.has_changed |= n->is_on_probation;
+        co->lockstep->has_changed |= n->is_on_probation;
         if (!n->is_on_probation)
-            w->lockstep.rank.n_let_go = 0;
+            w->lockstep->rank.n_let_go = 0;
     }
 }
 
@@ -185,7 +185,7 @@ blame_link(struct worker_slot *w)
         why, sizeof why,
         "an exchange over its link (about %s) takes far longer than their "
         "whole step",
-        routes_show_rate(rate, w->lockstep.newcomer.hopeless_rate));
+        routes_show_rate(rate, w->lockstep->newcomer.hopeless_rate));
     survey_renew_host(w);
     cut_loose(w, why);
 }
@@ -195,10 +195,10 @@ blame_link(struct worker_slot *w)
 void
 probation_check(struct coordinator *co)
 {
-    if (co->slot[co->lead].blobs.offer.holds_result)
+    if (co->slot[co->lead].lockstep->blobs.offer.holds_result)
         return;
     EACH_MEMBER (w, co) {
-        const struct slot_lockstep *s = &w->lockstep;
+        const struct slot_lockstep *s = w->lockstep;
 
         if (!s->newcomer.is_on_probation || w->rank == co->lead)
             continue;
@@ -208,7 +208,8 @@ probation_check(struct coordinator *co)
             continue;
         if (s->newcomer.hopeless_rate > 0 && admission_may_let_go(w))
             blame_link(w);
-        else if (awaits_state(w) && w->blobs.offer.stage == OFFER_SENDING)
+        else if (awaits_state(w) &&
+                 w->lockstep->blobs.offer.stage == OFFER_SENDING)
             check_transfer(w, clock_now_ns());
         else if (!awaits_state(w) && s->is_newcomer)
             check_program(w, clock_now_ns());

@@ -3,7 +3,7 @@
  * train soonest.  The coordinator has that state, so only a worker's own link
  * counts.  The choice stays open until the state has arrived. */
 #include "base/clock.h"
-#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/lockstep/lockstep.h"
 
 #include <math.h>
 
@@ -13,7 +13,7 @@
 static bool
 is_waiting(const struct worker_slot *w)
 {
-    const struct slot_lockstep *s = &w->lockstep;
+    const struct slot_lockstep *s = w->lockstep;
 
     return s->has_called && !s->is_member && !s->held.may_return &&
            w->state != SLOT_STOPPING;
@@ -23,8 +23,8 @@ is_waiting(const struct worker_slot *w)
 static bool
 is_past_checkpoint(const struct worker_slot *w)
 {
-    const struct msg_collect *m = &w->lockstep.call;
-    uint64_t next_epoch = w->coordinator->lockstep.state.next_epoch;
+    const struct msg_collect *m = &w->lockstep->call;
+    uint64_t next_epoch = w->coordinator->lockstep->state.next_epoch;
 
     return (m->flags & EBSP_COLLECT_IN_EPOCH) && next_epoch > 0 &&
            m->epoch >= next_epoch;
@@ -79,9 +79,9 @@ restart_get_awaited(const struct coordinator *co)
     struct blob *state = NULL;
 
     EACH_MEMBER (w, co) {
-        state = w->blobs.offer.blob;
-        if (!w->blobs.offer.holds_result ||
-            state->id != co->lockstep.state.read_id)
+        state = w->lockstep->blobs.offer.blob;
+        if (!w->lockstep->blobs.offer.holds_result ||
+            state->id != co->lockstep->state.read_id)
             return NULL;
     }
     return state;
@@ -94,7 +94,7 @@ restart_overtakes(const struct worker_slot *w)
 {
     struct coordinator *co = w->coordinator;
     struct worker_slot *lead = &co->slot[co->lead];
-    const struct offer *o = &lead->blobs.offer;
+    const struct offer *o = &lead->lockstep->blobs.offer;
     double past_s = clock_seconds(
         deadline_get_elapsed(co, lead->ordered_ns, clock_now_ns()));
     double whole_s =
@@ -108,11 +108,11 @@ restart_overtakes(const struct worker_slot *w)
              "worker %u (%s) has the checkpoint",
              w->rank, w->host, lead->rank, lead->host);
     EACH_MEMBER (member, co) {
-        struct slot_lockstep *s = &member->lockstep;
+        struct slot_lockstep *s = member->lockstep;
 
         if (blobs_are_neighbours(member, lead))
             s->newcomer.seen_state_s = whole_s;
-        member->blobs.offer.holds_result = false;
+        member->lockstep->blobs.offer.holds_result = false;
         s->has_called = s->has_rested = true;
         lockstep_dismiss(member, "it rests");
     }

@@ -4,7 +4,7 @@
  * this one. */
 #include "base/clock.h"
 #include "base/mem.h"
-#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/lockstep/lockstep.h"
 
 #include <string.h>
 
@@ -45,7 +45,7 @@ notes_unref(struct notes *x)
 static struct notes *
 get_note(const struct worker_slot *w)
 {
-    return w->lockstep.is_member ? w->lockstep.note : NULL;
+    return w->lockstep->is_member ? w->lockstep->note : NULL;
 }
 
 int
@@ -84,7 +84,7 @@ put_members(const struct coordinator *co, const struct result *r, uint32_t n,
 {
     for (const struct worker_slot *w = co->slot; w < co->slot + co->n_slots;
          w++) {
-        const struct slot_lockstep *s = &w->lockstep;
+        const struct slot_lockstep *s = w->lockstep;
         struct msg_member m;
 
         if (!s->is_member)
@@ -97,7 +97,7 @@ put_members(const struct coordinator *co, const struct result *r, uint32_t n,
                 (s->call.kind != EBSP_COLLECT_ENTER ? EBSP_MEMBER_CALLED : 0),
             .share = lockstep_get_share(w, n),
             .most = s->rank.most,
-            .ahead = w->program.ahead,
+            .ahead = w->program->ahead,
             .n_note = r->notes && s->note ? s->note->n : 0};
         msg_put_member(b, &m);
     }
@@ -122,20 +122,22 @@ static void
 put_body(struct worker_slot *w, const struct result *r)
 {
     struct coordinator *co = w->coordinator;
-    struct buf *b = &w->lockstep.result;
+    struct buf *b = &w->lockstep->result;
     struct msg_result m = {
         .flags =
-            r->flags | co->lockstep.avoided |
-            (co->lockstep.newcomers.wants_place ? EBSP_RESULT_WANTS_PLACE : 0) |
+            r->flags | co->lockstep->avoided |
+            (co->lockstep->newcomers.wants_place ? EBSP_RESULT_WANTS_PLACE
+                                                 : 0) |
             (r->has_members && windows_are_planned(co) ? EBSP_RESULT_PLANS
                                                        : 0) |
-            (saving_needs(w, w->lockstep.call.state.id) ? MSG_RESULT_KEEP : 0) |
-            (co->lockstep.hiding.wants_few_parts ? EBSP_RESULT_FEW_PARTS : 0),
-        .from = co->lockstep.from,
+            (saving_needs(w, w->lockstep->call.state.id) ? MSG_RESULT_KEEP
+                                                         : 0) |
+            (co->lockstep->hiding.wants_few_parts ? EBSP_RESULT_FEW_PARTS : 0),
+        .from = co->lockstep->from,
         .version = store_get_version(co->model->ledger.store),
         .samples = co->model->ledger.samples,
-        .held_ns = clock_now_ns() - w->lockstep.called_ns -
-                   w->lockstep.routes.moving_ns,
+        .held_ns = clock_now_ns() - w->lockstep->called_ns -
+                   w->lockstep->routes.moving_ns,
         .n_notes = r->notes ? r->notes->n : 0,
         .sync = r->has_members ? lockstep_get_sync(co) : (struct msg_sync){0},
         .round = get_round(co, r),
@@ -148,7 +150,7 @@ put_body(struct worker_slot *w, const struct result *r)
     if (m.n_members > 0)
         put_members(co, r, m.n_members, b);
     for (size_t i = 0; i < co->model->t->n; i++)
-        buf_u8(b, r->has_sum && co->lockstep.sum.present[i]);
+        buf_u8(b, r->has_sum && co->lockstep->sum.present[i]);
 }
 
 static void
@@ -161,10 +163,10 @@ on_sent(void *ctx, int status)
 void
 lockstep_send_held(struct worker_slot *w)
 {
-    const struct buf *body = &w->lockstep.result;
-    struct notes *x = w->lockstep.result_notes;
+    const struct buf *body = &w->lockstep->result;
+    struct notes *x = w->lockstep->result_notes;
 
-    w->lockstep.result_notes = NULL;
+    w->lockstep->result_notes = NULL;
     if (!w->conn || body->bad ||
         conn_send(w->conn, MSG_RESULT, body->data, body->len,
                   x ? x->bytes : NULL, x ? msg_pad_note(x->n) : 0, on_sent, x,
@@ -181,17 +183,17 @@ lockstep_send(struct worker_slot *w, const struct result *r)
     struct coordinator *co = w->coordinator;
 
     if (r->has_members && w->rank == co->lead)
-        co->lockstep.is_lead_told = true;
+        co->lockstep->is_lead_told = true;
     lockstep_note_result(w);
     rescue_inform(w);
     put_body(w, r);
-    notes_unref(w->lockstep.result_notes);
-    w->lockstep.result_notes = notes_ref(r->notes);
+    notes_unref(w->lockstep->result_notes);
+    w->lockstep->result_notes = notes_ref(r->notes);
     if (r->blob) {
         offer_make(w, r->blob);
-        w->blobs.offer.holds_result = true;
-    } else if (co->lockstep.state.paused_ns && w->lockstep.is_member) {
-        w->lockstep.paused_ns = clock_now_ns();
+        w->lockstep->blobs.offer.holds_result = true;
+    } else if (co->lockstep->state.paused_ns && w->lockstep->is_member) {
+        w->lockstep->paused_ns = clock_now_ns();
     } else {
         lockstep_send_held(w);
     }
@@ -204,7 +206,7 @@ lockstep_send(struct worker_slot *w, const struct result *r)
 void
 lockstep_end_call(struct worker_slot *w)
 {
-    struct slot_lockstep *s = &w->lockstep;
+    struct slot_lockstep *s = w->lockstep;
 
     w->ordered_ns = clock_now_ns();
     if (s->call.kind != EBSP_COLLECT_STEP && s->call.kind != EBSP_COLLECT_ENTER)
@@ -240,7 +242,7 @@ lockstep_refuse(struct worker_slot *w, const char *why)
 void
 lockstep_clear_slot(struct worker_slot *w)
 {
-    struct slot_lockstep *s = &w->lockstep;
+    struct slot_lockstep *s = w->lockstep;
     /* A worker that is removed keeps its connection, which may be in the middle
      * of a note. */
     struct notes *arriving =
@@ -259,5 +261,6 @@ lockstep_clear_slot(struct worker_slot *w)
                                 .held = s->held,
                                 .present = s->present,
                                 .note = arriving,
+                                .blobs = s->blobs,
                                 .rank = s->rank};
 }

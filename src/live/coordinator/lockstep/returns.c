@@ -8,7 +8,7 @@
  * silent, because they may be in the same outage. */
 #include "base/clock.h"
 #include "base/str.h"
-#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/lockstep/lockstep.h"
 
 #include <math.h>
 
@@ -22,7 +22,7 @@
 static bool
 is_odd(const struct worker_slot *w)
 {
-    return w->lockstep.call.flags & MSG_COLLECT_ODD;
+    return w->lockstep->call.flags & MSG_COLLECT_ODD;
 }
 
 /* A call with the parity of the last result is a repeated one, so that result
@@ -30,11 +30,11 @@ is_odd(const struct worker_slot *w)
 void
 lockstep_note_call(struct worker_slot *w)
 {
-    struct slot_state_held *h = &w->lockstep.held;
+    struct slot_state_held *h = &w->lockstep->held;
 
     if (is_odd(w) != h->was_odd)
         h->known = h->sent;
-    if (w->lockstep.call.kind == EBSP_COLLECT_ENTER)
+    if (w->lockstep->call.kind == EBSP_COLLECT_ENTER)
         h->may_return = false;
 }
 
@@ -42,10 +42,10 @@ void
 lockstep_note_result(struct worker_slot *w)
 {
     const struct coordinator *co = w->coordinator;
-    struct slot_state_held *h = &w->lockstep.held;
+    struct slot_state_held *h = &w->lockstep->held;
 
     h->sent =
-        (struct run_place){co->lockstep.n_calls, co->model->ledger.samples};
+        (struct run_place){co->lockstep->n_calls, co->model->ledger.samples};
     h->was_odd = is_odd(w);
 }
 
@@ -54,26 +54,27 @@ lockstep_note_cut(struct worker_slot *w)
 {
     const struct coordinator *co = w->coordinator;
 
-    if (!w->lockstep.is_member || co->lockstep.keeps_members)
+    if (!w->lockstep->is_member || co->lockstep->keeps_members)
         return;
-    w->lockstep.held.may_return = true;
-    w->lockstep.held.was_lead = w->rank == co->lead;
-    w->lockstep.held.was_at_end =
-        w->rank == co->lead && w->lockstep.call.kind == EBSP_COLLECT_END &&
-        !(w->lockstep.call.flags & (EBSP_COLLECT_AGAIN | EBSP_COLLECT_UNSAVED));
+    w->lockstep->held.may_return = true;
+    w->lockstep->held.was_lead = w->rank == co->lead;
+    w->lockstep->held.was_at_end =
+        w->rank == co->lead && w->lockstep->call.kind == EBSP_COLLECT_END &&
+        !(w->lockstep->call.flags &
+          (EBSP_COLLECT_AGAIN | EBSP_COLLECT_UNSAVED));
 }
 
 static bool
 has_returned(const struct worker_slot *w)
 {
-    return w->lockstep.held.may_return && w->lockstep.has_called;
+    return w->lockstep->held.may_return && w->lockstep->has_called;
 }
 
 /* Is the worker's state at least as new as the last checkpoint? */
 static bool
 is_of_use(const struct worker_slot *w)
 {
-    const struct slot_state_held *h = &w->lockstep.held;
+    const struct slot_state_held *h = &w->lockstep->held;
     const struct trained_model *m = w->coordinator->model;
     uint64_t samples = has_returned(w) ? h->known.samples : h->sent.samples;
 
@@ -98,8 +99,8 @@ has_nothing_to_give(const struct worker_slot *w)
 {
     const struct coordinator *co = w->coordinator;
 
-    return w->lockstep.held.may_return && w->lockstep.held.was_at_end &&
-           co->lockstep.lacks_saver &&
+    return w->lockstep->held.may_return && w->lockstep->held.was_at_end &&
+           co->lockstep->lacks_saver &&
            trained_model_count_unsaved(co->model) == 0;
 }
 
@@ -128,8 +129,8 @@ find_furthest(const struct coordinator *co)
 
     EACH_SLOT (w, co)
         if (has_returned(w) && is_of_use(w) &&
-            (!best || w->lockstep.held.known.n_calls >
-                          best->lockstep.held.known.n_calls))
+            (!best || w->lockstep->held.known.n_calls >
+                          best->lockstep->held.known.n_calls))
             best = w;
     return best;
 }
@@ -141,14 +142,14 @@ static bool
 waits_for_more(const struct worker_slot *best)
 {
     const struct coordinator *co = best->coordinator;
-    uint64_t n_calls = best->lockstep.held.known.n_calls;
-    int64_t waited_ns = clock_now_ns() - best->lockstep.called_ns;
+    uint64_t n_calls = best->lockstep->held.known.n_calls;
+    int64_t waited_ns = clock_now_ns() - best->lockstep->called_ns;
     bool is_early = waited_ns < TOGETHER_NS ||
                     waited_ns < coordinator_faults(co)->silence.least_ns;
 
     EACH_SLOT (w, co) {
-        const struct slot_state_held *h = &w->lockstep.held;
-        bool is_further = h->known.samples > best->lockstep.held.known.samples;
+        const struct slot_state_held *h = &w->lockstep->held;
+        bool is_further = h->known.samples > best->lockstep->held.known.samples;
 
         if (h->may_return && !has_returned(w) &&
             ((is_further && !w->silence.is_kept) ||
@@ -161,9 +162,9 @@ waits_for_more(const struct worker_slot *best)
 static void
 readmit(struct worker_slot *w)
 {
-    w->lockstep.held.may_return = false;
-    w->lockstep.held.sent = w->lockstep.held.known;
-    w->lockstep.is_member = true;
+    w->lockstep->held.may_return = false;
+    w->lockstep->held.sent = w->lockstep->held.known;
+    w->lockstep->is_member = true;
     slot_become_ready(w);
 }
 
@@ -175,11 +176,12 @@ readmit_at(struct coordinator *co, struct run_place place)
     struct worker_slot *oldest = NULL;
 
     EACH_SLOT (w, co) {
-        if (!has_returned(w) || w->lockstep.held.known.n_calls != place.n_calls)
+        if (!has_returned(w) ||
+            w->lockstep->held.known.n_calls != place.n_calls)
             continue;
         if (program_is_proven(co))
             readmit(w);
-        else if (!oldest || w->lockstep.entry < oldest->lockstep.entry)
+        else if (!oldest || w->lockstep->entry < oldest->lockstep->entry)
             oldest = w;
     }
     if (oldest)
@@ -193,23 +195,24 @@ go_on_from(struct coordinator *co, struct run_place place)
     char rest[64] = "nothing is lost";
 
     /* The result that has made a member the lead may not have reached it. */
-    if (co->slot[co->lead].lockstep.held.sent.n_calls > place.n_calls)
-        co->lockstep.is_lead_told = false;
+    if (co->slot[co->lead].lockstep->held.sent.n_calls > place.n_calls)
+        co->lockstep->is_lead_told = false;
     readmit_at(co, place);
     lockstep_choose_lead(co);
     /* A worker that is still away may have taken steps that are undone now. */
     EACH_SLOT (w, co)
-        if (!has_returned(w) && w->lockstep.held.sent.n_calls > place.n_calls)
-            w->lockstep.held.may_return = false;
+        if (!has_returned(w) && w->lockstep->held.sent.n_calls > place.n_calls)
+            w->lockstep->held.may_return = false;
     if (undone > 0)
         str_printf(rest, sizeof rest, "%llu samples are computed again",
                    (unsigned long long)undone);
     log_warn(co->c.log, "run",
              "worker %u (%s) is back, and the run goes on with its state: %s",
              co->lead, co->slot[co->lead].host, rest);
-    co->lockstep.from = 0;
+    co->lockstep->from = 0;
     EACH_SLOT (w, co)
-        if (w->lockstep.is_member && w->lockstep.call.kind == EBSP_COLLECT_STEP)
+        if (w->lockstep->is_member &&
+            w->lockstep->call.kind == EBSP_COLLECT_STEP)
             lockstep_push(w);
 }
 
@@ -222,18 +225,18 @@ tell_of_wait(struct coordinator *co)
     char time[32];
 
     EACH_SLOT (w, co) {
-        if (co->lockstep.has_told_wait || w->state != SLOT_CUT ||
+        if (co->lockstep->has_told_wait || w->state != SLOT_CUT ||
             w->silence.is_kept || !is_of_use(w) ||
             clock_now_ns() - w->since_ns < usual_ns / 2)
             continue;
-        co->lockstep.has_told_wait = true;
+        co->lockstep->has_told_wait = true;
         str_duration(time,
                      (double)lockstep_get_rejoin_limit(w, usual_ns) / NS_PER_S);
         log_warn(co->c.log, "run",
                  "worker %u (%s): %s\n%s, so the "
                  "run waits for it up to %s",
                  w->rank, w->host, w->why,
-                 co->lockstep.lacks_saver && w->lockstep.held.was_lead
+                 co->lockstep->lacks_saver && w->lockstep->held.was_lead
                      ? "only its script evaluates and saves"
                      : "no other worker has its state",
                  time);
@@ -250,12 +253,12 @@ may_others_follow(const struct worker_slot *w)
 
     EACH_MEMBER (other, co)
         if (!other->conn ||
-            conn_get_last_heard(other->conn) > w->lockstep.called_ns ||
-            (other->lockstep.has_called &&
-             other->lockstep.call.kind >= EBSP_COLLECT_STATE))
+            conn_get_last_heard(other->conn) > w->lockstep->called_ns ||
+            (other->lockstep->has_called &&
+             other->lockstep->call.kind >= EBSP_COLLECT_STATE))
             return false;
     return lockstep_count_members(co) > 0 &&
-           w->lockstep.call.kind != EBSP_COLLECT_END;
+           w->lockstep->call.kind != EBSP_COLLECT_END;
 }
 
 void
@@ -267,12 +270,12 @@ lockstep_answer_returns(struct coordinator *co)
         tell_of_wait(co);
         if (!best || waits_for_more(best))
             return;
-        go_on_from(co, best->lockstep.held.known);
+        go_on_from(co, best->lockstep->held.known);
     }
-    co->lockstep.has_told_wait = false;
+    co->lockstep->has_told_wait = false;
     EACH_SLOT (w, co)
         if (has_returned(w) && !may_others_follow(w)) {
-            w->lockstep.held.may_return = false;
+            w->lockstep->held.may_return = false;
             lockstep_answer(w, EBSP_RESULT_OUT);
         }
 }

@@ -4,7 +4,7 @@
  * shares. */
 #include "base/clock.h"
 #include "core/rundir/event.h"
-#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/lockstep/lockstep.h"
 #include "live/coordinator/scripted.h"
 
 #include <ebsp/policy.h>
@@ -23,21 +23,21 @@
 static bool
 is_whole(const struct worker_slot *w)
 {
-    return w->lockstep.call.flags & EBSP_COLLECT_WHOLE;
+    return w->lockstep->call.flags & EBSP_COLLECT_WHOLE;
 }
 
 static bool
 is_planned(const struct worker_slot *w)
 {
-    return is_whole(w) && w->lockstep.window.is_planned;
+    return is_whole(w) && w->lockstep->window.is_planned;
 }
 
 /* The times that a test states are the same for all samples. */
 double
 lockstep_count_work(const struct worker_slot *w)
 {
-    const struct msg_collect *m = &w->lockstep.call;
-    double work = w->lockstep.window.work;
+    const struct msg_collect *m = &w->lockstep->call;
+    double work = w->lockstep->window.work;
 
     if (!is_planned(w) || m->samples == 0)
         return 0;
@@ -49,10 +49,10 @@ lockstep_count_work(const struct worker_slot *w)
 static uint32_t
 get_flags(const struct worker_slot *w)
 {
-    const struct run_lockstep *l = &w->coordinator->lockstep;
+    const struct run_lockstep *l = w->coordinator->lockstep;
 
-    return (w->lockstep.call.flags & EBSP_COLLECT_UNTIMED ? EBSP_SHARE_UNTIMED
-                                                          : 0) |
+    return (w->lockstep->call.flags & EBSP_COLLECT_UNTIMED ? EBSP_SHARE_UNTIMED
+                                                           : 0) |
            (w->rank == w->coordinator->lead ? EBSP_SHARE_LEADS : 0) |
            (is_whole(w) ? EBSP_SHARE_WHOLE : 0) |
            (is_planned(w) ? EBSP_SHARE_PLANNED : 0) |
@@ -66,7 +66,7 @@ get_flags(const struct worker_slot *w)
 void
 lockstep_count_times(struct worker_slot *w)
 {
-    struct slot_lockstep *s = &w->lockstep;
+    struct slot_lockstep *s = w->lockstep;
     struct work_times t = s->call.times;
     int64_t ns;
 
@@ -84,7 +84,7 @@ lockstep_count_times(struct worker_slot *w)
 int64_t
 lockstep_get_transfer(const struct worker_slot *w)
 {
-    int64_t ns = w->lockstep.link_ns - w->lockstep.notes_ns;
+    int64_t ns = w->lockstep->link_ns - w->lockstep->notes_ns;
 
     return ns > 0 ? ns : 0;
 }
@@ -96,12 +96,12 @@ get_least(const struct worker_slot *w)
     const struct coordinator *co = w->coordinator;
     uint32_t least = co->c.job->program.model.least, safe = 0;
 
-    if (co->lockstep.avoided & EBSP_RESULT_NO_CUTS)
-        safe = (uint32_t)fmin((double)w->lockstep.call.total, INT32_MAX);
-    else if (co->lockstep.avoided & EBSP_RESULT_NO_SINGLES)
+    if (co->lockstep->avoided & EBSP_RESULT_NO_CUTS)
+        safe = (uint32_t)fmin((double)w->lockstep->call.total, INT32_MAX);
+    else if (co->lockstep->avoided & EBSP_RESULT_NO_SINGLES)
         safe = 2;
-    if (w->lockstep.rank.most > 0 && safe > w->lockstep.rank.most)
-        safe = w->lockstep.rank.most;
+    if (w->lockstep->rank.most > 0 && safe > w->lockstep->rank.most)
+        safe = w->lockstep->rank.most;
     return safe > least ? safe : least;
 }
 
@@ -109,12 +109,12 @@ void
 lockstep_amend_push(const struct worker_slot *w, struct policy_host_push *push)
 {
     push->gradient_norm = 0;
-    push->bytes = w->lockstep.n_moved;
+    push->bytes = w->lockstep->n_moved;
     push->transfer_ns = push->bytes > 0 ? lockstep_get_transfer(w) : 0;
     push->share =
-        (struct policy_host_share){.total = w->lockstep.call.total,
+        (struct policy_host_share){.total = w->lockstep->call.total,
                                    .least = get_least(w),
-                                   .most = w->lockstep.rank.most,
+                                   .most = w->lockstep->rank.most,
                                    .flags = get_flags(w),
                                    .work = lockstep_count_work(w),
                                    .data_ns = w->push_msg.times.data_ns};
@@ -129,8 +129,8 @@ lockstep_describe_push(const struct worker_slot *w, struct events *e)
     lockstep_amend_push(w, &push);
     events_uint(e, "steps", w->push_msg.n_steps);
     events_seconds(e, "away", w->away_ns);
-    if (w->lockstep.waited_ns > 0)
-        events_seconds(e, "waited", w->lockstep.waited_ns);
+    if (w->lockstep->waited_ns > 0)
+        events_seconds(e, "waited", w->lockstep->waited_ns);
     events_uint(e, "total", push.share.total);
     events_uint(e, "least", push.share.least);
     if (push.share.most)
@@ -146,8 +146,8 @@ lockstep_describe_push(const struct worker_slot *w, struct events *e)
 double
 lockstep_get_last_share(const struct worker_slot *w)
 {
-    return w->lockstep.is_member && w->push_msg.n_steps > 0
-               ? w->lockstep.last_share
+    return w->lockstep->is_member && w->push_msg.n_steps > 0
+               ? w->lockstep->last_share
                : NAN;
 }
 
@@ -157,11 +157,11 @@ lockstep_get_last_share(const struct worker_slot *w)
 static void
 count_bytes(struct worker_slot *w)
 {
-    struct slot_lockstep *s = &w->lockstep;
-    uint64_t n_received =
-        w->sums.bytes_pushed + conn_get_received(w->conn) - w->blobs.n_received;
-    uint64_t n_sent =
-        w->sums.bytes_pulled + conn_get_sent(w->conn) - w->blobs.n_sent;
+    struct slot_lockstep *s = w->lockstep;
+    uint64_t n_received = w->sums.bytes_pushed + conn_get_received(w->conn) -
+                          w->lockstep->blobs.n_received;
+    uint64_t n_sent = w->sums.bytes_pulled + conn_get_sent(w->conn) -
+                      w->lockstep->blobs.n_sent;
     /* The coordinator does not see what goes to parameter servers. */
     bool is_known =
         (!w->shared.base || w->has_link) && w->coordinator->c.servers == 0;
@@ -182,7 +182,7 @@ count_bytes(struct worker_slot *w)
 static void
 count_share(struct worker_slot *w)
 {
-    struct slot_lockstep *s = &w->lockstep;
+    struct slot_lockstep *s = w->lockstep;
     const struct msg_collect *m = &s->call;
     uint64_t at_once = m->samples / m->batches;
 
@@ -203,12 +203,12 @@ has_missed_round(const struct worker_slot *w)
 {
     const struct coordinator *co = w->coordinator;
 
-    if (!co->lockstep.keeps_members)
+    if (!co->lockstep->keeps_members)
         return false;
     for (const struct worker_slot *v = co->slot; v < co->slot + co->n_slots;
          v++)
-        if (v != w && v->lockstep.is_member && v->lockstep.has_called &&
-            v->lockstep.call.kind == EBSP_COLLECT_STEP &&
+        if (v != w && v->lockstep->is_member && v->lockstep->has_called &&
+            v->lockstep->call.kind == EBSP_COLLECT_STEP &&
             policy_host_get_state(co->host, v->rank) == POLICY_HOST_RUNNING)
             return true;
     return false;
@@ -218,7 +218,7 @@ void
 lockstep_push(struct worker_slot *w)
 {
     struct coordinator *co = w->coordinator;
-    struct slot_lockstep *s = &w->lockstep;
+    struct slot_lockstep *s = w->lockstep;
     struct msg_collect *m = &s->call;
 
     /* This STEP repeats one that was refused. */
@@ -245,11 +245,11 @@ lockstep_push(struct worker_slot *w)
     w->sums.held_ns += s->waited_ns;
     count_bytes(w);
     count_share(w);
-    co->lockstep.is_whole = is_whole(w);
-    if (m->total > co->lockstep.total)
-        co->lockstep.total = m->total;
+    co->lockstep->is_whole = is_whole(w);
+    if (m->total > co->lockstep->total)
+        co->lockstep->total = m->total;
     if (m->flags & EBSP_COLLECT_TRIAL)
-        trials_claim(&co->lockstep.trials, TRIAL_OF_PROGRAM, 0);
+        trials_claim(&co->lockstep->trials, TRIAL_OF_PROGRAM, 0);
     push_accept(w);
     s->waited_ns = 0;
 }
@@ -263,22 +263,22 @@ get_lead_away(const struct worker_slot *w)
     const struct worker_slot *lead =
         &w->coordinator->slot[w->coordinator->lead];
 
-    return w->lockstep.share > lead->lockstep.share
+    return w->lockstep->share > lead->lockstep->share
                ? lead->away_ns
-               : lead->lockstep.call.away_ns;
+               : lead->lockstep->call.away_ns;
 }
 
 static void
 check_evaluation(const struct worker_slot *w)
 {
     struct coordinator *co = w->coordinator;
-    int64_t own_ns = w->lockstep.call.away_ns, lead_ns = get_lead_away(w);
+    int64_t own_ns = w->lockstep->call.away_ns, lead_ns = get_lead_away(w);
 
-    if (co->lockstep.was_warned || w->sums.iterations < 2 ||
-        w->lockstep.is_newcomer || own_ns - lead_ns < SLOW_EVALUATION_NS ||
+    if (co->lockstep->was_warned || w->sums.iterations < 2 ||
+        w->lockstep->is_newcomer || own_ns - lead_ns < SLOW_EVALUATION_NS ||
         own_ns < 2 * lead_ns)
         return;
-    co->lockstep.was_warned = true;
+    co->lockstep->was_warned = true;
     log_warn(
         co->c.log, "run",
         "worker %u (%s) has held up the others for %.1f s between two "
@@ -290,10 +290,10 @@ check_evaluation(const struct worker_slot *w)
 static void
 tell_of_moves(struct coordinator *co)
 {
-    if (co->lockstep.has_told_moves || lockstep_count_members(co) < 2 ||
-        !(co->slot[co->lead].lockstep.call.flags & EBSP_COLLECT_MOVES))
+    if (co->lockstep->has_told_moves || lockstep_count_members(co) < 2 ||
+        !(co->slot[co->lead].lockstep->call.flags & EBSP_COLLECT_MOVES))
         return;
-    co->lockstep.has_told_moves = true;
+    co->lockstep->has_told_moves = true;
     log_warn(co->c.log, "run",
              "each worker takes steps of its own between two means of the "
              "models, so the result is not that of the script alone");
@@ -306,11 +306,11 @@ static bool
 accumulates(const struct coordinator *co)
 {
     const struct worker_slot *lead = &co->slot[co->lead];
-    const struct msg_collect *m = &lead->lockstep.call;
+    const struct msg_collect *m = &lead->lockstep->call;
 
     if (lead->sums.iterations < 2)
         return m->batches > lockstep_get_sync(co).steps;
-    return co->lockstep.last_step.steps + m->batches > m->steps;
+    return co->lockstep->last_step.steps + m->batches > m->steps;
 }
 
 /* The last window of an epoch may have one mini-batch, so a script that has
@@ -318,7 +318,7 @@ accumulates(const struct coordinator *co)
 static void
 tell_if_indivisible(struct coordinator *co)
 {
-    struct run_lockstep *l = &co->lockstep;
+    struct run_lockstep *l = co->lockstep;
     const struct worker_slot *lead = &co->slot[co->lead];
     uint64_t least = co->c.job->program.model.least;
     bool has_idle = false;
@@ -326,7 +326,7 @@ tell_if_indivisible(struct coordinator *co)
     l->has_accumulated |= accumulates(co);
     for (const struct worker_slot *w = co->slot; w < co->slot + co->n_slots;
          w++)
-        has_idle |= w->lockstep.is_member && w->lockstep.call.samples == 0;
+        has_idle |= w->lockstep->is_member && w->lockstep->call.samples == 0;
     if (!l->has_told_indivisible && has_idle && lead->sums.iterations > 1 &&
         !l->has_accumulated && l->total < 2 * (least > 0 ? least : 1)) {
         l->has_told_indivisible = true;
@@ -338,7 +338,7 @@ tell_if_indivisible(struct coordinator *co)
                  "ebsp.windows), or raise the batch size",
                  (unsigned long long)l->total, l->total > 1 ? "s" : "");
     }
-    l->last_step.steps = lead->lockstep.call.steps;
+    l->last_step.steps = lead->lockstep->call.steps;
 }
 
 void
@@ -351,7 +351,7 @@ lockstep_check_step(struct coordinator *co)
     tell_if_indivisible(co);
     for (const struct worker_slot *w = co->slot; w < co->slot + co->n_slots;
          w++) {
-        if (!w->lockstep.is_member)
+        if (!w->lockstep->is_member)
             continue;
         check_evaluation(w);
         if (policy_host_get_state(co->host, w->rank) != POLICY_HOST_RUNNING)
@@ -364,7 +364,7 @@ lockstep_check_step(struct coordinator *co)
     if (err.code != ERR_OK)
         coordinator_give_up(co, &err);
     else
-        lockstep_require_room(co, co->slot[co->lead].lockstep.call.total);
+        lockstep_require_room(co, co->slot[co->lead].lockstep->call.total);
 }
 
 /* ---- shares -------------------------------------------------------------- */
@@ -373,9 +373,9 @@ lockstep_check_step(struct coordinator *co)
 static uint32_t
 choose_share(const struct worker_slot *w, const struct policy_host_release *how)
 {
-    return how->plans && w->coordinator->lockstep.is_whole &&
-                   (how->batch == 0 || w->lockstep.window.is_planned)
-               ? w->lockstep.window.share
+    return how->plans && w->coordinator->lockstep->is_whole &&
+                   (how->batch == 0 || w->lockstep->window.is_planned)
+               ? w->lockstep->window.share
                : how->batch;
 }
 
@@ -388,18 +388,18 @@ lockstep_take(struct worker_slot *w, const struct policy_host_release *how,
     order_begin(&w->order, how);
     w->order.iteration++;
     w->order.version = store_get_version(w->model->ledger.store);
-    w->program.samples = ledger_get_samples(&w->model->ledger);
-    w->lockstep.share = choose_share(w, how);
-    w->lockstep.rests = how->rest;
-    w->lockstep.window.is_allowed = how->plans;
-    w->lockstep.least_pause_ns = how->pause_ns;
+    w->program->samples = ledger_get_samples(&w->model->ledger);
+    w->lockstep->share = choose_share(w, how);
+    w->lockstep->rests = how->rest;
+    w->lockstep->window.is_allowed = how->plans;
+    w->lockstep->least_pause_ns = how->pause_ns;
     if (how->recalls)
         lockstep_recall(w->coordinator);
     /* The mini-batches that a loader has read ahead keep their shares. */
     if (how->is_trial)
-        trials_claim(&w->coordinator->lockstep.trials, TRIAL_OF_POLICY,
-                     w->program.ahead);
-    w->lockstep.sync = (struct msg_sync){how->steps, how->bits, how->overlap};
+        trials_claim(&w->coordinator->lockstep->trials, TRIAL_OF_POLICY,
+                     w->program->ahead);
+    w->lockstep->sync = (struct msg_sync){how->steps, how->bits, how->overlap};
     return 0;
 }
 
@@ -410,9 +410,9 @@ lockstep_get_sync(const struct coordinator *co)
 
     for (const struct worker_slot *w = co->slot; w < co->slot + co->n_slots;
          w++) {
-        const struct msg_sync *own = &w->lockstep.sync;
+        const struct msg_sync *own = &w->lockstep->sync;
 
-        if (!w->lockstep.is_member)
+        if (!w->lockstep->is_member)
             continue;
         if (own->steps > sync.steps)
             sync.steps = own->steps;
@@ -431,11 +431,11 @@ count_shared(const struct coordinator *co)
 {
     uint64_t n = 0;
 
-    if (!co->lockstep.is_whole)
-        return co->lockstep.total;
+    if (!co->lockstep->is_whole)
+        return co->lockstep->total;
     for (const struct worker_slot *w = co->slot; w < co->slot + co->n_slots;
          w++)
-        n += w->lockstep.is_member ? w->lockstep.share : 0;
+        n += w->lockstep->is_member ? w->lockstep->share : 0;
     return n;
 }
 
@@ -445,10 +445,10 @@ lockstep_get_share(const struct worker_slot *w, uint32_t n_members)
     const struct coordinator *co = w->coordinator;
     uint64_t equal;
 
-    if (w->lockstep.rests && w->rank != co->lead)
+    if (w->lockstep->rests && w->rank != co->lead)
         return 0;
-    if (w->lockstep.share > 0)
-        return (uint32_t)w->lockstep.share;
+    if (w->lockstep->share > 0)
+        return (uint32_t)w->lockstep->share;
     equal = count_shared(co) / n_members;
     return equal > 0 ? (uint32_t)equal : 1;
 }
@@ -461,14 +461,14 @@ lockstep_check_room(const struct coordinator *co, uint64_t total,
 
     for (const struct worker_slot *w = co->slot; w < co->slot + co->n_slots;
          w++) {
-        uint64_t most = w->lockstep.rank.most ? w->lockstep.rank.most : total;
+        uint64_t most = w->lockstep->rank.most ? w->lockstep->rank.most : total;
 
         if (!slot_is(w, SLOT_IN_RUN))
             continue;
         room += most;
         largest = most > largest ? most : largest;
     }
-    if (co->lockstep.is_whole && largest < total)
+    if (co->lockstep->is_whole && largest < total)
         return err_set(err, ERR_CONFIG,
                        "a mini-batch has %llu samples and is computed whole, "
                        "but the largest limit of a worker (max_batch) is %llu: "
@@ -500,7 +500,7 @@ void
 lockstep_limit_share(struct worker_slot *w, uint64_t samples)
 {
     struct coordinator *co = w->coordinator;
-    uint32_t proven = w->lockstep.rank.proven;
+    uint32_t proven = w->lockstep->rank.proven;
     uint64_t most = proven > 0 && proven < samples ? proven : samples / 2;
 
     if (samples == 0) {
@@ -517,8 +517,8 @@ lockstep_limit_share(struct worker_slot *w, uint64_t samples)
     if (most < co->c.job->program.model.least || most > INT32_MAX ||
         (samples <= proven && lockstep_count_members(co) == 1))
         return;
-    w->lockstep.rank.most = w->lockstep.rank.proven = (uint32_t)most;
-    co->lockstep.has_lacked_memory = true;
+    w->lockstep->rank.most = w->lockstep->rank.proven = (uint32_t)most;
+    co->lockstep->has_lacked_memory = true;
     log_warn(co->c.log, "run",
              "worker %u (%s) has no memory for %llu samples, and gets at most "
              "%llu from now on; next time say --max-batch %u:%llu",

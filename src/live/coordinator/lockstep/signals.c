@@ -4,7 +4,7 @@
  * is not complete.  Such a member leaves, and with the last one the run stops.
  */
 #include "base/str.h"
-#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/lockstep/lockstep.h"
 
 #include <signal.h>
 #include <string.h>
@@ -18,9 +18,9 @@ lockstep_note_signal(struct worker_slot *w, uint64_t number)
         !co->placement->save)
         return;
     log_info(co->c.log, "run", "rank=%u gets signal %d", w->rank, (int)number);
-    w->lockstep.signal.number = (int)number;
-    w->lockstep.signal.epoch = co->lockstep.last_step.epoch;
-    if (w->lockstep.is_member)
+    w->lockstep->signal.number = (int)number;
+    w->lockstep->signal.epoch = co->lockstep->last_step.epoch;
+    if (w->lockstep->is_member)
         trained_model_save_timed(co->model);
 }
 
@@ -28,16 +28,16 @@ lockstep_note_signal(struct worker_slot *w, uint64_t number)
 bool
 lockstep_is_signalled(const struct worker_slot *w)
 {
-    const struct slot_lockstep *s = &w->lockstep;
+    const struct slot_lockstep *s = w->lockstep;
 
     return s->is_member && s->signal.number != 0 &&
-           w->coordinator->lockstep.last_step.epoch <= s->signal.epoch + 1;
+           w->coordinator->lockstep->last_step.epoch <= s->signal.epoch + 1;
 }
 
 void
 lockstep_tell_of_signal(const struct worker_slot *w)
 {
-    int number = w->lockstep.signal.number;
+    int number = w->lockstep->signal.number;
 
     log_warn(w->coordinator->c.log, "run",
              "worker %u (%s) leaves: its program ends after signal %d (%s)",
@@ -47,8 +47,8 @@ lockstep_tell_of_signal(const struct worker_slot *w)
 void
 lockstep_blame_signal(const struct worker_slot *w)
 {
-    struct run_lockstep *l = &w->coordinator->lockstep;
-    int number = w->lockstep.signal.number;
+    struct run_lockstep *l = w->coordinator->lockstep;
+    int number = w->lockstep->signal.number;
 
     if (!*l->stop.why)
         str_printf(l->stop.why, sizeof l->stop.why,

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The sum of a call. */
-#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/lockstep/lockstep.h"
 
 #include <fcntl.h>
 
@@ -8,8 +8,8 @@
 static int
 make_memory(struct coordinator *co, size_t n_bytes, struct err *err)
 {
-    struct shm *m = &co->lockstep.shared;
-    int inherited = co->program.reserved_fd;
+    struct shm *m = &co->lockstep->shared;
+    int inherited = co->program->reserved_fd;
 
     if (m->base)
         return shm_renew(m, n_bytes, err);
@@ -22,7 +22,7 @@ make_memory(struct coordinator *co, size_t n_bytes, struct err *err)
 int
 lockstep_open_sum(struct coordinator *co, struct err *err)
 {
-    struct run_lockstep *l = &co->lockstep;
+    struct run_lockstep *l = co->lockstep;
     size_t n = co->model->t->n_floats;
 
     if (l->sum.t)
@@ -38,7 +38,7 @@ lockstep_open_sum(struct coordinator *co, struct err *err)
 void
 lockstep_close_sum(struct coordinator *co)
 {
-    struct run_lockstep *l = &co->lockstep;
+    struct run_lockstep *l = co->lockstep;
 
     routes_close(co);
     sum_release(&l->sum);
@@ -53,9 +53,9 @@ list_terms(const struct coordinator *co, struct sum_term *term)
 
     for (const struct worker_slot *w = co->slot; w < co->slot + co->n_slots;
          w++) {
-        const struct msg_collect *m = &w->lockstep.call;
+        const struct msg_collect *m = &w->lockstep->call;
 
-        if (w->lockstep.is_member && m->weight > 0)
+        if (w->lockstep->is_member && m->weight > 0)
             term[n++] =
                 (struct sum_term){w->push, m->present, m->factor, m->weight};
     }
@@ -67,14 +67,14 @@ lockstep_find_present(struct coordinator *co)
 {
     struct sum_term term[WIRE_MAX_MEMBERS];
 
-    return sum_find_present(&co->lockstep.sum, term, list_terms(co, term));
+    return sum_find_present(&co->lockstep->sum, term, list_terms(co, term));
 }
 
 bool
 lockstep_awaits_sum(struct coordinator *co)
 {
     return ASK_OPTIONAL(co->placement->has_routes, co) &&
-           co->slot[co->lead].lockstep.call.kind < EBSP_COLLECT_STATE &&
+           co->slot[co->lead].lockstep->call.kind < EBSP_COLLECT_STATE &&
            lockstep_find_present(co) && routes_await_sum(co);
 }
 
@@ -96,7 +96,7 @@ lockstep_sum(struct coordinator *co, struct result *r)
 void
 lockstep_plan_hiding(struct coordinator *co)
 {
-    struct run_lockstep *l = &co->lockstep;
+    struct run_lockstep *l = co->lockstep;
     bool has_plan = routes_have_members(co);
     bool crosses = !has_plan || l->routes.plan.seconds > 0;
     int64_t delay_ns = has_plan ? routes_get_delay(co) : 0;
@@ -110,7 +110,7 @@ lockstep_plan_hiding(struct coordinator *co)
         if (!crosses || lockstep_shares_sum(w))
             continue;
         is_any_long |=
-            hiding_count_member(&l->hiding, &w->lockstep.hiding, compute_ns,
+            hiding_count_member(&l->hiding, &w->lockstep->hiding, compute_ns,
                                 lockstep_get_transfer(w) - delay_ns);
         may_try &= !hiding_is_surely_long(compute_ns, cable_ns);
     }

@@ -10,7 +10,7 @@
  * become the members. */
 #include "base/clock.h"
 #include "base/mem.h"
-#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/lockstep/lockstep.h"
 #include "live/coordinator/waits/waits.h"
 
 #include <math.h>
@@ -21,7 +21,7 @@
 bool
 lockstep_is_between(const struct coordinator *co)
 {
-    return co->lockstep.stage != STAGE_TRAINING;
+    return co->lockstep->stage != STAGE_TRAINING;
 }
 
 bool
@@ -34,7 +34,7 @@ bool
 lockstep_has_missed_training(const struct worker_slot *w)
 {
     return coordinator_is_past_first_training(w->coordinator) &&
-           !w->lockstep.goes_on;
+           !w->lockstep->goes_on;
 }
 
 void
@@ -56,7 +56,7 @@ is_overdue(const struct coordinator *co, int64_t since_ns)
     int64_t idle_ns = deadline_get_elapsed(co, since_ns, now_ns);
 
     EACH_SLOT (w, co)
-        if (w->lockstep.goes_on && !w->seat)
+        if (w->lockstep->goes_on && !w->seat)
             idle_ns = clamp_ns(waits_get_idle(w, since_ns, now_ns), idle_ns);
     return (double)idle_ns > co->c.job->program.join_limit * NS_PER_S;
 }
@@ -66,13 +66,13 @@ is_overdue(const struct coordinator *co, int64_t since_ns)
 bool
 lockstep_awaits_resting(const struct coordinator *co)
 {
-    const struct slot_lockstep *lead = &co->slot[co->lead].lockstep;
+    const struct slot_lockstep *lead = co->slot[co->lead].lockstep;
 
-    if (!lockstep_ends_training(&lead->call) || co->lockstep.stop.asked_ns)
+    if (!lockstep_ends_training(&lead->call) || co->lockstep->stop.asked_ns)
         return false;
     EACH_SLOT (w, co)
-        if ((w->lockstep.has_rested || w->lockstep.newcomer.is_preparing) &&
-            w->conn && !w->lockstep.has_called &&
+        if ((w->lockstep->has_rested || w->lockstep->newcomer.is_preparing) &&
+            w->conn && !w->lockstep->has_called &&
             parting_awaits(w, lead->called_ns))
             return !is_overdue(co, lead->called_ns);
     return false;
@@ -86,7 +86,7 @@ answer_all(struct coordinator *co, struct result *state)
 
     state->flags |= r.flags;
     EACH_SLOT (w, co) {
-        struct slot_lockstep *s = &w->lockstep;
+        struct slot_lockstep *s = w->lockstep;
 
         s->goes_on = s->has_called &&
                      (s->is_member || (state->blob && parting_gives_state(w)));
@@ -107,7 +107,7 @@ end_membership(struct worker_slot *w, bool is_in_step)
         lockstep_dismiss(w, "its training has ended");
         return;
     }
-    w->lockstep.is_member = false;
+    w->lockstep->is_member = false;
     slot_set_state(w, SLOT_JOINED);
 }
 
@@ -117,14 +117,15 @@ lockstep_end_training(struct coordinator *co, struct result *state)
     if (state->blob)
         lockstep_keep_state(co, state->blob);
     answer_all(co, state);
-    co->lockstep.stage = STAGE_OPENING;
-    co->lockstep.awaited_ns = 0;
-    co->lockstep.lacks_saver = false;
+    co->lockstep->stage = STAGE_OPENING;
+    co->program->holds_models = true;
+    co->lockstep->awaited_ns = 0;
+    co->lockstep->lacks_saver = false;
     EACH_SLOT (w, co) {
-        w->lockstep.held.may_return = w->lockstep.has_rested = false;
-        if (w->lockstep.goes_on)
+        w->lockstep->held.may_return = w->lockstep->has_rested = false;
+        if (w->lockstep->goes_on)
             lockstep_end_call(w);
-        if (w->lockstep.is_member)
+        if (w->lockstep->is_member)
             end_membership(w, !state->blob);
     }
 }
@@ -132,8 +133,8 @@ lockstep_end_training(struct coordinator *co, struct result *state)
 bool
 lockstep_take_call_between(struct worker_slot *w)
 {
-    enum lockstep_stage stage = w->coordinator->lockstep.stage;
-    bool enters = w->lockstep.call.kind == EBSP_COLLECT_ENTER;
+    enum lockstep_stage stage = w->coordinator->lockstep->stage;
+    bool enters = w->lockstep->call.kind == EBSP_COLLECT_ENTER;
 
     if (lockstep_has_missed_training(w) || (stage == STAGE_OPENING && enters))
         coordinator_worker_dismiss(w->coordinator, w, MISSED);
@@ -150,22 +151,22 @@ lockstep_take_call_between(struct worker_slot *w)
 static bool
 has_arrived(const struct worker_slot *w)
 {
-    if (w->coordinator->lockstep.stage == STAGE_ENTERING)
-        return w->lockstep.has_called;
-    return w->program.waiting.handle && conn_get_queued(w->conn) == 0;
+    if (w->coordinator->lockstep->stage == STAGE_ENTERING)
+        return w->lockstep->has_called;
+    return w->program->waiting.handle && conn_get_queued(w->conn) == 0;
 }
 
 static bool
 is_expected(const struct worker_slot *w)
 {
-    return w->lockstep.goes_on && slot_is(w, SLOT_REMAINING);
+    return w->lockstep->goes_on && slot_is(w, SLOT_REMAINING);
 }
 
 /* The lead may take as long as it likes, unless its host is silent. */
 static bool
 have_all_arrived(struct coordinator *co)
 {
-    struct run_lockstep *l = &co->lockstep;
+    struct run_lockstep *l = co->lockstep;
     const struct worker_slot *lead = &co->slot[co->lead];
     bool has_any = false;
 
@@ -177,7 +178,7 @@ have_all_arrived(struct coordinator *co)
         l->awaited_ns = clock_now_ns();
     EACH_SLOT (w, co)
         if (is_expected(w) && !has_arrived(w) &&
-            (!w->lockstep.has_only_final || parting_awaits(w, l->awaited_ns)))
+            (!w->lockstep->has_only_final || parting_awaits(w, l->awaited_ns)))
             return is_overdue(co, l->awaited_ns);
     return true;
 }
@@ -187,19 +188,19 @@ static void
 remove_missing(struct coordinator *co)
 {
     EACH_SLOT (w, co) {
-        if (w->lockstep.goes_on && !has_arrived(w))
+        if (w->lockstep->goes_on && !has_arrived(w))
             coordinator_worker_dismiss(
                 co, w,
-                w->lockstep.has_only_final
+                w->lockstep->has_only_final
                     ? "it has rested, and is late for the next training"
                     : "it has not come to the next training; "
                       "--join-limit gives it more time");
-        else if (!w->lockstep.goes_on && slot_is(w, SLOT_IN_RUN))
+        else if (!w->lockstep->goes_on && slot_is(w, SLOT_IN_RUN))
             coordinator_worker_dismiss(co, w, MISSED);
-        if (!w->lockstep.goes_on)
+        if (!w->lockstep->goes_on)
             slot_detach(w);
     }
-    co->lockstep.awaited_ns = 0;
+    co->lockstep->awaited_ns = 0;
 }
 
 /* ---- the next training --------------------------------------------------- */
@@ -211,8 +212,8 @@ renew_slot(struct worker_slot *w, struct err *err)
     size_t n_bytes = w->model->t->n_floats * sizeof(float);
 
     lockstep_release_slot(w);
-    w->lockstep.held = (struct slot_state_held){0};
-    w->lockstep.rank.proven = 0;
+    w->lockstep->held = (struct slot_state_held){0};
+    w->lockstep->rank.proven = 0;
     mem_free(w->order.absent);
     w->order.absent = NULL;
     if (!w->shared.base)
@@ -226,7 +227,7 @@ renew_slot(struct worker_slot *w, struct err *err)
 static int
 renew_model(struct coordinator *co, struct err *err)
 {
-    struct run_lockstep *l = &co->lockstep;
+    struct run_lockstep *l = co->lockstep;
 
     windows_reset(co);
     lockstep_close_sum(co);
@@ -258,7 +259,8 @@ accept_models(struct coordinator *co)
         log_warn(co->c.log, "servers",
                  "the parameter servers serve only the first training, so the "
                  "coordinator adds up the gradients from now on");
-    co->lockstep.stage = STAGE_ENTERING;
+    co->lockstep->stage = STAGE_ENTERING;
+    co->program->holds_models = false;
     program_retry_models(co);
 }
 
@@ -266,7 +268,7 @@ accept_models(struct coordinator *co)
 static void
 admit_all(struct coordinator *co)
 {
-    struct run_lockstep *l = &co->lockstep;
+    struct run_lockstep *l = co->lockstep;
 
     log_info(co->c.log, "run", "training %llu begins",
              (unsigned long long)co->model->earlier_trainings + 1);
@@ -274,15 +276,15 @@ admit_all(struct coordinator *co)
         bool has_stayed =
             policy_host_get_state(co->host, w->rank) == POLICY_HOST_RUNNING;
 
-        if (!w->lockstep.goes_on ||
+        if (!w->lockstep->goes_on ||
             (w->rank != co->lead && !has_stayed && !program_is_proven(co)))
             continue;
-        if (w->lockstep.call.uncut > l->from)
-            l->from = w->lockstep.call.uncut;
-        w->lockstep.is_member = true;
-        w->lockstep.has_only_final = false;
-        w->lockstep.newcomer = (struct slot_newcomer){0};
-        w->lockstep.rank.rest_end_ns = 0;
+        if (w->lockstep->call.uncut > l->from)
+            l->from = w->lockstep->call.uncut;
+        w->lockstep->is_member = true;
+        w->lockstep->has_only_final = false;
+        w->lockstep->newcomer = (struct slot_newcomer){0};
+        w->lockstep->rank.rest_end_ns = 0;
         if (has_stayed)
             slot_set_state(w, SLOT_READY);
         else
@@ -318,13 +320,13 @@ lockstep_advance_trainings(struct coordinator *co)
 {
     give_up_if_deserted(co);
     /* The thread that reads a checkpoint uses the table of tensors. */
-    if (!lockstep_is_between(co) || co->lockstep.state.reading ||
+    if (!lockstep_is_between(co) || co->lockstep->state.reading ||
         !have_all_arrived(co))
         return;
     remove_missing(co);
     if (co->state.phase != COORDINATOR_TRAINING)
         return;
-    if (co->lockstep.stage == STAGE_OPENING)
+    if (co->lockstep->stage == STAGE_OPENING)
         accept_models(co);
     else
         admit_all(co);

@@ -2,7 +2,7 @@
 /* Whether a run in lockstep trains what its script trains alone.  The programs
  * examine their losses, and the coordinator knows how the gradients travel. */
 #include "base/clock.h"
-#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/lockstep/lockstep.h"
 
 /* A step counts once, however many members and passes report it. */
 static void
@@ -19,8 +19,8 @@ count_affected(struct coordinator *co)
 {
     uint64_t step = co->model->ledger.steps + 1;
 
-    co->verdict.steps.affected += step != co->lockstep.affected_step;
-    co->lockstep.affected_step = step;
+    co->verdict.steps.affected += step != co->lockstep->affected_step;
+    co->lockstep->affected_step = step;
     co->verdict.was_patient =
         coordinator_faults(co)->silence.least_ns >= 60 * NS_PER_S;
 }
@@ -31,9 +31,9 @@ lockstep_judge_report(struct coordinator *co, const struct msg_report *m)
     struct verdict *v = &co->verdict;
 
     if (m->kind == EBSP_REPORT_COMPARED)
-        count_step(&v->steps.compared, &co->lockstep.next_step.is_compared);
+        count_step(&v->steps.compared, &co->lockstep->next_step.is_compared);
     if (m->kind == EBSP_REPORT_WATCHED)
-        count_step(&v->steps.watched, &co->lockstep.next_step.is_watched);
+        count_step(&v->steps.watched, &co->lockstep->next_step.is_watched);
     if (m->kind == EBSP_REPORT_DIFFERENT &&
         (m->samples & EBSP_FINDING_AFFECTED))
         count_affected(co);
@@ -67,9 +67,9 @@ is_cut(const struct coordinator *co)
 
     for (const struct worker_slot *w = co->slot; w < co->slot + co->n_slots;
          w++) {
-        const struct msg_collect *m = &w->lockstep.call;
+        const struct msg_collect *m = &w->lockstep->call;
 
-        if (!w->lockstep.is_member || m->samples == 0 ||
+        if (!w->lockstep->is_member || m->samples == 0 ||
             (m->flags & EBSP_COLLECT_WHOLE))
             continue;
         if (first > 0 && (!co->c.job->program.is_ddp || m->samples != first))
@@ -82,11 +82,11 @@ is_cut(const struct coordinator *co)
 void
 lockstep_judge_step(struct coordinator *co)
 {
-    const struct msg_collect *lead = &co->slot[co->lead].lockstep.call;
+    const struct msg_collect *lead = &co->slot[co->lead].lockstep->call;
 
     co->verdict.steps.cut += is_cut(co);
-    co->lockstep.next_step.is_compared = false;
-    co->lockstep.next_step.is_watched = false;
+    co->lockstep->next_step.is_compared = false;
+    co->lockstep->next_step.is_watched = false;
     if (lockstep_count_members(co) < 2 || co->c.job->program.is_ddp)
         return;
     if (lead->flags & EBSP_COLLECT_MOVES)

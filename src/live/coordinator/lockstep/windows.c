@@ -2,7 +2,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/os/test_hooks.h"
-#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/lockstep/lockstep.h"
 #include "net/io/alarm.h"
 
 #include <string.h>
@@ -17,7 +17,7 @@ static bool
 is_open(const struct coordinator *co)
 {
     EACH_SLOT (w, co)
-        if (w->lockstep.window.part.is_in)
+        if (w->lockstep->window.part.is_in)
             return true;
     return false;
 }
@@ -27,18 +27,18 @@ windows_are_planned(const struct coordinator *co)
 {
     struct msg_sync sync = lockstep_get_sync(co);
 
-    return co->slot[co->lead].lockstep.window.is_allowed &&
-           !co->lockstep.keeps_members && sync.steps == 1 &&
+    return co->slot[co->lead].lockstep->window.is_allowed &&
+           !co->lockstep->keeps_members && sync.steps == 1 &&
            sync.overlap == 0 && lockstep_count_members(co) > 1;
 }
 
 bool
 windows_is_waiting(const struct worker_slot *w)
 {
-    const struct window_part *p = &w->lockstep.window.part;
+    const struct window_part *p = &w->lockstep->window.part;
 
     return p->serial != 0 && !p->is_paused && !p->is_closed &&
-           (p->n_in_hand == 0 || w->lockstep.window.scripted.first);
+           (p->n_in_hand == 0 || w->lockstep->window.scripted.first);
 }
 
 /* ---- decisions ----------------------------------------------------------- */
@@ -47,7 +47,7 @@ windows_is_waiting(const struct worker_slot *w)
 static void
 send_grant(struct worker_slot *w, uint64_t serial, uint32_t batch)
 {
-    struct msg_grant *m = &w->lockstep.window.sent;
+    struct msg_grant *m = &w->lockstep->window.sent;
     struct buf body = BUF_INIT(64);
 
     if (m->serial == 0)
@@ -64,7 +64,7 @@ send_grant(struct worker_slot *w, uint64_t serial, uint32_t batch)
 static void
 close_part(struct worker_slot *w)
 {
-    struct window_part *p = &w->lockstep.window.part;
+    struct window_part *p = &w->lockstep->window.part;
 
     if (p->serial != 0 && !p->is_closed)
         send_grant(w, p->serial, MSG_GRANT_CLOSED);
@@ -74,8 +74,8 @@ close_part(struct worker_slot *w)
 static void
 set_in_hand(struct worker_slot *w, uint32_t batch, bool has_it)
 {
-    uint32_t *of = &w->coordinator->lockstep.windows.batch[batch].in_hand_of;
-    uint32_t *n = &w->lockstep.window.part.n_in_hand;
+    uint32_t *of = &w->coordinator->lockstep->windows.batch[batch].in_hand_of;
+    uint32_t *n = &w->lockstep->window.part.n_in_hand;
 
     if (has_it == (*of == w->rank + 1))
         return;
@@ -86,7 +86,7 @@ set_in_hand(struct worker_slot *w, uint32_t batch, bool has_it)
 static void
 carry_out(struct worker_slot *w, const struct window_decision *d)
 {
-    struct slot_window *s = &w->lockstep.window;
+    struct slot_window *s = &w->lockstep->window;
 
     if (s->part.serial == 0)
         return;
@@ -97,7 +97,7 @@ carry_out(struct worker_slot *w, const struct window_decision *d)
                                  .most_size = d->most_size};
     if (d->batch != WINDOW_NO_BATCH) {
         set_in_hand(w, d->batch, true);
-        w->coordinator->lockstep.windows.batch[d->batch].is_told = false;
+        w->coordinator->lockstep->windows.batch[d->batch].is_told = false;
         send_grant(w, s->part.serial, d->batch);
     } else if (d->is_closed == s->part.is_closed) {
         send_grant(w, s->part.serial, MSG_GRANT_ADVICE);
@@ -109,9 +109,9 @@ carry_out(struct worker_slot *w, const struct window_decision *d)
 static void
 note_told(struct worker_slot *w, const struct plan_input *in)
 {
-    struct run_windows *r = &w->coordinator->lockstep.windows;
+    struct run_windows *r = &w->coordinator->lockstep->windows;
 
-    w->lockstep.window.part.is_paused = false;
+    w->lockstep->window.part.is_paused = false;
     for (const struct ebsp_pass *p = in->pass; p < in->pass + in->n; p++) {
         r->batch[p->batch].is_told = true;
         set_in_hand(w, p->batch,
@@ -126,7 +126,7 @@ note_told(struct worker_slot *w, const struct plan_input *in)
 static void
 set_alarm(const struct coordinator *co)
 {
-    const struct run_windows *r = &co->lockstep.windows;
+    const struct run_windows *r = &co->lockstep->windows;
     int64_t wake_ns = window_get_wake(r->plan.planner);
 
     alarm_set(r->alarm,
@@ -138,7 +138,7 @@ set_alarm(const struct coordinator *co)
 static int
 take_input(struct coordinator *co, struct plan_input *in, struct err *err)
 {
-    struct run_windows *r = &co->lockstep.windows;
+    struct run_windows *r = &co->lockstep->windows;
     int64_t now_ns = clock_now_ns();
 
     if (!r->is_scripted)
@@ -155,7 +155,7 @@ take_input(struct coordinator *co, struct plan_input *in, struct err *err)
 void
 windows_plan(struct coordinator *co, struct plan_input in)
 {
-    if (!co->lockstep.windows.plan.planner ||
+    if (!co->lockstep->windows.plan.planner ||
         co->state.phase != COORDINATOR_TRAINING)
         return;
     if (in.kind == PLAN_TELL)
@@ -176,7 +176,7 @@ on_alarm(void *ctx)
 static void
 pause_part(struct worker_slot *w)
 {
-    struct window_part *p = &w->lockstep.window.part;
+    struct window_part *p = &w->lockstep->window.part;
     bool is_news;
 
     windows_script_flush(w);
@@ -192,8 +192,8 @@ void
 windows_note_call(struct worker_slot *w)
 {
     const struct window_planner *p =
-        w->coordinator->lockstep.windows.plan.planner;
-    struct slot_lockstep *l = &w->lockstep;
+        w->coordinator->lockstep->windows.plan.planner;
+    struct slot_lockstep *l = w->lockstep;
     struct slot_window *s = &l->window;
 
     pause_part(w);
@@ -206,8 +206,8 @@ windows_note_call(struct worker_slot *w)
     s->work = s->is_planned ? window_get_work(p, w->rank) : 0;
     /* Shares are relative, so all have to be of the same moment. */
     EACH_MEMBER (v, w->coordinator)
-        if (v->lockstep.window.part.is_in)
-            v->lockstep.window.share = window_get_share(p, v->rank);
+        if (v->lockstep->window.part.is_in)
+            v->lockstep->window.share = window_get_share(p, v->rank);
 }
 
 void
@@ -215,14 +215,14 @@ windows_leave(struct worker_slot *w)
 {
     windows_script_flush(w);
     close_part(w);
-    w->lockstep.window.part = (struct window_part){0};
+    w->lockstep->window.part = (struct window_part){0};
 }
 
 void
 windows_lose(struct worker_slot *w)
 {
     windows_leave(w);
-    if (!w->lockstep.window.is_known)
+    if (!w->lockstep->window.is_known)
         return;
     windows_plan(w->coordinator,
                  (struct plan_input){.kind = PLAN_LOSE, .rank = w->rank});
@@ -239,14 +239,14 @@ windows_end(struct coordinator *co)
 void
 windows_reset(struct coordinator *co)
 {
-    struct run_windows *r = &co->lockstep.windows;
+    struct run_windows *r = &co->lockstep->windows;
 
     windows_end(co);
     plan_state_release(&r->plan);
     alarm_close(r->alarm);
     r->alarm = NULL;
     EACH_SLOT (w, co)
-        w->lockstep.rank.failed_size = 0;
+        w->lockstep->rank.failed_size = 0;
 }
 
 /* ---- opening ------------------------------------------------------------- */
@@ -254,7 +254,7 @@ windows_reset(struct coordinator *co)
 static int64_t
 get_round_trip(const struct worker_slot *w)
 {
-    int64_t ns = adaptive_timeout_median_ns(&w->lockstep.window.round_trips);
+    int64_t ns = adaptive_timeout_median_ns(&w->lockstep->window.round_trips);
 
     if (ns >= 0)
         return ns;
@@ -270,9 +270,9 @@ static int64_t
 get_exchange_time(struct coordinator *co)
 {
     int64_t ns = routes_have_members(co) ? routes_get_cable_time(co) : 0;
-    int64_t before_ns = co->lockstep.windows.transfer_ns;
+    int64_t before_ns = co->lockstep->windows.transfer_ns;
 
-    if (co->lockstep.hiding.wants_few_parts)
+    if (co->lockstep->hiding.wants_few_parts)
         return 0;
     if (ns > 0)
         return ns;
@@ -283,14 +283,14 @@ get_exchange_time(struct coordinator *co)
         if (own_ns > ns && !lockstep_shares_sum(w))
             ns = own_ns;
     }
-    co->lockstep.windows.transfer_ns = ns;
+    co->lockstep->windows.transfer_ns = ns;
     return clamp_ns(ns, before_ns);
 }
 
 static int
 make_planner(struct coordinator *co, struct err *err)
 {
-    struct run_windows *r = &co->lockstep.windows;
+    struct run_windows *r = &co->lockstep->windows;
 
     r->is_scripted = test_times_get_us(true, 0, 1, 1) > 0;
     if (!r->alarm && !(r->alarm = alarm_new(co->loop, on_alarm, co, err)))
@@ -302,7 +302,7 @@ make_planner(struct coordinator *co, struct err *err)
 static int
 open_window(struct coordinator *co, const struct msg_passes *m, struct err *err)
 {
-    struct run_windows *r = &co->lockstep.windows;
+    struct run_windows *r = &co->lockstep->windows;
     struct window_member member[WIRE_MAX_MEMBERS];
     struct plan_input in = {
         .kind = PLAN_OPEN, .member = member, .batches = m->batches};
@@ -313,15 +313,15 @@ open_window(struct coordinator *co, const struct msg_passes *m, struct err *err)
     r->batches = m->batches;
     memset(r->batch, 0, m->batches * sizeof *r->batch);
     EACH_MEMBER (w, co) {
-        w->lockstep.window.part = (struct window_part){.is_in = true};
-        w->lockstep.window.is_known = true;
+        w->lockstep->window.part = (struct window_part){.is_in = true};
+        w->lockstep->window.is_known = true;
         member[in.n++] = (struct window_member){
             w->rank, r->is_scripted ? 0 : round_time(get_round_trip(w))};
     }
     in.exchange_ns = r->is_scripted ? 0 : round_time(get_exchange_time(co));
     windows_plan(co, in);
     EACH_MEMBER (w, co)
-        if (w->lockstep.has_called)
+        if (w->lockstep->has_called)
             pause_part(w);
     return 0;
 }
@@ -332,7 +332,7 @@ open_window(struct coordinator *co, const struct msg_passes *m, struct err *err)
 static void
 count_round_trip(struct worker_slot *w, const struct msg_passes *m)
 {
-    struct slot_window *s = &w->lockstep.window;
+    struct slot_window *s = &w->lockstep->window;
     int64_t now_ns = clock_now_ns() - w->coordinator->clock.made_ns;
 
     if (m->echo_ns > 0 && !s->part.is_closed)
@@ -342,14 +342,15 @@ count_round_trip(struct worker_slot *w, const struct msg_passes *m)
 static void
 watch_memory(struct worker_slot *w, const struct ebsp_pass *p)
 {
-    struct slot_window *s = &w->lockstep.window;
-    uint64_t *failed = &w->lockstep.rank.failed_size, size = window_get_size(p);
+    struct slot_window *s = &w->lockstep->window;
+    uint64_t *failed = &w->lockstep->rank.failed_size,
+             size = window_get_size(p);
 
     if (p->state == EBSP_PASS_BEGUN)
         s->lacks_memory = s->has_new_limit = false;
     if (p->state != EBSP_PASS_NO_MEMORY || size == 0)
         return;
-    s->lacks_memory = w->coordinator->lockstep.has_lacked_memory = true;
+    s->lacks_memory = w->coordinator->lockstep->has_lacked_memory = true;
     s->has_new_limit = *failed == 0 || size < *failed;
     if (!s->has_new_limit)
         return;
@@ -379,7 +380,7 @@ tell_planner(struct worker_slot *w, struct msg_passes *m, struct err *err)
         p->ns = round_time(p->ns + PLAN_TICK_NS - 1);
         watch_memory(w, p);
     }
-    if (w->coordinator->lockstep.windows.is_scripted)
+    if (w->coordinator->lockstep->windows.is_scripted)
         r = windows_script_tell(w, &in, m->slowness, err);
     else
         windows_plan(w->coordinator, in);
@@ -390,8 +391,8 @@ tell_planner(struct worker_slot *w, struct msg_passes *m, struct err *err)
 static bool
 is_of_open_window(const struct worker_slot *w, const struct msg_passes *m)
 {
-    const struct run_windows *r = &w->coordinator->lockstep.windows;
-    const struct window_part *p = &w->lockstep.window.part;
+    const struct run_windows *r = &w->coordinator->lockstep->windows;
+    const struct window_part *p = &w->lockstep->window.part;
 
     return p->is_in && m->window == r->window && m->batches == r->batches &&
            (p->serial == 0 || p->serial == m->serial);
@@ -407,15 +408,15 @@ windows_on_passes(struct worker_slot *w, const struct frame_head *h,
     if (msg_get_passes(&m, body, h->body_len, err) != 0)
         return -1;
     count_round_trip(w, &m);
-    if (w->lockstep.is_member && co->state.phase == COORDINATOR_TRAINING &&
+    if (w->lockstep->is_member && co->state.phase == COORDINATOR_TRAINING &&
         !is_open(co) && open_window(co, &m, err) != 0)
         return -1;
     if (is_of_open_window(w, &m)) {
-        w->lockstep.window.part.serial = m.serial;
+        w->lockstep->window.part.serial = m.serial;
         return tell_planner(w, &m, err);
     }
     pause_part(w);
-    if (w->lockstep.window.sent.serial != m.serial)
+    if (w->lockstep->window.sent.serial != m.serial)
         send_grant(w, m.serial, MSG_GRANT_CLOSED);
     return 0;
 }

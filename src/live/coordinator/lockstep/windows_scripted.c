@@ -5,7 +5,7 @@
  */
 #include "base/mem.h"
 #include "base/os/test_hooks.h"
-#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/lockstep/lockstep.h"
 
 #include <math.h>
 
@@ -20,7 +20,7 @@ int
 windows_script_tell(struct worker_slot *w, const struct plan_input *in,
                     uint32_t slowness, struct err *err)
 {
-    struct scripted_news **end = &w->lockstep.window.scripted.first;
+    struct scripted_news **end = &w->lockstep->window.scripted.first;
     struct scripted_news *x = mem_alloc(1, sizeof *x + in->n * sizeof *x->pass);
 
     if (!x)
@@ -46,11 +46,11 @@ windows_script_tell(struct worker_slot *w, const struct plan_input *in,
 static void
 deliver(struct worker_slot *w)
 {
-    struct slot_window *s = &w->lockstep.window;
+    struct slot_window *s = &w->lockstep->window;
     struct scripted_news *x = s->scripted.first;
 
     s->scripted.first = x->next;
-    s->scripted.began_ns = w->coordinator->lockstep.windows.now_ns;
+    s->scripted.began_ns = w->coordinator->lockstep->windows.now_ns;
     windows_plan(w->coordinator, x->in);
     mem_free(x);
 }
@@ -58,14 +58,14 @@ deliver(struct worker_slot *w)
 void
 windows_script_flush(struct worker_slot *w)
 {
-    while (w->lockstep.window.scripted.first)
+    while (w->lockstep->window.scripted.first)
         deliver(w);
 }
 
 static bool
 owes_news(const struct worker_slot *w)
 {
-    const struct window_part *p = &w->lockstep.window.part;
+    const struct window_part *p = &w->lockstep->window.part;
 
     return p->is_in && !p->is_paused && (p->serial == 0 || p->n_in_hand > 0);
 }
@@ -74,13 +74,13 @@ owes_news(const struct worker_slot *w)
 static bool
 take_next(struct coordinator *co)
 {
-    struct run_windows *r = &co->lockstep.windows;
+    struct run_windows *r = &co->lockstep->windows;
     int64_t at_ns = window_get_wake(r->plan.planner);
     struct worker_slot *next = NULL;
     bool is_awaited = false;
 
     EACH_SLOT (w, co) {
-        const struct slot_window *s = &w->lockstep.window;
+        const struct slot_window *s = &w->lockstep->window;
         const struct scripted_news *x = s->scripted.first;
         int64_t due_ns = x && x->ns ? s->scripted.began_ns + x->ns : r->now_ns;
 
@@ -106,7 +106,7 @@ take_next(struct coordinator *co)
 void
 windows_script_advance(struct coordinator *co)
 {
-    const struct run_windows *r = &co->lockstep.windows;
+    const struct run_windows *r = &co->lockstep->windows;
 
     while (r->is_scripted && r->plan.planner &&
            co->state.phase == COORDINATOR_TRAINING && take_next(co))

@@ -6,8 +6,8 @@
 #include "base/buf.h"
 #include "base/clock.h"
 #include "core/job/policy_fit.h"
-#include "live/coordinator/coordinator_impl.h"
 #include "live/coordinator/mix_event.h"
+#include "live/coordinator/peers/peering.h"
 
 /* ---- the start ---- */
 
@@ -35,7 +35,7 @@ list_partners(struct coordinator *co, struct exchange *x,
         double weight = e < end && e->from == m->worker ? (e++)->weight : 0;
 
         if (m == of || weight > 0 || (m->takes && may_take(x, m, of->worker)))
-            co->peering.partner[n++] =
+            co->peering->partner[n++] =
                 peering_describe(&co->slot[m->worker], weight);
     }
     return n;
@@ -54,7 +54,7 @@ send_mix(struct coordinator *co, struct exchange *x,
                           .end = x->end,
                           .generation = x->generation,
                           .n = list_partners(co, x, m),
-                          .partner = co->peering.partner};
+                          .partner = co->peering->partner};
 
     peering_send_mix(&co->slot[m->worker], &mix);
 }
@@ -71,10 +71,8 @@ send_want(struct worker_slot *w)
 }
 
 int
-peering_start(void *ctx, struct exchange *x, struct err *err)
+peering_start(struct coordinator *co, struct exchange *x, struct err *err)
 {
-    struct coordinator *co = ctx;
-
     if (x->n_tries++ == 0)
         x->began_ns = co->clock.now_ns;
     x->n_owed = 0;
@@ -91,20 +89,20 @@ peering_start(void *ctx, struct exchange *x, struct err *err)
             send_mix(co, x, m);
         else if (m->gives && x->n_tries == 1) /* a loss spoils no other model */
             send_want(w);
-        w->peering.exchange = x;
-        x->n_owed += w->peering.owes_answer;
+        w->peering->exchange = x;
+        x->n_owed += w->peering->owes_answer;
     }
-    co->peering.has_complete |= x->n_owed == 0;
+    co->peering->has_complete |= x->n_owed == 0;
     return 0;
 }
 
 void
 peering_take_answer(struct worker_slot *w)
 {
-    w->peering.owes_answer = false;
-    if (--w->peering.exchange->n_owed > 0)
+    w->peering->owes_answer = false;
+    if (--w->peering->exchange->n_owed > 0)
         return;
-    w->coordinator->peering.has_complete = true;
+    w->coordinator->peering->has_complete = true;
     coordinator_settle(w->coordinator);
 }
 
@@ -127,9 +125,9 @@ warn_of_job(struct coordinator *co, const struct exchange *x)
 {
     const struct optim_config *o = &co->c.job->optim;
 
-    if (co->peering.has_mixed || !(x->distance > 0))
+    if (co->peering->has_mixed || !(x->distance > 0))
         return;
-    co->peering.has_mixed = true;
+    co->peering->has_mixed = true;
     if (co->c.job->compress.kind != CODEC_NONE && !(x->flags & EBSP_MIX_PACKED))
         log_warn(co->c.log, "run",
                  "\"compress\" has no effect: the policy mixes whole models "
@@ -160,7 +158,7 @@ send_install(struct coordinator *co, struct exchange *x)
 
         if (m->is_lost)
             continue;
-        squares += w->peering.square;
+        squares += w->peering->square;
         if (conn_send_type(w->conn, MSG_INSTALL) != 0)
             conn_close(w->conn, false);
     }
@@ -174,7 +172,7 @@ get_model(void *ctx, uint32_t worker)
 {
     struct coordinator *co = ctx;
 
-    co->slot[worker].peering.is_in_snapshot = true;
+    co->slot[worker].peering->is_in_snapshot = true;
     return co->slot[worker].push;
 }
 
@@ -191,7 +189,7 @@ record(struct coordinator *co, struct exchange *x, struct err *err)
 
         if (m->is_lost)
             continue;
-        w->peering.exchange = NULL;
+        w->peering->exchange = NULL;
         w->held_since_ns +=
             exchange_get_overlap_ns(x, w->held_since_ns, co->clock.now_ns);
         n_givers += m->gives;
@@ -201,7 +199,7 @@ record(struct coordinator *co, struct exchange *x, struct err *err)
     }
     if (ledger_exchange(&co->model->ledger, x, get_model, co, &lr, err) != 0)
         return -1;
-    co->peering.bytes += x->bytes;
+    co->peering->bytes += x->bytes;
     mix_event_of_exchange(co->c.events, co->clock.now_ns, x);
     coordinator_commit_event(co->model, 1, lr, n_givers,
                              ledger_get_samples(&co->model->ledger) - done,
@@ -252,13 +250,13 @@ conclude(struct coordinator *co, struct exchange *x)
 void
 peering_install(struct coordinator *co)
 {
-    while (co->peering.has_complete &&
+    while (co->peering->has_complete &&
            co->state.phase == COORDINATOR_TRAINING) {
         struct exchange *x = policy_host_get_exchanges(co->host);
 
         while (x && (x->n_tries == 0 || x->n_owed > 0))
             x = x->next;
-        co->peering.has_complete = x != NULL;
+        co->peering->has_complete = x != NULL;
         if (x)
             conclude(co, x);
     }

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tells workers where to listen, lets them try the links between hosts, and
  * reads their answers. */
+#include "live/coordinator/peers/peering.h"
+
 #include "base/buf.h"
 #include "base/clock.h"
 #include "base/str.h"
-#include "live/coordinator/coordinator_impl.h"
+#include "net/wire/msg_servers.h"
 
 #include <string.h>
 
@@ -19,8 +21,8 @@ send_frame(struct worker_slot *w, uint16_t type, struct buf *body)
 void
 peering_ask(struct worker_slot *w, uint16_t type, struct buf *body)
 {
-    w->peering.owes_answer = true;
-    w->peering.asked_ns = clock_now_ns();
+    w->peering->owes_answer = true;
+    w->peering->asked_ns = clock_now_ns();
     send_frame(w, type, body);
 }
 
@@ -30,7 +32,7 @@ peering_describe(const struct worker_slot *w, double weight)
     return (struct msg_partner){.rank = w->rank,
                                 .life = w->life,
                                 .weight = weight,
-                                .address = w->peering.address};
+                                .address = w->peering->address};
 }
 
 void
@@ -68,7 +70,7 @@ peering_invite(struct worker_slot *w)
     struct buf body = BUF_INIT(256);
     struct msg_peers m = {.may_share = co->c.share, .own = w->address};
 
-    w->peering = (struct slot_peering){.address = m.own};
+    *w->peering = (struct slot_peering){.address = m.own};
     msg_put_peers(&body, &m);
     send_frame(w, MSG_PEERS, &body);
 }
@@ -78,7 +80,7 @@ peering_invite(struct worker_slot *w)
 static uint32_t
 list_hosts(struct coordinator *co)
 {
-    struct msg_partner *first = co->peering.partner;
+    struct msg_partner *first = co->peering->partner;
     uint32_t n = 0;
 
     for (const struct worker_slot *w = co->slot; w < co->slot + co->n_slots;
@@ -86,7 +88,7 @@ list_hosts(struct coordinator *co)
         uint32_t k = 0;
 
         while (k < n &&
-               strcmp(first[k].address.host, w->peering.address.host) != 0)
+               strcmp(first[k].address.host, w->peering->address.host) != 0)
             k++;
         if (k == n && w->state == SLOT_READY)
             first[n++] = peering_describe(w, 1);
@@ -99,7 +101,7 @@ send_trials(struct coordinator *co)
 {
     struct msg_mix m = {.way = MSG_MIX_TRIAL,
                         .n = list_hosts(co),
-                        .partner = co->peering.partner};
+                        .partner = co->peering->partner};
 
     for (uint32_t k = 0; m.n > 1 && k < m.n; k++) {
         m.partner[k].weight = 0;
@@ -111,11 +113,12 @@ send_trials(struct coordinator *co)
 bool
 peering_try_hosts(struct coordinator *co)
 {
-    if (!co->peering.has_tried)
+    if (!co->peering->has_tried)
         send_trials(co);
-    co->peering.has_tried = true;
+    co->peering->has_tried = true;
     for (uint32_t i = 0; i < co->n_slots; i++)
-        if (co->slot[i].peering.owes_answer || co->slot[i].peering.unreached_ns)
+        if (co->slot[i].peering->owes_answer ||
+            co->slot[i].peering->unreached_ns)
             return true;
     return false;
 }
@@ -125,11 +128,11 @@ on_tried(struct worker_slot *w, const struct msg_summed *m)
 {
     struct coordinator *co = w->coordinator;
 
-    w->peering.owes_answer = false;
+    w->peering->owes_answer = false;
     if (m->broken == MSG_NO_RANK || co->slot[m->broken].state != SLOT_READY)
         coordinator_begin_if_complete(co);
     else
-        co->slot[m->broken].peering.unreached_ns = clock_now_ns();
+        co->slot[m->broken].peering->unreached_ns = clock_now_ns();
 }
 
 /* Only a later sign of life tells a closed link from a lost host.  The margin
@@ -139,13 +142,13 @@ peering_fail_unreached(const struct worker_slot *w)
 {
     struct coordinator *co = w->coordinator;
 
-    if (!w->peering.unreached_ns ||
-        conn_get_last_heard(w->conn) - w->peering.unreached_ns < NS_PER_S / 2)
+    if (!w->peering->unreached_ns ||
+        conn_get_last_heard(w->conn) - w->peering->unreached_ns < NS_PER_S / 2)
         return false;
     coordinator_failf(co, ERR_SYS,
                       "%s; under policy \"%s\" hosts have to reach each "
                       "other, see `ebsp check`",
-                      co->peering.broken, policy_host_get_policy(co->host));
+                      co->peering->broken, policy_host_get_policy(co->host));
     return true;
 }
 
@@ -160,7 +163,7 @@ may_serve(const struct worker_slot *w)
 static bool
 is_in_snapshot(const struct worker_slot *w)
 {
-    return w->peering.exchange && w->peering.exchange->is_snapshot;
+    return w->peering->exchange && w->peering->exchange->is_snapshot;
 }
 
 /* An answer may still arrive when the worker is stopped, and is ignored then.
@@ -169,14 +172,14 @@ static bool
 may_sum(const struct worker_slot *w)
 {
     return w->state == SLOT_STOPPING ||
-           (w->peering.owes_answer && !is_in_snapshot(w));
+           (w->peering->owes_answer && !is_in_snapshot(w));
 }
 
 static bool
 may_give(const struct worker_slot *w)
 {
     return w->state == SLOT_STOPPING ||
-           (w->peering.owes_answer && is_in_snapshot(w));
+           (w->peering->owes_answer && is_in_snapshot(w));
 }
 
 /* A model in shared memory comes without bulk. */
@@ -200,7 +203,7 @@ on_serving(struct worker_slot *w, const struct frame_head *h, const void *body,
 
     if (msg_get_serving(&m, body, h->body_len, err) != 0)
         return -1;
-    w->peering.address.port = m.port;
+    w->peering->address.port = m.port;
     slot_become_ready(w);
     return 0;
 }
@@ -215,11 +218,11 @@ note_broken(struct worker_slot *w, const struct msg_summed *m, struct err *err)
         return err_set(err, ERR_PROTO, "SUMMED: there is no worker %u",
                        m->broken);
     v = &co->slot[m->broken];
-    str_printf(co->peering.broken, sizeof co->peering.broken,
+    str_printf(co->peering->broken, sizeof co->peering->broken,
                "worker %u (%s, %s) cannot reach worker %u (%s, %s): %s",
-               w->rank, w->host, w->peering.address.host, v->rank, v->host,
-               v->peering.address.host, m->why);
-    memcpy(w->peering.broken, co->peering.broken, sizeof w->peering.broken);
+               w->rank, w->host, w->peering->address.host, v->rank, v->host,
+               v->peering->address.host, m->why);
+    memcpy(w->peering->broken, co->peering->broken, sizeof w->peering->broken);
     return 0;
 }
 
@@ -227,7 +230,7 @@ static int
 on_summed(struct worker_slot *w, const struct frame_head *h, const void *body,
           struct err *err)
 {
-    struct exchange *x = w->peering.exchange;
+    struct exchange *x = w->peering->exchange;
     struct msg_summed m;
 
     if (w->state == SLOT_STOPPING)
@@ -243,7 +246,7 @@ on_summed(struct worker_slot *w, const struct frame_head *h, const void *body,
     if (!msg_attempt_is(&m.attempt, &(struct msg_attempt){x->id, x->n_tries}))
         return 0; /* the next try is on its way to the worker */
     if (m.broken == MSG_NO_RANK) {
-        w->peering.square = m.square;
+        w->peering->square = m.square;
         peering_take_answer(w);
         return 0;
     }

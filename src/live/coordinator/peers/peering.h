@@ -10,7 +10,7 @@
 #define EBSP_LIVE_COORDINATOR_PEERS_PEERING_H
 
 #include "core/policy/exchange.h"
-#include "live/coordinator/placement.h"
+#include "live/coordinator/coordinator_impl.h"
 #include "net/wire/msg_peers.h"
 
 struct slot_peering {
@@ -37,6 +37,8 @@ struct run_peering {
     struct {
         int64_t cut_ns, start_over_ns;
     } quiet_until; /* each warning is suppressed until then */
+
+    struct slot_peering slot[]; /* the workers' slots point here */
 };
 
 /* peering.c */
@@ -59,8 +61,8 @@ struct msg_partner peering_describe(const struct worker_slot *w, double weight);
 void peering_send_mix(struct worker_slot *w, const struct msg_mix *m);
 
 /* exchange.c */
-/* policy_host_driver.exchange; ctx: the coordinator. */
-int peering_start(void *ctx, struct exchange *x, struct err *err);
+/* placement_ops.exchange */
+int peering_start(struct coordinator *co, struct exchange *x, struct err *err);
 void peering_take_answer(struct worker_slot *w);
 /* Installs the exchanges that have all their answers. */
 void peering_install(struct coordinator *co);

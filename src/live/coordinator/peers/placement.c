@@ -4,21 +4,31 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "live/coordinator/central/central.h"
-#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/peers/peering.h"
 
 /* ---- the run ------------------------------------------------------------- */
 
 static int
 open_peers(struct coordinator *co, struct err *err)
 {
-    co->peering.partner = mem_alloc(co->n_slots, sizeof *co->peering.partner);
-    return co->peering.partner ? 0 : err_nomem(err);
+    struct run_peering *p =
+        mem_alloc(1, sizeof *p + co->n_slots * sizeof *p->slot);
+
+    if (!p)
+        return err_nomem(err);
+    co->peering = p;
+    EACH_SLOT (w, co)
+        w->peering = &p->slot[w->rank];
+    p->partner = mem_alloc(co->n_slots, sizeof *p->partner);
+    return p->partner ? 0 : err_nomem(err);
 }
 
 static void
 release(struct coordinator *co)
 {
-    mem_free(co->peering.partner);
+    if (co->peering)
+        mem_free(co->peering->partner);
+    mem_free(co->peering);
 }
 
 static void
@@ -33,13 +43,13 @@ describe_policy(struct coordinator *co)
 static void
 on_failure(struct coordinator *co, const struct err *why)
 {
-    co->peering.is_granting |= why->code == ERR_POLICY;
+    co->peering->is_granting |= why->code == ERR_POLICY;
 }
 
 static void
 add_sums(const struct coordinator *co, struct checkpoint_state *st)
 {
-    st->bytes_exchanged += co->peering.bytes;
+    st->bytes_exchanged += co->peering->bytes;
 }
 
 /* The last snapshot has brought the final parameters already. */
@@ -59,13 +69,13 @@ on_ending(struct coordinator *co)
 static void
 on_leave(struct worker_slot *w)
 {
-    w->peering = (struct slot_peering){.address = w->peering.address};
+    *w->peering = (struct slot_peering){.address = w->peering->address};
 }
 
 static bool
 is_mixing(const struct worker_slot *w)
 {
-    return w->peering.exchange && w->peering.owes_answer;
+    return w->peering->exchange && w->peering->owes_answer;
 }
 
 /* Gives up a worker that sends heartbeats but does not answer in an exchange.
@@ -74,12 +84,12 @@ static bool
 is_overdue(struct worker_slot *w, int64_t now_ns)
 {
     struct coordinator *co = w->coordinator;
-    int64_t took_ns = deadline_get_elapsed(co, w->peering.asked_ns, now_ns);
+    int64_t took_ns = deadline_get_elapsed(co, w->peering->asked_ns, now_ns);
     char why[96];
 
     if (peering_fail_unreached(w))
         return true;
-    if (!w->peering.owes_answer ||
+    if (!w->peering->owes_answer ||
         took_ns <= coordinator_faults(co)->iteration.most_ns)
         return false;
     str_printf(why, sizeof why, "its part of a mix has taken %.1f s so far",
@@ -136,6 +146,7 @@ const struct placement_ops peers_placement = {
     .on_bad_push = on_bad_push,
     .on_add = peering_settle_order,
     .on_drop = on_drop,
+    .exchange = peering_start,
 
     .defer = peering_defer,
     .evaluate = peering_evaluate,

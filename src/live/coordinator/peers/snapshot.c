@@ -5,7 +5,7 @@
 #include "base/shortage.h"
 #include "base/str.h"
 #include "live/coordinator/central/central.h"
-#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/peers/peering.h"
 
 #include <string.h>
 
@@ -13,7 +13,7 @@ bool
 peering_defer(struct coordinator *co, enum snapshot_request what,
               const char *why)
 {
-    struct run_peering *p = &co->peering;
+    struct run_peering *p = co->peering;
 
     if (co->model->ledger.n_replicas == 0 || p->is_granting ||
         co->state.phase != COORDINATOR_TRAINING)
@@ -34,13 +34,13 @@ gather(struct coordinator *co)
         return;
     /* A loss may have returned work. */
     if (!ledger_is_computed(&co->model->ledger))
-        co->peering.requests &= ~(unsigned)REQUEST_FINISH;
+        co->peering->requests &= ~(unsigned)REQUEST_FINISH;
     else if (policy_host_is_drained(co->host))
-        co->peering.requests |= REQUEST_FINISH;
-    if (!co->peering.requests || policy_host_has_snapshot(co->host))
+        co->peering->requests |= REQUEST_FINISH;
+    if (!co->peering->requests || policy_host_has_snapshot(co->host))
         return;
     for (uint32_t i = 0; i < co->n_slots; i++)
-        co->slot[i].peering.is_in_snapshot = false;
+        co->slot[i].peering->is_in_snapshot = false;
     co->clock.now_ns = clock_now_ns();
     events_begin(co->c.events, co->clock.now_ns, "gather");
     events_end(co->c.events);
@@ -70,7 +70,7 @@ fail_uncollected(struct coordinator *co)
 
     if (co->n_cut_edges > 0)
         err_set(&err, ERR_SYS, "some work has not reached the model: %s",
-                co->peering.broken);
+                co->peering->broken);
     else
         policy_host_fail_uncollected(co->host, &err);
     coordinator_fail(co, &err);
@@ -79,7 +79,7 @@ fail_uncollected(struct coordinator *co)
 void
 peering_grant(struct coordinator *co)
 {
-    struct run_peering *p = &co->peering;
+    struct run_peering *p = co->peering;
     const struct ledger *l = &co->model->ledger;
     bool finishes = (p->requests & REQUEST_FINISH) && ledger_is_computed(l);
 
@@ -133,7 +133,7 @@ evaluate_own(struct coordinator *co, bool is_final, struct err *err)
     for (uint32_t i = 0; i < j->eval_workers && i < co->n_slots; i++) {
         struct params *p;
 
-        if (!co->slot[i].peering.is_in_snapshot)
+        if (!co->slot[i].peering->is_in_snapshot)
             continue;
         p = store_alloc_params(co->model->ledger.store);
         if (!p)

@@ -4,7 +4,7 @@
  */
 #include "base/mem.h"
 #include "base/str.h"
-#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/program/program.h"
 
 #include <string.h>
 
@@ -14,8 +14,8 @@ find_owner(const struct coordinator *co, uint64_t card)
     for (uint32_t i = 0; card != 0 && i < co->n_slots; i++) {
         const struct worker_slot *w = &co->slot[i];
 
-        for (size_t k = 0; k < w->program.n_cards; k++)
-            if (w->program.card[k] == card && w->conn)
+        for (size_t k = 0; k < w->program->n_cards; k++)
+            if (w->program->card[k] == card && w->conn)
                 return w;
     }
     return NULL;
@@ -26,7 +26,7 @@ program_note_card(struct worker_slot *w, const struct msg_report *m)
 {
     const struct worker_slot *owner = find_owner(w->coordinator, m->samples);
     struct log *log = w->coordinator->c.log;
-    struct slot_program *p = &w->program;
+    struct slot_program *p = w->program;
     char name[WIRE_TEXT_CAP];
 
     if (p->n_cards == ARRAY_LEN(p->card))

@@ -6,7 +6,7 @@
 #include "base/fs.h"
 #include "base/mem.h"
 #include "base/str.h"
-#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/program/program.h"
 
 #include <string.h>
 
@@ -26,7 +26,7 @@ get_folder(const struct coordinator *co)
 int
 program_note_command(struct coordinator *co, struct err *err)
 {
-    return command_init(&co->program.command, co->c.job->program.argv,
+    return command_init(&co->program->command, co->c.job->program.argv,
                         get_folder(co), err);
 }
 
@@ -50,8 +50,8 @@ compare_arguments(struct worker_slot *w, const struct command *c)
     struct buf own = BUF_INIT(JSON_MAX_BYTES), other = BUF_INIT(JSON_MAX_BYTES);
     char here[WORDS_SHOWN], there[WORDS_SHOWN];
 
-    if (command_has_other_arguments(c, &co->program.command, &own, &other)) {
-        w->program.has_other_command = true;
+    if (command_has_other_arguments(c, &co->program->command, &own, &other)) {
+        w->program->has_other_command = true;
         show_words(here, &own);
         show_words(there, &other);
         log_warn(co->c.log, "run",
@@ -72,9 +72,9 @@ compare_files(struct worker_slot *w, const struct command *c, const char *how)
     char shown[STR_SHOWN];
     size_t i = 0;
 
-    while ((file = command_find_other_file(c, &co->program.command, &i))) {
-        w->program.has_other_script |= file->is_script;
-        w->program.has_other_command |= !file->is_script;
+    while ((file = command_find_other_file(c, &co->program->command, &i))) {
+        w->program->has_other_script |= file->is_script;
+        w->program->has_other_command |= !file->is_script;
         log_warn(co->c.log, "run", "worker %u (%s): %s %s", w->rank, w->host,
                  str_show(shown, file->text), how);
     }
@@ -85,7 +85,7 @@ compare_joiner(struct worker_slot *w, const struct command *c, struct err *err)
 {
     const struct coordinator *co = w->coordinator;
 
-    if (command_check_script(c, &co->program.command, err) != 0)
+    if (command_check_script(c, &co->program->command, err) != 0)
         return -1;
     compare_files(w, c, "is missing there, or differs from the run's");
     compare_arguments(w, c);
@@ -117,10 +117,10 @@ int
 program_on_script(struct worker_slot *w, const struct frame_head *h,
                   const void *body, struct err *err)
 {
-    if (!w->program.has_sent_script &&
+    if (!w->program->has_sent_script &&
         compare_command(w, body, h->body_len, err) != 0)
         return -1;
-    w->program.has_sent_script = true;
+    w->program->has_sent_script = true;
     if (w->seat && conn_send_type(w->conn, MSG_SCRIPT) != 0)
         conn_close(w->conn, false);
     return 0;
@@ -136,7 +136,7 @@ warn_of_code(const struct worker_slot *w, const char *owner)
     struct buf edited = BUF_INIT(JSON_MAX_BYTES);
 
     if (begun_ns != 0)
-        command_list_edited(&co->program.command, get_folder(co), begun_ns,
+        command_list_edited(&co->program->command, get_folder(co), begun_ns,
                             &edited);
     log_warn(co->c.log, "run",
              "worker %u (%s): its script, or a module in the script's folder, "
@@ -169,29 +169,29 @@ program_compare_model(struct worker_slot *w, const struct jcur *root,
     struct program_model m;
     int r = program_model_read(&m, root, err);
 
-    if (co->program.dealer.queue)
-        str_printf(owner, sizeof owner, "worker %u", co->program.owner);
+    if (co->program->dealer.queue)
+        str_printf(owner, sizeof owner, "worker %u", co->program->owner);
     else /* a resumed run may have become longer */
         m.epochs = known->epochs;
-    w->program.has_same_code = m.code != 0 && m.code == known->code;
+    w->program->has_same_code = m.code != 0 && m.code == known->code;
     if (r == 0 && program_model_compare(&m, known, owner, err) != 0)
-        r = co->program.dealer.queue ? -1 : advise_on_resume(err);
+        r = co->program->dealer.queue ? -1 : advise_on_resume(err);
     /* Samples that have differed from the start may do so on purpose. */
     if (r == 0 && coordinator_is_past_first_training(co) &&
-        !w->program.has_other_samples &&
+        !w->program->has_other_samples &&
         program_model_has_other_samples(&m, known))
         r = err_set(err, ERR_CONFIG, "its samples are not those of %s", owner);
     if (r == 0 && program_model_has_other_samples(&m, known)) {
-        w->program.has_other_samples = true;
+        w->program->has_other_samples = true;
         log_warn(co->c.log, "run",
                  "worker %u (%s): its samples differ from those of %s: does "
                  "the program split its data by an unseeded generator, or "
                  "do its files or their order differ?",
                  w->rank, w->host, owner);
     }
-    if (r == 0 && !w->program.has_other_script &&
+    if (r == 0 && !w->program->has_other_script &&
         program_model_has_other_code(&m, known)) {
-        w->program.has_other_script = true;
+        w->program->has_other_script = true;
         warn_of_code(w, owner);
     }
     program_model_release(&m);
@@ -203,12 +203,12 @@ program_judge_differences(const struct worker_slot *w)
 {
     struct verdict *v = &w->coordinator->verdict;
 
-    if (w->program.has_other_samples)
+    if (w->program->has_other_samples)
         verdict_add(v, VERDICT_DIFFERENT, "a worker has had other samples");
-    if (w->program.has_other_script)
+    if (w->program->has_other_script)
         verdict_add(v, VERDICT_DIFFERENT,
                     "a worker has run another script or module");
-    if (w->program.has_other_command)
+    if (w->program->has_other_command)
         verdict_add(v, VERDICT_DIFFERENT,
                     "a worker has had other arguments or files");
 }
@@ -222,8 +222,8 @@ must_wait(const struct worker_slot *w)
     const struct coordinator *co = w->coordinator;
     bool is_by_rank = co->mode.engine == ENGINE_LOCKSTEP;
 
-    if (co->program.dealer.queue)
-        return co->lockstep.stage == STAGE_OPENING;
+    if (co->program->dealer.queue)
+        return co->program->holds_models;
     for (const struct worker_slot *v = co->slot; v < co->slot + co->n_slots;
          v++)
         if (slot_is(v, SLOT_REMAINING) && !v->seat && !v->is_vacant &&
@@ -236,7 +236,7 @@ bool
 program_put_off_model(struct worker_slot *w, const struct frame_head *h,
                       const void *body, program_model_fn *handle)
 {
-    struct waiting_model *m = &w->program.waiting;
+    struct waiting_model *m = &w->program->waiting;
 
     if (!must_wait(w))
         return false;
@@ -250,20 +250,20 @@ program_put_off_model(struct worker_slot *w, const struct frame_head *h,
 void
 program_drop_model(struct worker_slot *w)
 {
-    buf_release(&w->program.waiting.text);
-    w->program.waiting.handle = NULL;
+    buf_release(&w->program->waiting.text);
+    w->program->waiting.handle = NULL;
 }
 
 void
 program_retry_model(struct worker_slot *w)
 {
-    struct waiting_model m = w->program.waiting;
+    struct waiting_model m = w->program->waiting;
     struct frame_head h = {.type = MSG_MODEL, .body_len = (uint32_t)m.text.len};
     struct err err = ERR_INIT;
 
     if (must_wait(w))
         return;
-    w->program.waiting = (struct waiting_model){0};
+    w->program->waiting = (struct waiting_model){0};
     if (buf_ok(&m.text, &err) != 0 || m.handle(w, &h, m.text.data, &err) != 0)
         coordinator_worker_lost(w->coordinator, w, err.code, err.text);
     buf_release(&m.text);
@@ -273,6 +273,6 @@ void
 program_retry_models(struct coordinator *co)
 {
     for (struct worker_slot *w = co->slot; w < co->slot + co->n_slots; w++)
-        if (w->program.waiting.handle && co->state.phase < COORDINATOR_ENDING)
+        if (w->program->waiting.handle && co->state.phase < COORDINATOR_ENDING)
             program_retry_model(w);
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* How programs end: early by themselves, or after the run has ended. */
 #include "base/clock.h"
-#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/program/program.h"
 #include "live/coordinator/waits/waits.h"
 
 #define FINISH_S 30 /* seconds for a program to finish after a user's stop */
@@ -20,7 +20,7 @@ has_known_end(const struct coordinator *co)
 void
 program_note_signal(struct worker_slot *w)
 {
-    w->program.signal_until = w->program.epochs_begun + 2;
+    w->program->signal_until = w->program->epochs_begun + 2;
 }
 
 /* The program has ended without an error while the run trains.  If it is the
@@ -30,23 +30,23 @@ note_early_end(const struct worker_slot *w)
 {
     struct coordinator *co = w->coordinator;
 
-    if (!w->program.has_ended)
-        co->program.ends_by_signal =
-            w->program.epochs_begun < w->program.signal_until;
+    if (!w->program->has_ended)
+        co->program->ends_by_signal =
+            w->program->epochs_begun < w->program->signal_until;
     if (w->rank != co->lead || !has_known_end(co))
         return;
-    if (co->program.has_local_work && !co->program.lead_has_ended)
+    if (co->program->has_local_work && !co->program->lead_has_ended)
         log_warn(co->c.log, "run",
                  "the program has stopped early, so what it has saved is its "
                  "worker's own model; the checkpoint has the run's, see "
                  "`ebsp.load`");
-    co->program.lead_has_ended = true;
+    co->program->lead_has_ended = true;
 }
 
 static void
 follow_lead(struct coordinator *co)
 {
-    if (co->program.lead_has_ended && co->state.phase == COORDINATOR_TRAINING)
+    if (co->program->lead_has_ended && co->state.phase == COORDINATOR_TRAINING)
         coordinator_begin_ending(
             co, "the evaluating program has ended before its last epoch");
 }
@@ -79,7 +79,7 @@ program_on_ended(struct worker_slot *w)
     struct coordinator *co = w->coordinator;
 
     note_early_end(w);
-    w->program.is_finished = w->program.has_ended = true;
+    w->program->is_finished = w->program->has_ended = true;
     program_take_back(w);
     program_withdraw(w, ENDED);
     follow_lead(co);
@@ -96,8 +96,8 @@ program_dismiss_ended(const struct worker_slot *lead)
     if (!has_known_end(co) || co->state.phase != COORDINATOR_TRAINING)
         return;
     for (struct worker_slot *w = co->slot; w < co->slot + co->n_slots; w++) {
-        if (!w->program.has_ended ||
-            w->program.outlived++ <= lead->program.ahead)
+        if (!w->program->has_ended ||
+            w->program->outlived++ <= lead->program->ahead)
             continue;
         program_forget(w);
         slot_stop(w);
@@ -113,16 +113,10 @@ program_on_lost(struct worker_slot *w)
 {
     struct coordinator *co = w->coordinator;
 
-    if (w->rank == co->lead && w->program.has_trained && !w->program.has_ended)
-        co->program.lacks_saver = true;
+    if (w->rank == co->lead && w->program->has_trained &&
+        !w->program->has_ended)
+        co->lacks_saver = true;
     program_forget(w);
-}
-
-bool
-coordinator_lacks_saver(const struct coordinator *co)
-{
-    return co->program.lacks_saver && co->state.concluded && !co->state.hasty &&
-           co->model->saved.path && trained_model_count_unsaved(co->model) == 0;
 }
 
 /* NULL: the training is complete. */
@@ -131,8 +125,9 @@ explain_end(const struct coordinator *co)
 {
     if (co->c.job->epochs != PROGRAM_ENDLESS)
         return "the programs have ended before their last epoch";
-    return co->program.ends_by_signal ? "the programs have ended after a signal"
-                                      : NULL;
+    return co->program->ends_by_signal
+               ? "the programs have ended after a signal"
+               : NULL;
 }
 
 /* The policy may still collect the work of a finished program.  Among peers the
@@ -144,7 +139,7 @@ program_end_if_done(struct coordinator *co)
         const struct worker_slot *w = &co->slot[i];
 
         if (slot_is(w, SLOT_IN_RUN) &&
-            (!w->program.is_finished || w->state == SLOT_READY))
+            (!w->program->is_finished || w->state == SLOT_READY))
             return false;
     }
     if (co->model->ledger.has_peers && !policy_host_is_drained(co->host))
@@ -185,7 +180,7 @@ program_check_finishing(struct worker_slot *w, int64_t now)
     } else if (w->conn && !deadline_is_silent(co, w, now)) {
         if (!asked)
             stalls_check_finishing(w, now);
-        if (w->program.is_working)
+        if (w->program->is_working)
             (void)deadline_is_stuck(co, w, now);
     }
 }
@@ -210,8 +205,8 @@ program_on_exit(struct worker_slot *w, enum err_code code, const char *how)
 
     if (!w->may_finish || w->has_bye)
         return;
-    co->program.lacks_saver |= w->rank == co->lead;
-    if (w->rank == co->lead && !co->program.lead_has_ended &&
+    co->lacks_saver |= w->rank == co->lead;
+    if (w->rank == co->lead && !co->program->lead_has_ended &&
         may_have_lost_host(w, code))
         coordinator_note_setback(
             co, (struct coordinator_setback){.kind = SETBACK_SAVER});

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The table of the engine of `ebsp run`, and its small entries. */
 #include "base/clock.h"
+#include "base/mem.h"
 #include "base/str.h"
-#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/program/program.h"
 #include "live/coordinator/waits/waits.h"
 
 #include <math.h>
@@ -14,7 +15,15 @@
 int
 program_load(struct coordinator *co, struct err *err)
 {
-    co->program.reserved_fd = -1;
+    struct run_program *p =
+        mem_alloc(1, sizeof *p + co->n_slots * sizeof *p->slot);
+
+    if (!p)
+        return err_nomem(err);
+    co->program = p;
+    EACH_SLOT (w, co)
+        w->program = &p->slot[w->rank];
+    p->reserved_fd = -1;
     trained_model_init_only(co);
     if (co->c.resume && checkpoint_check_resumable(co->c.resume, err) != 0)
         return err_wrap(err, "resume");
@@ -30,22 +39,25 @@ program_reserve_params(struct coordinator *co, struct err *err)
 {
     (void)err;
     if (co->c.share)
-        co->program.reserved_fd = shm_reserve("ebsp-parameters");
-    co->c.share = co->program.reserved_fd >= 0;
+        co->program->reserved_fd = shm_reserve("ebsp-parameters");
+    co->c.share = co->program->reserved_fd >= 0;
     return 0;
 }
 
 void
 program_close(struct coordinator *co)
 {
-    for (uint32_t i = 0; co->slot && i < co->n_slots; i++) {
-        program_forget_totals(&co->slot[i]);
-        program_drop_model(&co->slot[i]);
+    if (!co->program)
+        return;
+    EACH_SLOT (w, co) {
+        program_forget_totals(w);
+        program_drop_model(w);
     }
-    command_release(&co->program.command);
-    dealer_release(&co->program.dealer);
-    if (co->program.reserved_fd >= 0)
-        close(co->program.reserved_fd);
+    command_release(&co->program->command);
+    dealer_release(&co->program->dealer);
+    if (co->program->reserved_fd >= 0)
+        close(co->program->reserved_fd);
+    mem_free(co->program);
 }
 
 void
@@ -88,8 +100,8 @@ program_get_shared(const struct worker_slot *w, int fd[JOIN_FDS])
 {
     const struct coordinator *co = w->coordinator;
 
-    fd[0] = fd[2] = co->program.reserved_fd >= 0
-                        ? co->program.reserved_fd
+    fd[0] = fd[2] = co->program->reserved_fd >= 0
+                        ? co->program->reserved_fd
                         : store_get_fd(co->model->ledger.store);
     fd[1] = w->shared.fd;
 }
@@ -103,11 +115,11 @@ program_check_joined(struct worker_slot *w, int64_t now_ns)
     int64_t limit_ns = (int64_t)(p->join_limit * NS_PER_S);
     char who[208], why[WIRE_TEXT_CAP];
 
-    if (w->program.has_trained) {
+    if (w->program->has_trained) {
         deadline_check_ready(w, true, now_ns);
-    } else if (w->program.has_trainer) {
+    } else if (w->program->has_trainer) {
         program_answer_trainer(w);
-    } else if (w->program.waiting.handle) {
+    } else if (w->program->waiting.handle) {
         w->since_ns = now_ns; /* it is not the one that is late */
         program_retry_model(w);
     } else if (waited_ns <= limit_ns) {

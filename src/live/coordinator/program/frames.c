@@ -3,7 +3,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/str.h"
-#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/program/program.h"
 #include "live/coordinator/waits/waits.h"
 
 #include <ebsp/client.h>
@@ -20,7 +20,7 @@ tell_event(const struct worker_slot *w, const struct msg_number *m)
 
     events_begin(e, clock_now_ns(), "tell");
     events_uint(e, "rank", w->rank);
-    events_uint(e, "samples", w->program.samples);
+    events_uint(e, "samples", w->program->samples);
     events_str(e, "name", m->name);
     events_num(e, "value", m->value);
     events_end(e);
@@ -33,12 +33,12 @@ is_accuracy(struct coordinator *co, const struct msg_number *m)
         return false;
     if (m->value >= 0 && m->value <= 1)
         return true;
-    if (!co->program.was_warned)
+    if (!co->program->was_warned)
         log_warn(
             co->c.log, "evaluation",
             "test_accuracy %g does not count: expected a share from 0 to 1",
             m->value);
-    co->program.was_warned = true;
+    co->program->was_warned = true;
     return false;
 }
 
@@ -52,7 +52,7 @@ program_on_tell(struct worker_slot *w, const struct frame_head *h,
     bool is_same = co->model->eval.version == w->order.version,
          is_evaluation = false;
     struct eval_thread_result result = {
-        .samples = w->program.samples,
+        .samples = w->program->samples,
         .taken_ns = w->ordered_ns,
         .cost_ns = clock_now_ns() - w->ordered_ns,
         .eval = {.accuracy = is_same ? co->model->eval.accuracy : NAN,
@@ -66,7 +66,7 @@ program_on_tell(struct worker_slot *w, const struct frame_head *h,
         if (msg_get_number(&m, &r, err) != 0)
             return -1;
         if (!strcmp(m.name, "evaluated_epochs"))
-            co->program.lacks_saver = false;
+            co->lacks_saver = false;
         if (is_accuracy(co, &m))
             score = &result.eval.accuracy;
         else if (!strcmp(m.name, "test_loss"))
@@ -88,7 +88,7 @@ program_on_tell(struct worker_slot *w, const struct frame_head *h,
 static void
 warn_once(const struct worker_slot *w, const char *text)
 {
-    struct run_program *p = &w->coordinator->program;
+    struct run_program *p = w->coordinator->program;
     uint64_t hash = wire_hash(text, strlen(text));
     char shown[4 * WIRE_TEXT_CAP];
 
@@ -122,7 +122,7 @@ program_take_report(struct worker_slot *w, const struct msg_report *m)
     else if (m->kind == MSG_REPORT_SIGNAL)
         program_note_signal(w);
     program_note_need(w, m);
-    w->error.ahead = w->program.ahead;
+    w->error.ahead = w->program->ahead;
     w->error.is_out_of_memory |= m->kind == EBSP_REPORT_NO_MEMORY;
     w->is_hopeless |= m->kind == EBSP_REPORT_HOPELESS;
 }
@@ -152,7 +152,7 @@ program_is_joined(const struct worker_slot *w)
 bool
 program_is_accepted(const struct worker_slot *w)
 {
-    return w->program.is_accepted;
+    return w->program->is_accepted;
 }
 
 bool
@@ -203,7 +203,7 @@ on_ready(struct worker_slot *w, const struct frame_head *h, const void *body,
 static bool
 is_giver(const struct worker_slot *w)
 {
-    return w->coordinator->program.giver == w;
+    return w->coordinator->program->giver == w;
 }
 
 static int
@@ -223,7 +223,7 @@ place_values(struct worker_slot *w, const struct frame_head *h,
 bool
 program_may_say_bye(const struct worker_slot *w)
 {
-    return w->state == SLOT_STOPPING || w->program.has_trained;
+    return w->state == SLOT_STOPPING || w->program->has_trained;
 }
 
 const struct slot_frame program_frames[] = {

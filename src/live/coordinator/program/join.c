@@ -5,8 +5,8 @@
 #include "base/buf.h"
 #include "base/mem.h"
 #include "base/vec.h"
-#include "live/coordinator/coordinator_impl.h"
 #include "live/coordinator/program/model_text.h"
+#include "live/coordinator/program/program.h"
 
 #include <string.h>
 
@@ -16,11 +16,11 @@
 static int
 load_state(struct coordinator *co, struct err *err)
 {
-    int reserved_fd = co->program.reserved_fd;
+    int reserved_fd = co->program->reserved_fd;
 
     if (co->placement->is_bypassed) /* workers read nothing of the store */
         return trained_model_load(co->model, false, -1, err);
-    co->program.reserved_fd = -1;
+    co->program->reserved_fd = -1;
     return trained_model_load(co->model, co->c.share, reserved_fd, err);
 }
 
@@ -47,7 +47,7 @@ take_model(struct coordinator *co, const struct jcur *model, struct err *err)
     ledger_release(&old);
     program_model_release(&before);
     EACH_SLOT (w, co)
-        w->program.model_hash = 0;
+        w->program->model_hash = 0;
     return coordinator_is_past_first_training(co)
                ? checkpoint_writer_renew(co->model->writer, co->c.job, err)
                : trained_model_open_writer(co->model, err);
@@ -57,7 +57,7 @@ static int
 take_first(struct worker_slot *w, const struct jcur *root, struct err *err)
 {
     struct coordinator *co = w->coordinator;
-    struct run_program *p = &co->program;
+    struct run_program *p = co->program;
 
     if (take_model(co, root, err) != 0 ||
         ledger_set_policy(&co->model->ledger, co->host, err) != 0 ||
@@ -96,14 +96,15 @@ take_next(struct coordinator *co, const struct jcur *root, struct err *err)
     m->ledger.samples = samples;
     epoch_timer_start(&m->saved.timer, co->c.job->checkpoint_every,
                       ledger_epochs(&m->ledger));
-    dealer_release(&co->program.dealer);
-    return dealer_init(&co->program.dealer, m->ledger.assign, co->n_slots, err);
+    dealer_release(&co->program->dealer);
+    return dealer_init(&co->program->dealer, m->ledger.assign, co->n_slots,
+                       err);
 }
 
 int
 program_renew_model(const struct worker_slot *w, struct err *err)
 {
-    const struct buf *text = &w->program.waiting.text;
+    const struct buf *text = &w->program->waiting.text;
     struct json_doc doc;
     struct jcur root;
     int r;
@@ -112,15 +113,9 @@ program_renew_model(const struct worker_slot *w, struct err *err)
         return -1;
     root = jcur_root(&doc);
     r = take_next(w->coordinator, &root, err);
-    w->coordinator->program.owner = w->rank;
+    w->coordinator->program->owner = w->rank;
     json_doc_release(&doc);
     return r;
-}
-
-bool
-coordinator_is_past_first_training(const struct coordinator *co)
-{
-    return co->model->earlier_trainings > 0;
 }
 
 /* During an overlap a program with orders writes its memory for pushes while
@@ -146,10 +141,10 @@ program_send_accept(struct worker_slot *w, struct err *err)
 
     if (!w->order.absent)
         w->order.absent = mem_alloc(w->model->t->n, 1);
-    if (!w->order.absent ||
-        (!w->program.is_accepted && !w->shared.base && alloc_push(w, err) != 0))
+    if (!w->order.absent || (!w->program->is_accepted && !w->shared.base &&
+                             alloc_push(w, err) != 0))
         return err_nomem(err);
-    w->program.is_accepted = true;
+    w->program->is_accepted = true;
     /* Pieces of an earlier training's checkpoint may still be coming. */
     if (!coordinator_is_past_first_training(w->coordinator))
         slot_set_limits(w);
@@ -164,7 +159,7 @@ parse_model(struct worker_slot *w, const struct frame_head *h, const void *body,
             struct err *err)
 {
     const struct coordinator *co = w->coordinator;
-    bool is_first = !co->program.dealer.queue;
+    bool is_first = !co->program->dealer.queue;
     struct json_doc doc;
     struct jcur root;
     int64_t ahead = 0;
@@ -179,7 +174,7 @@ parse_model(struct worker_slot *w, const struct frame_head *h, const void *body,
     if (r == 0 && is_first)
         r = take_first(w, &root, err);
     json_doc_release(&doc);
-    w->program.ahead =
+    w->program->ahead =
         ahead < WIRE_MAX_DEALT ? (uint32_t)ahead : WIRE_MAX_DEALT;
     return r;
 }
@@ -194,17 +189,17 @@ program_read_model(struct worker_slot *w, const struct frame_head *h,
     uint64_t hash = wire_hash(body, h->body_len) | 1;
 
     EACH_SLOT (other, w->coordinator) {
-        const struct slot_program *p = &other->program;
+        const struct slot_program *p = other->program;
 
         if (p->model_hash == hash && !p->has_other_samples &&
             !p->has_other_script) {
-            w->program.model_hash = hash;
-            w->program.ahead = p->ahead;
+            w->program->model_hash = hash;
+            w->program->ahead = p->ahead;
         }
     }
-    if (w->program.model_hash != hash && parse_model(w, h, body, err) != 0)
+    if (w->program->model_hash != hash && parse_model(w, h, body, err) != 0)
         return -1;
-    w->program.model_hash = hash;
+    w->program->model_hash = hash;
     return 0;
 }
 
@@ -230,7 +225,7 @@ have_all_trainers(const struct coordinator *co)
         const struct worker_slot *w = &co->slot[i];
 
         if (slot_is(w, SLOT_REMAINING) && !w->is_vacant &&
-            !w->program.has_trainer)
+            !w->program->has_trainer)
             return false;
     }
     return true;
@@ -241,12 +236,12 @@ program_answer_trainer(struct worker_slot *w)
 {
     struct coordinator *co = w->coordinator;
 
-    if (!co->c.is_policy_open || co->program.dealer.queue) {
-        w->program.has_trainer = false;
+    if (!co->c.is_policy_open || co->program->dealer.queue) {
+        w->program->has_trainer = false;
         if (conn_send_type(w->conn, MSG_TRAINER) != 0)
             conn_close(w->conn, false);
     } else if (have_all_trainers(co)) {
-        co->program.wants_lockstep = true;
+        co->wants_lockstep = true;
         coordinator_interrupt(co, "the script needs lockstep");
     }
 }
@@ -257,15 +252,9 @@ program_on_trainer(struct worker_slot *w, const struct frame_head *h,
 {
     (void)h, (void)body, (void)err;
     log_info(w->coordinator->c.log, "run", "rank=%u has a trainer", w->rank);
-    w->program.has_trainer = true;
+    w->program->has_trainer = true;
     program_answer_trainer(w);
     return 0;
-}
-
-bool
-coordinator_wants_lockstep(const struct coordinator *co)
-{
-    return co->program.wants_lockstep;
 }
 
 /* ---- initial values ------------------------------------------------------ */
@@ -277,11 +266,11 @@ program_ask_values(struct coordinator *co)
 
     if (co->model->has_params)
         return false;
-    if (co->program.giver)
+    if (co->program->giver)
         return true;
     while (w->state != SLOT_READY)
         w++;
-    co->program.giver = w;
+    co->program->giver = w;
     if (co->placement->is_bypassed) /* else pushes are as large */
         conn_set_limits(w->conn, co->engine->max_body,
                         co->model->t->n_floats * sizeof(float));
@@ -307,7 +296,7 @@ program_on_values(struct worker_slot *w, const struct frame_head *h,
         memset(v + end, 0, (next - end) * sizeof *v);
     }
     co->model->has_params = true;
-    co->program.giver = NULL;
+    co->program->giver = NULL;
     coordinator_begin_if_complete(co);
     return 0;
 }
@@ -317,18 +306,18 @@ program_on_values(struct worker_slot *w, const struct frame_head *h,
 void
 program_on_cut(struct worker_slot *w)
 {
-    struct run_program *p = &w->coordinator->program;
+    struct run_program *p = w->coordinator->program;
 
     program_forget_totals(w);
     program_drop_model(w);
-    w->program.has_trainer = false;
+    w->program->has_trainer = false;
     if (!p->dealer.queue)
         return;
     if (p->giver == w)
         p->giver = NULL;
     program_get_queue(w)->takes_part = false;
-    w->program.is_working = w->program.has_used = false;
-    w->program.sent = 0;
+    w->program->is_working = w->program->has_used = false;
+    w->program->sent = 0;
 }
 
 void
@@ -338,7 +327,7 @@ program_take_back(struct worker_slot *w)
     struct err err = ERR_INIT;
 
     q->takes_part = false;
-    if (dealer_give_back(&w->coordinator->program.dealer, w->rank, q->n,
+    if (dealer_give_back(&w->coordinator->program->dealer, w->rank, q->n,
                          &err) != 0)
         coordinator_fail(w->coordinator, &err);
 }
@@ -348,17 +337,17 @@ program_forget(struct worker_slot *w)
 {
     struct prefetch_queue *q;
 
-    w->program.has_sent_script = w->program.has_other_script = false;
-    w->program.has_trainer = false;
-    w->program.has_other_command = w->program.has_other_samples = false;
-    if (!w->coordinator->program.dealer.queue)
+    w->program->has_sent_script = w->program->has_other_script = false;
+    w->program->has_trainer = false;
+    w->program->has_other_command = w->program->has_other_samples = false;
+    if (!w->coordinator->program->dealer.queue)
         return;
-    if (w->coordinator->program.giver == w)
+    if (w->coordinator->program->giver == w)
         slot_detach(w); /* its values may be arriving in the store */
     program_on_cut(w);
     program_take_back(w);
     q = program_get_queue(w);
     *q = (struct prefetch_queue){.v = q->v, .cap = q->cap};
-    w->program = (struct slot_program){0};
+    *w->program = (struct slot_program){.needs = w->program->needs};
     w->may_finish = false;
 }

@@ -4,7 +4,7 @@
  * a copy, and notices nothing.  The agent answers orders without steps itself,
  * and it outlives its program if need be. */
 #include "base/clock.h"
-#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/program/program.h"
 
 #include <ebsp/policy.h>
 
@@ -29,22 +29,22 @@ need_model(struct worker_slot *w, struct err *err)
 {
     const struct policy_host *host = w->coordinator->host;
 
-    if (w->program.has_moved || policy_host_overlaps(host))
+    if (w->program->has_moved || policy_host_overlaps(host))
         return err_set(
             err, ERR_POLICY,
             "policy \"%s\" needs the model of worker %u %s, but then "
             "only the program has it",
             policy_host_get_policy(host), w->rank,
-            w->program.has_moved ? "after a delta and before a pull"
-                                 : "although its orders overlap");
-    w->program.has_model = true;
+            w->program->has_moved ? "after a delta and before a pull"
+                                  : "although its orders overlap");
+    w->program->has_model = true;
     return 0;
 }
 
 static void
 warn_of_open_end(struct coordinator *co)
 {
-    if (co->program.has_local_work || co->c.job->program.model.epochs > 0)
+    if (co->program->has_local_work || co->c.job->program.model.epochs > 0)
         return;
     log_warn(co->c.log, "run",
              "the program has not told its epochs, so it will end with its "
@@ -57,14 +57,14 @@ program_follow_release(struct worker_slot *w,
                        const struct policy_host_release *how, struct err *err)
 {
     struct coordinator *co = w->coordinator;
-    struct slot_program *p = &w->program;
+    struct slot_program *p = w->program;
     bool is_mixed = how->keep && w->order.mixed;
 
     if (!how->keep || (is_mixed && w->order.terms.own == 0))
         p->has_moved = false;
     if (how->contribution == EBSP_PUSH_LOCAL) {
         warn_of_open_end(co);
-        co->program.has_local_work = true;
+        co->program->has_local_work = true;
     }
     if (how->contribution == EBSP_PUSH_LOCAL ||
         (is_mixed && w->order.terms.own > 0))
@@ -80,7 +80,7 @@ program_on_fetch(struct worker_slot *w, struct err *err)
         return 0;
     if (need_model(w, err) != 0)
         return -1;
-    w->program.is_working = true;
+    w->program->is_working = true;
     return 0;
 }
 
@@ -105,7 +105,7 @@ finish(struct worker_slot *w, struct err *err)
 static int
 repeat_empty(struct worker_slot *w, struct err *err)
 {
-    w->program.is_working = w->order.is_empty = true;
+    w->program->is_working = w->order.is_empty = true;
     w->order.flags |= MSG_ORDER_TERMS;
     w->held_since_ns = w->coordinator->clock.now_ns;
     return slot_fetch(w, err);
@@ -117,7 +117,7 @@ program_withdraw(struct worker_slot *w, const char *why)
     struct coordinator *co = w->coordinator;
     struct err err = ERR_INIT;
 
-    w->program.is_working = false;
+    w->program->is_working = false;
     if (!w->order.has_replica && !program_carries(w)) {
         coordinator_worker_pause(co, w, why);
         return;

@@ -3,7 +3,9 @@
  * machine has.  The formula is that of MEMORY in ebsp-run(1). */
 #include "base/os/machine.h"
 #include "base/str.h"
-#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/program/program.h"
+
+#include <ebsp/client.h>
 
 #include <string.h>
 #include <unistd.h>
@@ -43,8 +45,9 @@ add_up(const struct worker_slot *like, const char *hostname, bool is_home)
                                 (double)co->model->t->n_floats * sizeof(float)};
 
     EACH_SLOT (w, co) {
-        const struct slot_needs *of =
-            w->needs.has_joined ? &w->needs : &like->needs;
+        const struct slot_needs *of = w->program->needs.has_joined
+                                          ? &w->program->needs
+                                          : &like->program->needs;
 
         if (!is_on(w, hostname))
             continue;
@@ -91,7 +94,8 @@ static bool
 was_warned(const struct worker_slot *w)
 {
     EACH_SLOT (other, w->coordinator)
-        if (other->needs.was_warned && !strcmp(other->hostname, w->hostname))
+        if (other->program->needs.was_warned &&
+            !strcmp(other->hostname, w->hostname))
             return true;
     return false;
 }
@@ -101,11 +105,11 @@ check_machine(struct worker_slot *w, const char *home)
 {
     struct memory_need n;
 
-    if (!w->conn || !w->needs.has_joined || was_warned(w))
+    if (!w->conn || !w->program->needs.has_joined || was_warned(w))
         return;
     n = add_up(w, w->hostname, is_on(w, home));
-    w->needs.was_warned =
-        compare(w->coordinator, w->host, &n, w->needs.machine);
+    w->program->needs.was_warned =
+        compare(w->coordinator, w->host, &n, w->program->needs.machine);
 }
 
 /* The coordinator's machine holds the state even if it has no worker. */
@@ -117,14 +121,14 @@ check_home(const struct worker_slot *like, const char *home)
     struct memory_need n;
 
     EACH_SLOT (w, co)
-        if (w->needs.has_joined && is_on(w, home)) {
+        if (w->program->needs.has_joined && is_on(w, home)) {
             check_machine(w, home);
             return;
         }
     n = add_up(like, home, true);
-    if (n.n_workers == 0 && !co->program.was_home_warned &&
+    if (n.n_workers == 0 && !co->program->was_home_warned &&
         machine_get_memory(&own, NULL) == 0)
-        co->program.was_home_warned =
+        co->program->was_home_warned =
             compare(co, "this machine", &n, own.total);
 }
 
@@ -145,7 +149,7 @@ check_machines(struct worker_slot *changed, bool concerns_all)
 void
 program_note_need(struct worker_slot *w, const struct msg_report *m)
 {
-    struct slot_needs *n = &w->needs;
+    struct slot_needs *n = &w->program->needs;
 
     if (m->kind == MSG_REPORT_MEMORY)
         *n = (struct slot_needs){.machine = m->samples,
@@ -169,8 +173,8 @@ program_note_need(struct worker_slot *w, const struct msg_report *m)
 void
 program_check_needs(struct worker_slot *w)
 {
-    if (w->needs.has_joined || !w->coordinator->engine->add_need)
+    if (w->program->needs.has_joined || !w->coordinator->engine->add_need)
         return;
-    w->needs.has_joined = true;
+    w->program->needs.has_joined = true;
     check_machines(w, false);
 }

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Orders for programs: their mini-batches, and the last order of a run. */
 #include "base/buf.h"
-#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/program/program.h"
 
 #include <ebsp/policy.h>
 
 struct prefetch_queue *
 program_get_queue(const struct worker_slot *w)
 {
-    return &w->coordinator->program.dealer.queue[w->rank];
+    return &w->coordinator->program->dealer.queue[w->rank];
 }
 
 bool
@@ -25,15 +25,15 @@ choose_lead(struct coordinator *co)
 {
     bool found = false;
 
-    if (co->program.lead_has_ended)
+    if (co->program->lead_has_ended)
         return;
     for (uint32_t i = 0; i < co->n_slots; i++) {
         const struct worker_slot *w = &co->slot[i];
         bool is_there = slot_is(w, SLOT_TAKING_PART);
 
-        if (w->program.has_ended)
+        if (w->program->has_ended)
             continue;
-        if (w->program.has_trained &&
+        if (w->program->has_trained &&
             (is_there || co->state.phase == COORDINATOR_TRAINING)) {
             co->lead = i;
             return;
@@ -77,7 +77,7 @@ send_deal(struct worker_slot *w, uint32_t flags)
 {
     const struct coordinator *co = w->coordinator;
     const struct prefetch_queue *q = program_get_queue(w);
-    struct slot_program *p = &w->program;
+    struct slot_program *p = w->program;
     uint32_t known = p->sent > q->serial ? (uint32_t)(p->sent - q->serial) : 0;
     struct buf body = BUF_INIT(FRAME_MAX_BODY);
     struct msg_deal m = {.flags = flags,
@@ -91,13 +91,13 @@ send_deal(struct worker_slot *w, uint32_t flags)
     if (w->rank == co->lead)
         m.flags |= MSG_DEAL_EVALUATES;
     else
-        m.notice_size = co->program.notice_size;
+        m.notice_size = co->program->notice_size;
     msg_put_deal(&body, &m);
     for (uint32_t i = known; i < q->n; i++) {
         buf_u32(&body, q->v[i].at.epoch);
         buf_u32(&body, (uint32_t)q->v[i].at.first);
     }
-    buf_add(&body, co->program.notice, m.notice_size);
+    buf_add(&body, co->program->notice, m.notice_size);
     p->sent = q->serial + q->n;
     conn_send_or_close(w->conn, MSG_DEAL, &body);
     buf_release(&body);
@@ -114,7 +114,7 @@ static void
 begin_order(struct worker_slot *w, uint32_t flags)
 {
     number_order(w);
-    w->program.samples = ledger_get_samples(&w->model->ledger);
+    w->program->samples = ledger_get_samples(&w->model->ledger);
     send_deal(w, flags);
 }
 
@@ -123,8 +123,8 @@ begin_order(struct worker_slot *w, uint32_t flags)
 bool
 program_has_work(const struct worker_slot *w)
 {
-    if (w->program.is_finished || program_has_own_data(w->coordinator))
-        return !w->program.is_finished;
+    if (w->program->is_finished || program_has_own_data(w->coordinator))
+        return !w->program->is_finished;
     return program_get_queue(w)->n > 0 ||
            assign_has(w->model->ledger.assign, 0);
 }
@@ -136,7 +136,7 @@ static int
 fill_queue(struct worker_slot *w, uint32_t wanted, struct err *err)
 {
     struct coordinator *co = w->coordinator;
-    struct dealer *d = &co->program.dealer;
+    struct dealer *d = &co->program->dealer;
     const struct prefetch_queue *q = program_get_queue(w);
     uint64_t round = store_get_version(co->model->ledger.store) + 1;
 
@@ -144,8 +144,8 @@ fill_queue(struct worker_slot *w, uint32_t wanted, struct err *err)
     if (dealer_fill(d, w->rank, wanted, q->epoch, err) != 0)
         return -1;
     if (q->n == 0 && d->in_turns && dealer_has_dealt(d) &&
-        w->program.sat_out != round) {
-        w->program.sat_out = round;
+        w->program->sat_out != round) {
+        w->program->sat_out = round;
         return 0;
     }
     while (q->n == 0 && assign_has(d->assign, 0))
@@ -173,7 +173,7 @@ deal_steps(struct worker_slot *w, const struct policy_host_release *how,
            uint32_t *steps, struct err *err)
 {
     const struct prefetch_queue *q = program_get_queue(w);
-    const struct slot_program *p = &w->program;
+    const struct slot_program *p = w->program;
     uint32_t per_step = p->per_step ? p->per_step : 1;
     uint32_t n = count_steps(w->coordinator->c.job, how);
 
@@ -207,7 +207,7 @@ program_deal(struct worker_slot *w, const struct policy_host_release *how,
              bool *none, struct err *err)
 {
     struct ledger *l = &w->model->ledger;
-    struct slot_program *p = &w->program;
+    struct slot_program *p = w->program;
     bool is_lost = w->deferred.what & DEFERRED_LEAVE;
     uint32_t steps = 0;
 
@@ -260,7 +260,7 @@ program_amend_order(const struct worker_slot *w, struct msg_order *m,
 void
 program_describe_order(const struct worker_slot *w, struct events *e)
 {
-    events_uint(e, "steps", w->program.steps);
+    events_uint(e, "steps", w->program->steps);
 }
 
 /* Fails the run if two programs have different lists of mini-batches for an
@@ -270,7 +270,7 @@ compare_order(const struct worker_slot *w, const struct msg_ask *m)
 {
     struct coordinator *co = w->coordinator;
     struct epoch_order *known =
-        &co->program.order[m->epoch % PROGRAM_EPOCHS_COMPARED];
+        &co->program->order[m->epoch % PROGRAM_EPOCHS_COMPARED];
 
     if (!known->hash || known->epoch < m->epoch)
         *known = (struct epoch_order){m->epoch, w->rank, m->order};
@@ -298,7 +298,7 @@ program_on_ask(struct worker_slot *w, const struct frame_head *h,
     if (!m.wants)
         return 0;
     if (w->state != SLOT_STOPPING && m.serial >= q->serial + q->n &&
-        dealer_fill(&co->program.dealer, w->rank, q->n + 1, m.epoch, err) != 0)
+        dealer_fill(&co->program->dealer, w->rank, q->n + 1, m.epoch, err) != 0)
         return -1;
     send_deal(w, MSG_DEAL_ANSWERS);
     return 0;
@@ -309,7 +309,7 @@ program_on_ask(struct worker_slot *w, const struct frame_head *h,
 void
 program_on_answer(struct worker_slot *w)
 {
-    w->program.is_working = false;
+    w->program->is_working = false;
     if (!w->may_finish)
         return;
     /* The last order repeats the one before, but it is for the program. */
@@ -332,11 +332,11 @@ program_let_finish(struct coordinator *co)
             continue;
         slot_set_state(w, SLOT_STOPPING);
         w->may_finish = true;
-        if (w->rank == co->lead && !w->program.has_ended)
-            co->program.lacks_saver = false;
+        if (w->rank == co->lead && !w->program->has_ended)
+            co->lacks_saver = false;
         w->deferred.what = 0; /* a MIX that waits is never completed now */
-        w->program.is_working |= w->pushed; /* its numbers are still coming */
-        if (!w->program.is_working)
+        w->program->is_working |= w->pushed; /* its numbers are still coming */
+        if (!w->program->is_working)
             program_on_answer(w);
     }
 }

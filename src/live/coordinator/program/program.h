@@ -18,10 +18,9 @@
 #include "base/buf.h"
 #include "core/job/command/command.h"
 #include "core/ledger/dealer.h"
-#include "live/coordinator/engine.h"
+#include "live/coordinator/coordinator_impl.h"
+#include "net/wire/msg_lockstep.h"
 #include "net/wire/msg_program.h"
-
-struct msg_report;
 
 /* An engine's handler of MODEL. */
 typedef int program_model_fn(struct worker_slot *w, const struct frame_head *h,
@@ -31,6 +30,14 @@ typedef int program_model_fn(struct worker_slot *w, const struct frame_head *h,
 struct waiting_model {
     program_model_fn *handle; /* NULL: none waits */
     struct buf text;
+};
+
+/* What a worker has reported about its training; 0: nothing. */
+struct slot_needs {
+    uint64_t machine, program, push, gradient, state; /* bytes */
+    uint64_t last_step;
+    bool has_joined; /* these are complete */
+    bool was_warned; /* about its machine */
 };
 
 /* The state of the program that has a rank. */
@@ -64,14 +71,7 @@ struct slot_program {
     uint64_t model_hash; /* of the text that was accepted; 0: none */
     bool has_same_code;  /* as the run, and both have told theirs */
     struct waiting_model waiting;
-};
-
-/* What a worker has reported about its training; 0: nothing. */
-struct slot_needs {
-    uint64_t machine, program, push, gradient, state; /* bytes */
-    uint64_t last_step;
-    bool has_joined; /* these are complete */
-    bool was_warned; /* about its machine */
+    struct slot_needs needs; /* this outlives the program */
 };
 
 /* The main memory that a run needs on one machine, in bytes. */
@@ -92,7 +92,7 @@ struct run_program {
     uint32_t owner;         /* rank whose model the others must have */
     struct command command; /* with its files as they were at the start */
     const struct worker_slot *giver; /* asked for initial values, or NULL */
-    bool wants_lockstep;             /* see coordinator_wants_lockstep */
+    bool holds_models; /* each MODEL waits for program_renew_model */
     bool has_settings;
     uint8_t notice[WIRE_MAX_NOTICE]; /* the lead's last one */
     uint32_t notice_size;
@@ -100,7 +100,6 @@ struct run_program {
     bool was_home_warned; /* about the memory of the coordinator's machine */
     bool has_local_work;  /* an order has left its work with a worker */
     bool lead_has_ended;  /* no successor may overwrite what it has saved */
-    bool lacks_saver;     /* the lead was lost, and no other has taken over */
     bool ends_by_signal;  /* the last program that has ended had got one */
     uint64_t warning[32]; /* hashes of those that programs have reported */
     unsigned n_warnings;
@@ -108,6 +107,8 @@ struct run_program {
         uint32_t epoch, rank;
         uint64_t hash; /* hash of that rank's mini-batches, or 0 */
     } order[PROGRAM_EPOCHS_COMPARED];
+
+    struct slot_program slot[]; /* the workers' slots point here */
 };
 
 /* Functions without a comment are entries of struct engine_ops or of struct

@@ -3,7 +3,7 @@
  * the settings of its optimizer, and the tensors that have no gradient. */
 #include "base/buf.h"
 #include "base/clock.h"
-#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/program/program.h"
 
 #include <math.h>
 #include <string.h>
@@ -14,7 +14,7 @@
 static uint32_t
 count_used(const struct worker_slot *w)
 {
-    return (uint32_t)(w->program.used.serial - program_get_queue(w)->serial);
+    return (uint32_t)(w->program->used.serial - program_get_queue(w)->serial);
 }
 
 /* Returns the oldest n mini-batches of a prefetch queue as JSON. The caller
@@ -76,18 +76,18 @@ take_settings(const struct worker_slot *w, struct msg_used *m, struct err *err)
     struct coordinator *co = w->coordinator;
     struct msg_setting s;
 
-    if (co->program.has_settings && w->rank != co->lead)
+    if (co->program->has_settings && w->rank != co->lead)
         return 0;
     if (w->rank == co->lead) {
-        co->program.notice_size = m->notice_size;
-        memcpy(co->program.notice, m->notice, m->notice_size);
+        co->program->notice_size = m->notice_size;
+        memcpy(co->program->notice, m->notice, m->notice_size);
     }
     for (uint32_t g = 0; g < m->n_groups; g++) {
         if (msg_get_setting(&s, &m->settings, err) != 0)
             return -1;
         store_set_setting(co->model->ledger.store, g, &s);
     }
-    co->program.has_settings = true;
+    co->program->has_settings = true;
     return 0;
 }
 
@@ -100,9 +100,9 @@ on_pushed(struct worker_slot *w, struct msg_used *m, struct err *err)
         (model->batches > 0 && count_used(w) == 0))
         return err_set(err, ERR_PROTO, "USED does not fit its model");
     memcpy(w->order.absent, m->absent, m->n_tensors);
-    w->program.has_used = true;
+    w->program->has_used = true;
     if (w->rank == w->coordinator->lead) {
-        w->coordinator->program.lacks_saver = false;
+        w->coordinator->lacks_saver = false;
         program_dismiss_ended(w);
     }
     return take_settings(w, m, err);
@@ -114,8 +114,8 @@ on_skipped(struct worker_slot *w)
     struct coordinator *co = w->coordinator;
 
     skip(w, count_used(w), "no step");
-    w->program.is_finished = co->c.job->program.model.batches == 0;
-    if (w->program.used.kind == MSG_USED_ENDED)
+    w->program->is_finished = co->c.job->program.model.batches == 0;
+    if (w->program->used.kind == MSG_USED_ENDED)
         program_on_ended(w);
     else
         program_withdraw(w, "its program has pushed nothing");
@@ -127,7 +127,7 @@ program_on_used(struct worker_slot *w, const struct frame_head *h,
                 const void *body, struct err *err)
 {
     const struct prefetch_queue *q = program_get_queue(w);
-    struct slot_program *p = &w->program;
+    struct slot_program *p = w->program;
     struct msg_used m;
 
     if (msg_get_used(&m, body, h->body_len, err) != 0)
@@ -147,7 +147,7 @@ program_on_used(struct worker_slot *w, const struct frame_head *h,
     if (m.kind == MSG_USED_PUSHED)
         return on_pushed(w, &m, err);
     if (m.kind == MSG_USED_IN_VAIN)
-        return dealer_give_back(&w->coordinator->program.dealer, w->rank,
+        return dealer_give_back(&w->coordinator->program->dealer, w->rank,
                                 count_used(w), err);
     on_skipped(w);
     return 0;
@@ -163,16 +163,16 @@ fits_order(const struct worker_slot *w)
 
     if (program_has_empty_order(w))
         return m->is_long && m->n_steps == 0 && m->samples == 0;
-    return w->program.has_used &&
+    return w->program->has_used &&
            m->is_long == (w->order.contribution == EBSP_PUSH_LOCAL) &&
-           m->n_steps > 0 && m->n_steps <= w->program.steps && m->samples > 0 &&
-           m->samples <= UINT32_MAX;
+           m->n_steps > 0 && m->n_steps <= w->program->steps &&
+           m->samples > 0 && m->samples <= UINT32_MAX;
 }
 
 bool
 program_take_answer(struct worker_slot *w)
 {
-    struct slot_program *p = &w->program;
+    struct slot_program *p = w->program;
 
     if (!fits_order(w) || w->push_msg.missing > 0)
         return false;
@@ -188,14 +188,14 @@ program_take_answer(struct worker_slot *w)
 void
 program_on_late_push(struct worker_slot *w)
 {
-    if (w->program.is_working)
+    if (w->program->is_working)
         program_on_answer(w);
 }
 
 static double
 get_weight_per_sample(const struct worker_slot *w)
 {
-    double weight = w->program.used.weight;
+    double weight = w->program->used.weight;
 
     if (weight == 0)
         return 1;
@@ -219,9 +219,9 @@ program_accept(struct worker_slot *w, struct err *err)
     s->steps = w->push_msg.n_steps;
     s->weight_per_sample = get_weight_per_sample(w);
     if (s->steps > 0)
-        w->program.per_step = n / s->steps;
+        w->program->per_step = n / s->steps;
     if (n > 0)
-        w->program.epochs_begun = s->cursor[n - 1].epoch + 1;
+        w->program->epochs_begun = s->cursor[n - 1].epoch + 1;
     prefetch_queue_remove(q, n);
     return 0;
 }
@@ -253,12 +253,12 @@ program_pass_on(struct worker_slot *w)
     while (count_used(w) > 0) {
         if (was_bad_elsewhere(w, program_get_queue(w)->v)) {
             leave_out_oldest(w);
-        } else if (dealer_pass_on(&co->program.dealer, w->rank, &err) != 0) {
+        } else if (dealer_pass_on(&co->program->dealer, w->rank, &err) != 0) {
             coordinator_fail(co, &err);
             return;
         }
     }
-    w->program.is_fresh = true;
+    w->program->is_fresh = true;
 }
 
 void

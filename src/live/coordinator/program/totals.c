@@ -10,7 +10,7 @@
 #include "base/buf.h"
 #include "base/clock.h"
 #include "base/mem.h"
-#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/program/program.h"
 
 #define KEPT_CALLS 16
 
@@ -23,7 +23,7 @@ struct totals {
 static const struct msg_total *
 get_open(const struct worker_slot *w)
 {
-    return w->program.totals && w->conn ? w->program.totals->open : NULL;
+    return w->program->totals && w->conn ? w->program->totals->open : NULL;
 }
 
 static struct msg_total *
@@ -41,7 +41,7 @@ static const struct msg_total *
 find_addends(const struct worker_slot *w, const struct msg_total *call)
 {
     const struct coordinator *co = w->coordinator;
-    const struct msg_total *m = find_key(w->program.totals, call->key);
+    const struct msg_total *m = find_key(w->program->totals, call->key);
 
     if (!m || m->n != call->n || (program_has_rounds(co) && m != get_open(w)))
         return NULL;
@@ -53,11 +53,11 @@ may_yet_call(const struct worker_slot *w, const struct msg_total *call)
 {
     const struct coordinator *co = w->coordinator;
 
-    if (!w->conn || get_open(w) || !(w->program.is_working || w->may_finish))
+    if (!w->conn || get_open(w) || !(w->program->is_working || w->may_finish))
         return false;
     return program_has_rounds(co) ||
            (!program_has_own_data(co) && !find_addends(w, call) &&
-            w->program.epochs_begun <= call->epoch);
+            w->program->epochs_begun <= call->epoch);
 }
 
 /* The call of the earliest epoch comes first.  Within an epoch the lowest rank
@@ -99,7 +99,7 @@ answer(struct coordinator *co, const struct msg_total *call)
 
         if (!get_open(w) || get_open(w) != find_addends(w, &sum))
             continue;
-        w->program.totals->open = NULL;
+        w->program->totals->open = NULL;
         w->waited_until_ns = clock_now_ns();
         conn_send_or_close(w->conn, MSG_TOTAL, &body);
     }
@@ -117,14 +117,14 @@ int
 program_on_total(struct worker_slot *w, const struct frame_head *h,
                  const void *body, struct err *err)
 {
-    struct totals *t = w->program.totals;
+    struct totals *t = w->program->totals;
     struct msg_total m, *kept;
 
     if (get_open(w) || !w->coordinator->host)
         return slot_fail_unexpected(h, err);
     if (msg_get_total(&m, body, h->body_len, err) != 0)
         return -1;
-    if (!t && !(t = w->program.totals = mem_alloc(1, sizeof *t)))
+    if (!t && !(t = w->program->totals = mem_alloc(1, sizeof *t)))
         return err_nomem(err);
     kept = find_key(t, m.key);
     if (!kept)
@@ -139,7 +139,7 @@ program_on_total(struct worker_slot *w, const struct frame_head *h,
 void
 program_forget_totals(struct worker_slot *w)
 {
-    mem_free(w->program.totals);
-    w->program.totals = NULL;
+    mem_free(w->program->totals);
+    w->program->totals = NULL;
     w->waited_until_ns = 0;
 }

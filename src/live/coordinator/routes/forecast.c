@@ -5,7 +5,7 @@
 #include "base/mem.h"
 #include "core/job/codecs.h"
 #include "core/job/range_codec.h"
-#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/lockstep/lockstep.h"
 #include "live/coordinator/scripted.h"
 
 #include <math.h>
@@ -50,8 +50,8 @@ count_bytes(const struct coordinator *co, uint32_t bits, uint64_t n_narrow,
 int
 routes_count_bytes(struct coordinator *co, uint32_t bits, struct err *err)
 {
-    struct run_costs *c = &co->lockstep.routes.costs;
-    uint64_t n_narrow = co->slot[co->lead].lockstep.call.traffic.n_narrow;
+    struct run_costs *c = &co->lockstep->routes.costs;
+    uint64_t n_narrow = co->slot[co->lead].lockstep->call.traffic.n_narrow;
     bool has_moves = lockstep_get_sync(co).steps > 1;
 
     if (count_bytes(co, 0, n_narrow, &c->exact_bytes, err) != 0)
@@ -88,7 +88,7 @@ compare_places(const void *x, const void *y)
 static uint32_t
 sort_hosts(const struct coordinator *co, struct place *place)
 {
-    const struct run_routes *r = &co->lockstep.routes;
+    const struct run_routes *r = &co->lockstep->routes;
     uint32_t n = 0;
 
     for (uint32_t k = 0; k < r->map.net.n; k++) {
@@ -173,7 +173,7 @@ static int
 make_forecast(struct coordinator *co, struct place *place,
               struct sum_network *net, struct err *err)
 {
-    struct run_routes *r = &co->lockstep.routes;
+    struct run_routes *r = &co->lockstep->routes;
     uint32_t n = sort_hosts(co, place);
 
     for (uint32_t k = 0; k < net->n; k++)
@@ -181,10 +181,10 @@ make_forecast(struct coordinator *co, struct place *place,
     if (plan_places(r, net, place, n, err) != 0)
         return -1;
     EACH_MEMBER (w, co) {
-        w->lockstep.routes.costs.share = w->lockstep.share;
+        w->lockstep->routes.costs.share = w->lockstep->share;
         for (const struct place *p = place; p < place + n; p++)
             if (p->host == r->map.host_of[w->rank])
-                w->lockstep.routes.costs.forecast = p->forecast;
+                w->lockstep->routes.costs.forecast = p->forecast;
     }
     r->costs.forecast_plan = r->planned.number;
     return 0;
@@ -193,10 +193,10 @@ make_forecast(struct coordinator *co, struct place *place,
 static bool
 does_forecast_fit(const struct coordinator *co)
 {
-    const struct run_routes *r = &co->lockstep.routes;
+    const struct run_routes *r = &co->lockstep->routes;
 
     EACH_MEMBER (w, co)
-        if (w->lockstep.routes.costs.share != w->lockstep.share)
+        if (w->lockstep->routes.costs.share != w->lockstep->share)
             return false;
     return r->costs.forecast_plan == r->planned.number;
 }
@@ -204,7 +204,7 @@ does_forecast_fit(const struct coordinator *co)
 int
 routes_update_forecast(struct coordinator *co, struct err *err)
 {
-    struct sum_network net = co->lockstep.routes.map.net;
+    struct sum_network net = co->lockstep->routes.map.net;
     struct place *place;
     int r;
 
@@ -226,14 +226,14 @@ measure_again(struct coordinator *co, enum survey_scope scope)
 {
     if (!survey_renew(co, scope))
         return;
-    co->lockstep.routes.costs.n_unchecked = N_PAUSED;
-    trials_claim(&co->lockstep.trials, TRIAL_OF_LINKS, N_SETTLING);
+    co->lockstep->routes.costs.n_unchecked = N_PAUSED;
+    trials_claim(&co->lockstep->trials, TRIAL_OF_LINKS, N_SETTLING);
 }
 
 static bool
 have_rates_expired(struct coordinator *co, const struct drift_step *step)
 {
-    if (!expiry_count_step(&co->lockstep.routes.costs.expiry, step,
+    if (!expiry_count_step(&co->lockstep->routes.costs.expiry, step,
                            (double)routes_get_cable_time(co)))
         return false;
     log_info(co->c.log, "links", "a link may have become faster");
@@ -251,13 +251,13 @@ void
 routes_heed_survey(struct coordinator *co)
 {
     if (survey_is_measuring(co) && has_real_times(co))
-        trials_claim(&co->lockstep.trials, TRIAL_OF_LINKS, 0);
+        trials_claim(&co->lockstep->trials, TRIAL_OF_LINKS, 0);
 }
 
 void
 routes_check_forecast(struct coordinator *co)
 {
-    struct run_costs *c = &co->lockstep.routes.costs;
+    struct run_costs *c = &co->lockstep->routes.costs;
     struct drift_step step;
     enum drift_verdict verdict;
 
@@ -271,7 +271,7 @@ routes_check_forecast(struct coordinator *co)
     step = routes_time_step(co);
     verdict = drift_count_step(&c->drift, &step);
     if (verdict == DRIFT_SUSPECTED)
-        trials_claim(&co->lockstep.trials, TRIAL_OF_LINKS, 1);
+        trials_claim(&co->lockstep->trials, TRIAL_OF_LINKS, 1);
     if (verdict == DRIFT_MEASURE)
         c->expiry = (struct expiry){0};
     if (verdict == DRIFT_MEASURE ||
@@ -290,7 +290,7 @@ is_sum_empty(const struct coordinator *co)
     if (lockstep_get_sync(co).steps == 1)
         return false;
     EACH_MEMBER (w, co)
-        if (w->lockstep.has_called && msg_has_tensors(&w->lockstep.call))
+        if (w->lockstep->has_called && msg_has_tensors(&w->lockstep->call))
             return false;
     return true;
 }
@@ -298,10 +298,10 @@ is_sum_empty(const struct coordinator *co)
 struct policy_host_route
 routes_get_forecast(const struct worker_slot *w)
 {
-    const struct run_routes *r = &w->coordinator->lockstep.routes;
-    struct policy_host_route route = w->lockstep.routes.costs.forecast;
+    const struct run_routes *r = &w->coordinator->lockstep->routes;
+    struct policy_host_route route = w->lockstep->routes.costs.forecast;
 
-    if (r->map.net.n < 2 || w->lockstep.routes.plan != r->planned.number)
+    if (r->map.net.n < 2 || w->lockstep->routes.plan != r->planned.number)
         return (struct policy_host_route){0};
     route.round_trip_ns = routes_get_round_trip(w);
     route.sum_bytes =

@@ -3,7 +3,7 @@
  * sum.  Only the root sees whose part is missing, so the coordinator makes an
  * overdue sum again by itself.  If that is overdue too, it knows the member. */
 #include "base/clock.h"
-#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/lockstep/lockstep.h"
 
 #include <float.h>
 #include <math.h>
@@ -14,7 +14,7 @@
 static bool
 is_overdue(const struct coordinator *co)
 {
-    const struct run_routes *r = &co->lockstep.routes;
+    const struct run_routes *r = &co->lockstep->routes;
     int64_t ns = deadline_get_elapsed(co, r->wait.round_ns, clock_now_ns());
 
     return clock_now_ns() > co->clock.steps_excused_ns &&
@@ -27,12 +27,12 @@ is_overdue(const struct coordinator *co)
 static struct worker_slot *
 find_late(const struct coordinator *co, uint64_t round)
 {
-    const struct run_routes *r = &co->lockstep.routes;
+    const struct run_routes *r = &co->lockstep->routes;
     bool is_central = sum_plan_is_central(&r->plan);
 
     EACH_MEMBER (w, co)
         if (is_central ? sum_node_awaits(r->node, w->rank)
-                       : w->lockstep.routes.confirmed != round)
+                       : w->lockstep->routes.confirmed != round)
             return w;
     return NULL;
 }
@@ -40,7 +40,7 @@ find_late(const struct coordinator *co, uint64_t round)
 bool
 routes_check_wait(struct coordinator *co, uint64_t round)
 {
-    struct run_routes *r = &co->lockstep.routes;
+    struct run_routes *r = &co->lockstep->routes;
     struct worker_slot *late;
 
     if (r->wait.round != round) {
@@ -65,7 +65,7 @@ routes_check_wait(struct coordinator *co, uint64_t round)
 void
 routes_end_wait(struct coordinator *co)
 {
-    struct run_routes *r = &co->lockstep.routes;
+    struct run_routes *r = &co->lockstep->routes;
 
     adaptive_timeout_add(&r->waits,
                          r->wait.round ? clock_now_ns() - r->wait.round_ns : 0);
@@ -76,7 +76,7 @@ routes_end_wait(struct coordinator *co)
 static double
 get_link_rate(const struct worker_slot *w)
 {
-    if (w->lockstep.routes.is_shared)
+    if (w->lockstep->routes.is_shared)
         return INFINITY;
     return fmin(
         survey_get_path_rate(w->coordinator, w->rank, SURVEY_COORDINATOR),
@@ -89,7 +89,7 @@ routes_find_bottleneck(const struct worker_slot *w)
     const struct worker_slot *slowest = w;
 
     EACH_SLOT (other, w->coordinator)
-        if (other->lockstep.is_member &&
+        if (other->lockstep->is_member &&
             get_link_rate(other) < get_link_rate(slowest))
             slowest = other;
     return get_link_rate(slowest) < get_link_rate(w) / 2 ? slowest : w;

@@ -3,7 +3,7 @@
  * lost. */
 #include "base/clock.h"
 #include "base/os/test_hooks.h"
-#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/lockstep/lockstep.h"
 
 #include <string.h>
 
@@ -13,7 +13,7 @@ static bool
 is_host_missed(const struct worker_slot *w)
 {
     EACH_MEMBER (other, w->coordinator)
-        if (other->lockstep.routes.is_missed &&
+        if (other->lockstep->routes.is_missed &&
             strcmp(other->host, w->host) == 0)
             return true;
     return false;
@@ -44,15 +44,15 @@ routes_name_silent(struct coordinator *co, int64_t now_ns)
                      w->rank, w->host,
                      (double)adaptive_timeout_limit_ns(&w->beats, b) /
                          (double)NS_PER_S);
-        w->lockstep.routes.is_missed = is_missed;
+        w->lockstep->routes.is_missed = is_missed;
     }
 }
 
 void
 routes_note_break(struct worker_slot *a, struct worker_slot *b)
 {
-    a->lockstep.routes.parted_from = b;
-    b->lockstep.routes.parted_from = a;
+    a->lockstep->routes.parted_from = b;
+    b->lockstep->routes.parted_from = a;
 }
 
 /* A worker that was cut off has forgotten the break, which then is no news. */
@@ -60,10 +60,10 @@ void
 routes_name_breaks(struct coordinator *co)
 {
     EACH_MEMBER (w, co) {
-        const struct worker_slot *other = w->lockstep.routes.parted_from;
+        const struct worker_slot *other = w->lockstep->routes.parted_from;
 
-        w->lockstep.routes.parted_from = NULL;
-        if (other && other->lockstep.routes.parted_from == w)
+        w->lockstep->routes.parted_from = NULL;
+        if (other && other->lockstep->routes.parted_from == w)
             log_line(co->c.log, LOG_NOTE, "run",
                      "worker %u (%s) has lost its connection to worker %u "
                      "(%s), so the sums have a new plan",

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The planner knows only hosts.  Here the head of each host takes its place in
  * the trees, and the host's other members come below their head. */
-#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/lockstep/lockstep.h"
 
 #include <string.h>
 
@@ -70,7 +70,7 @@ static void
 list_edges_of_head(const struct coordinator *co, uint32_t host,
                    struct msg_plan *m)
 {
-    const struct run_routes *r = &co->lockstep.routes;
+    const struct run_routes *r = &co->lockstep->routes;
     bool is_listed[WIRE_MAX_MEMBERS + 1] = {false};
 
     EACH_MEMBER (w, co) {
@@ -91,7 +91,7 @@ static void
 describe_node(const struct coordinator *co, uint32_t host, uint32_t rank,
               struct msg_plan *m)
 {
-    const struct run_routes *r = &co->lockstep.routes;
+    const struct run_routes *r = &co->lockstep->routes;
 
     m->flags = (r->plan.seconds > 0 ? MSG_PLAN_CROSSES : 0) |
                (sum_plan_is_central(&r->plan) ? 0 : MSG_PLAN_CONFIRMS);
@@ -112,12 +112,12 @@ describe_node(const struct coordinator *co, uint32_t host, uint32_t rank,
 static void
 tell_member(struct worker_slot *w)
 {
-    const struct run_routes *r = &w->coordinator->lockstep.routes;
+    const struct run_routes *r = &w->coordinator->lockstep->routes;
     struct buf body = BUF_INIT(FRAME_MAX_BODY);
     struct msg_plan m;
 
-    w->lockstep.routes.plan = r->planned.number;
-    w->lockstep.routes.is_shared = lockstep_shares_sum(w);
+    w->lockstep->routes.plan = r->planned.number;
+    w->lockstep->routes.is_shared = lockstep_shares_sum(w);
     if (lockstep_shares_sum(w))
         sum_node_inherit(r->node, w->rank, w->push, NULL);
     describe_node(w->coordinator, r->map.host_of[w->rank], w->rank, &m);
@@ -130,10 +130,10 @@ tell_member(struct worker_slot *w)
 bool
 routes_have_members(const struct coordinator *co)
 {
-    const struct run_routes *r = &co->lockstep.routes;
+    const struct run_routes *r = &co->lockstep->routes;
 
     EACH_MEMBER (w, co)
-        if (w->lockstep.routes.plan != r->planned.number)
+        if (w->lockstep->routes.plan != r->planned.number)
             return false;
     return lockstep_count_members(co) == r->planned.n_members;
 }
@@ -141,10 +141,10 @@ routes_have_members(const struct coordinator *co)
 static bool
 does_plan_fit(const struct coordinator *co, uint32_t bits)
 {
-    const struct run_routes *r = &co->lockstep.routes;
+    const struct run_routes *r = &co->lockstep->routes;
 
     EACH_MEMBER (w, co)
-        if (w->lockstep.routes.is_shared != lockstep_shares_sum(w))
+        if (w->lockstep->routes.is_shared != lockstep_shares_sum(w))
             return false;
     return routes_have_members(co) && r->planned.bits == bits &&
            r->planned.has_moves == (lockstep_get_sync(co).steps > 1) &&
@@ -155,7 +155,7 @@ does_plan_fit(const struct coordinator *co, uint32_t bits)
 int
 routes_update_plan(struct coordinator *co, uint32_t bits, struct err *err)
 {
-    struct run_routes *r = &co->lockstep.routes;
+    struct run_routes *r = &co->lockstep->routes;
     struct msg_plan own;
 
     if (does_plan_fit(co, bits))

@@ -5,7 +5,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/str.h"
-#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/lockstep/lockstep.h"
 
 #include <math.h>
 #include <string.h>
@@ -35,7 +35,7 @@ name_host(const struct coordinator *co, uint32_t host, char to[NAME_CAP])
 
     if (host == 0)
         return "local";
-    w = &co->slot[co->lockstep.routes.map.head[host]];
+    w = &co->slot[co->lockstep->routes.map.head[host]];
     if (survey_may_report(w))
         return w->host;
     (void)str_printf(to, NAME_CAP, "worker %u", w->rank);
@@ -104,7 +104,7 @@ add_roots(struct buf *b, const json_t *roots)
 static void
 add_busiest(struct buf *b, const struct coordinator *co)
 {
-    const struct run_routes *r = &co->lockstep.routes;
+    const struct run_routes *r = &co->lockstep->routes;
     uint32_t n = 0;
     double least = INFINITY, most = 0;
     char name[NAME_CAP], rate[NAME_CAP];
@@ -130,7 +130,7 @@ add_busiest(struct buf *b, const struct coordinator *co)
 static void
 add_narrow_path(struct buf *b, const struct coordinator *co)
 {
-    const struct run_routes *r = &co->lockstep.routes;
+    const struct run_routes *r = &co->lockstep->routes;
     char one[NAME_CAP], other[NAME_CAP], rate[NAME_CAP];
 
     buf_addf(b, "the link between %s and %s (%s)",
@@ -143,7 +143,7 @@ add_narrow_path(struct buf *b, const struct coordinator *co)
 static void
 add_unconnected(struct buf *b, const struct coordinator *co)
 {
-    const struct survey_map *m = &co->lockstep.routes.map;
+    const struct survey_map *m = &co->lockstep->routes.map;
     uint32_t n_pairs = 0;
     char one[NAME_CAP], other[NAME_CAP];
 
@@ -161,7 +161,7 @@ add_unconnected(struct buf *b, const struct coordinator *co)
 static void
 write_line(struct coordinator *co)
 {
-    struct run_routes *r = &co->lockstep.routes;
+    struct run_routes *r = &co->lockstep->routes;
     struct routes_report *x = &r->costs.report;
     const struct worker_slot *far = routes_find_farthest(co);
     struct buf b = BUF_INIT(FRAME_MAX_BODY);
@@ -215,7 +215,7 @@ is_alike(const json_t *a, const json_t *b)
 static void
 tell(struct coordinator *co)
 {
-    struct routes_report *x = &co->lockstep.routes.costs.report;
+    struct routes_report *x = &co->lockstep->routes.costs.report;
 
     if (!x->last || x->last == x->told || is_alike(x->last, x->told))
         return;
@@ -229,7 +229,7 @@ tell(struct coordinator *co)
 static json_t *
 make_record(const struct coordinator *co)
 {
-    const struct run_routes *r = &co->lockstep.routes;
+    const struct run_routes *r = &co->lockstep->routes;
     bool is_known = routes_get_cable_time(co) > 0;
     json_t *roots = json_array();
     int n_hosts = 0;
@@ -270,7 +270,7 @@ describe_record(const json_t *record, struct events *e)
 static void
 set_limit(struct coordinator *co, enum routes_limit limit)
 {
-    struct routes_report *x = &co->lockstep.routes.costs.report;
+    struct routes_report *x = &co->lockstep->routes.costs.report;
     json_t *record;
 
     x->limit = limit;
@@ -294,7 +294,7 @@ set_limit(struct coordinator *co, enum routes_limit limit)
 void
 routes_report_plan(struct coordinator *co)
 {
-    struct routes_report *x = &co->lockstep.routes.costs.report;
+    struct routes_report *x = &co->lockstep->routes.costs.report;
     json_t *record = make_record(co);
 
     if (!json_equal(record, x->last)) {
@@ -302,7 +302,7 @@ routes_report_plan(struct coordinator *co)
         x->is_settled = false;
         set_limit(co, LIMIT_NONE);
     }
-    if (x->told && co->lockstep.routes.planned.n_members == 1)
+    if (x->told && co->lockstep->routes.planned.n_members == 1)
         tell(co);
     json_decref(record);
 }
@@ -310,7 +310,7 @@ routes_report_plan(struct coordinator *co)
 static enum routes_limit
 find_limit(const struct coordinator *co)
 {
-    const struct run_routes *r = &co->lockstep.routes;
+    const struct run_routes *r = &co->lockstep->routes;
     double share = LONG_SHARE / (r->costs.report.limit == LIMIT_NONE ? 1 : 2);
     double delay_ns = (double)routes_get_delay(co);
     struct drift_step s = routes_time_step(co);
@@ -327,7 +327,7 @@ find_limit(const struct coordinator *co)
 void
 routes_report_step(struct coordinator *co)
 {
-    struct routes_report *x = &co->lockstep.routes.costs.report;
+    struct routes_report *x = &co->lockstep->routes.costs.report;
     enum routes_limit seen = find_limit(co);
 
     if (x->n_steps++ == 0)
@@ -346,22 +346,22 @@ routes_report_step(struct coordinator *co)
 void
 routes_conclude(struct coordinator *co)
 {
-    if (!co->lockstep.routes.costs.report.told &&
-        co->lockstep.routes.n_sums > 0)
+    if (!co->lockstep->routes.costs.report.told &&
+        co->lockstep->routes.n_sums > 0)
         tell(co);
 }
 
 void
 routes_release_report(struct coordinator *co)
 {
-    json_decref(co->lockstep.routes.costs.report.last);
-    json_decref(co->lockstep.routes.costs.report.told);
+    json_decref(co->lockstep->routes.costs.report.last);
+    json_decref(co->lockstep->routes.costs.report.told);
 }
 
 json_t *
 routes_get_summary(const struct coordinator *co)
 {
-    return co->lockstep.routes.costs.report.last;
+    return co->lockstep->routes.costs.report.last;
 }
 
 /* A link costs the same as long as any worker of its host stays. */
@@ -369,7 +369,7 @@ bool
 routes_blame_link(const struct worker_slot *w, char *to, size_t cap)
 {
     const struct coordinator *co = w->coordinator;
-    const struct run_routes *r = &co->lockstep.routes;
+    const struct run_routes *r = &co->lockstep->routes;
     enum routes_limit limit = r->costs.report.limit;
     char rate[NAME_CAP];
     uint32_t host;
@@ -378,7 +378,7 @@ routes_blame_link(const struct worker_slot *w, char *to, size_t cap)
         return false;
     host = r->map.host_of[w->rank];
     EACH_MEMBER (other, co)
-        if (r->map.host_of[other->rank] == host && !other->lockstep.rests)
+        if (r->map.host_of[other->rank] == host && !other->lockstep->rests)
             return false;
     if (limit == LIMIT_RATE && is_busiest(r, host))
         return str_printf(to, cap, "%s",

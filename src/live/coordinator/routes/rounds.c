@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/lockstep/lockstep.h"
 
 /* ---- life ---------------------------------------------------------------- */
 
@@ -19,7 +19,7 @@ int
 routes_open(struct coordinator *co, float *sums, struct err *err)
 {
     static const struct sum_node_handlers h = {get_conn, NULL, on_failure};
-    struct run_routes *r = &co->lockstep.routes;
+    struct run_routes *r = &co->lockstep->routes;
     struct sum_vectors v = {.job = co->c.job};
 
     if (!r->node && !(r->node = sum_node_new(WIRE_COORDINATOR, &h, co)))
@@ -31,14 +31,14 @@ routes_open(struct coordinator *co, float *sums, struct err *err)
 void
 routes_close(struct coordinator *co)
 {
-    if (co->lockstep.routes.node)
-        sum_node_close(co->lockstep.routes.node);
+    if (co->lockstep->routes.node)
+        sum_node_close(co->lockstep->routes.node);
 }
 
 void
 routes_release(struct coordinator *co)
 {
-    struct run_routes *r = &co->lockstep.routes;
+    struct run_routes *r = &co->lockstep->routes;
 
     sum_node_free(r->node);
     routes_release_report(co);
@@ -49,8 +49,8 @@ routes_release(struct coordinator *co)
 void
 routes_forget(const struct worker_slot *w)
 {
-    if (w->coordinator->lockstep.routes.node)
-        sum_node_drop_link(w->coordinator->lockstep.routes.node, w->rank);
+    if (w->coordinator->lockstep->routes.node)
+        sum_node_drop_link(w->coordinator->lockstep->routes.node, w->rank);
 }
 
 /* ---- rounds -------------------------------------------------------------- */
@@ -58,29 +58,29 @@ routes_forget(const struct worker_slot *w)
 static struct sum_status
 get_status(const struct coordinator *co)
 {
-    return sum_node_get_status(co->lockstep.routes.node);
+    return sum_node_get_status(co->lockstep->routes.node);
 }
 
 void
 routes_end_round(struct coordinator *co, bool stands)
 {
-    co->lockstep.routes.n_sums += stands;
+    co->lockstep->routes.n_sums += stands;
     if (stands)
-        co->lockstep.routes.stood = get_status(co).round;
-    sum_node_end(co->lockstep.routes.node, stands);
+        co->lockstep->routes.stood = get_status(co).round;
+    sum_node_end(co->lockstep->routes.node, stands);
 }
 
 static bool
 may_stand(const struct coordinator *co)
 {
     return get_status(co).is_open && routes_have_members(co) &&
-           co->lockstep.routes.n_breaks == survey_count_breaks(co);
+           co->lockstep->routes.n_breaks == survey_count_breaks(co);
 }
 
 static struct msg_round
 open_round(struct coordinator *co, bool is_second)
 {
-    struct run_routes *r = &co->lockstep.routes;
+    struct run_routes *r = &co->lockstep->routes;
     struct msg_round round = {get_status(co).round.id + 1, r->n_sums,
                               lockstep_get_sync(co).bits, is_second};
     struct err err = ERR_INIT;
@@ -113,7 +113,7 @@ repeat(struct coordinator *co)
     bool is_second = false;
 
     EACH_MEMBER (w, co)
-        is_second |= w->lockstep.call.reads_early;
+        is_second |= w->lockstep->call.reads_early;
     round = open_round(co, is_second);
     if (round.id == 0)
         return;
@@ -121,7 +121,7 @@ repeat(struct coordinator *co)
               is_second ? "early sums are" : "sum is");
     msg_put_round(&body, &round);
     EACH_MEMBER (w, co) {
-        w->lockstep.call.round = round.id;
+        w->lockstep->call.round = round.id;
         if (w->conn)
             conn_send_or_close(w->conn, MSG_REPEAT, &body);
     }
@@ -137,14 +137,14 @@ routes_await_sum(struct coordinator *co)
     bool stands = may_stand(co), is_confirmed = true, is_central;
 
     EACH_MEMBER (w, co) {
-        stands &= w->lockstep.call.round == s.round.id;
-        is_confirmed &= w->lockstep.routes.confirmed == s.round.id;
+        stands &= w->lockstep->call.round == s.round.id;
+        is_confirmed &= w->lockstep->routes.confirmed == s.round.id;
     }
     if (!stands) {
         repeat(co);
         return true;
     }
-    is_central = sum_plan_is_central(&co->lockstep.routes.plan);
+    is_central = sum_plan_is_central(&co->lockstep->routes.plan);
     if (is_central ? !s.is_whole : !is_confirmed) {
         if (routes_check_wait(co, s.round.id))
             repeat(co);
@@ -153,7 +153,7 @@ routes_await_sum(struct coordinator *co)
     routes_name_breaks(co);
     routes_end_wait(co);
     routes_count_moving(co);
-    if (co->slot[co->lead].lockstep.call.kind == EBSP_COLLECT_STEP) {
+    if (co->slot[co->lead].lockstep->call.kind == EBSP_COLLECT_STEP) {
         routes_report_step(co);
         routes_check_forecast(co);
     }
@@ -173,7 +173,7 @@ routes_place_pieces(struct worker_slot *w, const struct frame_head *h,
                     const void *body, void **bulk, struct err *err)
 {
     (void)body;
-    return sum_node_on_body(w->coordinator->lockstep.routes.node, w->rank, h,
+    return sum_node_on_body(w->coordinator->lockstep->routes.node, w->rank, h,
                             bulk, err);
 }
 
@@ -183,9 +183,10 @@ routes_on_pieces(struct worker_slot *w, const struct frame_head *h,
 {
     struct coordinator *co = w->coordinator;
 
-    if (sum_node_on_frame(co->lockstep.routes.node, w->rank, h, body, err) != 0)
+    if (sum_node_on_frame(co->lockstep->routes.node, w->rank, h, body, err) !=
+        0)
         return -1;
-    if (w->lockstep.has_called && get_status(co).is_whole)
+    if (w->lockstep->has_called && get_status(co).is_whole)
         coordinator_settle(co);
     return 0;
 }
@@ -194,7 +195,7 @@ int
 routes_on_receipt(struct worker_slot *w, const struct frame_head *h,
                   const void *body, struct err *err)
 {
-    if (msg_get_receipt(&w->lockstep.routes.confirmed, body, h->body_len,
+    if (msg_get_receipt(&w->lockstep->routes.confirmed, body, h->body_len,
                         err) != 0)
         return -1;
     coordinator_settle(w->coordinator);
@@ -207,8 +208,8 @@ int
 routes_on_repeat(struct worker_slot *w, const struct frame_head *h,
                  const void *body, struct err *err)
 {
-    const struct run_routes *r = &w->coordinator->lockstep.routes;
-    struct slot_lockstep *s = &w->lockstep;
+    const struct run_routes *r = &w->coordinator->lockstep->routes;
+    struct slot_lockstep *s = w->lockstep;
     struct msg_round round;
 
     if (msg_get_repeat(&round, body, h->body_len, err) != 0)

@@ -61,6 +61,7 @@ uint64_t survey_count_breaks(const struct coordinator *co);
     .release = survey_release, \
     .delays_start = survey_delays_start, \
     .is_measuring = survey_is_measuring, \
+    .get_pause_left = survey_get_pause_left, \
     .on_attach = survey_on_attach
 #define SURVEY_FRAMES \
     {MSG_LINKED, survey_may_report, NULL, survey_on_linked}, \

@@ -8,7 +8,7 @@
 #ifndef EBSP_LIVE_COORDINATOR_ROUTES_SURVEY_IMPL_H
 #define EBSP_LIVE_COORDINATOR_ROUTES_SURVEY_IMPL_H
 
-#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/lockstep/lockstep.h"
 #include "live/coordinator/routes/survey.h"
 #include "net/io/gauge.h"
 

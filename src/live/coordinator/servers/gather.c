@@ -6,7 +6,7 @@
 #include "base/mem.h"
 #include "base/shortage.h"
 #include "live/coordinator/central/central.h"
-#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/servers/servers.h"
 
 /* A checkpoint that is not due waits so many times as long as the last one took
  * to gather, because gathering takes the links from the training. */

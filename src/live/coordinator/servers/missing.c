@@ -4,8 +4,8 @@
  * it for faults.max_silence. */
 #include "base/clock.h"
 #include "base/str.h"
-#include "live/coordinator/coordinator_impl.h"
 #include "live/coordinator/servers/param_servers_impl.h"
+#include "live/coordinator/servers/servers.h"
 #include "live/coordinator/waits/waits.h"
 
 /* This is before deadlines.c and stalls.c name any worker. */
@@ -65,7 +65,7 @@ on_missing(struct worker_slot *w, const struct frame_head *h, const void *body,
            struct err *err)
 {
     const struct param_servers *f = w->coordinator->servers;
-    struct slot_missing *x = &w->missing;
+    struct slot_missing *x = &f->missing[w->rank];
     int64_t now_ns = clock_now_ns();
     struct msg_missing m;
 
@@ -97,7 +97,7 @@ find_cut_off(const struct coordinator *co, uint32_t k, int64_t now_ns,
 
     *ns = DOUBT_NS;
     EACH_SLOT (w, co) {
-        const struct slot_missing *x = &w->missing;
+        const struct slot_missing *x = &co->servers->missing[w->rank];
 
         if (is_current(x, now_ns) && x->since_ns[k] != 0 &&
             x->reported_ns - x->since_ns[k] > *ns) {

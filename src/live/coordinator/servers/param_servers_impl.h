@@ -56,13 +56,14 @@ struct param_servers {
     void *ctx;
     uint32_t n;
     struct member *member;
-    struct gather *gathers; /* oldest first */
-    uint64_t n_answers;     /* answers requested so far */
-    enum member_state due;  /* the state that all have to reach */
-    int64_t due_ns;         /* since when */
-    uint64_t unreached;     /* bits of the servers that workers miss */
-    bool is_retired;        /* the run needs them no more */
-    bool over;              /* closed, or a server is lost */
+    struct gather *gathers;       /* oldest first */
+    uint64_t n_answers;           /* answers requested so far */
+    enum member_state due;        /* the state that all have to reach */
+    int64_t due_ns;               /* since when */
+    uint64_t unreached;           /* bits of the servers that workers miss */
+    struct slot_missing *missing; /* [n_slots], the reports of these workers */
+    bool is_retired;              /* the run needs them no more */
+    bool over;                    /* closed, or a server is lost */
 };
 
 /* Sends a message.  A failed send closes the connection: on_closed follows. */

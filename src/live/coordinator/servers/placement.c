@@ -4,7 +4,8 @@
  * ranges have arrived. */
 #include "base/buf.h"
 #include "live/coordinator/central/central.h"
-#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/servers/servers.h"
+#include "net/wire/msg_program.h"
 
 /* ---- the start ----------------------------------------------------------- */
 

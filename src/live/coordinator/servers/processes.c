@@ -3,10 +3,11 @@
  * end the servers, send workers their addresses, and count their traffic. */
 #include "base/buf.h"
 #include "base/clock.h"
+#include "base/mem.h"
 #include "base/str.h"
 #include "live/coordinator/central/central.h"
-#include "live/coordinator/coordinator_impl.h"
 #include "live/coordinator/servers/param_servers_impl.h"
+#include "live/coordinator/servers/servers.h"
 #include "live/coordinator/waits/waits.h"
 
 /* ---- workers and servers ------------------------------------------------- */
@@ -96,7 +97,10 @@ servers_open(struct coordinator *co, const struct param_servers_handlers *h,
              struct err *err)
 {
     co->servers = param_servers_new(co->c.servers, h, co, err);
-    return co->servers ? central_open(co, err) : -1;
+    if (!co->servers)
+        return -1;
+    co->servers->missing = mem_alloc(co->n_slots, sizeof(struct slot_missing));
+    return co->servers->missing ? central_open(co, err) : err_nomem(err);
 }
 
 int
@@ -211,6 +215,8 @@ close_servers(struct coordinator *co)
 void
 servers_release(struct coordinator *co)
 {
+    if (co->servers)
+        mem_free(co->servers->missing);
     param_servers_free(co->servers);
 }
 

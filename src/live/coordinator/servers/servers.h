@@ -11,7 +11,7 @@
 #ifndef EBSP_LIVE_COORDINATOR_SERVERS_SERVERS_H
 #define EBSP_LIVE_COORDINATOR_SERVERS_SERVERS_H
 
-#include "live/coordinator/placement.h"
+#include "live/coordinator/coordinator_impl.h"
 #include "live/coordinator/servers/param_servers.h"
 
 /* What a worker has said in MISSING. */

@@ -4,7 +4,8 @@
  * the coordinator completes calls as it does without servers, and a member that
  * is lost counts on all servers or on none. */
 #include "base/buf.h"
-#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/lockstep/lockstep.h"
+#include "live/coordinator/servers/servers.h"
 
 #include <ebsp/policy.h>
 
@@ -13,7 +14,7 @@ sum(struct coordinator *co, struct result *r)
 {
     struct buf terms = BUF_INIT(FRAME_MAX_BODY);
     struct msg_command m = {.command = SERVER_SUM,
-                            .kind = co->slot[co->lead].lockstep.call.flags &
+                            .kind = co->slot[co->lead].lockstep->call.flags &
                                             EBSP_COLLECT_MOVES
                                         ? EBSP_PUSH_DELTA
                                         : EBSP_PUSH_GRADIENT,
@@ -25,9 +26,9 @@ sum(struct coordinator *co, struct result *r)
     r->flags |= MSG_RESULT_ROUTED;
     for (const struct worker_slot *w = co->slot; w < co->slot + co->n_slots;
          w++) {
-        const struct msg_collect *call = &w->lockstep.call;
+        const struct msg_collect *call = &w->lockstep->call;
 
-        if (w->lockstep.is_member)
+        if (w->lockstep->is_member)
             msg_put_term(&terms,
                          &(struct msg_term){w->rank, msg_has_tensors(call),
                                             call->factor, call->weight});
@@ -76,6 +77,7 @@ const struct placement_ops sums_placement = {
     /* The servers have the ranges of the first training. */
     .has_routes = coordinator_is_past_first_training,
     .get_routes = routes_get_summary,
+    .find_bottleneck = routes_find_bottleneck,
 
     .defer = lockstep_defer,
     .save = lockstep_save,

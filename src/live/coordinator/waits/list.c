@@ -4,7 +4,6 @@
 #include "base/clock.h"
 #include "base/str.h"
 #include "live/coordinator/coordinator_impl.h"
-#include "live/coordinator/routes/survey.h"
 #include "live/coordinator/waits/table.h"
 
 #define SHORT_NS clock_limit(TICKER_SHORT_S *NS_PER_S)
@@ -97,8 +96,9 @@ list_noted(struct listing *l, const struct worker_slot *w)
 
         if (!is_long(l, x->since_ns))
             continue;
-        if (kind == WAIT_TOLD && r->is_told_of_sum)
-            named = routes_find_bottleneck(w);
+        if (kind == WAIT_TOLD && r->is_told_of_sum &&
+            l->co->placement->find_bottleneck)
+            named = l->co->placement->find_bottleneck(w);
         if (ways[kind])
             str_printf(subject, sizeof subject, "sending %s %s worker %u (%s)",
                        x->what, named == w ? ways[kind] : "from", named->rank,
@@ -193,7 +193,7 @@ list_rest(struct listing *l)
     int64_t since_ns = co->clock.last_event_ns;
     struct shown_wait s = {.rank = WAIT_NO_RANK};
     const char *what = "the next update";
-    int64_t pause_ns = survey_get_pause_left(co);
+    int64_t pause_ns = ASK_OPTIONAL(co->placement->get_pause_left, co);
     char time[32], left[64] = "";
 
     if (co->state.phase == COORDINATOR_STARTING) {
@@ -213,7 +213,9 @@ list_rest(struct listing *l)
                    str_duration(time, (double)pause_ns / NS_PER_S));
     str_printf(s.text, sizeof s.text, "waiting %s for %s%s%s",
                str_duration(time, s.seconds), what,
-               survey_is_measuring(co) ? ": the links are being measured" : "",
+               ASK_OPTIONAL(co->placement->is_measuring, co)
+                   ? ": the links are being measured"
+                   : "",
                left);
     add(l, &s);
 }

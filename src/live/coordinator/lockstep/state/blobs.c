@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "base/clock.h"
 #include "base/mem.h"
-#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/lockstep/lockstep.h"
 
 #include <string.h>
 
@@ -11,7 +11,7 @@ int
 blobs_place(struct worker_slot *w, const struct frame_head *h, const void *body,
             void **bulk, struct err *err)
 {
-    return blob_place(h, body, &w->blobs.landing, bulk, err);
+    return blob_place(h, body, &w->lockstep->blobs.landing, bulk, err);
 }
 
 static int
@@ -43,7 +43,7 @@ blobs_on_frame(struct worker_slot *w, const struct frame_head *h,
     if (msg_get_blob(&m, body, h->body_len, err) != 0 ||
         take_frame(w, &m, err) != 0)
         return -1;
-    w->blobs.n_received += BLOB_FRAME_BYTES + h->bulk_len;
+    w->lockstep->blobs.n_received += BLOB_FRAME_BYTES + h->bulk_len;
     blobs_advance(w->coordinator);
     coordinator_settle(w->coordinator);
     return 0;
@@ -105,14 +105,14 @@ blobs_are_moving(const struct coordinator *co)
     int64_t since_ns = clock_now_ns() - RECENT_NS;
 
     for (int i = 0; i < UPLOAD_OF_PROBE; i++) {
-        const struct upload *u = &co->lockstep.state.upload[i];
+        const struct upload *u = &co->lockstep->state.upload[i];
 
         if (u->in.pace.n_open > 0 && u->moved_ns > since_ns)
             return true;
     }
     EACH_SLOT (w, co)
-        if (w->blobs.offer.stage == OFFER_SENDING &&
-            w->blobs.offer.moved_ns > since_ns)
+        if (w->lockstep->blobs.offer.stage == OFFER_SENDING &&
+            w->lockstep->blobs.offer.moved_ns > since_ns)
             return true;
     return checkpoint_writer_is_busy(co->model->writer);
 }
@@ -121,9 +121,9 @@ void
 blobs_on_cut(struct worker_slot *w)
 {
     offer_end(w);
-    w->blobs.rescue = (struct slot_rescue){0};
+    w->lockstep->blobs.rescue = (struct slot_rescue){0};
     for (int i = 0; i < UPLOADS; i++) {
-        struct upload *u = &w->coordinator->lockstep.state.upload[i];
+        struct upload *u = &w->coordinator->lockstep->state.upload[i];
 
         if (u->giver != w)
             continue;
@@ -135,7 +135,7 @@ blobs_on_cut(struct worker_slot *w)
 void
 blobs_forget(const struct worker_slot *w)
 {
-    struct upload *u = w->coordinator->lockstep.state.upload;
+    struct upload *u = w->coordinator->lockstep->state.upload;
 
     if (u[UPLOAD_OF_CHECKPOINT].giver == w)
         saving_give_up(w->coordinator, "its worker is lost");
@@ -154,13 +154,13 @@ blobs_close(struct coordinator *co)
 void
 blobs_release(struct coordinator *co)
 {
-    struct run_state *s = &co->lockstep.state;
+    struct run_state *s = &co->lockstep->state;
 
     for (int i = 0; i < UPLOADS; i++)
         blob_drop(&s->upload[i].in.blob);
-    for (uint32_t i = 0; co->slot && i < co->n_slots; i++) {
-        blob_drop(&co->slot[i].blobs.offer.blob);
-        mem_free(co->slot[i].blobs.landing);
+    for (uint32_t i = 0; i < co->n_slots; i++) {
+        blob_drop(&co->slot[i].lockstep->blobs.offer.blob);
+        mem_free(co->slot[i].lockstep->blobs.landing);
     }
     blob_drop(&s->saved);
     snapshot_free(s->snapshot);

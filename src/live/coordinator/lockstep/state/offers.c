@@ -2,13 +2,13 @@
 /* Blobs that go to workers.  One worker of each machine gets the pieces, as
  * they come from the lead, and the others map its memory. */
 #include "base/clock.h"
-#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/lockstep/lockstep.h"
 #include "live/coordinator/waits/waits.h"
 
 void
 offer_end(struct worker_slot *w)
 {
-    struct offer *o = &w->blobs.offer;
+    struct offer *o = &w->lockstep->blobs.offer;
 
     if (o->stage == OFFER_SENDING)
         waits_end(w, WAIT_TO_WORKER);
@@ -19,7 +19,7 @@ offer_end(struct worker_slot *w)
 static void
 withdraw(struct worker_slot *w)
 {
-    if (w->conn && w->blobs.offer.stage != OFFER_QUEUED)
+    if (w->conn && w->lockstep->blobs.offer.stage != OFFER_QUEUED)
         blob_send(w->conn, &(struct msg_blob){.verb = BLOB_DROP});
     offer_end(w);
 }
@@ -27,17 +27,17 @@ withdraw(struct worker_slot *w)
 void
 offer_make(struct worker_slot *w, struct blob *b)
 {
-    if (w->blobs.offer.blob == b)
+    if (w->lockstep->blobs.offer.blob == b)
         return;
     withdraw(w);
-    w->blobs.offer.blob = blob_ref(b);
+    w->lockstep->blobs.offer.blob = blob_ref(b);
 }
 
 bool
 offer_is_safe(const struct worker_slot *w, const struct blob *b)
 {
-    return blob_is_whole(b) ||
-           (w->blobs.offer.blob == b && w->blobs.offer.stage == OFFER_HELD);
+    return blob_is_whole(b) || (w->lockstep->blobs.offer.blob == b &&
+                                w->lockstep->blobs.offer.stage == OFFER_HELD);
 }
 
 /* The lead's agent holds the blob only until its result, so its neighbours have
@@ -45,7 +45,7 @@ offer_is_safe(const struct worker_slot *w, const struct blob *b)
 bool
 offer_delays_call(struct worker_slot *w, struct upload *u)
 {
-    const struct offer *o = &w->blobs.offer;
+    const struct offer *o = &w->lockstep->blobs.offer;
 
     if (upload_is_whole(u) &&
         (blobs_is_at_home(w) || !blobs_are_neighbours(w, u->giver)))
@@ -63,10 +63,11 @@ find_nearby(const struct worker_slot *w, enum offer_stage first,
             enum offer_stage last)
 {
     EACH_SLOT (other, w->coordinator) {
-        const struct offer *o = &other->blobs.offer;
+        const struct offer *o = &other->lockstep->blobs.offer;
 
-        if (other != w && o->blob == w->blobs.offer.blob && o->stage >= first &&
-            o->stage <= last && blobs_are_neighbours(w, other))
+        if (other != w && o->blob == w->lockstep->blobs.offer.blob &&
+            o->stage >= first && o->stage <= last &&
+            blobs_are_neighbours(w, other))
             return o;
     }
     return NULL;
@@ -77,7 +78,7 @@ find_nearby(const struct worker_slot *w, enum offer_stage first,
 static bool
 locate(const struct worker_slot *w, struct msg_blob_place *place)
 {
-    const struct blob *b = w->blobs.offer.blob;
+    const struct blob *b = w->lockstep->blobs.offer.blob;
     const struct upload *u = uploads_find(w->coordinator);
     const struct offer *held = find_nearby(w, OFFER_HELD, OFFER_HELD);
 
@@ -98,9 +99,9 @@ locate(const struct worker_slot *w, struct msg_blob_place *place)
 static void
 note_movement(struct worker_slot *w)
 {
-    w->blobs.offer.moved_ns = clock_now_ns();
-    if (w->blobs.offer.holds_result)
-        w->waited_until_ns = w->blobs.offer.moved_ns;
+    w->lockstep->blobs.offer.moved_ns = clock_now_ns();
+    if (w->lockstep->blobs.offer.holds_result)
+        w->waited_until_ns = w->lockstep->blobs.offer.moved_ns;
 }
 
 static void
@@ -111,17 +112,17 @@ open_offer(struct worker_slot *w)
     note_movement(w);
     if (!locate(w, &m.blob))
         return;
-    m.serial = ++w->blobs.n_offers;
-    w->blobs.offer.stage = OFFER_OPEN;
+    m.serial = ++w->lockstep->blobs.n_offers;
+    w->lockstep->blobs.offer.stage = OFFER_OPEN;
     blob_send(w->conn, &m);
 }
 
 static void
 send_pieces(struct worker_slot *w)
 {
-    struct offer *o = &w->blobs.offer;
+    struct offer *o = &w->lockstep->blobs.offer;
 
-    w->blobs.n_sent += blob_out_send(&o->out, o->blob, w->conn);
+    w->lockstep->blobs.n_sent += blob_out_send(&o->out, o->blob, w->conn);
     if (o->out.next <= o->n_sent && blob_is_whole(o->blob))
         return;
     o->n_sent = o->out.next;
@@ -132,7 +133,7 @@ send_pieces(struct worker_slot *w)
 static bool
 is_needed(const struct worker_slot *w)
 {
-    const struct offer *o = &w->blobs.offer;
+    const struct offer *o = &w->lockstep->blobs.offer;
     const struct upload *u = uploads_find(w->coordinator);
 
     return o->holds_result || (u && u->in.blob == o->blob) ||
@@ -142,7 +143,7 @@ is_needed(const struct worker_slot *w)
 static void
 advance(struct worker_slot *w)
 {
-    struct offer *o = &w->blobs.offer;
+    struct offer *o = &w->lockstep->blobs.offer;
 
     if (o->stage == OFFER_QUEUED)
         open_offer(w);
@@ -161,7 +162,7 @@ static void
 withdraw_needless(struct coordinator *co)
 {
     EACH_SLOT (w, co)
-        if (w->blobs.offer.blob && (!w->conn || !is_needed(w)))
+        if (w->lockstep->blobs.offer.blob && (!w->conn || !is_needed(w)))
             withdraw(w);
 }
 
@@ -170,7 +171,7 @@ offers_advance(struct coordinator *co)
 {
     withdraw_needless(co);
     EACH_SLOT (w, co)
-        if (w->blobs.offer.blob && !conn_is_closing(w->conn))
+        if (w->lockstep->blobs.offer.blob && !conn_is_closing(w->conn))
             advance(w);
     withdraw_needless(co);
 }
@@ -186,7 +187,7 @@ is_answer(const struct offer *o, const struct msg_blob *m)
 int
 offer_on_need(struct worker_slot *w, const struct msg_blob *m, struct err *err)
 {
-    struct offer *o = &w->blobs.offer;
+    struct offer *o = &w->lockstep->blobs.offer;
 
     if (!is_answer(o, m))
         return 0;
@@ -197,9 +198,9 @@ offer_on_need(struct worker_slot *w, const struct msg_blob *m, struct err *err)
 void
 offer_on_have(struct worker_slot *w, const struct msg_blob *m)
 {
-    struct offer *o = &w->blobs.offer;
+    struct offer *o = &w->lockstep->blobs.offer;
 
-    if (!is_answer(o, m) || m->serial != w->blobs.n_offers)
+    if (!is_answer(o, m) || m->serial != w->lockstep->blobs.n_offers)
         return;
     waits_end(w, WAIT_TO_WORKER);
     o->stage = OFFER_HELD;

@@ -3,7 +3,7 @@
  * members.  A thread reads the files into a blob. */
 #include "base/mem.h"
 #include "base/str.h"
-#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/lockstep/lockstep.h"
 #include "live/coordinator/waits/waits.h"
 
 struct reading {
@@ -55,7 +55,7 @@ on_read(uv_work_t *work, int status)
 static int
 begin_reading(struct coordinator *co, const char *path, struct err *err)
 {
-    struct run_state *s = &co->lockstep.state;
+    struct run_state *s = &co->lockstep->state;
     struct reading *r;
 
     if (s->read_id == 0 && blob_draw_id(&s->read_id, err) != 0)
@@ -76,9 +76,9 @@ begin_reading(struct coordinator *co, const char *path, struct err *err)
 void
 recovery_close(struct coordinator *co)
 {
-    struct reading *r = co->lockstep.state.reading;
+    struct reading *r = co->lockstep->state.reading;
 
-    co->lockstep.state.reading = NULL;
+    co->lockstep->state.reading = NULL;
     if (r && r->is_done)
         free_reading(r);
     else if (r)
@@ -88,7 +88,7 @@ recovery_close(struct coordinator *co)
 bool
 lockstep_prepare_recovery(struct coordinator *co)
 {
-    const struct run_state *s = &co->lockstep.state;
+    const struct run_state *s = &co->lockstep->state;
     const char *path = lockstep_find_checkpoint(co);
     struct err err = ERR_INIT;
 
@@ -105,7 +105,7 @@ lockstep_prepare_recovery(struct coordinator *co)
 void
 recovery_advance(struct coordinator *co)
 {
-    const struct reading *r = co->lockstep.state.reading;
+    const struct reading *r = co->lockstep->state.reading;
 
     if (r && !r->is_done)
         waits_note_own(co, "the checkpoint is being read",
@@ -121,7 +121,7 @@ static int
 take_reading(struct coordinator *co, struct blob **state, uint64_t *samples,
              struct err *err)
 {
-    const struct reading *r = co->lockstep.state.reading;
+    const struct reading *r = co->lockstep->state.reading;
     struct ledger *l = &co->model->ledger;
     uint64_t version = store_get_version(l->store);
     struct checkpoint_state st = {0};
@@ -157,7 +157,7 @@ lockstep_go_back(struct coordinator *co, uint64_t samples)
 {
     uint64_t lost = set_samples(co, samples);
 
-    gain_meter_undo(&co->lockstep.gain.meter, lost);
+    gain_meter_undo(&co->lockstep->gain.meter, lost);
     return lost;
 }
 
@@ -166,13 +166,13 @@ void
 lockstep_take_back(const struct worker_slot *w)
 {
     struct coordinator *co = w->coordinator;
-    const struct slot_lockstep *s = &w->lockstep;
+    const struct slot_lockstep *s = w->lockstep;
     uint64_t samples = co->model->ledger.samples;
 
     if (s->is_member && s->has_called && s->call.kind == EBSP_COLLECT_STEP &&
         s->call.samples > 0 && s->call.samples <= samples &&
         co->state.phase == COORDINATOR_TRAINING &&
-        !co->lockstep.keeps_members &&
+        !co->lockstep->keeps_members &&
         policy_host_get_state(co->host, w->rank) == POLICY_HOST_RUNNING)
         (void)set_samples(co, samples - s->call.samples);
 }
@@ -181,7 +181,7 @@ static bool
 has_resting_worker(const struct coordinator *co)
 {
     EACH_SLOT (w, co)
-        if (w->lockstep.has_rested && w->conn)
+        if (w->lockstep->has_rested && w->conn)
             return true;
     return false;
 }
@@ -195,7 +195,7 @@ go_back_to_checkpoint(struct coordinator *co, const char *path,
     const char *start = "its start; --checkpoint-minutes or --checkpoint-every "
                         "saves more often";
 
-    if (co->lockstep.starts_again) {
+    if (co->lockstep->starts_again) {
         str_printf(cause, sizeof cause,
                    "a worker has failed on its share, so all start again");
         start = "its start";
@@ -206,7 +206,7 @@ go_back_to_checkpoint(struct coordinator *co, const char *path,
             "with it %s of training",
             str_duration(time, trained_model_get_unsaved_seconds(co->model)));
     }
-    co->lockstep.starts_again = false;
+    co->lockstep->starts_again = false;
     trained_model_note_rollback(co->model);
     if (lost > 0)
         log_warn(co->c.log, "run",
@@ -220,7 +220,7 @@ lockstep_find_checkpoint(const struct coordinator *co)
     const struct trained_model *m = co->model;
 
     if (coordinator_is_past_first_training(co) &&
-        m->saved.version <= co->lockstep.began.version)
+        m->saved.version <= co->lockstep->began.version)
         return NULL;
     return m->saved.path ? m->saved.path : co->c.resume;
 }
@@ -229,15 +229,15 @@ int
 lockstep_recover(struct coordinator *co, struct blob **state, struct err *err)
 {
     const char *path = lockstep_find_checkpoint(co);
-    uint64_t samples = co->lockstep.began.samples;
+    uint64_t samples = co->lockstep->began.samples;
 
     *state = NULL;
     if (path && take_reading(co, state, &samples, err) != 0)
         return err_wrap(err, "resume");
-    notes_unref(co->lockstep.last_step.note);
-    co->lockstep.last_step.note = NULL;
-    co->lockstep.last_step.epoch = 0;
-    if (co->lockstep.n_entries > 0)
+    notes_unref(co->lockstep->last_step.note);
+    co->lockstep->last_step.note = NULL;
+    co->lockstep->last_step.epoch = 0;
+    if (co->lockstep->n_entries > 0)
         go_back_to_checkpoint(co, path, samples);
     else
         co->model->ledger.samples = samples;

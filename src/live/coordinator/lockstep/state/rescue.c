@@ -3,7 +3,7 @@
  * a checkpoint without the coordinator (checkpoint/rescue.h). */
 #include "core/checkpoint/rescue.h"
 #include "base/clock.h"
-#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/lockstep/lockstep.h"
 
 #include <string.h>
 
@@ -63,9 +63,9 @@ send_record(const struct worker_slot *w, bool has_files, struct err *err)
 static void
 tell_of_folder(struct coordinator *co)
 {
-    if (co->lockstep.state.has_told_rescue)
+    if (co->lockstep->state.has_told_rescue)
         return;
-    co->lockstep.state.has_told_rescue = true;
+    co->lockstep->state.has_told_rescue = true;
     log_line(co->c.log, LOG_NOTE, "checkpoint",
              "if this machine is lost, each host leaves a checkpoint for "
              "--resume in " RESCUE_HOME "/%s",
@@ -75,13 +75,13 @@ tell_of_folder(struct coordinator *co)
 void
 rescue_inform(struct worker_slot *w)
 {
-    struct slot_rescue *told = &w->blobs.rescue;
+    struct slot_rescue *told = &w->lockstep->blobs.rescue;
     int64_t now_ns = w->coordinator->clock.now_ns;
     struct err err = ERR_INIT;
     uint64_t verdict;
 
     if (!may_rescue(w) || told->has_failed ||
-        (!told->has_files && w->lockstep.call.kind != EBSP_COLLECT_STEP))
+        (!told->has_files && w->lockstep->call.kind != EBSP_COLLECT_STEP))
         return;
     verdict = hash_verdict(w->coordinator);
     if (told->has_files && told->verdict == verdict &&

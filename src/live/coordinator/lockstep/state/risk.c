@@ -5,7 +5,7 @@
  * and it also times the real ones. */
 #include "base/clock.h"
 #include "base/str.h"
-#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/lockstep/lockstep.h"
 
 #include <math.h>
 
@@ -18,12 +18,12 @@
 static void
 probe_if_due(struct coordinator *co, double n_bytes, double interval)
 {
-    struct run_state *s = &co->lockstep.state;
+    struct run_state *s = &co->lockstep->state;
     struct upload *u = &s->upload[UPLOAD_OF_PROBE];
     struct worker_slot *lead = &co->slot[co->lead];
 
     if (n_bytes < fmax(LEAST_BYTES, LEAST_RATE * interval) ||
-        !lead->lockstep.is_member || !program_is_proven(co) ||
+        !lead->lockstep->is_member || !program_is_proven(co) ||
         blobs_is_at_home(lead) ||
         (s->risk.rank == co->lead && n_bytes < CLEARLY * s->risk.n_bytes))
         return;
@@ -61,9 +61,9 @@ judge(const struct worker_slot *w, double n_bytes, double rate, double interval)
     double travel = n_bytes / rate;
     char size[32], time[32], wanted[32], risk[32];
 
-    if (travel <= fmax(interval, CLEARLY * co->lockstep.state.risk.told_s))
+    if (travel <= fmax(interval, CLEARLY * co->lockstep->state.risk.told_s))
         return;
-    co->lockstep.state.risk.told_s = travel;
+    co->lockstep->state.risk.told_s = travel;
     log_warn(co->c.log, "checkpoint",
              "a checkpoint of %s needs about %s to come from worker %u (%s) "
              "beside the training, so there cannot be one "
@@ -77,8 +77,8 @@ judge(const struct worker_slot *w, double n_bytes, double rate, double interval)
 void
 risk_on_tick(struct coordinator *co, int64_t now_ns)
 {
-    struct upload *probe = &co->lockstep.state.upload[UPLOAD_OF_PROBE];
-    struct upload *real = &co->lockstep.state.upload[UPLOAD_OF_CHECKPOINT];
+    struct upload *probe = &co->lockstep->state.upload[UPLOAD_OF_PROBE];
+    struct upload *real = &co->lockstep->state.upload[UPLOAD_OF_CHECKPOINT];
     struct upload *u = real->giver ? real : probe;
     double interval = co->model->saved.clock.wanted, n_bytes, rate;
     bool is_training = co->state.phase == COORDINATOR_TRAINING;

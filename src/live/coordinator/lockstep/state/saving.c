@@ -6,7 +6,7 @@
 #include "base/str.h"
 #include "core/checkpoint/program_state.h"
 #include "hosts/launch/proc.h"
-#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/lockstep/lockstep.h"
 
 /* The next state waits for so many bytes, rather than being put off. */
 #define FEW_BYTES ((uint64_t)256 << 10)
@@ -14,13 +14,13 @@
 static struct upload *
 get_upload(struct coordinator *co)
 {
-    return &co->lockstep.state.upload[UPLOAD_OF_CHECKPOINT];
+    return &co->lockstep->state.upload[UPLOAD_OF_CHECKPOINT];
 }
 
 static bool
 holds_memory(const struct coordinator *co)
 {
-    const struct run_state *s = &co->lockstep.state;
+    const struct run_state *s = &co->lockstep->state;
 
     return s->n_saved > BLOB_SMALL_BYTES &&
            (s->snapshot || checkpoint_writer_is_busy(co->model->writer) ||
@@ -35,7 +35,7 @@ find_tight_machine(const struct worker_slot *lead, const struct blob *state)
 {
     double to_come = (double)(state->shm.n_bytes - state->n_filled);
 
-    if (lead->lockstep.call.flags & MSG_COLLECT_TIGHT)
+    if (lead->lockstep->call.flags & MSG_COLLECT_TIGHT)
         return lead->host;
     if (state->shm.n_bytes <= BLOB_SMALL_BYTES || blobs_is_at_home(lead))
         return NULL;
@@ -49,7 +49,7 @@ find_tight_machine(const struct worker_slot *lead, const struct blob *state)
 static void
 send_drop(const struct worker_slot *w, uint64_t id)
 {
-    if (w->conn && w->coordinator->lockstep.state.paused_ns)
+    if (w->conn && w->coordinator->lockstep->state.paused_ns)
         blob_send(w->conn,
                   &(struct msg_blob){.verb = BLOB_DROP, .blob.id = id});
 }
@@ -58,7 +58,7 @@ static void
 pause_if_tight(struct coordinator *co, const struct blob *state)
 {
     const char *machine = find_tight_machine(&co->slot[co->lead], state);
-    struct run_state *s = &co->lockstep.state;
+    struct run_state *s = &co->lockstep->state;
     char size[32];
 
     if (!machine)
@@ -76,7 +76,7 @@ pause_if_tight(struct coordinator *co, const struct blob *state)
 void
 saving_end_pause(struct coordinator *co)
 {
-    struct run_state *s = &co->lockstep.state;
+    struct run_state *s = &co->lockstep->state;
     int64_t now_ns = clock_now_ns();
 
     if (s->paused_ns == 0)
@@ -85,9 +85,9 @@ saving_end_pause(struct coordinator *co)
                               (double)(now_ns - s->paused_ns) / NS_PER_S);
     s->paused_ns = 0;
     EACH_SLOT (w, co)
-        if (w->lockstep.paused_ns) {
-            w->lockstep.waited_ns += now_ns - w->lockstep.paused_ns;
-            w->lockstep.paused_ns = 0;
+        if (w->lockstep->paused_ns) {
+            w->lockstep->waited_ns += now_ns - w->lockstep->paused_ns;
+            w->lockstep->paused_ns = 0;
             lockstep_send_held(w);
         }
 }
@@ -96,10 +96,10 @@ static void
 advance_pause(struct coordinator *co)
 {
     EACH_SLOT (w, co)
-        if (w->lockstep.paused_ns) /* this time is not the program's */
+        if (w->lockstep->paused_ns) /* this time is not the program's */
             w->ordered_ns = w->waited_until_ns = clock_now_ns();
     if (!saving_await(co) && !holds_memory(co) &&
-        !(co->slot[co->lead].lockstep.rank.is_leaving &&
+        !(co->slot[co->lead].lockstep->rank.is_leaving &&
           checkpoint_writer_is_busy(co->model->writer)))
         saving_end_pause(co);
 }
@@ -109,8 +109,8 @@ advance_pause(struct coordinator *co)
 void
 lockstep_keep_state(struct coordinator *co, struct blob *state)
 {
-    const struct slot_lockstep *lead = &co->slot[co->lead].lockstep;
-    struct run_state *s = &co->lockstep.state;
+    const struct slot_lockstep *lead = co->slot[co->lead].lockstep;
+    struct run_state *s = &co->lockstep->state;
 
     if (get_upload(co)->in.blob == state)
         return;
@@ -140,9 +140,9 @@ note_growth(struct coordinator *co)
     EACH_MEMBER (w, co) {
         double part = lockstep_get_share(w, n) / sum;
 
-        if (part > w->lockstep.rank.largest_part) {
-            grows |= w->lockstep.rank.largest_part > 0;
-            w->lockstep.rank.largest_part = part;
+        if (part > w->lockstep->rank.largest_part) {
+            grows |= w->lockstep->rank.largest_part > 0;
+            w->lockstep->rank.largest_part = part;
         }
     }
     return grows;
@@ -151,7 +151,8 @@ note_growth(struct coordinator *co)
 void
 lockstep_save_before_growth(struct coordinator *co)
 {
-    if (!co->lockstep.is_whole && !co->c.job->program.is_ddp && note_growth(co))
+    if (!co->lockstep->is_whole && !co->c.job->program.is_ddp &&
+        note_growth(co))
         trained_model_save_early(co->model);
 }
 
@@ -159,7 +160,7 @@ int
 lockstep_save(struct trained_model *m, struct snapshot *snapshot, bool is_final,
               struct err *err)
 {
-    struct run_state *s = &m->coordinator->lockstep.state;
+    struct run_state *s = &m->coordinator->lockstep->state;
 
     if (snapshot_copy_layout(snapshot, checkpoint_writer_get_place(m->writer),
                              err) != 0)
@@ -193,13 +194,13 @@ send_done(const struct worker_slot *w, uint64_t id)
 static struct snapshot *
 end_travel(struct coordinator *co, bool has_arrived)
 {
-    struct snapshot *snapshot = co->lockstep.state.snapshot;
+    struct snapshot *snapshot = co->lockstep->state.snapshot;
     struct upload *u = get_upload(co);
 
     send_done(u->giver, u->place.id);
     send_drop(u->giver, u->place.id);
     upload_end(u);
-    co->lockstep.state.snapshot = NULL;
+    co->lockstep->state.snapshot = NULL;
     trained_model_end_travel(co->model, has_arrived);
     return snapshot;
 }
@@ -266,7 +267,7 @@ saving_on_kept(const struct worker_slot *w, const struct msg_blob *m)
 bool
 saving_has_orphan(const struct coordinator *co)
 {
-    const struct upload *u = &co->lockstep.state.upload[UPLOAD_OF_CHECKPOINT];
+    const struct upload *u = &co->lockstep->state.upload[UPLOAD_OF_CHECKPOINT];
 
     return u->is_orphaned && upload_is_connected(u);
 }
@@ -274,11 +275,11 @@ saving_has_orphan(const struct coordinator *co)
 static bool
 holds_up_others(const struct worker_slot *giver)
 {
-    if (!giver->lockstep.is_member || giver->lockstep.has_called)
+    if (!giver->lockstep->is_member || giver->lockstep->has_called)
         return false;
     EACH_MEMBER (w, giver->coordinator)
-        if (w->lockstep.has_called &&
-            w->lockstep.call.kind != EBSP_COLLECT_END &&
+        if (w->lockstep->has_called &&
+            w->lockstep->call.kind != EBSP_COLLECT_END &&
             !lockstep_is_signalled(w))
             return true;
     return false;
@@ -290,7 +291,7 @@ holds_up_others(const struct worker_slot *giver)
 static bool
 may_be_outdone(const struct coordinator *co)
 {
-    const struct upload *u = &co->lockstep.state.upload[UPLOAD_OF_CHECKPOINT];
+    const struct upload *u = &co->lockstep->state.upload[UPLOAD_OF_CHECKPOINT];
 
     return u->is_orphaned && u->giver->rank != co->lead &&
            (!blobs_are_neighbours(u->giver, &co->slot[co->lead]) ||
@@ -317,12 +318,12 @@ is_outdone(const struct upload *u)
 {
     const struct coordinator *co = u->giver->coordinator;
     const struct worker_slot *next =
-        co->lockstep.state.upload[UPLOAD_OF_CALL].giver;
+        co->lockstep->state.upload[UPLOAD_OF_CALL].giver;
 
     if (u->giver->silence.is_kept)
         return lockstep_count_members(co) > 0;
     return u->is_orphaned && next && next != u->giver &&
-           !(next->lockstep.call.flags & EBSP_COLLECT_TO_ALL);
+           !(next->lockstep->call.flags & EBSP_COLLECT_TO_ALL);
 }
 
 void
@@ -330,7 +331,7 @@ saving_advance(struct coordinator *co)
 {
     const struct upload *u = get_upload(co);
 
-    if (co->lockstep.state.paused_ns)
+    if (co->lockstep->state.paused_ns)
         advance_pause(co);
     if (!u->giver)
         return;
@@ -347,11 +348,11 @@ bool
 saving_has_room(const struct coordinator *co)
 {
     const struct blob_in *in =
-        &co->lockstep.state.upload[UPLOAD_OF_CHECKPOINT].in;
+        &co->lockstep->state.upload[UPLOAD_OF_CHECKPOINT].in;
 
     if (may_be_outdone(co))
         return !checkpoint_writer_is_busy(co->model->writer);
-    return !holds_memory(co) && (co->lockstep.stop.asked_ns ||
+    return !holds_memory(co) && (co->lockstep->stop.asked_ns ||
                                  in->n_bytes - in->pace.n_got <= FEW_BYTES);
 }
 
@@ -363,7 +364,7 @@ saving_yields_to(const struct worker_slot *w)
     const struct worker_slot *lead = &co->slot[co->lead];
 
     return get_upload(w->coordinator)->giver == lead && holds_memory(co) &&
-           (lead->lockstep.call.flags & EBSP_COLLECT_MAPS) &&
+           (lead->lockstep->call.flags & EBSP_COLLECT_MAPS) &&
            !blobs_are_neighbours(w, lead);
 }
 
@@ -373,13 +374,14 @@ bool
 saving_make_room(struct coordinator *co)
 {
     const struct blob_in *in = &get_upload(co)->in;
-    bool stops = co->lockstep.stop.asked_ns != 0;
+    bool stops = co->lockstep->stop.asked_ns != 0;
 
     if (!holds_memory(co))
         return true;
     if (stops && in->pace.n_got > in->n_bytes / 2)
         (void)saving_await(co);
-    else if (stops || co->slot[co->lead].lockstep.call.kind == EBSP_COLLECT_END)
+    else if (stops ||
+             co->slot[co->lead].lockstep->call.kind == EBSP_COLLECT_END)
         saving_give_up(co, NULL);
     else
         saving_give_up(co, "the state for a newcomer takes its place");
@@ -392,7 +394,7 @@ void
 lockstep_keep_final_state(struct coordinator *co, struct blob *state)
 {
     saving_give_up(co, NULL);
-    co->lockstep.state.saved = blob_ref(state);
+    co->lockstep->state.saved = blob_ref(state);
     co->model->has_params = true;
 }
 
@@ -420,7 +422,7 @@ on_hashed(uv_work_t *work, int status)
 
     (void)status;
     if (h->co) {
-        h->co->lockstep.state.hashing = NULL;
+        h->co->lockstep->state.hashing = NULL;
         h->co->model->ledger.lockstep_hash = h->hash;
         coordinator_take_final_params(h->co);
     }
@@ -431,7 +433,7 @@ on_hashed(uv_work_t *work, int status)
 bool
 lockstep_hash_final_state(struct coordinator *co)
 {
-    struct run_state *s = &co->lockstep.state;
+    struct run_state *s = &co->lockstep->state;
     struct trained_model *m = co->model;
 
     if (!s->saved)
@@ -454,6 +456,6 @@ lockstep_hash_final_state(struct coordinator *co)
 void
 saving_close(struct coordinator *co)
 {
-    if (co->lockstep.state.hashing)
-        co->lockstep.state.hashing->co = NULL;
+    if (co->lockstep->state.hashing)
+        co->lockstep->state.hashing->co = NULL;
 }

@@ -59,7 +59,6 @@ struct slot_rescue {
     int64_t sent_ns;
 };
 
-/* This outlives the rank's connections and processes. */
 struct slot_blobs {
     struct offer offer;
     struct slot_rescue rescue;

@@ -2,7 +2,7 @@
 /* Blobs that come from the lead.  That of a call is fetched only if somebody
  * waits for it, because a newcomer on the lead's machine needs no copy here. */
 #include "base/clock.h"
-#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/lockstep/lockstep.h"
 #include "live/coordinator/waits/waits.h"
 
 #include <string.h>
@@ -10,8 +10,8 @@
 static bool
 is_of_call(const struct upload *u, const struct worker_slot *w)
 {
-    return u->giver == w && w->lockstep.has_called &&
-           w->lockstep.call.state.id == u->place.id;
+    return u->giver == w && w->lockstep->has_called &&
+           w->lockstep->call.state.id == u->place.id;
 }
 
 /* A call that is repeated may have begun a checkpoint the first time. */
@@ -19,17 +19,17 @@ struct upload *
 uploads_find(struct coordinator *co)
 {
     for (int i = 0; i < UPLOAD_OF_PROBE; i++)
-        if (is_of_call(&co->lockstep.state.upload[i], &co->slot[co->lead]))
-            return &co->lockstep.state.upload[i];
+        if (is_of_call(&co->lockstep->state.upload[i], &co->slot[co->lead]))
+            return &co->lockstep->state.upload[i];
     return NULL;
 }
 
 int
 uploads_open(struct coordinator *co, bool if_room, struct err *err)
 {
-    struct upload *u = &co->lockstep.state.upload[UPLOAD_OF_CALL];
+    struct upload *u = &co->lockstep->state.upload[UPLOAD_OF_CALL];
     struct worker_slot *lead = &co->slot[co->lead];
-    const struct msg_collect *m = &lead->lockstep.call;
+    const struct msg_collect *m = &lead->lockstep->call;
     struct blob *b;
 
     if (m->state.n_bytes == 0 || uploads_find(co))
@@ -77,7 +77,7 @@ is_call_over(const struct upload *u)
 {
     const struct worker_slot *w = u->giver;
 
-    if (w->lockstep.held.may_return)
+    if (w->lockstep->held.may_return)
         return lockstep_count_members(w->coordinator) > 0;
     return !is_of_call(u, w);
 }
@@ -86,7 +86,7 @@ is_call_over(const struct upload *u)
 static bool
 may_ask(const struct coordinator *co, enum upload_use use)
 {
-    const struct upload *u = &co->lockstep.state.upload[use];
+    const struct upload *u = &co->lockstep->state.upload[use];
 
     if (upload_is_whole(u) || !upload_is_connected(u))
         return false;
@@ -97,7 +97,7 @@ may_ask(const struct coordinator *co, enum upload_use use)
 static void
 ask(struct coordinator *co, enum upload_use use)
 {
-    struct upload *u = &co->lockstep.state.upload[use];
+    struct upload *u = &co->lockstep->state.upload[use];
     unsigned n_open = u->in.pace.n_open;
 
     if (n_open == 0)
@@ -107,14 +107,14 @@ ask(struct coordinator *co, enum upload_use use)
         return;
     }
     blob_in_ask(&u->in, u->giver->conn, u->is_awaited);
-    u->giver->blobs.n_sent +=
+    u->giver->lockstep->blobs.n_sent +=
         (uint64_t)(u->in.pace.n_open - n_open) * BLOB_FRAME_BYTES;
 }
 
 void
 uploads_advance(struct coordinator *co)
 {
-    struct upload *u = co->lockstep.state.upload;
+    struct upload *u = co->lockstep->state.upload;
 
     if (u[UPLOAD_OF_CALL].giver && is_call_over(&u[UPLOAD_OF_CALL]))
         upload_end(&u[UPLOAD_OF_CALL]);
@@ -136,11 +136,11 @@ uploads_on_piece(struct worker_slot *w, const struct msg_blob *m,
     if (m->blob.id == WIRE_BLOB_OF_ZEROS)
         w->sums.bytes_echoed += m->count;
     for (int i = 0; i < UPLOADS; i++) {
-        struct upload *u = &w->coordinator->lockstep.state.upload[i];
+        struct upload *u = &w->coordinator->lockstep->state.upload[i];
 
         if (u->giver != w || !blob_in_expects(&u->in, m))
             continue;
-        if (blob_in_take(&u->in, m, w->blobs.landing, err) != 0)
+        if (blob_in_take(&u->in, m, w->lockstep->blobs.landing, err) != 0)
             return -1;
         u->moved_ns = clock_now_ns();
         if (u->is_orphaned)
