@@ -243,6 +243,7 @@ UNIT_TESTS += tests/unit/test_grants
 tests_unit_test_grants_SOURCES = tests/unit/test_grants.c src/client/grants.c \
 	src/client/client.c src/client/lockstep.c src/client/memory.c src/client/signals.c
 UNIT_TESTS += tests/unit/test_slot_state tests/unit/test_plan
+UNIT_TESTS += tests/unit/test_member_state
 UNIT_TESTS += tests/unit/test_gauge tests/unit/test_mesh tests/unit/test_survey
 tests_unit_test_gauge_LDFLAGS = $(AM_LDFLAGS) \
 	-Wl,--wrap=clock_now_ns,--wrap=conn_send_or_close

@@ -171,6 +171,12 @@ verdict "only slot_set_state changes a rank's state, and states have no order" "
         -e '(->|[.])state *= *SLOT_' -e '[<>]=? *SLOT_|\bSLOT_\w+ *[<>]' \
         /dev/null "${others[@]}")"
 
+mapfile -t others < <(files 'src/live/coordinator/*.[ch]' |
+    matches -vE '/(member_state|results)[.]c$') # the second one keeps the state
+verdict "only member_set_state changes a member's state, and states have no order" "$(
+    matches -nHE -e '(->|[.])membership *([-+|&^]?=([^=]|$)|[<>]|[+][+]|--)' \
+        /dev/null "${others[@]}")"
+
 verdict "the ABI header needs only the C library" "$(awk '
     $1 ~ /^include\// && $3 !~ /^<std[a-z]*[.]h>$/ {
         print $1 ":" $2 ": " $3

@@ -77,7 +77,8 @@ red layers "src/live/coordinator/b.c:2:int b = w->program" src/live/coordinator/
     'int b = w->program.steps;'
 red layers "src/live/coordinator/b.h 2" src/live/coordinator/b.h \
     '#include "live/coordinator/lockstep/b.h"'
-for line in 'lead->state = SLOT_CUT;' 'co->slot[i].state = next;' 'b = s <= SLOT_CUT;'; do
+for line in 'lead->state = SLOT_CUT;' 'co->slot[i].state = next;' 'b = s <= SLOT_CUT;' \
+    's->membership = MEMBER_NEW;'; do
     red layers "b.c:2:$line" src/live/coordinator/lockstep/b.c "$line"
 done
 red layers "is in no module" src/cmd/b.c '#include "nowhere/a.h"'

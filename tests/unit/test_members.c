@@ -455,7 +455,7 @@ close_coordinator(struct process *p)
 {
     is_excluded |= has_odd_results(p) != has_odd_results(rig.process[0]) ||
                    p->agent.holds_result || p->agent.has_ended ||
-                   !rig.co->slot[p->rank].lockstep->is_member;
+                   !lockstep_is_member(&rig.co->slot[p->rank]);
     p->agent.away_ns = rig.now_ns + outage_ns +
                        (int64_t)rng_below(&rig.rng, (uint64_t)returns_ns);
     if (p->agent.conn)

@@ -183,7 +183,7 @@ begin(unsigned deaf_ranks, unsigned mute_ranks)
     EACH_SLOT (w, &co) {
         w->conn = (struct conn *)w;
         w->address = coordinator_get_address(&co, w->conn);
-        w->lockstep->is_member = true;
+        w->lockstep->membership = MEMBER_ACTIVE;
         survey_on_attach(w);
     }
     deliver();
@@ -232,11 +232,11 @@ test_changes(void)
        "that is one break, and nobody waits");
     pass(3);
     map_is(all, "they connect again");
-    slot[0].lockstep->is_member = false;
+    lockstep[0].membership = MEMBER_OUTSIDE;
     ok(survey_is_connecting(&co), "the sums wait for a new head");
     deliver();
     map_is("1@100 23@100-1 4@10-1-2 5@100-1-2-4", "it has its host's rate");
-    slot[0].lockstep->is_member = true;
+    lockstep[0].membership = MEMBER_ACTIVE;
     ok(!survey_is_connecting(&co), "a head that returns has its connections");
     slot[2].has_link = true;
     pass(1);
@@ -253,8 +253,8 @@ test_firewalls(void)
     pass(1000);
     ok(n_dials >= 5 && n_dials <= 5 * 9, "the pauses grow: %u tries", n_dials);
     slot[0].conn = NULL;
-    slot[0].lockstep->is_member = slot[2].lockstep->is_member =
-        slot[3].lockstep->is_member = false;
+    lockstep[0].membership = lockstep[2].membership = lockstep[3].membership =
+        MEMBER_OUTSIDE;
     ok(!survey_is_connecting(&co), "a new head waits at no known firewall");
     deliver();
 }
@@ -335,13 +335,11 @@ test_renewal(void)
     renew(SURVEY_ALL);
     ok(is_map_right() && !survey_is_renewing(&co),
        "a cable and a path have become slower");
-    slot[2].lockstep->is_member = false;
-    slot[2].lockstep->has_rested = true;
+    lockstep[2].membership = MEMBER_RESTING;
     pass(1);
     ok(!survey_renew(&co, SURVEY_BACK_FROM_REST),
        "a resting host is left alone");
-    slot[2].lockstep->is_member = true;
-    slot[2].lockstep->has_rested = false;
+    lockstep[2].membership = MEMBER_ACTIVE;
     rate[2] = rate[0];
     pass(1);
     renew(SURVEY_BACK_FROM_REST);

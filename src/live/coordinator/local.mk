@@ -67,6 +67,8 @@ libebsp_a_SOURCES += \
 	src/live/coordinator/lockstep/windows_scripted.c \
 	src/live/coordinator/lockstep/lead.c \
 	src/live/coordinator/lockstep/lockstep.h \
+	src/live/coordinator/lockstep/member_state.c \
+	src/live/coordinator/lockstep/member_state.h \
 	src/live/coordinator/lockstep/members.c \
 	src/live/coordinator/lockstep/needs.c \
 	src/live/coordinator/lockstep/newcomers.h \

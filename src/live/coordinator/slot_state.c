@@ -39,13 +39,14 @@ static const struct {
     [SLOT_STOPPING] = {"STOPPING", "leaving", 0, TO(ABSENT) | TO(EXPECTED)},
 };
 
-static void
-report_change(const struct worker_slot *w, enum slot_state to)
+void
+slot_report_change(const struct worker_slot *w, const char *from,
+                   const char *to)
 {
     struct err err = ERR_INIT;
 
     err_set(&err, ERR_BUG, "internal error: worker %u goes from %s to %s",
-            w->rank, states[w->state].name, states[to].name);
+            w->rank, from, to);
     log_warn(w->coordinator->c.log, "run", "%s; the run goes on", err.text);
     if (getenv("EBSP_TEST_STRICT"))
         coordinator_remember_failure(w->coordinator, &err);
@@ -55,7 +56,7 @@ void
 slot_set_state(struct worker_slot *w, enum slot_state to)
 {
     if (to != w->state && !(states[w->state].next & (1u << to)))
-        report_change(w, to);
+        slot_report_change(w, states[w->state].name, states[to].name);
     w->state = to;
 }
 

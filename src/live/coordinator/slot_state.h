@@ -37,6 +37,9 @@ enum slot_property {
  * all the same, with a warning, so that a gap in the table costs no run.  With
  * EBSP_TEST_STRICT in the environment, the run then ends with ERR_BUG. */
 void slot_set_state(struct worker_slot *w, enum slot_state to);
+/* Gives that warning, also for the state machine of an engine. */
+void slot_report_change(const struct worker_slot *w, const char *from,
+                        const char *to);
 bool slot_is(const struct worker_slot *w, enum slot_property property);
 /* Returns the word by which ebsp-ctl(1) shows the state. */
 const char *slot_show_state(const struct worker_slot *w);

@@ -236,7 +236,7 @@ referee_is_deserted(void)
         coordinator_count(co, SLOT_REMAINING) != 1 || co->lockstep->lacks_saver)
         return false;
     EACH_SLOT (w, co)
-        if (slot_is(w, SLOT_REMAINING) && w->conn && !w->lockstep->is_member)
+        if (slot_is(w, SLOT_REMAINING) && w->conn && !lockstep_is_member(w))
             return rig.process[w->rank]->agent.has_ended;
     return false;
 }
@@ -281,7 +281,7 @@ referee_check_members(void)
         must(w->conn && w->state == SLOT_READY &&
                  policy_host_knows(co->host, w->rank),
              "member %u does not take part", w->rank);
-        must(co->slot[co->lead].lockstep->is_member, "the lead is no member");
+        must(lockstep_is_member(&co->slot[co->lead]), "the lead is no member");
         must(w->lockstep->is_newcomer ||
                  !co->slot[co->lead].lockstep->is_newcomer,
              "a newcomer leads although worker %u was there from the start",

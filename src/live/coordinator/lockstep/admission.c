@@ -145,7 +145,7 @@ measure_if_due(struct worker_slot *w)
 {
     struct slot_newcomer *n = &w->lockstep->newcomer;
     int64_t now_ns = clock_now_ns();
-    bool is_stale = n->admission == ADMISSION_REFUSED &&
+    bool is_stale = w->lockstep->membership == MEMBER_REFUSED &&
                     now_ns - n->measured_ns > n->interval_ns;
 
     if (is_stale)
@@ -170,8 +170,8 @@ admission_count_step(struct coordinator *co)
     uint32_t n_members = lockstep_count_members(co);
 
     EACH_MEMBER (w, co)
-        if (w->lockstep->newcomer.is_on_probation) /* it is about to leave */
-            return;
+        if (w->lockstep->membership == MEMBER_ON_PROBATION)
+            return; /* it is about to leave */
     if (n_members != r->n_members)
         r->steps.n = 0;
     r->n_members = n_members;
@@ -239,8 +239,7 @@ lacks_room(const struct coordinator *co, const struct worker_slot *without)
     EACH_MEMBER (w, co) {
         uint32_t most = w->lockstep->rank.most;
 
-        if (w == without ||
-            w->lockstep->newcomer.admission == ADMISSION_REFUSED ||
+        if (w == without || w->lockstep->newcomer.is_doubted ||
             w->lockstep->rank.failed_size > 0)
             continue;
         room = (l->is_whole ? 0 : room) + most;
@@ -301,8 +300,6 @@ admission_put_off(struct worker_slot *w)
 {
     struct slot_lockstep *s = w->lockstep;
 
-    s->has_rested = true;
-    s->newcomer.admission = ADMISSION_REFUSED;
     s->newcomer.measured_ns = clock_now_ns();
     s->newcomer.interval_ns = FIRST_INTERVAL_NS;
     s->rank.rest_end_ns =
@@ -312,16 +309,15 @@ admission_put_off(struct worker_slot *w)
 
 /* ---- a worker that waits to enter ---------------------------------------- */
 
-static enum admission
+static enum membership
 refuse(struct worker_slot *w, double rate, const char *why)
 {
     struct slot_newcomer *n = &w->lockstep->newcomer;
     bool has_rested = w->lockstep->rank.pause_ns > 0;
     char shown[32];
 
-    w->lockstep->has_rested = true;
     if (n->interval_ns > 0)
-        return ADMISSION_REFUSED;
+        return MEMBER_REFUSED;
     /* After a rest the last measurement is old already. */
     n->interval_ns = FIRST_INTERVAL_NS;
     n->measured_ns -= has_rested ? n->interval_ns : 0;
@@ -329,7 +325,7 @@ refuse(struct worker_slot *w, double rate, const char *why)
              "worker %u (%s) cannot make the run faster over its link (%s), "
              "because %s: it rests, and its link is measured now and then",
              w->rank, w->host, routes_show_rate(shown, rate), why);
-    return ADMISSION_REFUSED;
+    return MEMBER_REFUSED;
 }
 
 /* Only a lead that has come late hands over to a newcomer (lead.c).  A worker
@@ -371,56 +367,6 @@ admission_blame_link(const struct worker_slot *w, char to[32])
            routes_show_rate(to, rate);
 }
 
-static enum admission
-compare(struct worker_slot *w, const struct price *p)
-{
-    const struct coordinator *co = w->coordinator;
-    double step_s = admission_time_step(co);
-    double entry_s = p->state_s + p->timing_s;
-    double caution = w->lockstep->newcomer.interval_ns > 0 ? HYSTERESIS : 1;
-    double saved_s = expect_steps_left(co) * (step_s - p->exchange_s);
-    char why[256], cost[32], use[32];
-
-    if (caution * p->exchange_s >= step_s)
-        str_printf(why, sizeof why,
-                   "the exchange would take %.3g s in each step, and the "
-                   "others need %.3g s for a whole step",
-                   p->exchange_s, step_s);
-    else if (entry_s > SHORT_TRY_S && caution * entry_s >= saved_s)
-        str_printf(
-            why, sizeof why,
-            "the state would take %s%s, and at most %s are left to save%s",
-            str_duration(cost, entry_s),
-            p->timing_s > SHORT_TRY_S ? " with the first exchanges" : "",
-            str_duration(use, saved_s),
-            count_steps_left(co) < 0
-                ? " if the run is half done (it can enter later, or sooner if "
-                  "ebsp.join gets epochs=)"
-                : "");
-    else
-        return ADMISSION_GRANTED;
-    return refuse(w, p->rate, why);
-}
-
-static enum admission
-decide(struct worker_slot *w)
-{
-    struct price p;
-
-    if (!may_be_refused(w))
-        return ADMISSION_GRANTED;
-    if (measure_if_due(w))
-        return w->lockstep->newcomer.admission;
-    p = get_price(w);
-    if (may_train_alone(w))
-        p.exchange_s = p.timing_s = 0;
-    if (p.state_s + p.timing_s + TRY_EXCHANGES * p.exchange_s < SHORT_TRY_S)
-        return ADMISSION_GRANTED;
-    if (w->coordinator->lockstep->newcomers.steps.n < KNOWN_STEPS)
-        return w->lockstep->newcomer.admission;
-    return compare(w, &p);
-}
-
 static bool
 is_pausing(const struct worker_slot *w)
 {
@@ -459,21 +405,79 @@ awaits_neighbours(const struct worker_slot *w)
     return false;
 }
 
+static enum membership
+grant(const struct worker_slot *w)
+{
+    bool rests = lockstep_is_resting(w);
+
+    if (!lockstep_is_granted(w) && awaits_neighbours(w))
+        return rests ? MEMBER_RESTING : w->lockstep->membership;
+    return rests ? MEMBER_GRANTED_AGAIN : MEMBER_GRANTED;
+}
+
+static enum membership
+compare(struct worker_slot *w, const struct price *p)
+{
+    const struct coordinator *co = w->coordinator;
+    double step_s = admission_time_step(co);
+    double entry_s = p->state_s + p->timing_s;
+    double caution = w->lockstep->newcomer.interval_ns > 0 ? HYSTERESIS : 1;
+    double saved_s = expect_steps_left(co) * (step_s - p->exchange_s);
+    char why[256], cost[32], use[32];
+
+    if (caution * p->exchange_s >= step_s)
+        str_printf(why, sizeof why,
+                   "the exchange would take %.3g s in each step, and the "
+                   "others need %.3g s for a whole step",
+                   p->exchange_s, step_s);
+    else if (entry_s > SHORT_TRY_S && caution * entry_s >= saved_s)
+        str_printf(
+            why, sizeof why,
+            "the state would take %s%s, and at most %s are left to save%s",
+            str_duration(cost, entry_s),
+            p->timing_s > SHORT_TRY_S ? " with the first exchanges" : "",
+            str_duration(use, saved_s),
+            count_steps_left(co) < 0
+                ? " if the run is half done (it can enter later, or sooner if "
+                  "ebsp.join gets epochs=)"
+                : "");
+    else
+        return grant(w);
+    return refuse(w, p->rate, why);
+}
+
+/* The worker keeps its state while its link or the members' step is unknown. */
+static enum membership
+decide(struct worker_slot *w)
+{
+    struct price p;
+
+    if (!may_be_refused(w))
+        return grant(w);
+    if (measure_if_due(w))
+        return w->lockstep->membership;
+    p = get_price(w);
+    if (may_train_alone(w))
+        p.exchange_s = p.timing_s = 0;
+    if (p.state_s + p.timing_s + TRY_EXCHANGES * p.exchange_s < SHORT_TRY_S)
+        return grant(w);
+    if (w->coordinator->lockstep->newcomers.steps.n < KNOWN_STEPS)
+        return w->lockstep->membership;
+    return compare(w, &p);
+}
+
 void
 admission_judge(struct worker_slot *w)
 {
     struct slot_newcomer *n = &w->lockstep->newcomer;
     uint64_t now = 1 + w->coordinator->lockstep->n_calls;
-    bool was_granted = n->admission == ADMISSION_GRANTED;
+    bool has_verdict =
+        lockstep_is_granted(w) || w->lockstep->membership == MEMBER_REFUSED;
 
-    if (is_pausing(w) ||
-        (n->judged_at == now && n->admission != ADMISSION_OPEN))
+    if (is_pausing(w) || (n->judged_at == now && has_verdict))
         return;
     n->judged_at = now;
-    n->admission = decide(w);
-    if (n->admission == ADMISSION_GRANTED && !was_granted &&
-        awaits_neighbours(w))
-        n->admission = ADMISSION_OPEN;
+    member_set_state(w, decide(w));
 }
 
 /* The policy learns from a push that it has to release newcomers at once. */
@@ -482,8 +486,7 @@ admission_allows(const struct worker_slot *w)
 {
     return program_is_proven(w->coordinator) && w->state != SLOT_STOPPING &&
            !is_pausing(w) &&
-           (w->lockstep->newcomer.admission == ADMISSION_GRANTED ||
-            admission_is_urgent(w->coordinator));
+           (lockstep_is_granted(w) || admission_is_urgent(w->coordinator));
 }
 
 /* ---- the first members --------------------------------------------------- */
@@ -523,19 +526,18 @@ admission_judge_first(struct coordinator *co, bool has_state)
         return;
     EACH_MEMBER (w, co)
         if (seems_hopeless(w, has_state)) {
-            w->lockstep->newcomer.admission = ADMISSION_REFUSED;
+            w->lockstep->newcomer.is_doubted = true;
             n++;
         }
     all_stay = 2 * n > lockstep_count_members(co) || admission_is_urgent(co);
     EACH_MEMBER (w, co) {
-        if (w->lockstep->newcomer.admission == ADMISSION_REFUSED && !all_stay) {
+        if (w->lockstep->newcomer.is_doubted && !all_stay) {
             log_warn(co->c.log, "run",
                      "the run begins without worker %u (%s), because its link "
                      "is slow; to train on that machine, make it worker 0",
                      w->rank, w->host);
-            w->lockstep->has_rested = true;
-            lockstep_dismiss(w, "it rests");
+            lockstep_dismiss(w, MEMBER_RESTING, "it rests");
         }
-        w->lockstep->newcomer.admission = ADMISSION_OPEN;
+        w->lockstep->newcomer.is_doubted = false;
     }
 }

@@ -19,11 +19,11 @@ get_lead(const struct coordinator *co)
 static bool
 is_complete(const struct coordinator *co)
 {
-    EACH_SLOT (w, co)
-        if (w->lockstep->is_member && !w->lockstep->has_called)
+    EACH_MEMBER (w, co)
+        if (!w->lockstep->has_called)
             return false;
     return co->state.phase == COORDINATOR_TRAINING &&
-           get_lead(co)->lockstep->is_member;
+           lockstep_is_member(get_lead(co));
 }
 
 /* ---- calls that differ --------------------------------------------------- */
@@ -76,7 +76,7 @@ refuse(struct worker_slot *w, const struct worker_slot *other)
 static void
 send_out(struct worker_slot *w, uint32_t flags, const char *why)
 {
-    lockstep_dismiss(w, why);
+    lockstep_dismiss(w, MEMBER_OUTSIDE, why);
     lockstep_answer(w, EBSP_RESULT_OUT | flags);
 }
 
@@ -129,7 +129,7 @@ is_leaving(const struct worker_slot *w)
 static bool
 is_refused_alone(const struct worker_slot *w)
 {
-    return w->is_hopeless && w->lockstep->is_member &&
+    return w->is_hopeless && lockstep_is_member(w) &&
            (w->lockstep->call.flags & EBSP_COLLECT_ONLY_SAVES) &&
            lockstep_count_members(w->coordinator) > 1;
 }
@@ -172,7 +172,7 @@ turn_down_optional_calls(struct coordinator *co)
     EACH_SLOT (w, co) {
         const struct msg_collect *m = &w->lockstep->call;
 
-        if (w->lockstep->is_member &&
+        if (lockstep_is_member(w) &&
             !(is_same_kind(m, lead) && agrees(m, lead))) {
             has_other = true;
             turn_down_if_optional(w);
@@ -180,9 +180,8 @@ turn_down_optional_calls(struct coordinator *co)
     }
     if (!has_other || !is_complete(co))
         return;
-    EACH_SLOT (w, co)
-        if (w->lockstep->is_member)
-            turn_down_if_optional(w);
+    EACH_MEMBER (w, co)
+        turn_down_if_optional(w);
 }
 
 /* Returns whether the call is still complete afterwards. */
@@ -192,7 +191,7 @@ settle_differences(struct coordinator *co)
     turn_down_optional_calls(co);
     send_out_leavers(co);
     EACH_SLOT (w, co)
-        if (is_complete(co) && w->lockstep->is_member &&
+        if (is_complete(co) && lockstep_is_member(w) &&
             !agrees(&w->lockstep->call, &get_lead(co)->lockstep->call))
             settle_difference(w, get_lead(co));
     return is_complete(co);
@@ -251,12 +250,12 @@ static void
 answer_members(struct coordinator *co, const struct result *r,
                const struct result *state)
 {
-    EACH_SLOT (w, co)
-        if (w->lockstep->is_member && w->lockstep->has_called && w->conn)
+    EACH_MEMBER (w, co)
+        if (w->lockstep->has_called && w->conn)
             lockstep_send(
                 w, w->lockstep->call.kind == EBSP_COLLECT_ENTER ? state : r);
-    EACH_SLOT (w, co)
-        if (w->lockstep->is_member && w->lockstep->has_called)
+    EACH_MEMBER (w, co)
+        if (w->lockstep->has_called)
             lockstep_end_call(w);
 }
 
@@ -305,7 +304,7 @@ complete_run(struct coordinator *co, struct result *r, struct result *state)
     state->flags |= EBSP_RESULT_OVER;
     EACH_SLOT (w, co)
         if (!co->state.hasty && state->blob && w->lockstep->has_called &&
-            !w->lockstep->is_member && parting_gives_state(w)) {
+            !lockstep_is_member(w) && parting_gives_state(w)) {
             slot_set_state(w, SLOT_STOPPING);
             lockstep_send(w, state);
             lockstep_end_call(w);
@@ -334,9 +333,8 @@ static void
 complete_without_saver(struct coordinator *co, struct blob *state)
 {
     lockstep_keep_state(co, state);
-    EACH_SLOT (w, co)
-        if (w->lockstep->is_member)
-            send_out(w, EBSP_RESULT_OVER, "its program has ended");
+    EACH_MEMBER (w, co)
+        send_out(w, EBSP_RESULT_OVER, "its program has ended");
 }
 
 /* The state serves a checkpoint, newcomers, and a successor of the lead. */
@@ -474,9 +472,8 @@ complete(struct coordinator *co)
     /* The members wait for a worker with room for so many samples. */
     uint64_t awaited = lead->kind == EBSP_COLLECT_PLAIN ? lead->total : 0;
 
-    EACH_SLOT (w, co)
-        if (w->lockstep->is_member &&
-            w->lockstep->call.uncut > co->lockstep->from)
+    EACH_MEMBER (w, co)
+        if (w->lockstep->call.uncut > co->lockstep->from)
             co->lockstep->from = w->lockstep->call.uncut;
     co->model->ledger.steps = lead->steps;
     co->lockstep->n_calls++;
@@ -511,11 +508,11 @@ will_take_state(const struct worker_slot *w, const struct worker_slot *lead,
                 bool is_final)
 {
     if (lead->lockstep->call.flags & EBSP_COLLECT_TO_ALL)
-        return w->lockstep->is_member;
+        return lockstep_is_member(w);
     if (is_final)
-        return w->lockstep->has_called && !w->lockstep->is_member &&
+        return w->lockstep->has_called && !lockstep_is_member(w) &&
                blobs_are_neighbours(w, lead);
-    return may_enter(w) || (w->lockstep->is_member &&
+    return may_enter(w) || (lockstep_is_member(w) &&
                             w == lockstep_find_successor(w->coordinator));
 }
 
@@ -534,7 +531,7 @@ static bool
 may_travel_behind(const struct coordinator *co)
 {
     EACH_SLOT (w, co)
-        if (w->lockstep->has_called && !w->lockstep->is_member &&
+        if (w->lockstep->has_called && !lockstep_is_member(w) &&
             !blobs_are_neighbours(w, get_lead(co)) && parting_is_state_quick(w))
             return false;
     return begins_next_training(co);
@@ -670,7 +667,7 @@ take_step(struct worker_slot *w)
 {
     turn_down_optional_calls(w->coordinator);
     send_out_leavers(w->coordinator);
-    if (w->lockstep->is_member)
+    if (lockstep_is_member(w))
         lockstep_push(w);
 }
 
@@ -695,8 +692,8 @@ lockstep_take_call(struct worker_slot *w)
         return;
     else if (s->call.kind == EBSP_COLLECT_ENTER)
         lockstep_ask_entry(w);
-    else if (!s->is_member && !s->held.may_return)
+    else if (!lockstep_is_member(w) && !lockstep_may_return(w))
         lockstep_answer(w, EBSP_RESULT_OUT);
-    else if (s->is_member && s->call.kind == EBSP_COLLECT_STEP)
+    else if (lockstep_is_member(w) && s->call.kind == EBSP_COLLECT_STEP)
         take_step(w);
 }

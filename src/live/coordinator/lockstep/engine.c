@@ -148,18 +148,10 @@ lockstep_check_joined(struct worker_slot *w, int64_t now_ns)
 void
 lockstep_forget(struct worker_slot *w)
 {
-    w->lockstep->goes_on = false;
-    lockstep_on_cut(w);
+    lockstep_on_gone(w);
     blobs_forget(w);
     w->lockstep->held = (struct slot_state_held){0};
-    w->lockstep->has_rested = false;
     program_forget(w);
-}
-
-bool
-lockstep_has_work(const struct worker_slot *w)
-{
-    return w->lockstep->is_member;
 }
 
 void
@@ -183,12 +175,6 @@ close_engine(struct coordinator *co)
     blobs_close(co);
 }
 
-static bool
-is_resting(const struct worker_slot *w)
-{
-    return w->lockstep->has_rested;
-}
-
 const struct engine_ops lockstep_engine = {
     LOCKSTEP_COMMON_OPS,
     .open = lockstep_open,
@@ -200,7 +186,7 @@ const struct engine_ops lockstep_engine = {
     .is_idle_until_ready = true,
     .check_finishing = program_check_finishing,
     .on_added = on_added,
-    .is_resting = is_resting,
+    .is_resting = lockstep_is_resting,
     .delays_removal = lockstep_delays_removal,
     .get_rejoin_limit = lockstep_get_rejoin_limit,
     .on_exit = program_on_exit,

@@ -18,7 +18,7 @@ has_chosen_otherwise(const struct worker_slot *w, const struct err *err)
 
     if (err->code != ERR_CONFIG)
         return false;
-    return w->lockstep->goes_on ||
+    return coordinator_is_past_first_training(co) ||
            (w->program->has_same_code && !w->seat &&
             co->program->dealer.queue && !co->c.job->program.is_ddp &&
             co->state.phase == COORDINATOR_STARTING);
@@ -75,9 +75,8 @@ lockstep_may_call(const struct worker_slot *w)
 static bool
 may_give_state(const struct worker_slot *w)
 {
-    const struct slot_state_held *h = &w->lockstep->held;
-
-    return w->rank == w->coordinator->lead || (h->may_return && h->was_lead);
+    return w->rank == w->coordinator->lead ||
+           (lockstep_may_return(w) && w->lockstep->held.was_lead);
 }
 
 int
@@ -127,7 +126,7 @@ fails_alone(const struct worker_slot *w)
 {
     const struct coordinator *co = w->coordinator;
 
-    return (w->lockstep->is_newcomer || !w->lockstep->is_member) && !w->seat &&
+    return (w->lockstep->is_newcomer || !lockstep_is_member(w)) && !w->seat &&
            w->rank != co->lead && lockstep_count_members(co) > 0;
 }
 
@@ -150,8 +149,8 @@ take_report(struct worker_slot *w, const struct msg_report *m)
     if (m->kind == MSG_REPORT_SIGNAL)
         lockstep_note_signal(w, m->samples);
     lockstep_judge_report(w->coordinator, m);
-    w->is_too_far |= m->kind == EBSP_REPORT_TOO_FAR && w->lockstep->is_member;
-    if (m->kind == EBSP_REPORT_TOO_FAR && w->lockstep->is_member &&
+    w->is_too_far |= m->kind == EBSP_REPORT_TOO_FAR && lockstep_is_member(w);
+    if (m->kind == EBSP_REPORT_TOO_FAR && lockstep_is_member(w) &&
         w->coordinator->lockstep->avoided)
         w->coordinator->lockstep->starts_again = true;
     program_take_report(w, m);
@@ -209,16 +208,17 @@ on_bye(struct worker_slot *w, const struct frame_head *h, const void *body,
     struct coordinator *co = w->coordinator;
     bool is_training = co->state.phase == COORDINATOR_TRAINING;
     bool is_signalled = is_training && lockstep_is_signalled(w);
-    bool has_led = is_training && w->lockstep->is_member && w->rank == co->lead;
-    bool had_state = w->lockstep->is_member || w->lockstep->held.may_return;
+    bool has_led = is_training && lockstep_is_member(w) && w->rank == co->lead;
+    bool had_state = lockstep_is_member(w) || lockstep_may_return(w);
     bool is_last_training = is_training && lockstep_is_between(co) &&
-                            w->lockstep->goes_on && w->rank == co->lead;
+                            lockstep_has_state(w) && w->rank == co->lead;
 
     if (slot_read_bye(w, h, body, err) != 0)
         return -1;
-    w->lockstep->goes_on = is_last_training; /* so that no other one leads */
-    lockstep_on_cut(w);
-    w->lockstep->held.may_return = false;
+    if (is_last_training) /* it stays the lead */
+        lockstep_on_cut(w);
+    else
+        lockstep_on_gone(w);
     coordinator_leave_policy(co, w, "its program has ended");
     coordinator_worker_left(co, w);
     if (is_signalled && lockstep_count_members(co) > 0) {

@@ -28,7 +28,8 @@ describe_step(const struct coordinator *co, int64_t since_ns, int64_t now_ns)
     for (uint32_t i = 0; i < co->n_slots; i++) {
         const struct slot_lockstep *s = co->slot[i].lockstep;
 
-        if (s->is_member && s->call.kind == EBSP_COLLECT_STEP) {
+        if (lockstep_is_member(&co->slot[i]) &&
+            s->call.kind == EBSP_COLLECT_STEP) {
             step.samples += s->call.samples;
             step.work += lockstep_count_work(&co->slot[i]);
         }
@@ -70,7 +71,8 @@ static double
 get_scripted_seconds(const struct worker_slot *w)
 {
     const struct slot_lockstep *s = w->lockstep;
-    bool has_stepped = s->is_member && s->call.kind == EBSP_COLLECT_STEP;
+    bool has_stepped =
+        lockstep_is_member(w) && s->call.kind == EBSP_COLLECT_STEP;
 
     return has_stepped ? scripted_get_share_seconds(w) : 0;
 }
@@ -113,7 +115,7 @@ count_step(struct coordinator *co, int64_t now_ns)
     for (struct worker_slot *w = co->slot; w < co->slot + co->n_slots; w++) {
         struct gain_part part;
 
-        if (!w->lockstep->is_member)
+        if (!lockstep_is_member(w))
             continue;
         part = describe_part(w, since_ns, now_ns);
         script_part(w, &step, &part);
@@ -134,7 +136,7 @@ lockstep_count_silence(struct coordinator *co)
         struct slot_lockstep *s = w->lockstep;
         int64_t heard_ns = w->conn ? conn_get_last_heard(w->conn) : now_ns;
 
-        if (!s->is_member || now_ns - heard_ns < OUTAGE_NS)
+        if (!lockstep_is_member(w) || now_ns - heard_ns < OUTAGE_NS)
             continue;
         if (s->silent_until_ns < heard_ns)
             s->silent_until_ns = heard_ns;
@@ -155,9 +157,8 @@ lockstep_count_gain(struct coordinator *co)
     uint32_t kind = co->slot[co->lead].lockstep->call.kind;
     int64_t now_ns = clock_now_ns();
 
-    for (struct worker_slot *w = co->slot; w < co->slot + co->n_slots; w++)
-        if (w->lockstep->is_member)
-            lockstep_count_wait(w, now_ns - w->lockstep->routes.moving_ns);
+    EACH_MEMBER (w, co)
+        lockstep_count_wait(w, now_ns - w->lockstep->routes.moving_ns);
     if (kind != EBSP_COLLECT_STEP && kind != EBSP_COLLECT_END)
         return;
     count_step(co, now_ns);

@@ -42,23 +42,16 @@ set_lead(const struct worker_slot *w)
     co->lockstep->is_lead_told = co->lockstep->may_hand_over = false;
 }
 
-static bool
-may_lead(const struct worker_slot *w)
-{
-    return lockstep_is_between(w->coordinator) ? w->lockstep->goes_on
-                                               : w->lockstep->is_member;
-}
-
 void
 lockstep_choose_lead(struct coordinator *co)
 {
     const struct worker_slot *lead = NULL;
 
-    if (may_lead(&co->slot[co->lead]) && co->lockstep->is_lead_told)
+    if (lockstep_has_state(&co->slot[co->lead]) && co->lockstep->is_lead_told)
         return;
     for (const struct worker_slot *w = co->slot; w < co->slot + co->n_slots;
          w++)
-        if (may_lead(w) && (!lead || comes_before(w, lead)))
+        if (lockstep_has_state(w) && (!lead || comes_before(w, lead)))
             lead = w;
     if (lead && lead->rank != co->lead)
         set_lead(lead);
@@ -112,7 +105,7 @@ lockstep_may_take_lead(const struct worker_slot *w)
     const struct coordinator *co = w->coordinator;
     const struct worker_slot *lead = &co->slot[co->lead];
 
-    return co->lockstep->may_hand_over && w != lead && w->lockstep->is_member &&
+    return co->lockstep->may_hand_over && w != lead && lockstep_is_member(w) &&
            knows_enough(w, lead) && writes_as_well(w, lead);
 }
 

@@ -22,6 +22,7 @@
  *   placement.c  the table of the placement; the end of a run
  *   frames.c     the frames of wire/msg_lockstep.h
  *   calls.c      completes a call, or deals with calls that differ
+ *   member_state.h  the states of a worker, and how they change
  *   members.c    workers that enter, rest or are lost
  *   newcomers.h  whether and when they enter, and how they end if they do not
  *   returns.c    members that come back with their state, when no other has it
@@ -48,6 +49,7 @@
 #include "core/sum/sum.h"
 #include "live/coordinator/gain/meter.h"
 #include "live/coordinator/lockstep/hiding.h"
+#include "live/coordinator/lockstep/member_state.h"
 #include "live/coordinator/lockstep/newcomers.h"
 #include "live/coordinator/lockstep/state/state.h"
 #include "live/coordinator/lockstep/trials.h"
@@ -60,7 +62,7 @@
 
 #define EACH_MEMBER(w, co)                                                     \
     EACH_SLOT (w, co)                                                          \
-        if ((w)->lockstep->is_member)
+        if (lockstep_is_member(w))
 
 /* Notes of programs, which live until the last frame with them is sent. */
 struct notes {
@@ -88,8 +90,7 @@ struct run_place {
 
 /* Where the state in a member's process is.  This outlives a connection. */
 struct slot_state_held {
-    bool may_return;        /* it was a member when it lost its connection */
-    bool was_lead;          /* at that moment */
+    bool was_lead;          /* when it lost its connection */
     struct run_place known; /* after the last result that it has surely got */
     struct run_place sent;  /* after the last result that it was sent */
     bool was_at_end; /* it was cut off as the lead, after its script's end */
@@ -98,12 +99,9 @@ struct slot_state_held {
 
 /* The state of the program that has a rank. */
 struct slot_lockstep {
-    bool is_member;
+    enum membership membership; /* only member_set_state changes it */
     uint64_t entry;   /* members that entered earlier have a lower one */
     bool is_newcomer; /* it has entered a run that was under way */
-    bool has_rested;  /* it has left to rest, and has not entered again */
-    bool goes_on;     /* it has got the end of the last training that ended */
-    bool has_only_final; /* it was no member then, and has got the state */
 
     bool has_called; /* it waits for the result of `call` */
     struct msg_collect call;
@@ -237,7 +235,7 @@ struct run_lockstep {
     .describe_joined = program_describe_joined, \
     .on_cut = lockstep_on_cut, \
     .forget = lockstep_forget, \
-    .has_work = lockstep_has_work, \
+    .has_work = lockstep_is_member, \
     .take = lockstep_take, \
     .sends_no_orders = true, \
     .describe_order = lockstep_describe_order, \
@@ -261,7 +259,6 @@ void lockstep_describe_start(const struct coordinator *co, struct events *e);
 bool lockstep_is_proven(const struct coordinator *co);
 void lockstep_check_joined(struct worker_slot *w, int64_t now_ns);
 void lockstep_forget(struct worker_slot *w);
-bool lockstep_has_work(const struct worker_slot *w);
 void lockstep_describe_order(const struct worker_slot *w, struct events *e);
 int lockstep_accept_push(struct worker_slot *w, struct err *err);
 
@@ -286,12 +283,18 @@ void lockstep_advance(struct coordinator *co);
 
 /* members.c */
 uint32_t lockstep_count_members(const struct coordinator *co);
+/* True if the worker waits in a call, and neither is a member nor may return.
+ */
+bool lockstep_asks_entry(const struct worker_slot *w);
 /* Has the worker asked to enter, and may it now? */
 bool lockstep_is_entering(const struct worker_slot *w);
 /* Makes it a member; the policy hears of it unless the run starts with it. */
 void lockstep_admit(struct worker_slot *w);
 /* Takes a member out of the calls and the policy; its process stays. */
-void lockstep_dismiss(struct worker_slot *w, const char *why);
+void lockstep_dismiss(struct worker_slot *w, enum membership to,
+                      const char *why);
+/* A worker that is no member has got the final state of a training. */
+void lockstep_carry_over(struct worker_slot *w);
 /* Lets the workers rest that were just admitted but are not wanted by the
  * policy, before they get any state. */
 void lockstep_turn_away(struct coordinator *co);
@@ -310,6 +313,8 @@ void lockstep_answer_behind(struct worker_slot *w);
  */
 void lockstep_answer_entries(struct coordinator *co);
 void lockstep_on_cut(struct worker_slot *w);
+/* Like lockstep_on_cut, for a process that will not come back. */
+void lockstep_on_gone(struct worker_slot *w);
 
 /* returns.c */
 /* These follow a worker's calls, its results, and the loss of its connection.
@@ -317,6 +322,8 @@ void lockstep_on_cut(struct worker_slot *w);
 void lockstep_note_call(struct worker_slot *w);
 void lockstep_note_result(struct worker_slot *w);
 void lockstep_note_cut(struct worker_slot *w);
+/* A worker that was cut off can from now on only enter as a newcomer. */
+void lockstep_end_return(struct worker_slot *w);
 /* True if no member is left, but a former one has a state to go on with. */
 bool lockstep_awaits_return(const struct coordinator *co);
 /* Answers the calls that are repeated after a lost connection, or makes their
@@ -458,6 +465,8 @@ int lockstep_join_notes(const struct coordinator *co, struct notes **all);
 void lockstep_send(struct worker_slot *w, const struct result *r);
 /* Sends the result that has waited until the worker has its state. */
 void lockstep_send_held(struct worker_slot *w);
+/* Takes that result back instead, so that the call stands again. */
+void lockstep_reopen_call(struct worker_slot *w);
 void lockstep_end_call(struct worker_slot *w);
 /* These send a result that has only flags, or the reason why the call fails,
  * and end the call. */

@@ -20,7 +20,7 @@ lockstep_count_members(const struct coordinator *co)
     uint32_t n = 0;
 
     for (uint32_t i = 0; i < co->n_slots; i++)
-        n += co->slot[i].lockstep->is_member;
+        n += lockstep_is_member(&co->slot[i]);
     return n;
 }
 
@@ -44,10 +44,10 @@ lockstep_excuse_silence(struct coordinator *co)
 /* ---- leaving ------------------------------------------------------------- */
 
 static void
-remove_member(struct worker_slot *w)
+remove_member(struct worker_slot *w, enum membership to)
 {
     windows_leave(w);
-    w->lockstep->is_member = false;
+    member_set_state(w, to);
     /* The survey counts no breaks of its connections from now on. */
     w->lockstep->routes.plan = 0;
     w->coordinator->lockstep->has_changed = true;
@@ -55,8 +55,8 @@ remove_member(struct worker_slot *w)
         lockstep_choose_lead(w->coordinator);
 }
 
-void
-lockstep_on_cut(struct worker_slot *w)
+static void
+disconnect(struct worker_slot *w, enum membership to)
 {
     windows_lose(w);
     lockstep_take_back(w);
@@ -65,7 +65,19 @@ lockstep_on_cut(struct worker_slot *w)
     blobs_on_cut(w);
     program_drop_model(w);
     lockstep_clear_slot(w);
-    remove_member(w);
+    remove_member(w, to);
+}
+
+void
+lockstep_on_cut(struct worker_slot *w)
+{
+    disconnect(w, member_get_state_after_cut(w));
+}
+
+void
+lockstep_on_gone(struct worker_slot *w)
+{
+    disconnect(w, MEMBER_NEW);
 }
 
 /* The store holds no push of lockstep, so this cannot fail. */
@@ -78,9 +90,9 @@ lockstep_free_absent(struct coordinator *co)
 }
 
 void
-lockstep_dismiss(struct worker_slot *w, const char *why)
+lockstep_dismiss(struct worker_slot *w, enum membership to, const char *why)
 {
-    remove_member(w);
+    remove_member(w, to);
     slot_set_state(w, SLOT_JOINED);
     coordinator_leave_policy(w->coordinator, w, why);
 }
@@ -140,9 +152,8 @@ begin_rest(struct worker_slot *w)
     log_line(w->coordinator->c.log, last_ns == 0 ? LOG_WARN : LOG_INFO, "run",
              "worker %u (%s) %s: it rests, and is tried again now and then",
              w->rank, w->host, explain_rest(w, why, sizeof why));
-    w->lockstep->has_rested = true;
     w->lockstep->rests = false; /* the policy decides anew when it returns */
-    lockstep_dismiss(w, "it rests");
+    lockstep_dismiss(w, MEMBER_RESTING, "it rests");
     /* No new process could begin this training again if the lead is lost. */
     if (coordinator_is_past_first_training(w->coordinator) &&
         !lockstep_find_checkpoint(w->coordinator))
@@ -152,9 +163,9 @@ begin_rest(struct worker_slot *w)
 void
 lockstep_turn_away(struct coordinator *co)
 {
-    for (struct worker_slot *w = co->slot; w < co->slot + co->n_slots; w++)
-        if (w->lockstep->is_member && w->lockstep->rests &&
-            w->rank != co->lead && w->lockstep->call.kind == EBSP_COLLECT_ENTER)
+    EACH_MEMBER (w, co)
+        if (w->lockstep->rests && w->rank != co->lead &&
+            w->lockstep->call.kind == EBSP_COLLECT_ENTER)
             begin_rest(w);
 }
 
@@ -162,7 +173,7 @@ void
 lockstep_recall(struct coordinator *co)
 {
     for (struct worker_slot *w = co->slot; w < co->slot + co->n_slots; w++) {
-        if (w->lockstep->is_member || w->lockstep->rank.rest_end_ns == 0)
+        if (lockstep_is_member(w) || w->lockstep->rank.rest_end_ns == 0)
             continue;
         w->lockstep->rank.pause_ns = w->lockstep->rank.rest_end_ns = 0;
         log_warn(co->c.log, "run",
@@ -174,12 +185,17 @@ lockstep_recall(struct coordinator *co)
 /* ---- entering ------------------------------------------------------------ */
 
 bool
+lockstep_asks_entry(const struct worker_slot *w)
+{
+    return w->lockstep->has_called && !lockstep_is_member(w) &&
+           !lockstep_may_return(w);
+}
+
+bool
 lockstep_is_entering(const struct worker_slot *w)
 {
-    const struct slot_lockstep *s = w->lockstep;
-
-    return s->has_called && !s->is_member && !s->held.may_return &&
-           admission_allows(w) && !preparation_only_asks(w);
+    return lockstep_asks_entry(w) && admission_allows(w) &&
+           !preparation_only_asks(w);
 }
 
 void
@@ -190,14 +206,20 @@ lockstep_admit(struct worker_slot *w)
 
     s->entry = co->lockstep->n_entries++;
     s->is_newcomer = w->state != SLOT_READY;
-    s->is_member = true;
-    s->has_rested = s->has_only_final = false;
-    s->newcomer = (struct slot_newcomer){.is_on_probation = true};
+    member_set_state(w, MEMBER_ON_PROBATION);
+    s->newcomer = (struct slot_newcomer){0};
     s->hiding = (struct hiding_member){0};
     s->waited_ns = s->rank.rest_end_ns = 0;
     lockstep_choose_lead(co);
     if (w->state != SLOT_READY)
         slot_become_ready(w);
+}
+
+void
+lockstep_carry_over(struct worker_slot *w)
+{
+    w->lockstep->is_newcomer = true;
+    member_set_state(w, MEMBER_GIVEN_FINAL);
 }
 
 static bool
@@ -220,12 +242,12 @@ lockstep_ask_entry(struct worker_slot *w)
     preparation_note_call(w);
     if (co->state.phase == COORDINATOR_STARTING)
         slot_become_ready(w);
-    else if (w->lockstep->is_member && w->rank == co->lead)
+    else if (lockstep_is_member(w) && w->rank == co->lead)
         lockstep_answer(w, 0); /* it has become the lead meanwhile */
-    else if (w->lockstep->is_member && w->lockstep->rests)
+    else if (lockstep_is_member(w) && w->lockstep->rests)
         begin_rest(w);
-    else if (w->lockstep->is_member)
-        lockstep_dismiss(w, "it enters again");
+    else if (lockstep_is_member(w))
+        lockstep_dismiss(w, MEMBER_OUTSIDE, "it enters again");
     else if (!is_behind(w) || lockstep_count_members(co) == 0)
         log_info(co->c.log, "run", "rank=%u waits to enter", w->rank);
 }
@@ -238,8 +260,10 @@ admit_first(struct coordinator *co, struct worker_slot *first)
 {
     co->lockstep->from = 0;
     co->lockstep->lacks_saver = false;
-    for (uint32_t i = 0; i < co->n_slots; i++)
-        co->slot[i].lockstep->held = (struct slot_state_held){0};
+    EACH_SLOT (w, co) {
+        lockstep_end_return(w);
+        w->lockstep->held = (struct slot_state_held){0};
+    }
     if (first->state != SLOT_READY) {
         lockstep_admit(first);
         return;
@@ -248,7 +272,7 @@ admit_first(struct coordinator *co, struct worker_slot *first)
         if (w->state == SLOT_READY && !w->lockstep->rests)
             lockstep_admit(w);
     for (struct worker_slot *w = first; w < co->slot + co->n_slots; w++)
-        if (w->state == SLOT_READY && !w->lockstep->is_member)
+        if (w->state == SLOT_READY && !lockstep_is_member(w))
             lockstep_admit(w);
 }
 
@@ -267,7 +291,7 @@ begin_with(struct coordinator *co, struct worker_slot *first,
     admission_judge_first(co, r.flags & EBSP_RESULT_STATE);
     co->lockstep->has_changed = true;
     for (struct worker_slot *w = first; w < co->slot + co->n_slots; w++)
-        if (w->lockstep->is_member && w->conn) {
+        if (lockstep_is_member(w) && w->conn) {
             lockstep_send(w, &r);
             lockstep_end_call(w);
         }
@@ -309,12 +333,11 @@ lockstep_answer_entries(struct coordinator *co)
         return;
     }
     EACH_SLOT (w, co) {
-        if (!w->lockstep->has_called || w->lockstep->is_member ||
-            w->lockstep->held.may_return)
+        if (!lockstep_asks_entry(w))
             continue;
         if (is_behind(w))
             lockstep_answer_behind(w);
-        else
+        else if (!lockstep_has_missed_training(w))
             admission_judge(w);
     }
 }

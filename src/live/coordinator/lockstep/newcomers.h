@@ -10,15 +10,8 @@
 #include "base/adaptive_timeout.h"
 #include "live/coordinator/ops.h"
 
-enum admission {
-    ADMISSION_OPEN, /* the link or the members' step is not known yet */
-    ADMISSION_GRANTED,
-    ADMISSION_REFUSED
-};
-
 /* This is cleared when the worker becomes a member. */
 struct slot_newcomer {
-    enum admission admission;
     uint64_t judged_at;   /* 1 + n_calls of the run at that time; 0: never */
     int64_t measured_ns;  /* when its link began to be measured; 0: not yet */
     int64_t interval_ns;  /* between two measurements; 0: it was not refused */
@@ -26,10 +19,11 @@ struct slot_newcomer {
     bool is_place_asked;  /* the lead has heard of its present call */
     uint64_t asked_steps; /* of the optimizer, when it made that call */
     double seen_state_s;  /* at the rate of a transfer that was given up */
+    bool is_doubted; /* while admission_judge_first runs: it may be dismissed */
 
-    bool is_on_probation; /* it is a member, and has made no step yet */
-    int64_t paid_ns;      /* when its state last came fast enough; 0: not yet */
-    double paid_bytes;    /* that were sent until then */
+    /* These are for its probation. */
+    int64_t paid_ns;   /* when its state last came fast enough; 0: not yet */
+    double paid_bytes; /* that were sent until then */
     int64_t flow_ns; /* when its first sum was seen to travel; 0: it was not */
     double hopeless_rate; /* of that sum, if it cannot pay; or 0 */
 };
@@ -69,7 +63,8 @@ double admission_judge_exchange(const struct worker_slot *w, double seconds);
 /* Writes the rate of a link on which an exchange takes seconds, and longer than
  * the lead computes.  Returns false for any other link. */
 bool admission_blame_link(const struct worker_slot *w, char to[32]);
-/* Keeps a worker out for a time, after which its link is measured again. */
+/* Sets the pause of a member that is about to be refused, after which its link
+ * is measured again. */
 void admission_put_off(struct worker_slot *w);
 
 /* probation.c */

@@ -28,7 +28,8 @@ has_script_ended_well(const struct coordinator *co)
 {
     const struct slot_lockstep *lead = co->slot[co->lead].lockstep;
 
-    return lead->is_member && lead->call.kind == EBSP_COLLECT_END &&
+    return lockstep_is_member(&co->slot[co->lead]) &&
+           lead->call.kind == EBSP_COLLECT_END &&
            !co->lockstep->stop.asked_ns && !*co->lockstep->stop.why &&
            !co->lockstep->lacks_saver;
 }
@@ -170,7 +171,7 @@ void
 lockstep_let_finish(struct coordinator *co)
 {
     for (struct worker_slot *w = co->slot; w < co->slot + co->n_slots; w++) {
-        bool has_model = w->lockstep->is_member || w->state == SLOT_STOPPING;
+        bool has_model = lockstep_is_member(w) || w->state == SLOT_STOPPING;
 
         if (!w->conn ||
             !(has_model || (w->has_sent_ready && !lockstep_is_between(co))))

@@ -50,8 +50,8 @@ preparation_count_step(struct coordinator *co)
     EACH_SLOT (w, co) {
         struct slot_lockstep *s = w->lockstep;
 
-        if (s->is_member || !s->has_called ||
-            s->call.kind != EBSP_COLLECT_ENTER || !admission_allows(w))
+        if (!lockstep_asks_entry(w) || s->call.kind != EBSP_COLLECT_ENTER ||
+            !admission_allows(w))
             continue;
         if (s->newcomer.is_place_asked || has_fallen_behind(w))
             lockstep_answer_behind(w);

@@ -32,7 +32,7 @@ let_go(struct worker_slot *w, const char *why)
                  : ": it rests, and is tried again later");
     admission_put_off(w);
     windows_lose(w);
-    lockstep_dismiss(w, "it rests");
+    lockstep_dismiss(w, MEMBER_REFUSED, "it rests");
 }
 
 /* ---- while its state travels --------------------------------------------- */
@@ -44,8 +44,7 @@ awaits_state(const struct worker_slot *w)
            w->lockstep->call.kind == EBSP_COLLECT_ENTER;
 }
 
-/* The workers of a machine wait for the same transfer.  Their results have not
- * left, so their calls still stand. */
+/* The workers of a machine wait for the same transfer. */
 static void
 end_transfer(const struct worker_slot *receiver, double state_s)
 {
@@ -55,8 +54,7 @@ end_transfer(const struct worker_slot *receiver, double state_s)
         if (!awaits_state(w) || !blobs_are_neighbours(w, receiver) ||
             !admission_may_let_go(w))
             continue;
-        w->lockstep->blobs.offer.holds_result = false;
-        w->lockstep->has_called = true;
+        lockstep_reopen_call(w);
         w->lockstep->newcomer.seen_state_s = state_s;
         let_go(w, co->lockstep->stop.asked_ns
                       ? "the run stops before its state has arrived"
@@ -134,7 +132,7 @@ static bool
 brings_slowest_link(const struct worker_slot *w)
 {
     EACH_MEMBER (other, w->coordinator)
-        if (!other->lockstep->newcomer.is_on_probation &&
+        if (other->lockstep->membership == MEMBER_ACTIVE &&
             blobs_are_neighbours(w, other))
             return false;
     return routes_find_bottleneck(w) == w;
@@ -167,12 +165,13 @@ probation_count_step(struct coordinator *co)
         n->flow_ns = 0;
     }
     EACH_MEMBER (w, co) {
-        struct slot_newcomer *n = &w->lockstep->newcomer;
-
-        n->is_on_probation = n->hopeless_rate > 0 && admission_may_let_go(w);
-        co->lockstep->has_changed |= n->is_on_probation;
-        if (!n->is_on_probation)
+        if (w->lockstep->newcomer.hopeless_rate > 0 &&
+            admission_may_let_go(w)) {
+            co->lockstep->has_changed = true;
+        } else {
+            member_set_state(w, MEMBER_ACTIVE);
             w->lockstep->rank.n_let_go = 0;
+        }
     }
 }
 
@@ -200,7 +199,7 @@ probation_check(struct coordinator *co)
     EACH_MEMBER (w, co) {
         const struct slot_lockstep *s = w->lockstep;
 
-        if (!s->newcomer.is_on_probation || w->rank == co->lead)
+        if (s->membership != MEMBER_ON_PROBATION || w->rank == co->lead)
             continue;
         if (s->is_newcomer && !awaits_state(w))
             watch_sum(w, clock_now_ns());

@@ -4,24 +4,17 @@
 #include "live/coordinator/lockstep/lockstep.h"
 
 static bool
-has_state(const struct worker_slot *w)
-{
-    return lockstep_is_between(w->coordinator) ? w->lockstep->goes_on
-                                               : w->lockstep->is_member;
-}
-
-static bool
 has_only_state(const struct worker_slot *w)
 {
     const struct coordinator *co = w->coordinator;
 
     EACH_SLOT (other, co)
-        if (other != w && has_state(other))
+        if (other != w && lockstep_has_state(other))
             return false;
     if (lockstep_is_between(co))
-        return has_state(w);
+        return lockstep_has_state(w);
     return trained_model_count_unsaved(co->model) > 0 &&
-           (has_state(w) || w->lockstep->held.may_return ||
+           (lockstep_has_state(w) || lockstep_may_return(w) ||
             co->lockstep->state.upload[UPLOAD_OF_CHECKPOINT].giver == w);
 }
 
@@ -68,7 +61,7 @@ advance(struct worker_slot *w)
             keep(w, err.text);
     } else if (co->model->saved.n_failed > w->lockstep->rank.n_failed_saves) {
         keep(w, "its state could not be saved");
-    } else if (w->lockstep->is_member && !co->lockstep->state.paused_ns) {
+    } else if (lockstep_is_member(w) && !co->lockstep->state.paused_ns) {
         trained_model_save_checkpoint(co->model, false);
     }
 }

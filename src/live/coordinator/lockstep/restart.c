@@ -10,15 +10,6 @@
 #define SHORT_S 1.0 /* such a transfer is as good as none */
 #define SOONER  1.5 /* a worker overtakes if it is so many times as quick */
 
-static bool
-is_waiting(const struct worker_slot *w)
-{
-    const struct slot_lockstep *s = w->lockstep;
-
-    return s->has_called && !s->is_member && !s->held.may_return &&
-           w->state != SLOT_STOPPING;
-}
-
 /* A script skips epochs while it rests, and cannot go back. */
 static bool
 is_past_checkpoint(const struct worker_slot *w)
@@ -50,7 +41,7 @@ restart_choose(const struct coordinator *co)
     struct worker_slot *best = NULL;
 
     EACH_SLOT (w, co)
-        if (is_waiting(w) &&
+        if (lockstep_asks_entry(w) && w->state != SLOT_STOPPING &&
             (!best ||
              (best->state != SLOT_READY &&
               is_better(w, best, admission_time_checkpoint(best) - SHORT_S))))
@@ -87,8 +78,7 @@ restart_get_awaited(const struct coordinator *co)
     return state;
 }
 
-/* The members' results have not left, so their calls still stand.  Bytes
- * that are sent may still be in a queue, so some time is always left. */
+/* Bytes that are sent may still be in a queue, so some time is always left. */
 bool
 restart_overtakes(const struct worker_slot *w)
 {
@@ -108,13 +98,10 @@ restart_overtakes(const struct worker_slot *w)
              "worker %u (%s) has the checkpoint",
              w->rank, w->host, lead->rank, lead->host);
     EACH_MEMBER (member, co) {
-        struct slot_lockstep *s = member->lockstep;
-
         if (blobs_are_neighbours(member, lead))
-            s->newcomer.seen_state_s = whole_s;
-        member->lockstep->blobs.offer.holds_result = false;
-        s->has_called = s->has_rested = true;
-        lockstep_dismiss(member, "it rests");
+            member->lockstep->newcomer.seen_state_s = whole_s;
+        lockstep_reopen_call(member);
+        lockstep_dismiss(member, MEMBER_RESTING, "it rests");
     }
     return true;
 }

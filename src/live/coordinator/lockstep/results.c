@@ -45,7 +45,7 @@ notes_unref(struct notes *x)
 static struct notes *
 get_note(const struct worker_slot *w)
 {
-    return w->lockstep->is_member ? w->lockstep->note : NULL;
+    return lockstep_is_member(w) ? w->lockstep->note : NULL;
 }
 
 int
@@ -87,7 +87,7 @@ put_members(const struct coordinator *co, const struct result *r, uint32_t n,
         const struct slot_lockstep *s = w->lockstep;
         struct msg_member m;
 
-        if (!s->is_member)
+        if (!lockstep_is_member(w))
             continue;
         m = (struct msg_member){
             .rank = w->rank,
@@ -192,7 +192,7 @@ lockstep_send(struct worker_slot *w, const struct result *r)
     if (r->blob) {
         offer_make(w, r->blob);
         w->lockstep->blobs.offer.holds_result = true;
-    } else if (co->lockstep->state.paused_ns && w->lockstep->is_member) {
+    } else if (co->lockstep->state.paused_ns && lockstep_is_member(w)) {
         w->lockstep->paused_ns = clock_now_ns();
     } else {
         lockstep_send_held(w);
@@ -200,6 +200,13 @@ lockstep_send(struct worker_slot *w, const struct result *r)
 }
 
 /* ---- the end of a call --------------------------------------------------- */
+
+void
+lockstep_reopen_call(struct worker_slot *w)
+{
+    w->lockstep->blobs.offer.holds_result = false;
+    w->lockstep->has_called = true;
+}
 
 /* The policy times a worker from its release, so the waits in calls other than
  * STEP have to be taken out. */
@@ -251,12 +258,9 @@ lockstep_clear_slot(struct worker_slot *w)
     notes_unref(s->note);
     notes_unref(s->result_notes);
     buf_release(&s->result);
-    *s = (struct slot_lockstep){.is_member = s->is_member,
+    *s = (struct slot_lockstep){.membership = s->membership,
                                 .entry = s->entry,
                                 .is_newcomer = s->is_newcomer,
-                                .has_rested = s->has_rested,
-                                .goes_on = s->goes_on,
-                                .has_only_final = s->has_only_final,
                                 .signal = s->signal,
                                 .held = s->held,
                                 .present = s->present,

@@ -35,7 +35,7 @@ lockstep_note_call(struct worker_slot *w)
     if (is_odd(w) != h->was_odd)
         h->known = h->sent;
     if (w->lockstep->call.kind == EBSP_COLLECT_ENTER)
-        h->may_return = false;
+        lockstep_end_return(w);
 }
 
 void
@@ -54,9 +54,8 @@ lockstep_note_cut(struct worker_slot *w)
 {
     const struct coordinator *co = w->coordinator;
 
-    if (!w->lockstep->is_member || co->lockstep->keeps_members)
+    if (!lockstep_is_member(w))
         return;
-    w->lockstep->held.may_return = true;
     w->lockstep->held.was_lead = w->rank == co->lead;
     w->lockstep->held.was_at_end =
         w->rank == co->lead && w->lockstep->call.kind == EBSP_COLLECT_END &&
@@ -64,10 +63,17 @@ lockstep_note_cut(struct worker_slot *w)
           (EBSP_COLLECT_AGAIN | EBSP_COLLECT_UNSAVED));
 }
 
+void
+lockstep_end_return(struct worker_slot *w)
+{
+    if (lockstep_may_return(w))
+        member_set_state(w, MEMBER_OUTSIDE);
+}
+
 static bool
 has_returned(const struct worker_slot *w)
 {
-    return w->lockstep->held.may_return && w->lockstep->has_called;
+    return lockstep_may_return(w) && w->lockstep->has_called;
 }
 
 /* Is the worker's state at least as new as the last checkpoint? */
@@ -78,7 +84,7 @@ is_of_use(const struct worker_slot *w)
     const struct trained_model *m = w->coordinator->model;
     uint64_t samples = has_returned(w) ? h->known.samples : h->sent.samples;
 
-    return h->may_return &&
+    return lockstep_may_return(w) &&
            samples + trained_model_count_unsaved(m) >= m->ledger.samples;
 }
 
@@ -99,7 +105,7 @@ has_nothing_to_give(const struct worker_slot *w)
 {
     const struct coordinator *co = w->coordinator;
 
-    return w->lockstep->held.may_return && w->lockstep->held.was_at_end &&
+    return lockstep_may_return(w) && w->lockstep->held.was_at_end &&
            co->lockstep->lacks_saver &&
            trained_model_count_unsaved(co->model) == 0;
 }
@@ -151,7 +157,7 @@ waits_for_more(const struct worker_slot *best)
         const struct slot_state_held *h = &w->lockstep->held;
         bool is_further = h->known.samples > best->lockstep->held.known.samples;
 
-        if (h->may_return && !has_returned(w) &&
+        if (lockstep_may_return(w) && !has_returned(w) &&
             ((is_further && !w->silence.is_kept) ||
              (h->sent.n_calls >= n_calls && (is_early || w->conn))))
             return true;
@@ -162,9 +168,8 @@ waits_for_more(const struct worker_slot *best)
 static void
 readmit(struct worker_slot *w)
 {
-    w->lockstep->held.may_return = false;
     w->lockstep->held.sent = w->lockstep->held.known;
-    w->lockstep->is_member = true;
+    member_set_state(w, MEMBER_ACTIVE);
     slot_become_ready(w);
 }
 
@@ -202,7 +207,7 @@ go_on_from(struct coordinator *co, struct run_place place)
     /* A worker that is still away may have taken steps that are undone now. */
     EACH_SLOT (w, co)
         if (!has_returned(w) && w->lockstep->held.sent.n_calls > place.n_calls)
-            w->lockstep->held.may_return = false;
+            lockstep_end_return(w);
     if (undone > 0)
         str_printf(rest, sizeof rest, "%llu samples are computed again",
                    (unsigned long long)undone);
@@ -210,9 +215,8 @@ go_on_from(struct coordinator *co, struct run_place place)
              "worker %u (%s) is back, and the run goes on with its state: %s",
              co->lead, co->slot[co->lead].host, rest);
     co->lockstep->from = 0;
-    EACH_SLOT (w, co)
-        if (w->lockstep->is_member &&
-            w->lockstep->call.kind == EBSP_COLLECT_STEP)
+    EACH_MEMBER (w, co)
+        if (w->lockstep->call.kind == EBSP_COLLECT_STEP)
             lockstep_push(w);
 }
 
@@ -275,7 +279,7 @@ lockstep_answer_returns(struct coordinator *co)
     co->lockstep->has_told_wait = false;
     EACH_SLOT (w, co)
         if (has_returned(w) && !may_others_follow(w)) {
-            w->lockstep->held.may_return = false;
+            lockstep_end_return(w);
             lockstep_answer(w, EBSP_RESULT_OUT);
         }
 }

@@ -146,7 +146,7 @@ lockstep_describe_push(const struct worker_slot *w, struct events *e)
 double
 lockstep_get_last_share(const struct worker_slot *w)
 {
-    return w->lockstep->is_member && w->push_msg.n_steps > 0
+    return lockstep_is_member(w) && w->push_msg.n_steps > 0
                ? w->lockstep->last_share
                : NAN;
 }
@@ -207,7 +207,7 @@ has_missed_round(const struct worker_slot *w)
         return false;
     for (const struct worker_slot *v = co->slot; v < co->slot + co->n_slots;
          v++)
-        if (v != w && v->lockstep->is_member && v->lockstep->has_called &&
+        if (v != w && lockstep_is_member(v) && v->lockstep->has_called &&
             v->lockstep->call.kind == EBSP_COLLECT_STEP &&
             policy_host_get_state(co->host, v->rank) == POLICY_HOST_RUNNING)
             return true;
@@ -326,7 +326,7 @@ tell_if_indivisible(struct coordinator *co)
     l->has_accumulated |= accumulates(co);
     for (const struct worker_slot *w = co->slot; w < co->slot + co->n_slots;
          w++)
-        has_idle |= w->lockstep->is_member && w->lockstep->call.samples == 0;
+        has_idle |= lockstep_is_member(w) && w->lockstep->call.samples == 0;
     if (!l->has_told_indivisible && has_idle && lead->sums.iterations > 1 &&
         !l->has_accumulated && l->total < 2 * (least > 0 ? least : 1)) {
         l->has_told_indivisible = true;
@@ -351,7 +351,7 @@ lockstep_check_step(struct coordinator *co)
     tell_if_indivisible(co);
     for (const struct worker_slot *w = co->slot; w < co->slot + co->n_slots;
          w++) {
-        if (!w->lockstep->is_member)
+        if (!lockstep_is_member(w))
             continue;
         check_evaluation(w);
         if (policy_host_get_state(co->host, w->rank) != POLICY_HOST_RUNNING)
@@ -412,7 +412,7 @@ lockstep_get_sync(const struct coordinator *co)
          w++) {
         const struct msg_sync *own = &w->lockstep->sync;
 
-        if (!w->lockstep->is_member)
+        if (!lockstep_is_member(w))
             continue;
         if (own->steps > sync.steps)
             sync.steps = own->steps;
@@ -435,7 +435,7 @@ count_shared(const struct coordinator *co)
         return co->lockstep->total;
     for (const struct worker_slot *w = co->slot; w < co->slot + co->n_slots;
          w++)
-        n += w->lockstep->is_member ? w->lockstep->share : 0;
+        n += lockstep_is_member(w) ? w->lockstep->share : 0;
     return n;
 }
 

@@ -20,7 +20,7 @@ lockstep_note_signal(struct worker_slot *w, uint64_t number)
     log_info(co->c.log, "run", "rank=%u gets signal %d", w->rank, (int)number);
     w->lockstep->signal.number = (int)number;
     w->lockstep->signal.epoch = co->lockstep->last_step.epoch;
-    if (w->lockstep->is_member)
+    if (lockstep_is_member(w))
         trained_model_save_timed(co->model);
 }
 
@@ -30,7 +30,7 @@ lockstep_is_signalled(const struct worker_slot *w)
 {
     const struct slot_lockstep *s = w->lockstep;
 
-    return s->is_member && s->signal.number != 0 &&
+    return lockstep_is_member(w) && s->signal.number != 0 &&
            w->coordinator->lockstep->last_step.epoch <= s->signal.epoch + 1;
 }
 

@@ -55,7 +55,7 @@ list_terms(const struct coordinator *co, struct sum_term *term)
          w++) {
         const struct msg_collect *m = &w->lockstep->call;
 
-        if (w->lockstep->is_member && m->weight > 0)
+        if (lockstep_is_member(w) && m->weight > 0)
             term[n++] =
                 (struct sum_term){w->push, m->present, m->factor, m->weight};
     }

@@ -34,7 +34,21 @@ bool
 lockstep_has_missed_training(const struct worker_slot *w)
 {
     return coordinator_is_past_first_training(w->coordinator) &&
-           !w->lockstep->goes_on;
+           w->lockstep->membership == MEMBER_NEW;
+}
+
+/* True if the worker's process has got the end of the last training. */
+static bool
+goes_on(const struct worker_slot *w)
+{
+    return coordinator_is_past_first_training(w->coordinator) &&
+           w->lockstep->membership != MEMBER_NEW;
+}
+
+static bool
+has_only_final(const struct worker_slot *w)
+{
+    return w->lockstep->membership == MEMBER_GIVEN_FINAL;
 }
 
 void
@@ -56,7 +70,7 @@ is_overdue(const struct coordinator *co, int64_t since_ns)
     int64_t idle_ns = deadline_get_elapsed(co, since_ns, now_ns);
 
     EACH_SLOT (w, co)
-        if (w->lockstep->goes_on && !w->seat)
+        if (goes_on(w) && !w->seat)
             idle_ns = clamp_ns(waits_get_idle(w, since_ns, now_ns), idle_ns);
     return (double)idle_ns > co->c.job->program.join_limit * NS_PER_S;
 }
@@ -71,7 +85,7 @@ lockstep_awaits_resting(const struct coordinator *co)
     if (!lockstep_ends_training(&lead->call) || co->lockstep->stop.asked_ns)
         return false;
     EACH_SLOT (w, co)
-        if ((w->lockstep->has_rested || w->lockstep->newcomer.is_preparing) &&
+        if ((lockstep_is_resting(w) || w->lockstep->newcomer.is_preparing) &&
             w->conn && !w->lockstep->has_called &&
             parting_awaits(w, lead->called_ns))
             return !is_overdue(co, lead->called_ns);
@@ -86,14 +100,15 @@ answer_all(struct coordinator *co, struct result *state)
 
     state->flags |= r.flags;
     EACH_SLOT (w, co) {
-        struct slot_lockstep *s = w->lockstep;
-
-        s->goes_on = s->has_called &&
-                     (s->is_member || (state->blob && parting_gives_state(w)));
-        s->has_only_final = s->goes_on && !s->is_member;
-        s->is_newcomer |= !s->is_member;
-        if (s->goes_on)
-            lockstep_send(w, s->is_member ? &r : state);
+        if (lockstep_is_member(w)) {
+            lockstep_send(w, &r);
+        } else if (w->lockstep->has_called && state->blob &&
+                   parting_gives_state(w)) {
+            lockstep_carry_over(w);
+            lockstep_send(w, state);
+        } else {
+            member_set_state(w, MEMBER_NEW);
+        }
     }
 }
 
@@ -104,10 +119,10 @@ static void
 end_membership(struct worker_slot *w, bool is_in_step)
 {
     if (!is_in_step || program_is_proven(w->coordinator)) {
-        lockstep_dismiss(w, "its training has ended");
+        lockstep_dismiss(w, MEMBER_BETWEEN, "its training has ended");
         return;
     }
-    w->lockstep->is_member = false;
+    member_set_state(w, MEMBER_BETWEEN);
     slot_set_state(w, SLOT_JOINED);
 }
 
@@ -122,10 +137,9 @@ lockstep_end_training(struct coordinator *co, struct result *state)
     co->lockstep->awaited_ns = 0;
     co->lockstep->lacks_saver = false;
     EACH_SLOT (w, co) {
-        w->lockstep->held.may_return = w->lockstep->has_rested = false;
-        if (w->lockstep->goes_on)
+        if (goes_on(w))
             lockstep_end_call(w);
-        if (w->lockstep->is_member)
+        if (lockstep_is_member(w))
             end_membership(w, !state->blob);
     }
 }
@@ -159,7 +173,7 @@ has_arrived(const struct worker_slot *w)
 static bool
 is_expected(const struct worker_slot *w)
 {
-    return w->lockstep->goes_on && slot_is(w, SLOT_REMAINING);
+    return goes_on(w) && slot_is(w, SLOT_REMAINING);
 }
 
 /* The lead may take as long as it likes, unless its host is silent. */
@@ -178,7 +192,7 @@ have_all_arrived(struct coordinator *co)
         l->awaited_ns = clock_now_ns();
     EACH_SLOT (w, co)
         if (is_expected(w) && !has_arrived(w) &&
-            (!w->lockstep->has_only_final || parting_awaits(w, l->awaited_ns)))
+            (!has_only_final(w) || parting_awaits(w, l->awaited_ns)))
             return is_overdue(co, l->awaited_ns);
     return true;
 }
@@ -188,16 +202,16 @@ static void
 remove_missing(struct coordinator *co)
 {
     EACH_SLOT (w, co) {
-        if (w->lockstep->goes_on && !has_arrived(w))
+        if (goes_on(w) && !has_arrived(w))
             coordinator_worker_dismiss(
                 co, w,
-                w->lockstep->has_only_final
+                has_only_final(w)
                     ? "it has rested, and is late for the next training"
                     : "it has not come to the next training; "
                       "--join-limit gives it more time");
-        else if (!w->lockstep->goes_on && slot_is(w, SLOT_IN_RUN))
+        else if (!goes_on(w) && slot_is(w, SLOT_IN_RUN))
             coordinator_worker_dismiss(co, w, MISSED);
-        if (!w->lockstep->goes_on)
+        if (!goes_on(w))
             slot_detach(w);
     }
     co->lockstep->awaited_ns = 0;
@@ -276,13 +290,12 @@ admit_all(struct coordinator *co)
         bool has_stayed =
             policy_host_get_state(co->host, w->rank) == POLICY_HOST_RUNNING;
 
-        if (!w->lockstep->goes_on ||
+        if (!goes_on(w) ||
             (w->rank != co->lead && !has_stayed && !program_is_proven(co)))
             continue;
         if (w->lockstep->call.uncut > l->from)
             l->from = w->lockstep->call.uncut;
-        w->lockstep->is_member = true;
-        w->lockstep->has_only_final = false;
+        member_set_state(w, MEMBER_ACTIVE);
         w->lockstep->newcomer = (struct slot_newcomer){0};
         w->lockstep->rank.rest_end_ns = 0;
         if (has_stayed)
@@ -290,6 +303,9 @@ admit_all(struct coordinator *co)
         else
             slot_become_ready(w);
     }
+    EACH_SLOT (w, co)
+        if (goes_on(w) && !lockstep_is_member(w))
+            member_set_state(w, MEMBER_OUTSIDE);
     l->stage = STAGE_TRAINING;
     l->newcomers = (struct run_newcomers){.began_ns = clock_now_ns()};
     l->n_calls++;

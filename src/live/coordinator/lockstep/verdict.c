@@ -69,7 +69,7 @@ is_cut(const struct coordinator *co)
          w++) {
         const struct msg_collect *m = &w->lockstep->call;
 
-        if (!w->lockstep->is_member || m->samples == 0 ||
+        if (!lockstep_is_member(w) || m->samples == 0 ||
             (m->flags & EBSP_COLLECT_WHOLE))
             continue;
         if (first > 0 && (!co->c.job->program.is_ddp || m->samples != first))

@@ -408,7 +408,7 @@ windows_on_passes(struct worker_slot *w, const struct frame_head *h,
     if (msg_get_passes(&m, body, h->body_len, err) != 0)
         return -1;
     count_round_trip(w, &m);
-    if (w->lockstep->is_member && co->state.phase == COORDINATOR_TRAINING &&
+    if (lockstep_is_member(w) && co->state.phase == COORDINATOR_TRAINING &&
         !is_open(co) && open_window(co, &m, err) != 0)
         return -1;
     if (is_of_open_window(w, &m)) {

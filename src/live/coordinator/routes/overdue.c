@@ -89,7 +89,7 @@ routes_find_bottleneck(const struct worker_slot *w)
     const struct worker_slot *slowest = w;
 
     EACH_SLOT (other, w->coordinator)
-        if (other->lockstep->is_member &&
+        if (lockstep_is_member(other) &&
             get_link_rate(other) < get_link_rate(slowest))
             slowest = other;
     return get_link_rate(slowest) < get_link_rate(w) / 2 ? slowest : w;

@@ -214,7 +214,7 @@ routes_on_repeat(struct worker_slot *w, const struct frame_head *h,
 
     if (msg_get_repeat(&round, body, h->body_len, err) != 0)
         return -1;
-    if (!s->is_member || s->has_called || round.id != r->stood.id ||
+    if (!lockstep_is_member(w) || s->has_called || round.id != r->stood.id ||
         round.id <= s->routes.confirmed)
         return 0;
     s->routes.confirmed = round.id;

@@ -51,7 +51,7 @@ survey_get_role(const struct worker_slot *w)
 {
     if (!survey_may_report(w) || !w->conn || w->has_link)
         return SURVEY_APART;
-    if (w->lockstep->is_member)
+    if (lockstep_is_member(w))
         return SURVEY_MEMBER;
     return w->state == SLOT_STOPPING ? SURVEY_APART : SURVEY_CANDIDATE;
 }
@@ -69,7 +69,7 @@ choose_heads(struct survey *s)
             x->host->head = w;
     }
     EACH_HOST (h, s)
-        h->has_rested |= h->head && h->head->lockstep->has_rested;
+        h->has_rested |= h->head && lockstep_is_resting(h->head);
 }
 
 static void

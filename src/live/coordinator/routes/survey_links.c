@@ -50,7 +50,7 @@ is_within_host(const struct survey *s, const struct survey_link *l)
 static bool
 joins_members(const struct survey_link *l)
 {
-    return l->acceptor->lockstep->is_member && l->dialler->lockstep->is_member;
+    return lockstep_is_member(l->acceptor) && lockstep_is_member(l->dialler);
 }
 
 static bool

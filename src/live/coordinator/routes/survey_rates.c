@@ -355,7 +355,7 @@ static bool
 is_in_scope(const struct survey_host *h, enum survey_scope scope)
 {
     return scope == SURVEY_ALL ||
-           (h->has_rested && h->head && h->head->lockstep->is_member);
+           (h->has_rested && h->head && lockstep_is_member(h->head));
 }
 
 static void

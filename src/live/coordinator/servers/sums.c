@@ -28,7 +28,7 @@ sum(struct coordinator *co, struct result *r)
          w++) {
         const struct msg_collect *call = &w->lockstep->call;
 
-        if (w->lockstep->is_member)
+        if (lockstep_is_member(w))
             msg_put_term(&terms,
                          &(struct msg_term){w->rank, msg_has_tensors(call),
                                             call->factor, call->weight});

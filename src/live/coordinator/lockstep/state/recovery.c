@@ -169,9 +169,9 @@ lockstep_take_back(const struct worker_slot *w)
     const struct slot_lockstep *s = w->lockstep;
     uint64_t samples = co->model->ledger.samples;
 
-    if (s->is_member && s->has_called && s->call.kind == EBSP_COLLECT_STEP &&
-        s->call.samples > 0 && s->call.samples <= samples &&
-        co->state.phase == COORDINATOR_TRAINING &&
+    if (lockstep_is_member(w) && s->has_called &&
+        s->call.kind == EBSP_COLLECT_STEP && s->call.samples > 0 &&
+        s->call.samples <= samples && co->state.phase == COORDINATOR_TRAINING &&
         !co->lockstep->keeps_members &&
         policy_host_get_state(co->host, w->rank) == POLICY_HOST_RUNNING)
         (void)set_samples(co, samples - s->call.samples);
@@ -181,7 +181,7 @@ static bool
 has_resting_worker(const struct coordinator *co)
 {
     EACH_SLOT (w, co)
-        if (w->lockstep->has_rested && w->conn)
+        if (lockstep_is_resting(w) && w->conn)
             return true;
     return false;
 }

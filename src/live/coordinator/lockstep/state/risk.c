@@ -23,7 +23,7 @@ probe_if_due(struct coordinator *co, double n_bytes, double interval)
     struct worker_slot *lead = &co->slot[co->lead];
 
     if (n_bytes < fmax(LEAST_BYTES, LEAST_RATE * interval) ||
-        !lead->lockstep->is_member || !program_is_proven(co) ||
+        !lockstep_is_member(lead) || !program_is_proven(co) ||
         blobs_is_at_home(lead) ||
         (s->risk.rank == co->lead && n_bytes < CLEARLY * s->risk.n_bytes))
         return;

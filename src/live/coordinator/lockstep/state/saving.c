@@ -275,7 +275,7 @@ saving_has_orphan(const struct coordinator *co)
 static bool
 holds_up_others(const struct worker_slot *giver)
 {
-    if (!giver->lockstep->is_member || giver->lockstep->has_called)
+    if (!lockstep_is_member(giver) || giver->lockstep->has_called)
         return false;
     EACH_MEMBER (w, giver->coordinator)
         if (w->lockstep->has_called &&
@@ -306,7 +306,7 @@ saving_dismiss_orphan(struct coordinator *co)
     if (!saving_has_orphan(co) || !holds_up_others(giver))
         return;
     windows_lose(giver);
-    lockstep_dismiss(giver, "its program has ended");
+    lockstep_dismiss(giver, MEMBER_OUTSIDE, "its program has ended");
     if (may_be_outdone(co))
         trained_model_save_timed(co->model);
 }

@@ -77,7 +77,7 @@ is_call_over(const struct upload *u)
 {
     const struct worker_slot *w = u->giver;
 
-    if (w->lockstep->held.may_return)
+    if (lockstep_may_return(w))
         return lockstep_count_members(w->coordinator) > 0;
     return !is_of_call(u, w);
 }
