@@ -85,11 +85,13 @@ libebsp_a_SOURCES += \
 	src/live/coordinator/lockstep/state/blobs.c \
 	src/live/coordinator/lockstep/state/offers.c \
 	src/live/coordinator/lockstep/state/recovery.c \
+	src/live/coordinator/lockstep/state/requests.c \
 	src/live/coordinator/lockstep/state/rescue.c \
 	src/live/coordinator/lockstep/state/risk.c \
 	src/live/coordinator/lockstep/state/saving.c \
 	src/live/coordinator/lockstep/state/state.h \
 	src/live/coordinator/lockstep/state/uploads.c \
+	src/live/coordinator/lockstep/state/waiting.c \
 	src/live/coordinator/lockstep/sum.c \
 	src/live/coordinator/lockstep/trainings.c \
 	src/live/coordinator/models/engine.c \

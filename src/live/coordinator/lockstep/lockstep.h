@@ -218,6 +218,13 @@ struct run_lockstep {
     struct slot_lockstep slot[]; /* the workers' slots point here */
 };
 
+/* The lead's call is the one that counts. */
+static inline const struct msg_collect *
+lockstep_get_lead_call(const struct coordinator *co)
+{
+    return &co->slot[co->lead].lockstep->call;
+}
+
 /* The entries of struct engine_ops that the engine of ddp/ has, too. */
 /* clang-format off */
 #define LOCKSTEP_COMMON_OPS \
@@ -288,11 +295,15 @@ uint32_t lockstep_count_members(const struct coordinator *co);
 bool lockstep_asks_entry(const struct worker_slot *w);
 /* Has the worker asked to enter, and may it now? */
 bool lockstep_is_entering(const struct worker_slot *w);
+/* Likewise, and the lead has come to the epoch at which the worker asks. */
+bool lockstep_may_enter(const struct worker_slot *w);
 /* Makes it a member; the policy hears of it unless the run starts with it. */
 void lockstep_admit(struct worker_slot *w);
 /* Takes a member out of the calls and the policy; its process stays. */
 void lockstep_dismiss(struct worker_slot *w, enum membership to,
                       const char *why);
+/* Dismisses a member, and answers its call with EBSP_RESULT_OUT and `flags`. */
+void lockstep_send_out(struct worker_slot *w, uint32_t flags, const char *why);
 /* A worker that is no member has got the final state of a training. */
 void lockstep_carry_over(struct worker_slot *w);
 /* Lets the workers rest that were just admitted but are not wanted by the
@@ -374,6 +385,10 @@ bool lockstep_is_signalled(const struct worker_slot *w);
 void lockstep_tell_of_signal(const struct worker_slot *w);
 /* Makes the worker's signal the reason why the run stops. */
 void lockstep_blame_signal(const struct worker_slot *w);
+bool lockstep_has_signalled_member(const struct coordinator *co);
+/* All members have come to their end.  A signal before it makes that a stop.
+ * Returns true if they have left an epoch for it, and the run has ended. */
+bool lockstep_stop_for_signal(struct coordinator *co);
 
 /* lead.c */
 /* Is called whenever the members have changed. */
@@ -472,6 +487,9 @@ void lockstep_end_call(struct worker_slot *w);
  * and end the call. */
 void lockstep_answer(struct worker_slot *w, uint32_t flags);
 void lockstep_refuse(struct worker_slot *w, const char *why);
+/* Sends `r` to all members and ends their calls.  Newcomers get `state`. */
+void lockstep_answer_members(struct coordinator *co, const struct result *r,
+                             const struct result *state);
 /* Forgets what was being sent, and the call. */
 void lockstep_clear_slot(struct worker_slot *w);
 

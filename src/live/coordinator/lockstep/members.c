@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Who the members are.  The workers of the start are members at once; later
- * ones wait until the members give their state (calls.c), or get that of a
- * checkpoint if no member is left and none comes back (returns.c). */
+ * ones wait until the members give their state (state/requests.c), or get that
+ * of a checkpoint if no member is left and none comes back (returns.c). */
 #include "base/clock.h"
 #include "base/str.h"
 #include "live/coordinator/lockstep/lockstep.h"
@@ -95,6 +95,13 @@ lockstep_dismiss(struct worker_slot *w, enum membership to, const char *why)
     remove_member(w, to);
     slot_set_state(w, SLOT_JOINED);
     coordinator_leave_policy(w->coordinator, w, why);
+}
+
+void
+lockstep_send_out(struct worker_slot *w, uint32_t flags, const char *why)
+{
+    lockstep_dismiss(w, MEMBER_OUTSIDE, why);
+    lockstep_answer(w, EBSP_RESULT_OUT | flags);
 }
 
 /* Returns of all workers over links like this one are to cost the run little.
@@ -196,6 +203,16 @@ lockstep_is_entering(const struct worker_slot *w)
 {
     return lockstep_asks_entry(w) && admission_allows(w) &&
            !preparation_only_asks(w);
+}
+
+bool
+lockstep_may_enter(const struct worker_slot *w)
+{
+    const struct msg_collect *m = &w->lockstep->call;
+
+    return lockstep_is_entering(w) &&
+           (!(m->flags & EBSP_COLLECT_IN_EPOCH) ||
+            m->epoch <= lockstep_get_lead_call(w->coordinator)->epoch);
 }
 
 void

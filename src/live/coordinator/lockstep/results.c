@@ -234,6 +234,19 @@ lockstep_answer(struct worker_slot *w, uint32_t flags)
 }
 
 void
+lockstep_answer_members(struct coordinator *co, const struct result *r,
+                        const struct result *state)
+{
+    EACH_MEMBER (w, co)
+        if (w->lockstep->has_called && w->conn)
+            lockstep_send(
+                w, w->lockstep->call.kind == EBSP_COLLECT_ENTER ? state : r);
+    EACH_MEMBER (w, co)
+        if (w->lockstep->has_called)
+            lockstep_end_call(w);
+}
+
+void
 lockstep_refuse(struct worker_slot *w, const char *why)
 {
     struct result r = {.flags = MSG_RESULT_REFUSED,

@@ -55,3 +55,29 @@ lockstep_blame_signal(const struct worker_slot *w)
                    "the program has ended after signal %d (%s)", number,
                    strsignal(number));
 }
+
+bool
+lockstep_has_signalled_member(const struct coordinator *co)
+{
+    EACH_SLOT (w, co)
+        if (lockstep_is_signalled(w))
+            return true;
+    return false;
+}
+
+/* A run that went on from the state of a broken-off epoch would skip the rest
+ * of it, so the checkpoint before the signal stands. */
+bool
+lockstep_stop_for_signal(struct coordinator *co)
+{
+    EACH_SLOT (w, co) {
+        if (!lockstep_is_signalled(w))
+            continue;
+        lockstep_blame_signal(w);
+        if (lockstep_get_lead_call(co)->epoch > co->lockstep->last_step.epoch)
+            return false;
+        lockstep_end_run(co);
+        return true;
+    }
+    return false;
+}

@@ -6,6 +6,8 @@
  * while the members train.  Any other call with a state is completed when the
  * loss of the lead can no longer strand a worker: the coordinator has the blob,
  * or all who need it have.  A result goes out when its worker has the blob.
+ *   requests.c  asks for a state, and completes the call that gives it
+ *   waiting.c   how long that call waits for its blob
  *   blobs.c     the frame BLOB, and what uploads and offers share
  *   uploads.c   blobs that come from the lead
  *   offers.c    blobs that go to workers
@@ -19,6 +21,7 @@
 #include "live/coordinator/ops.h"
 #include "net/io/blob/flow.h"
 
+struct msg_collect;
 struct snapshot;
 
 struct upload {
@@ -94,6 +97,18 @@ struct run_state {
         double told_s;
     } risk;
 };
+
+/* requests.c */
+/* Returns the flags with which a result asks for a state, or 0. */
+uint32_t request_get_flags(const struct coordinator *co);
+/* May the lead make this call without giving a state? */
+bool request_may_lack_state(const struct msg_collect *m);
+/* Completes a STATE or an END that all members have made. */
+void request_complete(struct coordinator *co);
+
+/* waiting.c */
+/* All members have called.  True while their call waits for a state. */
+bool request_awaits_state(struct coordinator *co);
 
 /* blobs.c */
 int blobs_place(struct worker_slot *w, const struct frame_head *h,
