@@ -56,6 +56,7 @@ libebsp_a_SOURCES += \
 	src/live/coordinator/control/read.c \
 	src/live/coordinator/control/status.c \
 	src/live/coordinator/lockstep/admission.c \
+	src/live/coordinator/lockstep/advice.c \
 	src/live/coordinator/lockstep/calls.c \
 	src/live/coordinator/lockstep/engine.c \
 	src/live/coordinator/lockstep/frames.c \

@@ -194,6 +194,8 @@ complete_sum(struct coordinator *co)
         notes_unref(l->last_step.note);
         l->last_step.note = notes_ref(lead->note);
         l->last_step.epoch = lead->call.epoch;
+        advice_count_step(co);
+        lockstep_judge_step(co);
         lockstep_check_step(co);
         lockstep_plan_hiding(co);
         trials_count_step(&l->trials);

@@ -33,6 +33,7 @@
  *   lead.c       which member leads, and how it hands over
  *   shares.c     steps as pushes for the policy; shares and their limits
  *   windows.c    offers and grants of whole mini-batches
+ *   advice.c     what the user could change in the script
  *   verdict.c    whether the run trains what its script trains alone
  *   needs.c      the main memory that lockstep adds
  *   gain.c       what the run gains over its fastest worker alone
@@ -176,6 +177,7 @@ struct run_lockstep {
     struct run_windows windows;
     bool has_told_moves;       /* the run has said that steps are local */
     bool has_told_indivisible; /* and that a step cannot be divided */
+    bool has_told_evaluation;  /* and that an evaluation is slow */
     bool has_accumulated;      /* several mini-batches for one step, ever */
     bool keeps_members;        /* its programs cannot leave to rest */
     bool is_advancing, has_changed; /* see lockstep_advance */
@@ -213,7 +215,6 @@ struct run_lockstep {
     uint32_t avoided;       /* EBSP_RESULT_NO_* */
     bool starts_again;      /* the members do, after a failure on a share */
     bool has_lacked_memory; /* some program has */
-    bool was_warned;        /* about a slow evaluation */
 
     struct slot_lockstep slot[]; /* the workers' slots point here */
 };
@@ -432,6 +433,10 @@ double lockstep_get_last_share(const struct worker_slot *w);
 double lockstep_count_work(const struct worker_slot *w);
 void lockstep_amend_push(const struct worker_slot *w,
                          struct policy_host_push *push);
+
+/* advice.c */
+/* All members have made a STEP. */
+void advice_count_step(struct coordinator *co);
 
 /* verdict.c */
 /* Takes a report if it is about the verdict. */
