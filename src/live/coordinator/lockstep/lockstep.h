@@ -291,9 +291,8 @@ void lockstep_advance(struct coordinator *co);
 
 /* members.c */
 uint32_t lockstep_count_members(const struct coordinator *co);
-/* True if the worker waits in a call, and neither is a member nor may return.
- */
-bool lockstep_asks_entry(const struct worker_slot *w);
+/* True if the worker has called, is no member, and was not cut off as one. */
+bool lockstep_waits_to_enter(const struct worker_slot *w);
 /* Has the worker asked to enter, and may it now? */
 bool lockstep_is_entering(const struct worker_slot *w);
 /* Likewise, and the lead has come to the epoch at which the worker asks. */

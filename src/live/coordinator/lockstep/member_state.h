@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The state of a worker among the members of lockstep.  Without faults a worker
- * that comes late goes this way, and one of the first skips GRANTED:
+/* The state of a worker among the members of lockstep.  Without faults it goes
+ * this way, where the workers of the start skip GRANTED:
  *
  *   NEW - GRANTED - ON_PROBATION - ACTIVE - BETWEEN - ACTIVE ...
  *

@@ -192,7 +192,7 @@ lockstep_recall(struct coordinator *co)
 /* ---- entering ------------------------------------------------------------ */
 
 bool
-lockstep_asks_entry(const struct worker_slot *w)
+lockstep_waits_to_enter(const struct worker_slot *w)
 {
     return w->lockstep->has_called && !lockstep_is_member(w) &&
            !lockstep_may_return(w);
@@ -201,7 +201,7 @@ lockstep_asks_entry(const struct worker_slot *w)
 bool
 lockstep_is_entering(const struct worker_slot *w)
 {
-    return lockstep_asks_entry(w) && admission_allows(w) &&
+    return lockstep_waits_to_enter(w) && admission_allows(w) &&
            !preparation_only_asks(w);
 }
 
@@ -350,7 +350,7 @@ lockstep_answer_entries(struct coordinator *co)
         return;
     }
     EACH_SLOT (w, co) {
-        if (!lockstep_asks_entry(w))
+        if (!lockstep_waits_to_enter(w))
             continue;
         if (is_behind(w))
             lockstep_answer_behind(w);

@@ -50,7 +50,7 @@ preparation_count_step(struct coordinator *co)
     EACH_SLOT (w, co) {
         struct slot_lockstep *s = w->lockstep;
 
-        if (!lockstep_asks_entry(w) || s->call.kind != EBSP_COLLECT_ENTER ||
+        if (!lockstep_waits_to_enter(w) || s->call.kind != EBSP_COLLECT_ENTER ||
             !admission_allows(w))
             continue;
         if (s->newcomer.is_place_asked || has_fallen_behind(w))

@@ -41,7 +41,7 @@ restart_choose(const struct coordinator *co)
     struct worker_slot *best = NULL;
 
     EACH_SLOT (w, co)
-        if (lockstep_asks_entry(w) && w->state != SLOT_STOPPING &&
+        if (lockstep_waits_to_enter(w) && w->state != SLOT_STOPPING &&
             (!best ||
              (best->state != SLOT_READY &&
               is_better(w, best, admission_time_checkpoint(best) - SHORT_S))))
