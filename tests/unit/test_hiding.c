@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* When a run in lockstep hides its exchange in small parts, and how its
  * trials give way to others. */
-#include "live/coordinator/lockstep/hiding.h"
-#include "live/coordinator/lockstep/trials.h"
+#include "live/coordinator/lockstep/calls/hiding.h"
+#include "live/coordinator/lockstep/calls/trials.h"
 #include "tap.h"
 
 #define COMPUTE_NS 40000000

@@ -55,34 +55,42 @@ libebsp_a_SOURCES += \
 	src/live/coordinator/control/control.c src/live/coordinator/control/control.h \
 	src/live/coordinator/control/read.c \
 	src/live/coordinator/control/status.c \
-	src/live/coordinator/lockstep/admission.c \
-	src/live/coordinator/lockstep/advice.c \
-	src/live/coordinator/lockstep/calls.c \
+	src/live/coordinator/lockstep/calls/calls.c \
+	src/live/coordinator/lockstep/calls/calls.h \
+	src/live/coordinator/lockstep/calls/hiding.c \
+	src/live/coordinator/lockstep/calls/hiding.h \
+	src/live/coordinator/lockstep/calls/results.c \
+	src/live/coordinator/lockstep/calls/shares.c \
+	src/live/coordinator/lockstep/calls/sum.c \
+	src/live/coordinator/lockstep/calls/trials.c \
+	src/live/coordinator/lockstep/calls/trials.h \
+	src/live/coordinator/lockstep/calls/windows.c \
+	src/live/coordinator/lockstep/calls/windows.h \
+	src/live/coordinator/lockstep/calls/windows_scripted.c \
 	src/live/coordinator/lockstep/engine.c \
 	src/live/coordinator/lockstep/frames.c \
-	src/live/coordinator/lockstep/gain.c \
-	src/live/coordinator/lockstep/hiding.c src/live/coordinator/lockstep/hiding.h \
-	src/live/coordinator/lockstep/trials.c src/live/coordinator/lockstep/trials.h \
-	src/live/coordinator/lockstep/verdict.c \
-	src/live/coordinator/lockstep/windows.c src/live/coordinator/lockstep/windows.h \
-	src/live/coordinator/lockstep/windows_scripted.c \
-	src/live/coordinator/lockstep/lead.c \
 	src/live/coordinator/lockstep/lockstep.h \
-	src/live/coordinator/lockstep/member_state.c \
-	src/live/coordinator/lockstep/member_state.h \
-	src/live/coordinator/lockstep/members.c \
-	src/live/coordinator/lockstep/needs.c \
-	src/live/coordinator/lockstep/newcomers.h \
-	src/live/coordinator/lockstep/parting.c \
+	src/live/coordinator/lockstep/membership/admission.c \
+	src/live/coordinator/lockstep/membership/lead.c \
+	src/live/coordinator/lockstep/membership/member_state.c \
+	src/live/coordinator/lockstep/membership/member_state.h \
+	src/live/coordinator/lockstep/membership/members.c \
+	src/live/coordinator/lockstep/membership/membership.h \
+	src/live/coordinator/lockstep/membership/newcomers.h \
+	src/live/coordinator/lockstep/membership/parting.c \
+	src/live/coordinator/lockstep/membership/preparation.c \
+	src/live/coordinator/lockstep/membership/probation.c \
+	src/live/coordinator/lockstep/membership/removal.c \
+	src/live/coordinator/lockstep/membership/restart.c \
+	src/live/coordinator/lockstep/membership/returns.c \
+	src/live/coordinator/lockstep/membership/signals.c \
+	src/live/coordinator/lockstep/membership/trainings.c \
 	src/live/coordinator/lockstep/placement.c \
-	src/live/coordinator/lockstep/preparation.c \
-	src/live/coordinator/lockstep/probation.c \
-	src/live/coordinator/lockstep/removal.c \
-	src/live/coordinator/lockstep/restart.c \
-	src/live/coordinator/lockstep/results.c \
-	src/live/coordinator/lockstep/returns.c \
-	src/live/coordinator/lockstep/shares.c \
-	src/live/coordinator/lockstep/signals.c \
+	src/live/coordinator/lockstep/reports/advice.c \
+	src/live/coordinator/lockstep/reports/gain.c \
+	src/live/coordinator/lockstep/reports/needs.c \
+	src/live/coordinator/lockstep/reports/reports.h \
+	src/live/coordinator/lockstep/reports/verdict.c \
 	src/live/coordinator/lockstep/state/blobs.c \
 	src/live/coordinator/lockstep/state/offers.c \
 	src/live/coordinator/lockstep/state/recovery.c \
@@ -93,8 +101,6 @@ libebsp_a_SOURCES += \
 	src/live/coordinator/lockstep/state/state.h \
 	src/live/coordinator/lockstep/state/uploads.c \
 	src/live/coordinator/lockstep/state/waiting.c \
-	src/live/coordinator/lockstep/sum.c \
-	src/live/coordinator/lockstep/trainings.c \
 	src/live/coordinator/models/engine.c \
 	src/live/coordinator/models/models.h \
 	src/live/coordinator/models/placement.c \

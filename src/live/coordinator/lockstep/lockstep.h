@@ -21,26 +21,9 @@
  *   engine.c     the table of the engine
  *   placement.c  the table of the placement; the end of a run
  *   frames.c     the frames of wire/msg_lockstep.h
- *   calls.c      completes a call, or deals with calls that differ
- *   member_state.h  the states of a worker, and how they change
- *   members.c    workers that enter, rest or are lost
- *   newcomers.h  whether and when they enter, and how they end if they do not
- *   returns.c    members that come back with their state, when no other has it
- *   restart.c    which worker goes on from the checkpoint, when none comes back
- *   removal.c    a worker that the user removes, when no other has its state
- *   trainings.c  from one training of a program to its next
- *   signals.c    members that end after a signal
- *   lead.c       which member leads, and how it hands over
- *   shares.c     steps as pushes for the policy; shares and their limits
- *   windows.c    offers and grants of whole mini-batches
- *   advice.c     what the user could change in the script
- *   verdict.c    whether the run trains what its script trains alone
- *   needs.c      the main memory that lockstep adds
- *   gain.c       what the run gains over its fastest worker alone
- *   sum.c        who adds up the pushes
- *   hiding.c     whether sums ahead of the calls are worth their cost
- *   trials.c     whose trial of speeds is under way
- *   results.c    sends results
+ *   membership/  who the members are, and which of them leads
+ *   calls/       their calls, with shares, sums and results
+ *   reports/     advice, verdict, gain and needs of memory, for the user
  *   state/       the lead's state, for checkpoints and other workers */
 #ifndef EBSP_LIVE_COORDINATOR_LOCKSTEP_LOCKSTEP_H
 #define EBSP_LIVE_COORDINATOR_LOCKSTEP_LOCKSTEP_H
@@ -49,12 +32,10 @@
 #include "base/os/shm.h"
 #include "core/sum/sum.h"
 #include "live/coordinator/gain/meter.h"
-#include "live/coordinator/lockstep/hiding.h"
-#include "live/coordinator/lockstep/member_state.h"
-#include "live/coordinator/lockstep/newcomers.h"
+#include "live/coordinator/lockstep/calls/calls.h"
+#include "live/coordinator/lockstep/membership/membership.h"
+#include "live/coordinator/lockstep/reports/reports.h"
 #include "live/coordinator/lockstep/state/state.h"
-#include "live/coordinator/lockstep/trials.h"
-#include "live/coordinator/lockstep/windows.h"
 #include "live/coordinator/program/program.h"
 #include "live/coordinator/routes/routes.h"
 #include "net/wire/msg_lockstep.h"
@@ -64,39 +45,6 @@
 #define EACH_MEMBER(w, co)                                                     \
     EACH_SLOT (w, co)                                                          \
         if (lockstep_is_member(w))
-
-/* Notes of programs, which live until the last frame with them is sent. */
-struct notes {
-    unsigned refs;
-    char *bytes; /* padded as in a frame */
-    size_t n;
-};
-
-/* A result, as far as it is the same for all who get it. */
-struct result {
-    uint32_t flags;   /* EBSP_RESULT_*, MSG_RESULT_* */
-    bool has_members; /* else it says nothing about them */
-    bool has_sum;
-    /* Those of the members, or one note in a result without members; or NULL.
-     */
-    struct notes *notes;
-    struct blob *blob; /* of EBSP_RESULT_STATE and EBSP_RESULT_TAKES_LEAD */
-};
-
-/* How far the run has come. */
-struct run_place {
-    uint64_t n_calls; /* that were completed */
-    uint64_t samples;
-};
-
-/* Where the state in a member's process is.  This outlives a connection. */
-struct slot_state_held {
-    bool was_lead;          /* when it lost its connection */
-    struct run_place known; /* after the last result that it has surely got */
-    struct run_place sent;  /* after the last result that it was sent */
-    bool was_at_end; /* it was cut off as the lead, after its script's end */
-    bool was_odd;    /* the call of that result had MSG_COLLECT_ODD */
-};
 
 /* The state of the program that has a rank. */
 struct slot_lockstep {
@@ -281,221 +229,6 @@ int lockstep_on_collect(struct worker_slot *w, const struct frame_head *h,
                         const void *body, struct err *err);
 int lockstep_on_report(struct worker_slot *w, const struct frame_head *h,
                        const void *body, struct err *err);
-
-/* calls.c */
-/* Takes a call that has arrived with its tensors and its note. */
-void lockstep_take_call(struct worker_slot *w);
-/* Does all that is due: completes the call that all members have made, and
- * answers workers that want to enter. */
-void lockstep_advance(struct coordinator *co);
-
-/* members.c */
-uint32_t lockstep_count_members(const struct coordinator *co);
-/* True if the worker has called, is no member, and was not cut off as one. */
-bool lockstep_waits_to_enter(const struct worker_slot *w);
-/* Has the worker asked to enter, and may it now? */
-bool lockstep_is_entering(const struct worker_slot *w);
-/* Likewise, and the lead has come to the epoch at which the worker asks. */
-bool lockstep_may_enter(const struct worker_slot *w);
-/* Makes it a member; the policy hears of it unless the run starts with it. */
-void lockstep_admit(struct worker_slot *w);
-/* Takes a member out of the calls and the policy; its process stays. */
-void lockstep_dismiss(struct worker_slot *w, enum membership to,
-                      const char *why);
-/* Dismisses a member, and answers its call with EBSP_RESULT_OUT and `flags`. */
-void lockstep_send_out(struct worker_slot *w, uint32_t flags, const char *why);
-/* A worker that is no member has got the final state of a training. */
-void lockstep_carry_over(struct worker_slot *w);
-/* Lets the workers rest that were just admitted but are not wanted by the
- * policy, before they get any state. */
-void lockstep_turn_away(struct coordinator *co);
-/* Gives back the gradients of the workers that have left for good. */
-void lockstep_free_absent(struct coordinator *co);
-/* Ends the pauses of the workers that rest. */
-void lockstep_recall(struct coordinator *co);
-/* Is called often.  While a job has the run wait for a silent member, the time
- * limits of steps and sums do not count. */
-void lockstep_excuse_silence(struct coordinator *co);
-/* Handles ENTER. */
-void lockstep_ask_entry(struct worker_slot *w);
-/* Ends an ENTER with the note of the lead's last STEP. */
-void lockstep_answer_behind(struct worker_slot *w);
-/* Answers workers that want to enter, as far as that needs no member's state.
- */
-void lockstep_answer_entries(struct coordinator *co);
-void lockstep_on_cut(struct worker_slot *w);
-/* Like lockstep_on_cut, for a process that will not come back. */
-void lockstep_on_gone(struct worker_slot *w);
-
-/* returns.c */
-/* These follow a worker's calls, its results, and the loss of its connection.
- */
-void lockstep_note_call(struct worker_slot *w);
-void lockstep_note_result(struct worker_slot *w);
-void lockstep_note_cut(struct worker_slot *w);
-/* A worker that was cut off can from now on only enter as a newcomer. */
-void lockstep_end_return(struct worker_slot *w);
-/* True if no member is left, but a former one has a state to go on with. */
-bool lockstep_awaits_return(const struct coordinator *co);
-/* Answers the calls that are repeated after a lost connection, or makes their
- * workers the members again. */
-void lockstep_answer_returns(struct coordinator *co);
-/* See engine_ops.get_rejoin_limit. */
-int64_t lockstep_get_rejoin_limit(const struct worker_slot *w,
-                                  int64_t usual_ns);
-
-/* restart.c */
-/* Returns the best of the workers that wait to enter, or NULL. */
-struct worker_slot *restart_choose(const struct coordinator *co);
-/* True if the checkpoint would reach its script in vain, and the worker has
- * been started again instead. */
-bool restart_renews(struct worker_slot *w);
-/* Returns the checkpoint while it is on its way to all members, or NULL. */
-struct blob *restart_get_awaited(const struct coordinator *co);
-/* Dismisses those members if this worker can train sooner. */
-bool restart_overtakes(const struct worker_slot *w);
-
-/* removal.c */
-bool lockstep_delays_removal(struct worker_slot *w);
-void lockstep_advance_removals(struct coordinator *co);
-
-/* trainings.c */
-bool lockstep_is_between(const struct coordinator *co); /* two trainings */
-/* True for an END that another training follows. */
-bool lockstep_ends_training(const struct msg_collect *m);
-/* True if the worker's process cannot take part any more. */
-bool lockstep_has_missed_training(const struct worker_slot *w);
-/* Removes a worker whose training is not the lead's. */
-void lockstep_send_away(struct worker_slot *w, const char *difference);
-/* True while the end of a training waits for a worker that is still skipping
- * epochs after a rest, or catching up with its data. */
-bool lockstep_awaits_resting(const struct coordinator *co);
-/* Completes such an END.  Workers that wait to enter get `state`. */
-void lockstep_end_training(struct coordinator *co, struct result *state);
-/* Returns false for a call that belongs to the training under way. */
-bool lockstep_take_call_between(struct worker_slot *w);
-void lockstep_advance_trainings(struct coordinator *co);
-
-/* signals.c */
-/* Handles MSG_REPORT_SIGNAL, and asks for a checkpoint. */
-void lockstep_note_signal(struct worker_slot *w, uint64_t number);
-/* True for a member whose end would be due to a signal. */
-bool lockstep_is_signalled(const struct worker_slot *w);
-/* Says that the worker leaves because of its signal. */
-void lockstep_tell_of_signal(const struct worker_slot *w);
-/* Makes the worker's signal the reason why the run stops. */
-void lockstep_blame_signal(const struct worker_slot *w);
-bool lockstep_has_signalled_member(const struct coordinator *co);
-/* All members have come to their end.  A signal before it makes that a stop.
- * Returns true if they have left an epoch for it, and the run has ended. */
-bool lockstep_stop_for_signal(struct coordinator *co);
-
-/* lead.c */
-/* Is called whenever the members have changed. */
-void lockstep_choose_lead(struct coordinator *co);
-/* Notes what a call says about the lead. */
-void lockstep_watch_lead(const struct worker_slot *w);
-bool lockstep_may_take_lead(const struct worker_slot *w);
-/* The member that is to take over because the policy wants the lead to rest, or
- * because the lead is a joiner; or NULL. */
-struct worker_slot *lockstep_find_successor(const struct coordinator *co);
-/* All members have called STATE.  Makes that member the lead, and returns it.
- */
-struct worker_slot *lockstep_hand_over(struct coordinator *co);
-
-/* shares.c */
-/* Each call tells the times of the calls since the last STEP. */
-void lockstep_count_times(struct worker_slot *w);
-/* The time of the transfers that the worker's STEP tells of. */
-int64_t lockstep_get_transfer(const struct worker_slot *w);
-/* Tells the policy of the worker's STEP. */
-void lockstep_push(struct worker_slot *w);
-/* All members have made a STEP.  Fails the run if it cannot go on so. */
-void lockstep_check_step(struct coordinator *co);
-/* ERR_CONFIG if the limits of all workers leave no room for the mini-batch. */
-int lockstep_check_room(const struct coordinator *co, uint64_t total,
-                        struct err *err);
-/* Fails the run with that error, after a last checkpoint. */
-void lockstep_require_room(struct coordinator *co, uint64_t total);
-/* The longest sync interval and overlap, and the fewest bits, that the policy
- * wants for any member. */
-struct msg_sync lockstep_get_sync(const struct coordinator *co);
-uint32_t lockstep_get_share(const struct worker_slot *w, uint32_t n_members);
-/* The worker's program had no memory for a share of so many samples. */
-void lockstep_limit_share(struct worker_slot *w, uint64_t samples);
-int lockstep_take(struct worker_slot *w, const struct policy_host_release *how,
-                  bool *none, struct err *err);
-void lockstep_describe_push(const struct worker_slot *w, struct events *e);
-double lockstep_get_last_share(const struct worker_slot *w);
-/* What its STEP has computed of a planned window, in mini-batches of the usual
- * cost; 0: nothing, or the window was not planned. */
-double lockstep_count_work(const struct worker_slot *w);
-void lockstep_amend_push(const struct worker_slot *w,
-                         struct policy_host_push *push);
-
-/* advice.c */
-/* All members have made a STEP. */
-void advice_count_step(struct coordinator *co);
-
-/* verdict.c */
-/* Takes a report if it is about the verdict. */
-void lockstep_judge_report(struct coordinator *co, const struct msg_report *m);
-/* Notes a cut, local steps and compression in a STEP that all have made. */
-void lockstep_judge_step(struct coordinator *co);
-/* Completes the verdict and the gain at the end of the training. */
-void lockstep_conclude(struct coordinator *co);
-
-/* needs.c */
-/* The size of the lead's state with its values, as far as it is known. */
-uint64_t lockstep_get_state_bytes(const struct coordinator *co);
-void lockstep_add_need(const struct coordinator *co, struct memory_need *n);
-
-/* gain.c */
-/* The worker has waited from its call until then. */
-void lockstep_count_wait(struct worker_slot *w, int64_t until_ns);
-/* Counts the times of a call that all members have made. */
-void lockstep_count_gain(struct coordinator *co);
-/* Is called often.  The time of an outage is no part of a member's time. */
-void lockstep_count_silence(struct coordinator *co);
-void lockstep_log_gain(struct coordinator *co);
-
-/* sum.c */
-int lockstep_open_sum(struct coordinator *co, struct err *err);
-void lockstep_close_sum(struct coordinator *co); /* but keeps its memory */
-/* Notes which tensors the members' call has, and returns whether it has any. */
-bool lockstep_find_present(struct coordinator *co);
-/* All members have called.  True while the hosts are still adding up. */
-bool lockstep_awaits_sum(struct coordinator *co);
-/* Says in the result of a call that is no state what its sum is. */
-void lockstep_sum(struct coordinator *co, struct result *r);
-/* All members have made a STEP.  Decides about EBSP_RESULT_FEW_PARTS. */
-void lockstep_plan_hiding(struct coordinator *co);
-
-/* results.c */
-/* Does the worker read sums in shared memory? */
-bool lockstep_shares_sum(const struct worker_slot *w);
-/* Returns n bytes of zeros with one reference, or NULL. */
-struct notes *notes_new(size_t n);
-struct notes *notes_ref(struct notes *x); /* NULL is fine for both */
-void notes_unref(struct notes *x);
-/* Joins the notes of the members' call.  -1: out of memory. */
-int lockstep_join_notes(const struct coordinator *co, struct notes **all);
-/* Sends the result of the worker's call.  The caller then ends the call. */
-void lockstep_send(struct worker_slot *w, const struct result *r);
-/* Sends the result that has waited until the worker has its state. */
-void lockstep_send_held(struct worker_slot *w);
-/* Takes that result back instead, so that the call stands again. */
-void lockstep_reopen_call(struct worker_slot *w);
-void lockstep_end_call(struct worker_slot *w);
-/* These send a result that has only flags, or the reason why the call fails,
- * and end the call. */
-void lockstep_answer(struct worker_slot *w, uint32_t flags);
-void lockstep_refuse(struct worker_slot *w, const char *why);
-/* Sends `r` to all members and ends their calls.  Newcomers get `state`. */
-void lockstep_answer_members(struct coordinator *co, const struct result *r,
-                             const struct result *state);
-/* Forgets what was being sent, and the call. */
-void lockstep_clear_slot(struct worker_slot *w);
 
 /* placement.c */
 void lockstep_start_due(struct coordinator *co);

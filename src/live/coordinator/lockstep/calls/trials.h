@@ -5,8 +5,8 @@
  * once would spoil each other.  The program speaks first in a step, then the
  * policy, and then the coordinator.  Each gives way to those before it, so none
  * has to ask and wait for an answer, or to know how long the others take. */
-#ifndef EBSP_LIVE_COORDINATOR_LOCKSTEP_TRIALS_H
-#define EBSP_LIVE_COORDINATOR_LOCKSTEP_TRIALS_H
+#ifndef EBSP_LIVE_COORDINATOR_LOCKSTEP_CALLS_TRIALS_H
+#define EBSP_LIVE_COORDINATOR_LOCKSTEP_CALLS_TRIALS_H
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -3,8 +3,8 @@
  * pass in small parts.  Each part costs processor time in the program, its
  * agent and the coordinator.  The run decides for all members, because a sum
  * can return early only when all of them have sent their parts. */
-#ifndef EBSP_LIVE_COORDINATOR_LOCKSTEP_HIDING_H
-#define EBSP_LIVE_COORDINATOR_LOCKSTEP_HIDING_H
+#ifndef EBSP_LIVE_COORDINATOR_LOCKSTEP_CALLS_HIDING_H
+#define EBSP_LIVE_COORDINATOR_LOCKSTEP_CALLS_HIDING_H
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -3,7 +3,7 @@
  * then one step has few parts as a trial.  A busy machine delays many
  * exchanges, but shortens none.  So a single short one shows that a member's
  * link is fast, and only several long ones in a row show that it is slow. */
-#include "live/coordinator/lockstep/hiding.h"
+#include "live/coordinator/lockstep/calls/hiding.h"
 
 /* An exchange is long from this share of the time that a step computes.  Small
  * parts cost about half as much, so hiding a shorter one would gain little. */

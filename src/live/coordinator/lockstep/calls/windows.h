@@ -3,8 +3,8 @@
  * PASSES opens a window for all members, and the result of any call but a PLAIN
  * one ends it.  A program that tells of another window meanwhile, or that is no
  * member, is granted nothing. */
-#ifndef EBSP_LIVE_COORDINATOR_LOCKSTEP_WINDOWS_H
-#define EBSP_LIVE_COORDINATOR_LOCKSTEP_WINDOWS_H
+#ifndef EBSP_LIVE_COORDINATOR_LOCKSTEP_CALLS_WINDOWS_H
+#define EBSP_LIVE_COORDINATOR_LOCKSTEP_CALLS_WINDOWS_H
 
 #include "base/adaptive_timeout.h"
 #include "core/rundir/event_plan.h"

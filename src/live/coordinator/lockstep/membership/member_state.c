@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "live/coordinator/lockstep/member_state.h"
+#include "live/coordinator/lockstep/membership/member_state.h"
 
 #include "live/coordinator/lockstep/lockstep.h"
 

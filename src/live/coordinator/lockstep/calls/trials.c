@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "live/coordinator/lockstep/trials.h"
+#include "live/coordinator/lockstep/calls/trials.h"
 
 void
 trials_claim(struct trials *t, enum trial_owner owner, uint32_t delay)

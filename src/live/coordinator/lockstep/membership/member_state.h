@@ -7,8 +7,8 @@
  * The table in member_state.c has the properties of each state, and all changes
  * with their causes.  The order of the states means nothing.  slot_state.h has
  * the state of the worker's process and connection. */
-#ifndef EBSP_LIVE_COORDINATOR_LOCKSTEP_MEMBER_STATE_H
-#define EBSP_LIVE_COORDINATOR_LOCKSTEP_MEMBER_STATE_H
+#ifndef EBSP_LIVE_COORDINATOR_LOCKSTEP_MEMBERSHIP_MEMBER_STATE_H
+#define EBSP_LIVE_COORDINATOR_LOCKSTEP_MEMBERSHIP_MEMBER_STATE_H
 
 #include <stdbool.h>
 

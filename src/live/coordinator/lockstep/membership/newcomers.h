@@ -4,8 +4,8 @@
  *   preparation.c  lets them catch up with the data before they enter
  *   probation.c    lets go of those that take too long to their first step
  *   parting.c      ends a training without those that would hold it up */
-#ifndef EBSP_LIVE_COORDINATOR_LOCKSTEP_NEWCOMERS_H
-#define EBSP_LIVE_COORDINATOR_LOCKSTEP_NEWCOMERS_H
+#ifndef EBSP_LIVE_COORDINATOR_LOCKSTEP_MEMBERSHIP_NEWCOMERS_H
+#define EBSP_LIVE_COORDINATOR_LOCKSTEP_MEMBERSHIP_NEWCOMERS_H
 
 #include "base/adaptive_timeout.h"
 #include "live/coordinator/ops.h"
