@@ -157,11 +157,24 @@ verdict "the coordinator's common files know no engine and no placement" "$(
         -e '\b(job_is_program|store_is_remote|has_replica)\b' \
         /dev/null "${common[@]}")"
 
+engines='program|lockstep|routes|ddp|servers|peers|stages|models'
+verdict "the coordinator's common headers include no engine and no placement" "$(
+    files 'src/live/coordinator/*.h' |
+        matches -vE "^src/live/coordinator/($engines)/" |
+        while read -r header; do includes "$header"; done |
+        matches -E " \"live/coordinator/($engines)/")"
+
 mapfile -t others < <(files 'src/live/coordinator/*.[ch]' | matches -v '/slot_state[.]c$')
 state='(\b[vw]->|slot->|slot\[[^]]*\][.])state'
 verdict "only slot_set_state changes a rank's state, and states have no order" "$(
     matches -nHE -e "$state *([-+|&^]?=([^=]|\$)|[<>]|[+][+]|--)" \
         -e '(->|[.])state *= *SLOT_' -e '[<>]=? *SLOT_|\bSLOT_\w+ *[<>]' \
+        /dev/null "${others[@]}")"
+
+mapfile -t others < <(files 'src/live/coordinator/*.[ch]' |
+    matches -vE '/(member_state|results)[.]c$') # the second one keeps the state
+verdict "only member_set_state changes a member's state, and states have no order" "$(
+    matches -nHE -e '(->|[.])membership *([-+|&^]?=([^=]|$)|[<>]|[+][+]|--)' \
         /dev/null "${others[@]}")"
 
 verdict "the ABI header needs only the C library" "$(awk '

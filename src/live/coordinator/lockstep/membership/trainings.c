@@ -10,7 +10,7 @@
  * become the members. */
 #include "base/clock.h"
 #include "base/mem.h"
-#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/lockstep/lockstep.h"
 #include "live/coordinator/waits/waits.h"
 
 #include <math.h>
@@ -21,7 +21,7 @@
 bool
 lockstep_is_between(const struct coordinator *co)
 {
-    return co->lockstep.stage != STAGE_TRAINING;
+    return co->lockstep->stage != STAGE_TRAINING;
 }
 
 bool
@@ -34,7 +34,21 @@ bool
 lockstep_has_missed_training(const struct worker_slot *w)
 {
     return coordinator_is_past_first_training(w->coordinator) &&
-           !w->lockstep.goes_on;
+           w->lockstep->membership == MEMBER_NEW;
+}
+
+/* True if the worker's process has got the end of the last training. */
+static bool
+goes_on(const struct worker_slot *w)
+{
+    return coordinator_is_past_first_training(w->coordinator) &&
+           w->lockstep->membership != MEMBER_NEW;
+}
+
+static bool
+has_only_final(const struct worker_slot *w)
+{
+    return w->lockstep->membership == MEMBER_GIVEN_FINAL;
 }
 
 void
@@ -56,7 +70,7 @@ is_overdue(const struct coordinator *co, int64_t since_ns)
     int64_t idle_ns = deadline_get_elapsed(co, since_ns, now_ns);
 
     EACH_SLOT (w, co)
-        if (w->lockstep.goes_on && !w->seat)
+        if (goes_on(w) && !w->seat)
             idle_ns = clamp_ns(waits_get_idle(w, since_ns, now_ns), idle_ns);
     return (double)idle_ns > co->c.job->program.join_limit * NS_PER_S;
 }
@@ -66,13 +80,13 @@ is_overdue(const struct coordinator *co, int64_t since_ns)
 bool
 lockstep_awaits_resting(const struct coordinator *co)
 {
-    const struct slot_lockstep *lead = &co->slot[co->lead].lockstep;
+    const struct slot_lockstep *lead = co->slot[co->lead].lockstep;
 
-    if (!lockstep_ends_training(&lead->call) || co->lockstep.stop.asked_ns)
+    if (!lockstep_ends_training(&lead->call) || co->lockstep->stop.asked_ns)
         return false;
     EACH_SLOT (w, co)
-        if ((w->lockstep.has_rested || w->lockstep.newcomer.is_preparing) &&
-            w->conn && !w->lockstep.has_called &&
+        if ((lockstep_is_resting(w) || w->lockstep->newcomer.is_preparing) &&
+            w->conn && !w->lockstep->has_called &&
             parting_awaits(w, lead->called_ns))
             return !is_overdue(co, lead->called_ns);
     return false;
@@ -86,14 +100,15 @@ answer_all(struct coordinator *co, struct result *state)
 
     state->flags |= r.flags;
     EACH_SLOT (w, co) {
-        struct slot_lockstep *s = &w->lockstep;
-
-        s->goes_on = s->has_called &&
-                     (s->is_member || (state->blob && parting_gives_state(w)));
-        s->has_only_final = s->goes_on && !s->is_member;
-        s->is_newcomer |= !s->is_member;
-        if (s->goes_on)
-            lockstep_send(w, s->is_member ? &r : state);
+        if (lockstep_is_member(w)) {
+            lockstep_send(w, &r);
+        } else if (w->lockstep->has_called && state->blob &&
+                   parting_gives_state(w)) {
+            lockstep_carry_over(w);
+            lockstep_send(w, state);
+        } else {
+            member_set_state(w, MEMBER_NEW);
+        }
     }
 }
 
@@ -104,10 +119,10 @@ static void
 end_membership(struct worker_slot *w, bool is_in_step)
 {
     if (!is_in_step || program_is_proven(w->coordinator)) {
-        lockstep_dismiss(w, "its training has ended");
+        lockstep_dismiss(w, MEMBER_BETWEEN, "its training has ended");
         return;
     }
-    w->lockstep.is_member = false;
+    member_set_state(w, MEMBER_BETWEEN);
     slot_set_state(w, SLOT_JOINED);
 }
 
@@ -117,14 +132,14 @@ lockstep_end_training(struct coordinator *co, struct result *state)
     if (state->blob)
         lockstep_keep_state(co, state->blob);
     answer_all(co, state);
-    co->lockstep.stage = STAGE_OPENING;
-    co->lockstep.awaited_ns = 0;
-    co->lockstep.lacks_saver = false;
+    co->lockstep->stage = STAGE_OPENING;
+    co->program->holds_models = true;
+    co->lockstep->awaited_ns = 0;
+    co->lockstep->lacks_saver = false;
     EACH_SLOT (w, co) {
-        w->lockstep.held.may_return = w->lockstep.has_rested = false;
-        if (w->lockstep.goes_on)
+        if (goes_on(w))
             lockstep_end_call(w);
-        if (w->lockstep.is_member)
+        if (lockstep_is_member(w))
             end_membership(w, !state->blob);
     }
 }
@@ -132,8 +147,8 @@ lockstep_end_training(struct coordinator *co, struct result *state)
 bool
 lockstep_take_call_between(struct worker_slot *w)
 {
-    enum lockstep_stage stage = w->coordinator->lockstep.stage;
-    bool enters = w->lockstep.call.kind == EBSP_COLLECT_ENTER;
+    enum lockstep_stage stage = w->coordinator->lockstep->stage;
+    bool enters = w->lockstep->call.kind == EBSP_COLLECT_ENTER;
 
     if (lockstep_has_missed_training(w) || (stage == STAGE_OPENING && enters))
         coordinator_worker_dismiss(w->coordinator, w, MISSED);
@@ -150,22 +165,22 @@ lockstep_take_call_between(struct worker_slot *w)
 static bool
 has_arrived(const struct worker_slot *w)
 {
-    if (w->coordinator->lockstep.stage == STAGE_ENTERING)
-        return w->lockstep.has_called;
-    return w->program.waiting.handle && conn_get_queued(w->conn) == 0;
+    if (w->coordinator->lockstep->stage == STAGE_ENTERING)
+        return w->lockstep->has_called;
+    return w->program->waiting.handle && conn_get_queued(w->conn) == 0;
 }
 
 static bool
 is_expected(const struct worker_slot *w)
 {
-    return w->lockstep.goes_on && slot_is(w, SLOT_REMAINING);
+    return goes_on(w) && slot_is(w, SLOT_REMAINING);
 }
 
 /* The lead may take as long as it likes, unless its host is silent. */
 static bool
 have_all_arrived(struct coordinator *co)
 {
-    struct run_lockstep *l = &co->lockstep;
+    struct run_lockstep *l = co->lockstep;
     const struct worker_slot *lead = &co->slot[co->lead];
     bool has_any = false;
 
@@ -177,7 +192,7 @@ have_all_arrived(struct coordinator *co)
         l->awaited_ns = clock_now_ns();
     EACH_SLOT (w, co)
         if (is_expected(w) && !has_arrived(w) &&
-            (!w->lockstep.has_only_final || parting_awaits(w, l->awaited_ns)))
+            (!has_only_final(w) || parting_awaits(w, l->awaited_ns)))
             return is_overdue(co, l->awaited_ns);
     return true;
 }
@@ -187,19 +202,19 @@ static void
 remove_missing(struct coordinator *co)
 {
     EACH_SLOT (w, co) {
-        if (w->lockstep.goes_on && !has_arrived(w))
+        if (goes_on(w) && !has_arrived(w))
             coordinator_worker_dismiss(
                 co, w,
-                w->lockstep.has_only_final
+                has_only_final(w)
                     ? "it has rested, and is late for the next training"
                     : "it has not come to the next training; "
                       "--join-limit gives it more time");
-        else if (!w->lockstep.goes_on && slot_is(w, SLOT_IN_RUN))
+        else if (!goes_on(w) && slot_is(w, SLOT_IN_RUN))
             coordinator_worker_dismiss(co, w, MISSED);
-        if (!w->lockstep.goes_on)
+        if (!goes_on(w))
             slot_detach(w);
     }
-    co->lockstep.awaited_ns = 0;
+    co->lockstep->awaited_ns = 0;
 }
 
 /* ---- the next training --------------------------------------------------- */
@@ -211,8 +226,8 @@ renew_slot(struct worker_slot *w, struct err *err)
     size_t n_bytes = w->model->t->n_floats * sizeof(float);
 
     lockstep_release_slot(w);
-    w->lockstep.held = (struct slot_state_held){0};
-    w->lockstep.rank.proven = 0;
+    w->lockstep->held = (struct slot_state_held){0};
+    w->lockstep->rank.proven = 0;
     mem_free(w->order.absent);
     w->order.absent = NULL;
     if (!w->shared.base)
@@ -226,7 +241,7 @@ renew_slot(struct worker_slot *w, struct err *err)
 static int
 renew_model(struct coordinator *co, struct err *err)
 {
-    struct run_lockstep *l = &co->lockstep;
+    struct run_lockstep *l = co->lockstep;
 
     windows_reset(co);
     lockstep_close_sum(co);
@@ -258,7 +273,8 @@ accept_models(struct coordinator *co)
         log_warn(co->c.log, "servers",
                  "the parameter servers serve only the first training, so the "
                  "coordinator adds up the gradients from now on");
-    co->lockstep.stage = STAGE_ENTERING;
+    co->lockstep->stage = STAGE_ENTERING;
+    co->program->holds_models = false;
     program_retry_models(co);
 }
 
@@ -266,7 +282,7 @@ accept_models(struct coordinator *co)
 static void
 admit_all(struct coordinator *co)
 {
-    struct run_lockstep *l = &co->lockstep;
+    struct run_lockstep *l = co->lockstep;
 
     log_info(co->c.log, "run", "training %llu begins",
              (unsigned long long)co->model->earlier_trainings + 1);
@@ -274,20 +290,22 @@ admit_all(struct coordinator *co)
         bool has_stayed =
             policy_host_get_state(co->host, w->rank) == POLICY_HOST_RUNNING;
 
-        if (!w->lockstep.goes_on ||
+        if (!goes_on(w) ||
             (w->rank != co->lead && !has_stayed && !program_is_proven(co)))
             continue;
-        if (w->lockstep.call.uncut > l->from)
-            l->from = w->lockstep.call.uncut;
-        w->lockstep.is_member = true;
-        w->lockstep.has_only_final = false;
-        w->lockstep.newcomer = (struct slot_newcomer){0};
-        w->lockstep.rank.rest_end_ns = 0;
+        if (w->lockstep->call.uncut > l->from)
+            l->from = w->lockstep->call.uncut;
+        member_set_state(w, MEMBER_ACTIVE);
+        w->lockstep->newcomer = (struct slot_newcomer){0};
+        w->lockstep->rank.rest_end_ns = 0;
         if (has_stayed)
             slot_set_state(w, SLOT_READY);
         else
             slot_become_ready(w);
     }
+    EACH_SLOT (w, co)
+        if (goes_on(w) && !lockstep_is_member(w))
+            member_set_state(w, MEMBER_OUTSIDE);
     l->stage = STAGE_TRAINING;
     l->newcomers = (struct run_newcomers){.began_ns = clock_now_ns()};
     l->n_calls++;
@@ -318,13 +336,13 @@ lockstep_advance_trainings(struct coordinator *co)
 {
     give_up_if_deserted(co);
     /* The thread that reads a checkpoint uses the table of tensors. */
-    if (!lockstep_is_between(co) || co->lockstep.state.reading ||
+    if (!lockstep_is_between(co) || co->lockstep->state.reading ||
         !have_all_arrived(co))
         return;
     remove_missing(co);
     if (co->state.phase != COORDINATOR_TRAINING)
         return;
-    if (co->lockstep.stage == STAGE_OPENING)
+    if (co->lockstep->stage == STAGE_OPENING)
         accept_models(co);
     else
         admit_all(co);

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Who the members are.  The workers of the start are members at once; later
- * ones wait until the members give their state (calls.c), or get that of a
- * checkpoint if no member is left and none comes back (returns.c). */
+ * ones wait until the members give their state (state/requests.c), or get that
+ * of a checkpoint if no member is left and none comes back (returns.c). */
 #include "base/clock.h"
 #include "base/str.h"
-#include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/lockstep/lockstep.h"
 
 #include <math.h>
 
@@ -20,7 +20,7 @@ lockstep_count_members(const struct coordinator *co)
     uint32_t n = 0;
 
     for (uint32_t i = 0; i < co->n_slots; i++)
-        n += co->slot[i].lockstep.is_member;
+        n += lockstep_is_member(&co->slot[i]);
     return n;
 }
 
@@ -44,19 +44,19 @@ lockstep_excuse_silence(struct coordinator *co)
 /* ---- leaving ------------------------------------------------------------- */
 
 static void
-remove_member(struct worker_slot *w)
+remove_member(struct worker_slot *w, enum membership to)
 {
     windows_leave(w);
-    w->lockstep.is_member = false;
+    member_set_state(w, to);
     /* The survey counts no breaks of its connections from now on. */
-    w->lockstep.routes.plan = 0;
-    w->coordinator->lockstep.has_changed = true;
+    w->lockstep->routes.plan = 0;
+    w->coordinator->lockstep->has_changed = true;
     if (w->coordinator->state.phase == COORDINATOR_TRAINING)
         lockstep_choose_lead(w->coordinator);
 }
 
-void
-lockstep_on_cut(struct worker_slot *w)
+static void
+disconnect(struct worker_slot *w, enum membership to)
 {
     windows_lose(w);
     lockstep_take_back(w);
@@ -65,7 +65,19 @@ lockstep_on_cut(struct worker_slot *w)
     blobs_on_cut(w);
     program_drop_model(w);
     lockstep_clear_slot(w);
-    remove_member(w);
+    remove_member(w, to);
+}
+
+void
+lockstep_on_cut(struct worker_slot *w)
+{
+    disconnect(w, member_get_state_after_cut(w));
+}
+
+void
+lockstep_on_gone(struct worker_slot *w)
+{
+    disconnect(w, MEMBER_NEW);
 }
 
 /* The store holds no push of lockstep, so this cannot fail. */
@@ -78,11 +90,18 @@ lockstep_free_absent(struct coordinator *co)
 }
 
 void
-lockstep_dismiss(struct worker_slot *w, const char *why)
+lockstep_dismiss(struct worker_slot *w, enum membership to, const char *why)
 {
-    remove_member(w);
+    remove_member(w, to);
     slot_set_state(w, SLOT_JOINED);
     coordinator_leave_policy(w->coordinator, w, why);
+}
+
+void
+lockstep_send_out(struct worker_slot *w, uint32_t flags, const char *why)
+{
+    lockstep_dismiss(w, MEMBER_OUTSIDE, why);
+    lockstep_answer(w, EBSP_RESULT_OUT | flags);
 }
 
 /* Returns of all workers over links like this one are to cost the run little.
@@ -102,8 +121,8 @@ get_first_rest(const struct worker_slot *w)
 static const char *
 explain_rest(const struct worker_slot *w, char *to, size_t cap)
 {
-    const struct run_lockstep *l = &w->coordinator->lockstep;
-    uint32_t most = w->lockstep.rank.most;
+    const struct run_lockstep *l = w->coordinator->lockstep;
+    uint32_t most = w->lockstep->rank.most;
     char link[64];
 
     if (l->is_whole && most > 0 && most < l->total)
@@ -129,20 +148,19 @@ explain_rest(const struct worker_slot *w, char *to, size_t cap)
 static void
 begin_rest(struct worker_slot *w)
 {
-    int64_t last_ns = w->lockstep.rank.pause_ns;
+    int64_t last_ns = w->lockstep->rank.pause_ns;
     int64_t pause_ns = last_ns == 0 ? get_first_rest(w) : 2 * last_ns;
     char why[WIRE_TEXT_CAP];
 
-    if (pause_ns < w->lockstep.least_pause_ns)
-        pause_ns = clamp_ns(w->lockstep.least_pause_ns, MOST_REST_NS - 1);
-    w->lockstep.rank.pause_ns = pause_ns < MOST_REST_NS ? pause_ns : last_ns;
-    w->lockstep.rank.rest_end_ns = clock_now_ns() + w->lockstep.rank.pause_ns;
+    if (pause_ns < w->lockstep->least_pause_ns)
+        pause_ns = clamp_ns(w->lockstep->least_pause_ns, MOST_REST_NS - 1);
+    w->lockstep->rank.pause_ns = pause_ns < MOST_REST_NS ? pause_ns : last_ns;
+    w->lockstep->rank.rest_end_ns = clock_now_ns() + w->lockstep->rank.pause_ns;
     log_line(w->coordinator->c.log, last_ns == 0 ? LOG_WARN : LOG_INFO, "run",
              "worker %u (%s) %s: it rests, and is tried again now and then",
              w->rank, w->host, explain_rest(w, why, sizeof why));
-    w->lockstep.has_rested = true;
-    w->lockstep.rests = false; /* the policy decides anew when it returns */
-    lockstep_dismiss(w, "it rests");
+    w->lockstep->rests = false; /* the policy decides anew when it returns */
+    lockstep_dismiss(w, MEMBER_RESTING, "it rests");
     /* No new process could begin this training again if the lead is lost. */
     if (coordinator_is_past_first_training(w->coordinator) &&
         !lockstep_find_checkpoint(w->coordinator))
@@ -152,9 +170,9 @@ begin_rest(struct worker_slot *w)
 void
 lockstep_turn_away(struct coordinator *co)
 {
-    for (struct worker_slot *w = co->slot; w < co->slot + co->n_slots; w++)
-        if (w->lockstep.is_member && w->lockstep.rests && w->rank != co->lead &&
-            w->lockstep.call.kind == EBSP_COLLECT_ENTER)
+    EACH_MEMBER (w, co)
+        if (w->lockstep->rests && w->rank != co->lead &&
+            w->lockstep->call.kind == EBSP_COLLECT_ENTER)
             begin_rest(w);
 }
 
@@ -162,9 +180,9 @@ void
 lockstep_recall(struct coordinator *co)
 {
     for (struct worker_slot *w = co->slot; w < co->slot + co->n_slots; w++) {
-        if (w->lockstep.is_member || w->lockstep.rank.rest_end_ns == 0)
+        if (lockstep_is_member(w) || w->lockstep->rank.rest_end_ns == 0)
             continue;
-        w->lockstep.rank.pause_ns = w->lockstep.rank.rest_end_ns = 0;
+        w->lockstep->rank.pause_ns = w->lockstep->rank.rest_end_ns = 0;
         log_warn(co->c.log, "run",
                  "worker %u (%s) is needed again, and is called back", w->rank,
                  w->host);
@@ -174,25 +192,39 @@ lockstep_recall(struct coordinator *co)
 /* ---- entering ------------------------------------------------------------ */
 
 bool
+lockstep_waits_to_enter(const struct worker_slot *w)
+{
+    return w->lockstep->has_called && !lockstep_is_member(w) &&
+           !lockstep_may_return(w);
+}
+
+bool
 lockstep_is_entering(const struct worker_slot *w)
 {
-    const struct slot_lockstep *s = &w->lockstep;
+    return lockstep_waits_to_enter(w) && admission_allows(w) &&
+           !preparation_only_asks(w);
+}
 
-    return s->has_called && !s->is_member && !s->held.may_return &&
-           admission_allows(w) && !preparation_only_asks(w);
+bool
+lockstep_may_enter(const struct worker_slot *w)
+{
+    const struct msg_collect *m = &w->lockstep->call;
+
+    return lockstep_is_entering(w) &&
+           (!(m->flags & EBSP_COLLECT_IN_EPOCH) ||
+            m->epoch <= lockstep_get_lead_call(w->coordinator)->epoch);
 }
 
 void
 lockstep_admit(struct worker_slot *w)
 {
     struct coordinator *co = w->coordinator;
-    struct slot_lockstep *s = &w->lockstep;
+    struct slot_lockstep *s = w->lockstep;
 
-    s->entry = co->lockstep.n_entries++;
+    s->entry = co->lockstep->n_entries++;
     s->is_newcomer = w->state != SLOT_READY;
-    s->is_member = true;
-    s->has_rested = s->has_only_final = false;
-    s->newcomer = (struct slot_newcomer){.is_on_probation = true};
+    member_set_state(w, MEMBER_ON_PROBATION);
+    s->newcomer = (struct slot_newcomer){0};
     s->hiding = (struct hiding_member){0};
     s->waited_ns = s->rank.rest_end_ns = 0;
     lockstep_choose_lead(co);
@@ -200,16 +232,23 @@ lockstep_admit(struct worker_slot *w)
         slot_become_ready(w);
 }
 
+void
+lockstep_carry_over(struct worker_slot *w)
+{
+    w->lockstep->is_newcomer = true;
+    member_set_state(w, MEMBER_GIVEN_FINAL);
+}
+
 static bool
 is_behind(const struct worker_slot *w)
 {
-    const struct msg_collect *m = &w->lockstep.call;
+    const struct msg_collect *m = &w->lockstep->call;
     bool has_to_wait =
         (m->flags & EBSP_COLLECT_PREPARES) && !preparation_only_asks(w);
 
     return ((m->flags & EBSP_COLLECT_IF_FIRST) && !has_to_wait) ||
            ((m->flags & EBSP_COLLECT_IN_EPOCH) &&
-            m->epoch < w->coordinator->lockstep.last_step.epoch);
+            m->epoch < w->coordinator->lockstep->last_step.epoch);
 }
 
 void
@@ -220,12 +259,12 @@ lockstep_ask_entry(struct worker_slot *w)
     preparation_note_call(w);
     if (co->state.phase == COORDINATOR_STARTING)
         slot_become_ready(w);
-    else if (w->lockstep.is_member && w->rank == co->lead)
+    else if (lockstep_is_member(w) && w->rank == co->lead)
         lockstep_answer(w, 0); /* it has become the lead meanwhile */
-    else if (w->lockstep.is_member && w->lockstep.rests)
+    else if (lockstep_is_member(w) && w->lockstep->rests)
         begin_rest(w);
-    else if (w->lockstep.is_member)
-        lockstep_dismiss(w, "it enters again");
+    else if (lockstep_is_member(w))
+        lockstep_dismiss(w, MEMBER_OUTSIDE, "it enters again");
     else if (!is_behind(w) || lockstep_count_members(co) == 0)
         log_info(co->c.log, "run", "rank=%u waits to enter", w->rank);
 }
@@ -236,19 +275,21 @@ lockstep_ask_entry(struct worker_slot *w)
 static void
 admit_first(struct coordinator *co, struct worker_slot *first)
 {
-    co->lockstep.from = 0;
-    co->lockstep.lacks_saver = false;
-    for (uint32_t i = 0; i < co->n_slots; i++)
-        co->slot[i].lockstep.held = (struct slot_state_held){0};
+    co->lockstep->from = 0;
+    co->lockstep->lacks_saver = false;
+    EACH_SLOT (w, co) {
+        lockstep_end_return(w);
+        w->lockstep->held = (struct slot_state_held){0};
+    }
     if (first->state != SLOT_READY) {
         lockstep_admit(first);
         return;
     }
     for (struct worker_slot *w = first; w < co->slot + co->n_slots; w++)
-        if (w->state == SLOT_READY && !w->lockstep.rests)
+        if (w->state == SLOT_READY && !w->lockstep->rests)
             lockstep_admit(w);
     for (struct worker_slot *w = first; w < co->slot + co->n_slots; w++)
-        if (w->state == SLOT_READY && !w->lockstep.is_member)
+        if (w->state == SLOT_READY && !lockstep_is_member(w))
             lockstep_admit(w);
 }
 
@@ -265,9 +306,9 @@ begin_with(struct coordinator *co, struct worker_slot *first,
     admit_first(co, first);
     lockstep_turn_away(co);
     admission_judge_first(co, r.flags & EBSP_RESULT_STATE);
-    co->lockstep.has_changed = true;
+    co->lockstep->has_changed = true;
     for (struct worker_slot *w = first; w < co->slot + co->n_slots; w++)
-        if (w->lockstep.is_member && w->conn) {
+        if (lockstep_is_member(w) && w->conn) {
             lockstep_send(w, &r);
             lockstep_end_call(w);
         }
@@ -297,7 +338,7 @@ lockstep_answer_behind(struct worker_slot *w)
 {
     lockstep_send(
         w, &(struct result){.flags = EBSP_RESULT_OUT | EBSP_RESULT_BEHIND,
-                            .notes = w->coordinator->lockstep.last_step.note});
+                            .notes = w->coordinator->lockstep->last_step.note});
     lockstep_end_call(w);
 }
 
@@ -309,12 +350,11 @@ lockstep_answer_entries(struct coordinator *co)
         return;
     }
     EACH_SLOT (w, co) {
-        if (!w->lockstep.has_called || w->lockstep.is_member ||
-            w->lockstep.held.may_return)
+        if (!lockstep_waits_to_enter(w))
             continue;
         if (is_behind(w))
             lockstep_answer_behind(w);
-        else
+        else if (!lockstep_has_missed_training(w))
             admission_judge(w);
     }
 }
