@@ -31,23 +31,32 @@ _tally: Tally | None = None
 
 
 @contextlib.contextmanager
-def show(client: Client, what: str) -> Iterator[Callable[[int, int], None]]:
+def show(client: Client, what: str, first_total: int | None = None
+         ) -> Iterator[Callable[[int, int], None]]:
     """`what` is a clause, as "it skips the mini-batches of its stream". Call
     the result for each item, with the number that is done and their total,
-    which may change, and is 0 if it is not known."""
-    began = reported = time.monotonic()
+    which may change, and is 0 if it is not known. With `first_total` the task
+    shows at once. A failed report is then left to the run's next call."""
+    reported, is_shown = time.monotonic(), False
+
+    def report(done: int, total: int) -> None:
+        nonlocal reported, is_shown
+        is_shown = True
+        client.report(_abi.REPORT_TASK, what, total)
+        client.report(_abi.REPORT_PROGRESS, samples=done)
+        reported = time.monotonic()
 
     def advance(done: int, total: int) -> None:
-        nonlocal reported
         if time.monotonic() - reported >= _REPORT_SECONDS:
-            client.report(_abi.REPORT_TASK, what, total)
-            client.report(_abi.REPORT_PROGRESS, samples=done)
-            reported = time.monotonic()
+            report(done, total)
 
+    if first_total is not None:
+        with contextlib.suppress(Error):
+            report(0, first_total)
     try:
         yield advance
     finally:
-        if reported != began:
+        if is_shown:
             with contextlib.suppress(Error):
                 client.report(_abi.REPORT_TASK)
 
@@ -56,24 +65,18 @@ def show(client: Client, what: str) -> Iterator[Callable[[int, int], None]]:
 def over_tensors(client: Client, what: str, total: int = 0) -> Iterator[Tally]:
     """Shows a pass over a state, in which `count` is called for each tensor.
     A state has several containers for each of them, and Python would search
-    these for garbage many times. A failed report is no fault of the state, so
-    it is left to the run's next call."""
+    these for garbage many times."""
     global _tally
     outer, was_enabled = _tally, gc.isenabled()
-    with contextlib.suppress(Error):
-        client.report(_abi.REPORT_TASK, what, total)
-        client.report(_abi.REPORT_PROGRESS)  # the wait begins with a count
     gc.disable()
     try:
-        with show(client, what) as advance:
+        with show(client, what, total) as advance:
             _tally = Tally(advance, total)
             yield _tally
     finally:
         _tally = outer
         if was_enabled:
             gc.enable()
-        with contextlib.suppress(Error):
-            client.report(_abi.REPORT_TASK)
 
 
 def expect(total: int) -> None:

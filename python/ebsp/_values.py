@@ -59,6 +59,7 @@ class Saver:
         self._owners: tuple[type, ...] = (type(owner),)
         self.is_of_steps = False  # the values are what an optimizer steps by
         self.is_late = False  # a script that has made no step lacks them
+        self.omitted: object = LEFT_OUT  # is left out wherever it occurs
         self._has_objects = True
         # By id, with the value, so that no other one gets that id.
         self._seen: dict[int, tuple[Any, Any]] = {}
@@ -82,6 +83,8 @@ class Saver:
     def save(self, x: Any) -> Any:
         if type(x) in SCALARS:
             return x
+        if x is self.omitted:
+            return LEFT_OUT
         if type(x) in (dict, list, tuple):
             return self._save_container(x)
         if id(x) in self._seen:

@@ -151,30 +151,39 @@ ends_with() {
 }
 
 # bats test_tags=extra
-@test "a resume counts the tensors that it loads, and its worker is not called stalled" {
+@test "a worker counts the tensors that it hashes, reads and loads, and is not called stalled" {
     needs torch
     cat >many.py <<'END'
 import os, time, torch, ebsp.torch as ebsp
 from ebsp import _progress
-count = _progress.count
+count, show, verb = _progress.count, _progress.show, ""
+def note_verb(client, what, *rest):
+    global verb
+    verb = what.split()[1]
+    return show(client, what, *rest)
 def count_slowly():
-    if os.path.exists("slow"):
+    if os.path.exists("slow-" + verb):
         time.sleep(0.05)
     count()
-_progress.count = count_slowly
+_progress.count, _progress.show = count_slowly, note_verb
 model = torch.nn.ParameterList(torch.ones(1) for _ in range(1000))
 opt = torch.optim.AdamW(model.parameters())
 for x in ebsp.join(model, opt, torch.utils.data.DataLoader(torch.ones(8), 4)):
     (x.mean() * sum(model)).backward()
     opt.step()
 END
-    expect 0 run -r run -n 1 -p balance -- "$python" many.py
-    touch slow
-    EBSP_TEST_SECOND=100 bg log ebsp run --resume run
+    touch slow-{hashes,reads,loads}
+    bg log ebsp run -r run -n 2 -p balance:leave_out=0 -- "$python" many.py
+    lists 'it hashes its tensors: [1-9].* of 1.0k'
+    rm slow-hashes
+    ends_with 0
+    EBSP_TEST_SECOND=100 bg log ebsp run --resume run -n 1
     lists 'it reads the tensors of its state: [1-9].* of 3.0k'
     while_running status_has 'any(.waits[]; .seconds > 6)' # twice the limit of a stall
     run ! grep 'has made no step' log
-    rm slow
+    rm slow-reads
+    lists 'it loads the tensors of its state: [1-9].* of 4.0k'
+    rm slow-loads
     ends_with 0
 }
 

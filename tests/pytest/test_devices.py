@@ -183,7 +183,7 @@ def test_a_stream_with_its_own_collate_function_is_pinned(pins):
     with mock.patch("torch.cuda.is_available", return_value=True), \
             mock.patch.object(loader, "StreamFeed") as feed, \
             mock.patch.object(pytorch, "pin_batch", lambda x: ["pinned", x]):
-        loader.make_feed(own, None, mock.Mock(), None)
+        loader.make_feed(own, None, mock.Mock(), None, None)
         collator = feed.call_args[0][3]
         assert collator.collate(collator([1, 2]), range(2)) == (
             ["pinned", 3] if pins else 3)

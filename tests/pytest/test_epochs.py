@@ -41,6 +41,42 @@ def test_a_final_state_is_behind_the_epoch_that_was_told_last(told, first):
     assert epochs.next == first
 
 
+class Prepared:
+    def __init__(self, iteration):
+        self.iteration = iteration
+
+    def set_epoch(self, epoch):
+        self.iteration = epoch
+
+
+def count_of_newcomer(saved, own=0, is_final=False):
+    epochs = follow(**saved)
+    epochs.loader = Prepared(own)
+    epochs.set_count(is_final)
+    assert epochs.loader.iteration == own  # the script has epochs to skip
+    epochs.jump()
+    epochs.set_count(is_final)
+    return epochs.loader.iteration
+
+
+@pytest.mark.parametrize("count, left_at", [(3, 0), (7, 0), (0, 0), (3, 5)])
+def test_a_newcomer_gets_the_count_of_a_prepared_loader(count, left_at):
+    lead = follow(peeks=0b10, left_at=left_at)
+    lead.loader, lead.next = Prepared(count), 5
+    lead.move_run(0)
+    assert count_of_newcomer(lead.describe(0).save(), own=1) == count
+    lead.go_inside()
+    lead.loader.iteration += 1  # by an evaluation inside the epoch
+    assert count_of_newcomer(lead.describe(0).save(), own=1) == count + 1
+
+
+def test_without_that_count_the_loader_counts_the_epochs_of_the_run():
+    assert count_of_newcomer({"iteration": 4}) == 4
+    assert count_of_newcomer({"iteration": 4}, own=9) == 9
+    assert count_of_newcomer({"iteration": 4, "left_at": 5}) == 0
+    assert count_of_newcomer({"iteration": 4, "surplus": 3}, 0, True) == 4
+
+
 def test_samples_are_counted_only_from_the_start_of_a_run():
     old, new = follow(), follow(drawn=0)
     for epochs in old, new:

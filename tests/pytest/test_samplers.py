@@ -11,7 +11,7 @@ from fakes import send
 
 
 class Unknown(Past):
-    def may_exist(self, iteration):
+    def may_exist(self):
         return True
 
 
@@ -83,19 +83,36 @@ def test_an_older_checkpoint_is_doubted():
     assert new._group.judge.called
 
 
-def test_a_kept_sampler_is_copied_once_and_without_its_data_set():
-    torch = pytest.importorskip("torch", reason="needs: torch")
+def keep(sampler, data):
+    from torch import nn, utils
+
     from ebsp.torch._lockstep.objects import States
     from ebsp.torch._lockstep.samplers import Samplers
 
+    loader = utils.data.DataLoader(data, 4, sampler=sampler)
+    replica = mock.Mock(keep=[sampler],
+                        make_states=lambda: States(nn.Module(), []))
+    return Samplers(mock.Mock(loader=loader), replica, lambda: None)
+
+
+def test_a_known_sampler_is_copied_only_for_its_weights():
+    torch = pytest.importorskip("torch", reason="needs: torch")
+    data = torch.ones(8)
+    assert keep(torch.utils.data.RandomSampler(data), data).save() is None
+    weighted = torch.utils.data.WeightedRandomSampler([1] * 8, 8)
+    assert keep(weighted, data).save() is not None
+
+
+def test_a_kept_sampler_is_copied_once_and_without_its_data_set():
+    torch = pytest.importorskip("torch", reason="needs: torch")
     data, order = torch.ones(100_000), torch.arange(10_000)
-    sampler = SimpleNamespace(data_source=data, order=order)
-    loader = torch.utils.data.DataLoader(data, 4, sampler=sampler)
-    past = Samplers(mock.Mock(loader=loader), mock.Mock(
-        keep=[sampler], make_states=lambda: States(torch.nn.Module(), [])))
+    sampler = SimpleNamespace(data_source=data, order=order, parts=[data],
+                              inner=SimpleNamespace(data_source=data))
+    past = keep(sampler, data)
     saved = past.save()
     assert 80_000 < len(saved) < 90_000
     order += 1
     with past.rewound(saved):
         assert sampler.order[0] == 0
     assert sampler.order[0] == 1 and sampler.data_source is data
+    assert sampler.parts[0] is data and sampler.inner.data_source is data

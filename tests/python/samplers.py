@@ -73,6 +73,7 @@ p.add_argument("kind", choices=KINDS)
 p.add_argument("--epochs", type=int, default=4)
 p.add_argument("--keep", action="store_true")
 p.add_argument("--prepare", action="store_true")
+p.add_argument("--evaluate", action="store_true", help="on the same loader")
 p.add_argument("--leave", type=int, help="each epoch after so many steps")
 p.add_argument("--stop")
 o = p.parse_args()
@@ -98,6 +99,9 @@ for epoch in range(0 if o.kind == "told" else ebsp.epoch(), o.epochs):
         opt.zero_grad()
         (model(x) - x.square()).square().mean().backward()
         opt.step()
+    if o.evaluate:
+        with torch.no_grad():
+            list(loader)
     if o.kind == "shuffled":
         random.shuffle(sampler)
 if ebsp.evaluates():

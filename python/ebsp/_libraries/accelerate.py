@@ -149,7 +149,7 @@ def wrap_like(loader: Any, inner: Any, **methods: Any) -> Any:
     return wrapper
 
 
-def rewrap(loader: Any, joined: Any, count_skipped: Callable[[], int],
+def rewrap(loader: Any, joined: Any,
            read_windows: Callable[[int], Iterator[Any]] | None) -> Any:
     """As wrap_like, for a loader of the run. With `read_windows` a loop under
     Accelerator.accumulate gets only this worker's mini-batches, whole."""
@@ -159,9 +159,8 @@ def rewrap(loader: Any, joined: Any, count_skipped: Callable[[], int],
 
     def iterate(self: Any) -> Iterator[Any]:
         if accumulation and accumulation.applies(self):
-            yield from as_epoch(self, count_skipped, accumulation.read(self))
+            yield from as_epoch(self, accumulation.read(self))
         else:
-            _catch_up(self, count_skipped)
             yield from _allow_empty(self, type(loader).__iter__(self))
 
     return wrap_like(loader, joined, __iter__=iterate)
@@ -192,13 +191,6 @@ def unjoin(loader: Any, find_original: Callable[[Any], Any]) -> Any:
     return plain
 
 
-def _catch_up(loader: Any, count_skipped: Callable[[], int]) -> None:
-    """Accelerate does not count empty epochs, so it goes on at least with the
-    one that `count_skipped` gives."""
-    if epoch := count_skipped():
-        loader.iteration = max(loader.iteration, epoch)
-
-
 # ---- windows: a prepared loader reads ahead, so its work is done here ----
 
 def accumulates(loader: Any) -> bool:
@@ -214,13 +206,11 @@ def place(loader: Any, batch: Any) -> Any:
         batch, loader.device, vars(loader).get("_non_blocking", False))
 
 
-def as_epoch(loader: Any, count_skipped: Callable[[], int],
-             items: Iterator[Any]) -> Iterator[Any]:
+def as_epoch(loader: Any, items: Iterator[Any]) -> Iterator[Any]:
     """Yields the items while the loader counts an epoch, if it is prepared."""
     if unwrap(loader) is loader:
         yield from items
         return
-    _catch_up(loader, count_skipped)
     loader.begin()
     loader.set_epoch(loader.iteration)
     yield from items

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import contextlib
 from dataclasses import dataclass
-from typing import Any, Callable, Iterator
+from typing import Any, Callable, Iterator, Protocol
 
 
 @dataclass
@@ -21,13 +21,18 @@ class Progress:
     drawn: int | None = None  # samples; None: an old checkpoint lacks them
     began_trained: bool = False  # the first script had loaded an optimizer
     data_vary: bool = False  # the script changes them between iterations
+    # What a CountingLoader has counted beyond the run's epochs. It counts an
+    # evaluation, but no epoch that the loop leaves early.
+    surplus: int | None = None
 
     def save(self) -> dict[str, Any]:
-        """An older package fails on `data_vary`, so that is left out while
-        such a worker can still keep its data right."""
+        """An older package fails on `data_vary` and `surplus`, so these are
+        left out while such a worker can still keep its data right."""
         fields = dict(vars(self))
         if not self.data_vary:
             del fields["data_vary"]
+        if self.surplus is None or not (self.surplus or self.left_at):
+            del fields["surplus"]
         return fields
 
     def is_peek(self, iteration: int) -> bool:
@@ -39,13 +44,22 @@ class Progress:
         return iteration - bin(before).count("1")
 
 
+class CountingLoader(Protocol):
+    """It counts its epochs, and tells the count to its sampler or data set. A
+    loader that accelerate has prepared does so."""
+
+    iteration: int
+
+    def set_epoch(self, epoch: int) -> None: ...
+
+
 class Epochs:
     def __init__(self) -> None:
         self.run = Progress()  # as far as this worker knows
         self.next = 0  # the iteration that this script begins next
         self.is_inside = False  # of the one before
         self.n_skipped = 0
-        self.has_jumped = False  # over an iteration, without skipping it
+        self.loader: CountingLoader | None = None
         self.not_before = 0  # it enters no earlier iteration
         self.is_aligned = False  # the script has said where its loop begins
         self._callbacks: list[Callable[[bool], None]] = []
@@ -77,6 +91,8 @@ class Epochs:
     def describe(self, steps: int) -> Progress:
         """The progress of the run, which has taken so many steps."""
         self.run.steps = steps
+        if self.is_inside:
+            self._note_count()
         return self.run
 
     def count_drawn(self, samples: int) -> None:
@@ -86,6 +102,12 @@ class Epochs:
     def move_run(self, told: int) -> None:
         """The run is in the iteration that this script has begun."""
         self.run.iteration, self.run.told = self.current, told
+        self._note_count()
+
+    def _note_count(self) -> None:
+        if self.loader is not None:
+            self.run.surplus = (self.loader.iteration
+                                - self.run.count_epochs(self.current))
 
     def note_peek(self) -> None:
         self.run.peeks |= 1 << self.current
@@ -134,7 +156,6 @@ class Epochs:
 
     def jump(self) -> None:
         """The script begins its loop where the run is."""
-        self.has_jumped |= self.is_behind()
         self.next = max(self.next, self.run.iteration)
         self.is_aligned = True
 
@@ -145,3 +166,17 @@ class Epochs:
             behind = max(self.run.told + is_final - told, 0)
             self.next = max(self.next, self.run.iteration - behind)
             self.is_aligned = True
+
+    def set_count(self, is_final: bool = False) -> None:
+        """Gives the loader the lead's count, if the script has come to the
+        run's iteration. An older state lacks that count, and so does the epoch
+        behind a final state. Then the loader counts at least the run's epochs,
+        unless the loop leaves them early."""
+        run, loader = self.run, self.loader
+        if loader is None or self.next != run.iteration:
+            return
+        n_epochs = run.count_epochs(run.iteration)
+        if run.surplus is not None and not is_final:
+            loader.set_epoch(n_epochs + run.surplus)
+        elif n_epochs > loader.iteration and not run.left_at:
+            loader.set_epoch(n_epochs)

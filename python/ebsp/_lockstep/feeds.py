@@ -94,8 +94,8 @@ class Past:
     """What a sampler keeps from one iteration to the next. This one keeps
     nothing."""
 
-    def may_exist(self, iteration: int) -> bool:
-        """Is asked before the first list of this iteration is drawn."""
+    def may_exist(self) -> bool:
+        """Is asked before the first list of an iteration is drawn."""
         return False
 
     def save(self) -> Any:
@@ -393,7 +393,7 @@ class NumberedFeed:
         keep its past where nothing shows it, so only a lead that has drawn
         each of them once is sure."""
         self._has_missed |= self._n_own != n_earlier
-        self._has_past |= self._past.may_exist(self._iteration)
+        self._has_past |= self._past.may_exist()
         self._n_own += 1
 
     def _guard_past(self, is_complete: bool) -> None:

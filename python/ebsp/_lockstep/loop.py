@@ -119,7 +119,7 @@ class Loop:
             self._skip()
             return self._stand_in(is_window=reader is not None)
         is_entry = self._membership.state is not None
-        self._move_run()
+        self._membership.move_run(self._feed)
         if not is_entry:
             self._feed.reset()
             self._totals.forget(sum(cut.count for cut in self._ahead.pending))
@@ -149,22 +149,6 @@ class Loop:
         epochs.go_inside()
         self._turn = turn = object()
         return self._deliver(turn)
-
-    def _move_run(self) -> None:
-        """A loop that was left at a limit of steps would have gone on in that
-        epoch with a higher limit, and no run can tell why it was left."""
-        run, told = self._epochs.run, self._feed.read_epoch()
-        if not self._has_final_state():
-            if self._membership.state and told != run.told:
-                self._feed.note_other_epoch()
-        elif run.left_at:
-            self._group.judge(
-                _abi.REPORT_UNCHECKED, "the extended run has left out the "
-                "rest of an unfinished epoch", can_check=False)
-        self._epochs.move_run(told)
-
-    def _has_final_state(self) -> bool:
-        return bool(self._membership.state and self._membership.state["final"])
 
     def end_iteration(self, is_late: bool = False) -> None:
         """With `is_late` the script has kept its iterator, and may have run
@@ -415,7 +399,7 @@ class Loop:
         if self._membership.is_live:
             return True
         self._membership.note_astray()
-        self._epochs.align(self._feed.read_epoch(), self._has_final_state())
+        self._membership.align(self._feed)
         self._enter()
         return self._group.is_active and not self._epochs.is_behind()
 

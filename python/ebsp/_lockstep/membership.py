@@ -80,6 +80,9 @@ class Membership:
     def is_live(self) -> bool:
         return self.has_gone_live and self._group.is_active
 
+    def _has_final_state(self) -> bool:
+        return bool(self.state and self.state["final"])
+
     def has_arrived(self) -> bool:
         """False while the script skips epochs to get to its state."""
         return not self.state or (self.state["final"]
@@ -129,6 +132,7 @@ class Membership:
                     limit_overtime()
             elif result.flags & _abi.RESULT_BEHIND and result.state:
                 self._epochs.follow(read_progress(result.state))
+                self._epochs.set_count()
             elif result.shares:
                 self._begin_run(result, chosen or {})
             if result.flags & _abi.RESULT_BEHIND:
@@ -183,7 +187,7 @@ class Membership:
         """Takes back the steps of a worker that has the final state, and is
         not live. An optimizer uses the very tensors that it has loaded, so it
         gets them only when no further epoch will change them."""
-        if not (self.state and self.state["final"]):
+        if not (self.state and self._has_final_state()):
             return
         with self._loading():
             self._replica.take_values(self._values)
@@ -214,6 +218,27 @@ class Membership:
         self._epochs.jump()
         if was_behind:
             self.draws.jump()
+
+    def align(self, feed: Feed) -> None:
+        """The script of a worker that is not live comes to its loader."""
+        self._epochs.align(feed.read_epoch(), self._has_final_state())
+        self._epochs.set_count(self._has_final_state())
+
+    def move_run(self, feed: Feed) -> None:
+        """The run is in the iteration that the script has begun. A loop that
+        was left at a limit of steps would have gone on in that epoch with a
+        higher limit, and no run can tell why it was left."""
+        run, told = self._epochs.run, feed.read_epoch()
+        if not self._has_final_state():
+            if self.state and told != run.told:
+                feed.note_other_epoch()
+        elif run.left_at:
+            self._group.judge(
+                _abi.REPORT_UNCHECKED, "the extended run has left out the "
+                "rest of an unfinished epoch", can_check=False)
+        elif run.surplus and told:  # Epochs.set_count could only guess
+            feed.note_other_epoch()
+        self._epochs.move_run(told)
 
     def _begin_run(self, result: Result, chosen: Choices) -> None:
         """The first members take the lead's model, as it may be unseeded."""
@@ -255,6 +280,7 @@ class Membership:
         self.has_gone_live = self.is_founder = False
         run, has_members = Progress(**state["progress"]), bool(result.notes)
         self._epochs.follow(run)
+        self._epochs.set_count(state["final"])
         if not has_members and self._epochs.next > run.iteration:
             self._group.start_again()
         self._drift.load(state["checks"] if has_members else None)

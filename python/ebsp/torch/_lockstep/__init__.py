@@ -101,7 +101,7 @@ class TorchRun(LockstepRun):
         replica = Replica(tensors, memory, optimizers, generators, keep)
         self.sources = _loader.make_sources(loader)
         make_feed = functools.partial(_loader.make_feed, loader, self.sources,
-                                      replica)
+                                      replica, lambda: self.epochs.loader)
         super().__init__(client, replica,
                          None if loader is None else make_feed, reduction,
                          has_optimizer=bool(optimizers))
@@ -258,14 +258,9 @@ def _join_loader(run: TorchRun, given: Any) -> Any:
     loader, windowing = accelerate.unwrap(given), run.windowing
     if given is not loader:  # accelerate reads one mini-batch ahead
         run.passes.ahead.set_lag(1, is_fixed=True)
-    if run.sources:
-        run.sources.is_prepared = given is not loader
 
-    def count_skipped() -> int:
-        """Accelerate does not count epochs that the loop leaves early."""
-        epochs = run.epochs
-        is_late = epochs.n_skipped or epochs.has_jumped
-        return epochs.epoch() if is_late and not epochs.run.left_at else 0
+    def count_with(prepared: Any) -> None:
+        run.epochs.loader = None if given is loader else prepared
 
     def choose_joined() -> None:
         if run.sources:
@@ -275,7 +270,8 @@ def _join_loader(run: TorchRun, given: Any) -> Any:
         if not torch.is_grad_enabled():
             return None
         choose_joined()
-        return accelerate.as_epoch(given, count_skipped, windowing.read(
+        count_with(given)
+        return accelerate.as_epoch(given, windowing.read(
             size, loader, functools.partial(accelerate.place, given)))
 
     def read_accumulated(size: int) -> Iterator[Window]:
@@ -286,6 +282,7 @@ def _join_loader(run: TorchRun, given: Any) -> Any:
     joined = accelerate.rewrap(
         given, _loader.join(loader, run.sources, run.feed, run.loop,
                             run.note_division),
-        count_skipped, read_accumulated if is_whole else None)
+        read_accumulated if is_whole else None)
+    count_with(joined)
     run.offer_windows(joined, read_windows)
     return joined

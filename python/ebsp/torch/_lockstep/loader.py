@@ -152,15 +152,15 @@ def make_sources(loader: Any) -> Sources | None:
 
 
 def make_feed(loader: Any, sources: Sources | None, replica: Replica,
-              group: Group) -> Feed:
+              get_prepared: Callable[[], Any], group: Group) -> Feed:
     generators = replica.generators
     if sources:
-        is_known = all(map(is_of_library, _samplers(loader)))
+        draws_ahead = all(map(is_of_library, _samplers(loader)))
         return NumberedFeed(group, generators, sources.sample,
-                            _LISTS_AT_ONCE if is_known else 1, sources.load,
+                            _LISTS_AT_ONCE if draws_ahead else 1, sources.load,
                             sources.load_one, lambda: _read_epoch(loader),
                             (sources, TorchGenerators()),
-                            Samplers(sources, replica))
+                            Samplers(sources, replica, get_prepared))
     return StreamFeed(group, generators, *_open_stream(loader))
 
 

@@ -177,11 +177,13 @@ class States:
         self.gaps: list[Gap] = []  # of all that it has saved
         self._knows_gaps = knows_gaps  # an older checkpoint lists none
 
-    def save(self, x: Any, name: str) -> Any:
+    def save(self, x: Any, name: str, omitted: object = _tree.LEFT_OUT) -> Any:
         """Takes any object that keep= does."""
         if isinstance(x, Optimizer):
             return self.save_optimizer(x)
-        return _keep.take_apart(x, Saver(self._model, x, name, self.gaps))
+        saver = Saver(self._model, x, name, self.gaps)
+        saver.omitted = omitted
+        return _keep.take_apart(x, saver)
 
     def load(self, x: Any, stored: Any,
              filler: _keep.Filler = _keep.Filler()) -> None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-from typing import Any, Iterator
+from typing import Any, Callable, Iterator
 
 import torch
 from torch import Tensor
@@ -29,13 +29,12 @@ def _is_sequence(x: Any) -> bool:
     return type(x) in (list, tuple, range) or is_array(x)
 
 
-def _is_known(sampler: Any, is_prepared: bool, iteration: int) -> bool:
+def _is_known(sampler: Any, prepared: Any) -> bool:
     """Whether reading it leaves it as it is. A sampler of accelerate counts
-    how often it was read. A late worker knows that count only if a prepared
-    loader sets it, and nothing but the epochs have moved it."""
+    how often it was read, unless a prepared loader gives it its own count."""
     if type(sampler).__module__.startswith("accelerate."):
-        return is_prepared and getattr(sampler, "epoch",
-                                       iteration) == iteration
+        return prepared is not None and getattr(
+            sampler, "epoch", prepared.iteration) == prepared.iteration
     return is_of_library(sampler) or _is_sequence(sampler)
 
 
@@ -48,8 +47,11 @@ def _list_used(sampler: Any) -> list[Any]:
 class Samplers(Past):
     """Those of the joined loader."""
 
-    def __init__(self, sources: Sources, replica: Replica) -> None:
+    def __init__(self, sources: Sources, replica: Replica,
+                 get_prepared: Callable[[], Any]) -> None:
+        """`get_prepared` gives accelerate's loader around it, or None."""
         self._sources, self._replica = sources, replica
+        self._get_prepared = get_prepared
         self._at_join = self._glance()
 
     def _list(self) -> list[Any]:
@@ -62,8 +64,11 @@ class Samplers(Past):
                 if _is_sequence(x) and x is not self._sources.loader.dataset]
 
     def _list_kept(self) -> list[object]:
-        """A model or a data set is too large for a copy in each epoch."""
+        """A model or a data set is too large for a copy in each epoch. A known
+        sampler needs none, unless the script can change its indices."""
         samplers, keep = self._list(), self._replica.keep
+        if not self._at_join and all(_is_known(x, None) for x in samplers):
+            return []
         used = {id(x) for sampler in samplers for x in _list_used(sampler)
                 if not isinstance(x, Module)}
         used.discard(id(self._sources.loader.dataset))
@@ -72,16 +77,17 @@ class Samplers(Past):
                      **{id(x): x for x in keep if id(x) in used}}.values())
 
     def _take_apart(self, x: object, states: States) -> Any:
-        """Leaves out an attribute that is the data set."""
-        tree = states.save(x, _keep.get_title(x))
+        """Leaves out the data set. The saver misses an attribute that is a
+        list, because it gets a copy of that."""
+        dataset = self._sources.loader.dataset
+        tree = states.save(x, _keep.get_title(x), dataset)
         for name, value in get_attributes(x).items():
-            if (value is self._sources.loader.dataset
-                    and isinstance(tree, dict) and name in tree):
+            if value is dataset and isinstance(tree, dict) and name in tree:
                 tree[name] = _tree.LEFT_OUT
         return tree
 
-    def may_exist(self, iteration: int) -> bool:
-        return (not all(_is_known(x, self._sources.is_prepared, iteration)
+    def may_exist(self) -> bool:
+        return (not all(_is_known(x, self._get_prepared())
                         for x in self._list())
                 or self._glance() != self._at_join)
 

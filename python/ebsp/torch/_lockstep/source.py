@@ -306,7 +306,6 @@ class Sources:
 
     def __init__(self, loader: Any) -> None:
         self.join(loader)
-        self.is_prepared = False  # the joined one, by accelerate
 
     def join(self, loader: Any) -> None:
         """This is the joined loader from now on."""
