@@ -37,7 +37,7 @@ setup() {
 
 @test "balance: shares fit with local steps, too" {
     speeds='all:10;0:30'
-    jq -en "$(virtual seconds balance:steps=2) < 0.7 * $(virtual seconds local:steps=2)"
+    jq_true -n "$(virtual seconds balance:steps=2) < 0.7 * $(virtual seconds local:steps=2)"
 }
 
 @test "auto is balance to the bit where the link allows it" {

@@ -115,7 +115,7 @@ damaged() {
 @test "a black hole: dropped after its silence, back by another way" {
     comes_back "a.0 stall at $(between 2000 20000)" -- "${hasty[@]}"
     # Either side may notice first.
-    jq -se 'map(select(.event == "leave"))[0].why |
+    jq_true -s 'map(select(.event == "leave"))[0].why |
         test("no sign of life|it connected again")' run/events.jsonl
 }
 

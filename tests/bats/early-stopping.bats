@@ -19,7 +19,7 @@ stopped_early() {
     json_true "$1/summary.json" '.status == "stopped" and
         (.stopped | test("^after epoch [0-9.]+, no better since epoch [0-9.]+$"))'
     grep '"event":"eval"' "$1/events.jsonl" >evaluations
-    jq -se --slurpfile summary "$1/summary.json" '
+    jq_true -s --slurpfile summary "$1/summary.json" '
         $summary[0].best_model as $kept |
         (map(.accuracy) | max) as $best |
         (map(.accuracy == $best) | index(true)) as $at |
@@ -79,7 +79,7 @@ keeps_best() {
     noisy_job j.json '.data.spread = 0.1 | .epochs = 12 | del(.early_stopping)'
     expect 0 train j.json -r run -q
     grep '"event":"eval"' run/events.jsonl >evaluations
-    jq -se --slurpfile summary run/summary.json 'map(select(.accuracy == 1)) |
+    jq_true -s --slurpfile summary run/summary.json 'map(select(.accuracy == 1)) |
         length > 1 and .[0].loss > .[-1].loss and
         min_by(.loss).samples == $summary[0].best_model.samples' evaluations
     keeps_best run
@@ -145,7 +145,7 @@ three_evaluations() { [ "$(grep -c '"event":"eval"' run/events.jsonl)" -ge 3 ]; 
     expect 0 inspect run # as a whole
     best=$(score run/best.safetensors)
     expect 0 train --resume run -q --set early_stopping=2
-    jq -en "$(score run/best.safetensors) >= $best"
+    jq_true -n "$(score run/best.safetensors) >= $best"
     keeps_best run
 }
 

@@ -53,15 +53,15 @@ EOF
     finish "$pid"
     [ "$status" -eq 0 ] || { cat log && return 1; }
     # its second life has iterations that the first run had, too
-    jq -s -e 'map(select(.rank == 0)) | .[map(.life == 1) | index(true):] |
-        map(select(.event == "push")) | first.iteration < 20' run/events.jsonl
+    jq_true -s 'map(select(.rank == 0)) | .[map(.life == 1) | index(true):] |
+        map(select(.event == "push")) | (first.iteration | numbers) < 20' run/events.jsonl
     # other workers have some of the mini-batches; none has two factors
     [ -z "$(cat <(factors first) <(factors run) | sort -u |
         cut -d ' ' -f 1,2 | uniq -d)" ]
     # No push follows its order sooner than the pace times its factor. A worker
     # reports that as data and computing, unless it was preempted between two
     # readings of its clock, which is rare.
-    jq -s -e 'map(select(.event == "release" or .event == "push")) |
+    jq_true -s 'map(select(.event == "release" or .event == "push")) |
         group_by([.rank, .iteration]) | map(select(length == 2) |
             (0.01 * (.[1].factor // 1)) as $due |
             {seen: ((.[1].t - .[0].t) / $due),
@@ -94,7 +94,7 @@ EOF
     expect 0 ctl run stop --wait
     finish "$pid"
     [ "$status" -eq 0 ] || { cat log && return 1; }
-    jq -s -e '(map(.event == "emulate") | index(true)) as $told |
+    jq_true -s '(map(.event == "emulate") | index(true)) as $told |
         (map(select(.event == "push" and .rank == 1)) | .[1:5] |
             all(.push + .pull + .push_hidden + .pull_hidden >= 0.039)) and
         (.[:$told] | all(.factor == null)) and

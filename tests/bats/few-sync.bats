@@ -67,7 +67,7 @@ use_quick_kernels
     json_true run/summary.json '.link_share > 0 and .link_share < 1'
     expect 0 report run --text
     stdout_has "pushing and pulling took"
-    jq -en "$(virtual seconds $policy "${link[@]}") <
+    jq_true -n "$(virtual seconds $policy "${link[@]}") <
         0.85 * $(virtual seconds local:steps=4 "${link[@]}")"
     job '.workers = 1' # its mean is its own model, so nothing comes late
     close local:steps=4 $policy
@@ -145,7 +145,7 @@ use_quick_kernels
 @test "fedbuff: stale pushes do not spoil batch normalization" {
     local how
     job "$images | .workers = 8 | .epochs = 20"
-    jq -en "$(virtual test_accuracy fedbuff:k=1,steps=12,age=0) > 0.9"
+    jq_true -n "$(virtual test_accuracy fedbuff:k=1,steps=12,age=0) > 0.9"
     for how in --servers=2 --set=compress=int8; do
         rm -rf run
         expect 0 train j.json -r run -p fedbuff:k=1,steps=12 --epochs 4 "$how"

@@ -21,7 +21,7 @@ verify=(--set faults.verify=1)
 client=$EBSP_BUILDDIR/tests/tools/client
 
 # accuracy CONDITION SPEC [ARG...]: of a training in virtual time.
-accuracy() { jq -en "$(virtual test_accuracy "${@:2}") | ., . $1"; }
+accuracy() { jq_true -n "$(virtual test_accuracy "${@:2}") | ., . $1"; }
 
 # ---- in virtual time ----
 

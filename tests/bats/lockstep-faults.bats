@@ -198,7 +198,7 @@ counts() {
 # bats test_tags=slow
 @test "a worker that the policy does not want at the start never computes" {
     trains 0 -n 2 -p "$EBSP_BUILDDIR/tests/tools/restless.so:rest=0"
-    jq -se 'map(select(.event == "push")) | length > 0 and all(.rank == 0)' run/events.jsonl
+    jq_true -s 'map(select(.event == "push")) | length > 0 and all(.rank == 0)' run/events.jsonl
     cmp model model-1
     equals_alone
 }

@@ -34,7 +34,7 @@ most_bytes() {
     needs torch
     passes 3 "local_steps.py with_loader 3+2" -p "$restless:steps=3,overlap=2" \
         --net 1:delay=20
-    jq -en '[inputs | select(.event == "push" and .rank == 1) | .push_hidden]
+    jq_true -n '[inputs | select(.event == "push" and .rank == 1) | .push_hidden]
         | max > 0.0001' run/events.jsonl
     expect 0 replay run --policy "$restless:steps=3,overlap=2"
     expect 0 chaos --check run
@@ -43,14 +43,14 @@ most_bytes() {
 @test "the calls between two epochs take no time from the steps after them" {
     real_times
     passes 2 local_times.py -p balance:steps=8 --net all:delay=50
-    jq -en '[inputs | select(.event == "push") | .compute]
+    jq_true -n '[inputs | select(.event == "push") | .compute]
         | length == 4 and min > 0' run/events.jsonl
 }
 
 @test "calls between two means do not count as the time of the exchange" {
     passes 2 "local_times.py chatty" -p balance:steps=4 --net all:delay=20
     # Of the four calls or more, each has taken 40 ms on the link.
-    jq -en '[inputs | select(.event == "push" and .bytes)
+    jq_true -n '[inputs | select(.event == "push" and .bytes)
         | .push + .pull - .transfer] | length == 6 and min > 0.1' \
         run/events.jsonl
     expect 0 replay run

@@ -106,7 +106,7 @@ make_table() {
     make_table
     worst() { ebsp simulate --train t.json --set epochs=10 "$@" -n 2 --speeds 1 --json -q |
         jq '.. | .test_worst? // empty'; }
-    jq -n -e "$(worst --set robust.type=group --set robust.rate=0.02) > $(worst) + 0.1"
+    jq_true -n "$(worst --set robust.type=group --set robust.rate=0.02) > $(worst) + 0.1"
 
     expect 0 train t.json -r run --set robust.type=group --set best_by=worst \
         --set early_stopping=9

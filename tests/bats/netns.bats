@@ -87,7 +87,7 @@ reaches() { # FROM ADDRESS PORT
     cat log
     [ "$status" -eq 0 ]
     run ! grep '"event":"leave"' run/events.jsonl
-    jq -es 'any(.event == "join" and .rank == 1 and .rate > 0 and .rate < 1e6)
+    jq_true -s 'any(.event == "join" and .rank == 1 and .rate > 0 and .rate < 1e6)
         and any(.event == "push" and .transfer > 6)' run/events.jsonl
 }
 

@@ -72,7 +72,7 @@ use_quick_kernels
 @test "subset: the mean of a subset is where the policy has computed it" {
     job '.workers = 7 | .optimizer = {lr: 0.01} | .assignment = {type: "dirichlet", alpha: 0.1, repeat: true}'
     live local:steps=1,threshold=0.02,subset=1
-    jq -es 'reduce .[] as $e ({checks: []};
+    jq_true -s 'reduce .[] as $e ({checks: []};
         if $e.event == "mix" then
             .members = [$e.edges[][1] | tostring] | .mean[.members[]] = null
         elif $e.name == "subset" then .mean[.members[]] = $e.distance

@@ -41,7 +41,7 @@ train_shapes() {
     learn_shapes
     expect 0 predict run new --json
     # shellcheck disable=SC2154 # set by run
-    jq -se 'length == 60 and ([.[].file] | . == sort) and
+    jq_true -s 'length == 60 and ([.[].file] | . == sort) and
         (map(select((.file | split("/")[1]) == .class)) | length) >= 57 and
         all(.[]; .probability > 0.3 and .probability <= 1)' <<<"$output"
     # one by one they are as in company, and as their names on standard input
@@ -64,7 +64,7 @@ train_shapes() {
     echo 'not a photo' >b.jpg
     set -- new/discs/*
     expect 3 predict run "$1" b.jpg absent.png "$2" --json --top 9
-    jq -se --arg a "$1" --arg d "$2" '
+    jq_true -s --arg a "$1" --arg d "$2" '
         [.[].file] == [$a, "b.jpg", "absent.png", $d] and
         .[1].error == "text, not a picture" and
         .[2].error == "No such file or directory" and

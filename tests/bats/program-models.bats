@@ -37,7 +37,7 @@ runs() {
 
 @test "under a threshold for subsets a program tells how far it is from the last mean" {
     runs local:steps=1,threshold=1e9,subset=1 ./client samples=96
-    jq -es 'map(select(.event == "push" and .iteration > 1)) |
+    jq_true -s 'map(select(.event == "push" and .iteration > 1)) |
         any(.distance > 1.5 * .norm)' run/events.jsonl
 }
 
@@ -52,7 +52,7 @@ runs() {
 @test "lr_scaling gives a step of gossip the rate of bsp" {
     runs gossip:topology=complete --lr-scaling linear ./client samples=96
     expect 0 run -r plain -n 3 -p gossip:topology=complete ./client samples=96
-    jq -es '.[0].test_loss < .[1].test_loss / 10' {run,plain}/summary.json
+    jq_true -s '(.[0].test_loss | numbers) < .[1].test_loss / 10' {run,plain}/summary.json
 }
 
 # bats test_tags=slow
@@ -74,7 +74,7 @@ runs() {
         runs "$policy" -n 1 ./client accumulate=4 samples=36 epochs=1
         # Two steps were taken, and no model has left the run.
         json_true run/summary.json '.samples == 32'
-        jq -es '[.[] | select(.event == "push").steps] | add == 2' run/events.jsonl
+        jq_true -s '[.[] | select(.event == "push").steps] | add == 2' run/events.jsonl
     done
 }
 
@@ -104,7 +104,7 @@ runs() {
     wait_for run/events.jsonl '"event":"\(idle\|leave\)","rank":1'
     touch go
     ends_with 0
-    jq -es '([.[] | select(.event == "push").samples] | add) ==
+    jq_true -s '([.[] | select(.event == "push").samples] | add) ==
         (.[] | select(.event == "end").samples)' run/events.jsonl
     grep -qF "its worker's own model" log
     is_sound run

@@ -108,5 +108,5 @@ fails_with() {
 
     expect 0 run --resume run
     [[ $output$stderr != *'evaluates epoch 0'* ]]
-    jq -es 'map(select(.name == "counted")) | last.value == 250' run/events.jsonl
+    jq_true -s 'map(select(.name == "counted")) | last.value == 250' run/events.jsonl
 }

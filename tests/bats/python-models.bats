@@ -91,7 +91,7 @@ for rank in 0, 1:
 
 @test "a script that overlaps its local steps loses none of them, also when resumed" {
     passes 1 'arrays.py --epochs 2' -p local:steps=4,overlap=2
-    jq -es 'any(.overlap == 2)' run/events.jsonl
+    jq_true -s 'any(.overlap == 2)' run/events.jsonl
     counts_are 2
     expect 0 run --resume run -- "$python" "$programs/arrays.py" --epochs 5
     counts_are 5

@@ -84,12 +84,47 @@ assert list(read("run", {"weight": [1, 1]})) == ["weight"]'
     passes 3 'intact.py buffer' -p bsp
 }
 
-@test "loop rules, accumulation, low precision, load and refusals of PyTorch" {
+# rules_hold CHECK...: these functions of rules.py have passed.  The first case that asks
+# runs the script for all of them.
+rules_hold() {
+    local check
     needs torch
-    passes 1 arrays.py
-    mv run counted
-    passes 1 'rules.py counted'
+    mkdir -p "$BATS_FILE_TMPDIR/rules"
+    cd "$BATS_FILE_TMPDIR/rules" || return
+    if [ ! -e counted ]; then
+        passes 1 arrays.py
+        mv run counted
+        bg log ebsp run -r run -n 1 --on-worker-loss abort -- "$python" "$programs/rules.py" counted
+        finish "${pids[-1]}"
+        echo "$status" >status
+    fi
+    for check; do
+        grep -qx "$check" checked || ! cat log || return
+    done
+}
+
+@test "PyTorch: a script that runs alone is left as it is" {
+    rules_hold alone_nothing_is_loaded_or_touched
+}
+
+@test "PyTorch: load fills a module by the names of its tensors" {
+    rules_hold load_fills_a_module_by_names
+}
+
+@test "PyTorch: what dealt mini-batches cannot do is refused by name" {
+    rules_hold join_refuses_what_it_cannot_do a_second_optimizer_is_noticed mistakes_are_named
+}
+
+@test "PyTorch: a peek, a break, a closure and hooks use each mini-batch once" {
+    rules_hold a_look_at_the_data_uses_nothing_up the_epoch_goes_on_after_a_break \
+        a_step_calls_closure_and_hooks
     each_batch_once 7 7
+}
+
+@test "PyTorch: accumulated gradients all arrive, also in low precision" {
+    rules_hold a_skipped_step_loses_only_its_gradient a_push_stands_for_all_since_the_last \
+        all_gradients_have_arrived
+    [ "$(<status)" -eq 0 ]
 }
 
 # bats test_tags=core,extra
@@ -106,7 +141,7 @@ assert list(read("run", {"weight": [1, 1]})) == ["weight"]'
         --slow 0:3
     each_batch_once 5 13
     each_sample 5
-    jq -es 'any(.event == "push" and (.batches | length > 1))' run/events.jsonl
+    jq_true -s 'any(.event == "push" and (.batches | length > 1))' run/events.jsonl
 }
 
 @test "uneven workers use each sample once per epoch" {

@@ -16,7 +16,7 @@ simulated() { ebsp simulate --train j.json -q --json "${@:2}" | jq ".. | .$1? //
 
 # in_order STEPS: each use of the shared samples begins where the last one ended.
 in_order() {
-    jq -es --argjson steps "$1" 'map(.shared // empty) |
+    jq_true -s --argjson steps "$1" 'map(.shared // empty) |
         length > 4 and . == [range(length) * $steps]' run/events.jsonl
 }
 
@@ -45,7 +45,7 @@ in_order() {
     job '.data.classes = 8 | .layers[2].units = 8 | .optimizer = {lr: 0.1} | .epochs = 8 |
         .assignment = {type: "dirichlet", alpha: 0.01, repeat: true}'
     set -- -n 4 --speeds 'all:9;0:1' -p
-    jq -ne "$(simulated test_accuracy "$@" backup:k=1,steps=2,shared=0.5) >
+    jq_true -n "$(simulated test_accuracy "$@" backup:k=1,steps=2,shared=0.5) >
         $(simulated test_accuracy "$@" backup:k=1,steps=2) + 0.1"
 }
 
@@ -53,15 +53,15 @@ in_order() {
     seconds() { ebsp simulate -q --json -n 2 --speeds 10 --iterations 20 --apply 1 -p "$1" |
         jq '.. | .seconds? // empty'; }
     # Ten rounds of two steps each.
-    jq -ne "$(seconds backup:backups=0,steps=2,shared=0.5) - $(seconds backup:backups=0,steps=2) |
-        . > 0.0199 and . < 0.0201"
+    jq_true -n "$(seconds backup:backups=0,steps=2,shared=0.5) -
+        $(seconds backup:backups=0,steps=2) | . > 0.0199 and . < 0.0201"
 }
 
 @test "backup: a live run weighs by who is in time, and resumes at the next mini-batch" {
     job "$linear | .shared = {coded: 50, noise: 0.1}"
     expect 0 train j.json -q -r run -p backup:backups=0,shared=0.2
     [ "\"$(hash_of run)\"" = "$(simulated params_hash -n 4 --speeds 1 -p backup:backups=0,shared=0.2)" ]
-    jq -es 'map(select(.event == "add") | .weight + 0) | unique == [0.2]' run/events.jsonl
+    jq_true -s 'map(select(.event == "add") | .weight + 0) | unique == [0.2]' run/events.jsonl
     expect 0 train --resume run -q --epochs 3 -p backup:k=2,shared=0.5
     in_order 1
     replays
@@ -76,7 +76,7 @@ in_order() {
     disturb j.json -p blend:steps=2,correct=20
     stdout_has "exactly once"
     json_true run/summary.json '.status == "done"'
-    jq -es 'any(.event == "mix" and .steps == 20)' run/events.jsonl
+    jq_true -s 'any(.event == "mix" and .steps == 20)' run/events.jsonl
     replays
 }
 

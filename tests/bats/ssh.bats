@@ -268,7 +268,7 @@ END
 
 # works_on RANK: it has pushed since it was started again.
 works_on() {
-    jq -s -e --argjson rank "$1" 'map(select(.rank == $rank)) |
+    jq_true -s --argjson rank "$1" 'map(select(.rank == $rank)) |
         .[map(.event == "ready" and .life == 1) | index(true):] |
         any(.event == "push")' run/events.jsonl
 }

@@ -45,7 +45,7 @@ recorded() {
     tar -xf "$BATS_TEST_DIRNAME/../stored/balance-1.0.tar.xz"
     for run in balance-1.0/*; do
         run_ebsp replay "$run" --json
-        jq -en --argjson n "$(recorded "$run")" \
+        jq_true -n --argjson n "$(recorded "$run")" \
             'input | .alone == null and .actions == $n' <<<"$output"
         run_ebsp replay "$run" --policy "$(json "$run/job.json" .policy)"
         [ "$status" -ne 0 ]
@@ -67,7 +67,7 @@ recorded() {
     tar -xf "$BATS_TEST_DIRNAME/../stored/gossip-1.0.tar.xz"
     run_ebsp replay gossip-1.0 --json
     [ "$status" -eq 0 ] || stderr_has "(other data, processor, "
-    jq -en 'input | .alone == null' <<<"$output"
+    jq_true -n 'input | .alone == null' <<<"$output"
     run_ebsp replay gossip-1.0 --policy gossip
     stderr_has edges
 }
@@ -75,7 +75,7 @@ recorded() {
 @test "a run of version 1.0 of salf replays, too" {
     tar -xf "$BATS_TEST_DIRNAME/../stored/salf-1.0.tar.xz"
     run_ebsp replay salf-1.0 --json
-    jq -en --argjson n "$(recorded salf-1.0)" \
+    jq_true -n --argjson n "$(recorded salf-1.0)" \
         'input | .alone == null and .actions == $n' <<<"$output"
     run_ebsp replay salf-1.0 --policy salf
     [ "$status" -ne 0 ]

@@ -101,7 +101,7 @@ gpt() {
     mv new j.json
     # shellcheck disable=SC2034 # virtual reads it
     speeds='all:1;6-8:8'
-    jq -en --argjson idle "$(virtual seconds swarm:wiring=idle,gain=0)" \
+    jq_true -n --argjson idle "$(virtual seconds swarm:wiring=idle,gain=0)" \
         --argjson fixed "$(virtual seconds swarm:gain=0)" \
         --argjson moved "$(virtual seconds swarm)" \
         '$idle, $fixed, $moved, $idle > 1.02 * $fixed and $fixed > 1.1 * $moved'
@@ -236,5 +236,5 @@ END
             jq_true '.[0].seconds'
     }
     gpt gpt.json 16 1
-    jq -en "$(seconds_of swarm) < 0.85 * $(seconds_of swarm:gain=0)"
+    jq_true -n "$(seconds_of swarm) < 0.85 * $(seconds_of swarm:gain=0)"
 }

@@ -65,7 +65,7 @@ load jobs
     expect 0 train j.json -r a -q -n 4
     expect 0 train j.json -r b -q -n 1 --set batch=80
     # to rounding: the loss of both, not the bits
-    jq -n --slurpfile a a/summary.json --slurpfile b b/summary.json -e '
+    jq_true -n --slurpfile a a/summary.json --slurpfile b b/summary.json '
         ($a[0].test_loss - $b[0].test_loss | fabs) < 1e-4 and
         $a[0].updates == $b[0].updates'
 }
@@ -87,9 +87,9 @@ load jobs
 @test "the event stream holds each update, in order" {
     blobs_job j.json
     expect 0 train j.json -r run -q
-    jq -s -e '[.[] | select(.event == "commit") | .version] == [range(1; 49)]' \
+    jq_true -s '[.[] | select(.event == "commit") | .version] == [range(1; 49)]' \
         run/events.jsonl
-    jq -s -e '([.[] | select(.event == "push")] | length) == 96 and
+    jq_true -s '([.[] | select(.event == "push")] | length) == 96 and
         (map(.t) | . == sort) and .[0].event == "run"' run/events.jsonl
 }
 
@@ -178,7 +178,7 @@ load jobs
 @test "static assignment gives each worker its own shard" {
     blobs_job j.json '.assignment = {"type": "iid"}'
     expect 0 train j.json -r run -q
-    jq -s -e '[.[] | select(.event == "release" and .rank == 1) | .shard] |
+    jq_true -s '[.[] | select(.event == "release" and .rank == 1) | .shard] |
         unique == [1]' run/events.jsonl
     blobs_job d.json '.assignment = {"type": "dirichlet", "alpha": 0.3} |
         .policy = "asp"'

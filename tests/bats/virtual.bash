@@ -12,7 +12,7 @@ virtual() {
 # near A B: equal but for the rounding of 100 float32 updates.
 # shellcheck disable=SC2016 # variables of jq
 near() {
-    quick_jq -en --argjson a "$1" --argjson b "$2" '$a, $b, ($a / $b - 1 | fabs) < 2e-5'
+    prints_true quick_jq -n --argjson a "$1" --argjson b "$2" '$a, $b, ($a / $b - 1 | fabs) < 2e-5'
 }
 
 # close SPEC SPEC [ARG...]: their test losses are near.

@@ -168,7 +168,8 @@ expect_red shell "b.bats:3:  [ -e a ] &&"
 # shellcheck disable=SC2016
 for line in '! grep a log' 'grep a log || ! cat log' '[[ $output != *"old words"* ]]' \
     "run ! grep 'old words' log" 'run ! grep gone log' '[[ $output != *gone* ]]' \
-    "run -1 grep -qE 'return [0-9]+|gone' log"; do
+    "run -1 grep -qE 'return [0-9]+|gone' log" 'jq -se . log' 'quick_jq -n -e 1' \
+    "jq --arg a 'b c' -e . log" "jq '.a | .b' --exit-status log"; do
     printf '#!/usr/bin/env bats\nf() {\n  %s\n  :\n}\n' "$line" >"$tree/b.bats"
     expect_red shell "b.bats:3:  $line"
 done

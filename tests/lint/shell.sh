@@ -26,7 +26,9 @@ fi
 # source has is always absent.
 mapfile -t cases < <(files '*.bats' 'tests/*.bash')
 verdict "no assertion of a test is without effect" "$(
-    matches -nHE -e '^ *\[ [^]]* \] && \[ [^]]* \]$' -e '\bjq -e ' /dev/null "${cases[@]}" |
+    matches -nHE -e '^ *\[ [^]]* \] && \[ [^]]* \]$' \
+        -e "jq( +[^ |;'\"]+| +\"[^\"]*\"| +'[^']*')* +(-[a-z]*e[a-z]*|--exit-status)( |\$)" \
+        /dev/null "${cases[@]}" |
         matches -vE '^[^ ]*: *#|^tests/lint/'
     files '*.[ch]' '*.py' '*.bats' '*.bash' quickstart 'packaging/*' 'experiments/*' |
         perl "$lint_dir/assertions" "${cases[@]}" 2>&1)"

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The rules of ebsp-dealt(7), with one worker. The checks run in order, and
-each one after `join` takes an epoch. The argument is a finished run of
-arrays.py."""
+each one after `join` takes an epoch. The file "checked" gets the names of those
+that pass. The argument is a finished run of arrays.py."""
 import os
 import sys
 from unittest import mock
@@ -12,7 +12,7 @@ from torch.utils.data import DataLoader, DistributedSampler
 
 import ebsp.torch as ebsp
 from ebsp.torch._dealt.table import DealtTable
-from common import passed, refused
+from common import refused
 
 RATE = 2 ** -10  # too small for one step to move a bfloat16 of 1
 NUMBERS = list(range(7))
@@ -204,27 +204,35 @@ def a_skipped_step_loses_only_its_gradient(loader):
     assert model.full == before - 6 * RATE
 
 
-def main():
-    alone_nothing_is_loaded_or_touched()
-    load_fills_a_module_by_names()
-    join_refuses_what_it_cannot_do()
-    a_second_optimizer_is_noticed()
-    loader = ebsp.join(model, opt, plain, epochs=7)
-    a_look_at_the_data_uses_nothing_up(loader)
-    the_epoch_goes_on_after_a_break(loader)
-    a_step_calls_closure_and_hooks(loader)
-    mistakes_are_named(loader)
-    a_skipped_step_loses_only_its_gradient(loader)
-    a_push_stands_for_all_since_the_last(loader)
-    a_push_stands_for_all_since_the_last(loader)
+def all_gradients_have_arrived(loader):
+    """Those of six epochs, but for the very last one."""
     assert ebsp.over() and ebsp.evaluates() and not list(loader)
-
-    # The gradients of six epochs have arrived, but for the very last one.
     master = torch.tensor(1 - (6 * 7 - 1) * RATE)
     assert model.sparse.tolist() == [[1, 1], [master, master]]
     assert model.fp16.eq(master.half()).all()
     assert model.bf16.eq(master.bfloat16()).all()
-    passed()
+
+
+def check(function, *arguments):
+    function(*arguments)
+    with open("checked", "a") as file:
+        print(function.__name__, file=file)
+
+
+def main():
+    check(alone_nothing_is_loaded_or_touched)
+    check(load_fills_a_module_by_names)
+    check(join_refuses_what_it_cannot_do)
+    check(a_second_optimizer_is_noticed)
+    loader = ebsp.join(model, opt, plain, epochs=7)
+    check(a_look_at_the_data_uses_nothing_up, loader)
+    check(the_epoch_goes_on_after_a_break, loader)
+    check(a_step_calls_closure_and_hooks, loader)
+    check(mistakes_are_named, loader)
+    check(a_skipped_step_loses_only_its_gradient, loader)
+    a_push_stands_for_all_since_the_last(loader)
+    check(a_push_stands_for_all_since_the_last, loader)
+    check(all_gradients_have_arrived, loader)
 
 
 if __name__ == "__main__":

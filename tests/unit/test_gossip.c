@@ -77,7 +77,9 @@ end_exchanges(int most, double distance)
 
 /* A digit: that worker pushes a step of length 1; behind "-" it is lost, behind
  * "+" it joins.  "S": snapshot.  ".": all exchanges end, ">": one, with the
- * distance 1.  Returns what the driver gets, or the error. */
+ * distance 1.  Returns what the driver gets, or the error: the exchanges as
+ * log_exchange writes them, and "R0k" for an order that lets worker 0 keep its
+ * model. */
 static const char *
 play(const char *events)
 {
@@ -99,6 +101,17 @@ play(const char *events)
     return s.err.code == ERR_OK ? s.log : s.err.text;
 }
 
+/* Worker `leaves` is lost, and `joins` comes.  Returns the same as `play`. */
+static const char *
+replace(uint32_t leaves, uint32_t joins)
+{
+    s.log[0] = '\0';
+    policy_host_leave(s.host, 0, leaves, &s.err);
+    policy_host_join(s.host, 0, joins, &s.err);
+    end_exchanges(100, 0);
+    return s.err.code == ERR_OK ? s.log : s.err.text;
+}
+
 static void
 test_groups(void)
 {
@@ -116,13 +129,21 @@ test_groups(void)
     is_str(play("0123"), "0<013 1<012 2<123 3<023 ", "and shrinks to a ring");
     begin("gossip:loss=1", 2);
     is_str(play("01"), "0<0 1<1 ", "edges fail");
+}
+
+/* "0<1 R0k" says that worker 0 gets the model of 1, and then an order. */
+static void
+test_givers(void)
+{
     begin("adpsgd", 3);
-    is_str(play("-0+0.-0+0.-0+0."), "0<1 R0k 0<2 R0k 0<1 R0k ",
-           "a newcomer that never pushes asks the others in turn");
+    is_str(replace(0, 0), "0<1 R0k ", "a newcomer asks the next worker");
+    is_str(replace(0, 0), "0<2 R0k ", "if it has not pushed, another one");
+    is_str(replace(0, 0), "0<1 R0k ", "and so all others in turn");
     play("0.");
-    is_str(play("-0+0."), "0<1 R0k ", "after a push the next one again");
+    is_str(replace(0, 0), "0<1 R0k ", "after a push the next one again");
     begin("gossip:version=1.0", 3);
-    is_str(play("-0+0.-0+0."), "0<1 R0k 0<1 R0k ", "version 1.0 always did");
+    is_str(replace(0, 0), "0<1 R0k ", "version 1.0 asks the next worker");
+    is_str(replace(0, 0), "0<1 R0k ", "and never another one");
 }
 
 /* Base of three leaves one position alone in each step.  Workers 1 and 3 come
@@ -130,12 +151,19 @@ test_groups(void)
 static void
 test_gap(void)
 {
+    const char *const step_of_2 = "2.", *const step_of_others = "01.";
+    const char *last = NULL;
+
     begin("gossip", 3);
-    for (int i = 0; i < 3; i++)
-        play("2.-1+3.2.-3+1.2.");
-    play("2.-1+3.2.-3+1.");
-    is_str(play("2."), "", "a worker that meets nobody is held within the gap");
-    ok(strstr(play("01."), "R2k"), "until the slowest go on");
+    for (int round = 0; round < 4; round++) {
+        play(step_of_2);
+        replace(1, 3);
+        play(step_of_2);
+        replace(3, 1);
+        last = play(step_of_2);
+    }
+    is_str(last, "", "a worker that meets nobody is held within the gap");
+    ok(strstr(play(step_of_others), "R2k"), "until the slowest go on");
 }
 
 static void
@@ -302,6 +330,7 @@ int
 main(void)
 {
     test_groups();
+    test_givers();
     test_gap();
     test_end();
     test_options();
