@@ -8,7 +8,8 @@
 #   legs_end                          the slowest tests, then "N passed, N failed";
 #                                     status 1 when any failed
 #
-# A skip counts as a failure unless tests/skips has its reason.
+# A skip counts as a failure unless tests/skips has its reason, or the reason matches
+# the pattern $may_skip.
 
 legs_into() {
     logs=$1 passed=0 failed=0 skipped=0
@@ -26,7 +27,7 @@ is_good_reason() {
     *": skipped: "*) reason=${1#*": skipped: "} ;;
     *) reason=${1#*" - "} ;;
     esac
-    for pattern in "${good_reasons[@]}"; do
+    for pattern in "${good_reasons[@]}" ${may_skip:+"$may_skip"}; do
         # shellcheck disable=SC2053 # it is a pattern
         [[ $reason != $pattern ]] || return 0
     done
@@ -101,7 +102,7 @@ tally() {
 leg() {
     local name=$1 folder=$2 log start=$SECONDS status=0 leg_failed=0
     shift 2
-    log=$logs/${name//[^A-Za-z]/-}.log
+    log=$logs/${name//[^A-Za-z0-9]/-}.log
     mkdir -p "$folder"
     results "$folder" | xargs -r -d '\n' rm -f
     printf '\n== %s\n' "$name"

@@ -339,7 +339,7 @@ BATS_TESTS += $(PYTHON_TESTS) tests/bats/lockstep.bats \
 	tests/bats/lockstep-faults.bats tests/bats/lockstep-links.bats \
 	tests/bats/lost-work.bats tests/bats/odd-states.bats tests/bats/soak.bats \
 	tests/bats/lockstep-rest.bats tests/bats/newcomers.bats tests/bats/states.bats \
-	tests/bats/lost-share.bats tests/bats/streams.bats
+	tests/bats/lost-share.bats tests/bats/streams.bats tests/bats/ordinary.bats
 EXTRA_DIST += tests/bats/python.bash tests/python tests/pytest tests/torch/tools
 
 # generated scripts
@@ -406,7 +406,8 @@ BATS_TESTS += tests/bats/quickstart.bats tests/bats/first-run.bats \
 	tests/bats/helpers.bats tests/bats/install.bats tests/bats/dist.bats \
 	tests/bats/bundle.bats tests/bats/deb.bats
 EXTRA_DIST += tests/legs.bash tests/skips tests/distro tests/roots \
-	tests/newest-python tests/python.lock tests/tools/startup.py tests/README.md
+	tests/newest-python tests/python.lock tests/tools/startup.py tests/README.md \
+	tests/conda-python
 
 # docs
 BATS_TESTS += tests/bats/job-manual.bats tests/bats/run-manual.bats \
@@ -520,13 +521,15 @@ AM_TESTS_ENVIRONMENT = \
 
 # Parts of `make check`, from the shortest on.  Variants, which set EBSP_VARIANT,
 # leave out what the plain build has shown.
-UNIT_PART = `test -n '$(EBSP_VARIANT)' || echo $(NN_TESTS_AGAIN) tests/pytest/run.sh` \
+UNIT_PART = `test -n '$(EBSP_VARIANT)' || echo tests/pytest/run.sh tests/unit/nn_avx2.sh` \
 	$(UNIT_TESTS) $(FUZZERS)
 # In check-alone these also assert that something happens before a time limit.
 TIMED_UNIT_TESTS = tests/unit/test_child tests/unit/test_conn \
 	tests/unit/test_handshake tests/unit/test_http
 check-unit:
 	$(MAKE) check TEST_SUITE_LOG=check-unit.log TESTS="$(UNIT_PART)"
+check-sse41:
+	$(MAKE) check TEST_SUITE_LOG=$@.log TESTS=tests/unit/nn_sse41.sh
 
 # The main commands on one machine, and the tests that a new option, key or event
 # must be added to.  Together with the unit tests they must stay below two minutes
@@ -545,7 +548,8 @@ LONG_TESTS = tests/bats/auto-join.bats tests/bats/trainers.bats \
 	tests/bats/lockstep-faults.bats tests/bats/generator.bats \
 	tests/bats/lost-work.bats tests/bats/stored.bats tests/bats/bench.bats \
 	tests/bats/quickstart.bats tests/bats/manual.bats tests/bats/run-manual.bats \
-	tests/bats/install.bats tests/bats/machine.bats
+	tests/bats/install.bats tests/bats/machine.bats tests/bats/standin.bats \
+	tests/bats/streams.bats tests/bats/ordinary.bats
 LONG_TESTS += tests/bats/faults.bats tests/bats/chaos.bats tests/bats/peers.bats \
 	tests/bats/examples.bats tests/bats/rogue.bats tests/bats/ssh.bats \
 	tests/bats/cuts.bats tests/bats/data-fetch.bats tests/bats/job-manual.bats \
@@ -585,6 +589,8 @@ check-debian-torch:
 check-python:
 	+also=tests/pytest/run.sh $(MAKE) check-together BATS_IN_ORDER="`cd $(srcdir) && \
 		grep -lE '^load python|use_python|python_in_path' $(BATS_IN_ORDER) | xargs`"
+check-version:
+	+tags=versions && also=tests/pytest/run.sh && $(CHECK_TAGGED)
 check-system:
 	status=0; \
 	$(MAKE) check-together || status=$$?; \
@@ -657,12 +663,13 @@ print-prefix:
 	@echo '$(prefix)'
 .PHONY: check-unit check-quick check-together check-alone check-slow check-generated \
 	check-debian-torch check-python check-system check-live check-clang check-asan \
-	check-large check-asan-live check-asan-system check-asan-heavy \
+	check-large check-version check-sse41 check-asan-live check-asan-system check-asan-heavy \
 	check-tsan check-valgrind check-fuzz lint lint-deep print-dist print-prefix
 
 CLEANFILES += check-unit.log check-quick.log check-together.log \
 	check-alone.log check-slow.log check-debian-torch.log check-valgrind.log \
-	check-valgrind-generated.log check-large.log \
+	check-valgrind-generated.log check-large.log check-version.log \
+	check-sse41.log \
 	lint.log $(LINT_TESTS:.sh=.log) $(LINT_TESTS:.sh=.trs)
 distclean-local:
 	rm -rf variants findings generated tests/standin/built

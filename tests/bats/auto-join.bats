@@ -10,12 +10,14 @@ load ../tools/stand-in-ssh
 
 teardown() { sshd_teardown; }
 
-# alone CASE...: the reference.  From here on Python has no package ebsp.
+# alone CASE...: the reference.  From here on Python has no package ebsp, and it
+# starts without tests/tools/startup.py, which patches some of the places that ebsp does.
 alone() {
     need_newest_python
     unset EBSP_LIBRARY
     export PYTHONPATH=$programs
     "$python" -m unchanged "$@"
+    EBSP_TEST_STARTUP='' need_newest_python
 }
 
 # equals_alone COMMAND...: both workers compute every step, however slow one is.
@@ -26,6 +28,7 @@ equals_alone() {
     have_passed 2
 }
 
+# bats test_tags=versions
 @test "the hook runs the user's sitecustomize, and loads nothing unasked" {
     mkdir own
     echo 'mark = 7' >own/sitecustomize.py

@@ -58,6 +58,7 @@ if sys.argv[1] != "child":
 END
 }
 
+# bats test_tags=versions
 @test "workers begin with the same seeds, also behind a launcher and after a resume" {
     write_unseeded
     local launcher='import random, subprocess, sys; subprocess.run(sys.argv[1:])'

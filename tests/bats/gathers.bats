@@ -8,6 +8,7 @@ load python
 
 restless=$EBSP_BUILDDIR/tests/tools/restless.so
 
+# bats test_tags=versions
 @test "NumPy: gathered rows are in order, and groups stay whole" {
     passes 3 gathers_arrays.py -p "$restless"
 }

@@ -44,6 +44,7 @@ equals_alone() {
     json_true run/summary.json '.verdict.reasons | all(test("repeated") | not)'
 }
 
+# bats test_tags=versions
 @test "a failure behind the loop loses nothing, and skipped epochs change nothing" {
     script '' '' 'fail()'
     touch fail

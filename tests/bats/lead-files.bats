@@ -44,6 +44,7 @@ ebsp.load({"w": w}, "run")
 print(round(w[0]))'
 }
 
+# bats test_tags=versions
 @test "the files of a script with a line are those of the script alone" {
     script 'log = open("out/log", "w"); old = tempfile.TemporaryDirectory(dir="out")' \
         'log.write(me + me * int(me))' \
@@ -152,6 +153,7 @@ print("end", me, file=log)'
     stderr_has '`if ebsp.evaluates():`'
 }
 
+# bats test_tags=versions
 @test "an exit with a status inside an epoch leaves out no step" {
     script '' 'if ebsp.steps() == 6 and os.path.exists("fail"): raise SystemExit(1)' \
         '' 'print("weight", round(w[0]))'

@@ -107,6 +107,7 @@ counts() {
     diff <(seq -f '6 %g' 0 59) <(sort -n trained | uniq -c | sed 's/^ *//')
 }
 
+# bats test_tags=versions
 @test "after the loss of all workers the run goes on from its checkpoint" {
     order die 0 17
     trains 0 -n 1 --set checkpoint_every=0.8

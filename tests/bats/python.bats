@@ -153,6 +153,7 @@ rules_hold() {
     done
 }
 
+# bats test_tags=versions
 @test "NumPy: movements and numbers arrive, and load reads the result" {
     passes 1 arrays.py
     json_true run/summary.json '.test_accuracy == 0.5 and .train_loss == 0.25'

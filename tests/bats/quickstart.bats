@@ -211,6 +211,7 @@ END
     done
     instead_of distro 'echo "0 passed, 0 failed"'
     instead_of newest-python 'echo python'
+    instead_of conda-python 'echo "python$1"'
     instead_of ../packaging/manylinux true
 }
 
@@ -218,8 +219,8 @@ END
 # PyTorch is one more, and so is the wheel.
 of_check=(lint all check-unit check-together check-debian-torch check-asan-live)
 of_check_all=(check-together check-alone check-slow check-large check-generated check-python
-    check-asan check-asan-system check-asan-heavy check-clang check-tsan check-valgrind check-fuzz
-    lint-deep distcheck)
+    check-version{,,,,,} check-asan check-asan-system check-asan-heavy check-sse41 check-clang
+    check-tsan check-valgrind check-fuzz lint-deep distcheck)
 
 # instead_of NAME SCRIPT: takes the place of tests/NAME.
 instead_of() {
@@ -347,7 +348,7 @@ skip_in() {
     rm distcheck.trs
     run tree/quickstart check-all
     [ "$status" -eq 1 ]
-    [ "${lines[-1]}" = "23 passed, 1 failed" ]
+    [ "${lines[-1]}" = "30 passed, 1 failed" ]
 }
 
 @test "lint comes first, and a failed lint or build ends the check" {
@@ -379,6 +380,34 @@ skip_in() {
     [[ $output == *'no leg "quick"'* ]]
     [ ! -e made ]
     tree/quickstart legs | grep '^tsan .*thread sanitizer'
+}
+
+@test "check-all --oldest takes the legs in turn, and repeats one until it passes" {
+    fake_project
+    tool git 'echo abc123'
+    echo ':test-result: FAIL 2 - broken' >>check-alone.trs
+    run -1 tree/quickstart check-all --oldest 2
+    run -1 tree/quickstart check-all --oldest 2
+    [ "$(xargs <made)" = "check-together check-alone check-alone check-slow" ]
+    tree/quickstart legs >legs
+    grep '^slow .*(passed 2.* with abc123)$' legs
+    grep '^alone .*one by one$' legs
+    while read -r name _; do
+        echo '2020-01-02T00:00:00Z with old' >".cache/ebsp/legs/$name"
+    done <legs
+    echo '2020-01-01T00:00:00Z with older' | tee .cache/ebsp/legs/{unit,tsan}
+    rm made
+    tree/quickstart check-all --oldest 1
+    [ "$(xargs <made)" = check-tsan ]
+    run -1 tree/quickstart check-all --oldest many
+}
+
+@test "of the releases of Python only those without PyTorch may skip what they lack" {
+    fake_project
+    skip_in check-version 'needs: torch'
+    run -1 tree/quickstart check-all pythons
+    [[ $output == *"3.9 with NumPy"*"3.14 with PyTorch"*"lacks the reason"* ]]
+    [ "${lines[-1]}" = "6 passed, 1 failed, 5 skipped" ]
 }
 
 @test "check ends with the 20 slowest tests: programs, and cases of BATS" {
@@ -420,12 +449,12 @@ END
     instead_of distro 'echo "$1: fine"; echo "3 passed, 0 failed, 1 skipped"'
     run -0 tree/quickstart check-all
     [[ $output == *"trixie: fine"* ]]
-    [ "${lines[-1]}" = "42 passed, 0 failed, 6 skipped" ]
+    [ "${lines[-1]}" = "49 passed, 0 failed, 6 skipped" ]
     # one that cannot be tried
     local end='echo "0 passed, 0 failed, 1 skipped"; exit 77'
     instead_of distro "echo 'distro: skipped: no right to mount here (?)'; $end"
     run -0 tree/quickstart check-all
-    [ "${lines[-1]}" = "24 passed, 0 failed, 6 skipped" ]
+    [ "${lines[-1]}" = "31 passed, 0 failed, 6 skipped" ]
     instead_of distro "echo 'distro: skipped: no mirror answers'; $end"
     run -1 tree/quickstart check-all trixie
     [ "${lines[-1]}" = "0 passed, 1 failed" ]
@@ -436,7 +465,7 @@ END
     fake_project
     instead_of distro 'echo "7 passed, 2 failed"; exit 1'
     run -1 tree/quickstart check-all
-    [ "${lines[-1]}" = "66 passed, 12 failed" ]
+    [ "${lines[-1]}" = "73 passed, 12 failed" ]
     instead_of distro 'echo "no end"; kill -KILL $$'
     run -1 tree/quickstart check-all
     [ "${lines[-1]}" = "24 passed, 6 failed" ]
