@@ -51,7 +51,7 @@ class Prepared:
 
 def count_of_newcomer(saved, own=0, is_final=False):
     epochs = follow(**saved)
-    epochs.loader = Prepared(own)
+    epochs.count_with(Prepared(own))
     epochs.set_count(is_final)
     assert epochs.loader.iteration == own  # the script has epochs to skip
     epochs.jump()
@@ -62,7 +62,8 @@ def count_of_newcomer(saved, own=0, is_final=False):
 @pytest.mark.parametrize("count, left_at", [(3, 0), (7, 0), (0, 0), (3, 5)])
 def test_a_newcomer_gets_the_count_of_a_prepared_loader(count, left_at):
     lead = follow(peeks=0b10, left_at=left_at)
-    lead.loader, lead.next = Prepared(count), 5
+    lead.count_with(Prepared(count))
+    lead.next = 5
     lead.move_run(0)
     assert count_of_newcomer(lead.describe(0).save(), own=1) == count
     lead.go_inside()

@@ -68,6 +68,9 @@ class Epochs:
         """It gets True when an iteration begins, and False when one ends."""
         self._callbacks.append(callback)
 
+    def count_with(self, loader: CountingLoader | None) -> None:
+        self.loader = loader
+
     def _on_move(self, begins: bool) -> None:
         for callback in reversed(self._callbacks):
             callback(begins)

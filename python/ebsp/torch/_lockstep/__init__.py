@@ -260,7 +260,7 @@ def _join_loader(run: TorchRun, given: Any) -> Any:
         run.passes.ahead.set_lag(1, is_fixed=True)
 
     def count_with(prepared: Any) -> None:
-        run.epochs.loader = None if given is loader else prepared
+        run.epochs.count_with(None if given is loader else prepared)
 
     def choose_joined() -> None:
         if run.sources:
