@@ -117,6 +117,7 @@ write_script() {
     [ ! -e trained-alone ]
 }
 
+# bats test_tags=extra
 @test "the second start goes on without a host that has just become unreachable" {
     make_ssh
     write_script
@@ -129,6 +130,7 @@ write_script() {
     json_true run/summary.json '.policy == "balance" and .status == "done"'
 }
 
+# bats test_tags=extra
 @test "a joiner's trainer decides if the run has no worker of its own" {
     write_script
     invite run -n 1 -- "$python" train.py
@@ -171,6 +173,7 @@ write_script() {
     done
 }
 
+# bats test_tags=extra
 @test "a script that is only mentioned in a comment does not keep bsp" {
     write_script '"""Compare python3 loop.py."""' '# import loop'
     printf '%s\n' "$python train.py # not loop.py" >start.sh
@@ -178,6 +181,7 @@ write_script() {
     json_true run/summary.json '.policy == "balance"'
 }
 
+# bats test_tags=extra
 @test "a command that computes the name of the part that joins is told the remedy" {
     write_script
     set -- -n 1 --max-restarts 0 -- sh -c "$python train.py && $python l*p.py"

@@ -222,6 +222,7 @@ bench() {
     [ ! -e out2 ]
 }
 
+# bats test_tags=extra
 @test "a policy of one's own that was compiled again is another one" {
     blobs_job j.json '.epochs = 1'
     cp "$(ebsp policy list --json | jq -r '.[] | select(.name == "asp").path')" own.so
@@ -346,6 +347,7 @@ EOF_SCENARIO
     stderr_has 'either --target-accuracy or --target-loss'
 }
 
+# bats test_tags=extra
 @test "cells in which weights were cancelled are named" {
     blobs_job j.json
     set -- bench j.json --virtual -p asp -o out

@@ -96,6 +96,7 @@ count_bases() { find "$cache" -name base | wc -l; }
     [ "$(find "$cache" -mindepth 1 -maxdepth 1 | wc -l)" -eq 1 ]
 }
 
+# bats test_tags=extra
 @test "the files of a killed run outlast other runs, and its resume finds them" {
     begin first 'echo first | tee model >log'
     abort KILL first

@@ -106,6 +106,7 @@ damaged() {
     damaged "replay $(between 1 900)"
 }
 
+# bats test_tags=extra
 @test "wrong, missing and repeated bytes are noticed, by sums" {
     damaged "corrupt $(between 0 7)" --insecure
     damaged "skip $(between 1 60)" --insecure
@@ -124,6 +125,7 @@ damaged() {
     unharmed
 }
 
+# bats test_tags=extra
 @test "both are cut again and again" {
     comes_back "a up reset at 15000" "b up reset at 22000"
 }

@@ -91,6 +91,7 @@ from_far() {
     stderr_has "differs from that of the checkpoint; edited here since the run began: line.py"
 }
 
+# bats test_tags=extra
 @test "a module that is edited is named" {
     scripts
     mkdir -p code/parts
@@ -102,6 +103,7 @@ from_far() {
     grep -q 'edited here since the run began: code/parts/inner.py$' run/log
 }
 
+# bats test_tags=extra
 @test "a joiner may start the run's script through a wrapper of its own" {
     scripts
     echo "exec '$python' line.py" >far/start.sh

@@ -164,6 +164,7 @@ END
     stdout_has "not checked, because the script changes its data between epochs"
 }
 
+# bats test_tags=extra
 @test "a worker that rests shuffles like the others" {
     for who in 0 1; do
         trains "" -p "$restless:rest=2,who=$who"
@@ -172,6 +173,7 @@ END
     done
 }
 
+# bats test_tags=extra
 @test "an exception in one loop fails no other worker, and the replacement has their data" {
     for fault in "1 raise" "0 raise" "0 kill"; do
         rm -rf run end-*
@@ -198,6 +200,7 @@ END
         run/events.jsonl)" = 66660000000066666666 ]
 }
 
+# bats test_tags=extra
 @test "a run that trains on data that differ says so" {
     trains "--odd during"
     stderr_has "the workers' data have changed differently during an epoch"
@@ -222,7 +225,7 @@ trains_each_sample() {
     [ "$(cut -d' ' -f2- trained-* | tr ' ' '\n' | sort | uniq -c | grep -c ' 3 ')" -eq 32 ]
 }
 
-# bats test_tags=core
+# bats test_tags=core,extra
 @test "PyTorch: an unseeded script with dropout and augmentation may shuffle its data" {
     needs torch
     trains_each_sample own_loop

@@ -104,6 +104,7 @@ good() {
     applied_once 480
 }
 
+# bats test_tags=extra
 @test "killed again and again: replaced --max-restarts times, then dropped" {
     local life
     start -n 2 --max-restarts 2 "${own[@]}"

@@ -64,6 +64,7 @@ send() {
     [ -s run/files/127.0.0.1.left ]
 }
 
+# bats test_tags=extra
 @test "files and folders that cannot be read are named" {
     local as_user=(env)
     ((EUID > 0)) || as_user=(setpriv '--bounding-set=-all' '--inh-caps=-all')
@@ -95,6 +96,7 @@ END
     stderr_has '2.0 MB are to come, but the disk has room for'
 }
 
+# bats test_tags=extra
 @test "a file that changes, or that the disk cannot hold, does not stop the others" {
     mkdir there
     echo 1 | tee there/model >there/growing
@@ -166,6 +168,7 @@ END
     [[ $stderr$output != *@(saved on|shared-folder)* ]]
 }
 
+# bats test_tags=extra
 @test "a host that sends its files in a trickle is given up" {
     mkdir there
     head -c 100000 /dev/zero >there/model
@@ -229,6 +232,7 @@ END
     stderr_has "under $PWD/mine/python3"
 }
 
+# bats test_tags=extra
 @test "a failure on this machine names its Python, too" {
     python_in_path
     expect 1 run -n 1 -- python3 -c 'import absent_module'
@@ -296,6 +300,7 @@ send_softmax() {
     joiner_ends a 0
 }
 
+# bats test_tags=extra
 @test "a replacement takes the lead back from a joiner" {
     local script=("$python" "$programs/resting.py" --steps 1000000)
     invite run -n 2 --hosts local -p balance --pace 20 -- "${script[@]}"
@@ -309,6 +314,7 @@ send_softmax() {
     joiner_ends a 0
 }
 
+# bats test_tags=extra
 @test "a replacement replaces a file that no other worker writes" {
     cat >save.py <<'END'
 import os, sys
@@ -425,6 +431,7 @@ END
     grep -q worse model
 }
 
+# bats test_tags=extra
 @test "a resumed script that is dealt mini-batches does not lose its best model" {
     cat >best.py <<'END'
 import pickle, sys, numpy as np, ebsp

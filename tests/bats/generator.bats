@@ -24,6 +24,7 @@ generate() {
     [[ $output == *"seed 1: right, and"*" 1  went through a fault"* ]]
 }
 
+# bats test_tags=extra
 @test "a generated trainer without a seed or a line trains the samples of its script" {
     generate loop=lightning line=no_line chance=no_seed data=random_split \
         sampler=shuffled collator=longest saving=best_of_trainer

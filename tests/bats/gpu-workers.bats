@@ -90,6 +90,7 @@ have_seen() { diff <(printf '%s\n' "$@") <(cat gpus-*); }
     [[ $stderr != *--gpu-groups* ]]
 }
 
+# bats test_tags=extra
 @test "another host has its own groups of GPUs" {
     need_sshd
     start_sshd 127.0.0.1
@@ -136,6 +137,7 @@ have_seen() { diff <(printf '%s\n' "$@") <(cat gpus-*); }
     json_true run/job.json '.hosts == ["127.0.0.1:2", "local:1"]'
 }
 
+# bats test_tags=extra
 @test "the GPUs of another host come before the processors of the first" {
     need_sshd
     start_sshd 127.0.0.1

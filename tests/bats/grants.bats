@@ -73,7 +73,7 @@ ends_well() {
     is_sound
 }
 
-# bats test_tags=sanitized
+# bats test_tags=sanitized,extra
 @test "the offers of a killed worker are granted, and what it had is done later" {
     stalls -n 2 --on-worker-loss drop
     kill -KILL "$(pid_of 1)"

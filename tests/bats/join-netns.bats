@@ -91,6 +91,7 @@ has_returned() { [ "$(grep -c '"event":"ready","rank":1,' run/events.jsonl)" -ge
     completes a
 }
 
+# bats test_tags=extra
 @test "a coordinator is killed and resumed while its joiners wait" {
     new_run -n 3
     expect 0 ctl run invite single --uses 1

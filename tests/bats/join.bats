@@ -42,7 +42,7 @@ held_job() {
     grep -q joiner2@ run/report.html
 }
 
-# bats test_tags=sanitized
+# bats test_tags=sanitized,extra
 @test "more joiners than -n come and go, and the run outlasts all of them" {
     held_job '.faults.rejoin = 0.2'
     invite train j.json -n 1
@@ -122,6 +122,7 @@ held_job() {
     completes b
 }
 
+# bats test_tags=extra
 @test "joiners mix with each other and with the run's own workers" {
     held_job
     invite train j.json -n 4 --hosts local -p gossip
@@ -218,7 +219,7 @@ joins_table() {
     completes a
 }
 
-# bats test_tags=sanitized
+# bats test_tags=sanitized,extra
 @test "programs in lockstep go on when all joiners were gone" {
     local shares=$EBSP_BUILDDIR/tests/tools/shares
     script_times 0+0.01
@@ -250,6 +251,7 @@ joins_table() {
     [ "$(sort gpus | xargs)" = "4,5 6" ]
 }
 
+# bats test_tags=extra
 @test "mpirun starts joiners, and each gets a GPU of its own" {
     requires command -v mpirun
     invite run -n 4 -- ./client
@@ -296,6 +298,7 @@ END
     [ "$(python3 paste.py "$EBSP")" = "5 b'\\n'" ]
 }
 
+# bats test_tags=extra
 @test "a joiner that is ended shows no complaint of its program" {
     local program=(sh -c "trap 'echo complaint >&2' TERM; \"\$0\" 100000"
         "$EBSP_BUILDDIR/tests/tools/shares")

@@ -40,6 +40,7 @@ refusals() { grep -ci 'drop connection .* MaxStartups' "$sshd_dir/0.log"; }
     [ "$(refusals)" -eq 0 ]
 }
 
+# bats test_tags=extra
 @test "a jump host that takes two logins at a time is asked again" {
     start_cluster 2 6
     jump_train

@@ -112,6 +112,7 @@ tokens_of() {
     expect 0 replay run
 }
 
+# bats test_tags=extra
 @test "every policy trains a language model in virtual time" {
     local policy
     for policy in bsp balance elasticbsp asp ssp dssp backup kasync salf \

@@ -95,6 +95,7 @@ for _ in ebsp.join({"w": w}, 32, batch=8): ebsp.step()'
     [ "$(<model) $(echo new-*)" = '0 new-*' ]
 }
 
+# bats test_tags=extra
 @test "a worker that rests leaves the lead's files as they are" {
     script '' '' '' 'os.system(f"echo {me} >>model")
 with open("model", "a") as f: f.write(me)'
@@ -113,6 +114,7 @@ print("end", me, file=log)'
     [ "$(xargs <log.txt)" = '0 0 0 end 1' ]
 }
 
+# bats test_tags=extra
 @test "a replacement runs the lines in which the lead was lost" {
     script '' '' 'if epoch == 2 and ebsp.evaluates():
         if os.environ["EBSP_RESTARTS"] == "0": os._exit(1)
@@ -132,6 +134,7 @@ print("end", me, file=log)'
     [ "$(<rows)" = 000000000000 ]
 }
 
+# bats test_tags=extra
 @test "a worker that lacks a file of the lead after the training is not lost" {
     script '' '' 'if ebsp.evaluates(): open("best-0", "w").close()
     if epoch == 2: open("best-" + me)' ''
@@ -164,6 +167,7 @@ print("end", me, file=log)'
     stdout_has 'weight 12'
 }
 
+# bats test_tags=extra
 @test "an exit with a status after the training keeps the model" {
     script '' '' '' 'sys.exit("not good enough")'
     trains 1
@@ -227,6 +231,7 @@ print("end", me, file=log)'
     stdout_has 'because the checkpoint was taken when ebsp refused the script'
 }
 
+# bats test_tags=extra
 @test "the run goes on without a newcomer that is refused" {
     script '' 'if me == "1" and ebsp.steps() == 2: os._exit(1)' '' '
 while not ebsp.sum(int(b"going on with" in open("run/log", "rb").read())):

@@ -116,6 +116,7 @@ END
     servers_are 0
 }
 
+# bats test_tags=extra
 @test "a number of servers that cannot work names the closed link" {
     machines 2
     coordinator check --set servers=2
@@ -216,6 +217,7 @@ nat_machines() {
     servers_are 0
 }
 
+# bats test_tags=extra
 @test "a NAT that lets all through: a server listens on its own address" {
     nat_machines 1024-65535
     coordinator train -r run

@@ -54,6 +54,7 @@ counts() {
     stdout_has "has drawn 361 samples, but 360 were applied and 0 dropped"
 }
 
+# bats test_tags=extra
 @test "a loss that is a sum counts no sample more for a lost worker" {
     expect 0 run -r run -n 3 -p balance --on-worker-loss drop -- \
         "$python" "$programs/lost_sum.py"
@@ -116,7 +117,7 @@ counts() {
     equals_alone
 }
 
-# bats test_tags=core
+# bats test_tags=core,extra
 @test "a run that is stopped and resumed with more workers equals the script" {
     needs torch
     order pause 0 7

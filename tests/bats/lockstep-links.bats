@@ -40,6 +40,7 @@ most_bytes() {
     expect 0 chaos --check run
 }
 
+# bats test_tags=extra
 @test "the calls between two epochs take no time from the steps after them" {
     real_times
     passes 2 local_times.py -p balance:steps=8 --net all:delay=50
@@ -47,6 +48,7 @@ most_bytes() {
         | length == 4 and min > 0' run/events.jsonl
 }
 
+# bats test_tags=extra
 @test "calls between two means do not count as the time of the exchange" {
     passes 2 "local_times.py chatty" -p balance:steps=4 --net all:delay=20
     # Of the four calls or more, each has taken 40 ms on the link.
@@ -64,6 +66,7 @@ most_bytes() {
     [[ $stderr != *"overlap has no effect"* ]]
 }
 
+# bats test_tags=extra
 @test "the audit finds the samples of a script that ends between two means" {
     local overlap
     for overlap in 0 2; do
@@ -131,6 +134,7 @@ most_bytes() {
     done
 }
 
+# bats test_tags=extra
 @test "one worker with a slow link makes all hide the exchange in buckets" {
     needs torch
     passes 2 "lockstep_buckets.py hidden" -p balance --net 1:rate=4mbit
@@ -256,6 +260,7 @@ most_bytes() {
         awk '{ d = $2 - last; last = $2 } END { exit !(NR == 2 && d * d < 1e-8) }'
 }
 
+# bats test_tags=extra
 @test "parts that keep leaving in vain are held back for ever longer" {
     local shares=$EBSP_BUILDDIR/tests/tools/shares
     expect 0 run -r run -n 1 -p balance -- "$shares" -r 40 20000

@@ -63,6 +63,7 @@ last_pusher() { jq -s 'map(select(.event == "push"))[-1].rank' run/events.jsonl;
     expect 0 chaos --check run
 }
 
+# bats test_tags=extra
 @test "balance says what a slow lead costs that cannot hand over" {
     script_times 250+0.01 0+0.01
     passes 2 "resting.py --steps 16 --lead sets-up" -p balance
@@ -76,6 +77,7 @@ last_pusher() { jq -s 'map(select(.event == "push"))[-1].rank' run/events.jsonl;
     [[ $stderr != *"cannot be divided"* ]]
 }
 
+# bats test_tags=extra
 @test "a last window of one mini-batch is no reason to say so" {
     passes 2 "short_window.py" -p balance
     [[ $stderr != *"cannot be divided"* ]]

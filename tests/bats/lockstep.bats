@@ -26,7 +26,7 @@ equals_alone() {
     equals_alone 4 gan
 }
 
-# bats test_tags=core
+# bats test_tags=core,extra
 @test "a mean over tokens; sparse, frozen, unused and checkpointed layers" {
     equals_alone 2 tokens
 }
@@ -125,6 +125,7 @@ all_equal_alone() {
     all_equal_alone 4
 }
 
+# bats test_tags=extra
 @test "balance itself, with one worker and with a slow one" {
     needs torch
     passes 1 "lockstep.py unloaded" -p balance

@@ -243,6 +243,7 @@ have_pushed() {
     resumes
 }
 
+# bats test_tags=extra
 @test "the models of peers outlive a signal to all processes, too" {
     blobs_job j.json '.epochs = 100000 | .workers = 2 | .eval_every = 0'
     bg log ebsp train j.json -r run -p gossip --pace 10
@@ -299,6 +300,7 @@ have_pushed() {
     done
 }
 
+# bats test_tags=extra
 @test "the commands for a stall of the only worker replace it, as they are printed" {
     for policy in "$(restless)" bsp; do
         EBSP_TEST_SECOND=50 starts hang=15 -n 1 -p "$policy" --checkpoint-every 1
@@ -325,6 +327,7 @@ have_pushed() {
     says "ebsp ctl run stop$"
 }
 
+# bats test_tags=extra
 @test "a script whose handler of SIGTERM exits leaves no traceback" {
     for policy in "$(restless)" bsp; do
         starts 'exits=1 nap=0.3' -p "$policy"
@@ -370,6 +373,7 @@ signal_scripts() {
     done
 }
 
+# bats test_tags=extra
 @test "a scheduler's warning to all processes loses no samples to a script's handler" {
     EBSP_TEST_SECOND=300 starts "breaks=1 signal=$(kill -l USR1) hold=15"
     are_held 0 1
@@ -380,6 +384,7 @@ signal_scripts() {
     resumes
 }
 
+# bats test_tags=extra
 @test "the local steps of a worker that leaves after a signal do not count twice" {
     starts 'breaks=1 hold=15' -p "$(restless :steps=4)"
     signal_scripts 1
@@ -387,6 +392,7 @@ signal_scripts() {
     expect 0 chaos --check run
 }
 
+# bats test_tags=extra
 @test "a dealt run without a stated end is not complete when a signal ends its scripts" {
     starts 'vague=1 breaks=1 raises=5' -p bsp
     ends_with 0
@@ -403,6 +409,7 @@ signal_scripts() {
     json_true run/job.json '.workers == 1'
 }
 
+# bats test_tags=extra
 @test "a resume skips nothing after a script has sent SIGTERM to itself" {
     starts 'breaks=1 raises=15' --checkpoint-every 1
     ends_with 0
@@ -410,6 +417,7 @@ signal_scripts() {
     resumes
 }
 
+# bats test_tags=extra
 @test "a replacement saves for a dealt lead that has failed after its last step" {
     starts 'vague=1 saver=1' -p bsp -n 1
     ends_with 0
@@ -431,6 +439,7 @@ n.savetxt("expected", w)'
     [ -e model ]
 }
 
+# bats test_tags=extra
 @test "the loss of a lead whose partner rests is not that of all workers" {
     starts 'fail=15 failer=0' -p "$(restless :rest=4,who=1)"
     ends_with 0

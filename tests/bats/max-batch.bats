@@ -79,7 +79,7 @@ EOF
     json_true lost/summary.json '.samples == 640'
 }
 
-# bats test_tags=live
+# bats test_tags=live,extra
 @test "the members also save their model if the loss itself fails the run" {
     local option
     for option in --on-worker-loss=abort --min-workers=2; do
@@ -114,6 +114,7 @@ EOF
     done
 }
 
+# bats test_tags=extra
 @test "a limit of one sample is refused for batch normalization" {
     needs torch
     expect 3 run -n 1 -p balance --max-batch 0:1 -- "$python" \

@@ -203,7 +203,7 @@ END
     audited
 }
 
-# bats test_tags=live
+# bats test_tags=live,extra
 @test "quick orders for one model do not set the time limit for another" {
     # Five orders for a, and then one for b that takes far longer.
     expect 0 train both.json -r run -n 1 -p fedbuff:steps=24 --set models.a.epochs=5 \

@@ -65,6 +65,7 @@ put_back() {
     [ "$(grep -c '"event":"snapshot".*"of":"checkpoint"' run/events.jsonl)" -ge 2 ]
 }
 
+# bats test_tags=extra
 @test "programs wait for their only host, in lockstep and with dealt mini-batches" {
     for way in "balance -- $EBSP_BUILDDIR/tests/tools/shares" "asp -- ./client"; do
         rm -rf run
@@ -167,6 +168,7 @@ comes_back() {
 
 count_starts() { grep -c "\"event\":\"spawn\",\"rank\":$1," run/events.jsonl; }
 
+# bats test_tags=extra
 @test "the other ranks of --ddp start again only when the host is back" {
     EBSP_TEST_SECOND=200 bg log ebsp run -r run --ssh ./ssh --ddp \
         --hosts 127.0.0.1,local -- tail -f /dev/null
@@ -281,6 +283,7 @@ lose_names() {
     ends_with 0
 }
 
+# bats test_tags=extra
 @test "a joiner is not turned away while a resumed run sends its folder" {
     hold 3
     mkdir sent

@@ -35,7 +35,7 @@ gives_back() {
     done
 }
 
-# bats test_tags=core
+# bats test_tags=core,extra
 @test "a free worker takes over from one that stalls, before any speed is known" {
     real_times
     plans "own_loop stall"
@@ -57,6 +57,7 @@ gives_back() {
     json_true run/summary.json '.workers_lost == 1'
 }
 
+# bats test_tags=extra
 @test "the Trainer gives back a text on which its backward pass lacks memory" {
     gives_back hugging_face 'backward scaled'
 }

@@ -83,6 +83,7 @@ fails_with() {
     stderr_has 'range(ebsp.epoch(), epochs)'
 }
 
+# bats test_tags=extra
 @test "a worker with data of its own that joins late is told of ebsp.steps" {
     passes 1 'arrays.py --own'
     expect 0 run --resume run

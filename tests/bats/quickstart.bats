@@ -324,6 +324,7 @@ skip_in() {
     [ "$(EBSP_NEWEST_PYTHON=mine "$script")" = mine ]
 }
 
+# bats test_tags=extra
 @test "the newest releases are proposed as the next lock only if they pass" {
     fake_project
     echo torch==1 >tree/tests/python.lock
@@ -343,6 +344,7 @@ skip_in() {
     [[ ${lines[-1]} == "run: train "* ]]
 }
 
+# bats test_tags=extra
 @test "a release that does not build is a failed check" {
     fake_project
     rm distcheck.trs
@@ -402,6 +404,7 @@ skip_in() {
     run -1 tree/quickstart check-all --oldest many
 }
 
+# bats test_tags=extra
 @test "of the releases of Python only those without PyTorch may skip what they lack" {
     fake_project
     skip_in check-version 'needs: torch'
@@ -443,6 +446,7 @@ END
     [ "${lines[-1]}" = "7 passed, 1 failed" ]
 }
 
+# bats test_tags=extra
 @test "the last line of check-all counts the results on another system, too" {
     fake_project
     # It is asked six times: for the source, thrice for the wheel, twice for the README.
@@ -468,10 +472,10 @@ END
     [ "${lines[-1]}" = "73 passed, 12 failed" ]
     instead_of distro 'echo "no end"; kill -KILL $$'
     run -1 tree/quickstart check-all
-    [ "${lines[-1]}" = "24 passed, 6 failed" ]
+    [ "${lines[-1]}" = "31 passed, 6 failed" ]
     instead_of distro 'echo "7 passed, 0 failed"; exit 5'
     run -1 tree/quickstart check-all
-    [ "${lines[-1]}" = "66 passed, 6 failed" ]
+    [ "${lines[-1]}" = "73 passed, 6 failed" ]
 }
 
 @test "tagged names the files in which bats finds a case with these tags" {

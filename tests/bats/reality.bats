@@ -157,6 +157,7 @@ agrees() {
 @test "backup: throughput and waiting as simulated" { compare backup:backups=1; }
 @test "kasync: throughput and waiting as simulated" { compare kasync:k=2; }
 @test "elasticbsp: throughput and waiting as simulated" { compare elasticbsp; }
+# bats test_tags=extra
 @test "elasticbsp with local steps: throughput and waiting as simulated" {
     # short orders: the last one would be a good part of the run
     compare elasticbsp:between=local,lookahead=3

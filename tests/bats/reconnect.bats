@@ -66,7 +66,7 @@ move_coordinator() {
 prints=(sh -c '(until [ -e print ]; do sleep 0.1; done; seq "$0"; seq 3 >&2; touch printed) &
     exec "$@"')
 
-# bats test_tags=sanitized
+# bats test_tags=sanitized,extra
 @test "a worker outlasts the death of ssh and of sshd, and no output is lost" {
     hosts=$(netns_address 0)
     start run -p balance -- "${prints[@]}" 50000 "${shares[@]}"

@@ -93,6 +93,7 @@ figure() {
         for (m{<figure.*?</figure>}gs) { print if /\Q$ENV{TITLE}\E/ }' page.html
 }
 
+# bats test_tags=extra
 @test "the overview fits a window of 1200 pixels" {
     requires command -v chromium
     train peers gossip
@@ -102,6 +103,7 @@ figure() {
     json_true found.json '.overview | length > 0 and max <= 1176'
 }
 
+# bats test_tags=extra
 @test "the figures of a run fit a phone" {
     requires command -v gnuplot
     requires command -v chromium

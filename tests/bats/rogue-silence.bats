@@ -13,6 +13,7 @@ setup() {
     allow_lapses
 }
 
+# bats test_tags=extra
 @test "connections closed at each state: time to come back, then lost" {
     local i deeds='close@joined close@ready close@ordered close@pushed half-close'
     goes_on bsp "$deeds reset@ordered reset@pushed" \

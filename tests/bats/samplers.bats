@@ -31,6 +31,7 @@ extends() {
     expect 0 run --resume run -- "$python" "$programs/samplers.py" "$@"
 }
 
+# bats test_tags=extra
 @test "an extended run that calls set_epoch trains no epoch twice" {
     extends told
     have_same_weight weight alone

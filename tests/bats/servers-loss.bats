@@ -98,6 +98,7 @@ has_servers() { json_true run/summary.json "(.servers | length) == $1"; }
     run ! grep 'worker [01]' meanwhile
 }
 
+# bats test_tags=extra
 @test "hosts without ebsp give the same status with servers and without" {
     local n
     for n in 0 3; do
@@ -107,6 +108,7 @@ has_servers() { json_true run/summary.json "(.servers | length) == $1"; }
     done
 }
 
+# bats test_tags=extra
 @test "a signal or a stop while the workers end calls off the next session" {
     local wanted worker
     for wanted in 143 5; do

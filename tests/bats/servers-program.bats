@@ -27,6 +27,7 @@ same_bits() {
     json_true of3-3/summary.json '.test_loss > 0'
 }
 
+# bats test_tags=extra
 @test "so do clipping, compression, and local steps with an outer optimizer" {
     same_bits clip --set optimizer.clip_norm=0.5 ./client optimizer=2
     same_bits int4 --set compress=int4 --set compress_back=int4 \
@@ -41,6 +42,7 @@ same_bits() {
     [ "$(hash_of parts)" = "$(hash_of whole)" ]
 }
 
+# bats test_tags=extra
 @test "policies with stale, dropped and missing pushes use each mini-batch once" {
     local policy
     for policy in asp backup elasticbsp:between=local; do

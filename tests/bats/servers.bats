@@ -57,6 +57,7 @@ same_bits() {
     same_bits chosen -n 1 -p "$EBSP_BUILDDIR/tests/tools/precisions.so"
 }
 
+# bats test_tags=extra
 @test "other codecs work by range, and a replay knows the ranges" {
     local codec
     blobs_job job.json '.epochs = 1 | .optimizer.clip_norm = 0.1'

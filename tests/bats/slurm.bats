@@ -86,6 +86,7 @@ stopped() {
     json_true run/summary.json '(.servers | length) == 1'
 }
 
+# bats test_tags=extra
 @test "signals that come before the end of the time reach the run through its steps" {
     # As sbatch --signal=TERM@60 sends them: to the steps, not to the script.
     for signal in TERM USR1; do
@@ -127,6 +128,7 @@ waits_again() {
     [ "$(hash_of "run-$job")" = "$(hash_of whole)" ]
 }
 
+# bats test_tags=extra
 @test "a restarted job leaves finished runs and runs of others unchanged" {
     blobs_job job.json
     expect 0 train job.json -q -r foreign
@@ -188,6 +190,7 @@ EOF
     [ ! -e run ]
 }
 
+# bats test_tags=extra
 @test "workers of all components of a heterogeneous job" {
     in_job -N1 : -N1 -n2 -- train job.json -r run
     [ "$status" -eq 0 ]
@@ -252,6 +255,7 @@ EOF
     [ "$(hash_of 0)" = "$(hash_of 1)" ]
 }
 
+# bats test_tags=extra
 @test "programs that end by Slurm's signal are no lost workers" {
     batch "'$EBSP' run -r run --pace 20 --max-restarts 0 ./client epochs=9999
         echo \"status \$?\"" -N2 -n2
@@ -268,6 +272,7 @@ EOF
     run ! grep -i -e lost -e warning out
 }
 
+# bats test_tags=extra
 @test "a step keeps the variables by which srun finds its cluster" {
     run -0 env SLURM_CONF_SERVER=a SLURM_SACK_SOCKET=b \
         "$EBSP" worker --exec-step printenv SLURM_CONF_SERVER SLURM_SACK_SOCKET
@@ -306,6 +311,7 @@ on_login_node() {
     stopped run
 }
 
+# bats test_tags=extra
 @test "a run whose job has ended is not reported as running" {
     batch_run "" -N1 -n1
     cp -r run copy

@@ -144,6 +144,7 @@ END
     within 20 no_processes
 }
 
+# bats test_tags=extra
 @test "the same through a login shell that stays in between" {
     sshd_extra="ForceCommand sh -c \"\$SSH_ORIGINAL_COMMAND; exit \\\$?\""
     start_hosts
@@ -257,6 +258,7 @@ END
     stderr_has 'no command "no-such-ssh" here'
 }
 
+# bats test_tags=extra
 @test "many workers on one host: sshd drops none" {
     start_hosts
     sed -i 's/^MaxStartups.*/MaxStartups 10:100:10/' "$sshd_dir/0.conf"
@@ -273,6 +275,7 @@ works_on() {
         any(.event == "push")' run/events.jsonl
 }
 
+# bats test_tags=extra
 @test "a worker that is killed there is replaced there" {
     start_hosts
     train_on "$hosts"

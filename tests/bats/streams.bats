@@ -20,6 +20,7 @@ keeps_place() {
     keeps_place 'stream shuffled processes windows'
 }
 
+# bats test_tags=extra
 @test "a subclass that looks at a stream's mini-batches gets them collated" {
     keeps_place 'centering forwarding'
 }
@@ -131,6 +132,7 @@ END
     have_same_weight weight alone
 }
 
+# bats test_tags=extra
 @test "a data set that writes a cache is not told to leave that to the lead" {
     cat >cached.py <<'END'
 import torch, ebsp.torch as ebsp

@@ -80,6 +80,7 @@ gpt() {
     stderr_has "not added once for each of 3 stages"
 }
 
+# bats test_tags=extra
 @test "a language model in stages is that of bsp" {
     gpt whole.json 16 2
     jq '.pipeline = {stages: 4, round: 3}' whole.json >j.json
@@ -210,6 +211,7 @@ END
     near "$(loss_of run)" "$(loss_of_bsp)"
 }
 
+# bats test_tags=extra
 @test "quick passes do not set the time limit for a sum on a slow link" {
     expect 0 train j.json -r run -n 1 --epochs 1 --set batch=96 \
         --set pipeline.stages=1 --set pipeline.round=5 --set 'layers[0].units=1000' \
@@ -229,6 +231,7 @@ END
     done
 }
 
+# bats test_tags=extra
 @test "workers leave a tiny stage, although latency makes them seem slow" {
     seconds_of() {
         ebsp simulate --train gpt.json -q --json -n 6 --speeds 100 --latency 2 -p "$1" \

@@ -74,6 +74,7 @@ takes() {
     json_true run/summary.json '.verdict.steps.cut > 0'
 }
 
+# bats test_tags=extra
 @test "a loss that fails on a part of a mini-batch gets whole ones" {
     need_newest_python
     passes 2 'comparisons.py fixed_size' -p balance
@@ -123,6 +124,7 @@ loses_in_a_window() {
     have_passed 1
 }
 
+# bats test_tags=extra
 @test "the Trainer's worker is lost in a window, and the model is the same" {
     loses_in_a_window hugging_face auto
 }

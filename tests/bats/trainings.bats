@@ -33,6 +33,7 @@ equals_alone() {
     stderr_has "the script had gone on to another training"
 }
 
+# bats test_tags=extra
 @test "a run with parameter servers goes on without them" {
     arrays "" --servers 2
     have_passed 2
@@ -57,6 +58,7 @@ equals_alone() {
     done
 }
 
+# bats test_tags=extra
 @test "a worker that rests follows into the next training" {
     script_lockstep_times 0+1 900+1
     arrays ""
@@ -75,7 +77,7 @@ equals_alone() {
     run ! grep -e --resume log
 }
 
-# bats test_tags=core
+# bats test_tags=core,extra
 @test "a loop joins again, unfreezes a layer and gets a new one" {
     equals_alone own_loop
     have_passed 2

@@ -201,6 +201,7 @@ find_process() {
     ends_with 0
 }
 
+# bats test_tags=extra
 @test "a host behind a jump host needs no --listen" {
     need_sshd
     start_sshd 127.0.0.1 127.0.0.2

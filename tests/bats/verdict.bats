@@ -131,6 +131,7 @@ EOF
     stdout_has 'result: as the script alone'
 }
 
+# bats test_tags=extra
 @test "a share may have a constant for its loss, or none" {
     needs torch
     passes 2 "empty_share.py constant accumulated imported" -p balance --max-batch 1:2
@@ -260,7 +261,7 @@ END
     expect 0 run -n 2 -p balance -- "$python" uses.py
 }
 
-# bats test_tags=live
+# bats test_tags=live,extra
 @test "a second pass that builds on accumulated gradients is not acquitted" {
     uses_gradients 'model(x + model.weight.grad).square().mean().backward()'
     stdout_has 'result: not checked, because the script uses gradients while they'

@@ -40,6 +40,7 @@ ends_with() {
     [ "$(wc -l <turns)" -eq 2 ]
 }
 
+# bats test_tags=extra
 @test "after the first worker the others run a block together, which may have a collective call" {
     EBSP_TEST_SECOND=250 starts meets sums -n 3 -p balance:leave_out=0
     while_running status_has '.waits | length == 3'

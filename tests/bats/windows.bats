@@ -25,6 +25,7 @@ all_applied() {
         all(.whole == 1)' run/events.jsonl
 }
 
+# bats test_tags=extra
 @test "NumPy: one worker, and more workers than mini-batches" {
     passes 1 "windows_arrays.py 5" -p balance
     expect 0 top run
@@ -33,6 +34,7 @@ all_applied() {
     all_applied 200
 }
 
+# bats test_tags=extra
 @test "NumPy: a rest in windows of 1 advises accumulation, not larger mini-batches" {
     passes 2 "windows_arrays.py 1" -p "$restless:rest=4"
     stderr_has "but might with gradient accumulation"
@@ -93,7 +95,7 @@ all_applied() {
 
 # ---- PyTorch ----
 
-# bats test_tags=core
+# bats test_tags=core,extra
 @test "PyTorch: a lost worker changes nothing, and its replacement is equal" {
     needs torch
     echo 1 >do-die-0
