@@ -9,7 +9,7 @@ from unittest import mock
 
 import pytest
 
-torch = pytest.importorskip("torch")
+torch = pytest.importorskip("torch", reason="needs: torch")
 F, nn = torch.nn.functional, torch.nn
 
 from torch.utils.checkpoint import checkpoint  # noqa: E402

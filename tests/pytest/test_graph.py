@@ -6,7 +6,7 @@ import importlib
 
 import pytest
 
-torch = pytest.importorskip("torch")
+torch = pytest.importorskip("torch", reason="needs: torch")
 nn, F = torch.nn, torch.nn.functional
 checkpoint = importlib.import_module("torch.utils.checkpoint").checkpoint
 

@@ -4,7 +4,7 @@ import operator
 
 import pytest
 
-pytest.importorskip("torch")
+pytest.importorskip("torch", reason="needs: torch")
 
 from ebsp.torch._lockstep.per_share import RankOfRole, Workers  # noqa: E402
 

@@ -14,7 +14,7 @@ from ebsp._lockstep import drift
 from ebsp._lockstep.group import Group
 from ebsp._lockstep.notes import Notes
 
-torch = pytest.importorskip("torch")
+torch = pytest.importorskip("torch", reason="needs: torch")
 
 from ebsp.torch._lockstep.carried import (  # noqa: E402
     Carried, describe_carried)
