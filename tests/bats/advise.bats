@@ -82,6 +82,7 @@ recording() {
     [[ $output != *"  --policy ${BASH_REMATCH[1]}"* ]] # not its own alternative
 }
 
+# bats test_tags=extra
 @test "a machine that is always slow has alternatives, also on fast links" {
     expect 0 advise j.json --scenario one-3x-slow
     stdout_has "--policy fedbuff:k=2,steps=10 (time "
@@ -196,6 +197,7 @@ recording() {
     [[ $stderr != *"a slow worker may"* ]]
 }
 
+# bats test_tags=extra
 @test "gossip is named where the server's link is the limit, and only there" {
     echo '{"name": "s", "workers": 8, "pace": 10, "bandwidth": 0.001}' >s.json
     expect 0 advise j.json --scenario s.json

@@ -69,6 +69,7 @@ setup() {
     replays
 }
 
+# bats test_tags=extra
 @test "auto begins while a slow link still brings the data" {
     blobs_job j.json '.data.train = 30000 | .epochs = 1000000 | .eval_every = 0 |
         del(.workers)'

@@ -42,6 +42,7 @@ train() {
     stdout_has '1.00 times as fast as worker 0 alone'
 }
 
+# bats test_tags=extra
 @test "waiting in a call of the script counts as waiting" {
     local waited
     real_times

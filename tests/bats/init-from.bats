@@ -85,6 +85,7 @@ base_of_blobs() {
     done
 }
 
+# bats test_tags=extra
 @test "parameter servers, compression and TCP change nothing about it" {
     base_of_blobs
     set -- j.json -q --set init_from=base --set freeze=fc1
@@ -157,6 +158,7 @@ with open(sys.argv[1], "wb") as f:
 EOF
 }
 
+# bats test_tags=extra
 @test "a supervised run that begins again takes the same parameters" {
     base_of_blobs
     expect 0 train j.json -q -r whole --init-from base

@@ -145,7 +145,7 @@ refused() {
         ".per_worker[0].suspicion - $(awk '$1 == 0 { print $NF }' <<<"$output") | fabs < 0.1"
 }
 
-# bats test_tags=live
+# bats test_tags=live,extra
 @test "a checkpoint has the centre of clipping, and a run may begin to clip later" {
     local clip=(--set 'aggregate={"type":"clip","radius":0.1}')
     expect 0 train j.json -r whole -q -n 3 "${clip[@]}" --epochs 2
@@ -218,7 +218,7 @@ refused() {
     done
 }
 
-# bats test_tags=live
+# bats test_tags=live,extra
 @test "programs lie, and are outvoted" {
     expect 0 run -r run -q -n 4 -p bsp "${flip[@]}" "${median[@]}" -- "$client"
     json_true run/summary.json '[.per_worker[].suspicion] | .[0] > 2 * (.[1:] | max)'

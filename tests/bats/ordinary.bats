@@ -17,10 +17,14 @@ runs_alone() {
     mv weight weight-alone
 }
 
-# ends ARG...: a fault may keep `ebsp run` from ending.
+# ends ARG...: a fault may keep `ebsp run` from ending.  It may also blame a failed
+# assertion on the shares, and succeed with one worker.
 ends() {
     bg log ebsp run "$@"
-    finish "${pids[-1]}" && [ "$status" -eq 0 ] || ! cat log
+    finish "${pids[-1]}" || ! cat log || return
+    cat log
+    [ "$status" -eq 0 ]
+    run -1 grep Traceback run/log
 }
 
 trains() {

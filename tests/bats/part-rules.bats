@@ -40,6 +40,7 @@ use_quick_kernels
     [[ $output == *"is not retained"* ]]
 }
 
+# bats test_tags=extra
 @test "rank=change: a resumed run ranks by the change since its first session" {
     job '.workers = 1 | .epochs = 1'
     expect 0 train j.json -q -r first

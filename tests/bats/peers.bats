@@ -151,6 +151,7 @@ has_rate() {
     replays_exactly run --follow
 }
 
+# bats test_tags=extra
 @test "tracking starts anew after a loss, in a replay too" {
     start -p gossip:topology=ring --set optimizer.tracking=true
     kill -KILL "$(pid_of 1)"
@@ -228,6 +229,7 @@ has_two_cuts() { (($(grep -c '"cut":\[\[[01],[01]\]\]' run/events.jsonl) >= 2));
         all(.event != "release" or .rank != 0)'
 }
 
+# bats test_tags=extra
 @test "a newcomer asks another worker when it cannot reach the first" {
     start_and_break -p gossip:topology=complete
     kill -KILL "$(pid_of 0)"
@@ -245,6 +247,7 @@ has_two_cuts() { (($(grep -c '"cut":\[\[[01],[01]\]\]' run/events.jsonl) >= 2));
     stop
 }
 
+# bats test_tags=extra
 @test "work that a broken link kept from the last mean is done again" {
     # The pace leaves time to arm the faults before the only round ends.
     bg log "$EBSP" chaos --schedule <(printf 'worker:%s mixing sever\n' 0 1) --replay -r run \

@@ -177,6 +177,7 @@ found='"\([.classes[].class] | join(",")) \(.training) \(.validation) \(.test)"'
     [[ $(shows "$found") == bullet_train,test_tube,triangles* ]]
 }
 
+# bats test_tags=extra
 @test "classes with folders in them are no splits for a word of their names" {
     draw a 18
     mkdir -p photos/{train,car,test_car}
@@ -191,6 +192,7 @@ found='"\([.classes[].class] | join(",")) \(.training) \(.validation) \(.test)"'
     [ "$(shows "$found")" = 'discs,squares 12 null 6' ]
 }
 
+# bats test_tags=extra
 @test "a slash behind the folder changes nothing in new runs" {
     draw photos 30
     expect 0 data show photos -o plain.png

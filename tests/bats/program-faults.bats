@@ -173,6 +173,7 @@ has_logged_waits() { [ "$(grep -c 'has not joined yet' run/log)" -ge "$1" ]; }
     json_true run/summary.json '.samples <= 32 and .test_loss == null'
 }
 
+# bats test_tags=extra
 @test "--supervise goes on to the bits of an undisturbed run" {
     expect 0 run -r whole -n 2 ./client optimizer=3 ahead=2
     start_held -n 2 --supervise --set checkpoint_every=1 \

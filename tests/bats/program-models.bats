@@ -68,6 +68,7 @@ runs() {
     done
 }
 
+# bats test_tags=extra
 @test "a rest without a step does not cost the work in the worker's model" {
     local policy
     for policy in gossip:share=0 local:steps=1,threshold=1e9; do
@@ -99,6 +100,7 @@ runs() {
     done
 }
 
+# bats test_tags=extra
 @test "programs that stop early before the evaluating one does are part of the mean" {
     start_held -n 2 -p gossip:share=0 ./client hold@0=2 quit=2 samples=4000
     wait_for run/events.jsonl '"event":"\(idle\|leave\)","rank":1'
@@ -110,6 +112,7 @@ runs() {
     is_sound run
 }
 
+# bats test_tags=extra
 @test "the model of a program that has dropped out leaves the mean" {
     start_held -n 2 -p gossip:share=0 ./client hold@0=1 quit@1=2
     wait_for run/events.jsonl '"event":"idle","rank":1'
@@ -147,6 +150,7 @@ runs() {
     done
 }
 
+# bats test_tags=extra
 @test "a worker is lost while a mix waits for its model" {
     local agent
     start_held -n 2 -p local:steps=1,threshold=1e-9 ./client hold@0=1

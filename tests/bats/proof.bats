@@ -37,6 +37,7 @@ finds() {
     stderr_has 'cannot reshape'
 }
 
+# bats test_tags=extra
 @test "a program that could not be ended is not run, and one that hangs is ended" {
     programs=$PWD
     echo 'open("saved", "w")' >plain.py

@@ -36,6 +36,7 @@ near() {
     near 0.02 20
 }
 
+# bats test_tags=extra
 @test "the servers make the means of local steps" {
     passes 2 local_arrays.py -p "$restless:steps=3" --servers 2
 }
@@ -47,6 +48,7 @@ near() {
     near 1e-5 "$(grep -c '"event":"commit".*"samples":64[,}]' run/events.jsonl)"
 }
 
+# bats test_tags=extra
 @test "a server that is killed in a later training disturbs no worker" {
     hold 20
     bg log ebsp run -r run -n 2 -p balance:leave_out=0 --servers 2 -- "$shares" -t 40 100

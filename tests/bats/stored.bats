@@ -116,11 +116,13 @@ recorded() {
 }
 
 @test "runs are resumed, whichever way they ended" {
-    local run before
+    local run before epochs
     for run in runs/*; do
+        # The runs that came to their end have at most two epochs.
+        [[ $run == */@(stopped|killed) ]] && epochs=20 || epochs=3
         before=$(basename "$(find "$run" -name 'checkpoint-*' | sort | tail -1)")
         before=$((10#${before#checkpoint-}))
-        expect 0 train --resume "$run" --epochs 20 --set checkpoint_every=0 -q \
+        expect 0 train --resume "$run" --epochs "$epochs" --set checkpoint_every=0 -q \
             --data-dir data --hosts local:2
         json_true "$run/summary.json" \
             ".status == \"done\" and .resumed and .updates > $before"

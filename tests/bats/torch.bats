@@ -19,6 +19,7 @@ setup() {
     "$python" "$torch/make_reference.py" --check
 }
 
+# bats test_tags=extra
 @test "gradients agree with PyTorch element by element" {
     local models=$EBSP_SRCDIR/models
     run -0 "$python" "$torch/compare.py" step \

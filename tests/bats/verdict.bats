@@ -65,6 +65,7 @@ EOF
         -p balance:bits=8 -- "$python" train.py
 }
 
+# bats test_tags=extra
 @test "only a run without -p says that bsp multiplies the mini-batch" {
     write_program
     judges different 'whole mini-batches of its own' -- "$python" train.py
