@@ -167,7 +167,6 @@ print("end", me, file=log)'
     stdout_has 'weight 12'
 }
 
-# bats test_tags=extra
 @test "an exit with a status after the training keeps the model" {
     script '' '' '' 'sys.exit("not good enough")'
     trains 1

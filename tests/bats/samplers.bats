@@ -74,30 +74,30 @@ extends() {
     resumes seedable --keep
     stdout_has "$DOUBT"
     have_same_weight weight alone
-}
-
-# Accelerate counts an evaluation, but no epoch that the loop leaves, even at its last step.
-# bats test_tags=extra
-@test "a resume gives a prepared loader its count of epochs" {
-    need_newest_python
-    for option in --epochs=4 --evaluate --leave=7 --leave=8; do
-        resumes seedable --prepare $option
-        stdout_has "no difference found"
-        have_same_weight weight alone
-    done
+    resumes seedable --prepare
+    stdout_has "no difference found"
+    have_same_weight weight alone
+    resumes seedable --prepare --leave 7 # accelerate counts none of these epochs
+    have_same_weight weight alone
+    resumes seedable --prepare --leave 8 # nor these, which seem complete
+    [[ $output != *"$DOUBT"* ]]
+    have_same_weight weight alone
     rm -r run
     expect 0 run -r run -n 1 -p balance -- "$python" "$programs/samplers.py" seedable --prepare --leave 8
     have_same_weight weight alone
 }
 
 # bats test_tags=extra
-@test "an extension is doubted if a prepared loader has counted other epochs than the run" {
+@test "a script that evaluates on its prepared loader resumes exactly, but its extension is doubted" {
     need_newest_python
-    extends seedable --prepare
-    stdout_has "no difference found"
+    resumes seedable --prepare --evaluate
+    [[ $output != *"$DOUBT"* ]]
     have_same_weight weight alone
     extends seedable --prepare --evaluate
     stdout_has "$DOUBT"
+    extends seedable --prepare
+    [[ $output != *"$DOUBT"* ]]
+    have_same_weight weight alone
 }
 
 # bats test_tags=extra

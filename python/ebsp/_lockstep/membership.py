@@ -80,9 +80,6 @@ class Membership:
     def is_live(self) -> bool:
         return self.has_gone_live and self._group.is_active
 
-    def _has_final_state(self) -> bool:
-        return bool(self.state and self.state["final"])
-
     def has_arrived(self) -> bool:
         """False while the script skips epochs to get to its state."""
         return not self.state or (self.state["final"]
@@ -218,6 +215,9 @@ class Membership:
         self._epochs.jump()
         if was_behind:
             self.draws.jump()
+
+    def _has_final_state(self) -> bool:
+        return bool(self.state and self.state["final"])
 
     def align(self, feed: Feed) -> None:
         """The script of a worker that is not live comes to its loader."""
