@@ -582,12 +582,12 @@ check-generated: all tests/tools/restless.so
 	"`$(srcdir)/tests/newest-python --default`" \
 		$(srcdir)/tests/generator/generate.py --build .
 # These tests only read sources, so another PyTorch cannot change their results.
-NOT_OF_SOURCES = not (test_structure.py or test_troubleshooting.py or test_generator.py)
+NO_SOURCE_TESTS = not (test_structure.py or test_troubleshooting.py or test_generator.py)
 # The tests write no bytecode, so each process would compile the package again.
 check-debian-torch:
 	-/usr/bin/python3 -m compileall -q $(abs_top_srcdir)/python/ebsp
 	+export EBSP_TORCH_PYTHON=/usr/bin/python3 \
-		PYTEST_ADDOPTS='-m "not newest" -k "$(NOT_OF_SOURCES)"' && \
+		PYTEST_ADDOPTS='-m "not newest" -k "$(NO_SOURCE_TESTS)"' && \
 	tags=core && also=tests/pytest/run.sh && $(CHECK_TAGGED)
 check-python:
 	+also=tests/pytest/run.sh $(MAKE) check-together BATS_IN_ORDER="`cd $(srcdir) && \

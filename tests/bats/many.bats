@@ -15,6 +15,7 @@ many() { # ARG...: 64 workers; all there in time, none lost
     json_true run/summary.json '.per_worker | length == 64'
     run ! grep -E '"event":"(leave|lost)"' run/events.jsonl
     jq -r 'select(.event == "start") | .t' run/events.jsonl
+    # shellcheck disable=SC2016 # variables of jq
     jq_true -s --argjson limit $((10 * ${EBSP_TEST_PATIENCE:-1})) \
         'map(select(.event == "start"))[0].t | numbers < $limit' run/events.jsonl
 }

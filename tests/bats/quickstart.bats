@@ -391,12 +391,12 @@ skip_in() {
     run -1 tree/quickstart check-all --oldest 2
     run -1 tree/quickstart check-all --oldest 2
     [ "$(xargs <made)" = "check-together check-alone check-alone check-slow" ]
-    tree/quickstart legs >legs
-    grep '^slow .*(passed 2.* with abc123)$' legs
-    grep '^alone .*one by one$' legs
+    tree/quickstart legs >listed
+    grep '^slow .*(passed 2.* with abc123)$' listed
+    grep '^alone .*one by one$' listed
     while read -r name _; do
         echo '2020-01-02T00:00:00Z with old' >".cache/ebsp/legs/$name"
-    done <legs
+    done <listed
     echo '2020-01-01T00:00:00Z with older' | tee .cache/ebsp/legs/{unit,tsan}
     rm made
     tree/quickstart check-all --oldest 1

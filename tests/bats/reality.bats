@@ -131,6 +131,7 @@ paces() {
 # agrees RATE WAITING: live throughput is outside of what was simulated by this
 # share at most; the waiting share by WAITING, or by a tenth where that is more.
 agrees() {
+    # shellcheck disable=SC2016 # variables of jq
     jq_true -n --argjson rate "$1" --argjson waiting "$2" \
         --slurpfile live "$run/summary.json" --slurpfile sim sim.json '
         def beyond(f): ($live[0] | f) as $is | [$sim[] | f]

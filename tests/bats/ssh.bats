@@ -270,6 +270,7 @@ END
 
 # works_on RANK: it has pushed since it was started again.
 works_on() {
+    # shellcheck disable=SC2016 # variables of jq
     jq_true -s --argjson rank "$1" 'map(select(.rank == $rank)) |
         .[map(.event == "ready" and .life == 1) | index(true):] |
         any(.event == "push")' run/events.jsonl
