@@ -10,12 +10,14 @@ load ../tools/stand-in-ssh
 
 teardown() { sshd_teardown; }
 
-# alone CASE...: the reference.  From here on Python has no package ebsp.
+# alone CASE...: the reference.  From here on Python has no package ebsp, and it
+# starts without tests/tools/startup.py, which patches some of the places that ebsp does.
 alone() {
     need_newest_python
     unset EBSP_LIBRARY
     export PYTHONPATH=$programs
     "$python" -m unchanged "$@"
+    EBSP_TEST_STARTUP='' need_newest_python
 }
 
 # equals_alone COMMAND...: both workers compute every step, however slow one is.
@@ -26,6 +28,7 @@ equals_alone() {
     have_passed 2
 }
 
+# bats test_tags=versions
 @test "the hook runs the user's sitecustomize, and loads nothing unasked" {
     mkdir own
     echo 'mark = 7' >own/sitecustomize.py
@@ -114,6 +117,7 @@ write_script() {
     [ ! -e trained-alone ]
 }
 
+# bats test_tags=extra
 @test "the second start goes on without a host that has just become unreachable" {
     make_ssh
     write_script
@@ -126,6 +130,7 @@ write_script() {
     json_true run/summary.json '.policy == "balance" and .status == "done"'
 }
 
+# bats test_tags=extra
 @test "a joiner's trainer decides if the run has no worker of its own" {
     write_script
     invite run -n 1 -- "$python" train.py
@@ -168,6 +173,7 @@ write_script() {
     done
 }
 
+# bats test_tags=extra
 @test "a script that is only mentioned in a comment does not keep bsp" {
     write_script '"""Compare python3 loop.py."""' '# import loop'
     printf '%s\n' "$python train.py # not loop.py" >start.sh
@@ -175,6 +181,7 @@ write_script() {
     json_true run/summary.json '.policy == "balance"'
 }
 
+# bats test_tags=extra
 @test "a command that computes the name of the part that joins is told the remedy" {
     write_script
     set -- -n 1 --max-restarts 0 -- sh -c "$python train.py && $python l*p.py"

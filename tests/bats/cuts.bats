@@ -106,6 +106,7 @@ damaged() {
     damaged "replay $(between 1 900)"
 }
 
+# bats test_tags=extra
 @test "wrong, missing and repeated bytes are noticed, by sums" {
     damaged "corrupt $(between 0 7)" --insecure
     damaged "skip $(between 1 60)" --insecure
@@ -115,7 +116,7 @@ damaged() {
 @test "a black hole: dropped after its silence, back by another way" {
     comes_back "a.0 stall at $(between 2000 20000)" -- "${hasty[@]}"
     # Either side may notice first.
-    jq -se 'map(select(.event == "leave"))[0].why |
+    jq_true -s 'map(select(.event == "leave"))[0].why |
         test("no sign of life|it connected again")' run/events.jsonl
 }
 
@@ -124,6 +125,7 @@ damaged() {
     unharmed
 }
 
+# bats test_tags=extra
 @test "both are cut again and again" {
     comes_back "a up reset at 15000" "b up reset at 22000"
 }

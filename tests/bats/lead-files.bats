@@ -44,6 +44,7 @@ ebsp.load({"w": w}, "run")
 print(round(w[0]))'
 }
 
+# bats test_tags=versions
 @test "the files of a script with a line are those of the script alone" {
     script 'log = open("out/log", "w"); old = tempfile.TemporaryDirectory(dir="out")' \
         'log.write(me + me * int(me))' \
@@ -94,6 +95,7 @@ for _ in ebsp.join({"w": w}, 32, batch=8): ebsp.step()'
     [ "$(<model) $(echo new-*)" = '0 new-*' ]
 }
 
+# bats test_tags=extra
 @test "a worker that rests leaves the lead's files as they are" {
     script '' '' '' 'os.system(f"echo {me} >>model")
 with open("model", "a") as f: f.write(me)'
@@ -112,6 +114,7 @@ print("end", me, file=log)'
     [ "$(xargs <log.txt)" = '0 0 0 end 1' ]
 }
 
+# bats test_tags=extra
 @test "a replacement runs the lines in which the lead was lost" {
     script '' '' 'if epoch == 2 and ebsp.evaluates():
         if os.environ["EBSP_RESTARTS"] == "0": os._exit(1)
@@ -131,6 +134,7 @@ print("end", me, file=log)'
     [ "$(<rows)" = 000000000000 ]
 }
 
+# bats test_tags=extra
 @test "a worker that lacks a file of the lead after the training is not lost" {
     script '' '' 'if ebsp.evaluates(): open("best-0", "w").close()
     if epoch == 2: open("best-" + me)' ''
@@ -152,6 +156,7 @@ print("end", me, file=log)'
     stderr_has '`if ebsp.evaluates():`'
 }
 
+# bats test_tags=versions
 @test "an exit with a status inside an epoch leaves out no step" {
     script '' 'if ebsp.steps() == 6 and os.path.exists("fail"): sys.exit(1)' \
         '' 'print("weight", round(w[0]))'
@@ -235,6 +240,7 @@ print("end", me, file=log)'
     stdout_has 'because the checkpoint was taken when ebsp refused the script'
 }
 
+# bats test_tags=extra
 @test "the run goes on without a newcomer that is refused" {
     script '' 'if me == "1" and ebsp.steps() == 2: os._exit(1)' '' '
 while not ebsp.sum(int(b"going on with" in open("run/log", "rb").read())):

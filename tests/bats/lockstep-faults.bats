@@ -54,6 +54,7 @@ counts() {
     stdout_has "has drawn 361 samples, but 360 were applied and 0 dropped"
 }
 
+# bats test_tags=extra
 @test "a loss that is a sum counts no sample more for a lost worker" {
     expect 0 run -r run -n 3 -p balance --on-worker-loss drop -- \
         "$python" "$programs/lost_sum.py"
@@ -107,6 +108,7 @@ counts() {
     diff <(seq -f '6 %g' 0 59) <(sort -n trained | uniq -c | sed 's/^ *//')
 }
 
+# bats test_tags=versions
 @test "after the loss of all workers the run goes on from its checkpoint" {
     order die 0 17
     trains 0 -n 1 --set checkpoint_every=0.8
@@ -115,7 +117,7 @@ counts() {
     equals_alone
 }
 
-# bats test_tags=core
+# bats test_tags=core,extra
 @test "a run that is stopped and resumed with more workers equals the script" {
     needs torch
     order pause 0 7
@@ -198,7 +200,7 @@ counts() {
 # bats test_tags=slow
 @test "a worker that the policy does not want at the start never computes" {
     trains 0 -n 2 -p "$EBSP_BUILDDIR/tests/tools/restless.so:rest=0"
-    jq -se 'map(select(.event == "push")) | length > 0 and all(.rank == 0)' run/events.jsonl
+    jq_true -s 'map(select(.event == "push")) | length > 0 and all(.rank == 0)' run/events.jsonl
     cmp model model-1
     equals_alone
 }

@@ -37,7 +37,7 @@ runs() {
 
 @test "under a threshold for subsets a program tells how far it is from the last mean" {
     runs local:steps=1,threshold=1e9,subset=1 ./client samples=96
-    jq -es 'map(select(.event == "push" and .iteration > 1)) |
+    jq_true -s 'map(select(.event == "push" and .iteration > 1)) |
         any(.distance > 1.5 * .norm)' run/events.jsonl
 }
 
@@ -52,7 +52,7 @@ runs() {
 @test "lr_scaling gives a step of gossip the rate of bsp" {
     runs gossip:topology=complete --lr-scaling linear ./client samples=96
     expect 0 run -r plain -n 3 -p gossip:topology=complete ./client samples=96
-    jq -es '.[0].test_loss < .[1].test_loss / 10' {run,plain}/summary.json
+    jq_true -s '(.[0].test_loss | numbers) < .[1].test_loss / 10' {run,plain}/summary.json
 }
 
 # bats test_tags=slow
@@ -68,13 +68,14 @@ runs() {
     done
 }
 
+# bats test_tags=extra
 @test "a rest without a step does not cost the work in the worker's model" {
     local policy
     for policy in gossip:share=0 local:steps=1,threshold=1e9; do
         runs "$policy" -n 1 ./client accumulate=4 samples=36 epochs=1
         # Two steps were taken, and no model has left the run.
         json_true run/summary.json '.samples == 32'
-        jq -es '[.[] | select(.event == "push").steps] | add == 2' run/events.jsonl
+        jq_true -s '[.[] | select(.event == "push").steps] | add == 2' run/events.jsonl
     done
 }
 
@@ -99,17 +100,19 @@ runs() {
     done
 }
 
+# bats test_tags=extra
 @test "programs that stop early before the evaluating one does are part of the mean" {
     start_held -n 2 -p gossip:share=0 ./client hold@0=2 quit=2 samples=4000
     wait_for run/events.jsonl '"event":"\(idle\|leave\)","rank":1'
     touch go
     ends_with 0
-    jq -es '([.[] | select(.event == "push").samples] | add) ==
+    jq_true -s '([.[] | select(.event == "push").samples] | add) ==
         (.[] | select(.event == "end").samples)' run/events.jsonl
     grep -qF "its worker's own model" log
     is_sound run
 }
 
+# bats test_tags=extra
 @test "the model of a program that has dropped out leaves the mean" {
     start_held -n 2 -p gossip:share=0 ./client hold@0=1 quit@1=2
     wait_for run/events.jsonl '"event":"idle","rank":1'
@@ -147,6 +150,7 @@ runs() {
     done
 }
 
+# bats test_tags=extra
 @test "a worker is lost while a mix waits for its model" {
     local agent
     start_held -n 2 -p local:steps=1,threshold=1e-9 ./client hold@0=1

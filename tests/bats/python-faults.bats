@@ -83,6 +83,7 @@ fails_with() {
     stderr_has 'range(ebsp.epoch(), epochs)'
 }
 
+# bats test_tags=extra
 @test "a worker with data of its own that joins late is told of ebsp.steps" {
     passes 1 'arrays.py --own'
     expect 0 run --resume run
@@ -108,5 +109,5 @@ fails_with() {
 
     expect 0 run --resume run
     [[ $output$stderr != *'evaluates epoch 0'* ]]
-    jq -es 'map(select(.name == "counted")) | last.value == 250' run/events.jsonl
+    jq_true -s 'map(select(.name == "counted")) | last.value == 250' run/events.jsonl
 }

@@ -131,7 +131,8 @@ paces() {
 # agrees RATE WAITING: live throughput is outside of what was simulated by this
 # share at most; the waiting share by WAITING, or by a tenth where that is more.
 agrees() {
-    jq -n -e --argjson rate "$1" --argjson waiting "$2" \
+    # shellcheck disable=SC2016 # variables of jq
+    jq_true -n --argjson rate "$1" --argjson waiting "$2" \
         --slurpfile live "$run/summary.json" --slurpfile sim sim.json '
         def beyond(f): ($live[0] | f) as $is | [$sim[] | f]
             | [$is - max, min - $is, 0] | max;
@@ -157,6 +158,7 @@ agrees() {
 @test "backup: throughput and waiting as simulated" { compare backup:backups=1; }
 @test "kasync: throughput and waiting as simulated" { compare kasync:k=2; }
 @test "elasticbsp: throughput and waiting as simulated" { compare elasticbsp; }
+# bats test_tags=extra
 @test "elasticbsp with local steps: throughput and waiting as simulated" {
     # short orders: the last one would be a good part of the run
     compare elasticbsp:between=local,lookahead=3

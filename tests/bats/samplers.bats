@@ -36,6 +36,7 @@ extends() {
     expect 0 run --resume run -- "$python" "$programs/samplers.py" "$@"
 }
 
+# bats test_tags=extra
 @test "an extended run that calls set_epoch trains no epoch twice" {
     extends told
     have_same_weight weight alone
@@ -84,9 +85,23 @@ extends() {
     resumes seedable --prepare --leave 7 # accelerate counts none of these epochs
     have_same_weight weight alone
     resumes seedable --prepare --leave 8 # nor these, which seem complete
-    stdout_has "$DOUBT"
+    [[ $output != *"$DOUBT"* ]]
+    have_same_weight weight alone
     rm -r run
     expect 0 run -r run -n 1 -p balance -- "$python" "$programs/samplers.py" seedable --prepare --leave 8
+    have_same_weight weight alone
+}
+
+# bats test_tags=extra
+@test "a script that evaluates on its prepared loader resumes exactly, but its extension is doubted" {
+    need_newest_python
+    resumes seedable --prepare --evaluate
+    [[ $output != *"$DOUBT"* ]]
+    have_same_weight weight alone
+    extends seedable --prepare --evaluate
+    stdout_has "$DOUBT"
+    extends seedable --prepare
+    [[ $output != *"$DOUBT"* ]]
     have_same_weight weight alone
 }
 

@@ -45,7 +45,7 @@ recorded() {
     tar -xf "$BATS_TEST_DIRNAME/../stored/balance-1.0.tar.xz"
     for run in balance-1.0/*; do
         run_ebsp replay "$run" --json
-        jq -en --argjson n "$(recorded "$run")" \
+        jq_true -n --argjson n "$(recorded "$run")" \
             'input | .alone == null and .actions == $n' <<<"$output"
         run_ebsp replay "$run" --policy "$(json "$run/job.json" .policy)"
         [ "$status" -ne 0 ]
@@ -67,7 +67,7 @@ recorded() {
     tar -xf "$BATS_TEST_DIRNAME/../stored/gossip-1.0.tar.xz"
     run_ebsp replay gossip-1.0 --json
     [ "$status" -eq 0 ] || stderr_has "(other data, processor, "
-    jq -en 'input | .alone == null' <<<"$output"
+    jq_true -n 'input | .alone == null' <<<"$output"
     run_ebsp replay gossip-1.0 --policy gossip
     stderr_has edges
 }
@@ -75,7 +75,7 @@ recorded() {
 @test "a run of version 1.0 of salf replays, too" {
     tar -xf "$BATS_TEST_DIRNAME/../stored/salf-1.0.tar.xz"
     run_ebsp replay salf-1.0 --json
-    jq -en --argjson n "$(recorded salf-1.0)" \
+    jq_true -n --argjson n "$(recorded salf-1.0)" \
         'input | .alone == null and .actions == $n' <<<"$output"
     run_ebsp replay salf-1.0 --policy salf
     [ "$status" -ne 0 ]
@@ -116,11 +116,13 @@ recorded() {
 }
 
 @test "runs are resumed, whichever way they ended" {
-    local run before
+    local run before epochs
     for run in runs/*; do
+        # The runs that came to their end have at most two epochs.
+        [[ $run == */@(stopped|killed) ]] && epochs=20 || epochs=3
         before=$(basename "$(find "$run" -name 'checkpoint-*' | sort | tail -1)")
         before=$((10#${before#checkpoint-}))
-        expect 0 train --resume "$run" --epochs 20 --set checkpoint_every=0 -q \
+        expect 0 train --resume "$run" --epochs "$epochs" --set checkpoint_every=0 -q \
             --data-dir data --hosts local:2
         json_true "$run/summary.json" \
             ".status == \"done\" and .resumed and .updates > $before"
