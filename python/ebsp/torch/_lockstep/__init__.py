@@ -123,8 +123,8 @@ class TorchRun(LockstepRun):
         self.gathers = Gathers(self.group, self.collectives, self.stepping,
                                gradients)
         self.verdict = Verdict(self, tensors.whole, loader, generators,
-                               self.gathers, replica.scalers,
-                               replica.list_owners())
+                               self.gathers, replica.scalers)
+        self.verdict.watch_owners(replica.list_owners())
         Optimizers(self.group, self.passes, self.stepping, replica, tensors,
                    gradients, self.gathers.abstain,
                    others.explain_pass).watch()

@@ -36,7 +36,7 @@ _OF_DIVISOR = Cause.TOKEN_MEAN, Cause.COUNT, Cause.SUMMED_LOSS, Cause.FACTOR
 class Verdict:
     def __init__(self, run: LockstepRun, model: Module, loader: Any,
                  generators: Generators, gathers: Gathers,
-                 scalers: Scalers, owners: list[object]) -> None:
+                 scalers: Scalers) -> None:
         self._run, self._group, self._model = run, run.group, model
         self._loader, self._noise = loader, Noise(generators)
         self._gathers, self._scalers = gathers, scalers
@@ -49,12 +49,16 @@ class Verdict:
         self._has_named_versions = False
         self._n_uses = 0  # of collectives, up to the last backward pass
         self._seeks_carried = True
-        self._owners = owners  # the objects whose code runs in a step
+        self._owners: list[object] = []  # whose code runs in a step
         self._carried = Carried(lambda: describe_carried(
             self._owners, not self._has_trainer))
         self._is_last = False  # the step ends an epoch or the training
         if run.rows:
             run.rows.expect_losses()
+
+    def watch_owners(self, owners: Iterable[object]) -> None:
+        """These may carry something from step to step."""
+        self._owners += owners
 
     def _can_examine(self) -> bool:
         cut = self._run.passes.current.cut
@@ -209,10 +213,6 @@ class Verdict:
     def leave_to_trainer(self) -> None:
         """It weighs its passes itself, which their graphs do not show."""
         self._has_trainer = True
-
-    def watch_owners(self, owners: Iterable[object]) -> None:
-        """A trainer calls these in its steps, besides the model."""
-        self._owners += owners
 
     def note_step(self, is_last: bool) -> None:
         self._is_last = is_last
