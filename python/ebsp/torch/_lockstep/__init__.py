@@ -124,7 +124,6 @@ class TorchRun(LockstepRun):
                                gradients)
         self.verdict = Verdict(self, tensors.whole, loader, generators,
                                self.gathers, replica.scalers)
-        self.verdict.watch_owners(replica.list_owners())
         Optimizers(self.group, self.passes, self.stepping, replica, tensors,
                    gradients, self.gathers.abstain,
                    others.explain_pass).watch()

@@ -5,7 +5,7 @@ from __future__ import annotations
 import ctypes
 import warnings
 from time import monotonic
-from typing import Any, Iterator, Mapping, Sequence, cast
+from typing import Any, Iterator, Mapping, Sequence
 
 import torch
 from torch import Tensor
@@ -14,14 +14,12 @@ from torch.optim import Optimizer
 from torch.optim.lr_scheduler import ReduceLROnPlateau
 
 from ... import _abi, _keep, _progress
-from ..._classes import is_plain
 from ..._digest import digest
 from ..._error import Error
 from ..._generators import Generators
 from ..._libraries import python
 from ..._libraries.fabric import unwrap_optimizer
 from ..._libraries.pytorch import cut, get_version
-from ..._objects import is_own
 from ..._values import Gap
 from .. import _bytes
 from .._kinds import Kinds
@@ -217,15 +215,6 @@ class Replica:
         return None
 
     # ---- the state ----
-
-    def list_owners(self) -> list[object]:
-        """Returns the layers that the script has written, and the objects that
-        serve a library's layers, as the allocator of AdaLoRA does."""
-        layers = list(self._tensors.whole.modules())
-        others = {type(x): x for x in layers if not is_own(x)}
-        return [*filter(is_own, layers), *(
-            x for kind, layer in others.items() for x in vars(layer).values()
-            if not is_own(x) and is_plain(cast(type, type(x)), (kind,)))]
 
     def has_scheduler(self) -> bool:
         return bool(self.keep) or any(map(self._is_scheduler, self._helpers))

@@ -20,6 +20,7 @@ from ..._libraries import names
 from ..._lockstep.cuts import Cut
 from ..._lockstep.run import LockstepRun
 from ..._lockstep.stopwatch import UNTIMED_STEPS
+from ..._objects import is_own
 from .._noise import Noise
 from . import exact
 from .carried import Carried, describe_carried
@@ -49,7 +50,7 @@ class Verdict:
         self._has_named_versions = False
         self._n_uses = 0  # of collectives, up to the last backward pass
         self._seeks_carried = True
-        self._owners: list[object] = []  # whose code runs in a step
+        self._owners: list[object] = list(filter(is_own, model.modules()))
         self._carried = Carried(lambda: describe_carried(
             self._owners, not self._has_trainer))
         self._is_last = False  # the step ends an epoch or the training
@@ -57,7 +58,7 @@ class Verdict:
             run.rows.expect_losses()
 
     def watch_owners(self, owners: Iterable[object]) -> None:
-        """These may carry something from step to step."""
+        """A trainer calls these in its steps, besides the script's layers."""
         self._owners += owners
 
     def _can_examine(self) -> bool:
