@@ -116,12 +116,12 @@ def test_the_page_names_all_that_the_package_replaces():
     replaced = {name for x in LIBRARIES for name in list_replaced(x)}
     assert replaced > {"save", "clip_grad_norm_", "_run_epoch", "no_sync",
                        "global_rank"}
-    page = read_section("ebsp-step.7", "WHAT EBSP REPLACES")
+    page = read_section("ebsp-internals.7", "WHAT EBSP REPLACES")
     assert replaced - list_last_names(page) == set()
 
 
 def test_the_package_has_all_that_the_page_lists():
-    page = read_section("ebsp-step.7", "WHAT EBSP REPLACES")
+    page = read_section("ebsp-internals.7", "WHAT EBSP REPLACES")
     items = " ".join(re.findall(r"=item (.*?)\n\n", page, re.DOTALL))
     words = re.findall(r"\w+", " ".join(map(ast.unparse, LIBRARIES)))
     assert "backward" in list_last_names(items)

@@ -26,6 +26,6 @@ it uses. The rest of the package uses only their public interfaces.
 The module of a library begins with `list_names`, the table of the names that
 it uses. The table also has the arguments of functions, and marks the names
 that only a convenience needs. They are checked when a script joins, because
-some are first needed hours later, when a worker is replaced. ebsp-step(7)
+some are first needed hours later, when a worker is replaced. ebsp-internals(7)
 tells users what is replaced.
 """

@@ -68,6 +68,7 @@ from ..._lockstep.passes import Pass
 from ..._lockstep.run import LockstepRun
 from ..._lockstep.trainings import end_previous
 from ..._lockstep.window import Window
+from ..._objects import is_own
 from .. import _cards, _needs
 from .._generators import TorchGenerators
 from .._loaders import find_generators, find_original
@@ -105,7 +106,8 @@ class TorchRun(LockstepRun):
         if self.rows:
             self.rows.expect_losses()
         self.scalers = replica.scalers
-        self.owners = replica.list_owners()  # whose code runs in a step
+        # The script's objects whose code runs in a step.
+        self.owners: list[object] = [*filter(is_own, tensors.whole.modules())]
         self._forward = ForwardWatch(tensors.models, self.passes)
         self._others = others = OtherLoaders(self, loader, self.sources,
                                              tensors.is_training)
