@@ -236,7 +236,7 @@ BATS_TESTS += tests/bats/join.bats tests/bats/join-netns.bats \
 	tests/bats/differ.bats
 EXTRA_DIST += tests/bats/join.bash
 UNIT_TESTS += tests/unit/test_servers tests/unit/test_param_server
-UNIT_TESTS += tests/unit/test_ranges tests/unit/test_sum tests/unit/test_hiding
+UNIT_TESTS += tests/unit/test_prefixes tests/unit/test_hiding
 UNIT_TESTS += tests/unit/test_blob
 FUZZERS += tests/fuzz/fuzz_state tests/fuzz/fuzz_rescue
 UNIT_TESTS += tests/unit/test_grants

@@ -78,18 +78,6 @@ range_get_blocks(const struct segtab *t, uint32_t k, uint32_t n)
     return (struct range){first, round_to_block(t, r.first + r.count) - first};
 }
 
-struct range
-range_clip_tensor(const struct segtab *t, size_t i, const struct range *r)
-{
-    size_t first = t->seg[i].offset, end = first + segtab_get_span(t, i);
-
-    if (first < r->first)
-        first = r->first;
-    if (end > r->first + r->count)
-        end = r->first + r->count;
-    return (struct range){first, end > first ? end - first : 0};
-}
-
 /* The part of a segment within the range; false: none. */
 static bool
 clip(const struct segment *s, const struct range *r, struct segment *to)

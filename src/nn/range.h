@@ -31,9 +31,6 @@ size_t range_most(size_t n_floats);
  * cut.  Offsets count from the beginning of the range. */
 int range_cut(const struct segtab *t, const struct range *r,
               struct segtab *part, struct err *err);
-/* The floats of tensor i and of the gap behind it that lie in the range. */
-struct range range_clip_tensor(const struct segtab *t, size_t i,
-                               const struct range *r);
 /* The index in t of the first segment that range_cut takes. */
 size_t range_find_segment(const struct segtab *t, const struct range *r);
 void range_release(struct segtab *part);

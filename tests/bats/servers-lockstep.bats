@@ -36,6 +36,23 @@ near() {
     near 0.02 20
 }
 
+# has_bits CODEC OPTIONS BITS: with this codec both ways, and these options of the
+# program, all members end with these numbers.
+has_bits() {
+    rm -rf run
+    expect 0 run -r run -n 3 -p "$restless" --servers 2 --set "compress=$1" \
+        --set "compress_back=$1" -- "$shares" "$2" 6 300000
+    [ "$(grep -o 'bits .*' run/log | sort -u)" = "bits $3" ]
+    json_true run/summary.json '(.servers | length) == 2 and .routes == null'
+}
+
+@test "the servers give the same bits in every release" {
+    script_shares 3:5:8 7:4:5
+    has_bits none -c '0x1.2a5844p-3 -0x1.bcd174p-3'
+    has_bits none -cb '0x1.293852p-3 -0x1.bba8f4p-3'
+    has_bits topk:0.3 -cr '0x1.8a6d08p-4 -0x1.6b9a68p-3'
+}
+
 @test "the servers make the means of local steps" {
     passes 2 local_arrays.py -p "$restless:steps=3" --servers 2
 }

@@ -107,20 +107,6 @@ try_passes(const uint8_t *data, size_t size, struct buf *b, struct err *err)
     return 0;
 }
 
-static int
-try_range(const uint8_t *data, size_t size, struct buf *b, struct err *err)
-{
-    const uint64_t n_floats = 1000;
-    struct msg_range m;
-
-    if (msg_get_range(&m, n_floats, data, size, err) != 0)
-        return -1;
-    if (m.first >= n_floats || m.count > n_floats - m.first)
-        abort();
-    msg_put_range(b, &m);
-    return 0;
-}
-
 /* A sender may repeat weights, so the same entries have several encodings. */
 static int
 try_pieces(const uint8_t *data, size_t size, struct buf *b, struct err *err)
@@ -232,9 +218,6 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     case MSG_SQUARE:
         TRY(square);
         break;
-    case MSG_SENT:
-        TRY(sent);
-        break;
     case MSG_OPEN:
         TRY(open);
         break;
@@ -268,9 +251,6 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         break;
     case MSG_BLOB:
         TRY(blob);
-        break;
-    case MSG_RANGE:
-        rc = try_range(data, size, &b, &err);
         break;
     case MSG_PIECES:
         rc = try_pieces(data, size, &b, &err);

@@ -128,7 +128,7 @@ test_connection(void)
 {
     connect_both();
     mesh_tick(b.mesh, INT64_MIN);
-    conn_send_type(mesh_get(b.mesh, 0), MSG_RANGE);
+    conn_send_type(mesh_get(b.mesh, 0), MSG_PIECES);
     order(&a, (struct msg_link){.verb = MSG_LINK_MEASURE, .rank = 1});
     await(&a, MSG_LINKED_MEASURED);
     ok(a.n_frames == 1 && b.n_frames == 0, "handlers get only unknown frames");

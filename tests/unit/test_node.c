@@ -6,15 +6,17 @@
 
 #include "base/mem.h"
 #include "base/vec.h"
-#include "core/sum/sum.h"
+#include "core/job/range_codec.h"
 #include "net/codec/precision.h"
+#include "net/wire/pieces.h"
 
 #include <math.h>
 #include <sys/stat.h>
 
 #define PIECES   5000 /* a size of tensors with two or three pieces */
 #define TINY     300
-#define ROUNDING 1e-6 /* of a few additions of floats below 1 */
+#define LARGE    (2 * PIECE_MAX) /* several threads add up */
+#define ROUNDING 1e-6            /* of a few additions of floats below 1 */
 
 static const uint32_t star[MOST_NODES] = {NO_PARENT};
 static const uint32_t chain[MOST_NODES] = {NO_PARENT, 0, 1, 2, 3, 4, 5};
@@ -116,27 +118,65 @@ sums_are_right(enum fault fault, const char *when)
     printf("# %u rounds have not stood\n", n_lost);
 }
 
-static bool
-has_bits_of_one_pass(const void *got)
+/* Adds up one number of the pushes in float32, in the order of the ranks. */
+static float
+add_in_order(size_t tensor, size_t at)
 {
-    void *v = mem_alloc(rig.t->n_floats, sizeof(float));
-    struct sum_term term[MOST_NODES];
-    size_t n = 0;
-    struct sum s;
+    const struct push *first = rig.push + rig.first, *end = rig.push + rig.n;
+    bool is_level = rig.t->seg[tensor].is_level, has_any = false;
+    double weight = 0;
+    float sum = 0;
+
+    for (const struct push *p = first; p < end; p++)
+        weight += p->present[tensor] || !is_level ? p->w.weight : 0;
+    for (const struct push *p = first; p < end; p++) {
+        float x;
+
+        if (!p->present[tensor] || p->w.weight == 0)
+            continue;
+        x = (float)((is_level ? p->w.weight : p->w.factor) / weight) * p->v[at];
+        sum = has_any ? sum + x : x;
+        has_any = true;
+    }
+    return sum;
+}
+
+static void
+add_all_in_order(float *sum)
+{
+    for (size_t i = 0; i < N_TENSORS; i++) {
+        const struct segment *s = &rig.t->seg[i];
+
+        for (size_t at = s->offset; at < s->offset + s->count; at++)
+            sum[at] = add_in_order(i, at);
+    }
+}
+
+static float *
+copy_vector(const float *v)
+{
+    float *copy = mem_alloc(rig.t->n_floats, sizeof *copy);
+
+    if (!copy)
+        abort();
+    return memcpy(copy, v, rig.t->n_floats * sizeof *copy);
+}
+
+static bool
+have_same_bits(const void *a, const void *b)
+{
+    return memcmp(a, b, rig.t->n_floats * sizeof(float)) == 0;
+}
+
+static bool
+has_bits_of_one_pass(const float *got)
+{
+    float *want = copy_vector(got);
     bool is_same;
 
-    for (const struct push *p = rig.push + 1; p < rig.push + rig.n; p++)
-        if (p->w.weight > 0)
-            term[n++] =
-                (struct sum_term){p->v, p->present, p->w.factor, p->w.weight};
-    if (!v || sum_init(&s, &rig.job, (struct range){0, rig.t->n_floats}, v,
-                       NULL) != 0)
-        abort();
-    (void)sum_find_present(&s, term, n);
-    sum_add_up(&s, term, n);
-    is_same = memcmp(v, got, rig.t->n_floats * sizeof(float)) == 0;
-    sum_release(&s);
-    mem_free(v);
+    add_all_in_order(want);
+    is_same = have_same_bits(want, got);
+    mem_free(want);
     return is_same;
 }
 
@@ -146,7 +186,7 @@ stars_have_the_bits_of_one_pass(void)
     for (int i = 0; i < 20; i++) {
         uint32_t parent[MOST_NODES], root;
 
-        draw_rig(i == 0 ? SUM_MIN_THREADED : PIECES, "");
+        draw_rig(i == 0 ? LARGE : PIECES, "");
         root = rig_draw(&rig, rig.n);
         for (uint32_t k = 0; k < MOST_NODES; k++)
             parent[k] = k == root || k == 0 ? NO_PARENT : root;
@@ -158,7 +198,8 @@ stars_have_the_bits_of_one_pass(void)
         rig_demand(has_bits_of_one_pass(rig_sum(&rig)), "other bits");
         rig_release(&rig);
     }
-    ok(has_held(), "a star has the bits of sum_add_up, whoever is its root");
+    ok(has_held(),
+       "a star adds up in the order of the ranks, whoever is its root");
 }
 
 static void
@@ -502,6 +543,148 @@ unused_sums_leave_no_remainder(void)
     rig_release(&rig);
 }
 
+/* ---- parameter servers ---- */
+
+static void
+serve(uint32_t n_servers, size_t size, const char *codec)
+{
+    char keys[128];
+
+    snprintf(
+        keys, sizeof keys,
+        "\"servers\": %u, \"compress\": \"%s\", \"compress_back\": \"%s\",",
+        n_servers, codec, codec);
+    rig_init(&rig, &rng, 1 + n_servers + 3, size, keys);
+}
+
+static void
+servers_add_up(void)
+{
+    unsigned n_lost = 0;
+
+    for (uint32_t i = 0; i < 48; i++) {
+        serve(1 + i % 3, i == 2 ? LARGE : i % 5 ? PIECES : TINY / 10, "none");
+        rig.tolerance = ROUNDING;
+        set_precision(rig_draw(&rig, 3));
+        n_lost += train((enum fault)(i % 4), false);
+        rig_demand(has_bits_of_one_pass(rig.round->sum), "other bits");
+        rig_release(&rig);
+    }
+    ok(has_held() && n_lost > 0,
+       "servers add up in the order of the ranks, also after faults");
+}
+
+static void
+servers_get_their_ranges(void)
+{
+    serve(2, PIECES, "none");
+    is_int(count_round(), 6 * count_vector(CODEC_NONE),
+           "each member sends the servers one vector, and gets one");
+    is_int(sum_node_count_arrived(rig.node[2].node, 4),
+           job_get_range(&rig.job, 1).count,
+           "a server counts its range of a push");
+    ok(has_held() && sum_node_take_traffic(rig.node[4].node).n_pushed == 0,
+       "and the member does not count these bytes again");
+    rig_release(&rig);
+}
+
+static void
+deliver_all(uint32_t from, uint32_t to)
+{
+    struct conn *c = &rig.node[from].to[to];
+
+    while (net_deliver(c, rig.node[from].rank, rig.node[to].node, NULL) ||
+           net_write(c))
+        continue;
+}
+
+static void
+servers_confirm_pushes(void)
+{
+    struct msg_plan plan;
+
+    serve(2, PIECES, "none");
+    rig_draw_pushes(&rig, true);
+    for (uint32_t i = 1; i < rig.n; i++) {
+        struct sum_node *n = rig.node[i].node;
+
+        rig_describe(&rig, i, &plan);
+        if (sum_node_set_plan(n, &plan, NULL) != 0 ||
+            sum_node_begin(n, &(struct msg_round){.id = 1}, NULL) != 0)
+            abort();
+        if (i >= rig.first)
+            (void)sum_node_give_rest(n, rig.push[i].present, &rig.push[i].w);
+        sum_node_advance(n);
+    }
+    deliver_all(3, 1);
+    deliver_all(3, 2);
+    deliver_all(1, 3);
+    ok(get_status(3).is_sending,
+       "a push is under way while one server has not confirmed it");
+    deliver_all(2, 3);
+    ok(!get_status(3).is_sending && !get_status(3).is_whole,
+       "the servers confirm it without waiting for other members");
+    sum_node_drop_link(rig.node[1].node, 3);
+    deliver_all(4, 1);
+    deliver_all(5, 1);
+    ok(get_status(1).is_whole && !get_status(2).is_whole,
+       "a server adds up its range, also with the push of a lost member");
+    rig_release(&rig);
+}
+
+/* Replaces v by what its receiver decodes in the first round.  A push has
+ * another key in each section. */
+static void
+pass_codec(enum codec_way way, uint32_t rank, float *v)
+{
+    struct range_codec c = {.job = &rig.job, .way = way};
+    void *bytes = mem_alloc(4 * PIECE_MAX, sizeof *v);
+    uint64_t section = 0;
+
+    if (!bytes || range_codec_choose(&c, 0, NULL) != 0 ||
+        range_codec_begin(&c, false, NULL) != 0)
+        abort();
+    for (uint32_t k = 0; k < rig.job.n_servers; k++) {
+        struct range r = job_get_range(&rig.job, k);
+
+        for (size_t at = r.first; at < r.first + r.count; at += PIECE_MAX) {
+            size_t left = r.first + r.count - at;
+            size_t n = left < PIECE_MAX ? left : PIECE_MAX;
+            uint64_t key = way == CODEC_PUSH
+                               ? job_codec_key(&rig.job, 0, rank, section++)
+                               : job_codec_key(&rig.job, 1, 0, 0);
+            size_t n_bytes =
+                codec_encode(c.codec, c.remainder, key, at, n, v + at, bytes);
+
+            (void)codec_decode(c.codec, key, at, n, bytes, n_bytes, v + at,
+                               NULL);
+        }
+    }
+    range_codec_release(&c);
+    mem_free(bytes);
+}
+
+/* Released versions compress in this way, so runs keep their results. */
+static void
+servers_compress_by_sections(const char *codec)
+{
+    const float *got;
+    float *want;
+
+    serve(2, LARGE, codec);
+    rig_draw_pushes(&rig, true);
+    got = rig_sum(&rig);
+    want = copy_vector(got);
+    for (uint32_t i = rig.first; i < rig.n; i++)
+        pass_codec(CODEC_PUSH, i, rig.push[i].v);
+    add_all_in_order(want);
+    pass_codec(CODEC_PULL, 0, want);
+    ok(has_held() && have_same_bits(want, got),
+       "with servers %s works on 512 KiB of a range at a time", codec);
+    mem_free(want);
+    rig_release(&rig);
+}
+
 int
 main(void)
 {
@@ -521,5 +704,11 @@ main(void)
     halves_travel(CODEC_BF16, 0x1p-7f);
     codecs_work_both_ways();
     unused_sums_leave_no_remainder();
+    servers_add_up();
+    servers_get_their_ranges();
+    servers_confirm_pushes();
+    servers_compress_by_sections("int4");
+    servers_compress_by_sections("topk:0.1");
+    servers_compress_by_sections("randomk:0.1");
     return done();
 }

@@ -4,8 +4,6 @@
 #include "base/err.h"
 #include "base/mem.h"
 
-#include <string.h>
-
 enum codec_kind
 narrow_get_type(const struct narrow_push *p, size_t tensor)
 {
@@ -37,22 +35,4 @@ narrow_release(struct narrow_push *p)
 {
     mem_free(p->at);
     p->at = NULL;
-}
-
-void
-narrow_widen(const struct narrow_push *p, const void *push, struct range r,
-             float *to)
-{
-    size_t end = r.first + r.count;
-
-    memset(to, 0, r.count * sizeof *to);
-    for (size_t i = range_find_segment(p->t, &r);
-         i < p->t->n && p->t->seg[i].offset < end; i++) {
-        size_t at, n = segment_clip(&p->t->seg[i], r.first, end, &at);
-
-        if (n > 0)
-            precision_decode(narrow_get_type(p, i),
-                             (const char *)push + narrow_locate(p, i, at), n,
-                             to + (at - r.first));
-    }
 }

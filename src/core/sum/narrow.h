@@ -19,8 +19,5 @@ void narrow_release(struct narrow_push *p); /* accepts a struct of zeros */
 enum codec_kind narrow_get_type(const struct narrow_push *p, size_t tensor);
 /* Returns the byte that stands for a float of the vector, within a tensor. */
 size_t narrow_locate(const struct narrow_push *p, size_t tensor, size_t first);
-/* Writes a range of the vector as floats, with zeros in the gaps. */
-void narrow_widen(const struct narrow_push *p, const void *push, struct range r,
-                  float *to);
 
 #endif

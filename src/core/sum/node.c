@@ -54,23 +54,56 @@ choose_piece_size(size_t n_floats)
 }
 
 static void
+cut_section(struct node_model *m, struct range r, uint32_t tree)
+{
+    size_t end = r.first + r.count;
+
+    for (size_t i = range_find_segment(m->t, &r);
+         i < m->t->n && m->t->seg[i].offset < end; i++) {
+        size_t first, n = segment_clip(&m->t->seg[i], r.first, end, &first);
+
+        for (size_t at = 0; at < n; at += m->piece_size) {
+            m->piece[m->n_pieces++] = (struct sum_piece){
+                .first = first + at,
+                .count = n - at < m->piece_size ? n - at : m->piece_size,
+                .tensor = (uint32_t)i,
+                .tree = tree,
+                .section = m->n_sections,
+                .packed = BUF_INIT(NODE_MAX_BULK)};
+            m->first_piece[i + 1]++;
+        }
+    }
+    m->n_sections++;
+}
+
+/* A piece lies within one tensor and one section.  The vector is one section,
+ * unless servers add up: then each range has sections of PIECE_MAX floats.
+ * Codecs work on pieces, so other cuts would change the results of runs. */
+static void
+cut_vector(struct node_model *m)
+{
+    if (!m->v.is_served) {
+        cut_section(m, (struct range){0, m->t->n_floats}, 0);
+        return;
+    }
+    for (uint32_t k = 0; k < job_count_ranges(m->v.job); k++) {
+        for (struct range r = job_get_range(m->v.job, k); r.count > 0;) {
+            size_t n = r.count < PIECE_MAX ? r.count : PIECE_MAX;
+
+            cut_section(m, (struct range){r.first, n}, k);
+            r = (struct range){r.first + n, r.count - n};
+        }
+    }
+}
+
+static void
 cut_tensors(struct node_model *m)
 {
-    for (uint32_t i = 0; i < m->t->n; i++) {
-        const struct segment *s = &m->t->seg[i];
-
-        for (size_t at = 0; at < s->count; at += m->piece_size) {
-            size_t left = s->count - at;
-
-            m->piece[m->n_pieces++] = (struct sum_piece){
-                .first = s->offset + at,
-                .count = left < m->piece_size ? left : m->piece_size,
-                .tensor = i,
-                .packed = BUF_INIT(NODE_MAX_BULK)};
-        }
-        m->first_piece[i + 1] = m->n_pieces;
+    cut_vector(m);
+    for (size_t i = 0; i < m->t->n; i++) {
+        m->first_piece[i + 1] += m->first_piece[i];
         if (m->v.precision && m->v.precision[i] != CODEC_NONE)
-            m->n_narrow += s->count;
+            m->n_narrow += m->t->seg[i].count;
     }
 }
 
@@ -78,8 +111,8 @@ int
 sum_node_open(struct sum_node *n, const struct sum_vectors *v, struct err *err)
 {
     const struct segtab *t = job_get_segments(v->job);
-    size_t size = choose_piece_size(t->n_floats);
-    size_t most = t->n + t->n_floats / size;
+    size_t size = v->is_served ? PIECE_MAX : choose_piece_size(t->n_floats);
+    size_t most = t->n + t->n_floats / size + job_count_ranges(v->job);
     struct node_model *m = &n->model;
 
     *m = (struct node_model){
@@ -134,11 +167,13 @@ sum_node_close(struct sum_node *n)
 /* ---- codecs -------------------------------------------------------------- */
 
 static uint64_t
-get_key(const struct sum_node *n, const struct range_codec *c, uint32_t sender)
+get_key(const struct sum_node *n, const struct range_codec *c, uint32_t sender,
+        const struct sum_piece *p)
 {
-    bool is_sum = c->way == CODEC_PULL;
-
-    return job_codec_key(c->job, is_sum, is_sum ? 0 : sender, n->round.n_sums);
+    if (c->way == CODEC_PULL)
+        return job_codec_key(c->job, 1, 0, n->round.n_sums);
+    return job_codec_key(c->job, 0, sender,
+                         n->round.n_sums * n->model.n_sections + p->section);
 }
 
 int
@@ -153,7 +188,7 @@ node_encode(struct sum_node *n, struct range_codec *c,
         range_codec_begin(c, n->now.has_moves, err) != 0)
         return -1;
     to->len =
-        before + codec_encode(c->codec, c->remainder, get_key(n, c, n->rank),
+        before + codec_encode(c->codec, c->remainder, get_key(n, c, n->rank, p),
                               p->first, p->count, v, bytes);
     n->now.has_remainder |= codec_memory_get_residual(c->remainder) != NULL;
     return 0;
@@ -166,7 +201,7 @@ node_decode(const struct sum_node *n, const struct range_codec *c,
 {
     if (!c->codec)
         return err_set(err, ERR_PROTO, "PIECES: the round has no codec");
-    return codec_decode(c->codec, get_key(n, c, sender), p->first, p->count,
+    return codec_decode(c->codec, get_key(n, c, sender, p), p->first, p->count,
                         bytes, n_bytes, v, err);
 }
 
@@ -196,6 +231,7 @@ sum_node_begin(struct sum_node *n, const struct msg_round *r, struct err *err)
     for (uint32_t k = 0; k < n->plan.n_links; k++)
         link_open_queue(n->plan.link[k]);
     for (struct sum_link *l = n->links; l; l = l->next) {
+        l->n_terms = 0;
         link_offer_memory(l);
         link_take_kept(l);
     }
@@ -244,6 +280,15 @@ sum_node_advance(struct sum_node *n)
     }
 }
 
+static bool
+awaits_receipt(const struct sum_link *l)
+{
+    const struct sum_node *n = l->node;
+
+    return n->model.v.is_served && l->edge.above && n->now.is_open &&
+           n->now.has_given && l->receipt != n->round.id;
+}
+
 struct sum_status
 sum_node_get_status(const struct sum_node *n)
 {
@@ -251,7 +296,7 @@ sum_node_get_status(const struct sum_node *n)
         .round = n->round,
         .is_open = n->now.is_open,
         .has_given = n->now.has_given,
-        .is_whole = n->now.is_open && n->now.n_summed == n->model.n_pieces,
+        .is_whole = n->now.is_open && n->now.n_summed == n->plan.n_pieces,
         .is_cut_off = n->now.is_cut_off,
         .compresses = n->model.pushed.codec || n->model.pulled.codec,
         .summed = &n->model.summed,
@@ -259,6 +304,7 @@ sum_node_get_status(const struct sum_node *n)
         .n_inbox = n->inbox.n_bytes};
 
     for (uint32_t i = 0; n->plan.is_leaf && i < n->plan.n_links; i++)
-        s.is_sending |= link_find_terms(n->plan.link[i]) != NULL;
+        s.is_sending |=
+            link_find_terms(n->plan.link[i]) || awaits_receipt(n->plan.link[i]);
     return s;
 }

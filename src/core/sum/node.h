@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* One of the processes that make the sums of a run in lockstep: the coordinator
- * or an agent.
+/* One of the processes that make the sums of a run in lockstep: the
+ * coordinator, an agent or a parameter server.
  *
  * The tensors are cut into pieces, and a plan (plan.h) gives each piece one of
  * its trees.  When a node has a piece's terms from all below it, it adds them
@@ -33,8 +33,12 @@ struct sum_node_handlers {
 /* The vectors of one training.  All is borrowed. */
 struct sum_vectors {
     const struct job *job;
-    /* Two vectors; see msg_get_second_vector.  NULL in a member whose program
-     * reads each sum wherever its host has it (struct sum_place). */
+    /* Parameter servers add up.  So tree k has range k of the job, whatever
+     * parts a plan names. */
+    bool is_served;
+    /* Two vectors; see msg_get_second_vector.  NULL in a server, and in a
+     * member whose program reads each sum wherever its host has it (struct
+     * sum_place). */
     float *sums;
     /* Only a member has the rest. */
     const float *push;
@@ -58,9 +62,11 @@ struct sum_place {
 struct sum_status {
     struct msg_round round;
     bool is_open;
-    bool has_given;  /* some of the own push is in it */
-    bool is_sending; /* it has no other terms, and some of the own may leave */
-    bool is_whole;   /* it has all of the sum */
+    bool has_given; /* some of the own push is in it */
+    /* It has no other terms, and some of the own may leave, or a server has yet
+     * to confirm them. */
+    bool is_sending;
+    bool is_whole;   /* it has the sums of all trees that it is in */
     bool is_cut_off; /* a connection is lost over which sums were to come */
     bool compresses; /* the round has a codec */
     const struct prefixes *summed; /* without the tensors that no push has */
@@ -68,7 +74,7 @@ struct sum_status {
     size_t n_inbox; /* bytes that it has allocated for terms of others */
 };
 
-/* rank: WIRE_COORDINATOR, or that of a member.  NULL: out of memory. */
+/* rank: WIRE_COORDINATOR, a member's or a server's.  NULL: out of memory. */
 struct sum_node *sum_node_new(uint32_t rank, const struct sum_node_handlers *h,
                               void *ctx);
 void sum_node_free(struct sum_node *n); /* NULL is fine */
@@ -93,7 +99,7 @@ void sum_node_end(struct sum_node *n, bool stands);
 /* The worker is no member, so the next advance gives its memory back. */
 void sum_node_rest(struct sum_node *n);
 /* The connection to that rank is gone.  If the plan has it, the node adds up
- * nothing more in this round. */
+ * nothing more in this round.  Only a server goes on with the terms it has. */
 void sum_node_drop_link(struct sum_node *n, uint32_t rank);
 /* The coordinator has made the sum of round r alone, and sends it once more, to
  * a member that is cut off.  That must not have begun a later round. */
@@ -101,6 +107,9 @@ int sum_node_send_again(struct sum_node *n, uint32_t rank,
                         const struct msg_round *r, struct err *err);
 /* True if the round lacks a term that this rank has room to send. */
 bool sum_node_awaits(const struct sum_node *n, uint32_t rank);
+/* Counts the floats of the vector that have come from this rank in the round,
+ * with the gaps behind them. */
+size_t sum_node_count_arrived(const struct sum_node *n, uint32_t rank);
 /* Returns the bytes since this was last called. */
 struct msg_traffic sum_node_take_traffic(struct sum_node *n);
 
@@ -117,7 +126,8 @@ bool sum_node_give_rest(struct sum_node *n, const uint8_t *present,
 /* Adds up and sends what it can. */
 void sum_node_advance(struct sum_node *n);
 
-/* These take PIECES, MEMORY and MAPPED as struct conn_handlers does. */
+/* These take PIECES, RECEIPT, MEMORY and MAPPED as struct conn_handlers does.
+ */
 int sum_node_on_body(struct sum_node *n, uint32_t rank,
                      const struct frame_head *h, void **bulk, struct err *err);
 int sum_node_on_frame(struct sum_node *n, uint32_t rank,

@@ -5,12 +5,13 @@
 #include "base/os/thread_pool.h"
 #include "base/vec.h"
 #include "core/store/store.h"
-#include "core/sum/sum.h"
 
 #include <math.h>
 
 #define FLOAT16_MAX 65504.0f
 #define N_BATCHES   8
+/* Fewer floats are added up sooner than threads wake. */
+#define MIN_THREADED ((size_t)1 << 18)
 
 /* ---- terms --------------------------------------------------------------- */
 
@@ -78,9 +79,18 @@ static uint32_t
 find_next(const struct node_model *m, const struct prefixes *done,
           size_t tensor)
 {
-    size_t n_done = (done->count[tensor] + m->piece_size - 1) / m->piece_size;
+    size_t at = m->t->seg[tensor].offset + done->count[tensor];
+    uint32_t low = m->first_piece[tensor], high = m->first_piece[tensor + 1];
 
-    return m->first_piece[tensor] + (uint32_t)n_done;
+    while (low < high) {
+        uint32_t middle = low + (high - low) / 2;
+
+        if (m->piece[middle].first < at)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
 }
 
 static void
@@ -95,7 +105,7 @@ give(struct sum_node *n, size_t tensor, uint64_t count,
 
         if (end > count)
             break;
-        (void)prefixes_raise(&m->given, tensor, end);
+        prefixes_raise(&m->given, tensor, end);
         n->now.has_given = true;
         n->now.has_moves |= w->has_moves;
         node_take_term(n->plan.own, i,
@@ -181,16 +191,39 @@ list_addends(const struct sum_node *n, uint32_t piece, struct addends *a)
     }
 }
 
-static void
-add(const struct addends *a, double divisor, float *to, size_t count)
+/* Returns some floats of a term, which it may write into `room`. */
+static const float *
+read_block(const struct term *x, size_t at, size_t count, float *room)
 {
-    struct sum_addend x[WIRE_MAX_MEMBERS + 1];
+    if (x->type == CODEC_NONE)
+        return (const float *)x->v + at;
+    precision_decode(x->type, (const uint16_t *)x->v + at, count, room);
+    return room;
+}
+
+/* The first two are read side by side, because memory delivers them faster that
+ * way. */
+static void
+add(const struct addends *a, double divisor, float *to, size_t n_floats)
+{
+    const struct term *const *x = a->term;
+    float scale[WIRE_MAX_MEMBERS + 1], room[2][VEC_BLOCK];
 
     for (size_t k = 0; k < a->n; k++)
-        x[k] = (struct sum_addend){
-            a->term[k]->v, a->term[k]->type,
-            divisor > 0 ? (float)(a->term[k]->factor / divisor) : 0};
-    sum_add_scaled(to, x, a->n, count);
+        scale[k] = divisor > 0 ? (float)(x[k]->factor / divisor) : 0;
+    for (size_t at = 0; a->n > 0 && at < n_floats; at += VEC_BLOCK) {
+        size_t count = vec_block(at, n_floats);
+        const float *first = read_block(x[0], at, count, room[0]);
+
+        if (a->n == 1)
+            vec_set_scaled(to + at, scale[0], first, count);
+        else
+            vec_set_weighted(to + at, scale[0], first, scale[1],
+                             read_block(x[1], at, count, room[1]), count);
+        for (size_t k = 2; k < a->n; k++)
+            vec_axpy(to + at, scale[k], read_block(x[k], at, count, room[0]),
+                     count);
+    }
 }
 
 /* The numbers are a mean, so that they stay in the range of their precision. */
@@ -232,8 +265,8 @@ extend_summed(struct node_model *m, size_t tensor)
          i < m->first_piece[tensor + 1] && m->piece[i].now.is_summed &&
          m->piece[i].is_present;
          i++)
-        (void)prefixes_raise(&m->summed, tensor,
-                             m->summed.count[tensor] + m->piece[i].count);
+        prefixes_raise(&m->summed, tensor,
+                       m->summed.count[tensor] + m->piece[i].count);
 }
 
 void
@@ -319,7 +352,7 @@ choose_pool(struct sum_node *n)
 
     for (uint32_t k = 0; k < m->ready.n; k++)
         n_floats += m->piece[m->ready.piece[k]].count;
-    if (n_floats < SUM_MIN_THREADED)
+    if (n_floats < MIN_THREADED)
         return NULL;
     if (!n->pool)
         n->pool = thread_pool_new(store_choose_threads(m->t->n_floats), NULL);

@@ -17,15 +17,19 @@
 #include "core/sum/narrow.h"
 #include "core/sum/node.h"
 #include "net/codec/precision.h"
-#include "net/io/ranges.h"
+#include "net/wire/msg_lockstep.h"
+#include "net/wire/msg_servers.h"
+#include "net/wire/pieces.h"
 
 _Static_assert(CODEC_FP16 == 1 && CODEC_BF16 == 2, "see struct msg_entry");
 
 /* A frame is used only when it is whole, so it ends with the piece that brings
  * it to so many bytes. */
 #define NODE_FRAME_BYTES ((size_t)48 << 10)
-#define NODE_MAX_BULK    (NODE_FRAME_BYTES + RANGES_MAX_BULK)
-#define NODE_FLIGHTS     4
+/* A codec may need so many bytes for a float. */
+#define NODE_MOST_BYTES (4 * sizeof(float))
+#define NODE_MAX_BULK   (NODE_FRAME_BYTES + PIECE_MAX * NODE_MOST_BYTES)
+#define NODE_FLIGHTS    4
 
 /* One piece of the pushes of some members.  It stands for factor times v. */
 struct term {
@@ -47,6 +51,7 @@ struct held_term {
 struct sum_piece {
     size_t first, count; /* floats of one tensor */
     uint32_t tensor, tree;
+    uint32_t section; /* see cut_vector */
 
     struct piece_progress {
         uint32_t n_terms;
@@ -85,6 +90,9 @@ struct sum_link {
         struct term term;
         struct held_term *held; /* NULL: the inbox lacks it */
     } * received;               /* [pieces]; NULL: it is below in no tree */
+
+    uint32_t n_terms; /* that have come in the round */
+    uint64_t receipt; /* the last round of which this server has all terms */
 
     struct piece_list terms, sums; /* that wait to be sent */
     struct piece_list urgent;      /* those of the terms that need no room */
@@ -143,10 +151,10 @@ struct sum_node {
         const struct segtab *t; /* NULL: the node is closed */
         struct narrow_push narrow;
         struct sum_piece *piece;
-        uint32_t n_pieces;
+        uint32_t n_pieces, n_sections;
         uint64_t n_narrow;       /* as in struct msg_traffic */
         uint32_t *first_piece;   /* [tensors + 1] */
-        size_t piece_size;       /* floats, but for the last of a tensor */
+        size_t piece_size;       /* the most floats of a piece */
         float *scratch;          /* [piece_size] */
         struct piece_list ready; /* it is their root, and has their terms */
         struct prefixes given, summed;
@@ -156,8 +164,9 @@ struct sum_node {
     struct node_plan {
         bool is_set;
         uint32_t flags, n_links;
+        uint32_t n_pieces; /* of the trees that the node is in */
         struct sum_link *link[WIRE_MAX_MEMBERS + 1];
-        struct sum_link *own; /* NULL in the coordinator */
+        struct sum_link *own; /* NULL unless the node is a member */
         struct sum_link *above[WIRE_MAX_TREES];
         uint32_t n_below[WIRE_MAX_TREES];
         bool is_leaf; /* in all trees */
@@ -179,6 +188,13 @@ static inline bool
 link_is_below(const struct sum_link *l, const struct sum_piece *p)
 {
     return l->edge.below >> p->tree & 1;
+}
+
+/* The coordinator and the servers count their own bytes. */
+static inline bool
+link_is_to_agent(const struct sum_link *l)
+{
+    return l->edge.rank < WIRE_SERVER_RANK;
 }
 
 /* Does the neighbour read this node's vectors where they are? */

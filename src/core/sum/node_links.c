@@ -54,6 +54,20 @@ sum_node_awaits(const struct sum_node *n, uint32_t rank)
     return false;
 }
 
+size_t
+sum_node_count_arrived(const struct sum_node *n, uint32_t rank)
+{
+    const struct sum_link *l = find_link(n, rank);
+    size_t count = 0, end = n->model.t->n_floats;
+
+    for (uint32_t i = n->model.n_pieces; l && l->received && i-- > 0;) {
+        if (l->received[i].held || l->received[i].round == n->round.id)
+            count += end - n->model.piece[i].first;
+        end = n->model.piece[i].first;
+    }
+    return count;
+}
+
 struct msg_traffic
 sum_node_take_traffic(struct sum_node *n)
 {
@@ -82,7 +96,7 @@ sum_node_drop_link(struct sum_node *n, uint32_t rank)
     if (!l)
         return;
     forget_connection(l);
-    if (!l->edge.above && !l->edge.below)
+    if (n->model.v.is_served || (!l->edge.above && !l->edge.below))
         return;
     n->now.is_broken = true;
     n->now.is_cut_off |= l->edge.above != 0;
@@ -191,9 +205,15 @@ sum_node_set_plan(struct sum_node *n, const struct msg_plan *m, struct err *err)
     for (struct sum_link *l = n->links; l; l = l->next)
         leave_plan(l);
     n->plan = (struct node_plan){.flags = m->flags, .is_leaf = true};
-    deal_pieces(&n->model, m);
+    if (!n->model.v.is_served)
+        deal_pieces(&n->model, m);
     for (uint32_t i = 0; i < m->n_edges && r == 0; i++)
         r = add_edge(n, &m->edge[i], err);
+    for (uint32_t i = 0; i < n->model.n_pieces; i++) {
+        uint32_t tree = n->model.piece[i].tree;
+
+        n->plan.n_pieces += n->plan.above[tree] || n->plan.n_below[tree] > 0;
+    }
     if (r == 0 && n->model.v.push && !n->plan.own)
         r = err_set(err, ERR_PROTO, "PLAN: it lacks this worker");
     n->plan.is_set = r == 0;

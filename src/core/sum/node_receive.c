@@ -86,6 +86,20 @@ describe_term(const struct sum_link *l, const struct msg_entry *e)
     return x;
 }
 
+/* A server tells each member when it has all of its terms. */
+static void
+count_term(struct sum_link *l)
+{
+    struct sum_node *n = l->node;
+
+    if (++l->n_terms < n->plan.n_pieces || !n->model.v.is_served ||
+        !link_get_conn(l))
+        return;
+    buf_clear(&n->body);
+    msg_put_receipt(&n->body, n->round.id);
+    conn_send_or_close(link_get_conn(l), MSG_RECEIPT, &n->body);
+}
+
 static int
 take_term(struct sum_link *l, const struct msg_entry *e, const void *bytes,
           struct err *err)
@@ -104,8 +118,10 @@ take_term(struct sum_link *l, const struct msg_entry *e, const void *bytes,
     x = describe_term(l, e);
     if (!x.v && e->form != MSG_FORM_ABSENT)
         return refuse(e, err);
-    if (e->form != MSG_FORM_AHEAD)
-        node_take_term(l, e->piece, x);
+    if (e->form == MSG_FORM_AHEAD)
+        return 0;
+    node_take_term(l, e->piece, x);
+    count_term(l);
     return 0;
 }
 
@@ -160,8 +176,8 @@ keep(struct sum_link *l, uint64_t round, const struct frame_bytes *f,
     if (round != l->kept_round)
         buf_clear(&l->kept);
     l->kept_round = round;
-    l->kept.max = m->t->n_floats * (RANGES_MAX_BULK / PIECE_MAX) +
-                  (size_t)m->n_pieces * KEPT_PER_PIECE;
+    l->kept.max =
+        m->t->n_floats * NODE_MOST_BYTES + (size_t)m->n_pieces * KEPT_PER_PIECE;
     if (2 * sizeof(uint32_t) + f->n_body + f->n_bulk >
         l->kept.max - l->kept.len)
         return err_set(err, ERR_PROTO, "PIECES: more than a round can have");
@@ -191,7 +207,7 @@ take_pieces(struct sum_link *l, const struct frame_bytes *f, struct err *err)
         n->memory.is_pinned |= head.pins_sums;
     if (!head.has_sums)
         n->now.has_moves |= head.has_moves;
-    else if (l->edge.rank != WIRE_COORDINATOR)
+    else if (link_is_to_agent(l))
         n->n_pulled += f->n_body + f->n_bulk;
     rd_init(&bulk, f->bulk, f->n_bulk);
     while (msg_read_entry(&in, n->model.n_pieces, &e)) {
@@ -234,11 +250,12 @@ int
 sum_node_on_body(struct sum_node *n, uint32_t rank, const struct frame_head *h,
                  void **bulk, struct err *err)
 {
-    bool is_of_memory = h->type == MSG_MEMORY || h->type == MSG_MAPPED;
+    bool is_short = h->type == MSG_RECEIPT || h->type == MSG_MEMORY ||
+                    h->type == MSG_MAPPED;
     struct sum_link *l;
 
-    if (rank == n->rank || (h->type != MSG_PIECES && !is_of_memory) ||
-        h->bulk_len > (is_of_memory ? 0 : NODE_MAX_BULK))
+    if (rank == n->rank || (h->type != MSG_PIECES && !is_short) ||
+        h->bulk_len > (is_short ? 0 : NODE_MAX_BULK))
         return err_set(err, ERR_PROTO, "unexpected %s", msg_name(h->type));
     if (!(l = node_get_link(n, rank)))
         return err_nomem(err);
@@ -261,7 +278,10 @@ sum_node_on_frame(struct sum_node *n, uint32_t rank, const struct frame_head *h,
         return 0;
     if (h->type == MSG_MAPPED)
         link_take_answer(l, h->body_len == 0);
-    else if (take_pieces(l, &f, err) != 0)
+    if (h->type == MSG_RECEIPT &&
+        msg_get_receipt(&l->receipt, body, h->body_len, err) != 0)
+        return -1;
+    if (h->type == MSG_PIECES && take_pieces(l, &f, err) != 0)
         return -1;
     sum_node_advance(n);
     return 0;

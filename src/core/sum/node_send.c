@@ -146,7 +146,7 @@ fill_frame(struct sum_link *l, struct buf *bulk, struct err *err)
         msg_put_entry(&n->body, &e, &last);
         last = e;
     }
-    if (!has_sums && l->edge.rank != WIRE_COORDINATOR)
+    if (!has_sums && link_is_to_agent(l))
         n->n_pushed += n->body.len + bulk->len;
     return buf_ok(&n->body, err) != 0 ? -1 : buf_ok(bulk, err);
 }

@@ -40,7 +40,7 @@ prefixes_clear(struct prefixes *p)
     p->has_any = false;
 }
 
-struct range
+void
 prefixes_raise(struct prefixes *p, size_t tensor, uint64_t count)
 {
     const struct segment *seg = &p->t->seg[tensor];
@@ -48,13 +48,10 @@ prefixes_raise(struct prefixes *p, size_t tensor, uint64_t count)
     size_t end = count < seg->count ? (size_t)count : seg->count;
 
     if (end <= old)
-        return (struct range){0};
+        return;
     p->count[tensor] = end;
     p->total[tensor / GROUP] += end - old;
     p->has_any = true;
-    if (end == seg->count)
-        end = segtab_get_span(p->t, tensor);
-    return (struct range){seg->offset + old, end - old};
 }
 
 size_t

@@ -19,20 +19,13 @@ void prefixes_release(struct prefixes *p);
 void prefixes_clear(struct prefixes *p);
 
 /* Raises the prefix of a tensor to `count` floats, or to all of it if it has
- * fewer.  Returns the floats of the vector that are new, and with the last ones
- * of the tensor the gap behind it. */
-struct range prefixes_raise(struct prefixes *p, size_t tensor, uint64_t count);
+ * fewer. */
+void prefixes_raise(struct prefixes *p, size_t tensor, uint64_t count);
 
 /* Returns the first tensor from `from` on whose prefix in `p` is longer than in
  * `behind`, or the number of tensors.  It skips whole groups, and may miss one
  * if `behind` has a longer prefix anywhere. */
 size_t prefixes_find_ahead(const struct prefixes *p,
                            const struct prefixes *behind, size_t from);
-
-static inline bool
-prefixes_is_whole(const struct prefixes *p, size_t tensor)
-{
-    return p->count[tensor] == p->t->seg[tensor].count;
-}
 
 #endif

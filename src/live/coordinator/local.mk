@@ -127,13 +127,13 @@ libebsp_a_SOURCES += \
 	src/live/coordinator/program/pushes.c \
 	src/live/coordinator/program/totals.c \
 	src/live/coordinator/servers/gather.c \
+	src/live/coordinator/servers/lockstep.c \
 	src/live/coordinator/servers/missing.c \
 	src/live/coordinator/servers/param_servers.c \
 	src/live/coordinator/servers/param_servers.h \
 	src/live/coordinator/servers/param_servers_impl.h \
 	src/live/coordinator/servers/param_servers_receive.c \
 	src/live/coordinator/servers/processes.c \
-	src/live/coordinator/servers/sums.c \
 	src/live/coordinator/servers/placement.c \
 	src/live/coordinator/stages/blame.c \
 	src/live/coordinator/stages/placement.c src/live/coordinator/stages/stages.h \

@@ -16,7 +16,6 @@ struct msg_hello;
 struct msg_order;
 struct params;
 struct push_limits;
-struct result;
 struct snapshot;
 
 /* What needs the current parameters in the coordinator.  These are bits. */
@@ -145,11 +144,10 @@ struct placement_ops {
     void (*on_add)(struct worker_slot *w, double weight);
     void (*on_drop)(struct worker_slot *w);
     void (*on_commit)(struct coordinator *co); /* after ledger_commit */
-    /* Optional, only in lockstep.  The members have made a call that is no
-     * state: has their tensors added up, and says so in the result. */
-    void (*sum)(struct coordinator *co, struct result *r);
-    /* Optional, only in lockstep.  True: the hosts add them up instead, among
-     * themselves (routes/). */
+    /* Only in lockstep.  True: calls may have tensors, which are added up
+     * (routes/). */
+    bool makes_sums;
+    /* Optional.  True: the hosts do that among themselves, and no servers. */
     bool (*has_routes)(const struct coordinator *co);
     /* Optional.  The value of "routes" in summary.json, borrowed; or NULL. */
     json_t *(*get_routes)(const struct coordinator *co);

@@ -3,9 +3,6 @@
 #include "base/mem.h"
 #include "live/paramserver/param_server_impl.h"
 #include "net/io/conn_wait.h"
-#include "net/wire/msg_lockstep.h"
-
-#define MAX_BODY (WIRE_MAX_TENSORS + 256) /* that a worker sends */
 
 /* Adds the bytes that its connection has moved since the last call. */
 static void
@@ -59,12 +56,9 @@ on_frame(void *ctx, struct conn *conn, const struct frame_head *h,
 }
 
 void
-client_send_have(struct client *c, struct conn *to)
+clients_send_have(struct param_server *s, struct msg_have m)
 {
-    struct param_server *s = c->server;
     struct buf body = BUF_INIT(128);
-    struct msg_have m = {
-        .rank = c->rank, .life = c->life, .iteration = c->have};
 
     for (uint32_t i = 0; i < s->n_clients; i++)
         if (s->client[i].conn)
@@ -72,8 +66,8 @@ client_send_have(struct client *c, struct conn *to)
     m.received = s->received;
     m.sent = s->sent;
     msg_put_have(&body, &m);
-    if (to)
-        conn_send_or_close(to, MSG_HAVE, &body);
+    if (s->up.conn)
+        conn_send_or_close(s->up.conn, MSG_HAVE, &body);
     buf_release(&body);
 }
 
@@ -114,7 +108,8 @@ on_peer(void *ctx, struct conn *conn, const struct msg_hello *hello,
     c->expected = 0; /* earlier orders went to another connection */
     c->received = c->sent = 0;
     conn_set_handlers(conn, &handlers, c);
-    conn_set_limits(conn, MAX_BODY, FRAME_MAX_BULK); /* the role checks each */
+    conn_set_limits(conn, FRAME_MAX_BODY,
+                    FRAME_MAX_BULK); /* the role checks each */
     return 0;
 }
 

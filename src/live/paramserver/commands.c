@@ -75,11 +75,11 @@ on_serve(struct param_server *s, const void *body, size_t n, struct err *err)
 static int
 execute(struct param_server *s, const struct msg_command *m, struct err *err)
 {
-    if (!s->role)
+    if (s->role && (m->command == SERVER_FORGET || m->command == SERVER_BAR))
+        return client_forget(s, m, err);
+    if (!s->role || !s->role->execute)
         return param_server_refuse(MSG_COMMAND, err);
-    return m->command == SERVER_FORGET || m->command == SERVER_BAR
-               ? client_forget(s, m, err)
-               : s->role->execute(s, m, err);
+    return s->role->execute(s, m, err);
 }
 
 /* Executes the commands that have waited for a norm, up to the next COMMIT that
@@ -146,6 +146,9 @@ handle(struct param_server *s, const struct frame_head *h, const void *body,
         return parameters_on_piece(s, h, body, err);
     case MSG_COMMAND:
         return on_command(s, body, h->body_len, err);
+    case MSG_PLAN:
+    case MSG_REPEAT:
+        return server_node_on_order(s, h, body, err);
     case MSG_STOP:
         uplink_end(&s->up, NULL);
         return 0;

@@ -77,7 +77,9 @@ client_on_piece(struct client *c, const struct frame_head *h, const void *body,
     if (pieces_is_whole(&c->coming)) {
         c->have = c->expected;
         c->coming = (struct pieces){0};
-        client_send_have(c, s->up.conn);
+        clients_send_have(c->server, (struct msg_have){.rank = c->rank,
+                                                       .life = c->life,
+                                                       .iteration = c->have});
     }
     return 0;
 }

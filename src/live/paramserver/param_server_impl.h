@@ -8,16 +8,16 @@
  *   exchange.c      pulls and pushes
  *   updates.c       what the policy's actions do to the store
  * or it adds up for programs in lockstep:
- *   sums.c */
+ *   node.c          it is a node of sum/node.h that has no push of its own */
 #ifndef EBSP_LIVE_PARAMSERVER_PARAM_SERVER_IMPL_H
 #define EBSP_LIVE_PARAMSERVER_PARAM_SERVER_IMPL_H
 
 #include "base/buf.h"
 #include "base/err.h"
+#include "core/job/codecs.h"
 #include "core/job/job.h"
 #include "core/store/store.h"
-#include "core/sum/range_in.h"
-#include "core/sum/sum.h"
+#include "core/sum/node.h"
 #include "live/paramserver/param_server.h"
 #include "net/io/uplink.h"
 #include "net/wire/join.h"
@@ -31,10 +31,10 @@ struct client {
     uint32_t life;           /* of the newest process that connected */
     struct conn *conn;       /* NULL: not connected */
     uint64_t received, sent; /* of its connection, as counted */
-    float *push;             /* its contribution; NULL before the first */
-    uint64_t have; /* number of the whole push in `push`; 0: there is none */
 
     /* Where the server holds parameters: */
+    float *push;   /* its contribution; NULL before the first */
+    uint64_t have; /* number of the whole push in `push`; 0: there is none */
     uint64_t expected;      /* iteration of its order */
     uint32_t expected_life; /* life of the process that got the order */
     struct pieces coming;
@@ -44,9 +44,7 @@ struct client {
     struct copy *copy; /* what it has, if pulls are compressed; or NULL */
 
     /* Where it adds up: */
-    struct range_in in;
-    uint8_t *present;   /* [tensors] of its push */
-    struct ranges *out; /* sends sums; NULL: none over this connection */
+    uint64_t lost_round; /* in which it has last lost a connection */
 };
 
 struct server_role {
@@ -55,7 +53,7 @@ struct server_role {
                 struct err *err);
     /* Frees what `open` has made, also after a failure. */
     void (*release)(struct param_server *s);
-    /* Executes any command but FORGET. */
+    /* Optional.  Executes any command but FORGET and BAR. */
     int (*execute)(struct param_server *s, const struct msg_command *m,
                    struct err *err);
     /* These work like struct conn_handlers, for all frames but BEAT. */
@@ -98,10 +96,10 @@ struct param_server {
     } clip;
 
     /* Where it adds up: */
-    struct range_codec pushed;
-    float *total; /* the floats of `sum` */
-    struct sum sum;
-    bool is_finite; /* as SENT tells it of that sum */
+    struct sum_node *node;
+    struct msg_plan next; /* holds from the next round on, if has_next */
+    bool has_next;
+    uint64_t told_round; /* the last whose sum HAVE has reported */
 };
 
 /* commands.c */
@@ -119,10 +117,15 @@ void clients_beat(struct param_server *s);
 struct client *clients_find(struct param_server *s, uint32_t rank,
                             struct err *err);
 bool client_is_connected(const struct client *c);
-/* Sends HAVE about the client's push; `to` may be NULL. */
-void client_send_have(struct client *c, struct conn *to);
+/* Sends the coordinator HAVE, and fills in its counts of bytes. */
+void clients_send_have(struct param_server *s, struct msg_have m);
 int client_forget(struct param_server *s, const struct msg_command *m,
                   struct err *err);
+
+/* node.c */
+/* Handles PLAN and REPEAT. */
+int server_node_on_order(struct param_server *s, const struct frame_head *h,
+                         const void *body, struct err *err);
 
 /* parameters.c: a PIECE from the coordinator. */
 int parameters_place(struct param_server *s, const struct frame_head *h,

@@ -51,9 +51,7 @@ libebsp_a_SOURCES += \
 	src/live/worker/probe/program.c \
 	src/live/worker/probe/speed.c \
 	src/live/worker/servers/links.c src/live/worker/servers/links.h \
-	src/live/worker/servers/sums.c \
 	src/live/worker/stages/placement.c \
 	src/live/worker/servers/transfer.c
 libebsp_a_SOURCES += \
-	src/live/worker/routes/hosts.c src/live/worker/routes/hosts.h \
-	src/live/worker/routes/route.h
+	src/live/worker/routes/hosts.c src/live/worker/routes/hosts.h

@@ -13,11 +13,11 @@
 #include <stddef.h>
 #include <stdint.h>
 
+struct conn;
 struct err;
 struct frame_head;
+struct hosts_route;
 struct msg_order;
-struct route;
-struct route_handlers;
 struct worker;
 struct worker_frame;
 
@@ -46,10 +46,11 @@ struct placement {
     /* Returns how long, up to now_ns, some of the contribution was being sent.
      * May be NULL if push_early is. */
     int64_t (*get_sending_ns)(const struct worker *w, int64_t now_ns);
-    /* Gives a program in lockstep its route, each time the worker has sent
-     * READY.  NULL: the hosts add up among themselves. */
-    void (*open_route)(struct worker *w, const struct route_handlers *h,
-                       void *ctx, struct route *route);
+    /* Optional, both or none: parameter servers add up for a program in
+     * lockstep.  The first names the route that takes their frames, after each
+     * READY.  The second returns the connection to server k, or NULL. */
+    void (*set_route)(struct worker *w, struct hosts_route *route);
+    struct conn *(*get_server)(const struct worker *w, uint32_t k);
 
     /* Runs every second.  The coordinator may now be silent for limit_ns, a
      * limit that adapts to the network up to most_ns.  May be NULL. */

@@ -27,7 +27,6 @@ libebsp_a_SOURCES += \
 	src/net/io/local_impl.h \
 	src/net/io/local_peer.c \
 	src/net/io/loop.h \
-	src/net/io/ranges.c src/net/io/ranges.h \
 	src/net/io/resolve.c src/net/io/resolve.h \
 	src/net/io/task_thread.c src/net/io/task_thread.h \
 	src/net/io/tls.c src/net/io/tls.h \

@@ -15,7 +15,6 @@ libebsp_a_SOURCES += \
 	src/net/wire/msg_sums.c src/net/wire/msg_sums.h \
 	src/net/wire/msg_wait.c src/net/wire/msg_wait.h \
 	src/net/wire/msg_windows.c src/net/wire/msg_windows.h \
-	src/net/wire/piece_queue.c src/net/wire/piece_queue.h \
 	src/net/wire/pieces.c src/net/wire/pieces.h \
 	src/net/wire/vector_in.c src/net/wire/vector_in.h \
 	src/net/wire/work_times.c src/net/wire/work_times.h

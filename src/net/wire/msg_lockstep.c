@@ -83,16 +83,6 @@ msg_put_member(struct buf *b, const struct msg_member *m)
 }
 
 void
-msg_put_range(struct buf *b, const struct msg_range *m)
-{
-    buf_u64(b, m->first);
-    buf_u64(b, m->count);
-    buf_u8(b, m->is_packed);
-    buf_u32(b, m->bits);
-    buf_u64(b, m->key);
-}
-
-void
 msg_put_report(struct buf *b, const struct msg_report *m)
 {
     buf_u32(b, m->kind);
@@ -184,21 +174,6 @@ msg_get_member(struct rd *members)
     m.ahead = rd_u32(members);
     m.n_note = rd_u64(members);
     return m;
-}
-
-int
-msg_get_range(struct msg_range *m, uint64_t n_floats, const void *p, size_t n,
-              struct err *err)
-{
-    struct in in = in_init(MSG_RANGE, p, n, err);
-
-    m->first = in_u64(&in, "first", 0, n_floats);
-    m->count =
-        in_u64(&in, "count", 1, m->first < n_floats ? n_floats - m->first : 0);
-    m->is_packed = in_range(&in, "packed", rd_u8(&in.r), 0, 1);
-    m->bits = in_u32(&in, "bits", 0, 32);
-    m->key = rd_u64(&in.r);
-    return in_end(&in);
 }
 
 int

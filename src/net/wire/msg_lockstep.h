@@ -9,8 +9,7 @@
  *              <------------------  TELL, REPORT        at any time
  *              <------------------  BYE
  *
- * Pushes and their sums travel by msg_sums.h or msg_servers.h, and states by
- * msg_blob.h.
+ * Pushes and their sums travel by msg_sums.h, and states by msg_blob.h.
  *
  * Notes are padded with zeros to a multiple of four bytes.  The arrays of a
  * message that was read stay in its body. */
@@ -81,14 +80,6 @@ struct msg_result {
     const uint8_t *present; /* [n_tensors] */
 };
 
-/* A part of a vector. */
-struct msg_range {
-    uint64_t first, count; /* floats */
-    bool is_packed;        /* by the codec of these bits, with this key */
-    uint32_t bits;
-    uint64_t key;
-};
-
 /* The agent itself reports these bytes when its program has joined: the main
  * memory of its machine or container, and then a gradient in its own types. */
 #define MSG_REPORT_MEMORY    0x10100u
@@ -119,7 +110,6 @@ void msg_put_collect(struct buf *b, const struct msg_collect *m);
 /* The caller appends the members, and then `present`. */
 void msg_put_result(struct buf *b, const struct msg_result *m);
 void msg_put_member(struct buf *b, const struct msg_member *m);
-void msg_put_range(struct buf *b, const struct msg_range *m);
 void msg_put_report(struct buf *b, const struct msg_report *m);
 
 /* ERR_PROTO. */
@@ -129,9 +119,6 @@ int msg_get_result(struct msg_result *m, const void *p, size_t n,
                    struct err *err);
 /* Reads the next of the members of a RESULT. */
 struct msg_member msg_get_member(struct rd *members);
-/* The range must lie in a vector of n_floats. */
-int msg_get_range(struct msg_range *m, uint64_t n_floats, const void *p,
-                  size_t n, struct err *err);
 int msg_get_report(struct msg_report *m, const void *p, size_t n,
                    struct err *err);
 

@@ -9,8 +9,6 @@
 #include <float.h>
 #include <string.h>
 
-#define TERM_BYTES 21
-
 /* ---- encoding ------------------------------------------------------------ */
 
 static void
@@ -70,22 +68,6 @@ msg_put_command(struct buf *b, const struct msg_command *m)
     buf_f64(b, m->norm);
     buf_u64(b, m->key);
     out_list(b, &m->list);
-}
-
-void
-msg_put_term(struct buf *b, const struct msg_term *m)
-{
-    buf_u32(b, m->rank);
-    buf_u8(b, m->has_push);
-    buf_f64(b, m->factor);
-    buf_f64(b, m->weight);
-}
-
-void
-msg_put_sent(struct buf *b, const struct msg_sent *m)
-{
-    buf_u8(b, m->is_finite);
-    out_list(b, &m->present);
 }
 
 void
@@ -206,30 +188,6 @@ msg_get_command(struct msg_command *m, const void *p, size_t n, struct err *err)
     m->norm = rd_f64(&in.r);
     m->key = rd_u64(&in.r);
     in_list(&in, &m->list);
-    return in_end(&in);
-}
-
-int
-msg_get_term(struct msg_term *m, struct rd *list, struct err *err)
-{
-    const void *bytes = rd_skip(list, TERM_BYTES);
-    struct in in =
-        in_init(MSG_COMMAND, bytes ? bytes : "", bytes ? TERM_BYTES : 0, err);
-
-    m->rank = rd_u32(&in.r);
-    m->has_push = in_flag(&in, "push");
-    m->factor = in_number(&in, "factor", 0, FLT_MAX);
-    m->weight = in_number(&in, "weight", 0, FLT_MAX);
-    return in_end(&in);
-}
-
-int
-msg_get_sent(struct msg_sent *m, const void *p, size_t n, struct err *err)
-{
-    struct in in = in_init(MSG_SENT, p, n, err);
-
-    m->is_finite = in_flag(&in, "finite");
-    in_list(&in, &m->present);
     return in_end(&in);
 }
 

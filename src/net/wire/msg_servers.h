@@ -28,14 +28,12 @@
  *   STOP     --->
  *   BEAT between each two of them
  *
- * In lockstep (msg_lockstep.h) the servers hold no parameters, and a call with
- * tensors goes like this:
- *                               <--------- RANGE..., SENT
- *                              HAVE ------------->
- *              <------------------------------------ COLLECT
- *   COMMAND (SUM) --->
- *   RESULT --------------------------------------------->
- *                              RANGE..., SENT --->
+ * In lockstep the servers hold no parameters, and are the roots of the sums
+ * (msg_sums.h):
+ *   PLAN     --->
+ *   REPEAT   --->              opens each round
+ *                               <---------------- PIECES...
+ *                              PIECES..., RECEIPT ->
  *              <-- HAVE
  *
  * The list of a message that was read stays in its body. */
@@ -115,9 +113,6 @@ enum server_command {
     /* Answers the SQUARE of all servers with the norm.  It overtakes the
      * commands that wait for it. */
     SERVER_CLIP,
-    /* Add up the pushes of the members, and send them the sum.  The list has a
-     * msg_term for each.  `kind` is that of a gradient or of a delta. */
-    SERVER_SUM,
     SERVER_BAR, /* like FORGET, and this life may not connect again */
     SERVER_LAST = SERVER_BAR
 };
@@ -131,7 +126,7 @@ struct msg_command {
     uint64_t iteration;
     bool keep;
     bool is_exact; /* ORDER: no difference to earlier parameters will do */
-    uint32_t bits; /* ORDER, SUM: as in struct ebsp_action */
+    uint32_t bits; /* ORDER: as in struct ebsp_action */
     uint32_t kind, plane;
     double weight, lr;
     double norm;  /* may be NaN or infinite */
@@ -139,25 +134,13 @@ struct msg_command {
     struct msg_list list;
 };
 
-/* A member of a call in lockstep. */
-struct msg_term {
-    uint32_t rank;
-    bool has_push; /* it has sent the servers tensors for this call */
-    double factor, weight;
-};
-
-/* All ranges of a push or of a sum have come before this message. */
-struct msg_sent {
-    bool is_finite;          /* false: a sum is known not to be */
-    struct msg_list present; /* a push: a byte for each tensor */
-};
-
 /* The server's part of the square of the norm that a COMMIT clips by. */
 struct msg_square {
     double square; /* may be NaN or infinite */
 };
 
-/* A whole contribution to this range has arrived. */
+/* A whole contribution to this range has arrived.  In lockstep it follows each
+ * sum, for the counts of bytes. */
 struct msg_have {
     uint32_t rank, life;
     uint64_t iteration;
@@ -181,8 +164,6 @@ void msg_put_command(struct buf *b, const struct msg_command *m);
 void msg_put_have(struct buf *b, const struct msg_have *m);
 void msg_put_square(struct buf *b, const struct msg_square *m);
 void msg_put_missing(struct buf *b, const struct msg_missing *m);
-void msg_put_term(struct buf *b, const struct msg_term *m);
-void msg_put_sent(struct buf *b, const struct msg_sent *m);
 void msg_put_open(struct buf *b, const struct msg_open *m);
 
 /* As in msg.h. */
@@ -199,9 +180,6 @@ int msg_get_square(struct msg_square *m, const void *p, size_t n,
                    struct err *err);
 int msg_get_missing(struct msg_missing *m, const void *p, size_t n,
                     struct err *err);
-/* Reads the next term of a list. */
-int msg_get_term(struct msg_term *m, struct rd *list, struct err *err);
-int msg_get_sent(struct msg_sent *m, const void *p, size_t n, struct err *err);
 int msg_get_open(struct msg_open *m, const void *p, size_t n, struct err *err);
 
 #endif

@@ -9,6 +9,9 @@
  *              <------------------  RECEIPT  if the plan asks for it
  *              <------------------  REPEAT   or else, if its head is lost
  *
+ * A parameter server gets PLAN, and a REPEAT for every round.  It sends a
+ * member RECEIPT when it has all of its terms.
+ *
  *   between the two ends of an edge, each way
  *   MEMORY, answered by MAPPED               within a host
  *   PIECES (+ numbers)                       terms upward, sums downward */

@@ -11,7 +11,6 @@
 
 #define VECTOR_BYTES (N_FLOATS * sizeof(float))
 
-static const struct route_ops *const route = &hosts_route_ops;
 static struct buf out = BUF_INIT(FRAME_MAX_BODY); /* the next frame's body */
 
 /* ---- to the coordinator -------------------------------------------------- */
@@ -67,8 +66,8 @@ agent_send_bucket(struct process *p, const struct sum_weights *w)
     if (a->is_in_run)
         write_push(p, n);
     for (size_t i = 0; a->is_in_run && i * TENSOR < n; i++)
-        route->add(a->route, i, n - i * TENSOR, w);
-    route->send(a->route, w);
+        hosts_route_add(a->route, i, n - i * TENSOR, w);
+    hosts_route_send(a->route, w);
 }
 
 static void
@@ -81,7 +80,7 @@ send_call(struct process *p)
     a->is_in_run = true;
     if (msg_has_tensors(&a->call))
         write_push(p, N_FLOATS);
-    route->push(a->route, &a->call);
+    hosts_route_push(a->route, &a->call);
     rig.outcome.saw[SAW_LATE_CALL] |= !a->is_sent;
 }
 
@@ -225,7 +224,7 @@ take_result(struct process *p)
 {
     struct agent *a = &p->agent;
     struct answer *x = &a->result;
-    struct route_status s = route->get_status(a->route);
+    struct route_status s = hosts_route_get_status(a->route);
     struct err err = ERR_INIT;
     const float *sum;
 
@@ -235,7 +234,7 @@ take_result(struct process *p)
         rig.outcome.saw[SAW_HELD_RESULT] = true;
         return;
     }
-    if (route->end(a->route, &x->m, &err) != 0)
+    if (hosts_route_end(a->route, &x->m, &err) != 0)
         on_failure(p, &err);
     x->is_second = s.is_second;
     sum = get_sum(a, s.is_shared, s.is_second);
@@ -258,7 +257,7 @@ on_progress(void *process)
 {
     struct process *p = process;
     struct agent *a = &p->agent;
-    struct route_status s = route->get_status(a->route);
+    struct route_status s = hosts_route_get_status(a->route);
 
     if (p->is_dead || p->is_hung || a->has_ended)
         return;
@@ -410,7 +409,7 @@ on_closed(void *process, struct conn *c, const struct err *why)
     a->is_repeated = true;
     agent_blobs_cut_off(&a->blobs);
     if (a->is_accepted)
-        (void)route->end(a->route, NULL, NULL);
+        (void)hosts_route_end(a->route, NULL, NULL);
     rig_after(a->away_ns > rig.now_ns ? a->away_ns - rig.now_ns
                                       : rig_draw(50 * MS),
               try_connect, p);
@@ -459,8 +458,8 @@ get_conn(void *process, uint32_t rank)
 void
 agent_start(struct process *p)
 {
-    static const struct route_handlers handlers = {
-        get_conn, on_pushed, on_progress, on_failure, NULL};
+    static const struct route_handlers handlers = {get_conn, on_pushed,
+                                                   on_progress, on_failure};
     struct agent *a = &p->agent;
 
     a->join.rank = p->rank;

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "net/codec/precision.h"
 #include "net/wire/msg_lockstep.h"
+#include "net/wire/msg_servers.h"
 
 #include <math.h>
 #include <stdio.h>
@@ -29,7 +30,10 @@ get_conn(void *ctx, uint32_t rank)
 {
     struct node *x = ctx;
 
-    return rank == x->rank ? NULL : &x->to[rank == WIRE_COORDINATOR ? 0 : rank];
+    for (uint32_t i = 0; rank != x->rank && i < x->rig->n; i++)
+        if (x->rig->node[i].rank == rank)
+            return &x->to[i];
+    return NULL;
 }
 
 static void
@@ -79,7 +83,9 @@ node_init(struct rig *r, uint32_t i)
     struct node *x = &r->node[i];
 
     x->rig = r;
-    x->rank = i == 0 ? WIRE_COORDINATOR : i;
+    x->rank = i == 0         ? WIRE_COORDINATOR
+              : i < r->first ? WIRE_SERVER_RANK + i - 1
+                             : i;
     x->read = new_vector(r);
     x->node = sum_node_new(x->rank, &h, x);
     if (!x->node ||
@@ -99,7 +105,10 @@ rig_reopen(struct rig *r, bool can_map)
         struct sum_vectors v = {.job = &r->job, .sums = (void *)x->sums.base};
         long n_granted = 0;
 
-        if (i > 0) {
+        v.is_served = r->first > 1;
+        if (i > 0 && i < r->first) {
+            v.sums = NULL;
+        } else if (i > 0) {
             x->follows_sums = r->all_follow || rig_draw(r, 3) > 0;
             v.sums = x->follows_sums ? NULL : v.sums;
             v.push = (void *)x->push.base;
@@ -123,6 +132,7 @@ rig_init(struct rig *r, struct rng *rng, uint32_t n_nodes, size_t size,
 {
     *r = (struct rig){.rng = rng, .n = n_nodes, .round = r->rounds};
     make_job(r, size, keys);
+    r->first = 1 + r->job.n_servers;
     for (uint32_t i = 0; i < r->n; i++) {
         node_init(r, i);
         r->push[i].v = new_vector(r);
@@ -197,12 +207,29 @@ draw_tree(struct rig *r, uint32_t *parent, uint32_t *head, uint32_t n_heads)
         parent[0] = NO_PARENT;
 }
 
+static void
+set_stars(struct rig *r)
+{
+    struct trees *t = &r->trees;
+
+    *t = (struct trees){.number = t->number + 1, .n = r->first - 1};
+    for (uint32_t k = 0; k < t->n; k++) {
+        t->part[k] = 1;
+        for (uint32_t i = 0; i < r->n; i++)
+            t->parent[k][i] = i < r->first ? NO_PARENT : 1 + k;
+    }
+}
+
 void
 rig_draw_trees(struct rig *r)
 {
     uint32_t head[MOST_NODES] = {0}, parent[MOST_NODES] = {0}, n_heads = 1;
     struct trees *t = &r->trees;
 
+    if (r->first > 1) {
+        set_stars(r);
+        return;
+    }
     t->number++;
     t->flags = MSG_PLAN_CROSSES;
     t->n = 1 + rig_draw(r, MOST_TREES);
@@ -253,7 +280,8 @@ rig_describe(const struct rig *r, uint32_t node, struct msg_plan *m)
     memcpy(m->part, t->part, sizeof t->part);
     for (uint32_t i = 0; i < r->n; i++) {
         struct msg_edge e = {r->node[i].rank, get_flags(t, node, i),
-                             .below = i == node && i > 0 ? UINT64_MAX : 0};
+                             .below =
+                                 i == node && i >= r->first ? UINT64_MAX : 0};
 
         for (uint32_t k = 0; k < t->n; k++) {
             e.below |= (uint64_t)(t->parent[k][i] == node) << k;
@@ -286,7 +314,7 @@ draw_tensor(struct rig *r, uint32_t member, size_t tensor)
 void
 rig_draw_pushes(struct rig *r, bool is_full)
 {
-    for (uint32_t i = 1; i < r->n; i++) {
+    for (uint32_t i = r->first; i < r->n; i++) {
         struct push *p = &r->push[i];
 
         p->w.is_narrow = !r->has_floats && rig_draw(r, 2);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Some nodes of sum/node.h in one process.  Node 0 is the coordinator, and each
- * other one is the member whose rank is its number.  A seed chooses the order
- * of all that they do.
+/* Some nodes of sum/node.h in one process.  Node 0 is the coordinator, and the
+ * job's servers follow it.  Each other one is the member whose rank is its
+ * number.  A seed chooses the order of all that they do.
  *   rig.c     their life, their plans and their pushes
  *   rounds.c  takes them through a round, and checks what they get */
 #ifndef EBSP_TESTS_NODES_RIG_H
@@ -65,7 +65,7 @@ struct rig {
     struct rng *rng;
     struct job job;
     const struct segtab *t;
-    uint32_t n;
+    uint32_t n, first; /* nodes, and the first of them that is a member */
     struct node node[MOST_NODES];
 
     /* A test sets these for the next round. */
@@ -93,6 +93,7 @@ void rig_init(struct rig *r, struct rng *rng, uint32_t n_nodes, size_t size,
 void rig_release(struct rig *r);
 /* Begins another training.  can_map: neighbours can map the memory. */
 void rig_reopen(struct rig *r, bool can_map);
+/* With servers the trees are always their stars. */
 void rig_draw_trees(struct rig *r);
 /* Makes one tree.  parent: [nodes] */
 void rig_set_tree(struct rig *r, const uint32_t *parent);

@@ -175,7 +175,7 @@ begin(struct rig *r, uint32_t i)
 
     sum_node_end(x->node, false);
     x->round = r->round;
-    x->has_called = i == 0;
+    x->has_called = i < r->first;
     x->is_inherited = inherits(r, i);
     x->result = (void *)r->node[x->is_inherited ? 0 : i].sums.base;
     if (r->round->m.is_second)
@@ -186,6 +186,8 @@ begin(struct rig *r, uint32_t i)
     if (take_plan(r, i, &err) != 0 ||
         sum_node_begin(x->node, &r->round->m, &err) != 0)
         note_failure(r, &err);
+    else if (i > 0 && i < r->first) /* it may have kept all its terms */
+        sum_node_advance(x->node);
 }
 
 static enum codec_kind
@@ -242,7 +244,8 @@ move_node(struct rig *r, uint32_t i)
     if (x->round && x->round->stands) {
         if (!is_whole(x))
             return false;
-        check_sum(x);
+        if (i >= r->first)
+            check_sum(x);
         sum_node_end(x->node, true);
         x->round = NULL;
     } else if (x->round != r->round && !r->round->stands) {
@@ -278,7 +281,8 @@ move_frame(struct rig *r, uint32_t from, uint32_t to)
         return net_write(c);
     if (c->is_closing)
         note_failure(r, &err);
-    read_summed(b);
+    if (to == 0 || to >= r->first)
+        read_summed(b);
     return true;
 }
 

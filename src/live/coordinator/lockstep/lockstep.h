@@ -45,7 +45,6 @@
 
 #include "base/buf.h"
 #include "base/os/shm.h"
-#include "core/sum/sum.h"
 #include "live/coordinator/engine.h"
 #include "live/coordinator/gain/meter.h"
 #include "live/coordinator/lockstep/hiding.h"
@@ -173,7 +172,7 @@ struct run_lockstep {
     } began; /* of the run when this training did; zeros in the first */
 
     struct shm shared; /* two vectors for sums; base NULL: no model is known */
-    struct sum sum;
+    uint8_t *present;  /* [tensors] that the sum of the call has */
     struct run_routes routes;
     struct hiding hiding;
     struct trials trials;
@@ -436,8 +435,6 @@ void lockstep_log_gain(struct coordinator *co);
 /* sum.c */
 int lockstep_open_sum(struct coordinator *co, struct err *err);
 void lockstep_close_sum(struct coordinator *co); /* but keeps its memory */
-/* Notes which tensors the members' call has, and returns whether it has any. */
-bool lockstep_find_present(struct coordinator *co);
 /* All members have called.  True while the hosts are still adding up. */
 bool lockstep_awaits_sum(struct coordinator *co);
 /* Says in the result of a call that is no state what its sum is. */

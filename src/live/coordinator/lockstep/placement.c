@@ -243,6 +243,7 @@ const struct placement_ops programs_placement = {
     .frames = frames,
 
     .is_bypassed = true,
+    .makes_sums = true,
     .has_routes = has_routes,
     .get_routes = routes_get_summary,
 

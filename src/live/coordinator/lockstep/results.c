@@ -113,7 +113,7 @@ static struct msg_round
 get_round(struct coordinator *co, const struct result *r)
 {
     return r->has_members && !(r->flags & EBSP_RESULT_OVER) &&
-                   ASK_OPTIONAL(co->placement->has_routes, co)
+                   co->placement->makes_sums
                ? routes_get_round(co)
                : (struct msg_round){0};
 }
@@ -148,7 +148,7 @@ put_body(struct worker_slot *w, const struct result *r)
     if (m.n_members > 0)
         put_members(co, r, m.n_members, b);
     for (size_t i = 0; i < co->model->t->n; i++)
-        buf_u8(b, r->has_sum && co->lockstep.sum.present[i]);
+        buf_u8(b, r->has_sum && co->lockstep.present[i]);
 }
 
 static void

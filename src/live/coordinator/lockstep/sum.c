@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The sum of a call. */
+#include "base/mem.h"
 #include "live/coordinator/coordinator_impl.h"
 
 #include <fcntl.h>
+#include <string.h>
 
 /* A later training keeps the memory that workers have inherited. */
 static int
@@ -25,14 +27,14 @@ lockstep_open_sum(struct coordinator *co, struct err *err)
     struct run_lockstep *l = &co->lockstep;
     size_t n = co->model->t->n_floats;
 
-    if (l->sum.t)
+    if (l->present)
         return 0;
     if (make_memory(co, (msg_get_second_vector(n) + n) * sizeof(float), err) !=
             0 ||
         routes_open(co, (void *)l->shared.base, err) != 0)
         return -1;
-    return sum_init(&l->sum, co->c.job, (struct range){0, n},
-                    (void *)l->shared.base, err);
+    l->present = mem_alloc(co->model->t->n, 1);
+    return l->present ? 0 : err_nomem(err);
 }
 
 void
@@ -41,51 +43,42 @@ lockstep_close_sum(struct coordinator *co)
     struct run_lockstep *l = &co->lockstep;
 
     routes_close(co);
-    sum_release(&l->sum);
-    l->sum = (struct sum){0};
+    mem_free(l->present);
+    l->present = NULL;
 }
 
-/* A push of weight 0 is not read, so it may hold NaN. */
-static size_t
-list_terms(const struct coordinator *co, struct sum_term *term)
+/* Notes which tensors the members' call has, and returns whether it has any.  A
+ * push of weight 0 does not count. */
+static bool
+find_present(struct coordinator *co)
 {
-    size_t n = 0;
+    uint8_t *present = co->lockstep.present;
+    size_t n = co->model->t->n;
 
-    for (const struct worker_slot *w = co->slot; w < co->slot + co->n_slots;
-         w++) {
+    memset(present, 0, n);
+    EACH_MEMBER (w, co) {
         const struct msg_collect *m = &w->lockstep.call;
 
-        if (w->lockstep.is_member && m->weight > 0)
-            term[n++] =
-                (struct sum_term){w->push, m->present, m->factor, m->weight};
+        for (size_t i = 0; m->weight > 0 && m->present && i < n; i++)
+            present[i] |= m->present[i] != 0;
     }
-    return n;
-}
-
-bool
-lockstep_find_present(struct coordinator *co)
-{
-    struct sum_term term[WIRE_MAX_MEMBERS];
-
-    return sum_find_present(&co->lockstep.sum, term, list_terms(co, term));
+    return memchr(present, 1, n) != NULL;
 }
 
 bool
 lockstep_awaits_sum(struct coordinator *co)
 {
-    return ASK_OPTIONAL(co->placement->has_routes, co) &&
+    return co->placement->makes_sums &&
            co->slot[co->lead].lockstep.call.kind < EBSP_COLLECT_STATE &&
-           lockstep_find_present(co) && routes_await_sum(co);
+           find_present(co) && routes_await_sum(co);
 }
 
 void
 lockstep_sum(struct coordinator *co, struct result *r)
 {
-    if (!ASK_OPTIONAL(co->placement->has_routes, co)) {
-        CALL_OPTIONAL(co->placement->sum, co, r);
+    if (!co->placement->makes_sums)
         return;
-    }
-    r->has_sum = lockstep_find_present(co);
+    r->has_sum = find_present(co);
     r->flags |= r->has_sum ? MSG_RESULT_ROUTED : 0;
     routes_end_round(co, r->has_sum);
 }

@@ -4,6 +4,7 @@
  * overdue sum again by itself.  If that is overdue too, it knows the member. */
 #include "base/clock.h"
 #include "live/coordinator/coordinator_impl.h"
+#include "live/coordinator/waits/waits.h"
 
 #include <float.h>
 #include <math.h>
@@ -23,7 +24,8 @@ is_overdue(const struct coordinator *co)
                                           &coordinator_faults(co)->iteration);
 }
 
-/* A host that has all members remains the root, so there the receipts tell. */
+/* A host that has all members remains the root, and so do servers.  There the
+ * receipts tell. */
 static struct worker_slot *
 find_late(const struct coordinator *co, uint64_t round)
 {
@@ -37,6 +39,22 @@ find_late(const struct coordinator *co, uint64_t round)
     return NULL;
 }
 
+/* The links to servers are not measured.  So the time counts from the last sign
+ * of work of the late member, or from when the run last missed a server. */
+static void
+excuse_late(struct coordinator *co)
+{
+    struct routes_wait *x = &co->lockstep.routes.wait;
+    const struct worker_slot *late = find_late(co, x->round);
+    int64_t now_ns = clock_now_ns();
+
+    if (!late)
+        return;
+    if (x->round_ns < late->waited_until_ns)
+        x->round_ns = late->waited_until_ns;
+    x->round_ns = now_ns - waits_get_idle(late, x->round_ns, now_ns);
+}
+
 bool
 routes_check_wait(struct coordinator *co, uint64_t round)
 {
@@ -47,9 +65,12 @@ routes_check_wait(struct coordinator *co, uint64_t round)
         r->wait.round = round;
         r->wait.round_ns = clock_now_ns();
     }
+    if (r->is_served)
+        excuse_late(co);
     if (!is_overdue(co))
         return false;
-    if (!r->wait.trusts_none && !sum_plan_is_central(&r->plan)) {
+    if (!r->is_served && !r->wait.trusts_none &&
+        !sum_plan_is_central(&r->plan)) {
         log_warn(co->c.log, "run",
                  "the hosts have not finished a sum in time, so it is made "
                  "again");

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The planner knows only hosts.  Here the head of each host takes its place in
- * the trees, and the host's other members come below their head. */
+ * the trees, and the host's other members come below their head.
+ * Parameter servers need no planner: each is the root of a star. */
 #include "live/coordinator/coordinator_impl.h"
 
 #include <string.h>
@@ -9,7 +10,7 @@ _Static_assert(SUM_MAX_TREES == WIRE_MAX_TREES &&
                    SURVEY_COORDINATOR == WIRE_COORDINATOR,
                "a plan goes onto the wire as it is");
 
-/* ---- the edges of a node ------------------------------------------------- */
+/* ---- trees of hosts ------------------------------------------------------ */
 
 static bool
 is_head(const struct run_routes *r, uint32_t host, uint32_t rank)
@@ -107,65 +108,37 @@ describe_node(const struct coordinator *co, uint32_t host, uint32_t rank,
         r->map.head[host], get_near_flags(r, host), .above = UINT64_MAX};
 }
 
-/* ---- a new plan ---------------------------------------------------------- */
-
 static void
-tell_member(struct worker_slot *w)
+send_plan(struct worker_slot *w, const struct msg_plan *m)
 {
-    const struct run_routes *r = &w->coordinator->lockstep.routes;
     struct buf body = BUF_INIT(FRAME_MAX_BODY);
-    struct msg_plan m;
 
-    w->lockstep.routes.plan = r->planned.number;
-    w->lockstep.routes.is_shared = lockstep_shares_sum(w);
-    if (lockstep_shares_sum(w))
-        sum_node_inherit(r->node, w->rank, w->push, NULL);
-    describe_node(w->coordinator, r->map.host_of[w->rank], w->rank, &m);
-    msg_put_plan(&body, &m);
+    w->lockstep.routes.plan = w->coordinator->lockstep.routes.planned.number;
+    msg_put_plan(&body, m);
     if (w->conn)
         conn_send_or_close(w->conn, MSG_PLAN, &body);
     buf_release(&body);
 }
 
-bool
-routes_have_members(const struct coordinator *co)
+static void
+tell_member(struct worker_slot *w)
 {
-    const struct run_routes *r = &co->lockstep.routes;
+    const struct run_routes *r = &w->coordinator->lockstep.routes;
+    struct msg_plan m;
 
-    EACH_MEMBER (w, co)
-        if (w->lockstep.routes.plan != r->planned.number)
-            return false;
-    return lockstep_count_members(co) == r->planned.n_members;
+    w->lockstep.routes.is_shared = lockstep_shares_sum(w);
+    if (lockstep_shares_sum(w))
+        sum_node_inherit(r->node, w->rank, w->push, NULL);
+    describe_node(w->coordinator, r->map.host_of[w->rank], w->rank, &m);
+    send_plan(w, &m);
 }
 
-static bool
-does_plan_fit(const struct coordinator *co, uint32_t bits)
-{
-    const struct run_routes *r = &co->lockstep.routes;
-
-    EACH_MEMBER (w, co)
-        if (w->lockstep.routes.is_shared != lockstep_shares_sum(w))
-            return false;
-    return routes_have_members(co) && r->planned.bits == bits &&
-           r->planned.has_moves == (lockstep_get_way(co).steps > 1) &&
-           r->planned.trusts_none == r->wait.trusts_none &&
-           r->planned.survey_version == survey_get_version(co);
-}
-
-int
-routes_update_plan(struct coordinator *co, uint32_t bits, struct err *err)
+static int
+plan_trees(struct coordinator *co, uint32_t bits, struct err *err)
 {
     struct run_routes *r = &co->lockstep.routes;
     struct msg_plan own;
 
-    if (does_plan_fit(co, bits))
-        return 0;
-    r->planned.number++;
-    r->planned.survey_version = survey_get_version(co);
-    r->planned.n_members = lockstep_count_members(co);
-    r->planned.bits = bits;
-    r->planned.has_moves = lockstep_get_way(co).steps > 1;
-    r->planned.trusts_none = r->wait.trusts_none;
     survey_map_release(&r->map);
     sum_plan_release(&r->plan);
     if (routes_count_bytes(co, bits, err) != 0 ||
@@ -182,4 +155,111 @@ routes_update_plan(struct coordinator *co, uint32_t bits, struct err *err)
         tell_member(w);
     routes_report_plan(co);
     return 0;
+}
+
+/* ---- parameter servers --------------------------------------------------- */
+
+/* Without MSG_PLAN_CROSSES no sum is rounded to 16 bits.  So the bits do not
+ * depend on where members and servers run. */
+static void
+begin_stars(const struct coordinator *co, struct msg_plan *m)
+{
+    m->flags = MSG_PLAN_CONFIRMS;
+    m->n_trees = co->c.servers;
+    m->n_edges = 0;
+    for (uint32_t k = 0; k < m->n_trees; k++)
+        m->part[k] = 1;
+}
+
+static void
+plan_server(const struct coordinator *co, uint32_t k)
+{
+    struct buf body = BUF_INIT(FRAME_MAX_BODY);
+    struct msg_plan m;
+
+    begin_stars(co, &m);
+    EACH_MEMBER (w, co)
+        m.edge[m.n_edges++] = (struct msg_edge){w->rank, MSG_EDGE_COMPRESSES,
+                                                .below = UINT64_C(1) << k};
+    msg_put_plan(&body, &m);
+    param_servers_tell(co->servers, k, MSG_PLAN, &body);
+    buf_release(&body);
+}
+
+static void
+plan_leaf(struct worker_slot *w)
+{
+    struct msg_plan m;
+
+    begin_stars(w->coordinator, &m);
+    m.edge[m.n_edges++] = (struct msg_edge){w->rank, .below = UINT64_MAX};
+    for (uint32_t k = 0; k < m.n_trees; k++)
+        m.edge[m.n_edges++] =
+            (struct msg_edge){WIRE_SERVER_RANK + k, MSG_EDGE_COMPRESSES,
+                              .above = UINT64_C(1) << k};
+    send_plan(w, &m);
+}
+
+/* The coordinator's node has no edges, and only counts the rounds. */
+static int
+plan_stars(struct coordinator *co, struct err *err)
+{
+    struct msg_plan own;
+
+    for (uint32_t k = 0; k < co->c.servers; k++)
+        plan_server(co, k);
+    EACH_MEMBER (w, co)
+        plan_leaf(w);
+    begin_stars(co, &own);
+    return sum_node_set_plan(co->lockstep.routes.node, &own, err);
+}
+
+/* ---- a new plan ---------------------------------------------------------- */
+
+bool
+routes_fit_members(const struct coordinator *co)
+{
+    const struct run_routes *r = &co->lockstep.routes;
+
+    EACH_MEMBER (w, co)
+        if (w->lockstep.routes.plan != r->planned.number)
+            return false;
+    return lockstep_count_members(co) == r->planned.n_members;
+}
+
+bool
+routes_have_members(const struct coordinator *co)
+{
+    return !co->lockstep.routes.is_served && routes_fit_members(co);
+}
+
+static bool
+does_plan_fit(const struct coordinator *co, uint32_t bits)
+{
+    const struct run_routes *r = &co->lockstep.routes;
+
+    EACH_MEMBER (w, co)
+        if (!r->is_served &&
+            w->lockstep.routes.is_shared != lockstep_shares_sum(w))
+            return false;
+    return routes_fit_members(co) && r->planned.bits == bits &&
+           r->planned.has_moves == (lockstep_get_way(co).steps > 1) &&
+           r->planned.trusts_none == r->wait.trusts_none &&
+           r->planned.survey_version == survey_get_version(co);
+}
+
+int
+routes_update_plan(struct coordinator *co, uint32_t bits, struct err *err)
+{
+    struct run_routes *r = &co->lockstep.routes;
+
+    if (does_plan_fit(co, bits))
+        return 0;
+    r->planned.number++;
+    r->planned.survey_version = survey_get_version(co);
+    r->planned.n_members = lockstep_count_members(co);
+    r->planned.bits = bits;
+    r->planned.has_moves = lockstep_get_way(co).steps > 1;
+    r->planned.trusts_none = r->wait.trusts_none;
+    return r->is_served ? plan_stars(co, err) : plan_trees(co, bits, err);
 }

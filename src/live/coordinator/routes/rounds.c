@@ -24,6 +24,8 @@ routes_open(struct coordinator *co, float *sums, struct err *err)
 
     if (!r->node && !(r->node = sum_node_new(WIRE_COORDINATOR, &h, co)))
         return err_nomem(err);
+    r->is_served = co->placement->servers && !co->placement->has_routes(co);
+    v.is_served = r->is_served;
     v.sums = sums;
     return sum_node_open(r->node, &v, err);
 }
@@ -73,8 +75,35 @@ routes_end_round(struct coordinator *co, bool stands)
 static bool
 may_stand(const struct coordinator *co)
 {
-    return get_status(co).is_open && routes_have_members(co) &&
+    return get_status(co).is_open && routes_fit_members(co) &&
            co->lockstep.routes.n_breaks == survey_count_breaks(co);
+}
+
+/* The members hear of a round from RESULT or REPEAT. */
+static void
+tell_servers(const struct coordinator *co, const struct msg_round *round)
+{
+    struct buf body = BUF_INIT(64);
+
+    msg_put_round(&body, round);
+    for (uint32_t k = 0; k < co->c.servers; k++)
+        param_servers_tell(co->servers, k, MSG_REPEAT, &body);
+    buf_release(&body);
+}
+
+static int
+begin_round(struct coordinator *co, const struct msg_round *round,
+            struct err *err)
+{
+    struct run_routes *r = &co->lockstep.routes;
+
+    if (routes_update_plan(co, round->bits, err) != 0)
+        return -1;
+    if (r->is_served)
+        tell_servers(co, round);
+    else if (routes_update_forecast(co, err) != 0)
+        return -1;
+    return sum_node_begin(r->node, round, err);
 }
 
 static struct msg_round
@@ -90,9 +119,7 @@ open_round(struct coordinator *co, bool is_second)
     if (survey_is_connecting(co) || survey_is_renewing(co))
         return (struct msg_round){0};
     r->n_breaks = survey_count_breaks(co);
-    if (routes_update_plan(co, round.bits, &err) == 0 &&
-        routes_update_forecast(co, &err) == 0 &&
-        sum_node_begin(r->node, &round, &err) == 0)
+    if (begin_round(co, &round, &err) == 0)
         return round;
     coordinator_fail(co, &err);
     return (struct msg_round){0};
@@ -153,7 +180,8 @@ routes_await_sum(struct coordinator *co)
     routes_name_breaks(co);
     routes_end_wait(co);
     routes_count_moving(co);
-    if (co->slot[co->lead].lockstep.call.kind == EBSP_COLLECT_STEP) {
+    if (!co->lockstep.routes.is_served &&
+        co->slot[co->lead].lockstep.call.kind == EBSP_COLLECT_STEP) {
         routes_report_step(co);
         routes_check_forecast(co);
     }
@@ -213,8 +241,8 @@ routes_on_repeat(struct worker_slot *w, const struct frame_head *h,
 
     if (msg_get_repeat(&round, body, h->body_len, err) != 0)
         return -1;
-    if (!s->is_member || s->has_called || round.id != r->stood.id ||
-        round.id <= s->routes.confirmed)
+    if (r->is_served || !s->is_member || s->has_called ||
+        round.id != r->stood.id || round.id <= s->routes.confirmed)
         return 0;
     s->routes.confirmed = round.id;
     return sum_node_send_again(r->node, w->rank, &r->stood, err);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The coordinator's part in the sums that the hosts make among themselves.  It
- * plans them, opens their rounds, and is the node (sum/node.h) of its own host.
+/* The coordinator's part in the sums that the hosts make among themselves, or
+ * that parameter servers make.  It plans them, opens their rounds, and is the
+ * node (sum/node.h) of its own host.
  *
  * A round stands if its plan has exactly the members, all have put the push of
  * their call into it, and no connection between them has broken.  A call is
@@ -25,7 +26,7 @@
 /* This ends with the worker's connection. */
 struct slot_routes {
     uint64_t plan;      /* the number of the last one that has the worker */
-    uint64_t confirmed; /* the last round of which it has the whole sum */
+    uint64_t confirmed; /* the last round that its RECEIPT has named */
     bool is_shared;     /* by that plan it reads the coordinator's memory */
     bool is_missed;     /* the run has said that its host is silent */
     /* Their connection has broken since the last sum; or NULL. */
@@ -38,6 +39,7 @@ struct slot_routes {
 
 struct run_routes {
     struct sum_node *node; /* NULL before the first model */
+    bool is_served; /* in this training; then `map` and `plan` are empty */
     struct survey_map map;
     struct sum_plan plan;
     struct {
@@ -58,6 +60,9 @@ struct run_routes {
 };
 
 /* plans.c */
+/* The last plan has exactly the members. */
+bool routes_fit_members(const struct coordinator *co);
+/* It is also one among their hosts, so `map` and the costs describe them. */
 bool routes_have_members(const struct coordinator *co);
 /* Makes and sends a new plan, unless the last one still fits.  All members wait
  * in a call, and no round is open. */

@@ -107,7 +107,7 @@ routes_get_cable_time(const struct coordinator *co)
 {
     const struct run_routes *r = &co->lockstep.routes;
 
-    return r->map.is_measured[r->plan.busiest]
+    return !r->is_served && r->map.is_measured[r->plan.busiest]
                ? llround(fmin(r->plan.seconds, 1e9) * 1e9)
                : 0;
 }

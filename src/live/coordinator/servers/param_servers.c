@@ -287,6 +287,14 @@ param_servers_send(struct member *m, uint16_t type, struct buf *body)
 }
 
 void
+param_servers_tell(struct param_servers *f, uint32_t k, uint16_t type,
+                   struct buf *body)
+{
+    if (!f->over)
+        param_servers_send(&f->member[k], type, body);
+}
+
+void
 param_servers_command(struct param_servers *f, const struct msg_command *c)
 {
     struct buf body = BUF_INIT(FRAME_MAX_BODY);

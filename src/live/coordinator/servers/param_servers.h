@@ -13,6 +13,7 @@
 
 #include <stdbool.h>
 
+struct buf;
 struct conn;
 struct job;
 struct param_servers;
@@ -59,6 +60,9 @@ void param_servers_close(struct param_servers *f);
 void param_servers_stop(struct param_servers *f);
 void param_servers_command(struct param_servers *f,
                            const struct msg_command *c);
+/* Sends server k a message. */
+void param_servers_tell(struct param_servers *f, uint32_t k, uint16_t type,
+                        struct buf *body);
 /* Reports servers that are silent or not ready in time as lost.  excused_ns:
  * silence before this time does not count. */
 void param_servers_tick(struct param_servers *f, int64_t now_ns,

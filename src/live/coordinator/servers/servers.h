@@ -4,7 +4,7 @@
  *   placement.c       the servers hold the parameters, and get the policy's
  *                     actions
  *   gather.c          fetches their numbers
- *   sums.c            the servers add up the pushes of programs in lockstep
+ *   lockstep.c        the servers add up the pushes of programs in lockstep
  *   processes.c       the entries that both tables have
  *   missing.c         servers that the coordinator or a worker does not hear
  *   param_servers*.c  the connections to the servers */

@@ -50,7 +50,7 @@ early_sums_tell(struct early_sums *e, const struct route_status *s)
         return;
     while (n < PACKET_MAX_PARTS &&
            (i = prefixes_find_ahead(s->early, &e->told, i)) < e->told.t->n) {
-        (void)prefixes_raise(&e->told, i, s->early->count[i]);
+        prefixes_raise(&e->told, i, s->early->count[i]);
         part[n++] = (struct packet_part){(uint32_t)i, 0, e->told.count[i]};
     }
     e->is_asked = n == 0;

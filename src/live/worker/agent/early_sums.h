@@ -4,7 +4,7 @@
 #ifndef EBSP_LIVE_WORKER_AGENT_EARLY_SUMS_H
 #define EBSP_LIVE_WORKER_AGENT_EARLY_SUMS_H
 
-#include "live/worker/routes/route.h"
+#include "live/worker/routes/hosts.h"
 
 struct early_sums {
     int fd; /* of the program; borrowed */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The agent of a program in lockstep: passes its collective calls to the
  * coordinator and the results back.  Pushes and their sums take a route
- * (routes/route.h), and a state is a blob (states.h).
+ * (routes/hosts.h), and a state is a blob (states.h).
  *
  * After a lost connection the program waits in its call, which the agent
  * repeats over the next connection.  So its state stays as the run knows it,
@@ -17,6 +17,7 @@
 #include "live/worker/routes/hosts.h"
 #include "live/worker/routes/mesh.h"
 #include "live/worker/worker_impl.h"
+#include "net/wire/msg_servers.h"
 
 #include <ebsp/client.h>
 
@@ -48,7 +49,6 @@ struct lockstep {
     bool leads;     /* by the last result that has listed this worker */
     struct msg_collect call;
     uint8_t present[PACKET_MAX_TENSORS];
-    struct route route;
     struct early_sums early;
     char out[PACKET_MAX_INLINE + 4]; /* the note of the call, if it is short */
     struct long_note *long_out;      /* NULL: it is short */
@@ -67,7 +67,7 @@ get_tensors(const struct lockstep *l)
 static struct route_status
 get_status(const struct lockstep *l)
 {
-    return l->route.ops->get_status(l->route.self);
+    return hosts_route_get_status(l->agent->hosts);
 }
 
 static void
@@ -297,7 +297,7 @@ take_result(struct lockstep *l, struct err *err)
     a->may_reopen = m.flags & EBSP_RESULT_AGAIN;
     if (l->call.kind >= EBSP_COLLECT_STATE && a->signal.awaits_checkpoint)
         agent_pass_signal(a);
-    if (l->route.ops->end(l->route.self, &m, err) != 0)
+    if (hosts_route_end(l->agent->hosts, &m, err) != 0)
         return -1;
     if (!(m.flags & MSG_RESULT_REFUSED)) {
         if (pass_result(l, &m, &sum, err) != 0)
@@ -386,7 +386,7 @@ send_call(struct lockstep *l)
         answer_out(l);
     } else if (l->agent->w->ready) {
         l->is_in_run = l->is_queued = true;
-        l->route.ops->push(l->route.self, &l->call);
+        hosts_route_push(l->agent->hosts, &l->call);
     }
 }
 
@@ -397,7 +397,11 @@ get_conn(void *ctx, uint32_t rank)
 {
     const struct agent *a = ctx;
 
-    return rank == WIRE_COORDINATOR ? a->w->up.conn : mesh_get(a->mesh, rank);
+    if (rank == WIRE_COORDINATOR)
+        return a->w->up.conn;
+    if (rank >= WIRE_SERVER_RANK && a->w->placement->get_server)
+        return a->w->placement->get_server(a->w, rank - WIRE_SERVER_RANK);
+    return mesh_get(a->mesh, rank);
 }
 
 static void
@@ -428,14 +432,8 @@ on_progress(void *ctx)
         on_failure(a, &err);
 }
 
-static const uint8_t *
-get_precision(void *ctx)
-{
-    return ((const struct agent *)ctx)->model.precision;
-}
-
-static const struct route_handlers route_handlers = {
-    get_conn, on_pushed, on_progress, on_failure, get_precision};
+static const struct route_handlers route_handlers = {get_conn, on_pushed,
+                                                     on_progress, on_failure};
 
 /* ---- from the program ---------------------------------------------------- */
 
@@ -565,9 +563,9 @@ on_early(struct lockstep *l, size_t n)
     for (size_t at = 0; l->is_in_run && at + sizeof i <= in.n; at += sizeof i) {
         memcpy(&i, in.bytes + at, sizeof i);
         if (i < get_tensors(l)->n)
-            l->route.ops->add(l->route.self, i, UINT64_MAX, NULL);
+            hosts_route_add(l->agent->hosts, i, UINT64_MAX, NULL);
     }
-    l->route.ops->send(l->route.self, NULL);
+    hosts_route_send(l->agent->hosts, NULL);
 }
 
 static void
@@ -583,9 +581,9 @@ on_parts(struct lockstep *l, size_t n)
     for (size_t at = 0; l->is_in_run && at + sizeof x <= in.n; at += sizeof x) {
         memcpy(&x, in.bytes + at, sizeof x);
         if (x.tensor < get_tensors(l)->n)
-            l->route.ops->add(l->route.self, x.tensor, x.count, &weights);
+            hosts_route_add(l->agent->hosts, x.tensor, x.count, &weights);
     }
-    l->route.ops->send(l->route.self, &weights);
+    hosts_route_send(l->agent->hosts, &weights);
 }
 
 static void
@@ -641,15 +639,14 @@ on_waiting(struct agent *a)
     worker_send_ready(a->w);
 }
 
-/* Parameter servers have the ranges of the first training only. */
 static void
 on_ready(struct agent *a)
 {
     struct worker *w = a->w;
 
     conn_set_limits(w->up.conn, FRAME_MAX_BODY, FRAME_MAX_BULK);
-    if (w->placement->open_route && !a->has_reopened)
-        w->placement->open_route(w, &route_handlers, a, &a->lockstep->route);
+    if (w->placement->set_route)
+        w->placement->set_route(w, a->hosts);
     agent_blobs_report(&a->blobs, w->up.conn);
     send_call(a->lockstep);
 }
@@ -667,17 +664,19 @@ report_push_size(const struct agent *a)
     agent_send_report(a, &push);
 }
 
+/* Parameter servers have the ranges of the first training only. */
 static int
 open_hosts_route(struct agent *a, struct err *err)
 {
     static const struct mesh_handlers handlers = {
         hosts_route_on_body, hosts_route_on_frame, hosts_route_on_closed};
     const struct worker *w = a->w;
-    struct sum_vectors v = {.job = &a->job,
-                            .sums =
-                                a->model.follows_sums ? NULL : w->model->pulled,
-                            .push = w->model->state.push,
-                            .precision = a->model.precision};
+    struct sum_vectors v = {
+        .job = &a->job,
+        .is_served = w->placement->get_server && !a->has_reopened,
+        .sums = a->model.follows_sums ? NULL : w->model->pulled,
+        .push = w->model->state.push,
+        .precision = a->model.precision};
 
     if (a->pushed.base)
         v.memory =
@@ -705,7 +704,6 @@ on_accepted(struct agent *a, struct err *err)
     }
     l->agent = a;
     grants_init(&l->grants, a, &l->times);
-    l->route = (struct route){&hosts_route_ops, a->hosts};
     l->held.max = FRAME_MAX_BODY;
     a->lockstep = l;
     a->stage = AGENT_WAITING;
@@ -723,7 +721,7 @@ on_lost(struct agent *a)
         return;
     agent_blobs_cut_off(&a->blobs);
     l->is_in_run = l->is_queued = l->is_sent = false;
-    (void)l->route.ops->end(l->route.self, NULL, NULL);
+    (void)hosts_route_end(l->agent->hosts, NULL, NULL);
     buf_clear(&l->held);
     l->times.first_ns = 0;
     grants_cut_off(&l->grants);

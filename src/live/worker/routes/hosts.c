@@ -19,6 +19,7 @@ struct hosts_route {
     void *ctx;
     struct sum_node *node;
     bool is_open;
+    bool is_served; /* see struct sum_vectors */
     const float *published;
 
     struct msg_plan next; /* holds from the next round on, if has_next */
@@ -84,47 +85,69 @@ leave_round(struct hosts_route *r)
     sum_node_end(r->node, false);
 }
 
+/* Sends RECEIPT or REPEAT, once for each round. */
+static void
+report(struct hosts_route *r, const struct sum_status *s, uint16_t type)
+{
+    struct conn *c = r->h->get_conn(r->ctx, WIRE_COORDINATOR);
+    struct buf body = BUF_INIT(64);
+
+    if (!c || !s->is_open || r->reported == s->round.id)
+        return;
+    r->reported = s->round.id;
+    if (type == MSG_RECEIPT)
+        msg_put_receipt(&body, s->round.id);
+    else
+        msg_put_round(&body, &s->round);
+    conn_send_or_close(c, type, &body);
+    buf_release(&body);
+}
+
 /* A round without receipts may stand before this member has its sum.  If the
  * head is lost then, the coordinator has to send that sum itself. */
 static void
 report_sum(struct hosts_route *r, const struct sum_status *s)
 {
-    struct conn *c = r->h->get_conn(r->ctx, WIRE_COORDINATOR);
     bool confirms = r->plan_flags & MSG_PLAN_CONFIRMS;
-    struct buf body = BUF_INIT(64);
 
-    if (!c || !(confirms ? s->is_whole : s->is_cut_off && !s->is_whole))
-        return;
-    r->reported = s->round.id;
-    if (confirms)
-        msg_put_receipt(&body, s->round.id);
-    else
-        msg_put_round(&body, &s->round);
-    conn_send_or_close(c, confirms ? MSG_RECEIPT : MSG_REPEAT, &body);
-    buf_release(&body);
+    if (confirms ? s->is_whole : s->is_cut_off && !s->is_whole)
+        report(r, s, confirms ? MSG_RECEIPT : MSG_REPEAT);
 }
 
-/* A call follows the push only where the coordinator sees that arrive.
- * Elsewhere it would take a worker with a slow link for one that hangs. */
+/* With servers a member confirms its push and not the sum, and does so before
+ * its call.  So a round stands with the last call, and a member that is lost
+ * after that counts on all servers. */
+static void
+report_push(struct hosts_route *r, const struct sum_status *s)
+{
+    if (r->call.m && s->has_given && !s->is_sending)
+        report(r, s, MSG_RECEIPT);
+}
+
+/* A call follows the push only where the coordinator sees that arrive, or hears
+ * of it from the agent's heartbeats, as with servers.  Elsewhere it would take
+ * a worker with a slow link for one that hangs. */
 static void
 on_progress(void *ctx)
 {
     struct hosts_route *r = ctx;
     struct sum_status s = sum_node_get_status(r->node);
+    bool follows_push = r->is_served || !(r->plan_flags & MSG_PLAN_CONFIRMS);
 
-    if (r->call.m && !r->call.is_sent &&
-        (!s.is_sending || (r->plan_flags & MSG_PLAN_CONFIRMS))) {
+    if (r->is_served)
+        report_push(r, &s);
+    if (r->call.m && !r->call.is_sent && !(follows_push && s.is_sending)) {
         r->call.is_sent = true;
         r->call.m->traffic = sum_node_take_traffic(r->node);
         r->h->on_pushed(r->ctx);
     }
-    if (r->call.is_sent && s.is_open && r->reported != s.round.id)
+    if (!r->is_served && r->call.is_sent)
         report_sum(r, &s);
     if (r->is_open)
         r->h->on_progress(r->ctx);
 }
 
-/* ---- the table ----------------------------------------------------------- */
+/* ---- calls --------------------------------------------------------------- */
 
 /* Leaves the round if its parts were announced with other weights. */
 static void
@@ -139,6 +162,15 @@ hold_to(struct hosts_route *r, const struct sum_weights *w)
     r->call.weights = *w;
 }
 
+/* Parts that leave in vain cost a codec its remainder.  With servers the result
+ * of a run must not depend on that. */
+static bool
+holds_parts_back(const struct hosts_route *r)
+{
+    return r->n_paused > 0 ||
+           (r->is_served && sum_node_get_status(r->node).compresses);
+}
+
 /* Returns whether the round takes parts ahead of their call. */
 static bool
 announce(struct hosts_route *r, const struct sum_weights *w)
@@ -147,14 +179,13 @@ announce(struct hosts_route *r, const struct sum_weights *w)
         hold_to(r, w);
         r->call.is_announced = true;
     }
-    return sum_node_get_status(r->node).is_open && r->n_paused == 0;
+    return sum_node_get_status(r->node).is_open && !holds_parts_back(r);
 }
 
-static void
-add(void *route, size_t tensor, uint64_t count, const struct sum_weights *w)
+void
+hosts_route_add(struct hosts_route *r, size_t tensor, uint64_t count,
+                const struct sum_weights *w)
 {
-    struct hosts_route *r = route;
-
     if (!announce(r, w))
         return;
     if (w)
@@ -164,11 +195,9 @@ add(void *route, size_t tensor, uint64_t count, const struct sum_weights *w)
 }
 
 /* Nobody waits for the parts of a push that will not count. */
-static void
-send_added(void *route, const struct sum_weights *w)
+void
+hosts_route_send(struct hosts_route *r, const struct sum_weights *w)
 {
-    struct hosts_route *r = route;
-
     if (announce(r, w) && w && w->weight == 0)
         (void)sum_node_give_rest(r->node, NULL, w);
     sum_node_advance(r->node);
@@ -217,11 +246,9 @@ reads_early(const struct route_call *c)
     return c->is_announced || (c->m && (c->m->flags & EBSP_COLLECT_EARLY));
 }
 
-static void
-push(void *route, struct msg_collect *m)
+void
+hosts_route_push(struct hosts_route *r, struct msg_collect *m)
 {
-    struct hosts_route *r = route;
-
     r->call.m = m;
     m->round = enter_round(r, m);
     m->reads_early = reads_early(&r->call);
@@ -233,9 +260,9 @@ push(void *route, struct msg_collect *m)
 static uint32_t
 get_advice(const struct hosts_route *r, bool compresses)
 {
-    if (!(r->plan_flags & MSG_PLAN_CROSSES))
+    if (!r->is_served && !(r->plan_flags & MSG_PLAN_CROSSES))
         return compresses ? EBSP_RESULT_FEW_PARTS : 0;
-    if (r->n_paused > 0)
+    if (holds_parts_back(r))
         return EBSP_RESULT_FEW_PARTS;
     return r->is_shared ? 0 : EBSP_RESULT_REMOTE;
 }
@@ -256,10 +283,9 @@ hosts_route_is_arriving(const struct hosts_route *r, uint64_t *done,
     return true;
 }
 
-static struct route_status
-get_status(const void *route)
+struct route_status
+hosts_route_get_status(const struct hosts_route *r)
 {
-    const struct hosts_route *r = route;
     struct sum_status s = sum_node_get_status(r->node);
     bool is_early = s.is_open && reads_early(&r->call) && !r->call.is_repeated;
 
@@ -285,11 +311,10 @@ count_sum(struct hosts_route *r)
 /* A round outlasts an answer that only this member gets, unless it has the push
  * of that call.  A lost connection leaves the program in its call, perhaps with
  * early sums. */
-static int
-end(void *route, const struct msg_result *m, struct err *err)
+int
+hosts_route_end(struct hosts_route *r, const struct msg_result *m,
+                struct err *err)
 {
-    struct hosts_route *r = route;
-
     if (!m) {
         r->call = (struct route_call){.is_announced = reads_early(&r->call)};
         sum_node_end(r->node, false);
@@ -303,12 +328,6 @@ end(void *route, const struct msg_result *m, struct err *err)
         sum_node_end(r->node, m->flags & MSG_RESULT_ROUTED);
     return m->round.id ? begin_round(r, &m->round, err) : 0;
 }
-
-const struct route_ops hosts_route_ops = {.add = add,
-                                          .send = send_added,
-                                          .push = push,
-                                          .get_status = get_status,
-                                          .end = end};
 
 /* ---- frames -------------------------------------------------------------- */
 
@@ -417,6 +436,7 @@ hosts_route_open(struct hosts_route *r, const struct sum_vectors *v,
                  const float *published, struct err *err)
 {
     r->published = published;
+    r->is_served = v->is_served;
     r->is_open = sum_node_open(r->node, v, err) == 0;
     return r->is_open ? 0 : -1;
 }

@@ -6,8 +6,8 @@
 #include "base/buf.h"
 #include "base/clock.h"
 #include "base/mem.h"
+#include "live/worker/routes/hosts.h"
 #include "net/io/conn_wait.h"
-#include "net/io/ranges.h"
 #include "net/wire/vector_in.h"
 
 #define CONNECT_LIMIT_MS 10000
@@ -26,17 +26,15 @@ stop_sending(struct server_link *p)
 {
     if (p->leaving)
         delivery_stop(p->leaving);
-    ranges_close(p->out);
-    p->out = NULL;
 }
 
 static void
 detach_link(struct server_link *p)
 {
     p->stale = p->connecting;
-    p->open = p->n_taken = p->in.n_arrived = 0;
+    p->open = p->n_taken = 0;
     p->coming = (struct pieces){0};
-    p->has_copy = p->owes_have = p->has_sum = p->is_retried = false;
+    p->has_copy = p->is_retried = false;
     stop_sending(p);
     if (!p->conn)
         return;
@@ -68,6 +66,22 @@ on_unreachable(struct server_link *p, const struct err *why)
     uplink_fail(&p->w->up, &err);
 }
 
+static uint32_t
+get_rank(const struct server_link *p)
+{
+    return WIRE_SERVER_RANK + (uint32_t)(p - server_links_of(p->w)->link);
+}
+
+static int
+place_routed(const struct server_link *p, const struct frame_head *h,
+             const void *body, void **bulk, struct err *err)
+{
+    struct hosts_route *route = server_links_of(p->w)->route;
+
+    return route ? hosts_route_on_body(route, get_rank(p), h, body, bulk, err)
+                 : worker_refuse(h, err);
+}
+
 static int
 on_body(void *ctx, struct conn *c, const struct frame_head *h, const void *body,
         void **bulk, struct err *err)
@@ -76,11 +90,23 @@ on_body(void *ctx, struct conn *c, const struct frame_head *h, const void *body,
     switch (h->type) {
     case MSG_PIECE:
         return server_link_place_piece(ctx, h, body, bulk, err);
-    case MSG_RANGE:
-        return server_link_place_range(ctx, h, body, bulk, err);
+    case MSG_PIECES:
+    case MSG_RECEIPT:
+        return place_routed(ctx, h, body, bulk, err);
     default:
         return vector_in_refuse(h, err);
     }
+}
+
+static int
+on_routed(const struct server_link *p, const struct frame_head *h,
+          const void *body, struct err *err)
+{
+    struct server_links *all = server_links_of(p->w);
+
+    if (h->type == MSG_RECEIPT)
+        all->is_slow = false;
+    return hosts_route_on_frame(all->route, get_rank(p), h, body, err);
 }
 
 static int
@@ -108,11 +134,9 @@ on_frame(void *ctx, struct conn *c, const struct frame_head *h,
         return server_link_on_open(p, body, h->body_len, err);
     case MSG_PIECE:
         return server_link_on_piece(p, h, body, err);
-    case MSG_RANGE:
-    case MSG_SENT:
-        return server_link_on_sum(p, h, body, err);
-    case MSG_HAVE:
-        return server_link_on_have(p, h, err);
+    case MSG_PIECES:
+    case MSG_RECEIPT:
+        return on_routed(p, h, body, err);
     case MSG_BEAT:
         return take_beat(p, body, h->body_len, err);
     case MSG_ERROR:
@@ -161,7 +185,7 @@ on_connected(void *ctx, struct conn *c, const struct err *why)
     }
     p->conn = c;
     conn_set_handlers(c, &handlers, p);
-    conn_set_limits(c, WIRE_MAX_HELLO,
+    conn_set_limits(c, FRAME_MAX_BODY,
                     FRAME_MAX_BULK); /* on_body checks each */
     worker_send_ready(w);
 }
@@ -295,30 +319,20 @@ keep_alive(struct server_link *p, int64_t now_ns, int64_t most_ns)
         conn_beat(p->conn);
 }
 
+/* The coordinator does not see the pushes. */
 static void
-tell_if_under_way(const struct worker *w, const struct msg_wait *m)
-{
-    if (m->done > 0 && m->done < m->total)
-        conn_tell_wait(w->up.conn, m);
-}
-
-/* The coordinator sees neither the pushes nor the sums. */
-static void
-tell_waits(const struct worker *w)
+tell_of_push(const struct worker *w)
 {
     const struct server_links *all = server_links_of(w);
-    struct msg_wait push = {.kind = MSG_WAIT_FRAME,
-                            .text = "a push for the servers"};
-    struct msg_wait sum = {.kind = MSG_WAIT_SUM};
+    struct msg_wait m = {.kind = MSG_WAIT_FRAME,
+                         .text = "a push for the servers"};
 
     for (const struct server_link *p = all->link; p < all->link + all->n; p++) {
-        push.done += p->n_taken;
-        push.total += p->server.count * sizeof(float);
-        sum.done += p->has_sum ? p->server.count : p->in.n_arrived;
-        sum.total += p->server.count;
+        m.done += p->n_taken;
+        m.total += p->server.count * sizeof(float);
     }
-    tell_if_under_way(w, &push);
-    tell_if_under_way(w, &sum);
+    if (m.done > 0 && m.done < m.total)
+        conn_tell_wait(w->up.conn, &m);
 }
 
 static void
@@ -332,7 +346,7 @@ on_beat(struct worker *w, int64_t now_ns, int64_t limit_ns, int64_t most_ns)
     if (!all || all->is_retired || !w->up.conn)
         return;
     if (all->is_slow)
-        tell_waits(w);
+        tell_of_push(w);
     all->is_slow = true;
     for (uint32_t k = 0; k < all->n; k++) {
         keep_alive(&all->link[k], now_ns, most_ns);
@@ -347,21 +361,28 @@ on_beat(struct worker *w, int64_t now_ns, int64_t limit_ns, int64_t most_ns)
 }
 
 static void
+set_route(struct worker *w, struct hosts_route *route)
+{
+    server_links_of(w)->route = route;
+}
+
+static struct conn *
+get_server(const struct worker *w, uint32_t k)
+{
+    const struct server_links *all = server_links_of(w);
+
+    return all && k < all->n ? all->link[k].conn : NULL;
+}
+
+static void
 release(struct worker *w)
 {
     struct server_links *all = server_links_of(w);
 
     if (!all)
         return;
-    for (uint32_t k = 0; k < all->n; k++) {
+    for (uint32_t k = 0; k < all->n; k++)
         copy_receiver_release(&all->link[k].differences);
-        range_in_release(&all->link[k].in);
-    }
-    range_codec_release(&all->sums.pushed);
-    range_codec_release(&all->sums.pulled);
-    prefixes_release(&all->sums.sent);
-    narrow_release(&all->sums.narrow);
-    mem_free(all->sums.widened);
     mem_free(all);
 }
 
@@ -379,7 +400,8 @@ const struct placement worker_servers_placement = {
     .push_early = server_links_push_early,
     .push = server_links_push,
     .get_sending_ns = server_links_get_sending_ns,
-    .open_route = server_links_open_route,
+    .set_route = set_route,
+    .get_server = get_server,
     .on_beat = on_beat,
     .detach = detach,
     .release = release,

@@ -3,13 +3,10 @@
  * vector: it sends these parameters and receives this part of the contribution.
  *   links.c     the placement's table, and the connections
  *   transfer.c  the pulls and pushes over them
- *   sums.c      the pushes and sums of a program in lockstep */
+ * In lockstep they carry the frames of the agent's route instead. */
 #ifndef EBSP_LIVE_WORKER_SERVERS_LINKS_H
 #define EBSP_LIVE_WORKER_SERVERS_LINKS_H
 
-#include "core/sum/narrow.h"
-#include "core/sum/range_in.h"
-#include "live/worker/routes/route.h"
 #include "live/worker/worker_impl.h"
 #include "net/io/deliver.h"
 #include "net/wire/msg_servers.h"
@@ -32,12 +29,6 @@ struct server_link {
     const struct codec *codec; /* of the difference that is coming, or NULL */
     struct copy_receiver differences;
     uint64_t n_taken; /* bytes of the push, as its last heartbeat has told */
-
-    /* In lockstep: */
-    struct ranges *out; /* NULL: nothing was pushed over this connection */
-    struct range_in in;
-    bool owes_have; /* for a push that is complete */
-    bool has_sum;   /* its range of the call's sum has arrived */
 };
 
 struct server_links {
@@ -49,18 +40,8 @@ struct server_links {
     size_t final;    /* floats at the end of `v` that can be sent */
     bool complete;   /* all of `v` can be sent */
     bool accounted;  /* all of `v` is sent and accounted for */
-    bool is_slow;    /* the order or call has lasted since the last heartbeat */
-    struct served_sums {
-        const struct route_handlers *h; /* NULL: the run is not in lockstep */
-        void *ctx;
-        const struct msg_collect *call; /* NULL: it is not made yet */
-        struct prefixes sent;           /* of its push */
-        struct range_codec pushed, pulled;
-        struct narrow_push narrow;
-        bool is_narrow; /* see EBSP_COLLECT_NARROW */
-        float *widened; /* [PIECE_MAX]: a range of such a push */
-        uint64_t n_packed;
-    } sums;
+    bool is_slow;    /* the order or push has lasted since the last heartbeat */
+    struct hosts_route *route; /* NULL: the run is not in lockstep */
     struct server_link link[];
 };
 
@@ -79,16 +60,6 @@ int server_link_on_open(struct server_link *p, const void *body, size_t n,
                         struct err *err);
 int server_link_on_piece(struct server_link *p, const struct frame_head *h,
                          const void *body, struct err *err);
-
-/* sums.c: the frames of a server in lockstep, and the route. */
-int server_link_place_range(struct server_link *p, const struct frame_head *h,
-                            const void *body, void **bulk, struct err *err);
-int server_link_on_sum(struct server_link *p, const struct frame_head *h,
-                       const void *body, struct err *err);
-int server_link_on_have(struct server_link *p, const struct frame_head *h,
-                        struct err *err);
-void server_links_open_route(struct worker *w, const struct route_handlers *h,
-                             void *ctx, struct route *route);
 
 /* transfer.c: entries of struct placement. */
 int server_links_pull(struct worker *w, const struct msg_order *o, size_t *have,
