@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Members that follow the planner of windows in virtual time, in the way of
- * python/ebsp/_lockstep/grants.py. */
+ * python/ebsp/_accumulation/grants.py. */
 #ifndef EBSP_WINDOW_RIG_H
 #define EBSP_WINDOW_RIG_H
 

@@ -17,7 +17,6 @@ struct msg_hello;
 struct msg_order;
 struct params;
 struct push_limits;
-struct result;
 struct snapshot;
 
 /* What needs the current parameters in the coordinator.  These are bits. */
@@ -151,11 +150,10 @@ struct placement_ops {
     /* Only under a decentralized policy: policy_host_driver.exchange. */
     int (*exchange)(struct coordinator *co, struct exchange *x,
                     struct err *err);
-    /* Optional, only in lockstep.  The members have made a call that is no
-     * state: has their tensors added up, and says so in the result. */
-    void (*sum)(struct coordinator *co, struct result *r);
-    /* Optional, only in lockstep.  True: the hosts add them up instead, among
-     * themselves (routes/). */
+    /* Only in lockstep.  True: calls may have tensors, which are added up
+     * (routes/). */
+    bool makes_sums;
+    /* Optional.  True: the hosts do that among themselves, and no servers. */
     bool (*has_routes)(const struct coordinator *co);
     /* Optional.  The value of "routes" in summary.json, borrowed; or NULL. */
     json_t *(*get_routes)(const struct coordinator *co);

@@ -66,12 +66,10 @@ enum msg_type {
     MSG_SEVER,
     MSG_COLLECT, /* from here on: msg_lockstep.h */
     MSG_RESULT,
-    MSG_RANGE,
-    MSG_REPORT,
-    MSG_SQUARE,    /* from here on: msg_servers.h */
-    MSG_TOTAL,     /* msg_program.h */
-    MSG_SENT = 43, /* msg_servers.h */
-    MSG_OFFER,     /* from here on: msg_joiner.h */
+    MSG_REPORT = 39,
+    MSG_SQUARE,     /* from here on: msg_servers.h */
+    MSG_TOTAL,      /* msg_program.h */
+    MSG_OFFER = 44, /* from here on: msg_joiner.h */
     MSG_ADMIT,
     MSG_START,
     MSG_KILL,

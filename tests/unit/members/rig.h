@@ -9,7 +9,7 @@
  *   hosts.c    cables, their measurement, and the memory of a host
  *   disk.c     checkpoints, which stay in memory
  *   agent.c    a model of worker/agent/lockstep.c
- *   script.c   a model of a script with python/ebsp/_lockstep/
+ *   script.c   a model of a script with the Python package
  *   faults.c   the table of what can happen to a run
  *   referee.c  what must hold in every run */
 #ifndef EBSP_TEST_MEMBERS_RIG_H

@@ -30,7 +30,6 @@
 
 #include "base/buf.h"
 #include "base/os/shm.h"
-#include "core/sum/sum.h"
 #include "live/coordinator/gain/meter.h"
 #include "live/coordinator/lockstep/calls/calls.h"
 #include "live/coordinator/lockstep/membership/membership.h"
@@ -117,7 +116,7 @@ struct run_lockstep {
     } began; /* of the run when this training did; zeros in the first */
 
     struct shm shared; /* two vectors for sums; base NULL: no model is known */
-    struct sum sum;
+    uint8_t *present;  /* [tensors] that the sum of the call has */
     struct run_routes routes;
     struct hiding hiding;
     struct trials trials;

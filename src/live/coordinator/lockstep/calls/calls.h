@@ -77,8 +77,6 @@ void lockstep_amend_push(const struct worker_slot *w,
 /* sum.c */
 int lockstep_open_sum(struct coordinator *co, struct err *err);
 void lockstep_close_sum(struct coordinator *co); /* but keeps its memory */
-/* Notes which tensors the members' call has, and returns whether it has any. */
-bool lockstep_find_present(struct coordinator *co);
 /* All members have called.  True while the hosts are still adding up. */
 bool lockstep_awaits_sum(struct coordinator *co);
 /* Says in the result of a call that is no state what its sum is. */

@@ -113,7 +113,7 @@ static struct msg_round
 get_round(struct coordinator *co, const struct result *r)
 {
     return r->has_members && !(r->flags & EBSP_RESULT_OVER) &&
-                   ASK_OPTIONAL(co->placement->has_routes, co)
+                   co->placement->makes_sums
                ? routes_get_round(co)
                : (struct msg_round){0};
 }
@@ -150,7 +150,7 @@ put_body(struct worker_slot *w, const struct result *r)
     if (m.n_members > 0)
         put_members(co, r, m.n_members, b);
     for (size_t i = 0; i < co->model->t->n; i++)
-        buf_u8(b, r->has_sum && co->lockstep->sum.present[i]);
+        buf_u8(b, r->has_sum && co->lockstep->present[i]);
 }
 
 static void
@@ -191,7 +191,7 @@ lockstep_send(struct worker_slot *w, const struct result *r)
     w->lockstep->result_notes = notes_ref(r->notes);
     if (r->blob) {
         offer_make(w, r->blob);
-        w->lockstep->blobs.offer.holds_result = true;
+        w->lockstep->lockstep->blobs.offer.holds_result = true;
     } else if (co->lockstep->state.paused_ns && lockstep_is_member(w)) {
         w->lockstep->paused_ns = clock_now_ns();
     } else {
@@ -204,7 +204,7 @@ lockstep_send(struct worker_slot *w, const struct result *r)
 void
 lockstep_reopen_call(struct worker_slot *w)
 {
-    w->lockstep->blobs.offer.holds_result = false;
+    w->lockstep->lockstep->blobs.offer.holds_result = false;
     w->lockstep->has_called = true;
 }
 
@@ -278,6 +278,6 @@ lockstep_clear_slot(struct worker_slot *w)
                                 .held = s->held,
                                 .present = s->present,
                                 .note = arriving,
-                                .blobs = s->blobs,
+                                .blobs = s->lockstep->blobs,
                                 .rank = s->rank};
 }
