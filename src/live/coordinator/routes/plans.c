@@ -3,6 +3,7 @@
  * the trees, and the host's other members come below their head.
  * Parameter servers need no planner: each is the root of a star. */
 #include "live/coordinator/lockstep/lockstep.h"
+#include "live/coordinator/servers/servers.h"
 
 #include <string.h>
 

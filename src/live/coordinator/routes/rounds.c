@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "live/coordinator/lockstep/lockstep.h"
+#include "live/coordinator/servers/servers.h"
 
 /* ---- life ---------------------------------------------------------------- */
 
