@@ -5,27 +5,90 @@ hookdir = $(pkgdatadir)
 nobase_dist_hook_DATA = \
 	python/ebsp/__init__.py \
 	python/ebsp/_abi.py \
+	python/ebsp/_accumulation/__init__.py \
+	python/ebsp/_accumulation/grants.py \
+	python/ebsp/_accumulation/grouped.py \
+	python/ebsp/_accumulation/local.py \
+	python/ebsp/_accumulation/means.py \
+	python/ebsp/_accumulation/metrics.py \
+	python/ebsp/_accumulation/split_mode.py \
+	python/ebsp/_accumulation/supply.py \
+	python/ebsp/_accumulation/window.py \
+	python/ebsp/_accumulation/windows.py \
 	python/ebsp/_advice.py \
 	python/ebsp/_arrays.py \
 	python/ebsp/_auto/__init__.py \
-	python/ebsp/_auto/accelerate.py \
 	python/ebsp/_auto/alone.py \
 	python/ebsp/_auto/check.py \
 	python/ebsp/_auto/claim.py \
 	python/ebsp/_auto/command.py \
-	python/ebsp/_auto/fabric.py \
-	python/ebsp/_auto/hugging_face.py \
-	python/ebsp/_auto/lightning.py \
 	python/ebsp/_auto/loops.py \
-	python/ebsp/_auto/trackers.py \
-	python/ebsp/_checkpoint.py \
+	python/ebsp/_checks/__init__.py \
+	python/ebsp/_checks/comparison.py \
+	python/ebsp/_checks/datasets.py \
 	python/ebsp/_checks/listeners.py \
+	python/ebsp/_checks/torch/__init__.py \
+	python/ebsp/_checks/torch/carried.py \
+	python/ebsp/_checks/torch/conditions.py \
+	python/ebsp/_checks/torch/coupling.py \
+	python/ebsp/_checks/torch/cut_tests.py \
+	python/ebsp/_checks/torch/exact.py \
+	python/ebsp/_checks/torch/graph.py \
 	python/ebsp/_checks/torch/listeners.py \
+	python/ebsp/_checks/torch/noise.py \
+	python/ebsp/_checks/torch/partial.py \
+	python/ebsp/_checks/torch/rollback.py \
 	python/ebsp/_checks/torch/strangers.py \
-	python/ebsp/_classes.py \
-	python/ebsp/_client.py \
-	python/ebsp/_comparison.py \
-	python/ebsp/_cross_entropy.py \
+	python/ebsp/_checks/torch/verdict.py \
+	python/ebsp/_client/__init__.py \
+	python/ebsp/_client/client.py \
+	python/ebsp/_client/exits.py \
+	python/ebsp/_client/needs.py \
+	python/ebsp/_client/policy.py \
+	python/ebsp/_client/torch/__init__.py \
+	python/ebsp/_client/torch/cards.py \
+	python/ebsp/_client/torch/needs.py \
+	python/ebsp/_client/whereabouts.py \
+	python/ebsp/_collectives/__init__.py \
+	python/ebsp/_collectives/broadcasts.py \
+	python/ebsp/_collectives/calls.py \
+	python/ebsp/_collectives/cross_entropy.py \
+	python/ebsp/_collectives/torch/__init__.py \
+	python/ebsp/_collectives/torch/batch_norm.py \
+	python/ebsp/_collectives/torch/divisors.py \
+	python/ebsp/_collectives/torch/gathers.py \
+	python/ebsp/_collectives/torch/nodes.py \
+	python/ebsp/_collectives/torch/per_share.py \
+	python/ebsp/_collectives/torch/quotients.py \
+	python/ebsp/_collectives/totals.py \
+	python/ebsp/_data/__init__.py \
+	python/ebsp/_data/batch_loop.py \
+	python/ebsp/_data/bookmarks.py \
+	python/ebsp/_data/collation.py \
+	python/ebsp/_data/counts.py \
+	python/ebsp/_data/cursor.py \
+	python/ebsp/_data/draws.py \
+	python/ebsp/_data/epochs.py \
+	python/ebsp/_data/feeds.py \
+	python/ebsp/_data/loading.py \
+	python/ebsp/_data/loop.py \
+	python/ebsp/_data/rows.py \
+	python/ebsp/_data/sketches.py \
+	python/ebsp/_data/stored.py \
+	python/ebsp/_data/stream_feed.py \
+	python/ebsp/_data/torch/__init__.py \
+	python/ebsp/_data/torch/derived.py \
+	python/ebsp/_data/torch/forwarding.py \
+	python/ebsp/_data/torch/gate.py \
+	python/ebsp/_data/torch/generators.py \
+	python/ebsp/_data/torch/layout.py \
+	python/ebsp/_data/torch/loader.py \
+	python/ebsp/_data/torch/loaders.py \
+	python/ebsp/_data/torch/samplers.py \
+	python/ebsp/_data/torch/seed.py \
+	python/ebsp/_data/torch/sketch.py \
+	python/ebsp/_data/torch/source.py \
+	python/ebsp/_data/torch/survey.py \
 	python/ebsp/_ddp/__init__.py \
 	python/ebsp/_ddp/divisors.py \
 	python/ebsp/_ddp/gathers.py \
@@ -42,119 +105,153 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_dealt/means.py \
 	python/ebsp/_dealt/run.py \
 	python/ebsp/_dealt/sources.py \
+	python/ebsp/_dealt/torch/__init__.py \
+	python/ebsp/_dealt/torch/loader.py \
+	python/ebsp/_dealt/torch/optimizer.py \
+	python/ebsp/_dealt/torch/rates.py \
+	python/ebsp/_dealt/torch/replica.py \
+	python/ebsp/_dealt/torch/sampling.py \
+	python/ebsp/_dealt/torch/schedule.py \
+	python/ebsp/_dealt/torch/strays.py \
+	python/ebsp/_dealt/torch/table.py \
+	python/ebsp/_dealt/torch/watch.py \
 	python/ebsp/_dealt/watch.py \
 	python/ebsp/_dealt/worker.py \
+	python/ebsp/_device/__init__.py \
+	python/ebsp/_device/buckets.py \
+	python/ebsp/_device/mapped.py \
+	python/ebsp/_device/memory.py \
+	python/ebsp/_device/pinned.py \
+	python/ebsp/_device/queue.py \
+	python/ebsp/_device/scalers.py \
+	python/ebsp/_device/spread.py \
+	python/ebsp/_device/streams.py \
+	python/ebsp/_device/vector.py \
 	python/ebsp/_digest.py \
-	python/ebsp/_earlier.py \
 	python/ebsp/_error.py \
-	python/ebsp/_exit.py \
-	python/ebsp/_forms.py \
 	python/ebsp/_generators.py \
-	python/ebsp/_grouped.py \
 	python/ebsp/_guards.py \
-	python/ebsp/_keep.py \
-	python/ebsp/_kinds.py \
-	python/ebsp/_libraries/__init__.py \
-	python/ebsp/_libraries/accelerate.py \
-	python/ebsp/_libraries/audit.py \
-	python/ebsp/_libraries/collectives.py \
-	python/ebsp/_libraries/ddp.py \
-	python/ebsp/_libraries/fabric.py \
-	python/ebsp/_libraries/lightning.py \
-	python/ebsp/_libraries/losses.py \
-	python/ebsp/_libraries/names.py \
-	python/ebsp/_libraries/python.py \
-	python/ebsp/_libraries/pytorch.py \
-	python/ebsp/_libraries/safetensors.py \
-	python/ebsp/_libraries/sentence_transformers.py \
-	python/ebsp/_libraries/signatures.py \
-	python/ebsp/_libraries/torchdata.py \
-	python/ebsp/_libraries/tracing.py \
-	python/ebsp/_libraries/trackers.py \
-	python/ebsp/_libraries/transformers.py \
-	python/ebsp/_libraries/transformers4.py \
-	python/ebsp/_libraries/trl.py \
-	python/ebsp/_libraries/turns.py \
-	python/ebsp/_lockstep/__init__.py \
-	python/ebsp/_lockstep/arrays.py \
-	python/ebsp/_lockstep/bookmarks.py \
-	python/ebsp/_lockstep/broadcasts.py \
-	python/ebsp/_lockstep/chase.py \
-	python/ebsp/_lockstep/choices.py \
-	python/ebsp/_lockstep/claims.py \
-	python/ebsp/_lockstep/collation.py \
-	python/ebsp/_lockstep/collectives.py \
-	python/ebsp/_lockstep/counts.py \
-	python/ebsp/_lockstep/cursor.py \
-	python/ebsp/_lockstep/cuts.py \
-	python/ebsp/_lockstep/datasets.py \
-	python/ebsp/_lockstep/digests.py \
-	python/ebsp/_lockstep/draws.py \
-	python/ebsp/_lockstep/drift.py \
-	python/ebsp/_lockstep/ending.py \
-	python/ebsp/_lockstep/epochs.py \
-	python/ebsp/_lockstep/evaluation.py \
-	python/ebsp/_lockstep/events.py \
-	python/ebsp/_lockstep/exchange.py \
-	python/ebsp/_lockstep/extent.py \
-	python/ebsp/_lockstep/feeds.py \
-	python/ebsp/_lockstep/figures.py \
-	python/ebsp/_lockstep/files.py \
-	python/ebsp/_lockstep/following.py \
-	python/ebsp/_lockstep/gaps.py \
-	python/ebsp/_lockstep/grants.py \
-	python/ebsp/_lockstep/group.py \
-	python/ebsp/_lockstep/kept.py \
-	python/ebsp/_lockstep/last_lines.py \
-	python/ebsp/_lockstep/link.py \
-	python/ebsp/_lockstep/loading.py \
-	python/ebsp/_lockstep/local.py \
-	python/ebsp/_lockstep/loop.py \
-	python/ebsp/_lockstep/loop_end.py \
-	python/ebsp/_lockstep/means.py \
-	python/ebsp/_lockstep/membership.py \
-	python/ebsp/_lockstep/notes.py \
-	python/ebsp/_lockstep/overtime.py \
-	python/ebsp/_lockstep/passes.py \
-	python/ebsp/_lockstep/replica.py \
-	python/ebsp/_lockstep/rescue.py \
-	python/ebsp/_lockstep/rows.py \
-	python/ebsp/_lockstep/run.py \
-	python/ebsp/_lockstep/singles.py \
-	python/ebsp/_lockstep/sinks.py \
-	python/ebsp/_lockstep/sizes.py \
-	python/ebsp/_lockstep/states.py \
-	python/ebsp/_lockstep/steps.py \
-	python/ebsp/_lockstep/stopwatch.py \
-	python/ebsp/_lockstep/stored.py \
-	python/ebsp/_lockstep/stream_feed.py \
-	python/ebsp/_lockstep/supply.py \
-	python/ebsp/_lockstep/totals.py \
-	python/ebsp/_lockstep/trainings.py \
-	python/ebsp/_lockstep/way.py \
-	python/ebsp/_lockstep/window.py \
-	python/ebsp/_lockstep/windows.py \
-	python/ebsp/_needs.py \
+	python/ebsp/_integrations/__init__.py \
+	python/ebsp/_integrations/accelerate/__init__.py \
+	python/ebsp/_integrations/accelerate/accelerate.py \
+	python/ebsp/_integrations/accelerate/auto.py \
+	python/ebsp/_integrations/changes.py \
+	python/ebsp/_integrations/evaluation.py \
+	python/ebsp/_integrations/fabric/__init__.py \
+	python/ebsp/_integrations/fabric/auto.py \
+	python/ebsp/_integrations/fabric/fabric.py \
+	python/ebsp/_integrations/hugging_face/__init__.py \
+	python/ebsp/_integrations/hugging_face/adapter.py \
+	python/ebsp/_integrations/hugging_face/auto.py \
+	python/ebsp/_integrations/hugging_face/evaluation.py \
+	python/ebsp/_integrations/hugging_face/sentence_transformers.py \
+	python/ebsp/_integrations/hugging_face/transformers.py \
+	python/ebsp/_integrations/hugging_face/transformers4.py \
+	python/ebsp/_integrations/hugging_face/trl.py \
+	python/ebsp/_integrations/hugging_face/windows.py \
+	python/ebsp/_integrations/lightning/__init__.py \
+	python/ebsp/_integrations/lightning/auto.py \
+	python/ebsp/_integrations/lightning/evaluation.py \
+	python/ebsp/_integrations/lightning/lightning.py \
+	python/ebsp/_integrations/lightning/strategy.py \
+	python/ebsp/_integrations/lightning/windows.py \
+	python/ebsp/_integrations/trainers.py \
 	python/ebsp/_nested.py \
 	python/ebsp/_objects.py \
+	python/ebsp/_output/__init__.py \
+	python/ebsp/_output/audit.py \
+	python/ebsp/_output/claims.py \
+	python/ebsp/_output/earlier.py \
+	python/ebsp/_output/extent.py \
+	python/ebsp/_output/files.py \
+	python/ebsp/_output/following.py \
 	python/ebsp/_output/listeners.py \
+	python/ebsp/_output/loop_end.py \
+	python/ebsp/_output/overtime.py \
+	python/ebsp/_output/sinks.py \
+	python/ebsp/_output/torch/__init__.py \
 	python/ebsp/_output/torch/listeners.py \
-	python/ebsp/_policy.py \
+	python/ebsp/_output/torch/saving.py \
+	python/ebsp/_output/tracing.py \
+	python/ebsp/_output/trackers.py \
+	python/ebsp/_patch/__init__.py \
+	python/ebsp/_patch/collectives.py \
+	python/ebsp/_patch/ddp.py \
+	python/ebsp/_patch/losses.py \
+	python/ebsp/_patch/names.py \
+	python/ebsp/_patch/python.py \
+	python/ebsp/_patch/pytorch.py \
+	python/ebsp/_patch/safetensors.py \
+	python/ebsp/_patch/signatures.py \
+	python/ebsp/_patch/torchdata.py \
+	python/ebsp/_patch/trackers.py \
+	python/ebsp/_patch/turns.py \
 	python/ebsp/_process.py \
 	python/ebsp/_progress.py \
 	python/ebsp/_proof/__init__.py \
 	python/ebsp/_proof/arrays.py \
 	python/ebsp/_proof/finding.py \
+	python/ebsp/_proof/tensors.py \
 	python/ebsp/_proof/trials.py \
-	python/ebsp/_read_ahead.py \
 	python/ebsp/_script.py \
 	python/ebsp/_site/sitecustomize.py \
-	python/ebsp/_sketch.py \
 	python/ebsp/_stand_in.py \
+	python/ebsp/_state/__init__.py \
+	python/ebsp/_state/choices.py \
+	python/ebsp/_state/classes.py \
+	python/ebsp/_state/drift.py \
+	python/ebsp/_state/ending.py \
+	python/ebsp/_state/fast_forward.py \
+	python/ebsp/_state/forms.py \
+	python/ebsp/_state/keeping.py \
+	python/ebsp/_state/kept.py \
+	python/ebsp/_state/kinds.py \
+	python/ebsp/_state/last_lines.py \
+	python/ebsp/_state/membership.py \
+	python/ebsp/_state/model_file.py \
+	python/ebsp/_state/replica.py \
+	python/ebsp/_state/rescue.py \
+	python/ebsp/_state/states.py \
+	python/ebsp/_state/torch/__init__.py \
+	python/ebsp/_state/torch/anatomy.py \
+	python/ebsp/_state/torch/choices.py \
+	python/ebsp/_state/torch/constants.py \
+	python/ebsp/_state/torch/dense.py \
+	python/ebsp/_state/torch/kinds.py \
+	python/ebsp/_state/torch/objects.py \
+	python/ebsp/_state/torch/replica.py \
+	python/ebsp/_state/torch/settings.py \
+	python/ebsp/_state/torch/untrained.py \
+	python/ebsp/_state/torch/values.py \
+	python/ebsp/_state/torch/wrappers.py \
+	python/ebsp/_state/unsaved.py \
+	python/ebsp/_state/values.py \
+	python/ebsp/_sync/__init__.py \
+	python/ebsp/_sync/all_reduce.py \
+	python/ebsp/_sync/arrays.py \
+	python/ebsp/_sync/cuts.py \
+	python/ebsp/_sync/digests.py \
+	python/ebsp/_sync/events.py \
+	python/ebsp/_sync/group.py \
+	python/ebsp/_sync/link.py \
+	python/ebsp/_sync/metadata.py \
+	python/ebsp/_sync/passes.py \
+	python/ebsp/_sync/read_ahead.py \
+	python/ebsp/_sync/run.py \
+	python/ebsp/_sync/sizes.py \
+	python/ebsp/_sync/steps.py \
+	python/ebsp/_sync/stopwatch.py \
+	python/ebsp/_sync/torch/__init__.py \
+	python/ebsp/_sync/torch/forward.py \
+	python/ebsp/_sync/torch/gradients.py \
+	python/ebsp/_sync/torch/optimizers.py \
+	python/ebsp/_sync/torch/run.py \
+	python/ebsp/_sync/torch/table.py \
+	python/ebsp/_sync/torch/tensors.py \
+	python/ebsp/_sync/torch/updates.py \
+	python/ebsp/_sync/trainings.py \
 	python/ebsp/_tree.py \
 	python/ebsp/_turns.py \
-	python/ebsp/_values.py \
-	python/ebsp/_whereabouts.py \
 	python/ebsp/lightning.py \
 	python/ebsp/selftest/__init__.py \
 	python/ebsp/selftest/__main__.py \
@@ -164,83 +261,6 @@ nobase_dist_hook_DATA = \
 	python/ebsp/selftest/scene.py \
 	python/ebsp/selftest/script.py \
 	python/ebsp/torch/__init__.py \
-	python/ebsp/torch/_anatomy.py \
-	python/ebsp/torch/_bytes.py \
-	python/ebsp/torch/_cards.py \
-	python/ebsp/torch/_conditions.py \
-	python/ebsp/torch/_dealt/__init__.py \
-	python/ebsp/torch/_dealt/loader.py \
-	python/ebsp/torch/_dealt/optimizer.py \
-	python/ebsp/torch/_dealt/rates.py \
-	python/ebsp/torch/_dealt/replica.py \
-	python/ebsp/torch/_dealt/sampling.py \
-	python/ebsp/torch/_dealt/schedule.py \
-	python/ebsp/torch/_dealt/strays.py \
-	python/ebsp/torch/_dealt/table.py \
-	python/ebsp/torch/_dealt/watch.py \
-	python/ebsp/torch/_generators.py \
-	python/ebsp/torch/_kinds.py \
-	python/ebsp/torch/_layout.py \
-	python/ebsp/torch/_loaders.py \
-	python/ebsp/torch/_lockstep/__init__.py \
-	python/ebsp/torch/_lockstep/batch_norm.py \
-	python/ebsp/torch/_lockstep/buckets.py \
-	python/ebsp/torch/_lockstep/carried.py \
-	python/ebsp/torch/_lockstep/changes.py \
-	python/ebsp/torch/_lockstep/checks.py \
-	python/ebsp/torch/_lockstep/choices.py \
-	python/ebsp/torch/_lockstep/constants.py \
-	python/ebsp/torch/_lockstep/coupling.py \
-	python/ebsp/torch/_lockstep/derived.py \
-	python/ebsp/torch/_lockstep/divisors.py \
-	python/ebsp/torch/_lockstep/exact.py \
-	python/ebsp/torch/_lockstep/forward.py \
-	python/ebsp/torch/_lockstep/forwarding.py \
-	python/ebsp/torch/_lockstep/gate.py \
-	python/ebsp/torch/_lockstep/gathers.py \
-	python/ebsp/torch/_lockstep/gradients.py \
-	python/ebsp/torch/_lockstep/graph.py \
-	python/ebsp/torch/_lockstep/hugging_face.py \
-	python/ebsp/torch/_lockstep/hugging_face_evaluation.py \
-	python/ebsp/torch/_lockstep/hugging_face_windows.py \
-	python/ebsp/torch/_lockstep/lightning.py \
-	python/ebsp/torch/_lockstep/lightning_evaluation.py \
-	python/ebsp/torch/_lockstep/lightning_windows.py \
-	python/ebsp/torch/_lockstep/loader.py \
-	python/ebsp/torch/_lockstep/mapped.py \
-	python/ebsp/torch/_lockstep/nodes.py \
-	python/ebsp/torch/_lockstep/objects.py \
-	python/ebsp/torch/_lockstep/optimizers.py \
-	python/ebsp/torch/_lockstep/partial.py \
-	python/ebsp/torch/_lockstep/per_share.py \
-	python/ebsp/torch/_lockstep/pinned.py \
-	python/ebsp/torch/_lockstep/queue.py \
-	python/ebsp/torch/_lockstep/quotients.py \
-	python/ebsp/torch/_lockstep/replica.py \
-	python/ebsp/torch/_lockstep/samplers.py \
-	python/ebsp/torch/_lockstep/saving.py \
-	python/ebsp/torch/_lockstep/scalers.py \
-	python/ebsp/torch/_lockstep/settings.py \
-	python/ebsp/torch/_lockstep/source.py \
-	python/ebsp/torch/_lockstep/spread.py \
-	python/ebsp/torch/_lockstep/streams.py \
-	python/ebsp/torch/_lockstep/tensors.py \
-	python/ebsp/torch/_lockstep/traces.py \
-	python/ebsp/torch/_lockstep/trainers.py \
-	python/ebsp/torch/_lockstep/untrained.py \
-	python/ebsp/torch/_lockstep/updates.py \
-	python/ebsp/torch/_lockstep/vector.py \
-	python/ebsp/torch/_lockstep/verdict.py \
-	python/ebsp/torch/_lockstep/wrappers.py \
-	python/ebsp/torch/_memory.py \
-	python/ebsp/torch/_needs.py \
-	python/ebsp/torch/_noise.py \
-	python/ebsp/torch/_proof.py \
-	python/ebsp/torch/_seed.py \
-	python/ebsp/torch/_sketch.py \
-	python/ebsp/torch/_survey.py \
-	python/ebsp/torch/_table.py \
-	python/ebsp/torch/_values.py \
 	python/ebsp/transformers.py \
 	python/ebsp/py.typed
 

@@ -9,9 +9,9 @@ import sys
 import traceback
 from typing import NamedTuple
 
+from ._client.whereabouts import name_error
 from ._error import PACKAGE, Error
 from ._script import get_module
-from ._whereabouts import name_error
 
 ACCUMULATE = ("raise gradient_accumulation_steps or accumulate_grad_batches "
               "to the number of workers")
@@ -39,18 +39,18 @@ _OWN_LOOP = _Tool("ebsp.evaluates()", _LOOP)
 _NOT_JOINED = _Tool('os.getenv("EBSP_RANK", "0") == "0"', _LOOP)
 # By the modules from which a script joins.
 _TOOLS = {
-    "torch._lockstep.hugging_face": _Tool(
+    "_integrations.hugging_face.adapter": _Tool(
         "trainer.is_world_process_zero()",
         "`import ebsp.transformers as ebsp` and `ebsp.join(trainer)`",
         "its model and its one optimizer"),
-    "torch._lockstep.lightning": _Tool(
+    "_integrations.lightning.strategy": _Tool(
         "trainer.is_global_zero", "`import ebsp.lightning` and "
         "`Trainer(strategy=ebsp.lightning.Strategy())`",
         "its module and all that configure_optimizers returns"),
-    "_auto.fabric": _Tool("fabric.is_global_zero",
-                          f"{_LOOP} before fabric.setup"),
-    "_auto.accelerate": _Tool("accelerator.is_main_process",
-                              f"{_LOOP} after accelerator.prepare")}
+    "_integrations.fabric.auto": _Tool("fabric.is_global_zero",
+                                       f"{_LOOP} before fabric.setup"),
+    "_integrations.accelerate.auto": _Tool(
+        "accelerator.is_main_process", f"{_LOOP} after accelerator.prepare")}
 _CALL = re.compile(r"\bebsp\.(?!load)[a-z]")
 # How Python and libraries say that a file is in the way, or is missing.
 _EXISTS = re.compile(r"(?i)FileExists|already (exist|present)|not empty")

@@ -9,18 +9,19 @@ from typing import Any, Iterator, Mapping
 import numpy as np
 from numpy.typing import NDArray
 
-from . import _checkpoint, _process, _sketch
+from . import _process
+from ._data import sketches
 from ._dealt import arrays as _dealt
 from ._dealt.run import needs_balance
 from ._dealt.sources import Plan
 from ._digest import derive_seed, digest
 from ._error import Error
-from ._libraries import python
-from ._lockstep import arrays as _lockstep
-from ._lockstep.events import Data
-from ._proof import arrays as _proof
-from ._proof import finding
+from ._patch import python
+from ._proof import arrays as _proof, finding
 from ._script import find_caller
+from ._state import model_file
+from ._sync import arrays as _lockstep
+from ._sync.events import Data
 
 Arrays = Mapping[str, NDArray[Any]]
 
@@ -62,7 +63,7 @@ class _Variables:
     def __init__(self, model: Arrays, samples: int) -> None:
         frame = find_caller(sys._getframe())
         self._frame, self._samples = frame, samples
-        self._probes = _sketch.spread(samples, _PROBES)
+        self._probes = sketches.spread(samples, _PROBES)
         self._names = [
             name for name, x in python.read_scope(frame).items()
             if self._has_rows(x)
@@ -79,8 +80,8 @@ class _Variables:
 
     def sketch(self) -> tuple[float, ...]:
         arrays = self.find()
-        return _sketch.flatten(_sketch.sum_up(
-            _sketch.split({name: x[i] for name, x in arrays.items()})
+        return sketches.flatten(sketches.sum_up(
+            sketches.split({name: x[i] for name, x in arrays.items()})
             for i in self._probes))
 
     def describe(self) -> Data:
@@ -133,6 +134,6 @@ def combine(gradients: Arrays) -> None:
 
 def load(model: Arrays, run: str | os.PathLike[str]) -> None:
     shapes = {name: array.shape for name, array in model.items()}
-    for name, stored in _checkpoint.read(run, shapes).items():
+    for name, stored in model_file.read(run, shapes).items():
         model[name][...] = _lockstep.view_numbers(*stored).reshape(
             shapes[name])

@@ -8,7 +8,7 @@ import sys
 from typing import Any, Dict, Iterator, Sequence
 
 from ._digest import derive_seed, digest
-from ._forms import check_position
+from ._state.forms import check_position
 
 States = Dict[str, Any]  # of Generators.save, or some of them
 

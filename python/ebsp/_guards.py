@@ -14,7 +14,7 @@ from . import _abi
 from ._error import PACKAGE
 
 if TYPE_CHECKING:
-    from ._lockstep.run import LockstepRun
+    from ._sync.run import LockstepRun
 
 # The folder of each guard, and the variable that `ebsp run` sets for it.
 _SWITCHES = {"_checks": "EBSP_CHECKS", "_output": "EBSP_PROTECT_FILES"}

@@ -11,10 +11,11 @@ import threading
 from typing import (Any, ContextManager, Iterable, Protocol, Sequence,
                     SupportsFloat, TypeVar)
 
-from . import _abi, _advice, _exit
-from ._client import Client, Entry
+from . import _abi, _advice
+from ._accumulation.grouped import Grouped
+from ._client import exits
+from ._client.client import Client, Entry
 from ._error import PACKAGE, Error, get_gpu_advice
-from ._grouped import Grouped
 from ._script import digest_code, mentions_rank
 
 _T = TypeVar("_T")
@@ -173,15 +174,15 @@ def current() -> Run | None:
 
 def _leave(run: Run, pid: int) -> None:
     if os.getpid() == pid:  # and not a process of a loader
-        _exit.flush_files()
-        run.leave(_exit.find_failure())
+        exits.flush_files()
+        run.leave(exits.find_failure())
 
 
 def _advise_at_exit(pid: int) -> None:
     """A script may fail before it has joined. The run then shows only its last
     line, so that repeats the error. If the package is loaded under two names,
     the script's one speaks."""
-    error = _exit.find_failure()
+    error = exits.find_failure()
     if error and os.getpid() == pid and (PACKAGE == "ebsp"
                                          or "ebsp" not in sys.modules):
         if advice := _advice.for_failure(error, not _run and workers() > 1):
@@ -522,5 +523,5 @@ def _joined(call: str) -> Run | None:
 
 
 if not is_alone():
-    _exit.watch()
+    exits.watch()
     atexit.register(_advise_at_exit, os.getpid())

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from typing import Callable, Iterable, Iterator, TypeVar
 
 from . import _abi
-from ._client import Client
+from ._client.client import Client
 from ._error import Error
 
 _REPORT_SECONDS = 0.5

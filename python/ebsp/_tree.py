@@ -3,7 +3,7 @@
 
 The structure is JSON in the file's metadata, and each array is a tensor.
 Reading it runs no code. An object of any other class is left out, unless
-ebsp._values has taken it apart.
+ebsp._state.values has taken it apart.
 """
 from __future__ import annotations
 
@@ -283,7 +283,8 @@ def damaged(reason: str) -> Error:
 
 def copy(tree: Any) -> Any:
     """A tree that shares no container and no array with the given one,
-    except in tagged values, which ebsp._values copies when it loads them."""
+    except in tagged values, which _state/values.py copies as it loads them.
+    """
     if isinstance(tree, dict):
         return type(tree)({key: copy(x) for key, x in tree.items()})
     if isinstance(tree, (list, *_SEQUENCES.values())):

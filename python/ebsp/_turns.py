@@ -91,7 +91,7 @@ def _try_lock() -> bool:
     held.append(lock := _open())
     try:
         lock.bind(_make_address("turn"))
-        # _lockstep/following.py looks for locks before it awaits the lead.
+        # _output/following.py looks for locks before it awaits the lead.
         fcntl.flock(lock, fcntl.LOCK_EX)
     except OSError as error:
         if error.errno == errno.EADDRINUSE:

@@ -8,4 +8,5 @@ The functions are those of ebsp.torch. The manual is ebsp-python(7), and
 ebsp-tools(7) has notes on Lightning.
 """
 from .torch import *  # noqa: F401, F403
-from .torch._lockstep.lightning import Strategy as Strategy  # noqa: F401
+from ._integrations.lightning.strategy import (  # noqa: F401
+    Strategy as Strategy)

@@ -24,7 +24,7 @@
  *                        <----------  RESULT, or REFUSE  and so on
  *   TELL, REPORT, SIGNAL ---------->
  *
- * The Python package may send TRAINER in the place of OPEN (_policy.py).
+ * The Python package may send TRAINER in the place of OPEN (_client/policy.py).
  *
  * A packet is one message of SOCK_SEQPACKET: a struct, then its arrays. */
 #ifndef EBSP_CLIENT_PACKET_H

@@ -225,8 +225,8 @@ for _ in range(2):
 
 @test "a script whose line for a trainer was declined can still join" {
     write_script
-    expect 0 run -r run -n 2 -p bsp -- "$python" -c 'import ebsp._policy, runpy
-ebsp._policy.ask_for_lockstep()
+    expect 0 run -r run -n 2 -p bsp -- "$python" -c 'import ebsp._client.policy, runpy
+ebsp._client.policy.ask_for_lockstep()
 runpy.run_path("loop.py")'
 }
 

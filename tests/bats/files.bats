@@ -319,7 +319,7 @@ send_softmax() {
     cat >save.py <<'END'
 import os, sys
 from unittest.mock import Mock
-from ebsp._lockstep.files import Files
+from ebsp._output.files import Files
 
 def save(files, text, may_replace, is_current):
     files.write_whole("model", may_replace, is_current,

@@ -63,7 +63,7 @@ needs_gpu() {
     rm passed-*
     expect 0 run --resume run -- "$python" "$programs/resumed.py" 3
     have_passed 2
-    "$python" -c 'from ebsp._checkpoint import read
+    "$python" -c 'from ebsp._state.model_file import read
 assert list(read("run", {"weight": [1, 1]})) == ["weight"]'
 }
 

@@ -121,8 +121,8 @@ for _ in loop:
 
 # bats test_tags=extra
 @test "a run that deals mini-batches warns about memory, too" {
-    local script='import ebsp, ebsp._needs, numpy
-ebsp._needs._count_private_bytes = lambda: 10**14
+    local script='import ebsp, ebsp._client.needs, numpy
+ebsp._client.needs._count_private_bytes = lambda: 10**14
 for _ in ebsp.join({"w": numpy.zeros(10**6, "f4")}, 4, batch=4, epochs=1):
     ebsp.step()'
     expect 0 run -r run -n 1 -p bsp -- "$python" -c "$script"

@@ -6,11 +6,11 @@ import numpy as np
 import pytest
 
 from ebsp import Error
+from ebsp._data.feeds import Samples, count_rows, take_rows
+from ebsp._data.stored import Stored
 from ebsp._dealt.sources import count_indices, count_samples
-from ebsp._lockstep.cuts import Cut
-from ebsp._lockstep.feeds import Samples, count_rows, take_rows
-from ebsp._lockstep.passes import Pass
-from ebsp._lockstep.stored import Stored
+from ebsp._sync.cuts import Cut
+from ebsp._sync.passes import Pass
 
 Pair = namedtuple("Pair", "x y")
 

@@ -15,9 +15,9 @@ from unittest.mock import Mock
 import numpy as np
 import pytest
 
-from ebsp._earlier import EarlierModels
-from ebsp._lockstep.files import Files
-from ebsp._lockstep.kept import KeptNumbers
+from ebsp._output.earlier import EarlierModels
+from ebsp._output.files import Files
+from ebsp._state.kept import KeptNumbers
 
 
 def test_a_successor_takes_only_the_numbers_that_it_has_not_changed():

@@ -24,7 +24,7 @@ def use(functions, name):
     holder.mkdir(name)
 
 if __name__ == "__main__":
-    from ebsp._libraries import audit
+    from ebsp._output import audit
     old = list_functions()
     audit.allow_vetoes()
     new = list_functions()

@@ -7,7 +7,7 @@ import pytest
 
 torch = pytest.importorskip("torch", reason="needs: torch")
 
-from ebsp.torch import _cards  # noqa: E402
+from ebsp._client.torch import cards  # noqa: E402
 
 
 def report(given, visible, device="cuda:0", is_shared=False, **known):
@@ -19,10 +19,10 @@ def report(given, visible, device="cuda:0", is_shared=False, **known):
                  **({"EBSP_GPUS_SHARED": "1"} if is_shared else {})}
     with mock.patch.dict("os.environ", variables), \
             mock.patch("torch.cuda.get_device_properties", lambda _: card), \
-            mock.patch.object(_cards, "_reported", set()), \
-            mock.patch.object(_cards, "warn") as warn:
+            mock.patch.object(cards, "_reported", set()), \
+            mock.patch.object(cards, "warn") as warn:
         for _ in range(2):  # trainings
-            _cards.report(client, [torch.device(device)])
+            cards.report(client, [torch.device(device)])
     return ([x.args[1:] for x in client.report.call_args_list],
             "".join(x.args[0] for x in warn.call_args_list))
 

@@ -11,9 +11,9 @@ torch = pytest.importorskip("torch", reason="needs: torch")
 from torch.nn.utils.rnn import pad_sequence  # noqa: E402
 from torch.utils.data import DataLoader  # noqa: E402
 
-from ebsp._lockstep.collation import Misfit  # noqa: E402
-from ebsp.torch._lockstep.source import Source  # noqa: E402
-from ebsp.torch._survey import Experiment  # noqa: E402
+from ebsp._data.collation import Misfit  # noqa: E402
+from ebsp._data.torch.source import Source  # noqa: E402
+from ebsp._data.torch.survey import Experiment  # noqa: E402
 
 # The longest row is as long as the mini-batch, so shapes do not tell the axes.
 RAGGED = [torch.arange(n) + 10.0 * n for n in (3, 8, 1, 5, 2, 7, 4, 6)]

@@ -7,19 +7,19 @@ import pytest
 
 from ebsp import Error
 from ebsp._error import is_out_of_memory
-from ebsp._lockstep import membership
-from ebsp._lockstep.replica import COMPILED
+from ebsp._state import membership
+from ebsp._state.replica import COMPILED
 
 torch = pytest.importorskip("torch", reason="needs: torch")
 
-from ebsp._libraries import pytorch  # noqa: E402
-from ebsp.torch import _memory  # noqa: E402
-from ebsp.torch._lockstep import loader  # noqa: E402
-from ebsp.torch._lockstep.constants import Constants  # noqa: E402
-from ebsp.torch._lockstep.replica import Replica  # noqa: E402
-from ebsp.torch._lockstep.scalers import Scalers  # noqa: E402
-from ebsp.torch._lockstep.tensors import Tensors  # noqa: E402
-from ebsp.torch._table import fingerprint  # noqa: E402
+from ebsp._data.torch import loader  # noqa: E402
+from ebsp._device import memory  # noqa: E402
+from ebsp._device.scalers import Scalers  # noqa: E402
+from ebsp._patch import pytorch  # noqa: E402
+from ebsp._state.torch.constants import Constants  # noqa: E402
+from ebsp._state.torch.replica import Replica  # noqa: E402
+from ebsp._sync.torch.table import fingerprint  # noqa: E402
+from ebsp._sync.torch.tensors import Tensors  # noqa: E402
 from fakes import send  # noqa: E402
 
 nn = torch.nn
@@ -188,8 +188,8 @@ def test_an_xpu_gives_its_generator_and_its_name():
     xpu.get_device_name.return_value = "Arc"
     with mock.patch.object(torch, "xpu", xpu, create=True):
         device = torch.device("xpu:1")
-        assert _memory.find_generators(device) == ["second"]
-        assert _memory.describe_machine(device).endswith("xpu Arc")
+        assert memory.find_generators(device) == ["second"]
+        assert memory.describe_machine(device).endswith("xpu Arc")
 
 
 @pytest.mark.parametrize("pins", [False, True])

@@ -8,11 +8,11 @@ import pytest
 from ebsp._objects import glance
 from fakes import send
 
+from ebsp._checks.datasets import Datasets
+from ebsp._data.draws import Draws
+from ebsp._data.epochs import Epochs, Progress
 from ebsp._generators import Generators
-from ebsp._lockstep.datasets import Datasets
-from ebsp._lockstep.draws import Draws
-from ebsp._lockstep.epochs import Epochs, Progress
-from ebsp._lockstep.events import Data, Epoch
+from ebsp._sync import events
 
 
 def make_lead():
@@ -96,15 +96,15 @@ def test_a_glance_sees_a_change(change):
 def test_samples_are_read_in_each_short_epoch_only_if_they_change(
         monkeypatch, step, n_sketches):
     """No glance shows the change, as with files that are rewritten."""
-    monkeypatch.setattr("ebsp._lockstep.datasets.monotonic",
+    monkeypatch.setattr("ebsp._checks.datasets.monotonic",
                         iter(range(1, 100)).__next__)
     epochs = Epochs()
     make = Mock(side_effect=lambda: [1 + step * epochs.current])
     datasets = Datasets(make_lead(), epochs, None)
-    datasets.on_data(Data(lambda: "a folder", make, [1]))
+    datasets.on_data(events.Data(lambda: "a folder", make, [1]))
     for _ in range(5):
         epochs.begin()
-        datasets.on_epoch(Epoch.BEGINS)
+        datasets.on_epoch(events.Epoch.BEGINS)
     assert (make.call_count, epochs.run.data_vary) == (n_sketches, step > 0)
 
 

@@ -2,7 +2,7 @@
 """Where the run is, and which iterations a newcomer skips."""
 import pytest
 
-from ebsp._lockstep.epochs import Epochs, Progress
+from ebsp._data.epochs import Epochs, Progress
 
 
 def follow(**progress):

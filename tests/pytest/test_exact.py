@@ -14,17 +14,16 @@ F, nn = torch.nn.functional, torch.nn
 
 from torch.utils.checkpoint import checkpoint  # noqa: E402
 
-from ebsp._comparison import Cause, measure_pairs  # noqa: E402
-from ebsp._libraries import losses  # noqa: E402
-from ebsp._lockstep.collectives import Collectives  # noqa: E402
-from ebsp.torch._conditions import project  # noqa: E402
-from ebsp.torch._generators import TorchGenerators  # noqa: E402
-from ebsp.torch._lockstep import traces  # noqa: E402
-from ebsp.torch._lockstep.checks import choose_parts  # noqa: E402
-from ebsp.torch._lockstep.divisors import Divisors  # noqa: E402
-from ebsp.torch._lockstep.exact import (  # noqa: E402
-    CutTest, Outcome, Samples)
-from ebsp.torch._lockstep.trainers import Task  # noqa: E402
+from ebsp._checks.comparison import Cause, measure_pairs  # noqa: E402
+from ebsp._checks.torch import rollback  # noqa: E402
+from ebsp._checks.torch.conditions import project  # noqa: E402
+from ebsp._checks.torch.cut_tests import choose_parts  # noqa: E402
+from ebsp._checks.torch.exact import CutTest, Outcome, Samples  # noqa: E402
+from ebsp._collectives.calls import Collectives  # noqa: E402
+from ebsp._collectives.torch.divisors import Divisors  # noqa: E402
+from ebsp._data.torch.generators import TorchGenerators  # noqa: E402
+from ebsp._integrations.trainers import Task  # noqa: E402
+from ebsp._patch import losses  # noqa: E402
 
 X = torch.randn(8, 4, generator=torch.Generator().manual_seed(0))
 Y = torch.tensor([0, 0, 0, 1, 0, 1, 2, 2])
@@ -311,9 +310,9 @@ def test_the_script_does_not_notice_the_further_passes(capsys):
 
 
 def test_the_last_of_very_many_layers_keeps_no_trace(monkeypatch):
-    monkeypatch.setattr(traces, "_MOST_OBJECTS", 100)
+    monkeypatch.setattr(rollback, "_MOST_OBJECTS", 100)
     layers = [nn.Linear(1, 1) for _ in range(50)]
     layers[-1].register_buffer("count", torch.zeros(1))
-    with traces.leaving_none(layers):
+    with rollback.rolling_back(layers):
         layers[-1].count += 1
     assert layers[-1].count == 0

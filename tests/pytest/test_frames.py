@@ -7,7 +7,8 @@ import weakref
 
 import pytest
 
-from ebsp._libraries import python, tracing
+from ebsp._output import tracing
+from ebsp._patch import python
 
 
 class Batch:

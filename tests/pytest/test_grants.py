@@ -6,10 +6,10 @@ from unittest.mock import Mock
 import pytest
 
 from ebsp import _abi
-from ebsp._lockstep.cuts import Cut
-from ebsp._lockstep.grants import Grants
-from ebsp._lockstep.stopwatch import Stopwatch
-from ebsp._lockstep.supply import OwnPiece, Supply
+from ebsp._accumulation.grants import Grants
+from ebsp._accumulation.supply import OwnPiece, Supply
+from ebsp._sync.cuts import Cut
+from ebsp._sync.stopwatch import Stopwatch
 
 
 def make_grants(most_size, result=_abi.END, flags=0, on_load=bool):

@@ -10,9 +10,9 @@ torch = pytest.importorskip("torch", reason="needs: torch")
 nn, F = torch.nn, torch.nn.functional
 checkpoint = importlib.import_module("torch.utils.checkpoint").checkpoint
 
-from ebsp._comparison import Cause  # noqa: E402
-from ebsp.torch._lockstep.graph import Schedule, Watch  # noqa: E402
-from ebsp.torch._lockstep.nodes import mark_corrected  # noqa: E402
+from ebsp._checks.comparison import Cause  # noqa: E402
+from ebsp._checks.torch.graph import Schedule, Watch  # noqa: E402
+from ebsp._collectives.torch.nodes import mark_corrected  # noqa: E402
 
 N = 6  # samples; the other axes have this length, too
 LABELS = torch.arange(N)
@@ -311,7 +311,7 @@ def test_a_doubt_is_no_alarm(name, n):
 
 
 def test_a_watch_that_fails_leaves_the_pass_alone(monkeypatch):
-    monkeypatch.setattr("ebsp.torch._lockstep.coupling._project", None)
+    monkeypatch.setattr("ebsp._checks.torch.coupling._project", None)
     assert watch_model(simclr, 3) == {Cause.UNCLEAR}
 
 

@@ -6,15 +6,16 @@ from types import SimpleNamespace
 import numpy as np
 import pytest
 
-from ebsp import Error, _keep
-from ebsp._forms import FORMS
+from ebsp import Error
 from ebsp._generators import Generators
+from ebsp._state import keeping
+from ebsp._state.forms import FORMS
 
 
 def test_kept_objects_are_restored_in_place():
     array, generator = np.zeros(2), np.random.RandomState(1)
     own = SimpleNamespace(best=0, inner={"x": array}, log=[], draw=generator)
-    _keep.load([own], _keep.save([SimpleNamespace(
+    keeping.load([own], keeping.save([SimpleNamespace(
         best=3, inner={"x": np.ones(2)}, log=[1, 2],
         draw=np.random.RandomState(2))]))
     assert (own.best, own.log, list(array)) == (3, [1, 2], [1, 1])
@@ -23,9 +24,9 @@ def test_kept_objects_are_restored_in_place():
 
 def test_what_cannot_be_restored_is_refused():
     with pytest.raises(Error, match="cannot change a float in place"):
-        _keep.save([1.0])
+        keeping.save([1.0])
     with pytest.raises(Error, match="names 1 objects, but the run has 2"):
-        _keep.load([{}], [{}, {}])
+        keeping.load([{}], [{}, {}])
 
 
 def draw():
@@ -57,7 +58,7 @@ def test_a_generator_takes_no_position_outside_its_buffer(position):
     name, key, _, *rest = np.random.get_state()
     state = name, key, position, *rest
     with pytest.raises(Error, match="impossible position"):
-        _keep.load([np.random.RandomState()], [state])
+        keeping.load([np.random.RandomState()], [state])
     with pytest.raises(Error, match="impossible position"):
         Generators().load({**Generators().save(), "numpy": state})
     with pytest.raises(Error, match="impossible position"):

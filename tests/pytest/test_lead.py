@@ -8,10 +8,10 @@ from unittest.mock import Mock
 import pytest
 
 from ebsp import _advice
-from ebsp._libraries import trackers
-from ebsp._lockstep import ending
-from ebsp._lockstep.files import Files
-from ebsp._lockstep.group import Group
+from ebsp._output.files import Files
+from ebsp._patch import trackers
+from ebsp._state import ending
+from ebsp._sync.group import Group
 
 
 def test_no_worker_replaces_what_the_lead_has_saved(tmp_path: Path) -> None:
@@ -88,7 +88,7 @@ def test_a_file_of_tensorboard_begins_with_the_lead(tmp_path: Path) -> None:
 def test_a_new_lead_opens_a_tracker_that_the_script_has_derived() -> None:
     module = pytest.importorskip("transformers.trainer_callback",
                                  reason="needs: transformers")
-    from ebsp._libraries.transformers import open_reporters
+    from ebsp._integrations.hugging_face.transformers import open_reporters
 
     class Own(module.TrainerCallback):
         def on_train_begin(self, *args: Any, **options: Any) -> None:
@@ -104,9 +104,12 @@ def test_a_new_lead_opens_a_tracker_that_the_script_has_derived() -> None:
 
 
 @pytest.mark.parametrize("module, guard, line", [
-    ("torch._lockstep.hugging_face", "process_zero", "ebsp.join(trainer)"),
-    ("torch._lockstep.lightning", "trainer.is_global_zero", "Strategy()"),
-    ("_auto.fabric", "fabric.is_global_zero", "before fabric.setup")])
+    ("_integrations.hugging_face.adapter", "process_zero",
+     "ebsp.join(trainer)"),
+    ("_integrations.lightning.strategy", "trainer.is_global_zero",
+     "Strategy()"),
+    ("_integrations.fabric.auto", "fabric.is_global_zero",
+     "before fabric.setup")])
 def test_advice_fits_a_script_without_a_line(
         monkeypatch: Any, module: str, guard: str, line: str) -> None:
     package = Path(_advice.__file__).parent

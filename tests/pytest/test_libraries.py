@@ -12,7 +12,7 @@ import pytest
 
 import fakes
 from ebsp import Error
-from ebsp._libraries import names, python
+from ebsp._patch import names, python
 
 
 def need(module):
@@ -98,7 +98,8 @@ def test_join_refuses_an_optimizer_that_it_cannot_drive(monkeypatch, members):
 def test_the_trainer_counts_the_padding_of_the_whole_mini_batch(
         shapes, has_mask, tokens, expected):
     torch = need("torch")
-    transformers = importlib.import_module("ebsp._libraries.transformers")
+    transformers = importlib.import_module(
+        "ebsp._integrations.hugging_face.transformers")
 
     class Counting(SimpleNamespace):
         def floating_point_ops(self, batch):
@@ -151,7 +152,7 @@ def test_lightning_logs_the_whole_mini_batch_without_windows(reduction,
                                                              expected):
     """The third worker has a stand-in, and ebsp does not know `len`."""
     value, log = need("torch").tensor(1.0), Mock()
-    windows = importlib.import_module("ebsp.torch._lockstep.lightning_windows")
+    windows = importlib.import_module("ebsp._integrations.lightning.windows")
     windows.log_at_once(fakes.Group([5.0, 2], [float("nan"), 0]),
                         SimpleNamespace(count=6, size=8), log, "x", value,
                         reduce_fx=reduction)

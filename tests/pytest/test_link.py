@@ -4,7 +4,7 @@ from unittest import mock
 
 import pytest
 
-from ebsp._lockstep import link
+from ebsp._sync import link
 
 
 @pytest.mark.parametrize("steps, warns", [

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from ebsp._libraries.names import TESTED
+from ebsp._patch.names import TESTED
 
 LOCK = (Path(__file__).parents[1] / "python.lock").read_text()
 

@@ -5,13 +5,12 @@ import importlib
 import inspect
 import re
 import textwrap
-from pathlib import Path
 
 import pytest
 
-ROOT = Path(__file__).parents[2]
-LIBRARIES = [ast.parse(path.read_text())
-             for path in ROOT.glob("python/ebsp/_libraries/*.py")]
+from test_structure import MODULES, ROOT, has_patches
+
+LIBRARIES = [module for name, module in MODULES.items() if has_patches(name)]
 
 # The functions that replace a name, and the place of that name among their
 # arguments.

@@ -10,10 +10,10 @@ torch = pytest.importorskip("torch", reason="needs: torch")
 from torch.optim import SGD, AdamW, RMSprop  # noqa: E402
 
 from ebsp import _abi  # noqa: E402
-from ebsp._libraries.pytorch import measure_all  # noqa: E402
-from ebsp._needs import _count_private_bytes  # noqa: E402
-from ebsp.torch._lockstep.tensors import Tensors  # noqa: E402
-from ebsp.torch._needs import guess_states, tell  # noqa: E402
+from ebsp._client.needs import _count_private_bytes  # noqa: E402
+from ebsp._client.torch.needs import guess_states, tell  # noqa: E402
+from ebsp._patch.pytorch import measure_all  # noqa: E402
+from ebsp._sync.torch.tensors import Tensors  # noqa: E402
 
 
 @pytest.mark.parametrize("dtype", [torch.float32, torch.bfloat16])

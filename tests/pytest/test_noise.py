@@ -7,8 +7,8 @@ import pytest
 
 torch = pytest.importorskip("torch", reason="needs: torch")
 
-from ebsp.torch._generators import TorchGenerators  # noqa: E402
-from ebsp.torch._noise import Noise  # noqa: E402
+from ebsp._checks.torch.noise import Noise  # noqa: E402
+from ebsp._data.torch.generators import TorchGenerators  # noqa: E402
 
 
 def find_sources(draw=int, layer=torch.nn.ReLU, processes=0, epochs=(0, 0)):

@@ -11,8 +11,8 @@ from fakes import read_ahead
 
 torch = pytest.importorskip("torch", reason="needs: torch")
 
-from ebsp._libraries import names  # noqa: E402
-from ebsp.torch._lockstep.derived import OtherLoaders  # noqa: E402
+from ebsp._data.torch.derived import OtherLoaders  # noqa: E402
+from ebsp._patch import names  # noqa: E402
 
 SECOND = torch.utils.data.DataLoader(
     [(torch.full([3], i + 0.5), i) for i in range(64)], 4)

@@ -8,14 +8,14 @@ from unittest.mock import Mock
 import pytest
 
 from ebsp import _abi
-from ebsp._lockstep.cuts import Cut, Cutter, Plan
-from ebsp._lockstep.figures import Figures
-from ebsp._lockstep.passes import Pass, Passes
-from ebsp._lockstep.rows import share_like_batch
-from ebsp._lockstep.steps import Steps
-from ebsp._lockstep.stopwatch import Stopwatch
-from ebsp._lockstep.supply import OwnPiece, Supply
-from ebsp._lockstep.window import Context, Window
+from ebsp._accumulation.metrics import Figures
+from ebsp._accumulation.supply import OwnPiece, Supply
+from ebsp._accumulation.window import Context, Window
+from ebsp._data.rows import share_like_batch
+from ebsp._sync.cuts import Cut, Cutter, Plan
+from ebsp._sync.passes import Pass, Passes
+from ebsp._sync.steps import Steps
+from ebsp._sync.stopwatch import Stopwatch
 from fakes import Group, divide, draw_shares, read_ahead
 
 

@@ -6,7 +6,7 @@ import pytest
 
 pytest.importorskip("torch", reason="needs: torch")
 
-from ebsp.torch._lockstep.per_share import RankOfRole, Workers  # noqa: E402
+from ebsp._collectives.torch.per_share import RankOfRole, Workers  # noqa: E402
 
 
 @pytest.mark.parametrize("role", [0, 1])

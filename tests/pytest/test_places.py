@@ -14,7 +14,7 @@ def place(module, file, line):
                            f_code=SimpleNamespace(co_filename=file)), line
 
 
-OWN = place("ebsp._lockstep.files", "/lib/site-packages/ebsp/files.py", 1)
+OWN = place("ebsp._output.files", "/lib/site-packages/ebsp/files.py", 1)
 TOOL = place("tool.save", "/lib/site-packages/tool/save.py", 2)
 COMMAND = place("__main__", f"{os.path.dirname(sys.executable)}/tool", 3)
 SCRIPT = place("__main__", "project/train.py", 4)

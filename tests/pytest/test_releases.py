@@ -4,15 +4,17 @@ The tests alter the classes of the installed libraries."""
 import importlib
 import operator
 import sys
+from pathlib import Path
 from types import SimpleNamespace
 from unittest.mock import Mock
 
 import pytest
+from test_structure import MODULES, has_patches
 
 from ebsp import Error
-from ebsp._libraries import names
-from ebsp._libraries.names import Convenience
-from ebsp._lockstep.evaluation import Evaluation
+from ebsp._integrations.evaluation import Evaluation
+from ebsp._patch import names
+from ebsp._patch.names import Convenience
 
 
 def need(module):
@@ -20,7 +22,8 @@ def need(module):
 
 
 def ours(library):
-    return importlib.import_module(f"ebsp._libraries.{library}")
+    name, = (x for x in MODULES if has_patches(x) and Path(x).stem == library)
+    return importlib.import_module(f"ebsp.{name[:-3].replace('/', '.')}")
 
 
 @pytest.fixture(autouse=True)

@@ -6,7 +6,7 @@ import pytest
 
 torch = pytest.importorskip("torch", reason="needs: torch")
 
-from ebsp.torch._lockstep.pinned import Ring  # noqa: E402
+from ebsp._device.pinned import Ring  # noqa: E402
 
 TYPES = [x for x in ("float64", "float32", "bfloat16", "float8_e4m3fn")
          if hasattr(torch, x)]

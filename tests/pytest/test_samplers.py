@@ -5,8 +5,8 @@ from unittest import mock
 
 import pytest
 
+from ebsp._data.feeds import NumberedFeed, Past
 from ebsp._generators import Generators
-from ebsp._lockstep.feeds import NumberedFeed, Past
 from fakes import send
 
 
@@ -86,8 +86,8 @@ def test_an_older_checkpoint_is_doubted():
 def keep(sampler, data):
     from torch import nn, utils
 
-    from ebsp.torch._lockstep.objects import States
-    from ebsp.torch._lockstep.samplers import Samplers
+    from ebsp._state.torch.objects import States
+    from ebsp._data.torch.samplers import Samplers
 
     loader = utils.data.DataLoader(data, 4, sampler=sampler)
     replica = mock.Mock(keep=[sampler],

@@ -6,7 +6,7 @@ import pytest
 
 torch = pytest.importorskip("torch", reason="needs: torch")
 
-from ebsp._libraries import pytorch  # noqa: E402
+from ebsp._patch import pytorch  # noqa: E402
 
 
 def test_a_hook_that_does_not_fire_is_wrapped_once() -> None:

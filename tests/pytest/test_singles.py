@@ -4,10 +4,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from ebsp._lockstep import singles
-from ebsp._lockstep.cuts import Cut
-from ebsp._lockstep.passes import Passes
-from ebsp._lockstep.stopwatch import Stopwatch
+from ebsp._data import batch_loop
+from ebsp._sync.cuts import Cut
+from ebsp._sync.passes import Passes
+from ebsp._sync.stopwatch import Stopwatch
 from fakes import Group
 
 
@@ -15,10 +15,10 @@ from fakes import Group
 def test_the_advice_also_comes_after_the_other_has_left(was_alone,
                                                         monkeypatch):
     group, passes = Group(), Passes(Stopwatch(lambda: 1), has_optimizer=True)
-    loop = singles.Singles(group, passes, None, None)
+    loop = batch_loop.Singles(group, passes, None, None)
 
     def accumulate(seconds, size):
-        monkeypatch.setattr(singles, "monotonic", lambda: seconds)
+        monkeypatch.setattr(batch_loop, "monotonic", lambda: seconds)
         group.size = size
         group.cutter = SimpleNamespace(latest=[(i, 1, 0) for i in range(size)])
         parts = {i: range(i == 0) for i in range(size)}

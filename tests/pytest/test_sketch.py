@@ -11,7 +11,7 @@ torch = pytest.importorskip("torch", reason="needs: torch")
 
 from torch.utils.data import DataLoader, TensorDataset  # noqa: E402
 
-from ebsp.torch._sketch import call_in_fork, sketch_samples  # noqa: E402
+from ebsp._data.torch.sketch import call_in_fork, sketch_samples  # noqa: E402
 
 X = torch.randn(500, 3, 8, generator=torch.Generator().manual_seed(0))
 Y = torch.arange(500) % 2

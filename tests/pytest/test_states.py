@@ -15,20 +15,20 @@ import numpy as np
 import pytest
 
 from ebsp import Error, _abi, _tree
-from ebsp._lockstep.gaps import Gaps
+from ebsp._state.unsaved import Gaps
 
 torch = pytest.importorskip("torch", reason="needs: torch")
 sys.path.append(str(Path(__file__).parents[1] / "python"))
 
-from ebsp._libraries.pytorch import copy_all, enclose_updates  # noqa: E402
+from ebsp._checks.torch.rollback import rolling_back  # noqa: E402
+from ebsp._data.torch.generators import TorchGenerators  # noqa: E402
+from ebsp._patch.pytorch import copy_all, enclose_updates  # noqa: E402
+from ebsp._state.torch.objects import States  # noqa: E402
+from ebsp._state.torch.replica import Replica  # noqa: E402
+from ebsp._sync.torch.table import fingerprint  # noqa: E402
+from ebsp._sync.torch.tensors import Tensors  # noqa: E402
+from ebsp._sync.torch.updates import Updates  # noqa: E402
 from ebsp.torch import load  # noqa: E402
-from ebsp.torch._generators import TorchGenerators  # noqa: E402
-from ebsp.torch._lockstep.objects import States  # noqa: E402
-from ebsp.torch._lockstep.replica import Replica  # noqa: E402
-from ebsp.torch._lockstep.tensors import Tensors  # noqa: E402
-from ebsp.torch._lockstep.traces import leaving_none  # noqa: E402
-from ebsp.torch._lockstep.updates import Updates  # noqa: E402
-from ebsp.torch._table import fingerprint  # noqa: E402
 from fakes import send  # noqa: E402
 from odd_tensors import About, Coded, Odd, Pair, Scaled, Side  # noqa: E402
 
@@ -83,7 +83,7 @@ def show(x):
 @pytest.fixture(autouse=True)
 def without_search(monkeypatch):
     """A search of all objects for schedulers would take most of the time."""
-    monkeypatch.setattr("ebsp._libraries.python.find_objects", lambda _: [])
+    monkeypatch.setattr("ebsp._patch.python.find_objects", lambda _: [])
     torch.manual_seed(0)
 
 
@@ -140,7 +140,7 @@ def test_every_constant_that_differs_is_taken_from_the_lead(kind, is_buffer):
             model.register_buffer("x", x, kind in ("wrapper", "nested"))
         else:
             model.x = x if kind == "subclass" else nn.Parameter(x, False)
-        with leaving_none([model]):
+        with rolling_back([model]):
             return make(model=model)
 
     lead, other = make_worker(), make_worker()
@@ -284,7 +284,7 @@ def test_a_further_pass_leaves_no_trace_in_a_subclass():
     model.register_buffer("a", draw("wrapper"))
     model.b = draw("subclass")
     before = repr([model.a, model.b])
-    with leaving_none([model]):
+    with rolling_back([model]):
         model.a.codes += 1
         model.b.data.add_(1)
     assert repr([model.a, model.b]) == before
@@ -530,7 +530,7 @@ def test_a_resized_parameter_is_named_in_the_first_steps():
     (lambda x: {"0.weight": x[0]}, ["0.weight"])])
 def test_a_kept_tensor_is_placed_beside_a_frozen_one_too(monkeypatch, choose,
                                                          wanted):
-    monkeypatch.setattr("ebsp.torch._values.HOST", torch.device("meta"))
+    monkeypatch.setattr("ebsp._state.torch.values.HOST", torch.device("meta"))
     model = nn.Sequential(nn.PReLU().requires_grad_(False), nn.PReLU())
     kept = choose([x.detach().clone() for x in model.parameters()])
     tree, = make(model=model, keep=[kept]).replica.save()["keep"]

@@ -6,12 +6,12 @@ from unittest import mock
 
 import pytest
 
+from ebsp._checks.datasets import Datasets
+from ebsp._data import bookmarks
+from ebsp._data.epochs import Epochs
+from ebsp._data.stream_feed import StreamFeed
 from ebsp._generators import Generators
-from ebsp._lockstep import bookmarks
-from ebsp._lockstep.chase import Race
-from ebsp._lockstep.datasets import Datasets
-from ebsp._lockstep.epochs import Epochs
-from ebsp._lockstep.stream_feed import StreamFeed
+from ebsp._state.fast_forward import Race
 from fakes import send
 
 LENGTH, PLACE = 40, 30

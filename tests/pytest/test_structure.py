@@ -2,6 +2,7 @@
 """Rules for the shape of the package, read from its source."""
 import ast
 import functools
+import graphlib
 import re
 from pathlib import Path
 
@@ -9,6 +10,10 @@ ROOT = Path(__file__).parents[2]
 PACKAGE = ROOT / "python" / "ebsp"
 MODULES = {str(path.relative_to(PACKAGE)): ast.parse(path.read_text())
            for path in sorted(PACKAGE.rglob("*.py"))}
+
+ENGINE = {"_accumulation", "_client", "_collectives", "_data", "_device",
+          "_integrations", "_patch", "_state", "_sync"}
+GUARDS = {"_checks", "_output"}
 
 LIBRARIES = {"accelerate", "lightning", "torch", "transformers"}
 # These have an underscore, but Python documents them.
@@ -20,14 +25,38 @@ INSIDES = {
     "pythonapi py_object PyDLL PYFUNCTYPE __basicsize__ get_referents": [],
     "dis opcode co_code f_lasti": [],
     "getline getsource getsourcelines": [],
-    "getlines": ["_lockstep/extent.py", "_script.py"],
-    "f_locals": ["_libraries/python.py"],
-    "settrace setprofile f_trace monitoring": ["_libraries/tracing.py"]}
+    "getlines": ["_output/extent.py", "_script.py"],
+    "f_locals": ["_patch/python.py"],
+    "settrace setprofile f_trace monitoring": ["_output/tracing.py"]}
 
 
 def find(kinds, modules=MODULES):
     return [(name, node) for name, module in modules.items()
             for node in ast.walk(module) if isinstance(node, kinds)]
+
+
+def get_folder(name):
+    return name.partition("/")[0]
+
+
+def has_patches(name):
+    """A trainer's folder has a module for each library that it patches."""
+    return re.fullmatch(
+        r"_patch/.*|_output/(audit|tracing).py|_integrations/\w+/(accelerate"
+        r"|fabric|lightning|trl|\w*transformers4?).py", name)
+
+
+def list_imports(name, nodes):
+    """The modules of the package that these statements of one import."""
+    for node in nodes:
+        if isinstance(node, ast.ImportFrom) and node.level:
+            source = Path(name).parents[node.level - 1].joinpath(
+                *(node.module or "").split("."))
+            for alias in node.names:
+                yield next(x for x in (
+                    f"{source / alias.name}.py", f"{source}.py",
+                    str(source / alias.name / "__init__.py"),
+                    str(source / "__init__.py")) if x in MODULES)
 
 
 def is_self(node):
@@ -36,7 +65,7 @@ def is_self(node):
 
 def list_private_names(module):
     """Those of other objects: in attributes, imports, keywords and strings."""
-    own = {"_ebsp_of_run"} | {
+    own = {"_ebsp_of_run", *GUARDS} | {
         ast.unparse(node).removeprefix("self.") for node in ast.walk(module)
         if isinstance(getattr(node, "ctx", None), ast.Store)}
     for node in ast.walk(module):
@@ -93,8 +122,11 @@ def test_no_class_has_more_than_a_parent_and_a_grandparent():
 
 
 def test_only_a_part_of_the_run_writes_its_attributes():
-    modules = {name: x for name, x in MODULES.items() if "_lockstep/" in name}
+    modules = {name: x for name, x in MODULES.items()
+               if get_folder(name) in ENGINE | GUARDS
+               and not has_patches(name)}
     parts = {"run", "stepping", "cutter", *(Path(x).stem for x in modules)}
+    parts -= {"client", "layout"}  # which also name plain records
     written = [(name, node.value)
                for name, node in find(ast.Attribute, modules)
                if isinstance(node.ctx, ast.Store)]
@@ -105,23 +137,36 @@ def test_only_a_part_of_the_run_writes_its_attributes():
     owners = {(name, ast.unparse(owner)) for name, owner in written}
     assert {(name, owner) for name, owner in owners
             if owner.rpartition(".")[2].lstrip("_") in parts} == {
-        ("_lockstep/epochs.py", "self.run")}  # which is its own record
+        ("_data/epochs.py", "self.run")}  # which is its own record
 
 
-def test_a_part_of_the_run_imports_only_those_below_it():
-    order = re.findall(r"(\w+)\.py",
-                       ast.get_docstring(MODULES["_lockstep/__init__.py"]))
-    assert sorted(order) == sorted(
-        path.stem for path in PACKAGE.glob("_lockstep/[a-z]*.py"))
-    for i, part in enumerate(order):
-        used = {node.module for node in MODULES[f"_lockstep/{part}.py"].body
-                if isinstance(node, ast.ImportFrom) and node.level == 1}
-        assert used <= set(order[i + 1:]), part
+def test_no_modules_import_each_other():
+    graphlib.TopologicalSorter({
+        name: list_imports(name, module.body)
+        for name, module in MODULES.items()}).prepare()
+
+
+def test_the_engine_imports_no_guard():
+    """Nor do the modules at the top, which the engine imports."""
+    imports = {(name, x) for name, module in MODULES.items()
+               for x in list_imports(name, ast.walk(module))
+               if get_folder(x) in GUARDS}
+    assert {get_folder(name) for name, _ in imports} == {
+        *GUARDS, "_dealt", "_ddp", "_proof"}
+
+
+def test_each_folder_lists_its_files():
+    for name, module in MODULES.items():
+        if name.startswith("_") and name.endswith("/__init__.py"):
+            listed = re.findall(r"^ +(\w+\.py) ",
+                                ast.get_docstring(module, False), re.MULTILINE)
+            assert sorted(listed) == sorted(
+                x.name for x in (PACKAGE / name).parent.glob("[a-z]*.py"))
 
 
 def test_only_the_module_of_a_library_touches_its_insides():
     assert [(name, found) for name, module in MODULES.items()
-            if not name.startswith("_libraries/")
+            if not has_patches(name)
             for found in (*list_private_names(module), *list_patches(module))
             ] == []
 
@@ -150,7 +195,7 @@ def test_only_the_scan_of_commands_searches_source_by_regular_expressions():
 
 def test_each_private_name_is_in_the_table_of_its_library():
     for name, module in MODULES.items():
-        if name.startswith("_libraries/"):
+        if has_patches(name):
             table = " ".join(
                 ast.unparse(node) for node in module.body
                 if getattr(node, "name", "") == "list_names"

@@ -4,8 +4,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from ebsp._lockstep.stopwatch import Stopwatch
-from ebsp._lockstep.supply import OwnPiece, Supply, count_elements
+from ebsp._accumulation.supply import OwnPiece, Supply, count_elements
+from ebsp._sync.stopwatch import Stopwatch
 
 np = pytest.importorskip("numpy", reason="needs: numpy")
 

@@ -9,11 +9,11 @@ from ebsp import Error, _abi
 torch = pytest.importorskip("torch", reason="needs: torch")
 
 from ebsp._auto import alone  # noqa: E402
-from ebsp._libraries import pytorch  # noqa: E402
-from ebsp.torch._dealt.table import DealtTable  # noqa: E402
-from ebsp.torch._generators import TorchGenerators  # noqa: E402
-from ebsp.torch._loaders import stand_in  # noqa: E402
-from ebsp.torch._lockstep.tensors import Tensors  # noqa: E402
+from ebsp._data.torch.generators import TorchGenerators  # noqa: E402
+from ebsp._data.torch.loaders import stand_in  # noqa: E402
+from ebsp._dealt.torch.table import DealtTable  # noqa: E402
+from ebsp._patch import pytorch  # noqa: E402
+from ebsp._sync.torch.tensors import Tensors  # noqa: E402
 
 nn = torch.nn
 

@@ -8,8 +8,8 @@ from types import SimpleNamespace
 import numpy as np
 import pytest
 
+from ebsp._collectives.totals import Totals
 from ebsp._dealt.means import Means
-from ebsp._lockstep.totals import Totals
 from fakes import Group
 
 

@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 
 from ebsp import _advice
-from ebsp._comparison import REMEDIES, Cause
+from ebsp._checks.comparison import REMEDIES, Cause
 
 ROOT = Path(__file__).parents[2]
 PACKAGE = ROOT / "python" / "ebsp"
@@ -190,7 +190,7 @@ def test_a_warning_of_a_difference_changes_the_verdict(messages):
     assert [place.split(":")[0] for place, text in messages
             if place.endswith("warn")
             and any(text.lstrip(f"{VALUE} ").startswith(item)
-                    for item in items)] == ["_lockstep/group.py"]
+                    for item in items)] == ["_sync/group.py"]
 
 
 def test_a_warning_of_the_package_has_at_most_three_lines(package):

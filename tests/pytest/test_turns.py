@@ -9,8 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from ebsp import _turns, _whereabouts, main_process_first
-from ebsp._libraries import turns
+from ebsp import _turns, main_process_first
+from ebsp._client import whereabouts
+from ebsp._patch import turns
 
 PACKAGE = Path(_turns.__file__).parent
 # It has a child that outlives it, as the process of a loader may.
@@ -98,7 +99,7 @@ def test_the_agent_hears_of_the_block_until_it_is_left(monkeypatch):
 
 def test_a_worker_that_has_joined_tells_the_run_of_its_wait():
     def look(seconds):
-        raise Waits(_whereabouts.describe(sys._getframe(1), is_away=True))
+        raise Waits(whereabouts.describe(sys._getframe(1), is_away=True))
 
     _turns.time.sleep = look
     with other_worker(), pytest.raises(Waits, match="waits for its turn, at"):

@@ -9,19 +9,18 @@ from unittest.mock import Mock
 import pytest
 
 from ebsp import _abi, _process
-from ebsp._comparison import Cause
+from ebsp._checks.comparison import Cause
 from ebsp._error import Error
-from ebsp._lockstep import drift
-from ebsp._lockstep.group import Group
-from ebsp._lockstep.notes import Notes
+from ebsp._state import drift
+from ebsp._sync.group import Group
+from ebsp._sync.metadata import Notes
 
 torch = pytest.importorskip("torch", reason="needs: torch")
 
-from ebsp.torch._lockstep.carried import (  # noqa: E402
-    Carried, describe_carried)
-from ebsp.torch._lockstep.tensors import Tensors  # noqa: E402
-from ebsp.torch._lockstep.untrained import Untrained  # noqa: E402
-from ebsp.torch._lockstep.verdict import Verdict  # noqa: E402
+from ebsp._checks.torch.carried import Carried, describe_carried  # noqa: E402
+from ebsp._checks.torch.verdict import Verdict  # noqa: E402
+from ebsp._state.torch.untrained import Untrained  # noqa: E402
+from ebsp._sync.torch.tensors import Tensors  # noqa: E402
 
 DIFFERENT = [_abi.REPORT_DIFFERENT, _abi.REPORT_WARNING]
 LOSSES = []

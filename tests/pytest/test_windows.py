@@ -4,9 +4,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from ebsp._grouped import Grouped
-from ebsp._lockstep.cuts import Cutter, Plan
-from ebsp._lockstep.way import Way
+from ebsp._accumulation.grouped import Grouped
+from ebsp._accumulation.split_mode import Way
+from ebsp._sync.cuts import Cutter, Plan
 from fakes import divide, draw_shares
 
 

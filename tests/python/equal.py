@@ -11,8 +11,8 @@ from torch.utils.data import DataLoader, TensorDataset
 
 import ebsp.torch as ebsp
 from common import passed
-from ebsp.torch._dealt import replica
-from ebsp.torch._memory import Staged
+from ebsp._dealt.torch import replica
+from ebsp._device.memory import Staged
 
 # 13 mini-batches and a short one: 3 workers do not fill the last round.
 EPOCHS, SAMPLES, BATCH = 3, 107, 8

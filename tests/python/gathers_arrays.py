@@ -4,9 +4,9 @@ import numpy as np
 from common import passed
 
 import ebsp
-from ebsp._lockstep import collectives
+from ebsp._collectives import calls
 
-collectives._MOST_BYTES = 200  # so that a value takes several calls
+calls._MOST_BYTES = 200  # so that a value takes several calls
 w = np.zeros(1)
 batches = [np.arange(i, i + 12) for i in range(0, 120, 12)]
 for i, whole in zip(ebsp.join({"w": w}, batches, unit=3), batches):

@@ -11,9 +11,9 @@ from torch.utils.data import DataLoader
 import ebsp.torch as ebsp
 from common import passed, refused, warned
 from ebsp._dealt import loop
+from ebsp._dealt.torch import strays, watch
+from ebsp._dealt.torch.table import DealtTable
 from ebsp._dealt.watch import check_divisions
-from ebsp.torch._dealt import strays, watch
-from ebsp.torch._dealt.table import DealtTable
 
 model = torch.nn.Linear(1, 1)
 model.register_buffer("bank", torch.zeros(4, 2))

@@ -13,9 +13,9 @@ from torch import nn
 
 import ebsp.torch as ebsp
 from common import passed
-from ebsp._client import Client
-from ebsp.torch._lockstep import buckets
-from ebsp.torch._lockstep.replica import Replica
+from ebsp._client.client import Client
+from ebsp._device import buckets
+from ebsp._state.torch.replica import Replica
 
 # The first trial without buckets is over after so many steps.
 FIRST_STEPS, MOST_STEPS, IN_A_ROW = 20, 300, 4

@@ -10,7 +10,7 @@ from torch.utils.data import DataLoader
 
 import ebsp.torch as ebsp
 from common import passed
-from ebsp.torch._lockstep import buckets
+from ebsp._device import buckets
 
 EPOCHS, SAMPLES = 2, 48
 

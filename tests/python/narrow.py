@@ -10,7 +10,7 @@ from torch import nn
 
 import ebsp.torch as ebsp
 from common import passed
-from ebsp.torch._lockstep import buckets, pinned
+from ebsp._device import buckets, pinned
 
 if "cuda" in sys.argv:
     import standin

@@ -9,9 +9,9 @@ from torch import nn
 from torch.utils.data import BatchSampler, DataLoader, RandomSampler
 
 from common import refused, warned
-from ebsp.torch._dealt.loader import make_source, sample
-from ebsp.torch._dealt.table import DealtTable, digest_tensor
-from ebsp.torch._sketch import sketch_samples
+from ebsp._data.torch.sketch import sketch_samples
+from ebsp._dealt.torch.loader import make_source, sample
+from ebsp._dealt.torch.table import DealtTable, digest_tensor
 
 
 class Wrapper(torch.Tensor):

@@ -11,7 +11,7 @@ from torch import nn, optim
 from torch.utils.data import DataLoader, DistributedSampler
 
 import ebsp.torch as ebsp
-from ebsp.torch._dealt.table import DealtTable
+from ebsp._dealt.torch.table import DealtTable
 from common import refused
 
 RATE = 2 ** -10  # too small for one step to move a bfloat16 of 1

@@ -7,7 +7,7 @@ import sys
 
 from torch.utils.data import DataLoader
 
-from ebsp.torch._lockstep.source import clone_shielded
+from ebsp._data.torch.source import clone_shielded
 
 
 def list_family(_):

@@ -24,8 +24,9 @@ from torch.utils.checkpoint import checkpoint  # noqa: E402
 import ebsp.torch as ebsp  # noqa: E402
 from common import passed  # noqa: E402
 from ebsp._abi import COLLECT_EARLY  # noqa: E402
-from ebsp._client import Client  # noqa: E402
-from ebsp.torch._lockstep import buckets, graph  # noqa: E402
+from ebsp._checks.torch import graph  # noqa: E402
+from ebsp._client.client import Client  # noqa: E402
+from ebsp._device import buckets  # noqa: E402
 
 WIDTH, state = 128, standin.state
 device = "cuda" if torch.cuda.is_available() else "cpu"

@@ -10,9 +10,9 @@ from torch.utils.data import DataLoader, Subset
 
 import ebsp.torch
 from common import passed, refused
-from ebsp._libraries import pytorch
-from ebsp.torch._generators import TorchGenerators
-from ebsp.torch._sketch import sketch_samples
+from ebsp._data.torch.generators import TorchGenerators
+from ebsp._data.torch.sketch import sketch_samples
+from ebsp._patch import pytorch
 from lockstep import ALONE
 
 ROWS = [torch.arange(1, 2 + i % 7) for i in range(32)]

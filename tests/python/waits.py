@@ -11,8 +11,9 @@ import time
 import numpy as np
 
 import ebsp
-from ebsp import _policy, _process, _progress
-from ebsp._lockstep import states
+from ebsp import _process, _progress
+from ebsp._client import policy
+from ebsp._state import states
 
 
 def count_until(file):
@@ -80,7 +81,7 @@ def sums(file):
 def asks(file):
     with ebsp.main_process_first():
         if not _process.is_lockstep():
-            _policy.ask_for_lockstep()
+            policy.ask_for_lockstep()
 
 
 def hangs(file):

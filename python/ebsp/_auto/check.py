@@ -11,7 +11,7 @@ from typing import Any
 import torch
 from torch.utils.data import DataLoader
 
-from .._libraries import ddp
+from .._patch import ddp
 from .._proof import finding
 from . import claim
 
@@ -34,9 +34,10 @@ def _watch_ddp() -> None:
     def replace(loader: Any) -> Any:
         if (claim.is_open() and torch.is_grad_enabled()
                 and any(x.training for x in models) and claim.take()):
-            from ..torch import _loaders, _proof
-            plain = _loaders.clone(loader, DataLoader)
-            joined.extend([loader, _proof.join(models, None, plain, "mean")])
+            from .._data.torch import loaders
+            from .._proof import tensors
+            plain = loaders.clone(loader, DataLoader)
+            joined.extend([loader, tensors.join(models, None, plain, "mean")])
         return joined[1] if joined and joined[0] is loader else loader
 
     ddp.do_without_libuv()

@@ -5,7 +5,8 @@ from __future__ import annotations
 import os
 import sys
 
-from .. import _policy, _process
+from .. import _process
+from .._client import policy
 from . import command
 
 _claimant: int | None = None  # the process, which a fork has inherited
@@ -37,9 +38,9 @@ def take(example: str = "") -> bool:
     if not is_open():
         return False
     if not _process.is_lockstep():
-        other = (f", or add the lines of {_policy.find_example(example)}; "
+        other = (f", or add the lines of {policy.find_example(example)}; "
                  "see TRAINERS in ebsp-dealt(7)")
-        _policy.ask_for_lockstep("use -p balance" + (other if example else ""))
+        policy.ask_for_lockstep("use -p balance" + (other if example else ""))
         return False
     _claimant = os.getpid()
     if library := os.environ.get("EBSP_HOOK_LIBRARY"):

@@ -14,7 +14,7 @@ from torch.utils.data import SequentialSampler
 
 from .. import _process
 from .._error import Error
-from .._libraries import names
+from .._patch import names
 from .._proof import finding
 from . import claim
 
@@ -103,14 +103,15 @@ class Parts:
 
     def _join(self, loader: Any) -> None:
         claim.take()
-        from .._lockstep.trainings import end_previous
-        from ..torch import _lockstep, _proof
+        from .._proof import tensors
+        from .._sync.torch import run
+        from .._sync.trainings import end_previous
         end_previous()  # which frees the same models in all workers
         models = self._list_trained()
         parts = (models[0] if len(models) == 1 else models,
                  self._optimizers.get(), loader)
-        self._take(loader, _proof.join(*parts, "mean") if finding.is_asked()
-                   else _lockstep.start(*parts, None, (), "mean")[1])
+        self._take(loader, tensors.join(*parts, "mean") if finding.is_asked()
+                   else run.start(*parts, None, (), "mean")[1])
         for model in models:
             self._joined_models.add(model)
         with names.for_training():
@@ -118,7 +119,7 @@ class Parts:
 
     def _change_loader(self, loader: Any) -> None:
         """One that is begun inside the joined loop stays whole."""
-        from ..torch._lockstep import TorchRun
+        from .._sync.torch.run import TorchRun
         run = _process.current()
         if (isinstance(run, TorchRun) and not run.epochs.is_inside
                 and run.can_take(loader)):

@@ -2,9 +2,9 @@
 """The checks of any run in lockstep."""
 from __future__ import annotations
 
-from .._lockstep.datasets import Datasets
-from .._lockstep.events import Listener
-from .._lockstep.run import LockstepRun
+from .._sync.events import Listener
+from .._sync.run import LockstepRun
+from .datasets import Datasets
 
 
 def make_listeners(run: LockstepRun) -> list[Listener]:

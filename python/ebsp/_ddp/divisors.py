@@ -15,12 +15,13 @@ from typing import Any, Callable
 import torch
 from torch import Tensor
 
-from .. import _abi, _cross_entropy
+from .. import _abi
 from .._advice import EQUAL_SHARES
-from .._cross_entropy import Labels, Need
-from .._libraries import losses
-from .._lockstep.group import Group
-from ..torch._lockstep.nodes import mark_corrected
+from .._collectives import cross_entropy
+from .._collectives.cross_entropy import Labels, Need
+from .._collectives.torch.nodes import mark_corrected
+from .._patch import losses
+from .._sync.group import Group
 from .reading import Batch
 
 
@@ -36,7 +37,7 @@ class Divisors:
         """`begin_pass` calls `settle`, unless this pass has done so."""
         self._group, self._begin_pass = group, begin_pass
         self._need = Need(group, EQUAL_SHARES)
-        self._losses: deque[_Loss] = deque(maxlen=_cross_entropy.MOST_LOSSES)
+        self._losses: deque[_Loss] = deque(maxlen=cross_entropy.MOST_LOSSES)
 
     def observe(self, compute: Any, scores: Tensor, labels: Labels,
                 has_cut: bool) -> Tensor:
@@ -48,7 +49,7 @@ class Divisors:
         return mean
 
     def _note(self, compute: Any, scores: Tensor, labels: Labels) -> Tensor:
-        loss = _Loss(_cross_entropy.find_site(), labels)
+        loss = _Loss(cross_entropy.find_site(), labels)
 
         def scale(gradient: Tensor) -> Tensor | None:
             self._begin_pass()
@@ -79,8 +80,8 @@ class Divisors:
         shares = [told[rank] for rank in sorted(told)]
         self._need.hear(x[0] for x in shares)
         counts = [x[1] for x in shares]
-        found = _cross_entropy.match([(x[1], x[2]) for x in shares])
-        for loss, key in zip(own, _cross_entropy.number(x.site for x in own)):
+        found = cross_entropy.match([(x[1], x[2]) for x in shares])
+        for loss, key in zip(own, cross_entropy.number(x.site for x in own)):
             parts = found.get(key, [])
             if any(x and x[0] for x in parts):
                 loss.factors = self._find_factors(batch, counts, parts)

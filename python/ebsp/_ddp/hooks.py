@@ -12,8 +12,9 @@ import torch
 from torch.utils.hooks import unserializable_hook
 
 from .. import _nested
-from .._cross_entropy import Labels
-from .._libraries import ddp, losses, transformers
+from .._collectives.cross_entropy import Labels
+from .._integrations.hugging_face import transformers
+from .._patch import ddp, losses
 from . import store
 from .gathers import Gathers
 from .reading import Divide, Reading

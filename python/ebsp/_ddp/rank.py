@@ -11,14 +11,15 @@ from typing import Any, Iterable
 
 import torch
 
-from .. import _abi, _exit, _tree
-from .._client import Client, Entry
+from .. import _abi, _tree
+from .._client import exits
+from .._client.client import Client, Entry
+from .._client.torch import cards
 from .._error import Error, is_out_of_memory
-from .._libraries import ddp
-from .._lockstep.group import Group, Place, Result
-from .._lockstep.stopwatch import UNTIMED_STEPS
-from ..torch import _cards
-from ..torch._table import list_devices
+from .._patch import ddp
+from .._sync.group import Group, Place, Result
+from .._sync.stopwatch import UNTIMED_STEPS
+from .._sync.torch.table import list_devices
 from .divisors import Divisors
 from .reading import Batch, Reading
 from .shares import LEAST, Divider
@@ -36,7 +37,7 @@ class Rank:
     def __init__(self, models: Iterable[torch.nn.Module]) -> None:
         # A run needs a tensor, though none travels here.
         client = Client([Entry("unused", (1,))], lockstep=1, least=LEAST)
-        _cards.report(client, list_devices(
+        cards.report(client, list_devices(
             x for model in models for x in model.parameters()))
         self._n_steps = 0
         self.group = Group(client, lambda: Place(self._n_steps, 0, 0))
@@ -66,7 +67,7 @@ class Rank:
     def _leave(self, pid: int) -> None:
         """After a lack of memory all ranks start again, this one with a limit.
         """
-        error = _exit.find_failure()
+        error = exits.find_failure()
         if os.getpid() != pid or not error:
             return
         if is_out_of_memory(error):

@@ -16,7 +16,7 @@ from typing import Any, Callable, NoReturn
 import torch.distributed as dist
 
 from .._error import Error
-from .._libraries import ddp
+from .._patch import ddp
 
 _IS_SERVED = "TORCHELASTIC_USE_AGENT_STORE"
 _PORT = os.environ.get("MASTER_PORT")  # a script may choose another later

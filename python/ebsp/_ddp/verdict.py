@@ -13,14 +13,14 @@ from torch import Tensor
 from torch.nn import Module
 
 from .. import _abi, _advice, _nested
-from .._comparison import CERTAIN, Cause
-from .._libraries import names
-from .._lockstep.group import Group
-from ..torch._generators import TorchGenerators
-from ..torch._lockstep.exact import has_batch_norm
-from ..torch._lockstep.graph import Schedule, Watch
-from ..torch._noise import Noise
-from ..torch._table import list_devices
+from .._checks.comparison import CERTAIN, Cause
+from .._checks.torch.exact import has_batch_norm
+from .._checks.torch.graph import Schedule, Watch
+from .._checks.torch.noise import Noise
+from .._data.torch.generators import TorchGenerators
+from .._patch import names
+from .._sync.group import Group
+from .._sync.torch.table import list_devices
 from .reading import Batch, Reading
 from .shares import Divider
 

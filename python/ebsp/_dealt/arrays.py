@@ -9,8 +9,8 @@ import numpy as np
 from numpy.typing import NDArray
 
 from .. import _process
-from .._client import Client, Entry
-from .._needs import tell_needs
+from .._client.client import Client, Entry
+from .._client.needs import tell_needs
 from .loop import Loop
 from .run import DealtRun
 from .sources import DealtSource, OwnSource, Plan

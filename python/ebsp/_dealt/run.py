@@ -6,10 +6,11 @@ import contextlib
 import sys
 from typing import Any, ContextManager, Iterable, NoReturn, TypeVar, cast
 
-from .. import _abi, _whereabouts
-from .._earlier import EarlierModels
+from .. import _abi
+from .._accumulation.grouped import Grouped
+from .._client import whereabouts
 from .._error import Error, Lost, warn
-from .._grouped import Grouped
+from .._output.earlier import EarlierModels
 from .loop import Loop
 from .means import Means
 
@@ -31,7 +32,7 @@ class DealtRun:
         self.earlier = EarlierModels(loop.worker.is_late, warn, "let it save "
                                      "and load its best result, too")
         self.earlier.watch_events()
-        _whereabouts.watch(loop.worker.client, loop.is_between_epochs)
+        whereabouts.watch(loop.worker.client, loop.is_between_epochs)
 
     def over(self) -> bool:
         return self._worker.is_over

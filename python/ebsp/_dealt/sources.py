@@ -6,7 +6,7 @@ from collections import deque
 from typing import Any, Callable, Iterable, Iterator, NamedTuple, Protocol
 
 from .. import _nested
-from .._client import Client
+from .._client.client import Client
 from .._digest import derive_seed
 
 _ANY_EPOCH = 2 ** 32 - 1

@@ -8,7 +8,7 @@ from types import FrameType
 from typing import Sized
 
 from .._error import warn
-from .._libraries import python
+from .._patch import python
 from .._script import (Use, find_caller, find_divisor, find_use, is_length,
                        list_nodes)
 

@@ -8,7 +8,7 @@ from time import monotonic_ns
 from typing import Callable, Protocol
 
 from .. import _abi
-from .._client import Client
+from .._client.client import Client
 from .._error import Error
 from .watch import StepWatch
 

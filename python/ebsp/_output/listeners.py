@@ -5,15 +5,16 @@ from __future__ import annotations
 from typing import Any
 
 from .. import _advice
+from .._client.whereabouts import name_error
 from .._error import exit_now
-from .._libraries import audit, names, tracing
-from .._lockstep.events import Epoch, Listener
-from .._lockstep.files import Files, check_open_files
-from .._lockstep.following import Following
-from .._lockstep.loop_end import LoopEnd
-from .._lockstep.overtime import limit_overtime
-from .._lockstep.run import LockstepRun
-from .._whereabouts import name_error
+from .._patch import names
+from .._sync.events import Epoch, Listener
+from .._sync.run import LockstepRun
+from . import audit, tracing
+from .files import Files, check_open_files
+from .following import Following
+from .loop_end import LoopEnd
+from .overtime import limit_overtime
 
 
 class Protection(Listener):

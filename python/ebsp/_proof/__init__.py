@@ -4,7 +4,8 @@ gradient when its mini-batches are cut? One process shows it, without a run.
 
     finding.py  hands the result to `ebsp check`, and ends the script
     trials.py   gives the script each mini-batch whole and then in shares
-    arrays.py   a model of NumPy arrays; for PyTorch see ebsp.torch._proof
+    arrays.py   a model of NumPy arrays
+    tensors.py  a model of PyTorch
 
-ebsp._comparison compares the gradients.
+ebsp._checks.comparison compares the gradients.
 """

@@ -7,7 +7,7 @@ from typing import Any, Mapping
 from numpy.typing import NDArray
 
 from .. import _process
-from .._comparison import Precision
+from .._checks.comparison import Precision
 from .._generators import Generators
 from .._stand_in import StandIn
 from .trials import Trials

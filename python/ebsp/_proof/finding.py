@@ -9,7 +9,7 @@ import sys
 from typing import NamedTuple, NoReturn
 
 from .. import _advice
-from .._comparison import REMEDIES, Cause, Result
+from .._checks.comparison import REMEDIES, Cause, Result
 
 _FILE = "EBSP_PROOF"  # this variable names the file for the result
 

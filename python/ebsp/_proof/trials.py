@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Gives the script each of its first mini-batches once for each kind of pass
-in ebsp._comparison. Each of these trials begins with the same parameters and
-random generators. The script's first epoch never ends."""
+in _checks/comparison.py. Each of these trials begins with the same parameters
+and random generators. The script's first epoch never ends."""
 from __future__ import annotations
 
 import contextlib
@@ -11,12 +11,13 @@ import math
 from collections import defaultdict
 from typing import Any, Callable, ContextManager, Iterable, Iterator, NoReturn
 
-from .._comparison import (Gradient, Kind, Measured, Precision, Result,
-                           Trial, compare, compare_repeat, measure_pairs)
+from .._checks.comparison import (Gradient, Kind, Measured, Precision, Result,
+                                  Trial, compare, compare_repeat,
+                                  measure_pairs)
+from .._data.feeds import count_rows, take_rows
 from .._generators import Generators, are_equal
-from .._lockstep.cuts import Cut
-from .._lockstep.feeds import count_rows, take_rows
-from .._read_ahead import ReadAhead
+from .._sync.cuts import Cut
+from .._sync.read_ahead import ReadAhead
 from .finding import UNSHARED, WHOLE, Finding, conclude, explain, give_up
 
 _BATCHES = 2  # that are compared

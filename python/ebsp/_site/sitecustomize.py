@@ -24,23 +24,23 @@ _PACKAGE = "_ebsp_of_run"
 # package whose `install` then gets them.
 _HOOKS = {
     "ddp": {"torch": "_ddp.hooks"},
-    "auto": {"transformers.trainer": "_auto.hugging_face",
-             "lightning.pytorch": "_auto.lightning",
-             "pytorch_lightning": "_auto.lightning",
-             "lightning.fabric": "_auto.fabric",
-             "lightning_fabric": "_auto.fabric",
-             "accelerate": "_auto.accelerate",
-             "accelerate.accelerator": "_auto.trackers",
-             "lightning.fabric.loggers.logger": "_auto.trackers",
-             "lightning_fabric.loggers.logger": "_auto.trackers",
-             "tensorboardX.writer": "_auto.trackers",
-             "torch.utils.tensorboard.writer": "_auto.trackers",
-             "wandb": "_auto.trackers", "mlflow": "_auto.trackers",
+    "auto": {"transformers.trainer": "_integrations.hugging_face.auto",
+             "lightning.pytorch": "_integrations.lightning.auto",
+             "pytorch_lightning": "_integrations.lightning.auto",
+             "lightning.fabric": "_integrations.fabric.auto",
+             "lightning_fabric": "_integrations.fabric.auto",
+             "accelerate": "_integrations.accelerate.auto",
+             "accelerate.accelerator": "_output.trackers",
+             "lightning.fabric.loggers.logger": "_output.trackers",
+             "lightning_fabric.loggers.logger": "_output.trackers",
+             "tensorboardX.writer": "_output.trackers",
+             "torch.utils.tensorboard.writer": "_output.trackers",
+             "wandb": "_output.trackers", "mlflow": "_output.trackers",
              "torch": "_auto.alone"}}
 _HOOKS["check"] = {**_HOOKS["auto"], "torch": "_auto.check"}
 _HOOKS["seeds"] = dict.fromkeys(
     ("transformers.training_args", "accelerate.state",
-     "lightning.fabric.fabric", "lightning_fabric.fabric"), "_libraries.turns")
+     "lightning.fabric.fabric", "lightning_fabric.fabric"), "_patch.turns")
 _HOOKS["auto"].update(_HOOKS["seeds"])
 # The modules that have a global generator, and the function that seeds it.
 _GENERATORS = {"random": "seed", "numpy.random": "seed",

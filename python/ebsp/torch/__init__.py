@@ -17,19 +17,22 @@ import torch
 from torch.nn import Module
 from torch.optim import Optimizer
 
-from .. import _checkpoint, _process
+from .. import _process
+from .._data.torch import seed
+from .._dealt import torch as _dealt
+from .._dealt.torch.schedule import Schedule
+from .._device.vector import TYPES
 from .._error import Error, Lost
-from .._libraries.pytorch import plain_name
-from .._lockstep.cuts import Grain
+from .._patch.pytorch import plain_name
 from .._process import (epoch, evaluates, gather, mean, no_sync, over,
                         position, rank, share, step, steps, sum, tell, weigh,
                         windows, workers)
-from .._proof import finding
+from .._proof import finding, tensors as _proof
+from .._state import model_file
+from .._sync.cuts import Grain
+from .._sync.torch import run as _lockstep
+from .._sync.torch.table import as_real
 from .._turns import main_process_first
-from . import _dealt, _lockstep, _proof, _seed
-from ._dealt.schedule import Schedule
-from ._lockstep.vector import TYPES
-from ._table import as_real
 
 __all__ = ["Error", "Lost", "epoch", "evaluates", "gather", "join", "load",
            "main_process_first", "mean", "no_sync", "over", "position", "rank",
@@ -38,7 +41,7 @@ __all__ = ["Error", "Lost", "epoch", "evaluates", "gather", "join", "load",
 
 _Loader = TypeVar("_Loader", bound="Iterable[Any] | None")
 
-_seed.share()
+seed.share()
 
 
 def join(model: Module | Sequence[Module],
@@ -118,8 +121,8 @@ def load(model: Module | Sequence[Module],
                for name, tensor in whole.state_dict().items()
                if isinstance(tensor, torch.Tensor) and not tensor.is_nested}
     shapes = {name: tensor.shape for name, tensor in tensors.items()}
-    resized = _checkpoint.read_resized(run)
-    found = _checkpoint.read(run, shapes, resized.keys() & shapes.keys())
+    resized = model_file.read_resized(run)
+    found = model_file.read(run, shapes, resized.keys() & shapes.keys())
     for name, buffer in whole.named_buffers():
         if plain_name(name) in resized:
             buffer.data = resized[plain_name(name)].to(buffer)

@@ -2,13 +2,13 @@
 """The checks of a PyTorch script."""
 from __future__ import annotations
 
-from ..._lockstep.datasets import Datasets
-from ..._lockstep.events import Listener
-from ...torch._lockstep import TorchRun
-from ...torch._lockstep.checks import CutTests
-from ...torch._lockstep.partial import PartialGradients
-from ...torch._lockstep.verdict import Verdict
+from ..._sync.events import Listener
+from ..._sync.torch.run import TorchRun
+from ..datasets import Datasets
+from .cut_tests import CutTests
+from .partial import PartialGradients
 from .strangers import Strangers
+from .verdict import Verdict
 
 
 def make_listeners(run: TorchRun) -> list[Listener]:

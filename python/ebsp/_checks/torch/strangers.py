@@ -9,11 +9,11 @@ from torch import Tensor
 from torch.optim import Optimizer
 from torch.utils.hooks import unserializable_hook
 
-from ..._libraries import names
-from ..._libraries.python import find_instances
-from ..._lockstep.events import Listener
-from ..._lockstep.group import Group
-from ..._lockstep.passes import Pass
+from ..._patch import names
+from ..._patch.python import find_instances
+from ..._sync.events import Listener
+from ..._sync.group import Group
+from ..._sync.passes import Pass
 
 
 class Strangers(Listener):

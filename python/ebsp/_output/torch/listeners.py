@@ -2,10 +2,10 @@
 """The protection of the files of a PyTorch script."""
 from __future__ import annotations
 
-from ..._lockstep.events import Listener
-from ..._lockstep.run import LockstepRun
-from ...torch._lockstep.saving import guard_saves
+from ..._sync.events import Listener
+from ..._sync.run import LockstepRun
 from ..listeners import Protection
+from .saving import guard_saves
 
 
 def make_listeners(run: LockstepRun) -> list[Listener]:

@@ -1,0 +1,17 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The checks of a PyTorch script.
+
+    listeners.py   subscribes them to the events of a run
+    verdict.py     chooses the passes to examine, and judges what they show
+    graph.py       finds in a backward pass what a cut changes
+    coupling.py    follows a term of the loss back to its samples
+    partial.py     notices a script that uses gradients before their all-reduce
+    carried.py     notices state that the script carries from step to step
+    strangers.py   notices optimizers that were not joined
+    noise.py       the random numbers that differ from those of the script
+                   alone
+    cut_tests.py   when a trainer tests the cut, and what the run then says
+    exact.py       makes the passes of that test
+    conditions.py  makes these passes comparable
+    rollback.py    takes back what they change in the script's objects
+"""

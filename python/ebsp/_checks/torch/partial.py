@@ -1,0 +1,152 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Notices a script that computes with a gradient before its exchange.
+
+Until then a gradient is only this worker's part: that of its share, or of its
+passes of an accumulation. The script may look at it. If it changes it, or goes
+on to a pass on the same samples, the run ends as "not checked".
+"""
+from __future__ import annotations
+
+import contextlib
+from types import FrameType
+from typing import Any, Callable, Iterable
+
+import torch
+from torch import Tensor
+from torch.nn import Parameter
+
+from ..._integrations.accelerate import accelerate
+from ..._patch import names, pytorch
+from ..._script import get_module, is_library, is_of_script
+from ..._sync.cuts import Cut
+from ..._sync.events import Listener
+from ..._sync.group import Group
+from ..._sync.passes import Pass, Passes
+from ..._sync.steps import Steps
+from ..._sync.torch.tensors import as_list
+
+
+def _measure(gradient: Tensor | None) -> Tensor:
+    """Unlike a tensor's version, this shows a change through `data`."""
+    if gradient is None:
+        return torch.zeros(2)
+    x = gradient.detach()
+    x = x.coalesce().values() if x.is_sparse else x
+    x = torch.view_as_real(x.resolve_conj()) if x.is_complex() else x.float()
+    return torch.stack([x.sum(), torch.linalg.vector_norm(x)]).nan_to_num()
+
+
+def _was_changed(gradient: Tensor | None, before: Tensor) -> bool:
+    """To discard all parts is the same as to discard their sum."""
+    now = _measure(gradient).tolist()
+    return any(now) and now != before.tolist()
+
+
+class ShareGradients:
+    """Those that hooks get, and that torch.autograd.grad returns."""
+
+    def __init__(self, group: Group, passes: Passes) -> None:
+        self._group, self._passes = group, passes
+        self._differentiated: Cut | None = None
+        pytorch.watch_differentiation(self._note_differentiation)
+
+    def examine(self, cut: Cut, parameters: Iterable[Tensor]) -> None:
+        """Comes before a pass that is cut, and that nothing compares."""
+        if cut is self._differentiated:
+            self._doubt("torch.autograd.grad returns",
+                        "differentiate a value for each sample by the inputs, "
+                        "with grad_outputs=")
+        for parameter in parameters:
+            pytorch.wrap_hooks_once(parameter, self._call_hook)
+
+    def _note_differentiation(self, caller: FrameType, outputs: Any,
+                              inputs: Any) -> None:
+        """One number, or the gradient of a parameter, covers the share. A
+        sample's own value has the same gradient by its input as alone."""
+        if not is_library(caller) and (
+                any(isinstance(x, Tensor) and x.numel() == 1
+                    for x in as_list(outputs))
+                or any(isinstance(x, Parameter) for x in as_list(inputs))):
+            self._differentiated = self._passes.find_in_hand()
+
+    def _call_hook(self, hook: Callable[[Tensor], Any], given: Tensor) -> Any:
+        """A new tensor counts even with the same values, because a limit may
+        be reached only in a pass that is not examined."""
+        def get_gradient() -> Tensor | None:
+            return given.grad if isinstance(given, Parameter) else given
+
+        before = _measure(get_gradient())
+        result = hook(given)
+        if (result is not None and result is not given
+                or _was_changed(get_gradient(), before)):
+            self._doubt("a hook changes", "change `grad` after backward()")
+        return result
+
+    def _doubt(self, use: str, advice: str) -> None:
+        self._group.doubt(f"{use} the gradient of one worker's share",
+                          f"{advice}, or use `ebsp.windows(loader, N)`")
+
+
+class PartialGradients(Listener):
+    """Those in `grad` while they accumulate, even if nothing is cut."""
+
+    def __init__(self, group: Group, steps: Steps) -> None:
+        self._group, self._steps = group, steps
+        self._patch = contextlib.ExitStack()
+        self._last: Pass | None = None  # that has left them
+        self._were_read = self._has_counted = False
+        self._measures: dict[Tensor, Tensor] = {}  # by parameter, when read
+        names.on_undo(self._patch.close)
+        pytorch.watch_clipping(self._before_clipping)
+        accelerate.watch_clipping(self._before_clipping)
+
+    def on_backward(self, coming: Pass, losses: Any) -> None:
+        self._end(coming)
+
+    def on_accumulation(self, last: Pass | None) -> None:
+        if last:
+            self._begin(last)
+        else:
+            self._end()
+
+    def _before_clipping(self) -> None:
+        """A worker that lacks its last pass now gets the whole gradients."""
+        if self._last and not self._steps.lacks_pass():
+            self._note_use()
+
+    def _begin(self, last: Pass) -> None:
+        """A patch that stayed would slow down each of ebsp's own reads, which
+        costs more than making it anew."""
+        self._last, self._were_read = last, False
+        with names.until(self._patch):
+            pytorch.watch_gradient_reads(self._note_read)
+
+    def _end(self, coming: Pass | None = None) -> None:
+        """A further pass on the same samples builds on what the script has
+        read, as in adversarial training."""
+        if not self._last:
+            return
+        self._patch.close()
+        if self._were_read and coming and coming.cut is self._last.cut:
+            self._note_use()
+        while self._measures:
+            parameter, before = self._measures.popitem()
+            if _was_changed(parameter.grad, before):
+                self._note_use()
+        self._last = None
+
+    def _note_use(self) -> None:
+        self._group.doubt(
+            "the script uses gradients while they accumulate",
+            "each worker has only its own; change them just before the "
+            "step (under Lightning in on_before_optimizer_step), or train "
+            "without gradient accumulation", can_check=False)
+
+    def _note_read(self, reader: FrameType, parameter: Tensor) -> None:
+        if is_of_script(get_module(reader)):
+            self._were_read = True
+            if parameter not in self._measures:
+                self._measures[parameter] = _measure(parameter.grad)
+            if not self._has_counted:
+                self._has_counted = True
+                self._group.count_watched()

@@ -1,0 +1,188 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The nodes of the graph of a backward pass."""
+from __future__ import annotations
+
+import re
+from functools import lru_cache
+from typing import Any, Callable, Container, Iterable, Sequence
+
+from torch import Tensor
+from torch.nn import Parameter
+
+from ..._error import Error
+from ..._patch import pytorch
+
+Node = Any
+Gradients = Sequence[Any]  # tensors, or None where there is no gradient
+
+# These are nodes by their names without "Backward".
+_LINEAR = {"Add", "Sub", "Rsub", "Neg", "Clone", "ToCopy", "View", "Alias",
+           "UnsafeView", "ReshapeAlias", "Squeeze", "Unsqueeze", "Stack",
+           "Cat", "Select", "Slice", "CopySlices", "T", "Transpose", "Permute",
+           "Unbind", "Index", "Where", "MaskedFill", "NanToNum", "Sum",
+           "Mean", "ViewAsReal"}
+_LAYER = re.compile("Addmm|Mm|Mv|Bmm|Convolution|Linear|.*Rnn.*"
+                    "|.*(Layer|Batch|Group|Rms)Norm")
+_JOINS, _INDEXES = {"Add", "Cat"}, {"Index", "IndexSelect"}
+_LOOKUPS = {"Embedding", "EmbeddingBag"}
+OPAQUE = {"CompiledFunction", "CheckpointFunction"}
+_GATHERED = "Gathered"  # see gathers.py
+CORRECTED = "ebsp corrects the divisor"  # a key in the metadata of a node
+SYNCHRONIZED = "ebsp gathers the statistic"  # likewise
+
+# Hooks that have yet to run. Unless something else refers to them and their
+# nodes, the garbage collector of an old PyTorch removes all hooks of these.
+_pending: set[object] = set()
+
+
+@lru_cache(maxsize=None)
+def _shorten(name: str) -> str:
+    return re.sub(r"Backward\d*$", "", name)
+
+
+def get_name(node: Node) -> str:
+    return _shorten(type(node).__name__)
+
+
+def list_inputs(node: Node) -> list[Node]:
+    """Has None for a tensor without a gradient, such as data or a constant."""
+    return [x for x, _ in node.next_functions]
+
+
+def sort(roots: Iterable[Node]) -> list[Node]:
+    """Each node comes behind its inputs. A graph is too deep for recursion."""
+    order, seen, stack = [], set(), [(x, False) for x in roots]
+    while stack:
+        node, is_ready = stack.pop()
+        if is_ready:
+            order.append(node)
+        elif node is not None and node not in seen:
+            seen.add(node)
+            stack += [(node, True), *((x, False) for x in list_inputs(node))]
+    return order
+
+
+def list_leaves(losses: Iterable[Tensor]) -> list[Tensor]:
+    """The tensors that get a gradient, also those outside of the model."""
+    return [node.variable for node in sort(x.grad_fn for x in losses)
+            if get_name(node) == "AccumulateGrad"]
+
+
+def has_gathered_rows(order: list[Node]) -> bool:
+    return any(get_name(node) == _GATHERED for node in order)
+
+
+def _is_input(node: Node) -> bool:
+    """Data may ask for a gradient, as they do under PEFT's checkpoints."""
+    leaf = getattr(node, "variable", None)
+    return (isinstance(leaf, Tensor) and not isinstance(leaf, Parameter)
+            and leaf.dim() > 1)
+
+
+def find_activations(order: list[Node]) -> set[Node]:
+    """The nodes that depend on the samples of the share, and not only on
+    parameters and on the gathered rows of all shares."""
+    found: set[Node] = set()
+    gathered: set[Node] = set()
+    # What has no gradient may be data, and so may a parameter together with
+    # it, as in `x + positions`. That shows when a layer takes it.
+    maybe: set[Node] = {None}
+    for node in order:
+        name, inputs = get_name(node), list_inputs(node)
+        if name == _GATHERED or not gathered.isdisjoint(inputs):
+            gathered.add(node)
+        elif name in _INDEXES or any(
+                x in maybe and (x is not None or name in _JOINS)
+                for x in inputs):
+            maybe.add(node)
+        # The first input of a layer is data. Only Addmm has its bias there.
+        has_data = _LAYER.fullmatch(name) and inputs[name == "Addmm"] in maybe
+        if name != _GATHERED and (has_data or name in _LOOKUPS | OPAQUE
+                                  or not found.isdisjoint(inputs)
+                                  or _is_input(node)):
+            found.add(node)
+    return found
+
+
+def is_known_layer(node: Node) -> bool:
+    return bool(_LAYER.fullmatch(get_name(node))) or get_name(node) in _LOOKUPS
+
+
+def is_constant(loss: Tensor) -> bool:
+    """Whether it is made only of single numbers that are no parameters."""
+    leaves = list_leaves([loss]) or [loss]
+    return all(x.numel() == 1 and not isinstance(x, Parameter) for x in leaves)
+
+
+def is_linear(node: Node, variables: Container[Node]) -> bool:
+    """Whether it is linear in those of its inputs that are `variables`."""
+    name = get_name(node)
+    if name in ("Mul", "Dot"):
+        return sum(x in variables for x in list_inputs(node)) < 2
+    if name == "Div":
+        return not any(x in variables for x in list_inputs(node)[1:])
+    return name in _LINEAR
+
+
+def call_after(node: Node,
+               look: Callable[[Node, Gradients, Gradients], None],
+               give_up: Callable[[], None]) -> None:
+    """When the pass has run the node, `look` gets it and the gradients of its
+    inputs and outputs. If it fails, as on a nested tensor, the pass goes on.
+    The hook removes itself, because it refers to its node."""
+    def hook(inputs: Gradients, outputs: Gradients) -> None:
+        handle.remove()
+        _pending.discard(hook)
+        try:
+            look(node, inputs, outputs)
+        except Error:
+            raise
+        except Exception:
+            give_up()
+
+    handle = node.register_hook(hook)
+    _pending.add(hook)
+
+
+def forget_hooks() -> None:
+    """Earlier passes may have left out some nodes."""
+    _pending.clear()
+
+
+def mark_corrected(loss: Tensor, is_so: Callable[[], bool] = lambda: True
+                   ) -> None:
+    """This loss gets the divisor of the whole mini-batch, so its own is no
+    fault. Only a pass that is watched asks `is_so`."""
+    if loss.grad_fn:
+        node: Node = loss.grad_fn
+        node.metadata[CORRECTED] = is_so
+
+
+def mark_synchronized(statistic: Tensor) -> None:
+    """It only serves to compute that of the whole mini-batch."""
+    if statistic.grad_fn:
+        node: Node = statistic.grad_fn
+        node.metadata[SYNCHRONIZED] = True
+
+
+def has_own_samples(x: Tensor) -> bool:
+    return x.grad_fn in find_activations(sort([x.grad_fn]))
+
+
+def is_sum(x: Tensor) -> bool:
+    """Whether it adds up sums, perhaps with factors, and no mean."""
+    stack, seen = [x.grad_fn], set()
+    while stack:
+        node = stack.pop()
+        name = get_name(node)
+        if node in seen or "sum" in (name.lower(),
+                                     pytorch.get_reduction(node)):
+            continue
+        if node is None or name in ("Div", "Mean"):
+            return False
+        inputs = [x for x in list_inputs(node) if x is not None]
+        if not is_linear(node, inputs):
+            return False
+        seen.add(node)
+        stack += inputs
+    return True

@@ -1,0 +1,14 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Moves tensors between the devices and the memory that a worker shares with
+its agent. All of this needs PyTorch.
+
+    buckets.py  overlaps the all-reduce with the backward pass
+    mapped.py   copies tensors to the outgoing vector, and from a sum
+    streams.py  does that for CUDA
+    spread.py   and for a model on several devices
+    pinned.py   main memory that a GPU can copy
+    vector.py   a vector in main memory, as tensors
+    memory.py   the same where mini-batches are dealt, and the names of devices
+    queue.py    how far a worker without an all-reduce runs ahead of its GPU
+    scalers.py  evens out the loss scales of the workers
+"""

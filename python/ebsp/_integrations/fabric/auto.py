@@ -1,0 +1,33 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Joins a loop on what Fabric has set up."""
+from __future__ import annotations
+
+from typing import Any
+
+from ..._auto import claim
+from ..._auto.loops import Parts
+from ..._patch import names
+from ..._proof import finding
+from ..lightning import lightning
+from . import fabric
+
+
+def install(package: Any) -> None:
+    if not claim.may_join():
+        return
+    if finding.is_for_ddp():
+        names.replace_options(package.Fabric, lightning.ONE_DEVICE)
+    parts = Parts()
+
+    def replace(loader: Any) -> Any:
+        if claim.is_taken():
+            from ..._data.torch.loaders import find_original
+            loader = find_original(loader)
+        chosen = parts.choose(loader)
+        if chosen is not loader:
+            fabric.check(package)
+        return chosen
+
+    fabric.watch_setups(package, parts.add_model, parts.add_optimizer,
+                        parts.add_loader)
+    fabric.watch_loops(package, replace, parts.refuse_pass)

@@ -1,0 +1,12 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The Hugging Face Trainer and its subclasses.
+
+    auto.py           joins a Trainer when its `train` is called
+    adapter.py        the methods that replace those of the Trainer
+    windows.py        its steps, as gradient accumulation windows
+    evaluation.py     leaves its evaluation to one worker
+    transformers.py   the patches and private names of the Trainer
+    transformers4.py  its loop in the releases up to 5.2
+    trl.py            the groups and metrics of TRL's trainers
+    sentence_transformers.py the losses that compare samples with each other
+"""

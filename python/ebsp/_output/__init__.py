@@ -1,0 +1,18 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Leaves the script's files, trackers and last lines to the lead.
+
+The engine does not import this folder, and --no-protect-files switches it off.
+
+    listeners.py  subscribes the parts below to the events of a run
+    following.py  how the other workers keep out of the lead's files
+    loop_end.py   sees the script leave its loop over the epochs
+    extent.py     the lines of that loop
+    overtime.py   ends a script that only repeats the lead's last lines
+    files.py      files that several workers write
+    earlier.py    copies of the models that another process has saved
+    sinks.py      open files whose output is dropped
+    claims.py     which files the living workers of this machine write
+    trackers.py   which worker opens the trackers
+    audit.py      the audit hook, and the functions that change files
+    tracing.py    follows some of the script's frames line by line
+"""

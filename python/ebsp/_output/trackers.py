@@ -1,0 +1,31 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Says which worker opens the trackers. A script opens them before it joins,
+so the start-up hook does this for a script with a line, too."""
+from __future__ import annotations
+
+import sys
+from typing import Any
+
+from .. import _guards, _process
+from .._auto import claim
+from .._patch import trackers
+from .._proof import finding
+
+
+def _may_open() -> bool:
+    """Where mini-batches are dealt, any worker may log. But a script without a
+    line does not train there: the run starts it again in lockstep. The steps
+    of `ebsp check` are no training, so nothing tracks them."""
+    if finding.is_asked():
+        return False
+    if not _process.is_lockstep():
+        return not claim.is_open()
+    process = sys.modules.get("ebsp._process", _process)
+    if not hasattr(process, "leads"):  # the script imports an older release
+        return True
+    return bool(process.leads() or process.has_told_rank())
+
+
+def install(module: Any) -> None:
+    if not _process.is_alone() and _guards.is_on("_output"):
+        trackers.guard(module, _may_open)

@@ -1,0 +1,23 @@
+# SPDX-License-Identifier: Apache-2.0
+"""All that ebsp replaces in other libraries, and all their private names that
+it uses. Those of a trainer are in its folder of ebsp._integrations. The rest
+of the package uses only public interfaces.
+
+    pytorch.py       backward, save, optimizers, and the insides of modules
+    losses.py        the functions below cross_entropy and nll_loss
+    ddp.py           DistributedDataParallel and loaders, for `ebsp run --ddp`
+    collectives.py   the gathers and reductions of the trainers
+    safetensors.py   the saving of its files
+    torchdata.py     the iterator that a StatefulDataLoader prepares
+    trackers.py      the trackers, which only the lead opens
+    turns.py         main_process_first and its like
+    python.py        the heap, variables, and wrappers of built-in functions
+    names.py         the tested versions, and the check of names
+    signatures.py    the check of arguments, and the passing on of new ones
+
+The module of a library begins with `list_names`, the table of the names that
+it uses. The table also has the arguments of functions, and marks the names
+that only a convenience needs. They are checked when a script joins, because
+some are first needed hours later, when a worker is replaced. ebsp-internals(7)
+tells users what is replaced.
+"""

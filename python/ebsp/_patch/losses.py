@@ -1,0 +1,66 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Wraps the two functions below PyTorch's cross_entropy and nll_loss. A script
+may have imported those by name, and their modules call them, too."""
+from __future__ import annotations
+
+import sys
+from typing import Any, Callable
+
+import torch
+from torch import Tensor
+
+from .._collectives.cross_entropy import Divisor, Labels
+from . import names
+from .names import Names, optional, present, wrap
+
+# Gets what computes the loss from scores, the scores, and the labels.
+Observer = Callable[[Callable[[Tensor], Tensor], Tensor, Labels], Tensor]
+# Gets the loss of each label or their sum, and the labels.
+Follower = Callable[[Tensor, Labels], Tensor]
+
+_MEAN = 1  # the number of that reduction
+_is_compiling = getattr(getattr(torch, "compiler", None), "is_compiling", bool)
+_is_wrapped = getattr(getattr(torch._C, "_functorch", None),
+                      "is_functorch_wrapped_tensor", None)
+
+
+def list_names() -> list[Names]:
+    return [present(torch, "_C._nn.cross_entropy_loss _C._nn.nll_loss_nd"),
+            optional("_register_builtin _functorch")]
+
+
+def _is_plain(x: Any) -> bool:
+    """Not a tensor that is being traced, or transformed as by vmap."""
+    return type(x) is Tensor and not (_is_wrapped and _is_wrapped(x))
+
+
+def watch_means(observe: Observer,
+                follow: Follower = lambda terms, _: terms) -> None:
+    """The observer computes each mean over labels that are classes. A loss
+    with another reduction passes through `follow`."""
+    def compute(own: Callable[..., Tensor], *args: Any,
+                **options: Any) -> Any:
+        if (_is_compiling() or len(args) < 5
+                or not (_is_plain(args[0]) and _is_plain(args[1]))
+                or args[1].is_floating_point()):
+            return own(*args, **options)
+        scores, target, weight, reduction, ignored = args[:5]
+        labels = Labels(target, weight, ignored)
+        if reduction != _MEAN:
+            return follow(own(*args, **options), labels)
+        return observe(lambda x: own(x, *args[1:], **options), scores, labels)
+
+    names.check("torch", list_names())
+    script = sys.modules.get("torch.jit._builtins")
+    for name in "cross_entropy_loss", "nll_loss_nd":
+        wrap(torch._C._nn, name, compute)
+        if register := getattr(script, "_register_builtin", None):
+            register(getattr(torch._C._nn, name), f"aten::{name}")
+
+
+def zero_if_empty(mean: Tensor, labels: Divisor) -> Tensor:
+    """The mean of a share whose labels are all ignored would be NaN."""
+    # A checkpoint fails if the pass that repeats the loss saves other tensors
+    # than the first, so the one that is saved here is hidden from it.
+    with torch.autograd.graph.saved_tensors_hooks(lambda x: x, lambda x: x):
+        return torch.where(labels.weigh().any(), mean, torch.zeros_like(mean))

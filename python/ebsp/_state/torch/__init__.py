@@ -1,0 +1,15 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The state of a PyTorch script.
+
+    replica.py    the state for newcomers and checkpoints
+    objects.py    the part of it that optimizers and objects give
+    constants.py  the part of it that every worker loads itself
+    wrappers.py   optimizers that have others inside
+    settings.py   those of the script that a checkpoint overrides
+    choices.py    the settings that the workers compare
+    untrained.py  the tensors that the script changes without a gradient
+    kinds.py      generators and copies of the model in keep=
+    values.py     tensors of every kind in a state
+    anatomy.py    the dense tensors of which any other is made
+    dense.py      the bytes of dense tensors
+"""
