@@ -191,7 +191,7 @@ lockstep_send(struct worker_slot *w, const struct result *r)
     w->lockstep->result_notes = notes_ref(r->notes);
     if (r->blob) {
         offer_make(w, r->blob);
-        w->lockstep->lockstep->blobs.offer.holds_result = true;
+        w->lockstep->blobs.offer.holds_result = true;
     } else if (co->lockstep->state.paused_ns && lockstep_is_member(w)) {
         w->lockstep->paused_ns = clock_now_ns();
     } else {
@@ -204,7 +204,7 @@ lockstep_send(struct worker_slot *w, const struct result *r)
 void
 lockstep_reopen_call(struct worker_slot *w)
 {
-    w->lockstep->lockstep->blobs.offer.holds_result = false;
+    w->lockstep->blobs.offer.holds_result = false;
     w->lockstep->has_called = true;
 }
 
@@ -278,6 +278,6 @@ lockstep_clear_slot(struct worker_slot *w)
                                 .held = s->held,
                                 .present = s->present,
                                 .note = arriving,
-                                .blobs = s->lockstep->blobs,
+                                .blobs = s->blobs,
                                 .rank = s->rank};
 }
