@@ -468,13 +468,13 @@ def share(rows: _T) -> _T:
 
 def no_sync() -> ContextManager[None]:
     """Returns a context in which backward passes only accumulate their
-    gradients, and do not exchange them.
+    gradients, and do not all-reduce them.
 
     The last pass before a step must be outside of it. On GPUs `windows` is
     usually faster.
 
     Caller: all workers, around the same passes.
-    Policies: balance and auto. The others exchange only in a step anyway, so
+    Policies: balance and auto. The others all-reduce only in a step anyway, so
         there it does nothing.
     Without `ebsp run`: does nothing.
 

@@ -23,17 +23,17 @@ from ebsp._state.kept import KeptNumbers
 def test_a_successor_takes_only_the_numbers_that_it_has_not_changed():
     lead = KeptNumbers([{"best": np.float32(0.5), "total": 7, "name": "a"},
                         SimpleNamespace(score=2, waited=1)])
-    figures = {"best": math.inf, "total": 3, "name": "b"}
+    metrics = {"best": math.inf, "total": 3, "name": "b"}
     stopping = SimpleNamespace(score=None, waited=0)
-    member = KeptNumbers([figures, stopping])
+    member = KeptNumbers([metrics, stopping])
     assert lead.write() is None
     lead.note_evaluation()
     member.read(lead.write())
     assert lead.write() is None
-    assert figures["best"] == math.inf
-    figures["total"] += 1
+    assert metrics["best"] == math.inf
+    metrics["total"] += 1
     member.take_over()
-    assert figures == {"best": 0.5, "total": 4, "name": "b"}
+    assert metrics == {"best": 0.5, "total": 4, "name": "b"}
     assert vars(stopping) == {"score": 2, "waited": 1}
 
 

@@ -134,14 +134,14 @@ def test_a_worker_without_a_scaler_leaves_out_the_step_with_the_others(
     pytorch.watch_steps(opt, lambda: scalers.begin_step(opt), scalers.end_step,
                         None)
 
-    def exchange():
+    def all_reduce():
         x.grad = torch.tensor([gradient])
         scalers.take_scales([None, 8])
         scalers.check_gradients()
         x.grad.clamp_(max=2)
 
     for gradient, after in (torch.inf, 1), (2.0, -2):
-        opt.step(closure=exchange if has_closure else exchange())
+        opt.step(closure=all_reduce if has_closure else all_reduce())
         assert (x, x.grad) == (after, 2)
 
 

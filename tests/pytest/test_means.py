@@ -35,7 +35,7 @@ class Worker:
         self.model[:] = view(address)
 
 
-def exchange(workers, goes_on):
+def all_reduce(workers, goes_on):
     for worker in workers:
         assert worker.mean.write_moves(goes_on) == b"\1\1"
     total = np.mean([worker.push for worker in workers], 0)
@@ -50,7 +50,7 @@ def test_the_models_become_their_mean(trials):
             for worker in workers:
                 worker.model += rng.choices(range(1, 9), k=2)
             mean = list((workers[0].model + workers[1].model) / 2)
-            exchange(workers, goes_on=False)
+            all_reduce(workers, goes_on=False)
             for worker in workers:
                 worker.mean.take()
                 assert list(worker.model) == mean
@@ -60,7 +60,7 @@ def test_a_late_mean_keeps_later_steps_and_newer_statistics():
     first, second = workers = Worker(), Worker()
     first.model += 2
     second.model += 4
-    exchange(workers, goes_on=True)
+    all_reduce(workers, goes_on=True)
     first.model += 16
     for worker in workers:
         worker.mean.take_late(b"\1\1")

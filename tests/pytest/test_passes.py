@@ -8,7 +8,7 @@ from unittest.mock import Mock
 import pytest
 
 from ebsp import _abi
-from ebsp._accumulation.metrics import Figures
+from ebsp._accumulation.metrics import Metrics
 from ebsp._accumulation.supply import OwnPiece, Supply
 from ebsp._accumulation.window import Context, Window
 from ebsp._data.rows import share_like_batch
@@ -54,7 +54,7 @@ def test_the_passes_of_a_loop_that_reads_ahead_and_accumulates(trials):
             assert passes.sum_weights() == (n, weight)
             if is_last:
                 assert passes.describe_step()["samples"] == sum(counts)
-                passes.end_exchange()
+                passes.end_all_reduce()
                 counts = []
 
 
@@ -77,7 +77,7 @@ def begin_window(rank, shares, sizes, is_whole):
                            is_coming=bool, load_own=lambda cut: cut)
     context = Context(
         SimpleNamespace(rank=rank, plans_windows=False), passes, feed,
-        SimpleNamespace(carry=bool), SimpleNamespace(count=int), Figures(None),
+        SimpleNamespace(carry=bool), SimpleNamespace(count=int), Metrics(None),
         Supply(feed, passes.stopwatch, int), None)
     window = Window(context, plan, cuts)
     window.begin(None, is_local=False)
@@ -128,8 +128,8 @@ def test_a_mini_batch_that_is_taken_over_counts_with_its_new_tokens():
         assert window.has_pass()
         window.take()
         window.reweigh(n / window.tokens[window.index])
-    told = window.write_figures()
-    assert window.read_figures(
+    told = window.write_metrics()
+    assert window.read_metrics(
         None, {0: told, 1: {**told, "computed": []}}) == (10 + 20) / (10 + 50)
 
 
@@ -195,11 +195,11 @@ def test_the_samples_of_a_lost_member_are_reported_with_their_exchange():
     assert passes.describe_step()["samples"] == 8
     passes.add_samples(3)
     passes.reopen_window(cuts)
-    passes.end_exchange()
+    passes.end_all_reduce()
     assert passes.has_unreported()
     step = passes.describe_step()
     assert (step["samples"], step["flags"]) == (3, _abi.COLLECT_UNTIMED)
-    passes.end_exchange()
+    passes.end_all_reduce()
     assert not passes.has_unreported()
 
 
@@ -219,7 +219,7 @@ def test_the_first_two_steps_of_a_size_are_not_timed():
         passes.deliver(make_cut(key, count))
         passes.guess()
         flags.append(passes.describe_step()["flags"])
-        passes.end_exchange()
+        passes.end_all_reduce()
     assert [x == _abi.COLLECT_UNTIMED for x in flags] == [1, 1, 0, 1, 0]
 
 
@@ -229,7 +229,7 @@ def test_the_first_two_stand_ins_for_whole_mini_batches_are_not_timed():
         passes.begin_window([replace(make_cut(key), count=0, is_whole=True)],
                             1)
         flags.append(passes.describe_step()["flags"])
-        passes.end_exchange()
+        passes.end_all_reduce()
     assert [bool(x & _abi.COLLECT_UNTIMED) for x in flags] == [1, 1, 0]
 
 
@@ -241,7 +241,7 @@ def test_a_step_with_other_work_is_not_timed():
             passes.stopwatch.spoil()
         passes.guess()
         flags.append(passes.describe_step()["flags"])
-        passes.end_exchange()
+        passes.end_all_reduce()
     assert [x == _abi.COLLECT_UNTIMED for x in flags] == [1, 1, 1, 0]
 
 
@@ -253,5 +253,5 @@ def test_the_time_of_an_evaluation_is_reported_once():
         passes.deliver(make_cut(key))
         passes.guess()
         times.append(passes.describe_step()["away_ns"])
-        passes.end_exchange()
+        passes.end_all_reduce()
     assert times == [30, 0]

@@ -15,7 +15,7 @@ from fakes import Group
 def test_the_advice_also_comes_after_the_other_has_left(was_alone,
                                                         monkeypatch):
     group, passes = Group(), Passes(Stopwatch(lambda: 1), has_optimizer=True)
-    loop = batch_loop.Singles(group, passes, None, None)
+    loop = batch_loop.BatchLoop(group, passes, None, None)
 
     def accumulate(seconds, size):
         monkeypatch.setattr(batch_loop, "monotonic", lambda: seconds)

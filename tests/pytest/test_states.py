@@ -15,7 +15,7 @@ import numpy as np
 import pytest
 
 from ebsp import Error, _abi, _tree
-from ebsp._state.unsaved import Gaps
+from ebsp._state.unsaved import Unsaved
 
 torch = pytest.importorskip("torch", reason="needs: torch")
 sys.path.append(str(Path(__file__).parents[1] / "python"))
@@ -350,7 +350,7 @@ def test_members_draw_the_same_in_a_step_and_their_own_elsewhere(noise,
 
 def look(worker):
     group = Mock(size=2)
-    gaps = Gaps(group, worker.replica)
+    gaps = Unsaved(group, worker.replica)
     for _ in range(3):
         step(worker)
         gaps.look_if_due()
@@ -438,8 +438,8 @@ def compare(lead, other, has_members=False):
     """What the other reports when it goes on from the lead's state."""
     group = Mock(size=2)
     hand_over(lead, other)
-    Gaps(group, other.replica).compare(send(lead.replica.save()), has_members,
-                                       False)
+    Unsaved(group, other.replica).compare(send(lead.replica.save()),
+                                          has_members, False)
     return [(name, args[0].partition(" differ in ")[2])
             for name, args, _ in group.mock_calls]
 

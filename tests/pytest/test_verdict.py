@@ -13,7 +13,7 @@ from ebsp._checks.comparison import Cause
 from ebsp._error import Error
 from ebsp._state import drift
 from ebsp._sync.group import Group
-from ebsp._sync.metadata import Notes
+from ebsp._sync.metadata import Metadata
 
 torch = pytest.importorskip("torch", reason="needs: torch")
 
@@ -51,8 +51,8 @@ def test_unequal_rates_need_an_explanation(group, own, lead, scene, reports):
     replica = Mock(get_rates=lambda: replica.rates,
                    set_rates=lambda rates: setattr(replica, "rates", rates),
                    has_stepped_plateau=lambda: "plateau" in scene)
-    notes = Notes(group, replica, None, None, lambda: scene == "newcomer",
-                  Mock())
+    notes = Metadata(group, replica, None, None, lambda: scene == "newcomer",
+                     Mock())
     if "lead's part" in scene:
         notes.expect_lead_part()
     for replica.rates, told in ([1.0], [1.0]), ([own], [lead]):

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from ebsp._accumulation.grouped import Grouped
-from ebsp._accumulation.split_mode import Way
+from ebsp._accumulation.split_mode import SplitMode
 from ebsp._sync.cuts import Cutter, Plan
 from fakes import divide, draw_shares
 
@@ -72,9 +72,10 @@ def play(size, batch, cut_time, is_exact=True, insists=False,
     cutter, now = make_cutter(((0, 1, 0), (1, 1, 0))), [0]
     group = SimpleNamespace(cutter=cutter, leads=True, size=2, client=(
         SimpleNamespace(memory=SimpleNamespace(workers=2))))
-    way = Way(group, size, lambda: now[0])
+    way = SplitMode(group, size, lambda: now[0])
     for k, is_full in enumerate(are_full):
-        cuts = cutter.cut_window(k * size, [batch] * size, Plan(size, way=way))
+        cuts = cutter.cut_window(k * size, [batch] * size,
+                                 Plan(size, mode=way))
         is_whole = cuts[0].is_whole
         way.begin_window(is_whole, batch, is_full)
         way.test(lambda: is_exact)

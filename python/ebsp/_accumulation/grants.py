@@ -29,13 +29,13 @@ class Accumulator(Protocol):
     """Has the gradients of this worker's passes."""
 
     def combine(self) -> None:
-        """Exchanges them."""
+        """All-reduces them."""
 
     def abort_pass(self, discards: bool) -> None:
-        """A pass has failed. `discards` drops all that is not exchanged."""
+        """A pass has failed. `discards` drops all that is not all-reduced."""
 
     def sends_early(self) -> bool:
-        """Whether a pass that is known to be the last hides the exchange."""
+        """Whether a pass that is known to be the last hides the all-reduce."""
 
     def is_asynchronous(self) -> bool: ...
     def wait_for_device(self) -> None: ...
@@ -53,7 +53,8 @@ class Grants:
 
     def begin(self, cuts: list[Cut], own: Iterable[OwnPiece],
               accumulator: Accumulator | None, needs_pass: bool) -> None:
-        """With `needs_pass` a worker that gets nothing computes a stand-in."""
+        """With `needs_pass` a worker that gets nothing computes a dummy batch.
+        """
         self._cuts, self._accumulator = cuts, accumulator
         self._own, self._needs_pass = list(own), needs_pass
         self._offered: dict[int, OwnPiece] = {}
@@ -89,7 +90,8 @@ class Grants:
 
     def is_last(self) -> bool:
         """Whether the backward pass that begins is this worker's last. To hide
-        the exchange behind it, the worker relies on the plan as it stands."""
+        the all-reduce behind it, the worker relies on the plan as it stands.
+        """
         if self._next or not (self._accumulator
                               and self._accumulator.sends_early()):
             return False

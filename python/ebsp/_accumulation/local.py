@@ -16,7 +16,7 @@ import time
 from .. import _abi
 from .._state.membership import Membership
 from .._state.replica import Replica
-from .._sync.all_reduce import Exchange
+from .._sync.all_reduce import AllReduce
 from .._sync.group import Group, Result
 from .._sync.passes import Passes
 from .means import Mean
@@ -31,10 +31,10 @@ class LocalSteps:
     `between_steps` and `go_live` of this class."""
 
     def __init__(self, group: Group, replica: Replica, passes: Passes,
-                 membership: Membership, exchange: Exchange,
+                 membership: Membership, all_reduce: AllReduce,
                  has_loader: bool) -> None:
         self._group, self._replica, self._passes = group, replica, passes
-        self._membership, self._exchange = membership, exchange
+        self._membership, self._all_reduce = membership, all_reduce
         self._has_loader = has_loader
         self._period = 1  # steps between two means
         self._mean = Mean(group.client, replica)
@@ -53,7 +53,7 @@ class LocalSteps:
     # ---- steps ----
 
     def keep_gradients(self) -> None:
-        """The passes end without an exchange."""
+        """The passes end without an all-reduce."""
         self._n_kept += 1
         self._has_moved = True
         self._passes.discard()
@@ -118,8 +118,8 @@ class LocalSteps:
         self._end_overlap()
         if not (self.is_on and self._has_moved):
             return
-        result = self._exchange.sum_moves(self._write_moves(goes_on=False),
-                                          self._n_kept > 0, flags)
+        result = self._all_reduce.sum_moves(self._write_moves(goes_on=False),
+                                            self._n_kept > 0, flags)
         if result.counts and any(result.present):
             self._mean.add_moves(result.sum, result.present)
             self._mean.take()
@@ -149,7 +149,7 @@ class LocalSteps:
         self._fingerprint = None
         self._keep_base()
 
-    # ---- steps during the exchange ----
+    # ---- steps during the all-reduce ----
 
     def _may_overlap(self) -> bool:
         """The only member hides its round trip in this way, too. It keeps no
@@ -161,8 +161,8 @@ class LocalSteps:
                 and not self._waits_at_each_step())
 
     def _waits_at_each_step(self) -> bool:
-        """The next call would then wait for the exchange, so a late mean would
-        cost accuracy and save no time. Only this round counts, because a
+        """The next call would then wait for the all-reduce, so a late mean
+        would cost accuracy and save no time. Only this round counts, because a
         newcomer has to come to the same answer."""
         first, last, what = self._group.streak
         steps = max(self._replica.steps)
@@ -178,7 +178,7 @@ class LocalSteps:
     def _begin_overlap(self) -> None:
         group = self._group
         in_step = math.ceil(len(self._passes.new) / self._count_steps())
-        self._exchange.sum_moves_ahead(
+        self._all_reduce.sum_moves_ahead(
             self._write_moves(goes_on=True), self._n_kept > 0,
             group.overlap * in_step, self._receive_late)
         self._begin_round()

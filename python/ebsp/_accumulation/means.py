@@ -3,7 +3,7 @@
 
 The workers push how far their models have moved since the last mean, because
 these differences bear compression, and what a codec leaves out is sent with
-the next ones. Levels travel as they are.
+the next ones. Buffers are sent by value.
 """
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """What a trainer logs about its passes, on its way to all members. It travels
-with the exchange of a window. Local steps have none, so there it waits until
+with the all-reduce of a window. Local steps have none, so there it waits until
 the trainer needs it."""
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from typing import Any, Iterable
 from .._sync.group import Group
 
 
-class Figures:
+class Metrics:
     def __init__(self, group: Group) -> None:
         self._group = group
         self._own: list[Any] = []
@@ -37,7 +37,7 @@ class Figures:
         self._received += [entry for entries in lists for entry in entries]
 
     def share(self) -> None:
-        """Makes a call for the entries that no exchange has carried."""
+        """Makes a call for the entries that no all-reduce has carried."""
         found = self._group.gather("the logged metrics",
                                    json.dumps(self.send(), default=float))
         self.receive(map(json.loads, found.values()))

@@ -38,8 +38,8 @@ def _get_scripted(way: str) -> int:
     return int(os.environ.get(f"EBSP_TEST_WINDOW_{way.upper()}", 0))
 
 
-class Way:
-    """See cuts.Chooser. The lead's wish travels with an exchange, so all
+class SplitMode:
+    """See cuts.Chooser. The lead's wish travels with an all-reduce, so all
     members change at the same window."""
 
     def __init__(self, group: Group, size: int,

@@ -23,7 +23,7 @@ _MOST_PARTS = 256  # of an object, which may refer to its whole data set
 
 @dataclass
 class OwnPiece:
-    """What one pass of this worker computes, perhaps as a stand-in."""
+    """What one pass of this worker computes, perhaps as a dummy batch."""
 
     batch: int  # counts from the start of the window
     cut: Cut

@@ -1,13 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """An accumulation window: the mini-batches between two steps of the optimizer.
 
-No backward pass in a window exchanges its gradient. One exchange follows the
-last pass, and also carries what the members have logged about their passes.
-It shows which mini-batches nobody has computed, as those of a lost worker. The
-members then compute these and exchange once more, so the model stays the same.
-The loss of a share may depend on the other shares, as by its divisor. So if
-the mini-batches were cut, the members drop their gradient and compute all
-again.
+No backward pass in a window all-reduces its gradient. One all-reduce follows
+the last pass, and also carries what the members have logged about their
+passes. It shows which mini-batches nobody has computed, as those of a lost
+worker. The members then compute these and all-reduce once more, so the model
+stays the same. The loss of a share may depend on the other shares, as by its
+divisor. So if the mini-batches were cut, the members drop their gradient and
+compute all again.
 """
 from __future__ import annotations
 
@@ -21,12 +21,12 @@ from .. import _abi
 from .._collectives.totals import Totals
 from .._data.feeds import Feed
 from .._error import is_out_of_memory
-from .._sync.all_reduce import Exchange
+from .._sync.all_reduce import AllReduce
 from .._sync.cuts import Cut, Plan
 from .._sync.group import Group, Result
 from .._sync.passes import Pass, Passes
 from .grants import Accumulator, Grants
-from .metrics import Figures
+from .metrics import Metrics
 from .supply import OwnPiece, Supply
 
 
@@ -36,9 +36,9 @@ class Context(NamedTuple):
     group: Group
     passes: Passes
     feed: Feed
-    exchange: Exchange
+    all_reduce: AllReduce
     totals: Totals
-    figures: Figures
+    metrics: Metrics
     supply: Supply
     grants: Grants
 
@@ -63,7 +63,8 @@ class Window:
         self._length = sum(cut.size > 0 for cut in cuts)
         self.largest = max(cut.n_rows for cut in cuts)
         self.ends_epoch = not context.feed.has_next()
-        # What the next exchange stands for, and the passes that it waits for.
+        # What the next all-reduce stands for, and the passes that it waits
+        # for.
         self._pieces = [piece for i, cut in enumerate(cuts)
                         for piece in _list_pieces(i, cut)]
         self._own = deque(OwnPiece(i, cut)
@@ -72,13 +73,13 @@ class Window:
         self._accumulator: Accumulator | None = None
         self._ahead: Window | None = None
         self._is_local = False
-        self.is_due = False  # the exchange
+        self.is_due = False  # the all-reduce
         self._n_taken = 0  # passes
-        self._n_vain = 0  # exchanges that had no mini-batch
-        # After a loss: the mini-batch and row of the samples that no exchange
-        # has counted.
+        self._n_vain = 0  # all-reduces that had no mini-batch
+        # After a loss: the mini-batch and row of the samples that no
+        # all-reduce has counted.
         self._uncounted: set[tuple[int, int]] | None = None
-        self._before_pass = 0, 0  # the counts of backward passes and figures
+        self._before_pass = 0, 0  # the counts of backward passes and metrics
         self.index = 0  # of the mini-batch of the pass under way
 
         self.tokens: dict[int, float] = {}  # of each mini-batch
@@ -91,15 +92,16 @@ class Window:
 
     @property
     def n_left(self) -> int:
-        """The passes that this worker is sure to make before the exchange."""
+        """The passes that this worker is sure to make before the all-reduce.
+        """
         return len(self._own)
 
     # ---- the start ----
 
     def begin(self, accumulator: Accumulator | None, is_local: bool) -> None:
-        """Without an accumulator the script exchanges the gradients, after its
-        passes. What a lost member has left then goes into later windows, as it
-        does in local steps."""
+        """Without an accumulator the script all-reduces the gradients, after
+        its passes. What a lost member has left then goes into later windows,
+        as it does in local steps."""
         self._accumulator, self._is_local = accumulator, is_local
         self.is_due = True
         self._passes.begin_window(self._cuts, len(self))
@@ -115,7 +117,8 @@ class Window:
         self._announce_weights()
 
     def _leave_to_run(self, needs_pass: bool) -> None:
-        """Lets the run plan the passes before the next exchange, if it can."""
+        """Lets the run plan the passes before the next all-reduce, if it can.
+        """
         group = self._group
         if (group.plans_windows and group.is_active and self.is_whole
                 and not (self._is_local or self._plan.needs_counts)
@@ -127,7 +130,7 @@ class Window:
             self._own.clear()
 
     def read_ahead(self, window: Window) -> None:
-        """The exchange also carries the counts of tokens of the next window.
+        """The all-reduce also carries the counts of tokens of the next window.
         """
         self._ahead = window
 
@@ -154,7 +157,7 @@ class Window:
             self._tokens_told_at = self._group.n_changes
 
     def _agree_on_tokens(self) -> None:
-        """A newcomer has not heard what the last exchange has carried."""
+        """A newcomer has not heard what the last all-reduce has carried."""
         group = self._group
         if self._is_local:
             self.tokens = {i: n / self._cuts[i].fraction
@@ -168,16 +171,16 @@ class Window:
     # ---- passes ----
 
     def __iter__(self) -> Iterator[Any]:
-        """Yields the passes that are left, and exchanges after them."""
+        """Yields the passes that are left, and all-reduces after them."""
         while self.is_due:
             while self.has_pass():
                 yield self.take()
             if self.is_due:
-                self.exchange()
+                self.all_reduce()
 
     def has_pass(self) -> bool:
-        """Whether this worker makes another one before the exchange. That may
-        take until the others have begun their last ones."""
+        """Whether this worker makes another one before the all-reduce. That
+        may take until the others have begun their last ones."""
         if self._grants and not self._own:
             if piece := self._grants.find_next():
                 self._own.append(piece)
@@ -193,7 +196,7 @@ class Window:
         own = self._own.popleft()
         self.index, self._n_taken = own.batch, self._n_taken + 1
         self._before_pass = (self._passes.n_begun,
-                             self._context.figures.n_unsent)
+                             self._context.metrics.n_unsent)
         self._state_pass(own.cut)
         self._context.totals.count(own.cut.count)
         return self._context.supply.take(own)
@@ -229,13 +232,13 @@ class Window:
 
     def _give_back(self) -> bool:
         """Half a backward pass also spoils the gradients of earlier ones."""
-        n_begun, n_figures = self._before_pass
+        n_begun, n_metrics = self._before_pass
         is_spoiled = self._passes.n_begun > n_begun
         undone = self._grants.give_back(is_spoiled) if self._grants else []
         if not (undone and self._accumulator):
             return False
         self._accumulator.abort_pass(is_spoiled)
-        self._context.figures.forget(0 if is_spoiled else n_figures)
+        self._context.metrics.forget(0 if is_spoiled else n_metrics)
         self._context.totals.count(-sum(x.cut.count for x in undone))
         self._passes.state(Pass(self._passes.current.cut))
         return True
@@ -256,7 +259,7 @@ class Window:
 
     def make_whole(self) -> tuple[Any] | None:
         """Leaves that mini-batch to one member, which gets its rows. The pass
-        of each other one goes on as a stand-in."""
+        of each other one goes on as a dummy batch."""
         cutter, (cut,) = self._group.cutter, self._cuts
         whole, = cutter.assign([cut], cutter.latest)
         taken = self._passes.current.cut or cut
@@ -270,16 +273,16 @@ class Window:
         self._announce_weights()
         return (self._context.feed.load_own(cut),) if cut.count else None
 
-    # ---- the exchange ----
+    # ---- the all-reduce ----
 
-    def exchange(self) -> None:
+    def all_reduce(self) -> None:
         """Afterwards the gradient is whole, unless passes are left again. A
-        later call exchanges what the script has computed since."""
-        exchange = self._context.exchange
+        later call all-reduces what the script has computed since."""
+        all_reduce = self._context.all_reduce
         if self._grants and not self._grants.computed:
             self._passes.count_begun()  # the loop has trained all the same
         if not self._accumulator:
-            exchange.carry(self if self._grants else None)
+            all_reduce.carry(self if self._grants else None)
             self.is_due = False
             return
         while True:
@@ -287,11 +290,11 @@ class Window:
             if self._ahead and not self._is_local:
                 self._ahead.count_own_tokens()
             if self._group.is_active:
-                exchange.carry(self)
+                all_reduce.carry(self)
                 self._accumulator.combine()
-                exchange.carry(None)
+                all_reduce.carry(None)
             else:  # the members compute and log these passes again
-                self._context.figures.forget(0)
+                self._context.metrics.forget(0)
             self.is_due = self._pieces is not pieces
             # A step is due also in a worker whose script has made no pass.
             self._passes.set_unstepped(max(self._passes.n_unstepped, 1))
@@ -300,25 +303,25 @@ class Window:
                 return
 
     def is_on_trial(self) -> bool:
-        """See exchange.Cargo."""
-        return bool(self._plan.way and self._plan.way.is_on_trial())
+        """See all_reduce.Cargo."""
+        return bool(self._plan.mode and self._plan.mode.is_on_trial())
 
-    def write_figures(self) -> Any:
-        """See exchange.Cargo."""
-        return {"logged": self._context.figures.send(),
+    def write_metrics(self) -> Any:
+        """See all_reduce.Cargo."""
+        return {"logged": self._context.metrics.send(),
                 "tokens": self._ahead.own_tokens if self._ahead else [],
-                "way": self._plan.way and self._plan.way.tell(),
+                "way": self._plan.mode and self._plan.mode.tell(),
                 "computed": self._grants and [
                     (x.batch, self._extra_tokens.get(x.batch, 0))
                     for x in self._grants.computed]}
 
-    def read_figures(self, result: Result, told: dict[int, Any]) -> float:
-        """See exchange.Cargo."""
+    def read_metrics(self, result: Result, told: dict[int, Any]) -> float:
+        """See all_reduce.Cargo."""
         if not (self.is_due and self._is_void(self._find_missing(told))):
-            self._context.figures.receive(x["logged"] for x in told.values())
-        if self._plan.way:
-            self._plan.way.hear([x["way"] for x in told.values()],
-                                result.first)
+            self._context.metrics.receive(x["logged"] for x in told.values())
+        if self._plan.mode:
+            self._plan.mode.hear([x["way"] for x in told.values()],
+                                 result.first)
         if ahead := self._ahead:
             ahead.take_tokens({rank: x["tokens"] for rank, x in told.items()})
             self._ahead = None
@@ -350,7 +353,7 @@ class Window:
 
     def _reopen(self, missing: list[_Piece], ranks: Collection[int],
                 first: int) -> float:
-        """Returns the part of the exchange that these ranks have computed.
+        """Returns the part of the all-reduce that these ranks have computed.
         Each member may spoil one plan for lack of memory. If further ones
         bring nothing, the holders compute what they have."""
         cutter = self._group.cutter

@@ -29,7 +29,7 @@ class Windows:
         self._has_lacked_passes = False  # the window that has just ended
 
     def combine_with(self, accumulator: Accumulator) -> None:
-        """ebsp can exchange the gradients itself."""
+        """ebsp can all-reduce the gradients itself."""
         self._accumulator = accumulator
 
     def blame(self, error: BaseException) -> None:
@@ -47,14 +47,14 @@ class Windows:
 
     def note_call(self) -> None:
         """The script has made a collective call in such a pass."""
-        if self._plan.way:
-            self._plan.way.insist_on_cutting()
+        if self._plan.mode:
+            self._plan.mode.insist_on_cutting()
 
     # ---- for trainers ----
 
     def iterate(self, plan: Plan, skip: int = 0) -> Iterator[Window]:
         """Begins an iteration, `skip` mini-batches after the run's place. If
-        the loop is not a trainer's, a stand-in for a window is a list."""
+        the loop is not a trainer's, a dummy batch for a window is a list."""
         self._plan = plan
         return self._loop.iterate((), self, skip)
 
@@ -100,11 +100,11 @@ class Windows:
             return None
         self.current, self._has_lacked_passes = window, False
         window.begin(self._accumulator, self._local.is_on)
-        if self._plan.way:
+        if self._plan.mode:
             if self._context.grants.holds_only_short:
-                self._plan.way.forbid_cutting()
-            self._plan.way.begin_window(window.is_whole, window.largest,
-                                        len(window) == self._plan.size)
+                self._plan.mode.forbid_cutting()
+            self._plan.mode.begin_window(window.is_whole, window.largest,
+                                         len(window) == self._plan.size)
         if window.ends_epoch:
             self._passes.ahead.exhaust()
         elif self._plan.count_tokens and (ahead := self._take_from_feed()):
@@ -129,7 +129,7 @@ class Windows:
     def _end(self) -> None:
         self.current = None
         self._passes.weigh_window(None)
-        self._context.exchange.carry(None)
+        self._context.all_reduce.carry(None)
 
     def _take_from_feed(self) -> Window | None:
         cuts = self._feed.take_window()

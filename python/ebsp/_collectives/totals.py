@@ -52,8 +52,8 @@ class Totals:
             self._since_mean = max(self._since_mean - samples, 0)
 
     def sum(self, x: Any, is_in_loop: bool) -> Any:
-        """Inside the loop, a worker that has had only stand-ins since the last
-        sum adds nothing."""
+        """Inside the loop, a worker that has had only dummy batches since the
+        last sum adds nothing."""
         self._has_summed, self._division = True, None
         adds = self._since_sum > 0 or not is_in_loop
         total = self._combine("ebsp.sum()", x, int(adds), is_mean=False)

@@ -18,7 +18,7 @@ _TINY_SHARE = 2  # samples, which take a device as long as more would
 _LONG_SECONDS = 10  # a shorter run has not lost time worth a note
 
 
-class Singles:
+class BatchLoop:
     """See loop.Reader."""
 
     def __init__(self, group: Group, passes: Passes, feed: Feed,

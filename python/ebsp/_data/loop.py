@@ -18,7 +18,7 @@ from .._state.replica import Replica
 from .._sync.events import Epoch, Listener
 from .._sync.group import Group
 from .._sync.passes import Pass, Passes
-from .batch_loop import Singles
+from .batch_loop import BatchLoop
 from .epochs import Epochs
 from .feeds import Feed
 from .rows import share_like_batch
@@ -66,8 +66,8 @@ class Loop:
         self._membership, self._local = membership, local
         self._ahead, self._stopwatch = passes.ahead, passes.stopwatch
         self._totals = totals
-        self._singles = Singles(group, passes, feed, totals)
-        self._reader: Reader = self._singles
+        self._batch_loop = BatchLoop(group, passes, feed, totals)
+        self._reader: Reader = self._batch_loop
         self._draws = membership.draws
         self._thread, self._pid = threading.get_ident(), os.getpid()
         self._turn: object = None  # the iteration that reads the feed
@@ -126,7 +126,7 @@ class Loop:
         self._ahead.skip(skip)
         self._n_earlier_passes = passes.n_begun
         self._n_taken_before, self._has_stepped_last = 1, False
-        self._reader = reader or self._singles
+        self._reader = reader or self._batch_loop
         self._totals.begin_epoch(
             is_partial=self._is_entered_late and self._membership.is_resumed)
         self._go_live()
@@ -154,7 +154,7 @@ class Loop:
         the code that follows its loop."""
         if not self._epochs.is_inside:
             return
-        # Only an exception leaves a window before its exchange.
+        # Only an exception leaves a window before its all-reduce.
         has_failed = (self._passes.is_in_window and bool(self._passes.new)
                       and not self._local.is_on)
         self._reader.close()
@@ -278,7 +278,7 @@ class Loop:
     def _lacks_room(self) -> bool:
         """Whether the members' limits add up to less than a mini-batch. A
         window makes further passes for the rest instead."""
-        if not (self._reader is self._singles and self._membership.is_live):
+        if not (self._reader is self._batch_loop and self._membership.is_live):
             return False
         limits = [most for _, _, most in self._group.cutter.latest]
         return (all(limits) and sum(limits) < self._group.client.start.batch
@@ -350,7 +350,7 @@ class Loop:
         """A trainer can begin its loop again. So a worker that is no member
         raises Left in place of waiting inside its loader; see `arrive`."""
         self.has_trainer = True
-        self._singles.expect_trainer()
+        self._batch_loop.expect_trainer()
         self._membership.expect_trainer()
 
     def arrive(self) -> bool:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Hides the exchange behind the backward pass.
+"""Hides the all-reduce behind the backward pass.
 
 Hooks put finished gradients into buckets, and a large one into several. A
 bucket leaves the device while the pass goes on, and the run adds up what all
@@ -30,7 +30,7 @@ from .._sync.torch.tensors import Tensors
 from .mapped import Mapped, Mark
 from .vector import TYPES
 
-# A bucket costs the host some 0.1 ms, so a pass and its exchange get one for
+# A bucket costs the host some 0.1 ms, so a pass and its all-reduce get one for
 # each so many seconds that they have taken lately.
 _SECONDS_EACH = 0.004
 _FIRST_FLOATS, _LEAST_FLOATS, _MOST_FLOATS = 1 << 18, 1 << 14, 1 << 22
@@ -56,8 +56,8 @@ def _can_split(tensor: Tensor) -> bool:
 
 class Buckets:
     """Each pass calls `forget_pass`, perhaps `begin_pass`, and `end_pass`. An
-    exchange calls `send` and `end` under torch.no_grad(), and sums may arrive
-    between these."""
+    all-reduce calls `send` and `end` under torch.no_grad(), and sums may
+    arrive between these."""
 
     def __init__(self, group: Group, tensors: Tensors, memory: Mapped) -> None:
         self._group, self._client, self._memory = group, group.client, memory
@@ -109,7 +109,7 @@ class Buckets:
         self._gates: deque[tuple[list[int], Mark]] = deque()
         self._free: set[int] = set()
         self._targets: Mapping[int, Tensor] = {}
-        self._is_pushed = False  # the push has these, unlike after a stand-in
+        self._is_pushed = False  # the push has these; a dummy batch has none
         self._sum = 0  # the address of the early sums; 0: there are none
         self._summed: dict[int, int] = {}  # floats that are not read yet
         self._read: dict[int, int] = {}
@@ -282,15 +282,15 @@ class Buckets:
 
     # ---- after the pass ----
 
-    def end_pass(self, exchanges_now: bool) -> None:
-        """Unless the exchange follows at once, the script goes on with its own
-        gradients. It may change them in ways that count no version."""
+    def end_pass(self, reduces_now: bool) -> None:
+        """Unless the all-reduce follows at once, the script goes on with its
+        own gradients. It may change them in ways that count no version."""
         was_on, self._is_on = self._is_on, False
-        if self.moved and not (exchanges_now and was_on
+        if self.moved and not (reduces_now and was_on
                                and self._are_unchanged()):
             self._is_stale = True
             self._bring_back()
-        if was_on and not exchanges_now and self._seen:
+        if was_on and not reduces_now and self._seen:
             self._flush()
             self._norms = self._measure()
             while self._leaving:
@@ -309,7 +309,7 @@ class Buckets:
         return self._norms is None or self._norms.equal(self._measure())
 
     def send(self, gradients: Mapping[int, Tensor],
-             levels: Mapping[int, Tensor],
+             buffers: Mapping[int, Tensor],
              targets: Mapping[int, Tensor]) -> int:
         """Completes the push, and returns flags for the call. All tensors are
         dense. `targets` includes `gradients`, and sums may go into it from now
@@ -318,7 +318,7 @@ class Buckets:
         if self._is_stale or not (self.moved or self._are_unchanged()):
             memory.finish()
             self._forget()
-            memory.write(self.push, {**self._as_real(gradients), **levels})
+            memory.write(self.push, {**self._as_real(gradients), **buffers})
             memory.finish()
             return self._flags | _abi.COLLECT_RESEND
         self._targets, self._is_pushed = targets, bool(gradients)
@@ -326,7 +326,7 @@ class Buckets:
             self._gates.append((list(self._seen), memory.mark_work()))
             gradients = {i: x for i, x in gradients.items()
                          if i not in self._seen or i in self._filling}
-        memory.write(self.push, {**self._as_real(gradients), **levels})
+        memory.write(self.push, {**self._as_real(gradients), **buffers})
         if self._leaving or self._announced:
             self._leave([])
             self._await_buckets()

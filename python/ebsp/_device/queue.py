@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Keeps a worker that exchanges nothing one pass ahead of its GPUs at most."""
+"""Keeps a worker that all-reduces nothing one pass ahead of its GPUs at most.
+"""
 from __future__ import annotations
 
 from typing import Any, Sequence

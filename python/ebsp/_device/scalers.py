@@ -57,13 +57,13 @@ class Scalers:
             if loss.requires_grad:
                 loss.register_hook(note)
 
-    # ---- an exchange ----
+    # ---- an all-reduce ----
 
     def forget_pass(self) -> None:
         self._scaler = self._scale = None
 
     def skip_pass(self) -> None:
-        """This worker has no pass in an exchange, but its scaler will divide
+        """This worker has no pass in an all-reduce, but its scaler will divide
         the sum all the same. A scaler starts with the first loss that it gets.
         """
         self._scale = None
@@ -90,7 +90,7 @@ class Scalers:
         return self.last_divisor
 
     def take_scales(self, scales: list[float | None]) -> None:
-        """Those of the members, from the result of an exchange."""
+        """Those of the members, from the result of an all-reduce."""
         self._others = scales
 
     def unscale(self, gradient: Tensor) -> None:

@@ -12,7 +12,7 @@ from typing import Any, Callable, Iterator, Sequence
 from torch.nn import Module
 
 from .. import _abi, _process
-from .._accumulation.split_mode import Way
+from .._accumulation.split_mode import SplitMode
 from .._accumulation.window import Window
 from .._client import policy
 from .._data.loop import Loop
@@ -79,10 +79,10 @@ class Planner:
 
     def __init__(self, run: TorchRun) -> None:
         self._run = run
-        self._ways: dict[int, Way] = {}  # by the size of a window
+        self._modes: dict[int, SplitMode] = {}  # by the size of a window
         self.plan = Plan(1)
         self.needs_cut = False
-        self.way: Way | None = None  # of that plan
+        self.mode: SplitMode | None = None  # of that plan
 
     def iterate(self, size: int, end: int, skip: int = 0,
                 needs_cut: bool = False,
@@ -91,10 +91,11 @@ class Planner:
         """Begins an epoch; see Plan and Windows.iterate."""
         run, option = self._run, _process.get_mini_batches()
         is_whole, self.needs_cut = begins_whole(size, needs_cut), needs_cut
-        self.way = way = (self._ways.setdefault(size, Way(run.group, size))
-                          if is_whole and option == "auto" else None)
+        self.mode = mode = (
+            self._modes.setdefault(size, SplitMode(run.group, size))
+            if is_whole and option == "auto" else None)
         self.plan = Plan(
-            size, end, is_whole, way=way, count_tokens=count_tokens,
+            size, end, is_whole, mode=mode, count_tokens=count_tokens,
             may_stop_cutting=size == 1 and not needs_cut and option != "cut")
         assert run.windowing
         return run.windowing.iterate(self.plan, skip)

@@ -27,7 +27,7 @@ _CALLS = [("accelerate", "Accelerator", "gather reduce"),
           ("lightning.pytorch", "LightningModule", "all_gather"),
           ("pytorch_lightning", "LightningModule", "all_gather"),
           ("torch.distributed", "", "all_gather all_gather_into_tensor")]
-_OWN_FIGURES = ("the script logs metrics without gathering them, so its own "
+_OWN_METRICS = ("the script logs metrics without gathering them, so its own "
                 "counts and sums, such as of tokens, cover only the lead "
                 "worker's shares; the model is not affected")
 _OWN_BATCHES = ("the script logs metrics of whole mini-batches, so its own "
@@ -83,12 +83,12 @@ def _replace_call(gathers: Gathers, owner: Any, name: str,
 
 
 def _watch_log(run: LockstepRun, kind: type, name: str) -> None:
-    """A script that has imported ebsp may use ebsp.sum for its figures."""
+    """A script that has imported ebsp may use ebsp.sum for its metrics."""
     def check(_: Any) -> None:
         if run.collectives.has_own_batch:
             run.group.warn(_OWN_BATCHES)
         elif run.collectives.spans and not run.collectives.has_served_library:
-            run.group.warn(_OWN_FIGURES)
+            run.group.warn(_OWN_METRICS)
 
     if PACKAGE != "ebsp":
         precede(kind, name, check)
@@ -215,7 +215,7 @@ def _replace_in_strategy(gathers: Gathers, kind: Any) -> None:
 
     def decide(own: _Function, strategy: Any, decision: bool,
                all: bool = True) -> bool:
-        """Lightning's own callbacks decide by figures that all workers have.
+        """Lightning's own callbacks decide by metrics that all workers have.
         """
         if _is_called_by_library():
             return decision

@@ -54,7 +54,7 @@ class Race:
         return None if (1 - _LEAST_GAIN) * own > others else (own, others)
 
 
-class Chase:
+class FastForward:
     def __init__(self, group: Group, epochs: Epochs, feed: StreamFeed) -> None:
         self._group, self._epochs, self._feed = group, epochs, feed
         self._told = -1  # the iteration of the last note

@@ -18,13 +18,13 @@ from .._sync.metadata import read_progress
 from .._sync.passes import Passes
 from .choices import Choices, compare
 from .drift import Drift
-from .fast_forward import Chase
+from .fast_forward import FastForward
 from .last_lines import LastLines
 from .replica import Replica
 from .rescue import Rescue
 from .states import (Values, give, give_rest_to_all, give_values_to_all,
                      hashing, take)
-from .unsaved import Gaps
+from .unsaved import Unsaved
 
 _MOST_ASTRAY = 3  # times that a newcomer falls out of step before it gives up
 _CONSTANTS_IN_CALL = 40_000  # each takes about 500 bytes of a note's 64 MiB
@@ -56,9 +56,9 @@ class Membership:
         self._group, self._replica, self._listeners = group, replica, listeners
         self._epochs, self._passes, self._feed = epochs, passes, feed
         self.stream = stream = feed if isinstance(feed, StreamFeed) else None
-        self._chase = stream and Chase(group, epochs, stream)
+        self._fast_forward = stream and FastForward(group, epochs, stream)
         self._drift = Drift(group, replica)
-        self._gaps = Gaps(group, replica)
+        self._unsaved = Unsaved(group, replica)
         self.draws = Draws(group, replica.generators, epochs, feed)
         self.last_lines = LastLines(group, replica, epochs, self._reload)
         self.rescue = Rescue(group, replica, epochs, passes, self.draws,
@@ -76,7 +76,7 @@ class Membership:
         return self.has_gone_live and self._group.is_active
 
     def expect_trainer(self) -> None:
-        self._gaps.expect_trainer()
+        self._unsaved.expect_trainer()
         self.last_lines.expect_trainer()
 
     def has_arrived(self) -> bool:
@@ -104,13 +104,13 @@ class Membership:
 
     def catch_up(self, flags: int = 0) -> None:
         """Enters when it can compute the members' next mini-batch at once."""
-        if self._chase:
-            self._chase.enter(self.enter, flags)
+        if self._fast_forward:
+            self._fast_forward.enter(self.enter, flags)
         else:
             self.enter(flags)
 
     def write_place(self) -> Any:
-        return self._chase and self._chase.write_place(
+        return self._fast_forward and self._fast_forward.write_place(
             self._passes.ahead.n_computed)
 
     def enter(self, flags: int = 0,
@@ -160,13 +160,13 @@ class Membership:
         state, self.state = self.state, None
         if state:
             self._passes.set_unstepped(state["unstepped"])
-            self._gaps.take(state["replica"], not self.is_resumed)
+            self._unsaved.take(state["replica"], not self.is_resumed)
         if state and self._values:
             if not self.last_lines.settle():
                 self._load(state, self._epochs.n_skipped == 0, False)
-            self._gaps.compare(state["replica"], not self.is_resumed,
-                               state["final"])
-            self._gaps.note_missed_steps()
+            self._unsaved.compare(state["replica"], not self.is_resumed,
+                                  state["final"])
+            self._unsaved.note_missed_steps()
             del state["replica"]  # others may still refer to the rest
         self._values = {}
         # A script that extends a run has drawn its data since the final state.
@@ -186,7 +186,7 @@ class Membership:
             if self.has_arrived():
                 self._replica.load(self.state["replica"], False, is_early=True)
         if self.has_arrived() and self.is_resumed:
-            self._gaps.compare(self.state["replica"], False, True)
+            self._unsaved.compare(self.state["replica"], False, True)
 
     def _loading(self) -> ContextManager[object]:
         return _progress.over_tensors(
@@ -321,7 +321,7 @@ class Membership:
     def between_steps(self, begins_iteration: bool) -> None:
         """Makes the calls that need a model which is between two steps."""
         group = self._group
-        self._gaps.look_if_due()
+        self._unsaved.look_if_due()
         # Steps of an optimizer that was not joined are not counted.
         self._drift.check_if_due(
             is_forced=begins_iteration and self._passes.n_unstepped > 0)
@@ -350,7 +350,7 @@ class Membership:
             _, state = self._read_state(result)
             with self._loading():
                 self._replica.load(state["replica"], False)
-            self._gaps.compare(state["replica"], False, False)
+            self._unsaved.compare(state["replica"], False, False)
             self.draws.take(state["generators"])
         elif has_led and not group.leads:
             self.draws.take()
@@ -399,7 +399,7 @@ class Membership:
     def _save(self) -> dict[str, Any]:
         """Without a coordinator only the state can keep the findings."""
         state = self._describe()
-        self._gaps.check(state["replica"])
+        self._unsaved.check(state["replica"])
         if self._group.is_abandoned:
             state["findings"] = self.rescue.list_findings()
         return state

@@ -105,7 +105,7 @@ class Replica(Protocol):
         """What a scaler has multiplied the last loss by, if there is one."""
 
     def take_scales(self, scales: list[float | None]) -> None:
-        """Those of all members that have taken part in an exchange."""
+        """Those of all members that have taken part in an all-reduce."""
 
     def is_evaluating(self) -> bool:
         """Whether the model has left the mode that it is trained in."""

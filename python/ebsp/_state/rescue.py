@@ -2,10 +2,10 @@
 """The state of a worker whose agent has given up the coordinator.
 
 A state belongs between two steps, but the script waits in some call. If that
-is an exchange of gradients, the step cannot be made. The model is still that
+is an all-reduce of gradients, the step cannot be made. The model is still that
 of the step before, so the state is the model and what was noted when the step
 began. From any other call the script goes on as the only member, until it
-comes to an exchange or to its next mini-batch.
+comes to an all-reduce or to its next mini-batch.
 """
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ _RESCUED = "a host has left the checkpoint"
 
 
 class _Mark(NamedTuple):
-    """What a step may change before its exchange."""
+    """What a step may change before its all-reduce."""
 
     place: dict[str, Any]  # entries of the state
     generators: States | None  # None: Draws.succeed finds them

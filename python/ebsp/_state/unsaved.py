@@ -35,7 +35,7 @@ def _name(gaps: Sequence[Gap]) -> str:
                         + ["more"] * (len(names) > _MOST_NAMED))
 
 
-class Gaps:
+class Unsaved:
     """Its methods take what Replica.save has returned."""
 
     def __init__(self, group: Group, replica: Replica) -> None:

@@ -12,29 +12,29 @@ from .._state.replica import Replica
 from .cuts import Cut
 from .group import Group, Result
 from .link import LinkWatch
-from .metadata import Notes, read_figures
+from .metadata import Metadata, read_metrics
 from .passes import Passes
 
 
 class Cargo(Protocol):
-    """Has figures of each member travel with an exchange of gradients."""
+    """Has metrics of each member travel with an all-reduce of gradients."""
 
     def is_on_trial(self) -> bool:
-        """Whether the figures belong to a trial of speeds."""
+        """Whether the metrics belong to a trial of speeds."""
 
-    def write_figures(self) -> Any: ...
+    def write_metrics(self) -> Any: ...
 
-    def read_figures(self, result: Result, told: dict[int, Any]) -> float:
+    def read_metrics(self, result: Result, told: dict[int, Any]) -> float:
         """Gets those of each rank. Returns Result.factor."""
 
 
-class Exchange:
+class AllReduce:
     def __init__(self, group: Group, replica: Replica, epochs: Epochs,
-                 passes: Passes, notes: Notes, has_loader: bool) -> None:
+                 passes: Passes, metadata: Metadata, has_loader: bool) -> None:
         self._group, self._replica = group, replica
         self._epochs, self._passes = epochs, passes
         self._has_loader = has_loader
-        self._notes = notes
+        self._metadata = metadata
         self._cargo: Cargo | None = None
         self._losses: list[float] = []
         self._link = LinkWatch(group, passes)
@@ -62,10 +62,10 @@ class Exchange:
             flags))
         if result.counts and self._cargo:
             result = result._replace(
-                factor=self._cargo.read_figures(result, read_figures(result)))
+                factor=self._cargo.read_metrics(result, read_metrics(result)))
         elif result.counts:
             self._link.check_accumulation(result)
-        passes.end_exchange()
+        passes.end_all_reduce()
         return result
 
     def sum_moves(self, present: bytes, is_new: bool, flags: int) -> Result:
@@ -82,7 +82,7 @@ class Exchange:
 
         def settle(result: Result) -> None:
             if result.counts:
-                self._notes.read_late(result, rates)
+                self._metadata.read_late(result, rates)
                 self._settle(cuts, result)
                 take(result)
 
@@ -93,7 +93,7 @@ class Exchange:
     def _collect(self, call: dict[str, Any]) -> Result:
         result = self._group.call(**call)
         if result.counts:
-            self._notes.read(result)
+            self._metadata.read(result)
             self._settle(self._passes.new, result)
             self._link.check_latency(result)
         return result
@@ -120,15 +120,15 @@ class Exchange:
                        flags: int) -> dict[str, Any]:
         """The arguments of Group.call."""
         step = self._describe_step(is_new)
-        note = self._notes.write(self._cargo.write_figures() if self._cargo
-                                 else None)
+        note = self._metadata.write(self._cargo.write_metrics() if self._cargo
+                                    else None)
         return {"kind": _abi.COLLECT_STEP if step else _abi.COLLECT_PLAIN,
                 "what": what, "present": present, "note": note,
                 "factor": factor, "weight": weight,
                 **step, "flags": step.get("flags", 0) | flags}
 
     def _describe_step(self, is_new: bool) -> dict[str, Any]:
-        """Nothing if the exchange has no new samples. `is_new` tells that
+        """Nothing if the all-reduce has no new samples. `is_new` tells that
         for a script that draws its samples without ebsp.share."""
         passes = self._passes
         if passes.has_unreported():

@@ -240,7 +240,7 @@ class ArrayRun(LockstepRun):
 
     def step(self) -> None:
         """Without `combine` the workers' movements are averaged. For plain SGD
-        that is the same. The exchange may first compare the models or hand
+        that is the same. The all-reduce may first compare the models or hand
         one to a newcomer, so the movement is taken back before it."""
         if not self._has_combined:
             if self.passes.is_in_window and self.group.size > 1:
@@ -298,10 +298,10 @@ class ArrayRun(LockstepRun):
             factor = steps.keep_gradients(made.scale)
             return [(name, _scale(x, factor) if factor else np.zeros_like(x))
                     for name, x in arrays.items()]
-        with steps.exchanging():
+        with steps.reducing():
             for name, array in arrays.items():
                 push[name][...] = array
-        result = steps.exchange(bytes(x in arrays for x in push), made.scale)
+        result = steps.all_reduce(bytes(x in arrays for x in push), made.scale)
         if not any(result.present):
             return None
         total = self._arrays.name_parts(result.sum).items()

@@ -47,7 +47,7 @@ class Chooser(Protocol):
         """Whether this member is comparing the times of the two ways."""
 
     def tell(self) -> Any:
-        """What this member says in an exchange."""
+        """What this member says in an all-reduce."""
 
     def hear(self, told: list[Any], first: int) -> None:
         """What all have said. No member has cut the mini-batch `first`."""
@@ -65,9 +65,9 @@ class Plan(NamedTuple):
 
     size: int  # of a window
     end: int = sys.maxsize  # the loop takes no more mini-batches
-    is_whole: bool = True  # until `way` decides otherwise
+    is_whole: bool = True  # until `mode` decides otherwise
     may_cut: bool = True  # if no member can hold a whole one
-    way: Chooser | None = None
+    mode: Chooser | None = None
     may_stop_cutting: bool = False  # see Cutter.stop_cutting
     needs_counts: bool = False  # the loop must know its passes in advance
     # With this, a window begins with the tokens of all its mini-batches known.
@@ -82,7 +82,7 @@ class Cut:
     shares: Shares
     size: int  # of the script's own mini-batch
     parts: dict[int, range]
-    own: range  # of this worker; a stand-in if `count` is 0
+    own: range  # of this worker; a dummy batch if `count` is 0
     count: int
     rows: list[Any] | None = None  # the numbers of the samples, if known
     adopted: list[tuple[int, Any]] = field(default_factory=list)
@@ -320,7 +320,7 @@ class Cutter:
     def cut_window(self, key: int, batches: Sequence[Sequence[Any] | int],
                    plan: Plan) -> list[Cut]:
         """As `cut`, for the mini-batches from `key` on. This worker has rows
-        in at least one of them, if only as a stand-in."""
+        in at least one of them, if only as a dummy batch."""
         shares = self._find_shares(key)
         if self._wants_whole(key, plan):
             cuts = [_leave_whole(k, shares, x)
@@ -333,7 +333,7 @@ class Cutter:
     def _wants_whole(self, key: int, plan: Plan) -> bool:
         if plan.may_stop_cutting and self._cuts_until is not None:
             return self._cuts_until <= key
-        for first, is_whole in reversed(self._ways if plan.way else ()):
+        for first, is_whole in reversed(self._ways if plan.mode else ()):
             if first <= key:
                 return is_whole
         return plan.is_whole
@@ -390,7 +390,7 @@ class Cutter:
                         rows=[row for _, row in orphans[i:i + size]])
                 for i in range(0, len(orphans), size or 1)]
 
-    # ---- after the exchange ----
+    # ---- after the all-reduce ----
 
     def settle(self, last: Cut, ranks: Collection[int], first: int) -> bool:
         """Only these ranks have contributed to the mini-batches up to `last`.

@@ -36,7 +36,8 @@ class Streak(NamedTuple):
 
 
 class Result(NamedTuple):
-    """Its memory is valid until the next call."""
+    """Its memory is valid until the next call. A note is the metadata that a
+    member has sent with its call."""
 
     flags: int
     first: int  # the first mini-batch that its shares apply to
@@ -123,8 +124,8 @@ class Group:
         self.wants_state_later = False  # at the start of an iteration
         self._was_astray = self._has_failed = False
         self._allows_handover = self._keeps_lead = self._has_saved = False
-        self.steps = 1  # between two exchanges, as the policy wants
-        self.overlap = 0  # of these, the steps during an exchange
+        self.steps = 1  # between two all-reduces, as the policy wants
+        self.overlap = 0  # of these, the steps during an all-reduce
         self.lead = -1
         self._unsaved_at = -1  # the steps; see note_unsaved
         self.size = 0

@@ -8,7 +8,7 @@ from time import monotonic_ns
 from .group import Group, Result
 from .passes import Passes
 
-_IDLE_SHARE = 0.25  # of the time, which exchanges without a step may take
+_IDLE_SHARE = 0.25  # of the time, which all-reduces without a step may take
 _LONE_SHARE = 0.1  # of the time, which the only member may wait for the run
 _LONE_CALLS = 50  # are judged together; a policy's trial has fewer
 _LINK_NS = 3e6  # a round trip within one machine is shorter
@@ -22,7 +22,8 @@ class LinkWatch:
         self._round_trips: list[int] = []  # of the only member, in ns
 
     def check_accumulation(self, result: Result) -> None:
-        """Notices exchanges that only accumulate and take much of the time."""
+        """Notices all-reduces that only accumulate and take much of the time.
+        """
         passes = self._passes
         if passes.new and passes.n_unstepped > len(passes.made):
             self._idle_transfer_ns += self._last_transfer_ns

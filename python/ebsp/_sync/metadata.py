@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """What travels with each push. The lead tells its learning rates and the
 numbers that it keeps to the members, and the progress to workers that want to
-enter. At the end of a window every member adds figures of its own, and one
+enter. At the end of a window every member adds metrics of its own, and one
 that scales its loss tells by how much."""
 from __future__ import annotations
 
@@ -28,12 +28,12 @@ def read_progress(note: memoryview) -> Progress:
 
 
 def read_place(note: bytes) -> Any:
-    """See Chase.write_place. The note of an older package has none."""
+    """See FastForward.write_place. The note of an older package has none."""
     parts = _parse(note)
     return parts[5] if len(parts) > 6 else None
 
 
-def read_figures(result: Result) -> dict[int, Any]:
+def read_metrics(result: Result) -> dict[int, Any]:
     return {rank: _parse(note)[2] for rank, note in result.notes.items()}
 
 
@@ -41,7 +41,7 @@ def _are_close(a: float | None, b: float | None) -> bool:
     return a is None or b is None or math.isclose(a, b, rel_tol=_ROUNDING)
 
 
-class Notes:
+class Metadata:
     def __init__(self, group: Group, replica: Replica, epochs: Epochs,
                  kept: KeptNumbers, is_newcomer: Callable[[], bool],
                  write_place: Callable[[], Any]) -> None:
@@ -49,22 +49,22 @@ class Notes:
         self._kept, self._is_newcomer = kept, is_newcomer
         self._write_place = write_place
         self._has_lead_part = False
-        self._rates: list[Any] = []  # after the last exchange
+        self._rates: list[Any] = []  # after the last all-reduce
 
     def expect_lead_part(self) -> None:
         """The script has a part that only the lead runs, and may set the rates
         there."""
         self._has_lead_part = True
 
-    def write(self, figures: Any) -> list[_tree.Part]:
+    def write(self, metrics: Any) -> list[_tree.Part]:
         """Any member may be the lead by the time that its note is read."""
         leads, scale = self._group.leads, self._replica.get_scale()
         digests = self._group.digests.write()
-        if not (leads or figures or scale):
+        if not (leads or metrics or scale):
             return []
         progress = self._epochs.describe(max(self._replica.steps))
         rates = self._replica.get_rates() if leads else None
-        note = [rates, progress.save(), figures, scale,
+        note = [rates, progress.save(), metrics, scale,
                 digests if leads else [],
                 self._write_place() if leads else None,
                 self._kept.write() if leads else None]
@@ -99,7 +99,7 @@ class Notes:
         self._rates = rates
 
     def _judge_rates(self, has_set_own: bool) -> None:
-        """Workers that run the same lines get other rates only from figures of
+        """Workers that run the same lines get other rates only from values of
         their own samples, and then the lead's rate is wrong, too."""
         if self._is_newcomer():
             return

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A backward pass, and the passes that the next exchange stands for.
+"""A backward pass, and the passes that the next all-reduce stands for.
 
 A window states its passes. Those of any other loop are guessed.
 """
@@ -17,8 +17,8 @@ from .stopwatch import Stopwatch
 @dataclass(frozen=True)
 class Pass:
     cut: Cut | None = None  # its samples; None before the first mini-batch
-    weight: float = 0.0  # its part of that mini-batch; 0 for a stand-in
-    is_last: bool = False  # the exchange is expected before another pass
+    weight: float = 0.0  # its part of that mini-batch; 0 for a dummy batch
+    is_last: bool = False  # the all-reduce is expected before another pass
     n_new: int = 0  # the pending mini-batches that it has used up
     is_sum: bool = False  # its loss is a sum over its own samples
 
@@ -39,7 +39,7 @@ class Passes:
         self.n_unstepped = 0  # passes since the last step
         self._largest = 1  # of all mini-batches
 
-        # These describe the time since the last exchange.
+        # These describe the time since the last all-reduce.
         self.made: list[Pass] = []
         self.new: list[Cut] = []  # the mini-batches that were computed
         self._n_further_samples = 0  # that lost members had left
@@ -114,12 +114,12 @@ class Passes:
         self._granted, self._n_further_samples = sizes, 0
 
     def reopen_window(self, cuts: list[Cut]) -> None:
-        """Another exchange follows, for what lost members have left of these
+        """Another all-reduce follows, for what lost members have left of these
         mini-batches. It reports its samples itself, because a checkpoint or
         the end of the run may come before the next window."""
         self._reopened = cuts
 
-    # ---- passes, exchanges and steps ----
+    # ---- passes, all-reduces and steps ----
 
     def count_begun(self) -> None:
         self.n_begun += 1
@@ -130,7 +130,7 @@ class Passes:
         self.n_unstepped += 1
 
     def discard(self) -> None:
-        """No further exchange will stand for the passes so far."""
+        """No further all-reduce will stand for the passes so far."""
         self.made.clear()
 
     def set_unstepped(self, n: int) -> None:
@@ -146,7 +146,7 @@ class Passes:
         counts = [cut.count for cut in self.new if cut.count or not is_whole]
         if self._granted is not None:
             counts, self._granted = self._granted, None
-        # A worker without a whole mini-batch warms up on its stand-in.
+        # A worker without a whole mini-batch warms up on its dummy batch.
         sizes = counts or [len(cut.own) for cut in self.new if cut.own]
         n_further, self._n_further_samples = self._n_further_samples, 0
         if n_further or not self.new:
@@ -158,8 +158,8 @@ class Passes:
                 | (_abi.COLLECT_WHOLE if is_whole else 0)}
 
     def sum_weights(self, *coming: Pass) -> tuple[float, float]:
-        """The mini-batches that an exchange stands for, and this worker's part
-        of them, if these passes still come before it."""
+        """The mini-batches that an all-reduce stands for, and this worker's
+        part of them, if these passes still come before it."""
         if self._window:
             return self._window
         weight = 0.0
@@ -173,6 +173,6 @@ class Passes:
             self.stopwatch.reset()
         self.new.clear()
 
-    def end_exchange(self) -> None:
+    def end_all_reduce(self) -> None:
         self.end_step()
         self.discard()

@@ -10,7 +10,7 @@ from .. import _abi, _process
 from .._accumulation.grants import Grants
 from .._accumulation.grouped import Grouped
 from .._accumulation.local import LocalSteps
-from .._accumulation.metrics import Figures
+from .._accumulation.metrics import Metrics
 from .._accumulation.supply import Supply
 from .._accumulation.window import Context
 from .._accumulation.windows import Windows
@@ -30,10 +30,10 @@ from .._state.ending import Ending
 from .._state.kept import KeptNumbers
 from .._state.membership import Membership
 from .._state.replica import Replica
-from .all_reduce import Exchange
+from .all_reduce import AllReduce
 from .events import Data, Listener
 from .group import Group, Place
-from .metadata import Notes
+from .metadata import Metadata
 from .passes import Passes
 from .sizes import Sizes
 from .steps import Batches, Steps
@@ -59,7 +59,7 @@ class LockstepRun:
         self.stopwatch = Stopwatch(group.read_clock)
         self.passes = passes = Passes(self.stopwatch, has_optimizer)
         self.totals = totals = Totals(group)
-        self.figures = Figures(group)
+        self.metrics = Metrics(group)
         self.feed = feed = make_feed(group) if make_feed else None
         if feed:
             group.allow_handover()
@@ -69,13 +69,13 @@ class LockstepRun:
                                                   passes, feed, self.listeners)
         self._kept = kept = KeptNumbers(replica.keep)
         group.call_on_taking_lead(kept.take_over)
-        self._notes = Notes(group, replica, epochs, kept, lambda: not (
+        self._metadata = Metadata(group, replica, epochs, kept, lambda: not (
             membership.is_founder or membership.is_resumed),
             membership.write_place)
-        self._exchange = Exchange(group, replica, epochs, passes, self._notes,
-                                  bool(feed))
+        self._all_reduce = AllReduce(group, replica, epochs, passes,
+                                     self._metadata, bool(feed))
         self.local = local = LocalSteps(group, replica, passes, membership,
-                                        self._exchange, bool(feed))
+                                        self._all_reduce, bool(feed))
         self.loop = (Loop(group, replica, epochs, passes, feed, membership,
                           local, totals, self.listeners) if feed else None)
         self.windowing = (Windows(self._make_context(feed), self.loop, local)
@@ -88,7 +88,7 @@ class LockstepRun:
         self.collectives = Collectives(group, replica, epochs, passes,
                                        membership, local, bool(feed))
         self.stepping = Steps(group, replica, passes, membership,
-                              self._exchange, local, self._batches,
+                              self._all_reduce, local, self._batches,
                               is_sum=reduction == "sum")
         self.evaluation = Evaluation(group, replica, passes, membership, local)
         self._sizes = Sizes(group, replica, passes)
@@ -98,8 +98,8 @@ class LockstepRun:
 
     def _make_context(self, feed: Feed) -> Context:
         supply = Supply(feed, self.stopwatch, self.group.read_clock)
-        return Context(self.group, self.passes, feed, self._exchange,
-                       self.totals, self.figures, supply,
+        return Context(self.group, self.passes, feed, self._all_reduce,
+                       self.totals, self.metrics, supply,
                        Grants(self.group, self.stopwatch, supply))
 
     def take_data(self, data: Data) -> None:
@@ -171,7 +171,7 @@ class LockstepRun:
             self.evaluation.call_in_all("has a part that only the lead worker "
                                         "runs")
             if not self.has_trainer:
-                self._notes.expect_lead_part()
+                self._metadata.expect_lead_part()
                 self.membership.rescue.note_lead_part()
         if not (self.group.leads and self.membership.has_arrived()):
             return False
@@ -192,7 +192,7 @@ class LockstepRun:
                 or not self.group.is_member or self.collectives.is_alone):
             return
         if "train_loss" in numbers and self.membership.is_live:
-            self._exchange.add_loss(numbers.pop("train_loss"))
+            self._all_reduce.add_loss(numbers.pop("train_loss"))
         if numbers:
             self.group.client.tell(numbers)
 

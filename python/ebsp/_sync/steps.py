@@ -2,7 +2,7 @@
 """Backward passes and steps, as the adapter of a framework reports them.
 
 For each pass it calls `takes_part`, `begin_pass` and `end_pass`. If
-`exchanges_after_pass`, or when a window ends, it then calls `exchange` or
+`reduces_after_pass`, or when a window ends, it then calls `all_reduce` or
 `keep_gradients`. After each step of an optimizer it calls `count_step`.
 """
 from __future__ import annotations
@@ -16,7 +16,7 @@ from .._accumulation.local import LocalSteps
 from .._error import Error
 from .._state.membership import Membership
 from .._state.replica import Replica
-from .all_reduce import Exchange
+from .all_reduce import AllReduce
 from .cuts import Cut
 from .group import Group, Result
 from .passes import Pass, Passes
@@ -42,12 +42,12 @@ class Batches(Protocol):
 
 class Steps:
     def __init__(self, group: Group, replica: Replica, passes: Passes,
-                 membership: Membership, exchange: Exchange, local: LocalSteps,
-                 batches: Batches, is_sum: bool) -> None:
+                 membership: Membership, all_reduce: AllReduce,
+                 local: LocalSteps, batches: Batches, is_sum: bool) -> None:
         self._group, self._replica, self._passes = group, replica, passes
-        self._membership, self._exchange = membership, exchange
+        self._membership, self._all_reduce = membership, all_reduce
         self._local, self._batches = local, batches
-        self.exchanging = passes.stopwatch.exchanging
+        self.reducing = passes.stopwatch.reducing
         self.is_sum = is_sum  # the loss is no mean
         self._is_syncing = True  # outside of no_sync()
         self._weight: float | None = None  # of the next pass
@@ -61,18 +61,19 @@ class Steps:
         return self._local.is_on
 
     @property
-    def are_exchanged(self) -> bool:
+    def are_reduced(self) -> bool:
         """False while a newcomer skips epochs, and after the run."""
         return self._membership.is_live or (self._group.is_active
                                             and not self._membership.state)
 
     @property
-    def exchanges_after_pass(self) -> bool:
+    def reduces_after_pass(self) -> bool:
         return self._is_syncing and not self._passes.is_in_window
 
     @property
     def has_partial_gradients(self) -> bool:
-        """Whether those before the exchange may lack the passes of others."""
+        """Whether those before the all-reduce may lack the passes of others.
+        """
         return self._group.size > 1 and (not self._passes.is_in_window
                                          or len(self._passes.new) > 1)
 
@@ -92,11 +93,12 @@ class Steps:
 
     def lacks_pass(self) -> bool:
         """Whether no gradient has come of the mini-batch in hand, while the
-        others may wait with theirs. A window ends with an exchange anyway."""
+        others may wait with theirs. A window ends with an all-reduce anyway.
+        """
         passes = self._passes
         is_new = passes.find_in_hand() is not passes.current.cut
         return (self._membership.is_live and self._group.size > 1
-                and self.exchanges_after_pass and (self._is_owed or is_new)
+                and self.reduces_after_pass and (self._is_owed or is_new)
                 and (passes.n_unstepped == 0 or bool(passes.made)))
 
     def take_weight(self) -> float | None:
@@ -113,7 +115,7 @@ class Steps:
             self._is_syncing = was_syncing
 
     def takes_part(self) -> bool:
-        """Whether the backward pass that begins now is exchanged."""
+        """Whether the backward pass that begins now is all-reduced."""
         self._batches.prepare_pass()
         return self._membership.is_live
 
@@ -143,9 +145,9 @@ class Steps:
         return cut.n_placed / cut.n_rows * self._normalize(weight)
 
     def _normalize(self, weight: float) -> float:
-        """The coordinator divides by the sum of the weights of an exchange.
+        """The coordinator divides by the sum of the weights of an all-reduce.
         Where that has several passes, each needs its own sum."""
-        if self.exchanges_after_pass and not self._passes.made:
+        if self.reduces_after_pass and not self._passes.made:
             return weight
         found = self._group.gather("ebsp.weigh()", weight,
                                    _abi.COLLECT_BY_USER)
@@ -154,7 +156,7 @@ class Steps:
 
     def foresee_weights(self, coming: Pass,
                         divisor: float = 1.0) -> tuple[float, float]:
-        """Returns the factor and the weight of an exchange that follows this
+        """Returns the factor and the weight of an all-reduce that follows this
         pass. A wrong guess costs only time."""
         multiple, weight = self._passes.sum_weights(coming)
         return coming.scale / divisor * multiple, weight
@@ -169,13 +171,14 @@ class Steps:
                              "ebsp.join, or checkpoints will not be taken")
 
     def discard_passes(self) -> None:
-        """No gradient is left of the passes since the last exchange."""
+        """No gradient is left of the passes since the last all-reduce."""
         self._passes.discard()
 
-    def exchange(self, present: bytes, scale: float, flags: int = 0) -> Result:
-        """See Exchange.sum_gradients."""
+    def all_reduce(self, present: bytes, scale: float,
+                   flags: int = 0) -> Result:
+        """See AllReduce.sum_gradients."""
         cuts = list(self._passes.new)
-        result = self._exchange.sum_gradients(present, scale, flags)
+        result = self._all_reduce.sum_gradients(present, scale, flags)
         if not (self.is_sum and result.counts):
             return result
         return result._replace(
@@ -183,7 +186,7 @@ class Steps:
 
     def _find_sum_factor(self, cuts: list[Cut],
                          ranks: Collection[int]) -> float:
-        """An exchange scales what these ranks have computed up to the whole
+        """An all-reduce scales what these ranks have computed up to the whole
         mini-batch. This factor undoes that for a loss that is a sum, where the
         samples of lost members count in a later step."""
         if not cuts or self._passes.is_in_window:
@@ -191,7 +194,7 @@ class Steps:
         return 1 - sum(cut.measure_left(ranks) for cut in cuts) / len(cuts)
 
     def keeps_gradients(self) -> bool:
-        """Whether `keep_gradients` takes the place of `exchange`."""
+        """Whether `keep_gradients` takes the place of `all_reduce`."""
         return self._local.is_on or self._group.size == 1
 
     def keep_gradients(self, scale: float) -> float:
@@ -203,7 +206,7 @@ class Steps:
             self._local.keep_gradients()
             return factor
         nothing = bytes(self._group.client.start.n_tensors)
-        return factor * self.exchange(nothing, scale).factor
+        return factor * self.all_reduce(nothing, scale).factor
 
     def count_step(self, optimizer: int) -> None:
         self._membership.rescue.note_step()

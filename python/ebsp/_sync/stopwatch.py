@@ -45,7 +45,7 @@ class Stopwatch:
         self._away_since_ns = 0
 
     @contextlib.contextmanager
-    def exchanging(self) -> Iterator[None]:
+    def reducing(self) -> Iterator[None]:
         """Encloses work that a worker alone would not do, such as copying
         gradients from and to its device."""
         self._exchange_since_ns = self._read_clock()

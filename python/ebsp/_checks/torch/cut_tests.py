@@ -66,9 +66,9 @@ class CutTests(Listener):
 
     def on_trainer_pass(self, planner: Planner, window: Window,
                         task: Task) -> None:
-        cutter, way = self._group.cutter, planner.way
-        if way:
-            way.test(lambda: self._allows_cutting(window, task))
+        cutter, mode = self._group.cutter, planner.mode
+        if mode:
+            mode.test(lambda: self._allows_cutting(window, task))
         self._verdict.leave_to_trainer()
         self._verdict.note_step(window.ends_epoch or task.is_in_last_step)
         if planner.needs_cut:
@@ -85,8 +85,8 @@ class CutTests(Listener):
                 and cutter.can_hold(window.largest)):
             task.batch = self._make_whole(window, task)
             return
-        if cause and way:
-            way.forbid_cutting()
+        if cause and mode:
+            mode.forbid_cutting()
         self._note_pass()
         task.batch = self._choose_rows(window, task)
 
@@ -102,7 +102,7 @@ class CutTests(Listener):
                 Cause.COUPLED_SAMPLES))  # an older package names no cause
 
     def _make_whole(self, window: Window, own: Task) -> Any:
-        """A stand-in takes as many rows as in later steps, because the loss
+        """A dummy batch takes as many rows as in later steps, because the loss
         may fail on fewer."""
         rows, = window.make_whole() or [window.slicer.load_together(
             window.cut, range(self._count_fitting(window.largest)))]

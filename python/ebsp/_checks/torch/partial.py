@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Notices a script that computes with a gradient before its exchange.
+"""Notices a script that computes with a gradient before its all-reduce.
 
 Until then a gradient is only this worker's part: that of its share, or of its
 passes of an accumulation. The script may look at it. If it changes it, or goes

@@ -223,7 +223,7 @@ class Gathers:
                              "a fixed length")
         whole = torch.cat([s.value.to(own) for s in shares])
         ranks = [s.rank for s in shares]
-        place = None  # a stand-in has no rows in the result
+        place = None  # a dummy batch has no rows in the result
         if self._group.rank in ranks:
             start = sum(x[0] for x in shapes[:ranks.index(self._group.rank)])
             place = slice(start, start + len(own))

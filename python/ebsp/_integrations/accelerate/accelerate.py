@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Joins what accelerate has prepared. To accelerate each worker is the only
-process, so it neither divides the data nor exchanges gradients."""
+process, so it neither divides the data nor all-reduces gradients."""
 from __future__ import annotations
 
 import functools
@@ -267,5 +267,5 @@ class _Accumulation:
         """If a member was lost, the step waits for further passes."""
         own(accelerator, *args, **options)
         if self._window is not None and not self._window.n_left:
-            self._window.exchange()
+            self._window.all_reduce()
             self._find_last_pass(own, accelerator)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What ebsp knows of the trainers of TRL: their groups, and the figures that
+"""What ebsp knows of the trainers of TRL: their groups, and the metrics that
 they keep between two logs. Other trainers have neither."""
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from typing import Any, Iterator
 from ..._patch.names import Names, optional
 from ..._sync.cuts import Grain
 
-_TOKENS = "num_tokens"  # the one figure that is a total, and no mean
+_TOKENS = "num_tokens"  # the one metric that is a total, and no mean
 
 
 def list_names() -> list[Names]:
@@ -36,30 +36,30 @@ def averages_completions(trainer: Any) -> bool:
             or bool(getattr(trainer.args, "entropy_coef", 0)))
 
 
-def _has_figures(trainer: Any) -> bool:
+def _has_metrics(trainer: Any) -> bool:
     metrics = vars(trainer).get("_metrics")
     return isinstance(metrics, dict) and isinstance(metrics.get("train"),
                                                     defaultdict)
 
 
 def describe(trainer: Any) -> dict[str, Any]:
-    if not _has_figures(trainer):
+    if not _has_metrics(trainer):
         return {}
     return {"lists": dict(trainer._metrics["train"]),
             "tokens": vars(trainer).get("_total_train_tokens")}
 
 
-def restore(trainer: Any, figures: dict[str, Any]) -> None:
-    if figures:
-        trainer._metrics["train"] = defaultdict(list, figures["lists"])
-        if figures["tokens"] is not None:
-            trainer._total_train_tokens = figures["tokens"]
+def restore(trainer: Any, metrics: dict[str, Any]) -> None:
+    if metrics:
+        trainer._metrics["train"] = defaultdict(list, metrics["lists"])
+        if metrics["tokens"] is not None:
+            trainer._total_train_tokens = metrics["tokens"]
 
 
 @contextlib.contextmanager
-def taking_figures(trainer: Any) -> Iterator[dict[str, Any]]:
+def taking_metrics(trainer: Any) -> Iterator[dict[str, Any]]:
     """What the trainer notes in this context goes into the dictionary instead,
-    for `add_figures`."""
+    for `add_metrics`."""
     before = describe(trainer)
     taken: dict[str, Any] = {}
     if before:
@@ -71,14 +71,14 @@ def taking_figures(trainer: Any) -> Iterator[dict[str, Any]]:
         restore(trainer, before)
 
 
-def add_figures(trainer: Any, figures: dict[str, Any]) -> None:
-    if not figures:
+def add_metrics(trainer: Any, metrics: dict[str, Any]) -> None:
+    if not metrics:
         return
     lists = trainer._metrics["train"]
-    for name, values in figures["lists"].items():
+    for name, values in metrics["lists"].items():
         lists[name] += values
-    if figures["tokens"] is not None:
-        trainer._total_train_tokens += figures["tokens"]
+    if metrics["tokens"] is not None:
+        trainer._total_train_tokens += metrics["tokens"]
         lists[_TOKENS] = [trainer._total_train_tokens]
     elif _TOKENS in lists:
         lists[_TOKENS] = lists[_TOKENS][-1:]

@@ -2,7 +2,8 @@
 """The steps of a Hugging Face Trainer, as accumulation windows.
 
 The Trainer goes through as many turns as the window has mini-batches. This
-worker's passes take the first ones, and the last turn ends with the exchange.
+worker's passes take the first ones, and the last turn ends with the
+all-reduce.
 """
 from __future__ import annotations
 
@@ -32,9 +33,9 @@ class Turns:
         self._is_coupled = (transformers.balances_experts(trainer)
                             or trl.averages_completions(trainer))
         self._n_left = 0  # turns of the window
-        self._is_local = False  # the last window had no exchange
+        self._is_local = False  # the last window had no all-reduce
         self._is_in_step = False  # of the Trainer, on a mini-batch
-        self._has_watched = False  # a pass for figures of a subclass
+        self._has_watched = False  # a pass for metrics of a subclass
         run.collectives.require(lambda: self._is_in_step)
 
     def iterate(self, end: int, skip: int) -> Iterator[Window]:
@@ -67,14 +68,14 @@ class Turns:
         if self._n_left == 0:
             for batch in window:
                 window.attempt(self._pass, step, model, batch)
-        return torch.full((), self._add_figures(),
+        return torch.full((), self._add_metrics(),
                           device=self._trainer.args.device)
 
     def catch_up(self) -> None:
         """After local steps the loss and the counts lack some windows."""
         if self._is_local:
-            self._run.figures.share()
-            transformers.add_loss(self._trainer, self._add_figures())
+            self._run.metrics.share()
+            transformers.add_loss(self._trainer, self._add_metrics())
 
     def _count_tokens(self, batch: Any) -> int | None:
         n = transformers.count_tokens(self._trainer, batch, "cpu")
@@ -108,11 +109,11 @@ class Turns:
         work = transformers.count_work(trainer, inputs)
         with self._watching_state(), transformers.wrapped_backward(
                 trainer, self._backward):
-            loss, figures = self._step(step, model, inputs, n_tokens)
+            loss, metrics = self._step(step, model, inputs, n_tokens)
         cut = stated.cut
-        if cut and cut.count:  # a stand-in's loss may be NaN
-            self._run.figures.add(
-                [loss * stated.weight if stated.weight else 0, figures,
+        if cut and cut.count:  # a dummy batch's loss may be NaN
+            self._run.metrics.add(
+                [loss * stated.weight if stated.weight else 0, metrics,
                  cut.key, *work])
 
     @contextlib.contextmanager
@@ -133,14 +134,14 @@ class Turns:
                 "affected")
 
     def _step(self, step: Any, *args: Any) -> tuple[Tensor, dict[str, Any]]:
-        """Returns the loss, and the figures of TRL unless it has gathered
+        """Returns the loss, and the metrics of TRL unless it has gathered
         them from all members."""
         self._is_in_step = True
         try:
             if self._run.collectives.spans:
                 return step(*args), {}
-            with trl.taking_figures(self._trainer) as figures:
-                return step(*args), figures
+            with trl.taking_metrics(self._trainer) as metrics:
+                return step(*args), metrics
         finally:
             self._is_in_step = False
 
@@ -163,13 +164,13 @@ class Turns:
                 trainer, backward):
             step(model, rows, n)
 
-    def _add_figures(self) -> float:
+    def _add_metrics(self) -> float:
         """Counts the work of the passes that have become known, and returns
         the sum of their losses."""
-        entries = self._run.figures.take()
+        entries = self._run.metrics.take()
         batches = defaultdict(list)
-        for _, figures, key, *work in entries:
-            trl.add_figures(self._trainer, figures)
+        for _, metrics, key, *work in entries:
+            trl.add_metrics(self._trainer, metrics)
             batches[key].append(transformers.Work(*work))
         for shares in batches.values():
             transformers.add_work(self._trainer, shares)

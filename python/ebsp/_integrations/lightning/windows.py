@@ -4,7 +4,7 @@
 Lightning goes through as many turns as the window has mini-batches, so its
 counts and hooks are those of the script alone. This worker's passes take the
 first turns. The others compute nothing, and show the hooks the last mini-batch
-and its output again. The last turn ends with the exchange.
+and its output again. The last turn ends with the all-reduce.
 """
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ def _find_reduction(value: Any, options: dict[str, Any]) -> str | None:
 def log_at_once(group: Group, cut: Cut, log: _Function, name: str, value: Any,
                 *args: Any, **options: Any) -> None:
     """Takes the place of self.log in an epoch without windows, where no
-    exchange carries the figures. The value of a stand-in may be NaN."""
+    all-reduce carries the metrics. The value of a dummy batch may be NaN."""
     if reduction := _find_reduction(value, options):
         own = value.item() if isinstance(value, Tensor) else value
         shares = group.gather("self.log()", [own, cut.count]).values()
@@ -167,7 +167,7 @@ class Turns:
     def _end_window(self, window: Window, args: tuple[Any, ...]) -> None:
         trainer = self._module.trainer
         if not window.is_due:  # the optimizer calls its closure again
-            window.exchange()
+            window.all_reduce()
         for batch in window:
             self.is_idle = False
             output = self._compute(window, lightning.transfer(trainer, batch))
@@ -178,8 +178,8 @@ class Turns:
         if self._run.stepping.are_local and (
                 window.ends_epoch or step in (1, trainer.max_steps)
                 or every and step % every == 0):
-            self._run.figures.share()
-        self._log_figures()
+            self._run.metrics.share()
+        self._log_metrics()
 
     def _compute(self, window: Window, batch: Any) -> Any:
         """The script gets the number that the mini-batch has alone."""
@@ -227,7 +227,7 @@ class Turns:
     # ---- self.log ----
 
     def _judge_monitored(self, name: str, value: Any, loss: Tensor) -> None:
-        """Of all figures, only the loss is known to be the mean of its values
+        """Of all metrics, only the loss is known to be the mean of its values
         in the shares."""
         group, cut = self._run.group, self._run.passes.current.cut
         if group.size > 1 and not _find_reduction(value, {}):
@@ -251,17 +251,17 @@ class Turns:
             log(call[0], value, *args, **options)
         elif cut.count:
             size = cut.is_whole and options.get("batch_size") or cut.n_rows
-            self._run.figures.add([
+            self._run.metrics.add([
                 [cut.key, cut.size == 0, *call],
                 value.detach() if isinstance(value, Tensor) else value,
                 cut.count, args,
                 {**options, "reduce_fx": reduction, "batch_size": int(size),
                  "sync_dist_group": None}])
 
-    def _log_figures(self) -> None:
+    def _log_metrics(self) -> None:
         """In the order of the mini-batches, as the script logs them alone."""
         calls = defaultdict(list)
-        for call, *entry in self._run.figures.take():
+        for call, *entry in self._run.metrics.take():
             calls[tuple(call)].append(entry)
         for call in sorted(calls, key=lambda call: call[:2]):
             values, weights, args, options = zip(*calls[call])

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Exchanges gradients when the outermost backward pass ends.
+"""All-reduces gradients when the outermost backward pass ends.
 
-While a parameter's gradient is not exchanged, `grad` holds only this worker's
-new part, and what it held before is set aside. So only what is new travels,
-and afterwards `grad` is what it would be alone.
+While a parameter's gradient is not all-reduced, `grad` holds only this
+worker's new part, and what it held before is set aside. So only what is new
+travels, and afterwards `grad` is what it would be alone.
 """
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ from .tensors import Buffer, Tensors, as_list
 
 _get_grad, _is_sparse = attrgetter("grad"), attrgetter("is_sparse")
 _NO_PASS = Pass()
-_WATCHED_EXCHANGES = 16
+_WATCHED_REDUCTIONS = 16
 
 
 @lru_cache(maxsize=4)
@@ -58,7 +58,7 @@ class Gradients:
         self._queue = Queue(tensors.devices)
         self._listeners = listeners
         self._aside: dict[int, Tensor] = {}
-        self._new: dict[int, Tensor] = {}  # gradients that are not exchanged
+        self._new: dict[int, Tensor] = {}  # gradients that are not all-reduced
         self._versions: dict[int, int] = {}  # of these, after their pass
         # Older gradients that were not set aside, each with its version.
         self._in_place: dict[int, tuple[Tensor, int]] = {}
@@ -67,7 +67,7 @@ class Gradients:
         self._counted = _NO_PASS
         self._abstains = False
         self._given: int | None = None  # see were_edited
-        self.n_exchanges = 0
+        self.n_reduced = 0
 
     def watch(self, follow_model: Callable[[], None]) -> None:
         """`follow_model` is called before new gradients are looked for."""
@@ -81,7 +81,7 @@ class Gradients:
         self._buckets = Buckets(self._group, self._tensors, memory)
         self._memory = memory
 
-    def find_unexchanged(self) -> set[Tensor]:
+    def find_unreduced(self) -> set[Tensor]:
         return {self._parameters[i] for i in self._new
                 if self._parameters[i].grad is not None}
 
@@ -117,22 +117,22 @@ class Gradients:
             self._buckets.begin_pass(self._steps.foresee_weights(
                 coming, self._scalers.last_divisor), self._aside)
         self._running = coming
-        exchanges_now = False
+        reduces_now = False
         try:
             own(*args, **options)
-            exchanges_now = self._steps.exchanges_after_pass and not keeps
+            reduces_now = self._steps.reduces_after_pass and not keeps
         finally:
             self._running = None
             try:
-                self._buckets.end_pass(exchanges_now)
+                self._buckets.end_pass(reduces_now)
             finally:  # that may lack memory, too
                 has_reached = self._note_new(earlier)
-            self._versions = {} if exchanges_now else {
+            self._versions = {} if reduces_now else {
                 i: get_version(x) for i, x in self._new.items()}
         if has_reached or self._abstains or self._is_empty(coming, losses):
             self._steps.end_pass(coming)
-            if self._steps.exchanges_after_pass:
-                (self._keep if keeps else self._exchange)()
+            if self._steps.reduces_after_pass:
+                (self._keep if keeps else self._reduce)()
             elif (coming.scale and not keeps
                   and self._steps.has_partial_gradients):
                 self._tell_accumulation(coming)
@@ -151,8 +151,8 @@ class Gradients:
             and (made.n_new > 0 or not x.any()) for x in as_list(losses))
 
     def were_edited(self) -> bool:
-        """Whether the script has changed the gradients since their exchange.
-        Only the first exchanges are watched, and each answers once."""
+        """Whether the script has changed the gradients since their all-reduce.
+        Only the first all-reduces are watched, and each answers once."""
         given, self._given = self._given, None
         return given is not None and given < self._sum_versions()
 
@@ -160,7 +160,7 @@ class Gradients:
         return sum(map(get_version, self._find_gradients().values()))
 
     def combine(self) -> None:
-        """Exchanges at the end of a window, also without any pass. All older
+        """All-reduces at the end of a window, also without any pass. All older
         gradients are set aside, so that Result.factor spares them."""
         self._tell_accumulation(None)
         self._follow_model()
@@ -168,7 +168,7 @@ class Gradients:
         self._set_aside(_NO_PASS, keeps)
         if not self._new:
             self._scalers.skip_pass()
-        (self._keep if keeps else self._exchange)()
+        (self._keep if keeps else self._reduce)()
 
     def abort_pass(self, discards: bool) -> None:
         """See grants.Accumulator, as for the next three."""
@@ -218,7 +218,7 @@ class Gradients:
 
     def _is_kept_as_it_is(self, coming: Pass) -> bool:
         factor, weight = self._steps.foresee_weights(coming)
-        return (self._steps.exchanges_after_pass and not self._steps.is_sum
+        return (self._steps.reduces_after_pass and not self._steps.is_sum
                 and factor == weight)
 
     def _was_zeroed(self, i: int, gradient: Tensor | None) -> bool:
@@ -261,36 +261,36 @@ class Gradients:
         return bool(self._new or self._buckets.moved)
 
     def _keep(self) -> None:
-        """In place of an exchange: the gradient is that of the own share."""
+        """In place of an all-reduce: the gradient is that of the own share."""
         self._queue.end_pass()
         factor = self._steps.keep_gradients(self._counted.scale)
-        self.n_exchanges += 1
+        self.n_reduced += 1
         if factor == 0 and self._counted.scale:
-            for level in filter(Buffer.has_changed, self._tensors.buffers):
-                self._judge_repeated(level)
+            for buffer in filter(Buffer.has_changed, self._tensors.buffers):
+                self._judge_repeated(buffer)
         with torch.no_grad():
             for gradient in self._new.values():
-                if factor == 0:  # a stand-in, which may be NaN
+                if factor == 0:  # a dummy batch, which may be NaN
                     gradient.zero_()
                 elif factor != 1:
                     gradient.mul_(factor)
             self._put_back()
 
-    def _exchange(self) -> None:
+    def _reduce(self) -> None:
         dense = self._find_dense()
         with torch.no_grad():
             present, flags = self._send(dense)
         scale = self._counted.scale / self._scalers.get_divisor()
         # Until here the device has mostly computed, as it would alone.
-        with self._steps.exchanging():
-            result = self._steps.exchange(present, scale, flags)
-            self.n_exchanges += 1
+        with self._steps.reducing():
+            result = self._steps.all_reduce(present, scale, flags)
+            self.n_reduced += 1
             with torch.no_grad():
                 self._finish_gradients(result, dense)
         self._scalers.check_gradients()
         self._divisors.check_missed()
         self._given = (self._sum_versions()
-                       if self.n_exchanges <= _WATCHED_EXCHANGES else None)
+                       if self.n_reduced <= _WATCHED_REDUCTIONS else None)
 
     def _find_dense(self) -> dict[int, Tensor]:
         if any(map(_is_sparse, self._new.values())):
@@ -302,14 +302,15 @@ class Gradients:
         n_entries = len(self._tensors.entries)
         if not self._counted.scale:
             return bytes(n_entries), self._buckets.send({}, {}, dense)
-        levels = {i: as_real(level.get()) for i, level
-                  in enumerate(self._tensors.buffers, len(self._parameters))
-                  if level.has_changed()}
+        buffers = {i: as_real(buffer.get()) for i, buffer
+                   in enumerate(self._tensors.buffers, len(self._parameters))
+                   if buffer.has_changed()}
         if len(dense) < len(self._new):
             for i in self._new.keys() - dense.keys():
                 self._memory.write_sparse(self._buckets.push, i, self._new[i])
-        present = _mark((*self._new, *self._buckets.moved, *levels), n_entries)
-        return present, self._buckets.send(dense, levels, dense)
+        present = _mark((*self._new, *self._buckets.moved, *buffers),
+                        n_entries)
+        return present, self._buckets.send(dense, buffers, dense)
 
     def _finish_gradients(self, result: Result,
                           dense: dict[int, Tensor]) -> None:
@@ -334,7 +335,7 @@ class Gradients:
         if (len(dense) < len(self._new)
                 or result.present[:n] != _mark(tuple(dense), n)):
             targets = self._find_targets(result, dense)
-        self._buckets.end(result, {**targets, **self._take_levels(result)})
+        self._buckets.end(result, {**targets, **self._take_buffers(result)})
 
     def _find_targets(self, result: Result,
                       dense: dict[int, Tensor]) -> dict[int, Tensor]:
@@ -367,38 +368,38 @@ class Gradients:
         parameter.grad = torch.empty_like(parameter)
         return parameter.grad
 
-    def _take_levels(self, result: Result) -> dict[int, Tensor]:
+    def _take_buffers(self, result: Result) -> dict[int, Tensor]:
         """Returns the levels that are still to be read."""
         views, n = self._memory.views(result.sum), len(self._parameters)
         targets = {}
-        for i, level in enumerate(self._tensors.buffers, n):
-            if not result.present[i] or level.is_resized():
+        for i, buffer in enumerate(self._tensors.buffers, n):
+            if not result.present[i] or buffer.is_resized():
                 continue
-            own = level.get()
+            own = buffer.get()
             if result.factor == 0:
-                self._judge_repeated(level)
-            if level.is_statistic:
+                self._judge_repeated(buffer)
+            if buffer.is_statistic:
                 targets[i] = own.data
                 continue
             if not torch.allclose(own.float().cpu(), views[i], equal_nan=True):
                 own.data.copy_(views[i])
                 self._group.doubt(
-                    f'the buffer "{level.name}" depends on a worker\'s own '
+                    f'the buffer "{buffer.name}" depends on a worker\'s own '
                     "samples", "all take its mean; unless it is a running "
                     "average, compute it from `ebsp.gather(x)`, or under "
                     "Lightning from `self.all_gather(x)`")
-            level.remember()
+            buffer.remember()
         return targets
 
-    def _judge_repeated(self, level: Buffer) -> None:
+    def _judge_repeated(self, buffer: Buffer) -> None:
         """Passes that are made again have changed this buffer."""
-        if level.is_statistic:
+        if buffer.is_statistic:
             self._group.judge(_abi.REPORT_SAME,
                               "the running statistics of BatchNorm")
         else:
             self._group.judge(
                 _abi.REPORT_UNCHECKED, "a pass that changes the buffer "
-                f'"{level.name}" was repeated for a lost worker',
+                f'"{buffer.name}" was repeated for a lost worker',
                 can_check=False)
 
     def _put_back(self) -> None:

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Counts the steps of the script's own optimizers, and checks that each is
-made on gradients that were exchanged."""
+made on gradients that were all-reduced."""
 from __future__ import annotations
 
 from typing import Any, Callable
@@ -58,9 +58,9 @@ class Optimizers:
         script does with them before its step."""
         gradients = self._gradients
         self._edits_gradients |= gradients.were_edited()
-        n_exchanges = gradients.n_exchanges
+        n_reduced = gradients.n_reduced
         self._abstain_if_due()
-        self._has_abstained_late |= gradients.n_exchanges > n_exchanges
+        self._has_abstained_late |= gradients.n_reduced > n_reduced
         if self._edits_gradients and self._has_abstained_late:
             self._group.differ(
                 "a worker without a backward pass has missed the script's "
@@ -74,7 +74,7 @@ class Optimizers:
                 self._watch_steps(opt, self._replica.adopt(opt))
 
     def _watch_steps(self, opt: Optimizer, index: int) -> None:
-        seen = 0  # exchanges at the last step
+        seen = 0  # all-reduces at the last step
         scalers = self._replica.scalers
 
         def before_update() -> None:
@@ -84,10 +84,10 @@ class Optimizers:
         def after_step() -> None:
             nonlocal seen
             scalers.end_step()
-            n_exchanges = self._gradients.n_exchanges
-            if self._steps.are_exchanged:
-                self._check(opt, has_exchanged=seen != n_exchanges)
-            seen = n_exchanges
+            n_reduced = self._gradients.n_reduced
+            if self._steps.are_reduced:
+                self._check(opt, has_reduced=seen != n_reduced)
+            seen = n_reduced
             self._count_step(opt, index)
 
         # This wrapper is the inner one, so no state is saved within it.
@@ -136,25 +136,25 @@ class Optimizers:
 
         return agreed
 
-    def _check(self, opt: Optimizer, has_exchanged: bool) -> None:
-        unexchanged = self._gradients.find_unexchanged()
-        if not unexchanged and has_exchanged:
+    def _check(self, opt: Optimizer, has_reduced: bool) -> None:
+        unreduced = self._gradients.find_unreduced()
+        if not unreduced and has_reduced:
             return
-        if not unexchanged and not self._has_new_batch():
+        if not unreduced and not self._has_new_batch():
             return  # a second step on the same gradients
         for tensor in _list_stepped(opt):
-            if tensor in unexchanged:
+            if tensor in unreduced:
                 self._fail(tensor, _WINDOW_ADVICE if self._passes.is_in_window
                            else "make the last backward pass before a step "
                            "outside of ebsp.no_sync()")
-            if not unexchanged and self._group.size > 1:
+            if not unreduced and self._group.size > 1:
                 self._fail(tensor, self._explain_pass()
                            or "only backward() all-reduces gradients, and "
                            "torch.autograd.grad does not")
 
     def _has_new_batch(self) -> bool:
         return (self._passes.ahead.count_due() > 0
-                or self._gradients.n_exchanges == 0)
+                or self._gradients.n_reduced == 0)
 
     def _fail(self, tensor: Tensor, advice: str) -> None:
         self._group.fail(f'a step of "{self._tensors.name(tensor)}" on a '
