@@ -101,6 +101,16 @@ extends() {
 }
 
 # bats test_tags=extra
+@test "the successor of a lead goes on with the count of its prepared loader" {
+    need_newest_python
+    trains_alone seedable --prepare --evaluate
+    expect 0 run -r run -n 2 -p "$EBSP_BUILDDIR/tests/tools/restless.so:rest=12,who=0" \
+        -- "$python" "$programs/samplers.py" seedable --prepare --evaluate
+    stderr_has "takes over the lead"
+    have_same_weight weight alone
+}
+
+# bats test_tags=extra
 @test "a lead hands over only in the first epoch of the script's own sampler" {
     for rest in 2:1 12:0; do
         trains_alone curriculum

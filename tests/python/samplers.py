@@ -99,7 +99,7 @@ for epoch in range(0 if o.kind == "told" else ebsp.epoch(), o.epochs):
         opt.zero_grad()
         (model(x) - x.square()).square().mean().backward()
         opt.step()
-    if o.evaluate:
+    if o.evaluate and ebsp.evaluates():
         with torch.no_grad():
             list(loader)
     if o.kind == "shuffled":

@@ -183,3 +183,10 @@ class Epochs:
             loader.set_epoch(n_epochs + run.surplus)
         elif n_epochs > loader.iteration and not run.left_at:
             loader.set_epoch(n_epochs)
+
+    def take_count(self, lead: Progress) -> None:
+        """This worker takes over the lead, which alone may have evaluated."""
+        if lead.surplus:
+            self.run.surplus = lead.surplus
+            with self.repeating():
+                self.set_count()

@@ -352,6 +352,7 @@ class Membership:
                       "the next mini-batch", self._describe)
         if result.flags & _abi.RESULT_TAKES_LEAD:
             _, state = self._read_state(result)
+            self._epochs.take_count(Progress(**state["progress"]))
             with self._loading():
                 self._replica.load(state["replica"], False)
             self._gaps.compare(state["replica"], False, False)
