@@ -12,7 +12,7 @@ PYTHON = Path(__file__).parents[2] / "python"
 START = """\
 import atexit, sys
 def main():
-    from ebsp._exit import find_failure
+    from ebsp._client.exits import find_failure
     atexit.register(lambda: print(type(find_failure()).__name__))
     return 3
 """

@@ -28,7 +28,7 @@ def test_no_worker_replaces_what_the_lead_has_saved(tmp_path: Path) -> None:
 def test_a_kernel_outlives_its_part_in_the_run(monkeypatch: Any) -> None:
     monkeypatch.setattr(ending, "owns_process", lambda: False)
     monkeypatch.setattr(ending, "exit_now", lambda *_: pytest.fail("ended"))
-    end = ending.Ending(Mock(is_active=False, goes_on=False), *[Mock()] * 6)
+    end = ending.Ending(Mock(is_active=False, goes_on=False), *[Mock()] * 7)
     with pytest.raises(SystemExit, match="0"):
         end.end_tensors()
     end.leave_to_lead(lambda: pytest.fail("cleaned up"))

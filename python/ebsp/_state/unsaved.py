@@ -42,7 +42,6 @@ class Unsaved:
         self._group, self._replica = group, replica
         self._due = 1  # in steps
         self._has_trainer = self._has_missed_steps = False
-        group.call_on_taking_lead(self._doubt_lead)
 
     def expect_trainer(self) -> None:
         """The state has the counts and the callbacks of a trainer."""
@@ -51,13 +50,15 @@ class Unsaved:
     def note_missed_steps(self) -> None:
         """This worker has loaded a state, but has kept its own variables."""
         if any(self._replica.steps) and not self._has_trainer:
+            if not self._has_missed_steps:
+                self._group.call_on_taking_lead(self._doubt_lead)
             self._has_missed_steps = True
             self._group.count_watched()
             self._doubt_lead()
 
     def _doubt_lead(self) -> None:
         """The lead sets the learning rate, ends the training, and saves."""
-        if self._has_missed_steps and self._group.leads:
+        if self._group.leads:
             self._group.doubt("the lead's script has missed steps of the run",
                               _MISSED_ADVICE, can_check=False)
 

@@ -19,7 +19,8 @@ from typing import (Any, Callable, Collection, NamedTuple, Protocol, Sequence,
 
 from .. import _abi
 
-# Rank, share and limit of each member.
+# For each member: its rank, its share relative to the others, and the most
+# rows that it can hold, or 0 for any number.
 Shares = Tuple[Tuple[int, int, int], ...]
 
 _POSITION_BITS = 40
