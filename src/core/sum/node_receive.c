@@ -164,6 +164,17 @@ take_sum(struct sum_link *l, const struct msg_entry *e, const void *bytes,
 
 /* ---- frames -------------------------------------------------------------- */
 
+/* A server gets only its own range of the vector. */
+static size_t
+count_own_floats(const struct sum_node *n)
+{
+    const struct node_model *m = &n->model;
+
+    return m->v.is_served && n->rank >= WIRE_SERVER_RANK
+               ? job_get_range(m->v.job, n->rank - WIRE_SERVER_RANK).count
+               : m->t->n_floats;
+}
+
 /* Only the frames of the latest round can still be of use. */
 static int
 keep(struct sum_link *l, uint64_t round, const struct frame_bytes *f,
@@ -176,8 +187,8 @@ keep(struct sum_link *l, uint64_t round, const struct frame_bytes *f,
     if (round != l->kept_round)
         buf_clear(&l->kept);
     l->kept_round = round;
-    l->kept.max =
-        m->t->n_floats * NODE_MOST_BYTES + (size_t)m->n_pieces * KEPT_PER_PIECE;
+    l->kept.max = count_own_floats(l->node) * NODE_MOST_BYTES +
+                  (size_t)m->n_pieces * KEPT_PER_PIECE;
     if (2 * sizeof(uint32_t) + f->n_body + f->n_bulk >
         l->kept.max - l->kept.len)
         return err_set(err, ERR_PROTO, "PIECES: more than a round can have");
