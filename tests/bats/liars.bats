@@ -218,7 +218,7 @@ refused() {
     done
 }
 
-# bats test_tags=live,extra
+# bats test_tags=live
 @test "programs lie, and are outvoted" {
     expect 0 run -r run -q -n 4 -p bsp "${flip[@]}" "${median[@]}" -- "$client"
     json_true run/summary.json '[.per_worker[].suspicion] | .[0] > 2 * (.[1:] | max)'

@@ -53,7 +53,6 @@ has_bits() {
     has_bits topk:0.3 -cr '0x1.8a6d08p-4 -0x1.6b9a68p-3'
 }
 
-# bats test_tags=extra
 @test "the servers make the means of local steps" {
     passes 2 local_arrays.py -p "$restless:steps=3" --servers 2
 }

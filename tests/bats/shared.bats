@@ -70,7 +70,6 @@ in_order() {
     expect 1 replay run -p backup:backups=0,shared=0.3
 }
 
-# bats test_tags=extra
 @test "blend: a live run corrects old models, also while workers are killed" {
     job '.epochs = 8'
     printf '%s\n' 'worker:0 computing 3 kill' 'worker:1 computing 6 kill' >schedule

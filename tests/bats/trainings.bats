@@ -33,7 +33,6 @@ equals_alone() {
     stderr_has "the script had gone on to another training"
 }
 
-# bats test_tags=extra
 @test "a run with parameter servers goes on without them" {
     arrays "" --servers 2
     have_passed 2
