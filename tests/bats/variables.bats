@@ -82,7 +82,7 @@ END
     cp -r zero asks
     expect 0 run --resume zero
     stdout_has 'has entered an epoch in its middle'
-    stderr_has 'begin that count at `ebsp.position()`'
+    stderr_has 'enumerate(loader, ebsp.position())'
     expect 0 run --resume asks -- "$python" count.py asks
     json_true asks/summary.json '.samples == 128 and
         (.verdict.reasons | all(test("middle") | not))'
