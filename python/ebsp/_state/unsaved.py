@@ -49,18 +49,21 @@ class Unsaved:
 
     def note_missed_steps(self) -> None:
         """This worker has loaded a state, but has kept its own variables."""
-        if any(self._replica.steps) and not self._has_trainer:
-            if not self._has_missed_steps:
-                self._group.call_on_taking_lead(self._doubt_lead)
+        group = self._group
+        if self._has_trainer or not any(self._replica.steps):
+            return
+        if not self._has_missed_steps:
             self._has_missed_steps = True
-            self._group.count_watched()
+            group.call_on_taking_lead(self._doubt_lead)
+        if group.leads:
             self._doubt_lead()
+        else:
+            group.count_watched()
 
     def _doubt_lead(self) -> None:
         """The lead sets the learning rate, ends the training, and saves."""
-        if self._group.leads:
-            self._group.doubt("the lead's script has missed steps of the run",
-                              _MISSED_ADVICE, can_check=False)
+        self._group.doubt("the lead's script has missed steps of the run",
+                          _MISSED_ADVICE, can_check=False)
 
     def look_if_due(self) -> None:
         """An optimizer may get its state late, as behind a gradient scaler."""
