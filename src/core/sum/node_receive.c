@@ -4,6 +4,7 @@
 #include "core/sum/node_impl.h"
 
 #include "base/err.h"
+#include "core/job/job.h"
 #include "net/io/conn.h"
 
 #include <string.h>
