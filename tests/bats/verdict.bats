@@ -122,8 +122,8 @@ EOF
     expect 0 run --resume run "${program[@]}" COMPARED WATCHED
     expect 0 run --resume run "${program[@]}" COMPARED WATCHED COMPARED
     stdout_has 'result: no difference found'
-    # The end of each resumed script counts as watched, too.
-    json_true run/summary.json '.verdict.steps == {cut: 6, compared: 4, watched: 4}'
+    # The first step and the end of each resumed script count as watched, too.
+    json_true run/summary.json '.verdict.steps == {cut: 6, compared: 4, watched: 5}'
     expect 0 report --text run
     stdout_has 'result: no difference found'
     jq 'del(.verdict.steps)' run/summary.json >older
