@@ -2,6 +2,7 @@
 """Takes the script's DataLoader apart, and makes others like it."""
 from __future__ import annotations
 
+import copy
 import sys
 from types import FrameType
 from typing import Any, Callable, Iterator
@@ -101,6 +102,9 @@ def stand_in(loader: Any, train: Callable[[FrameType], Iterator[Any]],
     methods.update(__iter__=iterate, __len__=count)
     if not isinstance(loader, DataLoader):
         return make_proxy(loader, **methods)
+    # A copy stays joined, but a file gets the script's own loader.
+    methods.update(__copy__=clone, __deepcopy__=lambda self, _: clone(self),
+                   __reduce_ex__=lambda *_: (copy.copy, (loader,)))
     joined = view(loader, **methods, ebsp_original=loader,
                   dataset=watched("dataset"), sampler=watched("sampler"))
     return joined if has_state(loader) else clone(loader, type(joined))
