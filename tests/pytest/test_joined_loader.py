@@ -8,12 +8,34 @@ import pytest
 torch = pytest.importorskip("torch")
 
 from ebsp._data.torch.loaders import stand_in  # noqa: E402
+from ebsp._integrations.accelerate import accelerate  # noqa: E402
+
+SAMPLES = [0, 1, 2, 3]
 
 
-@pytest.fixture
-def joined():
-    loader = torch.utils.data.DataLoader([0, 1, 2, 3], 2)
+def join(loader):
     return stand_in(loader, lambda _: iter(["a share"]))
+
+
+def join_plain():
+    return join(torch.utils.data.DataLoader(SAMPLES, 2))
+
+
+def join_stream():
+    return join(torch.tensor(SAMPLES).split(2))
+
+
+def join_prepared():
+    loader = pytest.importorskip(
+        "accelerate.data_loader", reason="needs: the newest PyTorch"
+    ).DataLoaderShard(SAMPLES, batch_size=2)
+    return accelerate.rewrap(loader, join(accelerate.unwrap(loader)), None)
+
+
+@pytest.fixture(params=[join_plain, join_stream,
+                        pytest.param(join_prepared, marks=pytest.mark.newest)])
+def joined(request):
+    return request.param()
 
 
 def test_a_file_gets_the_loader_of_the_script(joined):
@@ -25,3 +47,9 @@ def test_a_file_gets_the_loader_of_the_script(joined):
 @pytest.mark.parametrize("duplicate", [copy.copy, copy.deepcopy])
 def test_a_copy_stays_joined(joined, duplicate):
     assert list(duplicate(joined)) == ["a share"]
+
+
+def test_a_deep_copy_has_a_sampler_of_its_own():
+    joined = join_plain()
+    copy.deepcopy(joined).batch_sampler.batch_size = 4
+    assert joined.batch_sampler.batch_size == 2

@@ -57,13 +57,27 @@ def find_original(loader: Any) -> Any:
     return vars(type(loader)).get("ebsp_original", loader)
 
 
+def _copy_deeply(loader: Any, memo: dict[int, Any]) -> Any:
+    memo[id(loader)] = new = clone(loader)
+    vars(new).update(copy.deepcopy(vars(new), memo))
+    return new
+
+
+def _stand_for(loader: Any) -> dict[str, object]:
+    """The members of any class that stands in for this loader. A copy stays
+    joined, but a pickle gets the script's own loader."""
+    return {"ebsp_original": loader, "__copy__": clone,
+            "__deepcopy__": _copy_deeply,
+            "__reduce_ex__": lambda *_: (copy.copy, (loader,))}
+
+
 def make_proxy(loader: Any, **methods: object) -> Any:
     """An object with these methods, and with the attributes of the loader.
     From Python 3.12 on a test for a protocol does not ask __getattr__."""
     forwarded = {name: staticmethod(getattr(loader, name)) for name in (
         "state_dict", "load_state_dict") if has_state(loader)}
     return type("Joined", (), {
-        **forwarded, **methods, "ebsp_original": loader,
+        **forwarded, **methods, **_stand_for(loader),
         "__getattr__": lambda _, name: getattr(loader, name),
         "__setattr__": lambda _, name, value: setattr(loader, name, value)})()
 
@@ -102,9 +116,8 @@ def stand_in(loader: Any, train: Callable[[FrameType], Iterator[Any]],
     methods.update(__iter__=iterate, __len__=count)
     if not isinstance(loader, DataLoader):
         return make_proxy(loader, **methods)
-    # A copy stays joined, but a file gets the script's own loader.
-    methods.update(__copy__=clone, __deepcopy__=lambda self, _: clone(self),
-                   __reduce_ex__=lambda *_: (copy.copy, (loader,)))
-    joined = view(loader, **methods, ebsp_original=loader,
-                  dataset=watched("dataset"), sampler=watched("sampler"))
+    # The wrapper of accelerate pickles `__class__`, which needs a known name.
+    joined = view(loader, **methods, **_stand_for(loader),
+                  __class__=loader.__class__, dataset=watched("dataset"),
+                  sampler=watched("sampler"))
     return joined if has_state(loader) else clone(loader, type(joined))
