@@ -142,8 +142,8 @@ def list_items(page):
 
 
 def list_warnings_of_c(source):
-    """The formats of log_warn, with VALUE for each conversion."""
-    for literals in re.findall(r'(?:log_warn\(|LOG_WARN,)[^";]*"\w+",'
+    """The formats of its warnings, with VALUE for each conversion."""
+    for literals in re.findall(r'(?:log_warn\(|LOG_WARN)[^";]*"\w+",'
                                r'((?:\s*"(?:\\.|[^"\\])*")+)', source):
         yield re.sub(r"%[\d.*]*[hlz]*[a-z]", VALUE,
                      ast.literal_eval(f"({literals})"))

@@ -43,8 +43,7 @@ train_add_old_files(const struct train *t, const char *run,
                     const struct coordinator *co, struct buf *to)
 {
     buf_addf(to,
-             "the worker that evaluates and saves has failed after the "
-             "training, so the script's files may be old or missing\n"
+             "the lead failed after training: its files may be old or missing\n"
              "the final model is in %s, which ebsp.load reads",
              coordinator_get_checkpoint(co));
     if (coordinator_is_past_first_training(co))

@@ -323,7 +323,7 @@ refuse(struct worker_slot *w, double rate, const char *why)
     n->measured_ns -= has_rested ? n->interval_ns : 0;
     log_line(w->coordinator->c.log, has_rested ? LOG_INFO : LOG_WARN, "run",
              "worker %u (%s) cannot make the run faster over its link (%s), "
-             "because %s: it rests, and its link is measured now and then",
+             "because %s: it rests",
              w->rank, w->host, routes_show_rate(shown, rate), why);
     return MEMBER_REFUSED;
 }
@@ -437,10 +437,8 @@ compare(struct worker_slot *w, const struct price *p)
             str_duration(cost, entry_s),
             p->timing_s > SHORT_TRY_S ? " with the first all-reduces" : "",
             str_duration(use, saved_s),
-            count_steps_left(co) < 0
-                ? " if the run is half done (it can enter later, or sooner if "
-                  "ebsp.join gets epochs=)"
-                : "");
+            count_steps_left(co) < 0 ? " (a guess; give ebsp.join epochs=)"
+                                     : "");
     else
         return grant(w);
     return refuse(w, p->rate, why);
