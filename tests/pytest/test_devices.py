@@ -183,6 +183,16 @@ def test_a_machine_tells_when_it_has_run_compiled_code():
     assert replica.machine.endswith(COMPILED)
 
 
+def test_a_foreign_optimizer_may_have_compiled_code():
+    class Muon(torch.optim.SGD):
+        pass
+
+    model = nn.Linear(1, 1)
+    optimizers = [Muon(model.parameters(), 0.1)]
+    replica = Replica(Tensors(model, optimizers), None, optimizers, None, ())
+    assert replica.machine.endswith(COMPILED)
+
+
 def test_an_xpu_gives_its_generator_and_its_name():
     xpu = mock.Mock(default_generators=["first", "second"])
     xpu.get_device_name.return_value = "Arc"

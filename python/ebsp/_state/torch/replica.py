@@ -107,7 +107,11 @@ class Replica:
 
     @property
     def machine(self) -> str:
-        return self._machine + COMPILED * has_compiled()
+        """An optimizer from outside of PyTorch may bring kernels that Triton
+        compiles, as many versions of Muon do."""
+        kinds = (type(list_nested(opt)[-1]) for opt in self.optimizers)
+        is_foreign = any(not x.__module__.startswith("torch.") for x in kinds)
+        return self._machine + COMPILED * (is_foreign or has_compiled())
 
     def take_memory(self, memory: Mapped) -> None:
         """The tensors have grown, and the run has new vectors for them."""
