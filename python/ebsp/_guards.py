@@ -1,8 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Gives a run in lockstep the guards that are switched on.
 
-The switches are keys of the job, so they hold in all workers of a run. A guard
-that is off is not imported.
+The switches are keys of the job, so they hold in all workers of a run.
 """
 from __future__ import annotations
 

@@ -103,8 +103,7 @@ def _list_own_frames() -> list[FrameType]:
 
 def can_read_frames_freely() -> bool:
     """Whether `read_frames` leaves no trace in the script."""
-    return python.HAS_VIEWS or not any(
-        x.f_code.co_flags & CO_OPTIMIZED for x in _list_own_frames())
+    return not any(map(python.has_snapshot, _list_own_frames()))
 
 
 def read_frames() -> Parts:

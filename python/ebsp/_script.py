@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Reads the script: which code is its own, its files, and the lines that use
-an epoch's length."""
+"""Reads the script: which code is its own, its files, and what their
+syntax trees show."""
 from __future__ import annotations
 
 import ast
@@ -11,7 +11,7 @@ import os
 import sys
 import traceback
 from pathlib import Path
-from types import FrameType, ModuleType
+from types import CodeType, FrameType, ModuleType
 from typing import Iterable, Iterator, NamedTuple
 
 from ._digest import digest
@@ -23,6 +23,7 @@ LOADER = "torch.utils.data"  # the package whose code calls a data set
 
 # The test for worker 0 that ebsp advises before the join.
 _ADVISED = "('EBSP_RANK', '0') == '0'"
+_NAMES_OF_LOCALS = {"locals", "vars"}
 
 
 class Use(NamedTuple):
@@ -133,6 +134,36 @@ def list_nodes(file: str) -> list[ast.AST]:
     with contextlib.suppress(RecursionError, SyntaxError, ValueError):
         return list(ast.walk(ast.parse("".join(linecache.getlines(file)))))
     return []
+
+
+def _calls_locals(node: ast.AST) -> bool:
+    return isinstance(node, ast.Call) and not node.args and (
+        getattr(node.func, "id", None) in _NAMES_OF_LOCALS)
+
+
+def _only_reads(node: ast.AST) -> bool:
+    """Whether it keeps none of its operands, as `"x" in a`, `a.copy()`,
+    `dict(a)` and `f(**a)` keep no `a`."""
+    if isinstance(node, ast.Call):
+        return getattr(node.func, "id", None) in ("dict", "print")
+    if isinstance(node, ast.keyword):
+        return node.arg is None
+    return isinstance(node, (ast.Attribute, ast.BinOp, ast.Compare,
+                             ast.FormattedValue, ast.Subscript))
+
+
+@functools.lru_cache(maxsize=None)
+def keeps_locals(code: CodeType) -> bool:
+    """Whether this function may hold on to the result of locals() or vars().
+    Without its source that is assumed."""
+    if _NAMES_OF_LOCALS.isdisjoint(code.co_names):
+        return False
+    nodes = [x for function in list_nodes(code.co_filename)
+             if getattr(function, "name", None) == code.co_name
+             for x in ast.walk(function)]
+    return not nodes or any(_calls_locals(x) for user in nodes
+                            if not _only_reads(user)
+                            for x in ast.iter_child_nodes(user))
 
 
 def find_divisor(node: ast.AST) -> ast.expr | None:

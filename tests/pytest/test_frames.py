@@ -98,12 +98,25 @@ def test_a_function_keeps_the_settings_that_it_has_taken():
     assert train(1) == ({"rate": 1}, 0.5 if python.HAS_VIEWS else None, 0.25)
 
 
-def test_a_look_takes_nothing_from_the_result_of_vars():
+def test_a_look_leaves_the_result_of_vars_as_it_is():
     def train(rate):
         settings = vars()
-        return look()["rate"], settings["rate"]
+        rate /= 2
+        look()
+        return settings
 
-    assert train(1) == (1, 1)
+    assert train(1) == {"rate": 1}
+
+
+def test_a_function_that_only_reads_its_locals_is_read_and_traced():
+    def fit(rate):
+        print(dict(locals()), locals().copy(), "{rate}".format(**locals()))
+        print("rate" in locals(), vars()["rate"], vars(Batch))
+        watch(lines, 1)
+        return look().get("rate")
+
+    lines = []
+    assert (fit(1), lines) == (1, [1])
 
 
 def test_a_look_keeps_no_variable_alive():
@@ -131,9 +144,9 @@ def test_the_end_of_a_trace_keeps_no_variable_alive():
 
 
 def test_a_look_keeps_the_names_that_a_function_has_made_up():
-    def train():
+    def build():
         vars()["layer1"] = 1
         look()
         return vars().get("layer1")
 
-    assert train() == (1 if sys.version_info < (3, 13) else None)
+    assert build() == (1 if sys.version_info < (3, 13) else None)

@@ -23,6 +23,7 @@ OF_THE_INTERPRETER = {"addaudithook", "get_objects", "get_referrers"}
 # Ways into the interpreter, with the only modules that may name them.
 INSIDES = {
     "pythonapi py_object PyDLL PYFUNCTYPE __basicsize__ get_referents": [],
+    "getrefcount": [],
     "dis opcode co_code f_lasti": [],
     "getline getsource getsourcelines": [],
     "getlines": ["_output/extent.py", "_script.py"],

@@ -86,8 +86,8 @@ class _Tracer:
         if sys.gettrace() not in (None, getattr):
             return
         for frame in frames:  # up to 3.10 each traced line looks at its frame
-            if sys.version_info >= (3, 11) or not python.hands_out_variables(
-                    frame):
+            if not (sys.version_info < (3, 11)
+                    and python.shares_snapshot(frame)):
                 frame.f_trace = _trace
         sys.settrace(getattr)
 

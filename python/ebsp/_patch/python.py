@@ -14,6 +14,7 @@ from inspect import CO_OPTIMIZED
 from types import BuiltinFunctionType, FrameType, ModuleType
 from typing import Any, Callable, Iterator
 
+from .._script import keeps_locals
 from .names import assign, list_holders
 
 # Whether `f_locals` is a view, so that a look at a function leaves no trace.
@@ -23,7 +24,6 @@ HAS_VIEWS = sys.version_info >= (3, 13)
 _FEW_CLASSES = 32
 _FEW_FROZEN = 1000  # Python 3.12 itself freezes some hundred objects
 _FINALIZERS, _CHILDREN = "_exitfunc", "_run_finalizers"
-_OWN_REFERENCES = 3  # those of a frame, of a variable and of an argument
 
 
 @contextlib.contextmanager
@@ -67,26 +67,28 @@ def remove_temporary_files() -> None:
         getattr(owner, name, lambda: None)()
 
 
-def hands_out_variables(frame: FrameType) -> bool:
-    """Whether a look at this function may change what locals() has returned.
-    """
-    code = frame.f_code
-    return (not HAS_VIEWS and bool(code.co_flags & CO_OPTIMIZED)
-            and "locals" in code.co_names)
+def has_snapshot(frame: FrameType) -> bool:
+    """Whether `f_locals` is the dictionary that locals() returns in a
+    function. Each look at it copies the variables into it."""
+    return not HAS_VIEWS and bool(frame.f_code.co_flags & CO_OPTIMIZED)
+
+
+def shares_snapshot(frame: FrameType) -> bool:
+    """Whether the script would notice a look at this frame's variables."""
+    return has_snapshot(frame) and keeps_locals(frame.f_code)
 
 
 def read_variables(frame: FrameType) -> dict[str, Any]:
     """Without views, call this only where the trained model depends on it. A
-    function's frame then keeps a copy of its variables, which would hold on
-    to tensors. So that copy is emptied, unless the script has it, or a trace
-    function would write it back."""
-    if hands_out_variables(frame):
+    snapshot would keep tensors alive that the script deletes. So the copies
+    are taken out of it again, unless a debugger may write it back."""
+    if shares_snapshot(frame):
         return {}
-    found, code = dict(frame.f_locals), frame.f_code
-    if (not HAS_VIEWS and code.co_flags & CO_OPTIMIZED and not sys.gettrace()
-            and sys.getrefcount(copy := frame.f_locals) <= _OWN_REFERENCES):
+    variables, code = frame.f_locals, frame.f_code
+    found = dict(variables)
+    if has_snapshot(frame) and not sys.gettrace():
         for name in code.co_varnames + code.co_cellvars + code.co_freevars:
-            copy.pop(name, None)
+            variables.pop(name, None)
     return found
 
 
