@@ -17,7 +17,7 @@ _HEAD = struct.Struct("II")
 def find_example(name: str) -> Path:
     """The path of an example in the source or the installation that this
     package is part of. Where there is none, it is relative to the prefix."""
-    package = Path(__file__).resolve().parent
+    package = Path(__file__).resolve().parents[1]
     installed = Path("share/doc/ebsp/examples", name)
     places = [package.parent.parent / "examples" / name,
               *(prefix / installed for prefix in package.parents)]
