@@ -50,6 +50,21 @@ def test_a_watcher_gets_the_lines_of_its_frame_alone(divisor, expected):
     assert lines == expected
 
 
+def test_a_variable_keeps_what_another_thread_writes_during_a_trace():
+    def run():
+        def count(frame, returns):
+            nonlocal n
+            n += 1
+            tracing.unwatch_lines()
+
+        n = 0
+        look()
+        tracing.watch_lines([sys._getframe()], count)
+        return n
+
+    assert run() == 1
+
+
 def test_a_debugger_keeps_its_events():
     def debug(frame, event, arg):
         if frame.f_code is train.__code__:

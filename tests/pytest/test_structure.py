@@ -27,7 +27,7 @@ INSIDES = {
     "dis opcode co_code f_lasti": [],
     "getline getsource getsourcelines": [],
     "getlines": ["_output/extent.py", "_script.py"],
-    "f_locals": ["_patch/python.py"],
+    "f_locals": ["_output/tracing.py", "_patch/python.py"],
     "settrace setprofile f_trace monitoring": ["_output/tracing.py"]}
 
 

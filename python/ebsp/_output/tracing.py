@@ -64,8 +64,14 @@ class _Monitor:
 
 
 def _trace(frame: FrameType, event: str, arg: Any) -> None:
+    """Python may write its snapshot of the variables back after this call.
+    Another thread can change those of a closure meanwhile, so the last line
+    takes a new snapshot."""
     if event in ("line", "return"):
         _notify(frame, event == "return")
+    has_closure = frame.f_code.co_cellvars or frame.f_code.co_freevars
+    if has_closure and not python.shares_snapshot(frame):
+        _ = frame.f_locals
 
 
 def _end_trace(called: FrameType, event: str, arg: Any) -> None:
