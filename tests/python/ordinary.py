@@ -20,7 +20,7 @@ from torch.utils.data import DataLoader
 import ebsp.torch as ebsp
 
 WIDTH = 8  # bytes of a line in "numbers"
-BEFORE_JOIN = open, os.remove
+BEFORE_JOIN = open, os.remove, torch.save
 
 
 class Numbers:
@@ -80,7 +80,8 @@ def use_builtins():
         opener, remove = open, os.remove
 
     for function in (*BEFORE_JOIN, open, os.remove, Late().opener,
-                     Late().remove, Numbers().remove):
+                     Late().remove, Numbers().remove, torch.save,
+                     torch.nn.utils.clip_grad_norm_):
         copy = pickle.loads(pickle.dumps(function))
         assert copy.__name__ == function.__name__
     with Late().opener("numbers") as file:

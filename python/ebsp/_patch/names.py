@@ -235,6 +235,18 @@ def list_holders(owner: Any, name: str) -> list[ModuleType]:
             if type(x) is ModuleType and vars(x).get(name) is own]
 
 
+@contextlib.contextmanager
+def also_in_importers(owner: Any, name: str,
+                      but: object = None) -> Iterator[None]:
+    """The modules that have imported this function by name get the one that
+    replaces it in this context."""
+    holders = list_holders(owner, name)
+    yield
+    for holder in holders:
+        if holder not in (owner, but):
+            assign(holder, name, getattr(owner, name))
+
+
 def precede(owner: Any, name: str, before: Callable[[Any], None]) -> None:
     """`before` gets the first argument of each call, such as the object."""
     def call(own: Any, /, *args: Any, **options: Any) -> Any:

@@ -15,7 +15,7 @@ from types import BuiltinFunctionType, FrameType, ModuleType
 from typing import Any, Callable, Iterator
 
 from .._script import keeps_locals
-from .names import assign, list_holders
+from .names import also_in_importers, assign
 
 # Whether `f_locals` is a view, so that a look at a function leaves no trace.
 HAS_VIEWS = sys.version_info >= (3, 13)
@@ -136,5 +136,5 @@ def wrap_builtin(module: ModuleType, name: str,
     wrapper = _Wrapper(f"{module.__name__}:{name}", getattr(module, name),
                        call)
     copyreg.pickle(BuiltinFunctionType, _reduce_builtin)
-    for holder in list_holders(module, name):
-        assign(holder, name, wrapper)
+    with also_in_importers(module, name):
+        assign(module, name, wrapper)

@@ -44,7 +44,7 @@ _DRAWS = {torch: ("rand", "randn", "randint", "rand_like", "randn_like",
 def list_names() -> list[Names]:
     table = [
         present(torch, "autograd.backward(tensors, grad_tensors, ...) "
-                "save(obj, f, ...) serialization.save _foreach_mul_ "
+                "save(obj, f, ...) serialization _foreach_mul_ "
                 "utils.data._utils.pin_memory.pin_memory(data) "
                 "utils.data._utils.worker.ManagerWatchdog.is_alive(self) "
                 "utils.data.dataloader._BaseDataLoaderIter "
@@ -360,11 +360,10 @@ def _call_once(hooks: Any, key: int, own: _Function, wrapper: _Function,
 
 
 def watch_clipping(before: Callable[[], None]) -> None:
-    """The script may have imported these functions by name already."""
     before = uncompiled(before)
     for name in "clip_grad_norm_", "clip_grad_value_":
-        for module in names.list_holders(sys.modules["torch.nn.utils"], name):
-            names.precede(module, name, lambda _: before())
+        with names.also_in_importers(nn.utils, name):
+            names.precede(nn.utils, name, lambda _: before())
 
 
 def replace_sync_batch_norm(normalize: _Function) -> None:
@@ -389,8 +388,11 @@ def is_sink(node: Any) -> bool:
 
 
 def wrap_save(wrapper: _Function) -> None:
-    wrap(torch, "save", wrapper)
-    names.assign(torch.serialization, "save", torch.save)
+    """Pickle finds a function by its module and its name. So the old one stays
+    in torch.serialization, and the new one belongs to torch."""
+    with names.also_in_importers(torch, "save", but=torch.serialization):
+        wrap(torch, "save", wrapper)
+    torch.save.__module__ = "torch"
 
 
 # ---- optimizers ----
