@@ -70,6 +70,16 @@ os.rename("out/new", "out/final/model")'
     [[ $stderr != *'same file'* && $stderr != *'has ended this worker'* ]]
 }
 
+# bats test_tags=versions
+@test "a log that rotates has each line once" {
+    script 'import logging.handlers
+logging.root.addHandler(logging.handlers.RotatingFileHandler("out/log", "a", 6, 1))' \
+        '' 'logging.error(f"{epoch} {me}")' ''
+    mkdir out
+    trains 0 --on-worker-loss abort
+    [ "$(cat out/log.1 out/log)" = $'1 0\n2 0' ]
+}
+
 @test "no other worker deletes or moves what only the lead has saved" {
     script 'import shutil; from os import remove' '' 'shutil.rmtree("out/best", ignore_errors=True)
     os.makedirs("out/best/part")

@@ -5,16 +5,20 @@ from __future__ import annotations
 
 import functools
 import io
+import logging
 import os
 import sys
 from typing import Any, Callable, Iterable, Tuple
 
-from .._patch.names import on_undo
+from .._patch.names import on_undo, precede
 from .._patch.python import wrap_builtin
 
 _Listener = Callable[[str, Tuple[Any, ...]], None]
 
 _CHANGERS = "open remove unlink rmdir mkdir rename replace symlink link"
+# A handler of logging opens each file in this method, with the `open` that it
+# has stored in this attribute.
+_OPEN_LOG, _KEPT_OPEN = "_open", "_builtin_open"
 _listeners: dict[str, list[_Listener]] = {}  # by event
 
 
@@ -61,6 +65,9 @@ def allow_vetoes() -> None:
     files get a wrapper."""
     for name in _CHANGERS.split():
         wrap_builtin(io if name == "open" else os, name, _attempt)
+    wrapper = open  # a log may be opened at the exit, when that name is gone
+    precede(logging.FileHandler, _OPEN_LOG,
+            lambda handler: setattr(handler, _KEPT_OPEN, wrapper))
 
 
 def veto(instead: Callable[[Callable[..., Any]], Any]) -> None:
