@@ -55,6 +55,7 @@ class EarlierModels:
         self._end_ns = time.time_ns()
         self._warn, self._advice, self._pid = warn, advice, os.getpid()
         self._replaced: set[str] = set()  # by this worker
+        self._has_warned = False
         safetensors.watch_saves(self.note_replacement)
 
     def watch_events(self) -> None:
@@ -66,16 +67,17 @@ class EarlierModels:
         self._end_ns = time.time_ns()
 
     def note_replacement(self, path: str | None) -> None:
-        """Comes before the script replaces that file. The warning is the same
-        for all files and workers, so that the run shows it once."""
+        """Comes before the script replaces that file. Only the first copy
+        gets a warning."""
         if not path or path in self._replaced or os.getpid() != self._pid:
             return
         self._replaced.add(path)
-        if _copy_model(path, range(self._first_ns, self._end_ns)):
-            self._warn("the script replaces a model from before a restart or "
-                       "a new lead worker, which is kept as "
-                       "NAME.earlier-DATE-TIME beside it: if it saves its "
-                       f"best model, {self._advice}")
+        copy = _copy_model(path, range(self._first_ns, self._end_ns))
+        if copy and not self._has_warned:
+            self._has_warned = True
+            self._warn("the script replaces a model from before a restart, "
+                       f'which is kept as "{os.path.basename(copy)}": if that '
+                       f"is its best model, {self._advice}")
 
 
 def _copy_model(path: str, times_ns: range) -> str | None:

@@ -117,8 +117,9 @@ class Files:
         """The script names nothing in keep=. So the models that others have
         saved before it has entered, or has become the lead, are copied before
         it replaces them."""
-        self._earlier = EarlierModels(not is_founder, self._group.warn,
-                                      "name its best result so far in keep=")
+        self._earlier = EarlierModels(
+            not is_founder, self._group.warn,
+            "hold the best score in a dict, and join with `keep=[best]`")
         self._group.call_on_taking_lead(self._earlier.extend)
 
     def note_save(self) -> None:

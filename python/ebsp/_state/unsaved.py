@@ -20,9 +20,9 @@ _MOST_NAMED = 2
 _ADVICE = "let a state_dict() give tensors, numbers and texts in its place"
 _MISMATCH_ADVICE = ("create it before ebsp.join, or before the loop if "
                     "ebsp.steps() is past the step that creates it")
-_MISSED_ADVICE = ("after a resume or a restart its variables are new; name "
-                  "those that matter in `ebsp.join(..., keep=[...])`, and "
-                  "begin a count of steps at `ebsp.steps()`")
+_MISSED_ADVICE = ("a resume or restart resets its variables; begin a count of "
+                  "steps at `ebsp.steps()`, and pass other state as "
+                  "`ebsp.join(..., keep=[...])`")
 
 
 def _read(saved: Any) -> list[Gap]:
