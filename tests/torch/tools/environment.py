@@ -27,7 +27,8 @@ def install(python, folder, *arguments):
     mark, wanted = folder / "complete", " ".join(arguments)
     if not (mark.exists() and mark.read_text() == wanted):
         subprocess.run([python, "-m", "pip", "install", "--quiet",
-                        *arguments], stdout=sys.stderr, check=True)
+                        "--no-compile", *arguments], stdout=sys.stderr,
+                       check=True)
         mark.write_text(wanted)
 
 
