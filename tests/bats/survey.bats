@@ -42,7 +42,7 @@ has_no_port() { [ -z "$(in_netns "$1" ss -Hltn)" ]; }
 @test "the next member takes the place of a lost head, and no port stays open" {
     need_netns
     machines 1 2 1
-    start --on-worker-loss drop
+    start --on-worker-loss drop --tunnel never # one in reserve would have a port
     held 0 1 2 3
     kill -KILL "$(pid_of 1)"
     logs 'is connected to' 2 3
