@@ -7,6 +7,10 @@
 #include "base/mem.h"
 #include "net/io/conn.h"
 
+/* No frame is made while the connection holds so many bytes.  Large frames thus
+ * take turns in one buffer, which stays in the processor's cache. */
+#define MAX_IN_FLIGHT (PIECE_MAX * sizeof(float))
+
 /* ---- entries ------------------------------------------------------------- */
 
 /* The caller checks the buffer. */
@@ -160,6 +164,17 @@ has_waiting(struct sum_link *l)
            (link_find_terms(l) || !piece_list_is_empty(&l->sums));
 }
 
+static bool
+may_send(struct sum_link *l)
+{
+    size_t n_bytes = 0;
+
+    for (size_t i = 0; i < NODE_FLIGHTS; i++)
+        if (l->flight[i] && l->flight[i]->is_out)
+            n_bytes += l->flight[i]->bulk.len;
+    return n_bytes < MAX_IN_FLIGHT && has_waiting(l);
+}
+
 static void
 free_flight(struct flight *f)
 {
@@ -212,7 +227,7 @@ send_frame(struct sum_link *l, struct flight *f, struct conn *c,
 int
 link_send(struct sum_link *l, struct err *err)
 {
-    for (size_t i = 0; i < NODE_FLIGHTS && has_waiting(l); i++) {
+    for (size_t i = 0; i < NODE_FLIGHTS && may_send(l); i++) {
         struct conn *c = link_get_conn(l);
 
         if (!c) {
