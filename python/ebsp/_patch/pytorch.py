@@ -360,10 +360,10 @@ def _call_once(hooks: Any, key: int, own: _Function, wrapper: _Function,
 
 
 def watch_clipping(before: Callable[[], None]) -> None:
-    before = uncompiled(before)
+    before, utils = uncompiled(before), sys.modules["torch.nn.utils"]
     for name in "clip_grad_norm_", "clip_grad_value_":
-        with names.also_in_importers(nn.utils, name):
-            names.precede(nn.utils, name, lambda _: before())
+        with names.also_in_importers(utils, name):
+            names.precede(utils, name, lambda _: before())
 
 
 def replace_sync_batch_norm(normalize: _Function) -> None:

@@ -76,10 +76,11 @@ def make_proxy(loader: Any, **methods: object) -> Any:
     From Python 3.12 on a test for a protocol does not ask __getattr__."""
     forwarded = {name: staticmethod(getattr(loader, name)) for name in (
         "state_dict", "load_state_dict") if has_state(loader)}
-    return type("Joined", (), {
+    members: dict[str, object] = {
         **forwarded, **methods, **_stand_for(loader),
         "__getattr__": lambda _, name: getattr(loader, name),
-        "__setattr__": lambda _, name, value: setattr(loader, name, value)})()
+        "__setattr__": lambda _, name, value: setattr(loader, name, value)}
+    return type("Joined", (), members)()
 
 
 def stand_in(loader: Any, train: Callable[[FrameType], Iterator[Any]],
