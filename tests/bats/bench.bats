@@ -4,6 +4,7 @@
 load ebsp
 load jobs
 load ../tools/stand-in-ssh
+use_quick_kernels
 
 setup() {
     ebsp_setup

@@ -3,6 +3,7 @@
 # The same thing has the same name and the same forms in every subcommand.
 load ebsp
 load jobs
+use_quick_kernels
 
 # subcommands: all that `ebsp help` lists.
 subcommands() { "$EBSP" help | sed -n 's/^  \([a-z][a-z-]*\) .*/\1/p'; }

@@ -31,6 +31,7 @@ generate() {
     [[ $output == *"seed 1: right, and"*"{3: 60}"* ]]
 }
 
+# bats test_tags=extra
 @test "the judge sees the wrong model of a loss that cannot be cut" {
     generate loss=rmse
     [[ $output == *"seed 1: different, and"* ]]

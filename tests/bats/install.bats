@@ -38,6 +38,7 @@ prefix() { cd "$root$(build print-prefix)" && pwd; }
     [ -f "$prefix/share/fish/vendor_completions.d/ebsp.fish" ]
 }
 
+# bats test_tags=extra
 @test "a moved installation works" {
     build install >log 2>&1
     mv "$(prefix)" moved

@@ -5,6 +5,7 @@
 # shellcheck disable=SC2016 # jq has variables of its own, Markdown backquotes
 load ebsp
 load jobs
+use_quick_kernels
 
 setup() {
     ebsp_setup

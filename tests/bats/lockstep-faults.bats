@@ -71,6 +71,7 @@ counts() {
     json_true run/summary.json '.workers_lost == 1'
 }
 
+# bats test_tags=extra
 @test "with local steps, a lost worker's samples since the last mean return" {
     order die 1 6
     order await 0 11

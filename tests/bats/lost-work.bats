@@ -6,6 +6,7 @@ load ebsp
 load jobs
 load python
 load ../tools/stand-in-ssh
+use_quick_kernels
 
 # The shares of this policy do not depend on the speeds of the workers.
 restless() { echo "$EBSP_BUILDDIR/tests/tools/restless.so$1"; }
@@ -58,6 +59,7 @@ resumes() {
     stdout_has "800 were drawn, 800 applied and 0 dropped"
 }
 
+# bats test_tags=extra
 @test "timed checkpoints of a network change no bit, also among peers" {
     blobs_job j.json '.epochs = 1'
     for policy in bsp gossip; do
@@ -347,6 +349,7 @@ signal_scripts() {
     touch go
 }
 
+# bats test_tags=extra
 @test "a lead whose handler of SIGTERM ends it leaves, and the others go on" {
     for how in exits breaks; do
         starts "$how=1 hold=15"

@@ -4,6 +4,7 @@
 load ebsp
 load jobs
 load join
+use_quick_kernels
 
 # a.json and b.json differ in network, data, mini-batch and epochs.
 setup() {

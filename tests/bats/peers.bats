@@ -6,6 +6,7 @@
 load ebsp
 load jobs
 load ../tools/netns
+use_quick_kernels
 
 setup() {
     ebsp_setup
@@ -105,6 +106,7 @@ has_rate() {
     stderr_has "was saved with another optimizer"
 }
 
+# bats test_tags=extra
 @test "every kind of mix replays" {
     trains -p gossip:topology=ring,overlap=1 --set optimizer.momentum=0.5 \
         --set optimizer.momentum_of=movement

@@ -4,6 +4,7 @@
 # Pages and timelines of runs, the pages also as a browser shows them.
 load ebsp
 load jobs
+use_quick_kernels
 
 # train RUN POLICY: a run of 2 workers.
 train() {

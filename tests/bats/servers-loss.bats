@@ -145,6 +145,7 @@ start_routed() {
 # wall add|delete: the router drops all between machines 1 and 2.
 wall() { rule "$1" 1 2 && rule "$1" 2 1; }
 
+# bats test_tags=extra
 @test "two hosts that lose only each other keep their workers, but no servers" {
     start_routed 4 --set faults.max_silence=8
     wall add

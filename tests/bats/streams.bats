@@ -16,6 +16,7 @@ keeps_place() {
     passes 2 "stateful.py $1" -p balance "${@:2}"
 }
 
+# bats test_tags=extra
 @test "the state_dict of a joined loader is that of the script alone, and can be loaded" {
     keeps_place 'stream shuffled processes windows'
 }

@@ -53,6 +53,7 @@ momentum=(--set optimizer.momentum=0.5)
     grep -q '"lr_factor":0.5' runs/global_batch=12/events.jsonl
 }
 
+# bats test_tags=extra
 @test "the policies that weigh gradients agree with NumPy" {
     local policy
     for policy in bsp backup kasync:k=2 kasync:k=2,mode=batch elasticbsp \
