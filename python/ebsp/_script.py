@@ -148,8 +148,10 @@ def _only_reads(node: ast.AST) -> bool:
         return getattr(node.func, "id", None) in ("dict", "print")
     if isinstance(node, ast.keyword):
         return node.arg is None
-    return isinstance(node, (ast.Attribute, ast.BinOp, ast.Compare,
-                             ast.FormattedValue, ast.Subscript))
+    if isinstance(node, ast.Attribute):  # a view such as items() keeps it
+        return node.attr in ("copy", "get")
+    return isinstance(node, (ast.BinOp, ast.Compare, ast.FormattedValue,
+                             ast.Subscript))
 
 
 @functools.lru_cache(maxsize=None)

@@ -123,6 +123,16 @@ def test_a_look_leaves_the_result_of_vars_as_it_is():
     assert train(1) == {"rate": 1}
 
 
+def test_a_loop_over_locals_is_not_disturbed():
+    def show(rate, size):
+        watch([], 100)
+        for name, _ in locals().items():
+            look()
+        return name
+
+    assert show(1, 2) == "size"
+
+
 def test_a_function_that_only_reads_its_locals_is_read_and_traced():
     def fit(rate):
         print(dict(locals()), locals().copy(), "{rate}".format(**locals()))
