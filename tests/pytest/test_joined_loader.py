@@ -5,7 +5,7 @@ import pickle
 
 import pytest
 
-torch = pytest.importorskip("torch", reason="needs: PyTorch")
+torch = pytest.importorskip("torch", reason="needs: torch")
 
 from ebsp._data.torch.loaders import stand_in  # noqa: E402
 from ebsp._integrations.accelerate import accelerate  # noqa: E402
