@@ -257,6 +257,7 @@ send_softmax() {
 @test "a host with the bare command gets ebsp for a script, but not for a job" {
     project true
     cp --remove-destination "$EBSP" home/bin/ebsp
+    ln -s "$EBSP_BUILDDIR/plugins" home/bin # which are compared, too
     blobs_job j.json 'del(.workers)'
     expect 0 train j.json "${hosts[@]}" --send-ebsp
     [[ $stderr != *'sending ebsp'* ]]
