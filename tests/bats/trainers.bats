@@ -140,7 +140,9 @@ loses_in_a_window() {
 # one returns, and enters again.  The second fault hits the lead in the last step of an
 # epoch, and the third hits its successor in the last step of the run.
 outlasts() {
-    local program orders order
+    local program orders order verdict='.result == "same"'
+    # With accelerate the loop is the script's own, and the run cannot see its variables.
+    [ "$1" != accelerate ] || verdict='(.reasons | map(test("missed steps"))) == [true]'
     need_newest_python
     allow_lapses
     read -ra program <<<"$1"
@@ -152,7 +154,7 @@ outlasts() {
         "$python" "$programs/trainers.py" "${program[@]}" disturbed silences
     [ "$(grep -c 'cut rank=' run/log)" -eq 3 ]
     have_passed 2
-    json_true run/summary.json '.verdict | .result == "same" and .affected_steps == 0'
+    json_true run/summary.json ".verdict | $verdict and .affected_steps == 0"
 }
 
 # bats test_tags=extra

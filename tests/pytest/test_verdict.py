@@ -209,7 +209,7 @@ def test_an_iterator_counts_as_changed():
 
 def test_a_look_at_the_loop_finds_its_total_and_keeps_no_batch():
     def look():
-        return describe_carried([], has_loop=True)
+        return tuple(describe_carried([], has_loop=True))  # a list would count
 
     total, batch = 0, torch.ones(2)
     before, last = look(), weakref.ref(batch)
