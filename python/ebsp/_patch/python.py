@@ -8,6 +8,7 @@ import copyreg
 import functools
 import gc
 import pkgutil
+import signal
 import sys
 import weakref
 from inspect import CO_OPTIMIZED
@@ -61,10 +62,19 @@ def find_instances(base: type) -> list[Any]:
 
 
 def remove_temporary_files() -> None:
-    """Does that part of Python's exit which runs no code of the script."""
-    for owner, name in ((weakref.finalize, _FINALIZERS),
-                        (sys.modules.get("multiprocessing.util"), _CHILDREN)):
-        getattr(owner, name, lambda: None)()
+    """Does that part of Python's exit which runs no code of the script. As
+    there, pools and daemons end before the folder with their sockets goes."""
+    getattr(weakref.finalize, _FINALIZERS, lambda: None)()
+    util = sys.modules.get("multiprocessing.util")
+    if not (finalize := getattr(util, _CHILDREN, None)):
+        return
+    with contextlib.suppress(ValueError):  # only the main thread may
+        signal.signal(signal.SIGCHLD, signal.SIG_DFL)  # or PyTorch would raise
+    finalize(0)
+    for child in sys.modules["multiprocessing"].active_children():
+        if child.daemon:
+            child.terminate()
+    finalize()
 
 
 def has_snapshot(frame: FrameType) -> bool:
