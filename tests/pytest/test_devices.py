@@ -183,6 +183,7 @@ def test_a_machine_tells_when_it_has_run_compiled_code():
     assert replica.machine.endswith(COMPILED)
 
 
+@mock.patch("ebsp._state.torch.replica.has_compiled", lambda: False)
 def test_a_foreign_optimizer_may_have_compiled_code():
     class Muon(torch.optim.SGD):
         pass
