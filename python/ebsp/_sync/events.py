@@ -86,6 +86,11 @@ class Listener:
     def on_admission(self) -> None:
         """Some workers have entered. They and all members get this event."""
 
+    def on_replay(self, is_on: bool) -> None:
+        """The script begins or ceases to repeat steps that the run has made
+        already. It computes nothing in these, so its model does not fit them.
+        """
+
     # ---- outside of the steps ----
 
     def on_lead_part(self, is_run: bool) -> None:
