@@ -342,7 +342,8 @@ BATS_TESTS += $(PYTHON_TESTS) tests/bats/lockstep.bats \
 	tests/bats/lost-work.bats tests/bats/odd-states.bats tests/bats/soak.bats \
 	tests/bats/lockstep-rest.bats tests/bats/newcomers.bats tests/bats/states.bats \
 	tests/bats/lost-share.bats tests/bats/streams.bats tests/bats/ordinary.bats
-EXTRA_DIST += tests/bats/python.bash tests/python tests/pytest tests/torch/tools
+EXTRA_DIST += tests/bats/python.bash tests/python tests/pytest tests/torch/tools \
+	tests/programs
 
 # generated scripts
 BATS_TESTS += tests/bats/generator.bats

@@ -20,7 +20,7 @@ check_types() {
 rule="flake8 finds nothing"
 if has_modules flake8; then
     mapfile -t sources < <(files {python,examples,packaging,experiments}/'*.py' \
-        tests/{python,pytest,torch/tools,standin,generator}/'*.py' \
+        tests/{python,pytest,torch/tools,standin,generator,programs}/'*.py' \
         tests/tools/startup.py setup.py \
         bench/{choice,language,layers,own,pages,'pytorch/*','race*',script}.py \
         bench/tables experiments/{reproduce,run})

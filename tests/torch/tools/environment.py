@@ -2,12 +2,16 @@
 """The Python in which a row runs: that of tests/newest-python, with the row's
 packages in a second environment. So no row depends on what another one has
 installed. EBSP_TOOLS_PYTHON names a Python that has them all."""
+from __future__ import annotations
+
+import fcntl
 import os
 import shlex
 import socket
 import subprocess
 import sys
 from pathlib import Path
+from typing import Any, Sequence
 
 ROOT = Path(__file__).resolve().parents[3]
 CACHE = Path(os.getenv("XDG_CACHE_HOME") or Path.home() / ".cache") / "ebsp"
@@ -16,13 +20,18 @@ SITE = "import sysconfig; print(sysconfig.get_path('purelib'))"
 ENTRY = ("import sys; from importlib.metadata import entry_points; "
          "del sys.argv[0]; sys.exit(entry_points(group='console_scripts')"
          "[sys.argv[0]].load()())")
+OFFLINE = {"HF_HUB_OFFLINE": "1", "HF_HUB_DISABLE_TELEMETRY": "1",
+           "YOLO_OFFLINE": "true"}
+ONE_PROCESSOR = {"OMP_NUM_THREADS": "1", "CUDA_VISIBLE_DEVICES": ""}
+# The locked PyTorch stays whatever a package asks for. xformers needs a GPU.
+NEVER_INSTALLED = "torch", "torchvision", "triton", "xformers"
 
 
-def ask(*command, **options):
-    return subprocess.check_output(command, text=True, **options).strip()
+def ask(*command: str | Path, **options: Any) -> str:
+    return str(subprocess.check_output(command, text=True, **options)).strip()
 
 
-def install(python, folder, *arguments):
+def install(python: str, folder: Path, *arguments: str) -> None:
     """Does nothing if the same installation has been completed there."""
     mark, wanted = folder / "complete", " ".join(arguments)
     if not (mark.exists() and mark.read_text() == wanted):
@@ -32,21 +41,48 @@ def install(python, folder, *arguments):
         mark.write_text(wanted)
 
 
-def find_python(packages):
+def make_layer(newest: str, folder: Path, packages: Sequence[str],
+               day: str) -> None:
+    """Makes an environment with only what the locked one lacks."""
+    python, uv = folder / "bin" / "python", (newest, "-m", "uv", "-q", "pip")
+    ask(newest, "-m", "venv", "--clear", "--without-pip", folder)
+    Path(ask(python, "-c", SITE), "newest.pth").write_text(
+        f"import site; site.addsitedir({ask(newest, '-c', SITE)!r})\n")
+    (folder / "compiled").symlink_to(Path(newest).parents[1] / "compiled")
+    locked = ask(newest, "-m", "uv", "pip", "freeze",
+                 stderr=subprocess.DEVNULL)
+    # uv prefers the versions that its output file already has.
+    (folder / "versions").write_text(locked)
+    (folder / "excluded").write_text("\n".join(NEVER_INSTALLED))
+    ask(*uv, "compile", "--no-header", "--no-annotate", "--excludes=excluded",
+        *[f"--exclude-newer={day}"] * bool(day), "--output-file=versions", "-",
+        input="\n".join(packages), cwd=folder)
+    if lacking := {*(folder / "versions").read_text().split()} - {
+            *locked.split()}:
+        ask(*uv, "install", "--no-deps", f"--python={python}", *lacking)
+    for name in "accelerate", "torchrun":  # they start their own Python
+        script = Path(newest).with_name(name).read_text()
+        python.with_name(name).write_text(script.replace(newest, str(python)))
+        python.with_name(name).chmod(0o755)
+
+
+def find_python(packages: Sequence[str], day: str = "") -> str:
+    """With a day, no later release of any package is installed."""
     if python := os.getenv("EBSP_TOOLS_PYTHON"):
         return python
     newest = ask(ROOT / "tests" / "newest-python")
-    folder = CACHE / "tools" / Path(newest).parents[1].name / "+".join(
-        packages)
-    python = str(folder / "bin" / "python")
-    ask(newest, "-m", "venv", "--without-pip", folder)
-    Path(ask(python, "-c", SITE), "newest.pth").write_text(
-        f"import site; site.addsitedir({ask(newest, '-c', SITE)!r})\n")
-    install(python, folder, *packages)
-    return python
+    name = "+".join(filter(None, [*packages, day])).replace("==", "-")
+    folder = CACHE / "tools" / Path(newest).parents[1].name / name
+    folder.parent.mkdir(parents=True, exist_ok=True)
+    with open(f"{folder}.lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not (folder / "complete").exists():
+            make_layer(newest, folder, packages, day)
+            (folder / "complete").touch()
+    return str(folder / "bin" / "python")
 
 
-def prepare(row):
+def prepare(row: Any) -> tuple[str, dict[str, str]]:
     """Returns the Python and the variables for a row."""
     python = find_python([row.package, *row.needs.split()])
     paths = [ROOT / "python", os.getenv("PYTHONPATH")]
@@ -58,22 +94,20 @@ def prepare(row):
     return python, {
         **os.environ, "PYTHONPATH": ":".join(str(x) for x in paths if x),
         "PATH": f"{Path(python).parent}:{os.environ['PATH']}",
-        "HF_HUB_OFFLINE": "1", "HF_HUB_DISABLE_TELEMETRY": "1",
-        "YOLO_OFFLINE": "true", "YOLO_CONFIG_DIR": ".", "OMP_NUM_THREADS": "1",
-        "CUDA_VISIBLE_DEVICES": ""}
+        "YOLO_CONFIG_DIR": ".", **OFFLINE, **ONE_PROCESSOR}
 
 
-def find_command(line, python):
+def find_command(line: str, python: str) -> list[str]:
     program, *words = shlex.split(line)
     return [python, *["-c", ENTRY, program] * (program != "python"), *words]
 
 
-def find_version(package, python, variables):
+def find_version(package: str, python: str, variables: dict[str, str]) -> str:
     return ask(python, "-c", "from importlib.metadata import version; "
                f"print(version({package!r}))", env=variables)
 
 
-def find_port():
+def find_port() -> int:
     with socket.socket() as free:
         free.bind(("127.0.0.1", 0))
-        return free.getsockname()[1]
+        return int(free.getsockname()[1])

@@ -65,18 +65,23 @@ def measure_difference(expected, got):
     return math.inf if math.isnan(share) else share
 
 
-def compare(row, alone, status, found, lines):
-    """The entry of results.json, without the version."""
-    differences = {name: measure_difference(numbers, found.get(name))
-                   for name, numbers in alone.items()}
-    model = differences.pop("movement", math.inf)
+def find_messages(lines: list[str]) -> list[str]:
+    """What ebsp has said in the output of a run."""
     # The run quotes the error of a worker that has failed before the lead.
     lines = [x.replace("  | ebsp.Error", "ebsp.Error") for x in lines]
     said = [re.sub(r"^ebsp[ \w.]*: (warning: )?(worker \d+[^:]*: )?", "", x)
             for x in lines if re.match(r"ebsp[ \w.]*: ", x)
             and not OF_ANY_TOOL.search(x)]
     said += [x[1] for x in map(VERDICT.match, lines) if x]
-    said = list(dict.fromkeys(FOLDERS.sub("", x) for x in said))
+    return list(dict.fromkeys(FOLDERS.sub("", x) for x in said))
+
+
+def compare(row, alone, status, found, lines):
+    """The entry of results.json, without the version."""
+    differences = {name: measure_difference(numbers, found.get(name))
+                   for name, numbers in alone.items()}
+    model = differences.pop("movement", math.inf)
+    said = find_messages(lines)
     unequal = sorted(x for x in differences if differences[x] > TOLERANCE)
     named = set(re.findall(r"\w+_\w+", " ".join(said)))  # of logged figures
     is_equal = status == 0 and model <= TOLERANCE and set(unequal) <= named

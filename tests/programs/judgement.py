@@ -1,0 +1,95 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Compares a program under ebsp with the same program alone."""
+from __future__ import annotations
+
+import math
+import re
+from collections import Counter
+from statistics import median
+from typing import Any
+
+from catalog import Row
+from table import FOLDERS, TOLERANCE, find_messages
+from trial import Trial
+
+Result = dict[str, Any]  # of one scene, as results.json has it
+FIRST_TIMED_STEP = 9
+# A gap may be so many times that between two runs alone with other rounding.
+ROUNDING_MARGIN = 3
+AGREEING = "as the script alone", "no difference found"
+
+
+def measure_gap(alone: list[Any], other: list[Any], step: int = -1,
+                key: str = "parameters") -> float | None:
+    """As a fraction of how far the training alone has come at that step."""
+    try:
+        gap = math.dist(alone[step][key], other[step][key]) / math.dist(
+            alone[step][key], alone[0][key])
+    except (IndexError, ValueError, ZeroDivisionError):
+        return None
+    return float(f"{gap:.1g}") if math.isfinite(gap) else None
+
+
+def measure_gaps(alone: Trial, other: Trial, early: int) -> Result:
+    steps, last = alone.read_steps(), other.read_steps()
+    gaps = {"early": measure_gap(steps, other.read_steps(0), early),
+            "end": measure_gap(steps, last)}
+    if steps[0]["statistics"]:
+        gaps["statistics"] = measure_gap(steps, last, key="statistics")
+    return gaps
+
+
+def find_first_shared_step(shared: Trial) -> int:
+    return int(next((x["version"] for x in shared.read_events("push")
+                     if x["rank"] and x["samples"]), 0)) + 1
+
+
+def time_step(trial: Trial) -> float:
+    """The median leaves out the steps after an evaluation."""
+    times = [x["time"] for x in trial.read_steps()[FIRST_TIMED_STEP:]]
+    return float(median(b - a for a, b in zip(times, times[1:])))
+
+
+def find_best_gain(parts: int) -> float:
+    """For equal parts, the speeds 1 and 0.5, and a step with no other cost."""
+    return parts / min(max(parts - slow, 2 * slow) for slow in range(parts))
+
+
+def compare(alone: Trial, shared: Trial) -> Result:
+    # A message may follow the program's progress bar in the same line.
+    lines = [re.sub(r"^.*?(?=ebsp[ \w.]*: )", "", x)
+             for x in shared.read_output()]
+    verdicts = re.findall(r"(?m)^ *result: (.*)", "\n".join(lines))
+    expected, got = Counter(alone.list_files()), Counter(shared.list_files())
+    pushes, early = shared.read_events("push"), find_first_shared_step(shared)
+    return {"status": shared.status, "steps": len(alone.read_steps()) - 1,
+            "early_step": early, "gaps": measure_gaps(alone, shared, early),
+            "samples": [sum(x["samples"] for x in pushes if x["rank"] == rank)
+                        for rank in (0, 1)],
+            "verdict": FOLDERS.sub("", verdicts[-1]) if verdicts else "",
+            "said": [x for x in find_messages(lines)
+                     if not x.startswith("result: ")],
+            "missing_files": sorted((expected - got).elements()),
+            "further_files": sorted((got - expected).elements())}
+
+
+def has_same_model(result: Result) -> bool:
+    rounding = result.get("rounding", {})
+    return all(gap is not None and gap <= max(
+        TOLERANCE, ROUNDING_MARGIN * (rounding.get(key) or 0))
+        for key, gap in result["gaps"].items())
+
+
+def find_faults(row: Row, result: Result) -> list[str]:
+    words = "\n".join([*result["said"], result["verdict"]])
+    if row.says and not re.search(row.says, words):
+        return [f'the run does not say "{row.says}"']
+    faults = {
+        "the run fails": result["status"],
+        "a worker computes nothing":
+            row.parts > 1 and not all(result["samples"]),
+        "the model differs": not (has_same_model(result) or row.says),
+        "the verdict doubts the model":
+            not (result["verdict"].startswith(AGREEING) or row.says),
+        "the files differ": result["missing_files"] + result["further_files"]}
+    return [name for name, found in faults.items() if found]

@@ -1,0 +1,138 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runs in every Python process of a program, both alone and under ebsp.
+
+It records the model after each step of an optimizer, removes the noise for
+which a program may have no option, and refuses connections to other machines.
+trial.py gives it its settings.
+"""
+from __future__ import annotations
+
+import base64
+import gc
+import json
+import os
+import signal
+import socket
+import sys
+import time
+from pathlib import Path
+from typing import Any
+
+_SETTINGS = json.loads(os.environ["PROGRAMS_PROBE"])
+_RANK = int(os.getenv("EBSP_RANK", "0"))
+_NUMBERS_OF_A_TENSOR = 100
+# It is opened now, before ebsp leaves the program's files to the lead.
+_records = os.open(_SETTINGS["records"], os.O_WRONLY | os.O_APPEND)
+
+
+def _sample(tensors: list[Any]) -> str:
+    flat = (x.detach().float().numpy().ravel() for x in tensors)
+    return base64.b64encode(b"".join(
+        x[::len(x) // _NUMBERS_OF_A_TENSOR + 1].tobytes()
+        for x in flat)).decode()
+
+
+class _Recorder:
+    def __init__(self, torch: Any) -> None:
+        self._norm_class = torch.nn.modules.batchnorm._BatchNorm
+        self._parameters: list[Any] = []
+        self._norms: list[Any] = []
+        self._step = 0
+
+    def before_step(self, optimizer: Any, *_: Any) -> None:
+        if self._parameters:
+            return
+        self._parameters = [x for group in optimizer.param_groups
+                            for x in group["params"] if x.requires_grad]
+        norms = {id(x.weight): x for x in gc.get_objects()
+                 if issubclass(type(x), self._norm_class)}
+        self._norms = [norms[id(x)] for x in self._parameters
+                       if id(x) in norms]
+        self._record()
+
+    def after_step(self, *_: Any) -> None:
+        self._step += 1
+        self._record()
+        if ([_RANK, self._step] != _SETTINGS.get("fault_at")
+                or int(os.environ["EBSP_RESTARTS"])):
+            return
+        if path := _SETTINGS.get("interrupt"):
+            os.kill(json.loads(Path(path).read_text())["pid"], signal.SIGINT)
+        else:
+            os.kill(os.getpid(), signal.SIGKILL)
+
+    def _record(self) -> None:
+        os.write(_records, json.dumps({
+            "rank": _RANK, "pid": os.getpid(), "time": time.monotonic(),
+            "parameters": _sample(self._parameters),
+            "statistics": _sample([
+                x for norm in self._norms
+                for x in (norm.running_mean, norm.running_var)])
+        }).encode() + b"\n")
+
+
+def _never_apply(layer: Any) -> None:
+    layer.p = property(lambda _: 0.0, lambda *_: None)
+
+
+def _patch_torch(torch: Any) -> None:
+    torch.manual_seed(0)
+    _never_apply(torch.nn.Dropout)
+    # Some programs still use these decorators, which PyTorch has dropped.
+    for name in "script", "script_if_tracing", "_script_if_tracing":
+        vars(torch.jit).setdefault(name, lambda function: function)
+    recorder, hooks = _Recorder(torch), sys.modules["torch.optim.optimizer"]
+    hooks.register_optimizer_step_pre_hook(recorder.before_step)
+    hooks.register_optimizer_step_post_hook(recorder.after_step)
+
+
+def _patch_transforms(transforms: Any) -> None:
+    _never_apply(transforms.RandomHorizontalFlip)
+    transforms.RandomResizedCrop.get_params = staticmethod(
+        lambda picture, *_: (0, 0, picture.height, picture.width))
+
+
+_PATCHES = {"torch": _patch_torch, "torchvision.transforms": _patch_transforms}
+
+
+class _Finder:
+    def find_spec(self, name: str, path: Any = None,
+                  target: Any = None) -> Any:
+        if name not in _PATCHES:
+            return None
+        later = sys.meta_path[sys.meta_path.index(self) + 1:]
+        spec: Any = next(filter(None, (x.find_spec(name, path, target)
+                                       for x in later)))
+        execute = spec.loader.exec_module
+
+        def execute_and_patch(module: Any) -> None:
+            execute(module)
+            _PATCHES[name](module)
+
+        spec.loader.exec_module = execute_and_patch
+        return spec
+
+
+def _refuse_other_machines(sockets: Any) -> None:
+    resolve, connect = sockets.getaddrinfo, sockets.socket.connect
+    local = None, "", "localhost", "127.0.0.1", "::1", socket.gethostname()
+
+    def check(host: Any) -> Any:
+        if host not in local:
+            print(f"the test refuses a connection to {host}", file=sys.stderr)
+            raise socket.gaierror(socket.EAI_NONAME, "the test has no network")
+        return host
+
+    def connect_locally(self: Any, address: Any) -> None:
+        if isinstance(address, tuple):
+            check(address[0])
+        connect(self, address)
+
+    sockets.socket.connect = connect_locally
+    sockets.getaddrinfo = lambda host, *more, **options: resolve(
+        check(host), *more, **options)
+
+
+sys.meta_path.insert(0, _Finder())
+_refuse_other_machines(socket)
+gc.set_threshold(100_000)  # the imports take less time

@@ -1,0 +1,150 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runs a program, alone or under ebsp, and reads what that leaves behind."""
+from __future__ import annotations
+
+import base64
+import json
+import os
+import re
+import shlex
+import shutil
+import subprocess
+from array import array
+from pathlib import Path
+from typing import Any, Sequence
+
+import environment
+from catalog import DAY, HERE, Row
+
+FAULTY_STEP = 8
+SECONDS = 900
+NO_TELEMETRY = {
+    "DO_NOT_TRACK": "1", "AXOLOTL_DO_NOT_TRACK": "1", "WANDB_MODE": "disabled",
+    "UNSLOTH_DISABLE_STATISTICS": "1", "YOLO_AUTOINSTALL": "false"}
+OTHER_ROUNDING = {"ATEN_CPU_CAPABILITY": "default", "MKL_CBWR": "COMPATIBLE",
+                  "ONEDNN_MAX_CPU_ISA": "SSE41"}
+# The parts of a file's name that come from the clock or from a hash.
+VARYING = re.compile(r"(?<=tfevents).*|\d{8}-\d{6}|[0-9a-f]{16,}"
+                     r"|\d{4}-\d\d-\d\d|(\w{3}\d\d_)?\d\d-\d\d-\d\d")
+
+
+class Failure(Exception):
+    """A command that has to succeed has failed."""
+
+
+def read_lines(path: Path) -> list[Any]:
+    return [json.loads(x) for x in path.read_text().splitlines()]
+
+
+class Trial:
+    """A folder with the program's files in work/, what it has printed in
+    output, the records of the probe, and the directory run/ of ebsp."""
+
+    def __init__(self, row: Row, folder: Path) -> None:
+        self.row, self.folder, self.status = row, folder, 0
+        self.work, self.run = folder / "work", folder / "run"
+
+    def begin(self, inputs: Path | None = None) -> None:
+        shutil.rmtree(self.folder, ignore_errors=True)
+        for name in "work", "home":
+            if inputs:
+                shutil.copytree(inputs / name, self.folder / name)
+            else:
+                (self.folder / name).mkdir(parents=True)
+        (self.folder / "records").touch()
+
+    def execute(self, command: Sequence[str],
+                more: dict[str, str] | None = None, **probe: Any) -> None:
+        python = Path(environment.find_python(self.row.packages.split(), DAY))
+        probe["records"] = str(self.folder / "records")
+        variables = {
+            **environment.OFFLINE, **environment.ONE_PROCESSOR, **NO_TELEMETRY,
+            "PATH": f"{python.parent}:{os.environ['PATH']}", "LANG": "C.UTF-8",
+            "HOME": str(self.folder / "home"),
+            "MPLCONFIGDIR": str(python.parents[1] / "matplotlib"),
+            "PYTHONPATH": str(HERE / "probe"),
+            "PROGRAMS_PROBE": json.dumps(probe),
+            **self.row.variables, **(more or {})}
+        line = ["env", "-i", "-C", str(self.work / self.row.folder),
+                *map("=".join, variables.items()), *command]
+        (self.folder / "command").write_text(shlex.join(line) + "\n")
+        with open(self.folder / "output", "a") as output:
+            self.status = subprocess.call(
+                ["timeout", "-k", "20", str(SECONDS), *line], stdout=output,
+                stderr=output, stdin=subprocess.DEVNULL)
+
+    def is_cached(self) -> bool:
+        mark = self.folder / "complete"
+        return mark.exists() and mark.read_text() == self.row.fingerprint()
+
+    def cache(self) -> None:
+        if self.status:
+            raise Failure("\n".join([*self.read_output()[-20:],
+                                     f"{self.folder}: status {self.status}"]))
+        (self.folder / "complete").write_text(self.row.fingerprint())
+
+    def read_output(self) -> list[str]:
+        text = (self.folder / "output").read_text(errors="replace")
+        return re.sub(r"\x1b\[[\d;]*\w", "", text).splitlines()
+
+    def read_events(self, kind: str) -> list[Any]:
+        path = self.run / "events.jsonl"
+        return [x for x in (read_lines(path) if path.exists() else ())
+                if x["event"] == kind]
+
+    def read_steps(self, which: int = -1) -> list[Any]:
+        """The records of the first lead (0), or of the last one (-1). They
+        begin with the model before its first step."""
+        leads = [x["rank"] for x in self.read_events("push") if x.get("leads")]
+        found = [x for x in read_lines(self.folder / "records")
+                 if x["rank"] == (leads or [0])[which]]
+        return [{**x, **{key: array("f", base64.b64decode(x[key]))
+                         for key in ("parameters", "statistics")}}
+                for x in found if x["pid"] == found[which]["pid"]]
+
+    def list_files(self) -> list[str]:
+        return [VARYING.sub("*", str(x.relative_to(self.work)))
+                for x in self.work.rglob("*")]
+
+
+def prepare(row: Row, folder: Path) -> Path:
+    """Returns the folder of which each trial gets a copy."""
+    trial = Trial(row, folder / "inputs")
+    if not trial.is_cached():
+        trial.begin()
+        if row.source:
+            shutil.copytree(row.source, trial.work, dirs_exist_ok=True)
+        for path in row.files:
+            shutil.copy(path, trial.work)
+        trial.execute(["python", str(row.maker), *row.inputs.split()],
+                      {"PYTHONPATH": f"{HERE / 'probe'}:{HERE}"})
+        trial.cache()
+    return trial.folder
+
+
+def run_alone(row: Row, folder: Path, name: str = "alone",
+              variables: dict[str, str] | None = None,
+              anew: bool = False) -> Trial:
+    trial = Trial(row, folder / name)
+    if anew or not trial.is_cached():
+        trial.begin(prepare(row, folder))
+        trial.execute(row.words(), variables)
+        trial.cache()
+    return trial
+
+
+def run_shared(row: Row, folder: Path, ebsp: Path, scene: str,
+               options: Sequence[str]) -> Trial:
+    trial = Trial(row, folder / scene)
+    trial.begin(prepare(row, folder))
+    faults: dict[str, dict[str, Any]] = {
+        "kill": {"fault_at": [1, FAULTY_STEP]},
+        "kill-lead": {"fault_at": [0, FAULTY_STEP]},
+        "resume": {"fault_at": [0, FAULTY_STEP],
+                   "interrupt": str(trial.run / "coordinator.json")}}
+    trial.execute([str(ebsp), "run", "-n", "2", f"--run-dir={trial.run}",
+                   *["--slow=1:2"] * (scene == "speed"), *options, "--",
+                   *row.words()], **faults.get(scene, {}))
+    if scene == "resume":
+        trial.execute([str(ebsp), "run", f"--resume={trial.run}"])
+    return trial
