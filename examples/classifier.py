@@ -5,8 +5,7 @@
     ebsp run -n 2 -p balance -- python3 classifier.py
 
 Besides joining, it tests and saves the model in only one worker, and reports
-the accuracy to the run. It runs under bsp, too. Its BatchNorm sees only a
-share of each mini-batch, so the run says that its result differs.
+the accuracy to the run. It runs under bsp, too.
 """
 import torch
 import torch.nn.functional as F

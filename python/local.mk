@@ -36,6 +36,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_checks/torch/graph.py \
 	python/ebsp/_checks/torch/listeners.py \
 	python/ebsp/_checks/torch/noise.py \
+	python/ebsp/_checks/torch/norms.py \
 	python/ebsp/_checks/torch/partial.py \
 	python/ebsp/_checks/torch/rollback.py \
 	python/ebsp/_checks/torch/strangers.py \
@@ -58,6 +59,9 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_collectives/torch/divisors.py \
 	python/ebsp/_collectives/torch/gathers.py \
 	python/ebsp/_collectives/torch/nodes.py \
+	python/ebsp/_collectives/torch/norm_calls.py \
+	python/ebsp/_collectives/torch/norm_cost.py \
+	python/ebsp/_collectives/torch/normalization.py \
 	python/ebsp/_collectives/torch/per_share.py \
 	python/ebsp/_collectives/torch/quotients.py \
 	python/ebsp/_collectives/totals.py \
@@ -90,6 +94,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_data/torch/source.py \
 	python/ebsp/_data/torch/survey.py \
 	python/ebsp/_ddp/__init__.py \
+	python/ebsp/_ddp/batch_norm.py \
 	python/ebsp/_ddp/divisors.py \
 	python/ebsp/_ddp/gathers.py \
 	python/ebsp/_ddp/hooks.py \
@@ -175,6 +180,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_output/tracing.py \
 	python/ebsp/_output/trackers.py \
 	python/ebsp/_patch/__init__.py \
+	python/ebsp/_patch/batch_norm.py \
 	python/ebsp/_patch/collectives.py \
 	python/ebsp/_patch/ddp.py \
 	python/ebsp/_patch/losses.py \

@@ -19,11 +19,7 @@ WINDOWS = ("use `ebsp.windows(loader, N)`, or `--mini-batches whole` with "
            "accelerator.accumulate")
 UNCOUPLE = ("set router_aux_loss_coef and entropy_coef to 0, and use another "
             "loss_type than bnpo")
-GATHER = ("compute the loss on `self.all_gather(x)`, and use SyncBatchNorm in "
-          "place of BatchNorm")
-SYNCHRONIZE = ("write `model = torch.nn.SyncBatchNorm.convert_sync_batchnorm("
-               "model)`")
-OR_ACCUMULATE = "; or accumulate, see ebsp-troubleshooting(7)"
+GATHER = "compute the loss on `self.all_gather(x)`"
 EQUAL_SHARES = "use -p bsp, under which the ranks keep equal shares"
 
 

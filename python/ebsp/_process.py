@@ -94,6 +94,11 @@ def is_lockstep() -> bool:
     return bool(os.environ.get("EBSP_LOCKSTEP"))
 
 
+def get_batch_norm() -> str:
+    """The option --batch-norm of the run: "auto", "sync" or "local"."""
+    return os.environ.get("EBSP_BATCH_NORM", "auto")
+
+
 def get_mini_batches() -> str:
     """The option --mini-batches of the run: "auto", "whole" or "cut"."""
     return os.environ.get("EBSP_MINI_BATCHES", "auto")

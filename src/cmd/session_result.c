@@ -80,6 +80,9 @@ print_check(const struct program *p)
     else if (p->mini_batches == PROGRAM_CUT || p->max_batch.text ||
              p->host_max_batch.text)
         buf_adds(&options, " --mini-batches cut");
+    if (p->batch_norm != PROGRAM_NORM_AUTO)
+        buf_addf(&options, " --batch-norm %s",
+                 program_batch_norm_names[p->batch_norm]);
     if (!p->joins_trainers && !p->is_ddp)
         buf_adds(&options, " --no-auto-join");
     if (!is_current_folder(p->dir)) {

@@ -53,7 +53,7 @@ finds() {
 @test "PyTorch: dropout, noise and batch statistics are held, and a mean over tokens is found" {
     needs torch
     finds 0 null proof.py held
-    stdout_has 'this leaves out batch normalization'
+    stdout_has 'BatchNorm was held still, and a run gives it the whole'
     finds 3 token_mean proof.py tokens
     stdout_has ebsp.weigh
 }

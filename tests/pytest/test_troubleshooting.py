@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 
 from ebsp import _advice
-from ebsp._checks.comparison import REMEDIES, Cause
+from ebsp._checks.comparison import REMEDIES
 
 ROOT = Path(__file__).parents[2]
 PACKAGE = ROOT / "python" / "ebsp"
@@ -201,7 +201,6 @@ def test_a_cause_with_its_remedy_has_at_most_three_lines():
     pairs = [(cause, advice) for cause, remedy in REMEDIES.items()
              for advice in (*remedy, _advice.GATHER, _advice.UNCOUPLE,
                             _advice.EQUAL_SHARES)]
-    pairs += [(Cause.BATCH_NORM, _advice.SYNCHRONIZE + _advice.OR_ACCUMULATE)]
     assert find_long(WORKER + FORMS["differ"].format(cause.value, advice)
                      for cause, advice in pairs) == []
 

@@ -64,7 +64,7 @@ def test_unequal_rates_need_an_explanation(group, own, lead, scene, reports):
 
 @pytest.mark.parametrize("has_trainer, has_windows, remedy", [
     (False, False, "ebsp.windows"), (True, True, "accumulate_grad_batches"),
-    (True, False, "SyncBatchNorm")])
+    (True, False, "all_gather")])
 def test_only_a_trainer_with_windows_is_told_to_accumulate(
         group, has_trainer, has_windows, remedy):
     verdict = Verdict(Mock(group=group, has_trainer=has_trainer))
@@ -75,8 +75,7 @@ def test_only_a_trainer_with_windows_is_told_to_accumulate(
     verdict.blame(Cause.BATCH_NORM)
     assert list_reports(group) == DIFFERENT * 2
     warning = group.client.report.call_args.args[1]
-    assert "itself: write `model = " in warning
-    assert ("or accumulate" in warning) == (has_windows or not has_trainer)
+    assert "--batch-norm sync" in warning
 
 
 @pytest.mark.parametrize("is_inside, n_new, reports", [

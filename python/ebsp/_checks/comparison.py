@@ -96,6 +96,8 @@ _MULTIPLY = ("multiply it by `accelerator.num_processes` or `world_size`, "
              "read inside the loop")
 _GATHER = ("compute the loss on `ebsp.gather((output, target))`, or use "
            "`ebsp.windows(loader, N)`")
+_UNHIDE = ("compiled code needs `--batch-norm sync`, which slows it; see "
+           "ebsp-troubleshooting(7)")
 _USE_FLOAT32 = "to tell a small cause from rounding, check once in float32"
 _SUM = 'write `ebsp.join(..., reduction="sum")`'
 REMEDIES = {
@@ -106,6 +108,7 @@ REMEDIES = {
         "call `ebsp.weigh(n)` before backward(), where n is its divisor; see "
         "ebsp-troubleshooting(7)"),
     Cause.COUNT: Remedy(_MULTIPLY, _MULTIPLY),
+    Cause.BATCH_NORM: Remedy(_UNHIDE, _UNHIDE),
     Cause.STATISTIC: Remedy(_GATHER),
     Cause.PRODUCT: Remedy(_GATHER),
     Cause.COUPLED_SAMPLES: Remedy(

@@ -75,7 +75,7 @@ class Collectives:
     def find_cut(self) -> Cut | None:
         """The mini-batch that calls span now. In local steps they span none,
         because the members' models differ and their link is slow."""
-        return self._find_in_hand() if self._group.size > 1 else None
+        return self.find_in_hand() if self._group.size > 1 else None
 
     @property
     def has_own_batch(self) -> bool:
@@ -86,7 +86,7 @@ class Collectives:
 
     def lacks_rows(self, shares: list[Share]) -> bool:
         """Whether these are only a part of a mini-batch that was cut."""
-        cut = self._find_in_hand()
+        cut = self.find_in_hand()
         return bool(cut and cut.n_rows > sum(len(cut.parts.get(x.rank, ()))
                                              for x in shares))
 
@@ -100,10 +100,11 @@ class Collectives:
     def needs_several_passes(self) -> bool:
         """Whether a window has further passes for the mini-batch in hand,
         because the members cannot hold it at once."""
-        cut = self._find_in_hand()
+        cut = self.find_in_hand()
         return bool(cut and cut.is_redone and cut.n_placed < cut.n_rows)
 
-    def _find_in_hand(self) -> Cut | None:
+    def find_in_hand(self) -> Cut | None:
+        """As `find_cut`, also if the other members are lost."""
         if self._answer or self._local.is_on or not self._membership.is_live:
             return None
         cut = self._passes.find_in_hand()

@@ -7,6 +7,7 @@
     rank.py      weighs backward passes, and reports steps
     verdict.py   whether unequal shares give the gradient of torchrun
     divisors.py  cross entropies with class weights or ignored labels
+    batch_norm.py  normalizes over all ranks, on request
     reading.py   the mini-batches of a loader, cut anew
     shares.py    divides the samples of a step, within the limits
     samplers.py  the samplers that can be cut

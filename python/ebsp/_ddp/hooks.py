@@ -151,8 +151,12 @@ def _weigh(gradient: torch.Tensor) -> torch.Tensor | None:
 
 def _join() -> Rank:
     """Only a process that trains pays for importing the rank's parts."""
+    from .. import _process
+    from .batch_norm import BatchNorm
     from .rank import Rank
     rank = Rank(_models)
+    if _process.get_batch_norm() == "sync":
+        BatchNorm(rank).watch()
     ddp.watch_backward(rank.examine)
     gathers = Gathers(rank)
     transformers.wrap_windows(_read_window)

@@ -102,10 +102,13 @@ class Rank:
 
     def weigh(self, gradient: torch.Tensor) -> torch.Tensor | None:
         """The hook of each parameter. It runs before DDP sees the gradient."""
+        weight = self.find_weight()
+        return None if weight == 1 or gradient is None else gradient * weight
+
+    def find_weight(self) -> float:
+        """That of the backward pass under way."""
         self._begin_pass()
-        if not self._last or self._last.weight == 1 or gradient is None:
-            return None
-        return gradient * self._last.weight
+        return self._last.weight if self._last else 1
 
     def count_in_hand(self, is_training: bool) -> None:
         """A forward pass begins. An evaluation has no limit."""

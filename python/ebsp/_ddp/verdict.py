@@ -12,11 +12,11 @@ from typing import Any, Iterable
 from torch import Tensor
 from torch.nn import Module
 
-from .. import _abi, _advice, _nested
+from .. import _abi, _advice, _nested, _process
 from .._checks.comparison import CERTAIN, Cause
-from .._checks.torch.exact import has_batch_norm
 from .._checks.torch.graph import Schedule, Watch
 from .._checks.torch.noise import Noise
+from .._checks.torch.norms import has_batch_norm
 from .._data.torch.generators import TorchGenerators
 from .._patch import names
 from .._sync.group import Group
@@ -99,8 +99,14 @@ class Verdict:
         if not self._has_examined_cut:
             self._group.judge(_abi.REPORT_UNCHECKED, "ebsp cannot find the "
                               "samples of a share in the inputs of the model")
-        if any(map(has_batch_norm, self._models)):
-            self._blame(Cause.BATCH_NORM)
+        if not any(map(has_batch_norm, self._models)):
+            return
+        if _process.get_batch_norm() == "sync":
+            self._group.judge(_abi.REPORT_DIFFERENT)  # batch_norm.py says why
+        else:
+            self._group.differ(
+                "BatchNorm normalizes each share by itself", "-p bsp keeps "
+                "equal shares, and `--batch-norm sync` spans all ranks")
 
     def _blame(self, cause: Cause) -> None:
         if cause in CERTAIN:

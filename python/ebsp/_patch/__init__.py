@@ -4,6 +4,7 @@ it uses. Those of a trainer are in its folder of ebsp._integrations. The rest
 of the package uses only public interfaces.
 
     pytorch.py       backward, save, optimizers, and the insides of modules
+    batch_norm.py    the function below PyTorch's BatchNorm
     losses.py        the functions below cross_entropy and nll_loss
     ddp.py           DistributedDataParallel and loaders, for `ebsp run --ddp`
     collectives.py   the gathers and reductions of the trainers

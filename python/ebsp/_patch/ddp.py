@@ -107,6 +107,10 @@ def replace_sampler(iterator: Any, sampler: Any,
 
 def wrap_models(init: _Function, forward: _Function) -> None:
     wrap(DistributedDataParallel, "__init__", init)
+    wrap_forward(forward)
+
+
+def wrap_forward(forward: _Function) -> None:
     wrap(DistributedDataParallel, "forward", forward)
 
 

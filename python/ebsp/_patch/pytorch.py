@@ -366,12 +366,10 @@ def watch_clipping(before: Callable[[], None]) -> None:
             names.precede(utils, name, lambda _: before())
 
 
-def replace_sync_batch_norm(normalize: _Function) -> None:
-    """Where `normalize` returns None, the module is a BatchNorm."""
+def replace_sync_batch_norm(wrapper: _Function) -> None:
+    """The wrapper gets the `forward` of a plain BatchNorm as the old one."""
     def forward(module: Any, x: Tensor) -> Any:
-        y = normalize(module, x)
-        plain = nn.modules.batchnorm._BatchNorm.forward
-        return plain(module, x) if y is None else y
+        return wrapper(nn.modules.batchnorm._BatchNorm.forward, module, x)
 
     names.assign(nn.SyncBatchNorm, "forward", uncompiled(forward))
 
@@ -751,5 +749,5 @@ def stop_statistics(on_batch_norm: Callable[[], None]) -> None:
         return own(input, running_mean, running_var, weight, bias, eps=eps)
 
     functional.batch_norm = batch_norm
-    replace_sync_batch_norm(lambda m, x: batch_norm(
+    replace_sync_batch_norm(lambda _, m, x: batch_norm(
         x, m.running_mean, m.running_var, m.weight, m.bias, eps=m.eps))

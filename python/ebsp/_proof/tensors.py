@@ -96,8 +96,16 @@ class TorchTrials(Trials):
         return super().share(rows) if torch.is_grad_enabled() else rows
 
     def note_batch_norm(self) -> None:
-        self.caveat = ("but this leaves out batch normalization, which in a "
-                       "run sees only a worker's share")
+        option = _process.get_batch_norm()
+        if option == "local" or option == "auto" and finding.is_for_ddp():
+            self.caveat = ("but this leaves out batch normalization, which in "
+                           "a run sees only a worker's share")
+        elif finding.is_for_ddp():
+            self.caveat = ("but BatchNorm over all ranks gives another model "
+                           "than torchrun")
+        else:
+            self.caveat = ("BatchNorm was held still, and a run gives it the "
+                           "whole mini-batch or says why not")
 
     def _before_forward(self, module: Module, inputs: Any) -> None:
         if torch.is_grad_enabled() and not self._is_in_pass:

@@ -126,6 +126,8 @@ set_environment(const struct check *c, const char *path, struct err *err)
         {"EBSP_LOCKSTEP", "1"},
         {"EBSP_MINI_BATCHES",
          program_mini_batches_names[c->job.program.mini_batches]},
+        {"EBSP_BATCH_NORM",
+         program_batch_norm_names[c->job.program.batch_norm]},
         {"EBSP_RANK", "0"},
         {"EBSP_WORKERS", "1"}};
     struct program own = c->job.program; /* this machine has no python= */

@@ -14,6 +14,7 @@
 
 enum {
     OPT_CHDIR = 0x800, /* apart from the keys of the subcommands */
+    OPT_BATCH_NORM,
     OPT_DDP,
     OPT_ENV,
     OPT_GPU_GROUPS,
@@ -30,6 +31,10 @@ enum {
 
 static const struct argp_option options[] = {
     {NULL, 0, NULL, 0, "The program:", GROUP_PROGRAM},
+    {"batch-norm", OPT_BATCH_NORM, "WAY", 0,
+     "BatchNorm takes the statistics of all workers (sync) or of its own "
+     "(local); default auto (job: batch_norm)",
+     GROUP_PROGRAM},
     {"chdir", OPT_CHDIR, "DIR", 0,
      "its folder on every host; default the current one", GROUP_PROGRAM},
     {"ddp", OPT_DDP, NULL, 0,
@@ -131,6 +136,9 @@ parse(int key, char *arg, struct argp_state *state)
         return 0;
     case OPT_JOIN_LIMIT:
         o->join_limit = arg;
+        return 0;
+    case OPT_BATCH_NORM:
+        o->batch_norm = arg;
         return 0;
     case OPT_MINI_BATCHES:
         o->mini_batches = arg;
@@ -243,6 +251,9 @@ program_options_override(const struct program_options *o,
         return err_nomem(err);
     if (o->join_limit && overrides_seconds(overrides, "join_limit",
                                            "join-limit", o->join_limit) != 0)
+        return err_nomem(err);
+    if (o->batch_norm && overrides_flag(overrides, "batch_norm", "batch-norm",
+                                        o->batch_norm) != 0)
         return err_nomem(err);
     if (o->mini_batches && overrides_flag(overrides, "mini_batches",
                                           "mini-batches", o->mini_batches) != 0)

@@ -21,6 +21,7 @@ const struct job_key job_keys[] = {
     {"lockstep", KEY_PROGRAM | KEY_JOINER},
     {"max_batch", KEY_PROGRAM | KEY_JOINER},
     {"mini_batches", KEY_PROGRAM | KEY_JOINER},
+    {"batch_norm", KEY_PROGRAM | KEY_JOINER},
     {"ddp", KEY_PROGRAM},
     {"tensors", KEY_PROGRAM | KEY_JOINER},
     {"loop", KEY_PROGRAM | KEY_JOINER},

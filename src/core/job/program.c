@@ -200,6 +200,19 @@ read_mini_batches(struct program *p, const struct jcur *root, struct err *err)
     return r;
 }
 
+const char *const program_batch_norm_names[] = {"auto", "sync", "local", NULL};
+
+static int
+read_batch_norm(struct program *p, const struct jcur *root, struct err *err)
+{
+    int way = PROGRAM_NORM_AUTO;
+    int r =
+        jcur_enum_or(root, "batch_norm", program_batch_norm_names, &way, err);
+
+    p->batch_norm = (enum program_batch_norm)way;
+    return r;
+}
+
 /* A process group takes no further rank.  The least `max_workers` means as many
  * as start. */
 static int
@@ -271,6 +284,7 @@ program_read(struct job *j, const struct jcur *root, struct err *err)
         jcur_bool_or(root, "checks", &p->has_checks, err) != 0 ||
         jcur_bool_or(root, "protect_files", &p->protects_files, err) != 0 ||
         read_max_batch(p, root, err) != 0 ||
+        read_batch_norm(p, root, err) != 0 ||
         read_mini_batches(p, root, err) != 0 || read_ddp(j, root, err) != 0 ||
         read_gpu_groups(p, root, err) != 0 || quote_command(p, err) != 0 ||
         read_optimizer(j, root, err) != 0 ||
@@ -284,7 +298,8 @@ program_read(struct job *j, const struct jcur *root, struct err *err)
     /* These settings are about lockstep, which bsp would refuse. */
     if (!jcur_has(root, "policy") && !p->is_ddp &&
         (p->max_batch.text || p->mini_batches != PROGRAM_AUTO ||
-         !p->has_checks || !p->protects_files))
+         p->batch_norm != PROGRAM_NORM_AUTO || !p->has_checks ||
+         !p->protects_files))
         j->policy = "balance";
     j->eval_every = 0;
     follow_model(j);

@@ -35,6 +35,14 @@ enum program_mini_batches {
 };
 extern const char *const program_mini_batches_names[];
 
+/* Whether BatchNorm takes the statistics of all shares of a mini-batch. */
+enum program_batch_norm {
+    PROGRAM_NORM_AUTO, /* the programs choose */
+    PROGRAM_NORM_SYNC,
+    PROGRAM_NORM_LOCAL
+};
+extern const char *const program_batch_norm_names[];
+
 /* What a program tells when it joins (struct ebsp_start). */
 struct program_model {
     struct segtab t;  /* t.n 0: none has joined yet */
@@ -63,6 +71,7 @@ struct program {
     struct max_batch max_batch;
     struct max_batch host_max_batch; /* for the workers of the start */
     enum program_mini_batches mini_batches;
+    enum program_batch_norm batch_norm;
     bool joins_trainers; /* in lockstep, also without a line in the script */
     bool is_ddp;         /* in lockstep, with gradients that PyTorch carries */
     bool has_checks, protects_files; /* the optional parts of the package */

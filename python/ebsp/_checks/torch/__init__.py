@@ -8,6 +8,7 @@
     partial.py     notices a script that uses gradients before their all-reduce
     carried.py     notices state that the script carries from step to step
     strangers.py   notices optimizers that were not joined
+    norms.py       BatchNorm layers that pass ebsp by
     noise.py       the random numbers that differ from those of the script
                    alone
     cut_tests.py   when a trainer tests the cut, and what the run then says

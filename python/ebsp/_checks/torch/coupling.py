@@ -88,7 +88,8 @@ class Probe:
         if node not in self._activations:
             parts = [self._forms[x] for x in inputs] or [id(node)]
         elif not own or others and name not in _ARITHMETIC or (
-                name in ("Mm", "Addmm") and inputs[-1] is None):  # frozen
+                name == nodes.SPANNING_NORM
+                or name in ("Mm", "Addmm") and inputs[-1] is None):  # frozen
             self._layers.add(node)
             parts = [self._forms[x] for x in others]
         else:

@@ -18,6 +18,7 @@ from ..datasets import Datasets
 from . import exact
 from .exact import Outcome
 from .graph import EXAMINED_PASSES
+from .norms import has_batch_norm
 from .verdict import Verdict
 
 # The first steps may show nothing, as behind a matrix that begins at zero. The
@@ -142,7 +143,7 @@ class CutTests(Listener):
     def _allows_cutting(self, window: Window, own: Task) -> bool:
         """Whether a cut is exact, and costs no round trip."""
         own.begin()
-        if exact.has_batch_norm(own.model):
+        if has_batch_norm(own.model):
             return False
         outcome = self._compare(window, own)
         if (cause := outcome.cause) is Cause.CARRIED_STATE:
@@ -198,6 +199,9 @@ class CutTests(Listener):
             return outcome
 
         if self._padding_matters or not slicer.may_load_apart:
+            return test(as_share)
+        # The padding goes into statistics that the test holds still.
+        if has_batch_norm(own.model) and not run.batch_norm.cost.is_local:
             return test(as_share)
         outcome = test(apart)
         if outcome.cause is Cause.FAILED:

@@ -15,7 +15,7 @@ from typing import Any, Callable, Iterator, NamedTuple
 
 import torch
 from torch import Tensor
-from torch.nn import Module, SyncBatchNorm
+from torch.nn import Module
 
 from ... import _nested
 from ..._collectives.calls import Collectives
@@ -63,13 +63,6 @@ class _NotFinite(Exception):
     pass
 
 
-def has_batch_norm(model: Module) -> bool:
-    """Whether a layer normalizes by the samples of its share."""
-    return any(pytorch.is_batch_norm(x) and not isinstance(x, SyncBatchNorm)
-               and (x.training or x.running_mean is None)
-               for x in model.modules())
-
-
 class CutTest:
     """It leaves the generators and the script's objects as they were."""
 
@@ -87,8 +80,8 @@ class CutTest:
         self._trial = Trial(0, range(0), 0)
         self._scale: float = 1
         self._has_gathered = False
-        # These layers compute as in an evaluation. The verdict names
-        # BatchNorm, and SyncBatchNorm is exact in a run.
+        # These layers compute as in an evaluation. In a run BatchNorm spans
+        # the shares, or the verdict names it.
         self._still = set(filter(pytorch.is_batch_norm,
                                  list_layers(own.model)))
 

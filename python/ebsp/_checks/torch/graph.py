@@ -106,9 +106,6 @@ class Watch:
         for node in order:
             if get_name(node) in nodes.OPAQUE:
                 report(Cause.OPAQUE)
-            elif nodes.SYNCHRONIZED in node.metadata:
-                if node not in self._activations:
-                    report(Cause.UNCLEAR)
             elif node in self._activations and (look := self._choose(node)):
                 self._hook(node, look)
 

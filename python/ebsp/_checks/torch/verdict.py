@@ -21,14 +21,15 @@ from ..._sync.stopwatch import UNTIMED_STEPS
 from ..._sync.torch.run import TorchRun
 from ..._sync.torch.tensors import as_list
 from ..comparison import CERTAIN, REMEDIES, Cause
-from . import exact
 from .carried import Carried, describe_carried
 from .graph import Schedule, Watch
 from .noise import Noise
+from .norms import has_batch_norm, has_bypassed
 from .partial import ShareGradients
 
 # A script that sums or weighs looks after these itself.
 _OF_DIVISOR = Cause.TOKEN_MEAN, Cause.COUNT, Cause.SUMMED_LOSS, Cause.FACTOR
+_NORM_PASSES = 8  # are examined, because one may leave out some layers
 
 
 class Verdict(Listener):
@@ -42,6 +43,7 @@ class Verdict(Listener):
         self._has_trainer = False  # which tests the cut before its passes
         self._needs_watch = False  # that test has left the next pass open
         self._has_cut = False
+        self._n_norm_passes = 0
         self._has_named_versions = False
         self._n_uses = 0  # of collectives, up to the last backward pass
         self._seeks_carried = True
@@ -71,13 +73,6 @@ class Verdict(Listener):
             self.give_up(cause.value)
 
     def _advise(self, cause: Cause) -> str:
-        advice = self._find_remedy(cause)
-        if cause is not Cause.BATCH_NORM:
-            return advice
-        return _advice.SYNCHRONIZE + (
-            "" if advice == _advice.GATHER else _advice.OR_ACCUMULATE)
-
-    def _find_remedy(self, cause: Cause) -> str:
         if not self._run.has_trainer:
             return REMEDIES[cause].for_loop
         advice = REMEDIES[cause].for_trainer
@@ -101,7 +96,9 @@ class Verdict(Listener):
             self._name_exceptions()
         if not self._has_cut and self.is_divided():
             self._has_cut = True
-            self._examine_layers()
+            self._examine_shares()
+        if self._n_norm_passes < _NORM_PASSES and self.is_divided():
+            self._examine_norms(coming, losses)
         if self._seeks_carried:
             self._examine_objects()
         # The mean of a share has larger gradients, which overflow sooner.
@@ -146,20 +143,30 @@ class Verdict(Listener):
 
     def _name_exceptions(self) -> None:
         """What is as with another seed draws no warning."""
-        if exact.has_batch_norm(self._model):
+        is_cut = self._run.passes.current.cut and self.is_divided()
+        if not is_cut and has_batch_norm(self._model):
             self._group.judge(_abi.REPORT_SAME,
                               "the running statistics of BatchNorm")
         self._noise.look([self._model], self._loader, self._run.epochs.current)
         for source in self._noise.sources:
             self._group.judge(_abi.REPORT_SAME, source)
 
-    def _examine_layers(self) -> None:
+    def _examine_shares(self) -> None:
         """No worker can watch a share of one sample, or of one group."""
         cut, unit = self._run.passes.current.cut, self._group.cutter.unit
         if cut and max(map(len, cut.parts.values())) <= unit and (
                 self._needs_watch or not self._has_trainer):
             self.give_up("each share has only one sample or group")
-        if cut and exact.has_batch_norm(self._model):
+
+    def _examine_norms(self, coming: Pass, losses: Any) -> None:
+        run = self._run
+        self._n_norm_passes += 1
+        if not (coming.cut and has_bypassed(run, losses)):
+            return
+        if run.batch_norm.cost.is_local or run.stepping.are_local:
+            self._group.judge(_abi.REPORT_DIFFERENT,
+                              "BatchNorm normalizes each share by itself")
+        else:
             self.blame(Cause.BATCH_NORM)
 
     def _watch(self, losses: Any, cut: Cut, gathers: bool) -> None:

@@ -1,50 +1,103 @@
 # SPDX-License-Identifier: Apache-2.0
-"""SyncBatchNorm with the statistics of the whole mini-batch.
-
-Each share gives its count, mean and variance. They are gathered with their
-gradients, so autograd finds the rest.
-"""
+"""Gives BatchNorm the statistics of the whole mini-batch where that is cut."""
 from __future__ import annotations
 
 from typing import Any
 
 import torch
 from torch import Tensor
+from torch.nn import SyncBatchNorm
 
-from . import nodes
-from .gathers import Gathers
+from ... import _abi, _process
+from ..._patch import batch_norm, pytorch
+from ..._sync.events import Epoch, Listener
+from ..._sync.group import Group
+from ..._sync.passes import Passes
+from ..._sync.torch.gradients import Gradients
+from ..._sync.torch.tensors import Tensors
+from ..calls import Collectives
+from .norm_calls import NormCalls
+from .norm_cost import NormCost
 
-
-def normalize(gathers: Gathers, module: Any, x: Tensor) -> Tensor | None:
-    """None where the module has to do what BatchNorm does."""
-    if not (module.training and gathers.collectives.spans):
-        return None
-    wide = x.to(torch.promote_types(x.dtype, torch.float32))
-    variance, mean = torch.var_mean(wide, [0, *range(2, x.dim())],
-                                    unbiased=False)
-    nodes.mark_synchronized(mean)
-    count = torch.full_like(mean, x.numel() // len(mean))
-    counts, means, variances = gathers.gather_exactly(
-        torch.stack([count, mean, variance])[None], "SyncBatchNorm").unbind(1)
-    n = counts.sum(0)
-    mean = (counts * means).sum(0) / n
-    variance = (counts * (variances + (means - mean).square())).sum(0) / n
-    if module.track_running_stats:
-        _track(module, mean.detach(), (variance * n / (n - 1)).detach())
-    shape = [-1] + [1] * (x.dim() - 2)
-    factor = torch.rsqrt(variance + module.eps)
-    if module.weight is not None:
-        factor = factor * module.weight
-    y: Tensor = (wide - mean.view(shape)) * factor.view(shape)
-    if module.bias is not None:
-        y = y + module.bias.view(shape)
-    return y.to(x.dtype)
+_BY_SHARE = "BatchNorm normalizes each share by itself"
 
 
-def _track(module: Any, mean: Tensor, variance: Tensor) -> None:
-    module.num_batches_tracked.add_(1)
-    momentum = (1 / float(module.num_batches_tracked)
-                if module.momentum is None else module.momentum)
-    for running, new in ((module.running_mean, mean),
-                         (module.running_var, variance)):
-        running.lerp_(new.to(running), momentum)
+class BatchNorm(Listener):
+    def __init__(self, group: Group, collectives: Collectives, passes: Passes,
+                 tensors: Tensors, gradients: Gradients) -> None:
+        self._group, self._collectives = group, collectives
+        self._passes, self._gradients = passes, gradients
+        self.calls = NormCalls(group, [tensors.whole],
+                               gradients.get_pass_factor)
+        self.cost = NormCost(group, all(x.type == "cpu"
+                                        for x in tensors.devices))
+        self._is_explicit = False  # the layer under way is a SyncBatchNorm
+
+    def watch(self) -> None:
+        batch_norm.replace(self._normalize,
+                           _process.get_batch_norm() == "sync")
+        pytorch.replace_sync_batch_norm(self._run_explicit)
+        pytorch.wrap_backward(self._backward)
+
+    def _run_explicit(self, plain: Any, layer: Any, x: Tensor) -> Any:
+        self._is_explicit = True
+        try:
+            return plain(layer, x)
+        finally:
+            self._is_explicit = False
+
+    def _normalize(self, call: batch_norm.Call) -> Tensor | None:
+        """The last member of a cut goes the same way as with the others, since
+        an activation checkpoint has to repeat its forward pass exactly."""
+        cut = self._collectives.find_in_hand()
+        if cut and self._gradients.get_pass_factor() is not None:
+            cut = self._passes.current.cut
+        if not (cut and self.calls.can_call()) or (
+                cut.n_rows in map(len, cut.parts.values())):
+            return None
+        if self._collectives.needs_several_passes:
+            self._group.differ(_BY_SHARE, "the workers have no room for a "
+                               "whole mini-batch, so make that smaller")
+        y = (self.calls.normalize(call, cut.key, cut.count, self._confirm)
+             if self._spans() else None)
+        if y is None and self.cost.is_chosen:
+            self._group.judge(_abi.REPORT_DIFFERENT, _BY_SHARE)
+        elif y is None:
+            self._group.differ(
+                _BY_SHARE, "its round trips would slow the run; "
+                "`--batch-norm sync` makes it exact")
+        return y
+
+    def _spans(self) -> bool:
+        return self._is_explicit or not self.cost.is_local
+
+    def _confirm(self) -> bool:
+        self.cost.look(sum(x.training and not isinstance(x, SyncBatchNorm)
+                           for x in self.calls.layers))
+        return self._spans()
+
+    def answer(self) -> None:
+        """The share has no loss, but its samples go into the others' losses.
+        """
+        if handles := self.calls.take_handles():
+            torch.autograd.backward(handles)
+
+    def _backward(self, own: Any, tensors: Any, *args: Any,
+                  **options: Any) -> None:
+        """A constant stands for the loss of a share that has none."""
+        n_reduced = self._gradients.n_reduced
+        if isinstance(tensors, Tensor) and tensors.is_leaf and (
+                tensors.requires_grad):
+            with tensors.register_hook(lambda _: self.answer()):
+                own(tensors, *args, **options)
+        else:
+            self.calls.take_handles()
+            own(tensors, *args, **options)
+        if self._gradients.n_reduced > n_reduced:
+            self.calls.report()
+
+    def on_step(self) -> None:
+        self.calls.report()
+
+    def on_epoch(self, what: Epoch) -> None:
+        self.calls.take_handles()

@@ -55,7 +55,6 @@ class Gathers:
         self._factor: tuple[int, type] = -1, int
         self._on_unlike: Callable[[], None] | None = None
         self._is_watching = False
-        self._is_exact = False  # see gather_exactly
 
     # ---- what scripts and libraries call ----
 
@@ -75,15 +74,6 @@ class Gathers:
                   for i, t in enumerate(own)}
         return _nested.convert(x, lambda t: wholes.get(id(t), t),
                                keeps_mappings=True)
-
-    def gather_exactly(self, x: Tensor, what: str) -> Any:
-        """For a layer of ebsp's own that is right with any loss. This gather
-        neither raises a doubt about the loss nor excuses a fault in it."""
-        self._is_exact = True
-        try:
-            return self.gather(x, what)
-        finally:
-            self._is_exact = False
 
     def gather_objects(self, items: Any, what: str) -> Any:
         """Joins the members' lists. An item that is neither a number, a text
@@ -238,10 +228,9 @@ class Gathers:
             return self._track(own, whole, place, lambda gradient, rows:
                                gradient[rows] / fraction)
         name = f"the gradient of gather {len(self._tracked) + 1}"
-        compares = not self._is_exact
         self._tracked.append(self._track(
             own, whole, place, lambda gradient, rows: self._add_up(
-                name, gradient, rows, fraction, ranks, compares)))
+                name, gradient, rows, fraction, ranks)))
         self._watch_passes()
         return self._tracked[-1]
 
@@ -266,8 +255,7 @@ class Gathers:
     def _track(self, own: Tensor, whole: Tensor, place: slice | None,
                find: Callable[[Tensor, slice], Tensor]) -> Tensor:
         shape = own.shape
-        if not self._is_exact:
-            self.collectives.count_use()
+        self.collectives.count_use()
 
         def find_own(gradient: Tensor) -> Tensor:
             found = find(gradient, place or slice(0))
@@ -277,7 +265,7 @@ class Gathers:
         return rows
 
     def _add_up(self, what: str, gradient: Tensor, rows: slice,
-                fraction: float, ranks: list[int], compares: bool) -> Tensor:
+                fraction: float, ranks: list[int]) -> Tensor:
         """`ranks` are those whose rows were gathered."""
         factor = self._gradients.get_pass_factor()
         weight = fraction if factor is None else factor
@@ -285,8 +273,7 @@ class Gathers:
             what, [weight, gradient if weight else None])
         if not found.keys() >= set(ranks):
             self._note_gap()
-        if compares:
-            self._compare(gradient, [x for _, x in found.values()])
+        self._compare(gradient, [x for _, x in found.values()])
         total = torch.zeros_like(gradient[rows], dtype=torch.promote_types(
             gradient.dtype, torch.float32))
         if fraction and not weight:
@@ -333,15 +320,16 @@ class Gathers:
         return all(math.isclose(s.value, found[0].value, rel_tol=_ROUNDING)
                    for s in found)
 
-    def abstain(self) -> None:
+    def abstain(self, answer: Callable[[], None]) -> None:
         """The share has no loss. But its rows may be a part of the losses of
-        others, which wait for it in their backward pass."""
+        others, which wait for it in their backward pass. For `answer` see
+        Gradients.abstain."""
         cut = self.collectives.find_cut()
         if self._tracked and cut and cut.key == self._key:
             torch.autograd.backward(self._tracked, [torch.zeros_like(x)
                                                     for x in self._tracked])
         else:
-            self._gradients.abstain()
+            self._gradients.abstain(answer)
 
 
 def _is_one_for_each(shares: list[Share]) -> bool:

@@ -27,8 +27,8 @@ _JOINS, _INDEXES = {"Add", "Cat"}, {"Index", "IndexSelect"}
 _LOOKUPS = {"Embedding", "EmbeddingBag"}
 OPAQUE = {"CompiledFunction", "CheckpointFunction"}
 _GATHERED = "Gathered"  # see gathers.py
+SPANNING_NORM = "SpanningBatchNorm"  # see normalization.py
 CORRECTED = "ebsp corrects the divisor"  # a key in the metadata of a node
-SYNCHRONIZED = "ebsp gathers the statistic"  # likewise
 
 # Hooks that have yet to run. Unless something else refers to them and their
 # nodes, the garbage collector of an old PyTorch removes all hooks of these.
@@ -156,13 +156,6 @@ def mark_corrected(loss: Tensor, is_so: Callable[[], bool] = lambda: True
     if loss.grad_fn:
         node: Node = loss.grad_fn
         node.metadata[CORRECTED] = is_so
-
-
-def mark_synchronized(statistic: Tensor) -> None:
-    """It only serves to compute that of the whole mini-batch."""
-    if statistic.grad_fn:
-        node: Node = statistic.grad_fn
-        node.metadata[SYNCHRONIZED] = True
 
 
 def has_own_samples(x: Tensor) -> bool:

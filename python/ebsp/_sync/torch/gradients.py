@@ -91,11 +91,12 @@ class Gradients:
         return (self._running.scale / self._scalers.get_divisor()
                 if self._running else None)
 
-    def abstain(self) -> None:
-        """Makes a pass that adds nothing, and has the weight of its share."""
+    def abstain(self, answer: Callable[[], None]) -> None:
+        """Makes a pass without a loss, with the weight of its share. In it
+        `answer` makes the calls that the passes of the others wait for."""
         self._abstains = True
         try:
-            self._backward(lambda: None)
+            self._backward(answer)
         finally:
             self._abstains = False
 

@@ -16,7 +16,7 @@ from ... import _guards, _nested, _process
 from ..._accumulation.window import Window
 from ..._client.client import Client
 from ..._client.torch import cards, needs
-from ..._collectives.torch import batch_norm
+from ..._collectives.torch.batch_norm import BatchNorm
 from ..._collectives.torch.divisors import Divisors
 from ..._collectives.torch.gathers import Gathers
 from ..._data.torch import loader as _loader
@@ -81,11 +81,13 @@ class TorchRun(LockstepRun):
             self.windowing.combine_with(gradients)
         self.gathers = Gathers(self.group, self.collectives, self.stepping,
                                gradients)
+        self.batch_norm = norm = BatchNorm(self.group, self.collectives,
+                                           self.passes, tensors, gradients)
+        self.listeners += norm, norm.cost
+        norm.watch()
         Optimizers(self.group, self.passes, self.stepping, replica, tensors,
-                   gradients, self.gathers.abstain,
+                   gradients, lambda: self.gathers.abstain(norm.answer),
                    others.explain_pass).watch()
-        pytorch.replace_sync_batch_norm(
-            functools.partial(batch_norm.normalize, self.gathers))
         collectives.replace_in_lightning(self.gathers, self)
         # A decorator would import the compiler together with this package.
         self._gather = pytorch.uncompiled(self._gather_any)

@@ -138,6 +138,9 @@ agent_set_environment(struct job *job, const struct join *j, struct err *err)
     if (setenv("EBSP_MINI_BATCHES",
                program_mini_batches_names[job->program.mini_batches],
                true) != 0 ||
+        setenv("EBSP_BATCH_NORM",
+               program_batch_norm_names[job->program.batch_norm], true) != 0 ||
+        set_count("EBSP_NEAR", !j->is_elsewhere && !j->net, true) != 0 ||
         set_count("EBSP_CHECKS", job->program.has_checks, true) != 0 ||
         set_count("EBSP_PROTECT_FILES", job->program.protects_files, true) !=
             0 ||

@@ -1,0 +1,101 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: Apache-2.0
+# bats file_tags=heavy,live
+# BatchNorm on mini-batches that are cut.
+# shellcheck disable=SC2154 # variables of the loaded files
+load ebsp
+load python
+
+by_share='result: different from the script alone, because BatchNorm normalizes each'
+
+# trains 'CASE...' OPTION...: two workers with unequal shares.
+trains() {
+    local cases
+    needs torch
+    read -ra cases <<<"$1"
+    rm -rf run
+    expect 0 run -r run -n 2 --max-batch 0:5 --max-batch 1:3 "${@:2}" -- \
+        "$python" "$programs/batch_norm.py" "${cases[@]}"
+}
+
+says() {
+    [[ $output$stderr == *"$1"* ]]
+}
+
+@test "a subclass of BatchNorm is exact, also in checkpoints and without a loss" {
+    trains 'plain repeated abstain constant preview'
+    says 'same: True'
+    stdout_has 'result: no difference found'
+}
+
+# bats test_tags=slow
+@test "BatchNorm is exact with changing shares and dummy batches" {
+    needs torch
+    expect 0 run -n 3 -p "$EBSP_BUILDDIR/tests/tools/restless.so" -- \
+        "$python" "$programs/batch_norm.py" plain plain plain plain repeated
+    says 'same: True'
+}
+
+# bats test_tags=slow
+@test "the statistics stay local over a slow link, unless the option says otherwise" {
+    trains plain --net 1:delay=300
+    stdout_has "$by_share"
+    stderr_has 'round trips would slow the run'
+    trains 'plain plain' --net 1:delay=30 --batch-norm sync
+    says 'same: True'
+    trains plain --batch-norm local
+    says 'same: False'
+    stdout_has "$by_share"
+    json_true run/job.json '.batch_norm == "local"'
+    expect 3 run -n 2 -p bsp --batch-norm sync -- true
+    stderr_has 'use -p balance'
+}
+
+# bats test_tags=slow
+@test "what BatchNorm cannot span goes on, and the verdict names it" {
+    trains 'branch cropped'
+    stdout_has 'a BatchNorm has lacked the other shares'
+    stdout_has 'another length or size in each share'
+    trains penalty
+    stdout_has 'a BatchNorm has lacked the other shares'
+}
+
+# bats test_tags=slow
+@test "a worker that is lost between two layers does not stop the other" {
+    trains 'dies plain' --max-batch 0:8 -p balance:leave_out=0 --on-worker-loss drop
+    stdout_has 'affected by a lost worker'
+}
+
+# bats test_tags=slow
+@test "compiled code keeps its graph, unless the option asks for exactness" {
+    need_newest_python
+    trains compiled
+    stdout_has "$by_share"
+    trains compiled --batch-norm sync
+    says 'same: True'
+}
+
+# bats test_tags=slow
+@test "Lightning trains a network of timm as it does alone" {
+    need_newest_python
+    cat >fit.py <<'END'
+import os, lightning, timm, torch
+class Net(lightning.LightningModule):
+    def training_step(self, x):
+        return (self.net(x) - x[:, 0, 0, :2]).square().mean()
+    def configure_optimizers(self):
+        return torch.optim.SGD(self.parameters(), 0.01)
+torch.manual_seed(0)
+net = Net()
+net.net = timm.create_model("test_efficientnet", num_classes=2)
+lightning.Trainer(max_epochs=1, barebones=True, accelerator="cpu").fit(
+    net, torch.utils.data.DataLoader(torch.randn(24, 3, 64, 64), 8))
+if os.path.exists("alone"):
+    torch.testing.assert_close(net.state_dict(), torch.load("alone"), atol=1e-4, rtol=0)
+else:
+    torch.save(net.state_dict(), "alone")
+END
+    "$python" fit.py
+    expect 0 run -n 2 --max-batch 0:5 --max-batch 1:3 -- "$python" fit.py
+    grep -qx 'result: as the script alone' <<<"$output"
+}
