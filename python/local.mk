@@ -173,6 +173,15 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_output/listeners.py \
 	python/ebsp/_output/loop_end.py \
 	python/ebsp/_output/overtime.py \
+	python/ebsp/_output/results/__init__.py \
+	python/ebsp/_output/results/caches.py \
+	python/ebsp/_output/results/drafts.py \
+	python/ebsp/_output/results/journal.py \
+	python/ebsp/_output/results/scratch.py \
+	python/ebsp/_output/results/start.py \
+	python/ebsp/_output/results/training.py \
+	python/ebsp/_output/results/twins.py \
+	python/ebsp/_output/results/view.py \
 	python/ebsp/_output/sinks.py \
 	python/ebsp/_output/torch/__init__.py \
 	python/ebsp/_output/torch/listeners.py \
@@ -183,6 +192,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_patch/batch_norm.py \
 	python/ebsp/_patch/collectives.py \
 	python/ebsp/_patch/ddp.py \
+	python/ebsp/_patch/files.py \
 	python/ebsp/_patch/losses.py \
 	python/ebsp/_patch/names.py \
 	python/ebsp/_patch/python.py \

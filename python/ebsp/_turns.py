@@ -91,7 +91,7 @@ def _try_lock() -> bool:
     held.append(lock := _open())
     try:
         lock.bind(_make_address("turn"))
-        # _output/following.py looks for locks before it awaits the lead.
+        # A worker looks for locks before it awaits the lead.
         fcntl.flock(lock, fcntl.LOCK_EX)
     except OSError as error:
         if error.errno == errno.EADDRINUSE:
@@ -104,6 +104,33 @@ def _expects_shown_worker() -> bool:
     """The user sees the output of worker 0, such as a progress bar."""
     return (os.getenv("EBSP_RANK") != "0" and not _has_gone_first
             and _is_marked("shown"))
+
+
+def holds_lock() -> bool:
+    """The lead may be waiting for a lock on a file."""
+    with contextlib.suppress(OSError), open("/proc/locks") as locks:
+        return any(line.split()[4] == str(os.getpid()) for line in locks)
+    return False
+
+
+def is_before_join() -> bool:
+    """Whether no process of this worker's command has called its agent yet."""
+    return _is_marked(f"place-{os.getenv('EBSP_RANK')}")
+
+
+def await_shown_worker(is_brief: bool) -> bool:
+    """Waits until worker 0 has come to its join, if it is on this machine.
+    False if that worker might wait for this one."""
+    if _is_marked("shown"):
+        if _INSIDE in os.environ or holds_lock():
+            return False
+        _tell_agent(f"it lets worker 0 go first at {name_line()}")
+        for _ in range(_LOOKS_FOR_SHOWN if is_brief else sys.maxsize):
+            if not _is_marked("shown"):
+                break
+            time.sleep(_LOOK_SECONDS)
+        _tell_agent()
+    return True
 
 
 def _await_turn(block: str, only_first: bool) -> None:

@@ -2,14 +2,23 @@
 """Whether this process may join by itself."""
 from __future__ import annotations
 
+import contextlib
 import os
 import sys
+from typing import Callable, ContextManager
 
 from .. import _process
 from .._client import policy
 from . import command
 
 _claimant: int | None = None  # the process, which a fork has inherited
+_around: Callable[[], ContextManager[None]] = contextlib.nullcontext
+
+
+def surround(around: Callable[[], ContextManager[None]]) -> None:
+    """The first training of this process is claimed in that context."""
+    global _around
+    _around = around
 
 
 def is_open() -> bool:
@@ -40,9 +49,11 @@ def take(example: str = "") -> bool:
     if not _process.is_lockstep():
         other = (f", or add the lines of {policy.find_example(example)}; "
                  "see TRAINERS in ebsp-dealt(7)")
-        policy.ask_for_lockstep("use -p balance" + (other if example else ""))
+        with _around():
+            policy.ask_for_lockstep("use -p balance" + other * bool(example))
         return False
-    _claimant = os.getpid()
+    with _around():
+        _claimant = os.getpid()
     if library := os.environ.get("EBSP_HOOK_LIBRARY"):
         os.environ.setdefault("EBSP_LIBRARY", library)
     return True

@@ -118,8 +118,7 @@ class _Search:
                          _QUOTED_SCRIPT if is_python else _WORD)
 
 
-@functools.lru_cache(maxsize=None)
-def has_lines() -> bool:
+def search_for_lines() -> bool:
     """Whether it imports the package, or has a program with the library."""
     commands = list(_list_commands())
     search = _Search({sys.path[0], *(folder for _, folder in commands)})
@@ -132,3 +131,6 @@ def has_lines() -> bool:
             return True
         seen.add(file)
     return False
+
+
+has_lines = functools.lru_cache(maxsize=None)(search_for_lines)

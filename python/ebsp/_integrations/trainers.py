@@ -133,3 +133,9 @@ def join(model: Any, optimizers: Any, loader: Any, record: Record,
         run.group.warn(f"the training goes on without {lost.value}, because "
                        f"for that {reason}")
     return run, run.loop, joined
+
+
+def note_skipped_save() -> None:
+    """This worker leaves a checkpoint to the lead."""
+    for listener in getattr(_process.current(), "listeners", ()):
+        listener.on_skipped_save()

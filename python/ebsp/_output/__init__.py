@@ -15,4 +15,5 @@ The engine does not import this folder, and --no-protect-files switches it off.
     trackers.py   which worker opens the trackers
     audit.py      the audit hook, and the functions that change files
     tracing.py    follows some of the script's frames line by line
+    results/      one set of results for a program that joins by itself
 """

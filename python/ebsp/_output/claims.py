@@ -27,8 +27,8 @@ def _find_top(path: str) -> str:
     return path
 
 
-def _is_local(top: str) -> bool:
-    name = os.fsencode(top).replace(b" ", rb"\040")
+def is_on_local_disk(folder: str) -> bool:
+    name = os.fsencode(_find_top(folder)).replace(b" ", rb"\040")
     with open("/proc/self/mounts", "rb") as mounts:
         kinds = {point: kind
                  for _, point, kind, *_ in map(bytes.split, mounts)}
@@ -68,7 +68,7 @@ class Claims:
     def is_abandoned(self, path: str) -> bool:
         """True only if it is certain that no other worker has a claim."""
         with contextlib.suppress(OSError):
-            return (_is_local(_find_top(os.path.dirname(path)))
+            return (is_on_local_disk(os.path.dirname(path))
                     and self._lock(path, "", _GET_LOCK, fcntl.F_WRLCK)
                     == fcntl.F_UNLCK)
         return False

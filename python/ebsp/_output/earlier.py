@@ -21,8 +21,8 @@ from . import audit
 # The first bytes of what torch.save, pickle, NumPy and safetensors write.
 _SIGNATURE = re.compile(rb"PK\x03\x04|\x80|\x93NUM|.{4}\0{4}\{", re.DOTALL)
 _SIGNATURE_BYTES = 9
-_CACHES = ("/.cache/", "/.triton/", "/torchinductor_",
-           "/__pycache__/")  # made to be shared
+CACHES = ("/.cache/", "/.triton/", "/torchinductor_", "/__pycache__/",
+          "/ebsp-scratch-")  # these hold no results
 _TICK_NS = 20_000_000  # by this the time of a file may lag behind the clock
 
 
@@ -31,7 +31,7 @@ def find_watched_path(name: str | bytes | int) -> str | None:
     if isinstance(name, int):
         return None
     path = os.path.realpath(os.fsdecode(name))
-    return None if any(part in path for part in _CACHES) else path
+    return None if any(part in path for part in CACHES) else path
 
 
 def find_replaced_path(event: str, args: tuple[Any, ...]) -> str | None:

@@ -23,6 +23,7 @@ from .._state.membership import Membership
 from .._sync.events import Epoch
 from .._sync.group import Group
 from .._sync.passes import Passes
+from .._turns import holds_lock
 from . import audit, tracing
 from .earlier import find_watched_path
 from .extent import Extent, find_loops, is_within, list_frames
@@ -34,13 +35,6 @@ from .sinks import divert, list_outputs, open_sink, restore
 _CHANGES = {"os.mkdir": [(0, 2)], "os.remove": [(0, 1)], "os.rmdir": [(0, 1)],
             "os.link": [(1, 3)], "os.symlink": [(1, 2)],
             "os.rename": [(0, 2), (1, 3)]}
-
-
-def _holds_lock() -> bool:
-    """The lead may be waiting for a lock on a file."""
-    with contextlib.suppress(OSError), open("/proc/locks") as locks:
-        return any(line.split()[4] == str(os.getpid()) for line in locks)
-    return False
 
 
 class Following:
@@ -64,10 +58,13 @@ class Following:
             files.claims.claim(path)
         files.claims.claim(".", str(group.rank))
 
-    def watch(self) -> None:
+    def watch(self, has_drafts: bool) -> None:
         """Comes after the entry, when all first members have made their
-        claims."""
+        claims. A worker with drafts need not leave out any change."""
         if tells_workers_apart():
+            return
+        if has_drafts:
+            self._is_watching = self._group.size > 1 or not self._group.leads
             return
         self._group.call_on_taking_lead(restore)
         self._group.call_on_taking_lead(self._own.clear)
@@ -150,7 +147,7 @@ class Following:
         return (membership.is_live or is_finished) and (
             self._is_between_epochs() or self._passes.is_between_steps()
             and not (self._group.overlap or self._is_in_loop())
-        ) and not _holds_lock()
+        ) and not holds_lock()
 
     def _is_beside_lead(self) -> bool:
         """Remembers that, because the lead's claim ends with its process."""
@@ -163,6 +160,16 @@ class Following:
         """With a line and a folder of its own, a worker saves its copy."""
         if self.await_lead() and (PACKAGE != "ebsp" or self._is_beside_lead()):
             self._ending.leave_to_lead(lambda: self._discard(moved, moved))
+
+    def let_lead_go_first(self, path: str, source: str = "") -> bool:
+        """Comes before a change to the path. Returns False inside a step.
+        Without a loader, only a repetition shows where the loop is."""
+        is_in_step = not self._is_between_epochs() and (
+            self._is_in_loop() or path in self._seen)
+        self._seen.add(path)
+        if not is_in_step and self._follows():
+            self._give_way(source)
+        return not is_in_step
 
     # ---- a change to a file of the lead is left out ----
 
@@ -203,12 +210,7 @@ class Following:
         folder of its own, that may come from a library in C."""
         if self._is_own(path) and self._is_own(source):
             return False
-        # Without a loader, only a repetition shows where the loop is.
-        is_in_step = not self._is_between_epochs() and (
-            self._is_in_loop() or path in self._seen)
-        self._seen.add(path)
-        if not is_in_step:
-            self._give_way(source)
+        is_in_step = not self.let_lead_go_first(path, source)
         if self._group.leads:
             return False
         if self._is_leads(path) or source and self._is_beside_lead() and (

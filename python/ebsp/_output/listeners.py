@@ -20,13 +20,13 @@ from .overtime import limit_overtime
 class Protection(Listener):
     """Passes each event on to the parts that need it."""
 
-    def __init__(self, run: LockstepRun) -> None:
-        self._run = run
+    def __init__(self, run: LockstepRun, has_drafts: bool = False) -> None:
+        self._run, self._has_drafts = run, has_drafts
         self._group, self._membership = run.group, run.membership
         self.files = Files(run.group)
-        self._following = Following(run.group, run.epochs, run.passes,
-                                    run.membership, self.files, run.ending,
-                                    run.loop)
+        self.following = Following(run.group, run.epochs, run.passes,
+                                   run.membership, self.files, run.ending,
+                                   run.loop)
         self._loop_end = LoopEnd(run.group, run.epochs,
                                  run.membership.last_lines, run.loop)
         names.on_undo(self.files.claims.release)
@@ -36,10 +36,10 @@ class Protection(Listener):
         self.files.watch(self._membership.skips_as_lead)
         if not self._run.keeps_objects:
             self.files.keep_earlier(self._membership.is_founder)
-        self._following.watch()
+        self.following.watch(self._has_drafts)
 
     def on_epoch(self, what: Epoch) -> None:
-        self._following.note_epoch(what)
+        self.following.note_epoch(what)
         self._loop_end.note_epoch(what)
         if (what is Epoch.IS_SKIPPED and self._run.epochs.n_skipped == 1
                 and self._membership.skips_as_lead()
@@ -54,15 +54,15 @@ class Protection(Listener):
 
     def on_lead_part(self, is_run: bool) -> None:
         if not is_run:
-            self._following.note_skipped()
+            self.following.note_skipped()
         elif not self._run.has_trainer:  # which follows the lead
             self.files.note_evaluation()
 
     def on_turn(self) -> None:
-        self._following.await_lead()
+        self.following.await_lead()
 
     def is_after_training(self, error: BaseException) -> bool:
-        return (self._following.is_after_training()
+        return (self.following.is_after_training()
                 and not self._loop_end.is_from_loop(error))
 
     def on_exit(self, error: BaseException | None) -> None:
@@ -76,7 +76,7 @@ class Protection(Listener):
 
     def _blame_files(self, error: Exception) -> None:
         group = self._group
-        if self._following.await_lead():
+        if self.following.await_lead():
             group.warn(
                 f"{name_error(error)} has ended this worker after the "
                 "training: if it needs a file of the lead worker, "

@@ -9,6 +9,7 @@ of the package uses only public interfaces.
     ddp.py           DistributedDataParallel and loaders, for `ebsp run --ddp`
     collectives.py   the gathers and reductions of the trainers
     safetensors.py   the saving of its files
+    files.py         the functions that take the name of a file
     torchdata.py     the iterator that a StatefulDataLoader prepares
     trackers.py      the trackers, which only the lead opens
     turns.py         main_process_first and its like

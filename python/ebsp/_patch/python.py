@@ -142,9 +142,9 @@ def _reduce_builtin(function: Any) -> Any:
 def wrap_builtin(module: ModuleType, name: str,
                  call: Callable[..., Any]) -> None:
     """As names.wrap, for a function that is not written in Python, and also in
-    the modules that have imported it by name."""
+    the modules that have imported it by name. Imports use those of posix."""
     wrapper = _Wrapper(f"{module.__name__}:{name}", getattr(module, name),
                        call)
     copyreg.pickle(BuiltinFunctionType, _reduce_builtin)
-    with also_in_importers(module, name):
+    with also_in_importers(module, name, but=sys.modules["posix"]):
         assign(module, name, wrapper)

@@ -42,6 +42,9 @@ _HOOKS["seeds"] = dict.fromkeys(
     ("transformers.training_args", "accelerate.state",
      "lightning.fabric.fabric", "lightning_fabric.fabric"), "_patch.turns")
 _HOOKS["auto"].update(_HOOKS["seeds"])
+# With the first of these the package begins to watch the files of a script,
+# and with ebsp it stops.
+_FILES = dict.fromkeys(("torch", "hydra", "ebsp"), "_output.results.start")
 # The modules that have a global generator, and the function that seeds it.
 _GENERATORS = {"random": "seed", "numpy.random": "seed",
                "torch": "manual_seed"}
@@ -83,6 +86,12 @@ class _Finder:
 
 def _install(module: ModuleType, part: str) -> None:
     importlib.import_module(f"{_PACKAGE}.{part}").install(module)
+
+
+def _watch_files(module: ModuleType, part: str) -> None:
+    if f"{_PACKAGE}.{part}" in sys.modules or not (
+            "ebsp" in sys.modules or os.getenv("EBSP_PROTECT_FILES") == "0"):
+        _install(module, part)
 
 
 def _count_earlier(line: bytes, path: str) -> int:
@@ -134,4 +143,6 @@ if {"EBSP_HOOK", "EBSP_SCRIPT_SEED", "EBSP_HOOK_SEEDED"} <= set(os.environ):
                  os.environ["EBSP_HOOK_SEEDED"])
 sys.meta_path.insert(0, _Finder(_HOOKS.get(os.getenv("EBSP_HOOK", ""), {}),
                                 _install))
+if os.getenv("EBSP_HOOK") == "auto":
+    sys.meta_path.insert(0, _Finder(_FILES, _watch_files))
 _run_hidden_module()

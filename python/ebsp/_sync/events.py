@@ -97,6 +97,9 @@ class Listener:
         """The script has asked whether to run lines that only the lead runs.
         """
 
+    def on_skipped_save(self) -> None:
+        """A trainer leaves a checkpoint to the lead."""
+
     def on_turn(self) -> None:
         """The script begins a block such as main_process_first."""
 

@@ -127,6 +127,7 @@ class Group:
         self.steps = 1  # between two all-reduces, as the policy wants
         self.overlap = 0  # of these, the steps during an all-reduce
         self.lead = -1
+        self.has_lost_lead = False  # it leads, and not by a handover
         self._unsaved_at = -1  # the steps; see note_unsaved
         self.size = 0
         self.n_changes = 0  # results in which a member has entered
@@ -279,8 +280,9 @@ class Group:
         self._waited_ns += monotonic_ns() - began_ns
         had_members = self.size * (self.is_member
                                    and kind != _abi.COLLECT_ENTER)
-        has_led, result = self.leads, self._read_result()
+        has_led, lead, result = self.leads, self.lead, self._read_result()
         if self.leads and not has_led:
+            self.has_lost_lead = lead not in self._ranks
             for callback in self._on_taking_lead:
                 callback()
         if self.is_abandoned:

@@ -5,6 +5,7 @@
 #include "base/err.h"
 #include "base/os/subprocess.h"
 #include "hosts/launch/proc.h"
+#include "hosts/launch/scratch.h"
 #include "hosts/launch/slurm.h"
 #include "net/wire/join.h"
 
@@ -149,6 +150,7 @@ become_guard(int fd, const char *const *argv)
         (WIFSIGNALED(status) && WTERMSIG(status) == SIGTERM))
         wait_for_stop(&w, status);
     end_descendants(program, &status);
+    scratch_clear();
     (void)send(fd, &status, sizeof status, MSG_NOSIGNAL);
     _exit(0);
 }
@@ -161,6 +163,8 @@ guard_start(struct guard *g, const char *const *argv, struct err *err)
     int fd[2];
     pid_t pid;
 
+    if (scratch_choose(err) != 0)
+        return -1;
     /* If the guard is killed, this process does its work. */
     (void)prctl(PR_SET_CHILD_SUBREAPER, 1);
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, fd) != 0)
@@ -189,6 +193,7 @@ guard_end(struct guard *g)
     status = subprocess_wait(g->pid);
     (void)recv(g->fd, &status, sizeof status, MSG_DONTWAIT);
     end_descendants(0, &status);
+    scratch_clear();
     close(g->fd);
     g->pid = 0;
     return status;

@@ -5,7 +5,7 @@
  * A guard process stands between the two, in a session of its own.  It adopts
  * orphans, such as the workers of a DataLoader.  When the program or this
  * process has ended, it ends all its descendants: SIGTERM, and SIGKILL after
- * JOIN_GRACE_S. */
+ * JOIN_GRACE_S.  Then it removes the program's temporary folder (scratch.h). */
 #ifndef EBSP_HOSTS_LAUNCH_GUARD_H
 #define EBSP_HOSTS_LAUNCH_GUARD_H
 

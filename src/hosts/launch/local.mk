@@ -56,6 +56,7 @@ libebsp_a_SOURCES += \
 	src/hosts/launch/session/session.h \
 	src/hosts/launch/session/stream.c src/hosts/launch/session/stream.h \
 	src/hosts/launch/session/watch.c src/hosts/launch/session/watch.h \
+	src/hosts/launch/scratch.c src/hosts/launch/scratch.h \
 	src/hosts/launch/slurm.c src/hosts/launch/slurm.h \
 	src/hosts/launch/slurm_gpus.c \
 	src/hosts/launch/srun.c src/hosts/launch/srun.h \

@@ -206,6 +206,7 @@ running_make_workers(struct running *r, struct err *err)
         .job = &r->t->job,
         .cluster = &r->t->cluster,
         .key = r->key,
+        .is_resumed = r->checkpoint != NULL,
         .script_seeds = r->script_seeds,
         .local = SESSION_LOOPBACK,
         .local_port = coordinator_get_port(r->coordinator),

@@ -22,6 +22,7 @@ struct workers_config {
     const struct job *job; /* effective */
     uint64_t data_hash;    /* hash of its data set */
     char *program_env;     /* of its program, or NULL */
+    bool is_resumed;       /* from a checkpoint */
     struct script_seeds script_seeds;
     const struct cluster *cluster;
     const uint8_t *key; /* JOIN_KEY_BYTES */

@@ -167,6 +167,7 @@ struct join {
     uint32_t local_rank, local_workers;
     char *gpu_groups; /* of its host (os/gpu_groups.h); may be NULL */
     bool hides_gpus;  /* its program is to compute on the processors */
+    bool is_resumed;  /* the run goes on from a checkpoint */
     struct script_seeds script_seeds;
     /* The coordinator's bundle_hash_package; 0: it is not to be compared. */
     uint32_t package;

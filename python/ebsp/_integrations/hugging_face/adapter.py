@@ -207,7 +207,19 @@ class _Methods:
         self._follow_lead()
         self._trainer.state.best_model_checkpoint = (
             self._find_best_checkpoint() if self._run.group.leads else None)
+        self._check_best_checkpoint()
         return own(*args, **options)
+
+    def _check_best_checkpoint(self) -> None:
+        state, group = self._trainer.state, self._run.group
+        is_first = group.rank == 0 and self._run.membership.is_founder
+        if (group.leads and not is_first and state.best_global_step
+                and self._trainer.args.load_best_model_at_end
+                and not str(state.best_model_checkpoint).endswith(
+                    f"-{state.best_global_step}")):
+            group.differ("the lead worker lacks the best checkpoint",
+                         f"take checkpoint-{state.best_global_step} from the "
+                         "earlier lead's folder, if that has saved it")
 
     def _find_best_checkpoint(self) -> Any:
         """Another worker may have been the lead that has written it."""
@@ -279,6 +291,8 @@ class _Methods:
     def save_checkpoint(self, own: Any, *args: Any, **options: Any) -> None:
         if _process.evaluates():
             own(*args, **options)
+        else:
+            trainers.note_skipped_save()
 
     def is_world_process_zero(self, own: Any) -> bool:
         return _process.evaluates()

@@ -14,7 +14,7 @@ from ... import _abi, _process
 from ..._data.loop import Left, Loop
 from ..._data.torch.loader import list_epochs
 from ..._data.torch.loaders import find_original, make_proxy
-from ..._error import Error
+from ..._error import PACKAGE, Error
 from ..._objects import has_state
 from ..._patch import names
 from ..._proof import finding, tensors
@@ -140,6 +140,11 @@ class Strategy(_Base):  # type: ignore[misc]
         takes_over = rank == 0 and self.global_rank != 0
         self.global_rank = rank
         lightning.set_rank(rank)
+        if self._run and self._unnumbered and PACKAGE != "ebsp":
+            self._run.group.keep_lead()  # a handover would split the logs
+            if takes_over:
+                self._run.group.warn("the new lead logs into the next version "
+                                     "folder of each logger")
         if takes_over:
             lightning.begin_new_version(self.lightning_module.trainer,
                                         self._unnumbered)
@@ -357,6 +362,11 @@ class Strategy(_Base):  # type: ignore[misc]
             self._record.freeze()
             self._has_ended = True
             self._run.ending.take_lead_result()
+
+    def save_checkpoint(self, *args: Any, **options: Any) -> None:
+        if not _process.leads():
+            trainers.note_skipped_save()
+        super().save_checkpoint(*args, **options)
 
     def load_checkpoint(self, path: Any, *args: Any, **options: Any) -> Any:
         """Only the lead has written checkpoints, perhaps on another machine.

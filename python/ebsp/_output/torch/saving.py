@@ -12,7 +12,8 @@ from ..files import Files
 
 
 def guard_saves(files: Files, membership: Membership,
-                local: LocalSteps, count_steps: Callable[[], int]) -> None:
+                local: LocalSteps, count_steps: Callable[[], int],
+                is_draft: Callable[[], bool]) -> None:
     pid = os.getpid()
 
     def save(own: Any, obj: Any, f: Any, *args: Any, **options: Any) -> None:
@@ -20,7 +21,8 @@ def guard_saves(files: Files, membership: Membership,
             own(obj, to, *args, **options)
 
         files.note_save()
-        if isinstance(f, (str, os.PathLike)) and os.getpid() == pid:
+        if (isinstance(f, (str, os.PathLike)) and os.getpid() == pid
+                and not is_draft()):
             local.note_save()
             files.write_whole(f, membership.may_replace_files(),
                               membership.has_current_model(), write,

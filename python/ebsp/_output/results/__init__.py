@@ -1,0 +1,16 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Gives a program that joins by itself one set of results.
+
+A change to a file is real only when the run makes it for the first time, in
+the lead. A worker that repeats it, beside the lead or in a replay, changes a
+*draft*: a copy that only this worker sees, and that ends with it.
+
+    start.py     until the join: worker 0 goes first, and new files are real
+    training.py  from the join on: who drafts, and what a new lead takes over
+    view.py      leads the script's calls to the real files or to the drafts
+    drafts.py    the drafts of one process
+    caches.py    the files that are no results, and so are always real
+    journal.py   what a process has made before its join
+    twins.py     folders that a counter or the clock has named otherwise
+    scratch.py   the worker's temporary folder, and what is removed with it
+"""

@@ -1,0 +1,243 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The drafts of one process: a tree of files that lies over the real ones.
+
+All methods take real paths as `resolve` gives them, and need the functions of
+os as they are without view.py. Only `publish` and `settle` change real files.
+"""
+from __future__ import annotations
+
+import contextlib
+import fcntl
+import os
+import shutil
+import tempfile
+import weakref
+from os.path import isdir, isfile, islink, lexists
+from typing import IO, Any, Callable, Iterator
+
+from ..sinks import list_outputs
+from . import scratch
+
+_MOST_LINKS = 40  # in a path, as in Linux
+_MOST_BYTES = 1 << 30  # of earlier steps' drafts that have a real file
+
+
+def is_folder(path: str) -> bool:
+    return isdir(path) and not islink(path)
+
+
+def walk(path: str) -> Iterator[str]:
+    """The path and all that is below it, without following links."""
+    if lexists(path):
+        yield path
+    with contextlib.suppress(OSError):
+        for name in os.listdir(path) if is_folder(path) else ():
+            yield from walk(os.path.join(path, name))
+
+
+def _identify(path: str) -> tuple[int, ...]:
+    with contextlib.suppress(OSError):
+        return (status := os.lstat(path)).st_ino, status.st_mtime_ns
+    return ()
+
+
+def _reopen(fd: int, path: str) -> None:
+    """The descriptor goes on at the end of that file."""
+    flags = fcntl.fcntl(fd, fcntl.F_GETFL) & (os.O_ACCMODE | os.O_APPEND)
+    os.makedirs(os.path.dirname(path), exist_ok=True)
+    new = os.open(path, flags | os.O_CREAT, 0o666)
+    os.lseek(new, 0, os.SEEK_END)
+    os.dup2(new, fd, os.get_inheritable(fd))
+    os.close(new)
+
+
+class Drafts:
+    def __init__(self) -> None:
+        self._root = f"{scratch.FOLDER}/{os.getpid()}"
+        self._names: set[str] = set()  # all parts of the paths that differ
+        self._removed: dict[str, tuple[int, ...]] = {}  # until they change
+        self.aliases: dict[str, str] = {}
+        self.logs: set[str] = set()  # files that the script may keep open
+        self.files: weakref.WeakSet[IO[Any]] = weakref.WeakSet()  # of these
+
+    # ---- reading ----
+
+    def may_cover(self, name: str) -> bool:
+        """A quick test that spares most calls the time of `resolve`."""
+        return bool(self._names) and (
+            name.rpartition("/")[2] in self._names or islink(name)
+            or any(x.rpartition("/")[2] in name for x in self.aliases))
+
+    def resolve(self, name: str, follows: bool = True) -> str:
+        """As os.path.realpath, with the links that the script sees."""
+        if not os.path.isabs(name):
+            name = f"{os.getcwd()}/{name}"
+        parts = name.removeprefix(self._root).rstrip("/").split("/")
+        path, n_links = "/", 0
+        while parts:
+            path = os.path.normpath(os.path.join(path, parts.pop(0)))
+            with contextlib.suppress(OSError):  # it is no link
+                if (parts or follows) and n_links < _MOST_LINKS:
+                    target = os.readlink(self.find(path))
+                    target = os.path.join(os.path.dirname(path), target)
+                    parts[:0] = target.removeprefix(self._root).split("/")
+                    path, n_links = "/", n_links + 1
+        return path
+
+    def is_removed(self, path: str) -> bool:
+        return path in self._removed and self._removed[path] == _identify(path)
+
+    def find(self, path: str) -> str:
+        """Where the script reads this path."""
+        if path.rpartition("/")[2] not in self._names:
+            return path
+        draft = self._root + path
+        return draft if self.is_removed(path) or lexists(draft) and not (
+            is_folder(draft) and isdir(path)) else path
+
+    def covers(self, path: str) -> bool:
+        return self.find(path) != path
+
+    def list_folder(self, path: str) -> list[str]:
+        names = os.listdir(self.find(path))
+        with contextlib.suppress(OSError):
+            names += os.listdir(self._root + path)
+        return [x for x in dict.fromkeys(names) if x not in self._names
+                or lexists(self.find(os.path.join(path, x)))]
+
+    # ---- changing ----
+
+    def _note(self, path: str) -> None:
+        self._names.update(path.split("/"), (".", ".."))
+
+    def prepare(self, path: str, copies: bool = False) -> str:
+        """Returns the place of the draft. With `copies` a new one begins as
+        the real file, which the lead may delete at any moment."""
+        draft = self._root + path
+        scratch.make()
+        os.makedirs(os.path.dirname(draft), exist_ok=True)
+        if copies and not self.covers(path):
+            with contextlib.suppress(FileNotFoundError):
+                if is_folder(path):
+                    os.makedirs(draft, exist_ok=True)
+                else:
+                    shutil.copy2(path, draft, follow_symlinks=False)
+        self._note(path)
+        return draft
+
+    def make_folder(self, path: str) -> None:
+        os.makedirs(self.prepare(path), exist_ok=True)
+        self._removed.pop(path, None)
+
+    def hide(self, path: str) -> None:
+        self._note(path)
+        self._removed[path] = _identify(path)
+
+    def reveal(self) -> None:
+        self._removed.clear()
+
+    def drop(self, path: str) -> None:
+        self._removed.pop(path, None)
+        if is_folder(draft := self._root + path):
+            shutil.rmtree(draft)
+        elif lexists(draft):
+            os.remove(draft)
+
+    def remove(self, path: str) -> None:
+        self.drop(path)
+        for real in walk(path):
+            self.hide(real)
+
+    def move(self, source: str, path: str, is_own: bool = False) -> None:
+        """With `is_own` the source is real, and nobody else needs it. If it is
+        missing, the lead has moved it already."""
+        if source == path or not lexists(self.find(source)):
+            return
+        for real in () if is_own else walk(source):
+            if not self.is_removed(real):
+                self.prepare(real, copies=True)
+        self.drop(path)
+        with contextlib.suppress(FileNotFoundError):
+            shutil.move(source if is_own else self._root + source,
+                        self.prepare(path))
+        self.remove(source)
+        for moved in self.list_paths(path):
+            self._note(moved)
+
+    def add_alias(self, path: str, target: str) -> None:
+        """From now on the path stands for the target, with its drafts."""
+        for old in self.list_paths(path):
+            new = target + old.removeprefix(path)
+            if is_folder(self._root + old):
+                self.make_folder(new)
+            else:
+                os.replace(self._root + old, self.prepare(new))
+            if old in self.logs:
+                self.logs.add(new)
+        self.drop(path)
+        os.symlink(target, self.prepare(path))
+        self.aliases = {**self.aliases, path: target}
+
+    def list_paths(self, top: str = "") -> list[str]:
+        paths = (x.removeprefix(self._root) for x in walk(self._root + top))
+        return [x for x in paths if x and x not in self.aliases]
+
+    def trim(self, paths: list[str]) -> list[str]:
+        """Drops the first of these drafts if all take much room, and the
+        script can read the lead's files instead. Returns the others."""
+        n_bytes, kept = 0, []
+        for path in reversed(paths):
+            if isfile(draft := self._root + path):
+                n_bytes += os.path.getsize(draft)
+                if n_bytes > _MOST_BYTES and isfile(path):
+                    self.drop(path)
+                else:
+                    kept.append(path)
+        return kept[::-1]
+
+    # ---- files that are open ----
+
+    def list_open(self) -> list[tuple[int, str]]:
+        """Includes drafts, under their real paths."""
+        plain = {x for _, x in list_outputs() if not x.startswith(self._root)}
+        found = ((fd, x.removeprefix(self._root))
+                 for fd, x in list_outputs(of_any_kind=True))
+        return [(fd, x) for fd, x in found
+                if x in self.logs or x in plain and fd > 2]
+
+    def flush(self) -> None:
+        for file in list(self.files):
+            with contextlib.suppress(OSError, ValueError):
+                file.flush()
+
+    def divert(self, is_result: Callable[[str], bool]) -> None:
+        """What the script writes to its open files now goes to drafts."""
+        self.flush()
+        for fd, path in self.list_open():
+            if is_result(path):
+                self.logs.add(path)
+                _reopen(fd, self.prepare(path, copies=True))
+
+    # ---- back to the real files ----
+
+    def publish(self, path: str) -> None:
+        """The real file appears at once."""
+        if is_folder(draft := self._root + path):
+            os.makedirs(path, exist_ok=True)
+            return
+        os.makedirs(folder := os.path.dirname(path), exist_ok=True)
+        with tempfile.TemporaryDirectory("", ".ebsp-", folder) as hidden:
+            os.replace(shutil.copy2(draft, hidden, follow_symlinks=False),
+                       path)
+
+    def settle(self) -> None:
+        """The script sees the real files again, and its logs go on in them. A
+        draft without a real file stays, since the script may count on it."""
+        self.reveal()
+        self.flush()
+        for fd, path in self.list_open():
+            if os.readlink(f"/proc/self/fd/{fd}") != path:
+                _reopen(fd, path)
+        for path in self.list_paths():
+            if lexists(path) and self.covers(path):
+                self.drop(path)

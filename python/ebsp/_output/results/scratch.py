@@ -1,0 +1,54 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The worker's temporary folder. src/hosts/launch/scratch.c removes it and the
+leftovers when the command has ended, even by a signal."""
+from __future__ import annotations
+
+import contextlib
+import os
+from pathlib import Path
+from typing import Iterable
+
+FOLDER = os.path.realpath(os.getenv("EBSP_SCRATCH")
+                          or f"/tmp/ebsp-scratch-{os.urandom(8).hex()}")
+START = os.path.realpath("/proc/self/cwd")  # the script may leave it
+RUN = os.getenv("EBSP_TURNS", "")
+
+
+def make() -> None:
+    os.makedirs(FOLDER, 0o700, exist_ok=True)
+
+
+def _write(name: str, entries: Iterable[str]) -> None:
+    with contextlib.suppress(OSError):
+        make()
+        new = Path(FOLDER, "new")
+        new.write_bytes(os.fsencode("".join(f"{x}\0" for x in entries)))
+        new.replace(Path(FOLDER, name))
+
+
+def set_leftovers(paths: Iterable[str]) -> None:
+    """A file stays if it changes from now on, and a folder unless it is empty.
+    """
+    entries = []
+    for path in sorted(paths, reverse=True):
+        with contextlib.suppress(OSError):
+            status = os.lstat(path)
+            entries.append(f"{status.st_ino} {status.st_mtime_ns} {path}")
+    _write("leftovers", entries)
+
+
+def tell_results(paths: Iterable[str]) -> None:
+    _write(f"results-{RUN}", [START, *paths])
+
+
+def ask_results() -> list[str] | None:
+    """What the worker has told that has gone first in this folder, if any."""
+    with contextlib.suppress(OSError):
+        for folder in Path(FOLDER).parent.glob("ebsp-scratch-*"):
+            with contextlib.suppress(OSError):
+                if folder.lstat().st_uid == os.geteuid():
+                    told = (folder / f"results-{RUN}").read_bytes()
+                    start, *paths, _ = os.fsdecode(told).split("\0")
+                    if start == START:
+                        return paths
+    return None

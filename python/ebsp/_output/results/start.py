@@ -1,0 +1,155 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The files of a script until it joins.
+
+Nothing shows yet whether a new file is data or a result, so it is real. Worker
+0 goes first, and so gets the names that the script gets alone. The others then
+find its downloads, but not its results. In a process that repeats the start of
+another one, each change to a file that exists is a draft.
+"""
+from __future__ import annotations
+
+import contextlib
+import os
+import sys
+from typing import Any, Iterator
+
+from ... import _process, _turns
+from ..._auto import claim, command
+from ..._patch import names
+from ..claims import Claims
+from . import caches, scratch
+from .journal import Journal
+from .view import Rule, View
+
+_MOST_CLAIMS = 1000
+
+
+class Start(Rule):
+    def __init__(self) -> None:
+        self._journal = Journal()
+        self._borrowed: set[str] = set()  # folders of other workers
+        self._claims = Claims()
+        self._has_waited = False
+        self._shared: set[str] = set()  # the results of worker 0
+        self._is_second = False  # worker 0 has gone first in this folder
+        self._repeats = os.getenv("EBSP_RESUMED") == "1"
+
+    def _wait(self) -> None:
+        """In a script that asks for its rank, worker 0 may wait for others.
+        """
+        is_apart = _process.tells_workers_apart()
+        if not (_process.leads() or _turns.await_shown_worker(is_apart)):
+            return
+        if not (_process.leads() or is_apart):
+            results = scratch.ask_results()
+            self._is_second = results is not None
+            self._repeats |= (self._is_second
+                              or os.getenv("EBSP_RESTARTS") != "0")
+            self._shared = set(results or ())
+            for path in self._shared:
+                view.drafts.hide(path)
+        self._has_waited = True
+
+    def note_look(self, name: str, reads: bool) -> None:
+        if not (self._has_waited or reads and not os.path.isdir(name)
+                or caches.is_importing()
+                or caches.has_path(os.path.abspath(name))):
+            self._wait()
+        self._journal.note_look(name, reads)
+
+    def await_turn(self, path: str, is_model: bool) -> None:
+        if not (claim.is_taken() or _turns.is_before_join()):
+            _withdraw()  # another process of the command has joined
+        elif not self._has_waited:
+            self._wait()
+
+    def is_draft(self, path: str) -> bool:
+        return self._repeats and path not in self._journal.made and (
+            os.path.lexists(path) or view.drafts.covers(path)
+            or view.drafts.covers(os.path.dirname(path)))
+
+    def may_share(self, folder: str) -> bool:
+        return self._repeats and self._claims.is_claimed(folder, scratch.RUN)
+
+    def note_change(self, path: str, mode: str) -> None:
+        if mode == "d" and self.may_share(path):
+            self._borrowed.add(path)
+        elif self.is_draft(path):
+            return
+        elif os.path.lexists(path):
+            if "w" in mode or not mode:
+                self._journal.note_loss(path)
+        elif mode and os.path.isdir(os.path.dirname(path)):
+            self._journal.add(path, mode)
+            if mode == "d" and len(self._journal.made) < _MOST_CLAIMS:
+                self._claims.claim(path, scratch.RUN)
+
+    def note_move(self, source: str) -> None:
+        self._journal.note_loss(source, is_moved=True)
+
+    def _list_open(self) -> set[str]:
+        return {path for _, path in view.drafts.list_open()}
+
+    def list_results(self) -> list[str]:
+        return self._journal.list_results(self._list_open(), self._shared)
+
+    def list_repeated(self) -> set[str]:
+        """What this process has made although the lead has its own."""
+        is_all = self._repeats and not self._journal.has_backup
+        return self._borrowed.union(self._journal.made if is_all
+                                    else self.list_results())
+
+    def list_spare(self) -> list[str]:
+        """The results that can go with a worker that has never led."""
+        return self.list_results() if self._is_second else []
+
+    def keep_all(self) -> None:
+        self._is_second = False
+
+    def list_named(self) -> list[str]:
+        """The folders and logs that the script has chosen."""
+        return sorted(filter(os.path.exists, {
+            *self._borrowed, *self._journal.list_logs(self._list_open()),
+            *(x for x, mode in self._journal.made.items() if mode == "d")}))
+
+    @contextlib.contextmanager
+    def joining(self) -> Iterator[None]:
+        """Outside of lockstep the run may end the process in this context, and
+        start the script again."""
+        with view.plain():
+            view.drafts.flush()
+            results = self.list_results()
+            if _process.leads():
+                scratch.tell_results(results)
+            if not _process.is_lockstep():
+                scratch.set_leftovers({*results, *(
+                    x for x in self._borrowed
+                    if x in self._shared or os.path.dirname(x) in self._shared
+                    or any(caches.is_below(y, x) for y in results))})
+        yield
+        with view.plain():
+            scratch.set_leftovers(())
+
+
+view, start = View(), Start()
+_patches = contextlib.ExitStack()
+
+
+def _withdraw() -> None:
+    view.follow(Rule())
+    with view.plain():
+        view.drafts.settle()
+
+
+def install(module: Any) -> None:
+    """The start-up hook calls this when the script has imported the module."""
+    if claim.is_taken():
+        return
+    if "ebsp" in sys.modules:
+        _withdraw()
+        _patches.close()
+    elif _turns.is_before_join() and not command.search_for_lines():
+        view.follow(start)
+        claim.surround(start.joining)
+        with names.until(_patches):
+            view.wrap()

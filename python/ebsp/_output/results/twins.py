@@ -1,0 +1,89 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Folders and logs that a counter or the clock has named otherwise.
+
+One that this process has made is the *twin* of one of the first lead if their
+paths differ only in numbers. It becomes a link to that for as long as the
+worker lives, so the script goes on in the lead's folder under its own name.
+"""
+from __future__ import annotations
+
+import contextlib
+import ctypes
+import os
+import re
+import sys
+from collections import Counter
+from typing import Iterable
+
+from .caches import is_below
+from .drafts import Drafts, is_folder, walk
+from .scratch import START
+
+_MOST_NAMES = 200
+_AT_FDCWD, _STATX_BTIME, _STATX_BYTES = -100, 0x800, 256
+_BIRTH = slice(80, 92)  # in struct statx
+
+
+def identify(path: str) -> str:
+    """A new folder may get the inode of a deleted one, but is born later."""
+    status = ctypes.create_string_buffer(_STATX_BYTES)
+    with contextlib.suppress(AttributeError):
+        ctypes.CDLL(None).statx(_AT_FDCWD, os.fsencode(path), 0, _STATX_BTIME,
+                                status)
+    with contextlib.suppress(OSError):
+        return f"{os.stat(path).st_ino} {status.raw[_BIRTH].hex()}"
+    return ""
+
+
+def shorten(path: str) -> str:
+    return os.path.relpath(path, START) if is_below(path, START) else path
+
+
+def _sort_by_pattern(names: Iterable[str]) -> dict[str, str]:
+    """Leaves out series, such as a folder for each class."""
+    patterns = {x: re.sub(r"[-_. ]?\d+", "", x) for x in names}
+    counts = Counter(patterns.values())
+    return {pattern: x for x, pattern in patterns.items()
+            if counts[pattern] == 1}
+
+
+def describe(paths: Iterable[str]) -> dict[str, str]:
+    names = sorted(_sort_by_pattern(map(shorten, paths)).values(), key=len)
+    return {x: identify(os.path.join(START, x)) for x in names[:_MOST_NAMES]}
+
+
+def find(own: Iterable[str], leads: Iterable[str]) -> dict[str, str]:
+    """The lead's name for each twin, with folders before their contents."""
+    theirs = _sort_by_pattern(leads)
+    return {x: theirs[pattern]
+            for pattern, x in _sort_by_pattern(sorted(own)).items()
+            if theirs.get(pattern, x) != x}
+
+
+def is_chosen(name: str) -> bool:
+    """Whether the user has typed it, as in the command of a resumed run."""
+    typed = set(re.split(r"[/= ]", " ".join(sys.argv[1:])))
+    return os.path.basename(name) in typed
+
+
+def merge(drafts: Drafts, twin: str, target: str, made: set[str]) -> None:
+    """What this process has `made` in the twin becomes drafts of the target.
+    Any other file stays, and so does the twin then."""
+    here = os.getcwd()
+    for path in reversed(list(walk(twin))):
+        with contextlib.suppress(OSError):
+            if path in made and os.path.realpath(path) != target:
+                drafts.prepare(path, copies=True)
+                os.rmdir(path) if is_folder(path) else os.remove(path)
+    drafts.add_alias(twin, target)
+    if is_below(here, twin):
+        os.chdir(drafts.find(drafts.resolve(here)))
+
+
+def link(drafts: Drafts) -> list[str]:
+    """Compiled code and child processes need real links. Returns these."""
+    for twin, target in drafts.aliases.items():
+        with contextlib.suppress(OSError):
+            os.symlink(target, twin)
+    return [twin for twin, target in drafts.aliases.items()
+            if os.path.realpath(twin) == target]

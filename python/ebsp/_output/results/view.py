@@ -1,0 +1,353 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Leads the script's calls to the real files or to its drafts.
+
+The lead may have made a change already that this worker now drafts. So a draft
+does not fail because its file is there, or is gone.
+"""
+from __future__ import annotations
+
+import contextlib
+import errno
+import functools
+import os
+import sys
+import threading
+from os.path import dirname, isdir, lexists
+from pathlib import Path
+from typing import Any, Callable, Iterator
+
+from ..._patch.files import wrap_function
+from . import caches
+from .drafts import Drafts, is_folder
+
+_Call = Callable[..., Any]
+_WRITES = os.O_WRONLY | os.O_TRUNC | os.O_APPEND | os.O_EXCL
+# The keywords under which the wrapped functions take their first arguments.
+_KEYWORDS = "obj tensor_dict data f filename file path src dst".split()
+
+
+class Rule:
+    """Decides which changes are drafts. This one leaves all of them real."""
+
+    def note_look(self, name: str, reads: bool) -> None:
+        """The script asks for a file or folder, or `reads` it."""
+
+    def await_turn(self, path: str, is_model: bool) -> None:
+        """The script is about to change a result."""
+
+    def is_draft(self, path: str) -> bool:
+        return False
+
+    def may_share(self, folder: str) -> bool:
+        """Whether the run has made it, so that making it again succeeds."""
+        return False
+
+    def note_change(self, path: str, mode: str) -> None:
+        """Comes before a result is changed. The mode is that of `open`, "d"
+        for a new folder, or empty if nothing is written."""
+
+    def note_move(self, source: str) -> None:
+        """A file or folder gets another name."""
+
+
+class _Entry:
+    """Takes the place of an os.DirEntry."""
+
+    def __init__(self, folder: Any, name: Any) -> None:
+        self.name, self.path = name, os.path.join(folder, name)
+        self.stat = functools.partial(os.stat, self.path)
+
+    def __fspath__(self) -> Any:
+        return self.path
+
+    def inode(self) -> int:
+        return os.lstat(self).st_ino
+
+    def is_junction(self) -> bool:
+        return False
+
+    def is_symlink(self) -> bool:
+        return os.path.islink(self)
+
+    def is_dir(self, *, follow_symlinks: bool = True) -> bool:
+        return isdir(self) and (follow_symlinks or not self.is_symlink())
+
+    def is_file(self, *, follow_symlinks: bool = True) -> bool:
+        return os.path.isfile(self) and (follow_symlinks
+                                         or not self.is_symlink())
+
+
+class _Entries(contextlib.ExitStack, Iterator[_Entry]):
+    def __init__(self, folder: Any, names: list[Any]) -> None:
+        super().__init__()
+        self._entries = (_Entry(folder, x) for x in names)
+
+    def __next__(self) -> _Entry:
+        return next(self._entries)
+
+
+class _Thread(threading.local):
+    is_plain = False
+    missing = ""  # the last name that the script has not found
+
+
+def _fail(code: int, name: Any) -> OSError:
+    return OSError(code, os.strerror(code), os.fspath(name))
+
+
+class View:
+    def __init__(self) -> None:
+        self.drafts = Drafts()
+        self._rule = Rule()
+        self._thread = _Thread()
+        self._temporary: set[str] = set()  # with all that is below them
+        self._asked: set[str] = set()  # folders that the script has made
+        self._wrapped: set[str] = set()
+
+    def follow(self, rule: Rule) -> None:
+        self._rule = rule
+
+    @contextlib.contextmanager
+    def plain(self) -> Iterator[None]:
+        """In this context the thread sees and changes the real files."""
+        before, self._thread.is_plain = self._thread.is_plain, True
+        try:
+            yield
+        finally:
+            self._thread.is_plain = before
+
+    def wrap(self) -> None:
+        """Covers the libraries that are imported by now."""
+        part = functools.partial
+        table: dict[str, _Call] = {
+            "io.open": self._open, "os.open": self._open_descriptor,
+            "os.stat os.access os.listxattr os.getxattr os.chdir": self._look,
+            "os.lstat os.readlink": part(self._look, follows=False),
+            "torch.load safetensors.safe_open": part(self._look, reads=True),
+            "torch.save safetensors.serialize_file": self._save,
+            "os.listdir": self._list, "os.scandir": self._list,
+            "os.chmod os.utime os.truncate os.setxattr": self._adjust,
+            "os.mkdir": self._make_folder,
+            "os.remove os.unlink os.rmdir shutil.rmtree": self._remove,
+            "os.rename os.replace": self._rename,
+            "os.link os.symlink": self._link}
+        for paths, method in table.items():
+            for path in set(paths.split()) - self._wrapped:
+                if path.partition(".")[0] in sys.modules:
+                    self._wrapped.add(path)
+                    wrap_function(path, self._make_wrapper(method))
+
+    def _make_wrapper(self, method: _Call) -> _Call:
+        thread, is_finalizing = self._thread, sys.is_finalizing
+        at = int(method == self._save)  # the place of the name
+
+        def call(own: _Call, /, *args: Any, **options: Any) -> Any:
+            if thread.is_plain or is_finalizing():
+                return own(*args, **options)
+            if options:
+                args += tuple(map(options.pop, filter(options.__contains__,
+                                                      _KEYWORDS)))
+            if method == self._list and not args:
+                args = ".",
+            if (len(args) <= at or not isinstance(
+                    args[at], (str, bytes, os.PathLike)) or options and any(
+                    x.endswith(("dir_fd", "opener")) and value is not None
+                    for x, value in options.items())):
+                return own(*args, **options)
+            thread.is_plain = True
+            try:
+                return method(own, *args, **options)
+            finally:
+                thread.is_plain = False
+
+        return call
+
+    # ---- reading ----
+
+    def _find(self, name: Any, reads: bool, follows: bool = True) -> Any:
+        self._rule.note_look(text := os.fsdecode(name), reads)
+        if not text or not self.drafts.may_cover(text):
+            return name
+        return self._spell(name, self.drafts.find(
+            self.drafts.resolve(text, follows)), follows)
+
+    def _spell(self, name: Any, path: str, follows: bool = True) -> Any:
+        """The script's own name for the path, if that leads there."""
+        folder, base = os.path.split(text := os.fsdecode(name))
+        return name if path == os.path.realpath(text) or (
+            not follows and path == os.path.join(os.path.realpath(folder),
+                                                 base)) else path
+
+    def _look(self, own: _Call, name: Any, /, *args: Any, reads: bool = False,
+              follows: bool = True, **options: Any) -> Any:
+        follows = options.get("follow_symlinks", follows)
+        try:
+            return own(self._find(name, reads, follows), *args, **options)
+        except FileNotFoundError:
+            self._thread.missing = os.fsdecode(name)
+            raise
+
+    def _list(self, own: _Call, name: Any) -> Any:
+        self._rule.note_look(text := os.fsdecode(name), True)
+        if not text or not self.drafts.may_cover(text):
+            return own(name)
+        names: list[Any] = self.drafts.list_folder(self.drafts.resolve(text))
+        if isinstance(name, bytes):
+            names = list(map(os.fsencode, names))
+        return names if own.__name__ == "listdir" else _Entries(name, names)
+
+    # ---- where a change goes ----
+
+    def _is_temporary(self, path: str) -> bool:
+        return any(str(x) in self._temporary for x in Path(path, "x").parents)
+
+    def is_result(self, path: str) -> bool:
+        return not (
+            caches.has_path(path) or self._is_temporary(path)
+            or os.path.exists(path) and not (isdir(path)
+                                             or os.path.isfile(path)))
+
+    def _decide(self, name: Any, mode: str = "", follows: bool = True,
+                is_model: bool = False) -> tuple[str, bool]:
+        """Returns the path, and whether its change is a draft. Without a mode
+        nothing is written there."""
+        if not os.fspath(name):
+            raise _fail(errno.ENOENT, name)
+        path = self.drafts.resolve(os.fsdecode(name), follows)
+        if mode and caches.is_making_temporary():
+            self._temporary.add(path)
+        lacks_folder = self.drafts.covers(dirname(path))
+        if self.is_result(path) and not caches.is_being_filled():
+            self._rule.await_turn(path, is_model)
+            is_draft = self._rule.is_draft(path)
+            self._rule.note_change(path, mode)
+        else:
+            is_draft = lacks_folder and self._rule.is_draft(path)
+        if not mode:
+            return path, is_draft or self.drafts.covers(path)
+        if not is_draft and lacks_folder:
+            os.makedirs(dirname(path), exist_ok=True)
+        if not is_draft and self.drafts.covers(path):
+            self.drafts.drop(path)
+        return path, is_draft
+
+    def _place(self, name: Any, mode: str, is_model: bool = False) -> Any:
+        """Where the script writes a file. One that it has just found missing
+        begins empty, whatever the lead has written since."""
+        is_new = self._thread.missing == os.fsdecode(name)
+        path, is_draft = self._decide(name, mode, is_model=is_model)
+        if self.is_result(path) and not is_model and (
+                "a" in mode or "b" not in mode
+                or threading.current_thread() is threading.main_thread()):
+            self.drafts.logs.add(path)
+        if not is_draft:
+            return self._spell(name, path)
+        return self.drafts.prepare(
+            path, copies=not (is_new or "w" in mode or "x" in mode))
+
+    # ---- changing ----
+
+    def _open(self, own: _Call, name: Any, /, mode: str = "r", *args: Any,
+              **options: Any) -> Any:
+        if not mode.strip("rbtU"):
+            return own(self._find(name, True), mode, *args, **options)
+        file = own(self._place(name, mode), mode, *args, **options)
+        if file.seekable():
+            self.drafts.files.add(file)
+        return file
+
+    def _open_descriptor(self, own: _Call, name: Any, /, flags: int,
+                         *args: Any, **options: Any) -> Any:
+        if flags & os.O_DIRECTORY or not flags & _WRITES:
+            return own(self._find(name, False), flags, *args, **options)
+        mode = "wb" if flags & (os.O_TRUNC | os.O_EXCL) else "ab"
+        return own(self._place(name, mode if flags & os.O_CREAT else "r+b"),
+                   flags, *args, **options)
+
+    def _save(self, own: _Call, what: Any, name: Any, /, *args: Any,
+              **options: Any) -> Any:
+        return own(what, self._place(name, "wb", is_model=True), *args,
+                   **options)
+
+    def _adjust(self, own: _Call, name: Any, /, *args: Any,
+                **options: Any) -> Any:
+        path, is_draft = self._decide(name)
+        return own(self.drafts.prepare(path, copies=True) if is_draft
+                   else self._spell(name, path), *args, **options)
+
+    def _make_folder(self, own: _Call, name: Any, /, *args: Any,
+                     **options: Any) -> None:
+        path = self.drafts.resolve(os.fsdecode(name), False)
+        if path in self._asked and lexists(self.drafts.find(path)):
+            raise _fail(errno.EEXIST, name)
+        path, is_draft = self._decide(name, "d", follows=False)
+        try:
+            if not is_draft:
+                own(self._spell(name, path, False), *args, **options)
+            elif lexists(self.drafts.find(path)):
+                raise _fail(errno.EEXIST, name)
+            elif not isdir(self.drafts.find(dirname(path))):
+                raise _fail(errno.ENOENT, name)
+        except FileExistsError:
+            if not (is_folder(path) and self._rule.may_share(path)):
+                raise
+        if is_draft:
+            self.drafts.make_folder(path)
+        self._asked.add(path)
+
+    def _forget(self, path: str) -> None:
+        """The script has removed or moved it."""
+        self._temporary.discard(path)
+        if path in self._asked:
+            self._asked -= {x for x in list(self._asked)
+                            if caches.is_below(x, path)}
+
+    def _remove(self, own: _Call, name: Any, /, *args: Any,
+                **options: Any) -> None:
+        path, is_draft = self._decide(name, follows=False)
+        if not is_draft:
+            own(self._spell(name, path, False), *args, **options)
+            self.drafts.drop(path)
+        elif own.__name__ == "rmdir" and self.drafts.list_paths(path)[1:]:
+            raise _fail(errno.ENOTEMPTY, name)
+        elif own.__name__ == "rmdir" and isdir(path) and (
+                self.drafts.list_folder(path)):
+            return  # it has files that this worker has not written
+        else:
+            self.drafts.remove(path)
+        self._forget(path)
+
+    def _decide_pair(self, old: Any, new: Any) -> tuple[str, bool, str, bool]:
+        """A draft never becomes real by getting another name. The first two
+        calls may wait, after which this worker may lead."""
+        self._decide(old, follows=False)
+        path, is_draft = self._decide(new, "wb", follows=False)
+        source, is_from_draft = self._decide(old, follows=False)
+        return source, not is_from_draft, path, is_draft or is_from_draft
+
+    def _note_reuse(self, source: str) -> None:
+        if not self._is_temporary(source):
+            self._rule.note_move(source)
+
+    def _rename(self, own: _Call, old: Any, new: Any, /,
+                **options: Any) -> None:
+        source, is_own, path, is_draft = self._decide_pair(old, new)
+        if is_draft:
+            self.drafts.move(source, path, is_own)
+        else:
+            self._note_reuse(source)
+            own(self._spell(old, source, False), self._spell(new, path, False))
+            self.drafts.drop(source)
+        self._forget(source)
+
+    def _link(self, own: _Call, old: Any, new: Any, /, *args: Any,
+              **options: Any) -> None:
+        path, is_draft = self._decide(new, "wb", follows=False)
+        if own.__name__ == "link":
+            source = self.drafts.resolve(os.fsdecode(old))
+            is_draft = is_draft or self.drafts.covers(source)
+            self._note_reuse(source)
+            old = (self.drafts.prepare(source, copies=True) if is_draft
+                   else self._spell(old, source))
+        own(old, self.drafts.prepare(path) if is_draft
+            else self._spell(new, path, False), *args, **options)

@@ -1,0 +1,33 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Wraps the functions of Python and PyTorch that take the name of a file."""
+from __future__ import annotations
+
+import importlib
+import pathlib
+import sys
+from typing import Any, Callable
+
+from . import names
+from .python import wrap_builtin
+
+# Before Python 3.11 pathlib keeps the functions of os in this class.
+_ACCESSOR = "_NormalAccessor"
+_KEPT_OPENS = {"tarfile": "bltn_open", "bz2": "_builtin_open"}
+
+
+def wrap_function(path: str, call: Callable[..., Any]) -> None:
+    """`path` is a name such as "os.stat"."""
+    home, _, name = path.rpartition(".")
+    module = importlib.import_module(home)
+    if not (own := getattr(module, name, None)):
+        return
+    if home == "torch":  # see pytorch.wrap_save
+        with names.also_in_importers(module, name, but=module.serialization):
+            names.wrap(module, name, call)
+        getattr(module, name).__module__ = home
+        return
+    wrap_builtin(module, name, call)
+    for owner, kept in ((getattr(pathlib, _ACCESSOR, None), name), *(
+            (sys.modules.get(x), y) for x, y in _KEPT_OPENS.items())):
+        if getattr(owner, kept, None) is own:
+            names.assign(owner, kept, getattr(module, name))

@@ -1,0 +1,151 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: Apache-2.0
+# bats file_tags=live
+# A program that joins by itself leaves one set of results.
+# shellcheck disable=SC2154 # variables of the loaded files
+load ebsp
+load python
+
+# alone NAMING: leaves the reference in alone/, and enters an empty folder.
+alone() {
+    need_newest_python
+    mkdir alone project temporary
+    export TMPDIR=$PWD/temporary
+    script=("$python" "$programs/results.py" "$1" accelerate)
+    (cd alone && "${script[@]}")
+    cd project || return
+}
+
+list_files() { (cd "$1" && find . | sed -E 's/v[0-9]{9,}/CLOCK/' | sort); }
+
+has_one_set() {
+    diff <(list_files ../alone) <(list_files .)
+    cmp ../alone/out/*/log.txt out/*/log.txt
+    [ "$(<data/fetches)" = fetched ]
+    [ -z "$(find "$TMPDIR" -name 'ebsp-*')" ]
+}
+
+is_from_lead() {
+    has_one_set
+    cmp ../alone/out/*/results.csv out/*/results.csv
+    [ "$(cat out/*/{args.txt,done,*/writer})" = 00000000 ]
+}
+
+@test "two starts of two workers leave the files of the program alone" {
+    alone counter
+    expect 0 run -r ../run -n 2 -- "${script[@]}"
+    stderr_has 'starts again'
+    [[ $stderr != *'same file'* ]]
+    is_from_lead
+}
+
+# bats test_tags=extra
+@test "three workers leave one folder that the clock has named" {
+    alone clock
+    expect 0 run -r ../run -n 3 -- "${script[@]}"
+    is_from_lead
+}
+
+# bats test_tags=extra
+@test "a worker that clears the folder at its start deletes nothing of the lead" {
+    alone fixed
+    expect 0 run -r ../run -n 2 -p balance -- "${script[@]}"
+    is_from_lead
+}
+
+# bats test_tags=extra
+@test "with --no-protect-files each worker keeps a folder" {
+    alone retry
+    expect 0 run -r ../run -n 2 -p balance --no-protect-files -- "${script[@]}"
+    [ "$(echo out/*)" = 'out/v0 out/v1' ]
+}
+
+# bats test_tags=extra
+@test "a successor goes on in the lost lead's folder, with the checkpoint that was due" {
+    alone clock
+    expect 0 run -r ../run -n 2 -p balance --on-worker-loss drop -- "${script[@]}" dies
+    stderr_has 'the results go on in "out/v'
+    stdout_has 'apart from what the lost lead had not yet written to "log.txt"'
+    has_one_set
+    [ "$(cat out/*/checkpoint-{6,8,10}/writer out/*/done)" = 0111 ]
+}
+
+# loses_trainer RANK: the first checkpoint is the best one, and the lead is
+# killed before it saves the second.  RANK is the name of its variable.
+loses_trainer() {
+    need_newest_python
+    cat >train.py <<END
+import os, time, torch, transformers as t
+os.makedirs(out := f"out/v0-{time.time_ns()}")
+class Net(torch.nn.Linear):
+    def forward(self, x, labels):
+        return {"loss": (super().forward(x) - labels).square().mean()}
+class Killer(t.TrainerCallback):
+    def on_evaluate(self, args, state, control, **_):
+        if state.global_step == 4 and os.getenv($1) == "0": os._exit(1)
+rows = lambda y: [{"x": torch.ones(4), "labels": torch.tensor([y])}] * 16
+trainer = t.Trainer(Net(4, 1), t.TrainingArguments(
+    out, max_steps=6, learning_rate=0.02, eval_strategy="steps", eval_steps=2,
+    save_steps=2, load_best_model_at_end=True, report_to="none"),
+    train_dataset=rows(5.0), eval_dataset=rows(-5.0), callbacks=[Killer])
+trainer.train()
+trainer.save_model()
+END
+    expect 0 run -r run -n 2 -p balance --on-worker-loss drop -- "$python" train.py
+}
+
+# bats test_tags=extra
+@test "a Trainer's successor finds the best model in the lost lead's folder" {
+    loses_trainer '"EBSP_" + "RANK"'
+    [ "$(find out -mindepth 1 -maxdepth 1 | wc -l)" -eq 1 ]
+    cmp out/*/{.,checkpoint-2}/model.safetensors
+    [ -e "$(echo out/*)/checkpoint-4" ] || stdout_has 'may not have saved after step 4'
+}
+
+# bats test_tags=extra
+@test "a successor with a folder of its own says where the best model is" {
+    loses_trainer '"EBSP_RANK"'
+    stdout_has 'different from the script alone, because the lead worker lacks the best'
+    stderr_has "$(dirname out/*/checkpoint-2)\""
+}
+
+# first_start LINE...: runs these lines in a first start, with stand-ins for the
+# libraries.  The second start ends at once.
+first_start() {
+    mkdir -p own/transformers
+    touch own/{hydra,transformers/__init__}.py
+    printf '%s\n' 'class Trainer:' '    def train(self): pass' >own/transformers/trainer.py
+    printf '%s\n' 'import hydra, os, shutil, sys' 'from pathlib import Path' \
+        'if os.getenv("EBSP_LOCKSTEP"): sys.exit()' "$@" \
+        'from transformers.trainer import Trainer' 'Trainer().train()' >own/train.py
+    rm -rf run
+    expect 3 run -r run -n 1 -- "$python" own/train.py
+    stderr_has 'starts again'
+}
+
+# bats test_tags=extra
+@test "a first start removes neither data nor the files of others" {
+    mkdir old1 data
+    echo mine >old1/log
+    first_start 'for x in "old1 spare1 foreign1 read1 large1 data/train1 data/test1".split():
+    os.makedirs(x, exist_ok=True)
+    with open(f"{x}/log", "a") as file: file.write("x" * (1 << 24 * (x == "large1")))' \
+        'os.system("touch foreign1/other")' 'log = open("new.log", "w")' \
+        'Path("read1/log").read_text(), os.listdir("data/train1")'
+    ls {old,foreign,read,large}1/log foreign1/other data/{train,test}1/log
+    [ ! -e spare1 ]
+    [ ! -e new.log ]
+}
+
+# bats test_tags=extra
+@test "a first start keeps the backup that it has made of a file" {
+    local way
+    for way in 'os.rename("model", "backup1/model")' \
+        'shutil.copy("model", "backup1"); os.remove("model")' \
+        'shutil.copy("model", "backup1"); Path("model").write_text("new")'; do
+        rm -rf backup1
+        echo mine >model
+        first_start 'os.mkdir("backup1")' "$way"
+        [ "$(<backup1/model)" = mine ]
+    done
+}

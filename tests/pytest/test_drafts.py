@@ -1,0 +1,132 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A script that drafts sees what it sees alone, and changes no real file."""
+import contextlib
+import gzip
+import os
+import shutil
+import tarfile
+import tempfile
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+from ebsp._output.results import caches, drafts, scratch
+from ebsp._output.results.view import Rule, View
+from ebsp._patch import names
+
+LINES = [
+    "Path('d/a').write_text('new')",
+    "with open(file='d/a', mode='a') as f: f.write('more')",
+    "with open('d/a', 'r+') as f: f.write('N')",
+    "os.close(os.open('d/a', os.O_WRONLY | os.O_TRUNC))",
+    "Path('d/new').touch(); Path('d/a').touch(); os.truncate('d/a', 1)",
+    "Path('d/a').unlink(); assert not os.path.exists('d/a')",
+    "os.replace(src='d/a', dst='d/e/b')",
+    "Path('d').rename('c'); os.mkdir('d')",
+    "shutil.rmtree('d'); os.makedirs('d/e/f')",
+    "os.remove('d/e/b'); os.rmdir('d/e')",
+    "shutil.copytree('d', 'c'); shutil.move('c/a', 'd/e')",
+    "os.link('d/a', 'h'); Path('h').write_text('new')",
+    "os.symlink(os.path.abspath('d'), 's'); Path('s/a').write_text('new')",
+    "os.remove('last'); os.symlink('d/e/b', 'last')",
+    "os.remove('last'); Path('last').write_text('new')",
+    "Path('last').write_text('new')",
+    "with tempfile.NamedTemporaryFile(dir='d', delete=False) as f:\n"
+    "    os.replace(f.name, 'd/a')",
+    "t = tempfile.mkdtemp(dir='.'); os.system(f'echo >{t}/x')\n"
+    "os.rename(t, 'c')",
+    "os.mkdir('c')\nwith tempfile.TemporaryDirectory(dir='c') as t:\n"
+    "    Path(t, 'x').write_text('x'); os.rename(f'{t}/x', 'c/x')",
+    "np.save('n', [1]); assert np.load('n.npy', mmap_mode='r') == 1",
+    "gzip.GzipFile('d/a', 'w', mtime=0).close()",
+    "tarfile.open('d/a', 'w').close()"]
+
+
+class Drafting(Rule):
+    def is_draft(self, path):
+        return True
+
+
+def read_all():
+    return {f"{top}/{x}": Path(top, x).is_file() and Path(top, x).read_bytes()
+            for top, folders, files in os.walk(".") for x in folders + files}
+
+
+def enter(folder):
+    os.makedirs(folder / "d/e")
+    os.chdir(folder)
+    Path("d/a").write_text("old")
+    Path("d/e/b").write_text("older")
+    os.symlink("d/a", "last")
+
+
+@pytest.fixture
+def view(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(scratch, "FOLDER", str(tmp_path / "ebsp-scratch-0"))
+    monkeypatch.setattr(caches, "START", str(tmp_path))
+    enter(tmp_path / "run")
+    view = View()
+    view.follow(Drafting())
+    with contextlib.ExitStack() as scope:
+        with names.until(scope):
+            view.wrap()
+        yield view
+
+
+def run(lines):
+    exec(lines, dict(__name__="__main__", gzip=gzip, np=np, os=os, Path=Path,
+                     shutil=shutil, tarfile=tarfile, tempfile=tempfile))
+    return read_all()
+
+
+@pytest.mark.parametrize("lines", LINES)
+def test_only_the_script_sees_its_changes(view, lines, tmp_path):
+    before, seen = read_all(), run(lines)
+    view.follow(Rule())
+    with view.plain():
+        assert read_all() == before
+        enter(tmp_path / "alone")
+        assert run(lines) == seen
+    enter(tmp_path / "lead")
+    assert run(lines) == seen
+
+
+def test_a_log_goes_on_without_the_drafted_lines(view):
+    view.follow(Rule())
+    with open("d/a", "a") as log:
+        for word, switch in (("+1", lambda: view.drafts.divert(bool)),
+                             ("+2", view.drafts.settle), ("+3", log.flush)):
+            log.write(word)
+            with view.plain():
+                switch()
+    assert Path("d/a").read_text() == "old+1+3"
+
+
+def test_a_draft_does_not_become_real_later(view):
+    before = read_all()
+    run("for x in 'x', 'y', 'd/a': Path(x).write_text('false')")
+    view.follow(Rule())
+    with view.plain():
+        view.drafts.settle()
+    assert Path("d/a").read_text() == "old"
+    run("os.link('x', 'best'); os.remove('x'); os.replace('y', 'd/a')")
+    with view.plain():
+        assert read_all() == before
+
+
+def test_shared_files_stay_real(view):
+    run("os.mkdir('.cache'); Path('.cache/x').touch(); Path('x.lock').touch()")
+    with view.plain():
+        assert {"./.cache/x", "./x.lock"} <= set(read_all())
+
+
+def test_large_drafts_give_way_to_the_files_of_the_lead(view, monkeypatch):
+    monkeypatch.setattr(drafts, "_MOST_BYTES", 4)
+    paths = [Path(x).absolute() for x in ("own", "d/a", "d/e/b")]
+    for path in paths:
+        path.write_text("new")
+    with view.plain():
+        view.drafts.trim(list(map(str, paths)))
+    assert [x.read_text() for x in paths] == ["new", "old", "new"]
