@@ -586,6 +586,11 @@ check-large:
 check-generated: all tests/tools/restless.so
 	"`$(srcdir)/tests/newest-python --default`" \
 		$(srcdir)/tests/generator/generate.py --build .
+MEASURE_PROGRAMS = $(srcdir)/tests/programs/measure.py --ebsp ebsp --folder programs
+check-programs: all
+	rm -rf programs
+	$(MEASURE_PROGRAMS) $(PROGRAMS_FLAGS)
+	$(MEASURE_PROGRAMS) --kill --resume litgpt swift yolo-detect
 # These tests only read sources, so another PyTorch cannot change their results.
 NO_SOURCE_TESTS = not (test_structure.py or test_troubleshooting.py or test_generator.py)
 # The tests write no bytecode, so each process would compile the package again.
@@ -672,7 +677,8 @@ print-prefix:
 .PHONY: check-unit check-quick check-together check-alone check-slow check-generated \
 	check-debian-torch check-python check-system check-live check-clang check-asan \
 	check-large check-version check-sse41 check-asan-live check-asan-system check-asan-heavy \
-	check-tsan check-valgrind check-fuzz lint lint-deep print-dist print-prefix
+	check-tsan check-valgrind check-fuzz lint lint-deep print-dist print-prefix \
+	check-programs
 
 CLEANFILES += check-unit.log check-quick.log check-together.log \
 	check-alone.log check-slow.log check-debian-torch.log check-valgrind.log \
@@ -680,7 +686,7 @@ CLEANFILES += check-unit.log check-quick.log check-together.log \
 	check-sse41.log \
 	lint.log $(LINT_TESTS:.sh=.log) $(LINT_TESTS:.sh=.trs)
 distclean-local:
-	rm -rf variants findings generated tests/standin/built
+	rm -rf variants findings generated programs tests/standin/built
 
 # A policy that changes the shares of programs in lockstep in every round.
 check_PROGRAMS += tests/tools/restless.so

@@ -218,9 +218,9 @@ END
 # The targets that each command makes; each has one result.  Each installation of
 # PyTorch is one more, and so is the wheel.
 of_check=(lint all check-unit check-together check-debian-torch check-asan-live)
-of_check_all=(check-together check-alone check-slow check-large check-generated check-python
-    check-version{,,,,,} check-asan check-asan-system check-asan-heavy check-sse41 check-clang
-    check-tsan check-valgrind check-fuzz lint-deep distcheck)
+of_check_all=(check-together check-alone check-slow check-large check-generated check-programs
+    check-python check-version{,,,,,} check-asan check-asan-system check-asan-heavy check-sse41
+    check-clang check-tsan check-valgrind check-fuzz lint-deep distcheck)
 
 # instead_of NAME SCRIPT: takes the place of tests/NAME.
 instead_of() {
@@ -350,7 +350,7 @@ skip_in() {
     rm distcheck.trs
     run tree/quickstart check-all
     [ "$status" -eq 1 ]
-    [ "${lines[-1]}" = "30 passed, 1 failed" ]
+    [ "${lines[-1]}" = "31 passed, 1 failed" ]
 }
 
 @test "lint comes first, and a failed lint or build ends the check" {
@@ -453,12 +453,12 @@ END
     instead_of distro 'echo "$1: fine"; echo "3 passed, 0 failed, 1 skipped"'
     run -0 tree/quickstart check-all
     [[ $output == *"trixie: fine"* ]]
-    [ "${lines[-1]}" = "49 passed, 0 failed, 6 skipped" ]
+    [ "${lines[-1]}" = "50 passed, 0 failed, 6 skipped" ]
     # one that cannot be tried
     local end='echo "0 passed, 0 failed, 1 skipped"; exit 77'
     instead_of distro "echo 'distro: skipped: no right to mount here (?)'; $end"
     run -0 tree/quickstart check-all
-    [ "${lines[-1]}" = "31 passed, 0 failed, 6 skipped" ]
+    [ "${lines[-1]}" = "32 passed, 0 failed, 6 skipped" ]
     instead_of distro "echo 'distro: skipped: no mirror answers'; $end"
     run -1 tree/quickstart check-all trixie
     [ "${lines[-1]}" = "0 passed, 1 failed" ]
@@ -469,13 +469,13 @@ END
     fake_project
     instead_of distro 'echo "7 passed, 2 failed"; exit 1'
     run -1 tree/quickstart check-all
-    [ "${lines[-1]}" = "73 passed, 12 failed" ]
+    [ "${lines[-1]}" = "74 passed, 12 failed" ]
     instead_of distro 'echo "no end"; kill -KILL $$'
     run -1 tree/quickstart check-all
-    [ "${lines[-1]}" = "31 passed, 6 failed" ]
+    [ "${lines[-1]}" = "32 passed, 6 failed" ]
     instead_of distro 'echo "7 passed, 0 failed"; exit 5'
     run -1 tree/quickstart check-all
-    [ "${lines[-1]}" = "73 passed, 6 failed" ]
+    [ "${lines[-1]}" = "74 passed, 6 failed" ]
 }
 
 @test "tagged names the files in which bats finds a case with these tags" {

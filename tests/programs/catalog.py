@@ -13,13 +13,14 @@ DAY = "2027-01-02"  # The programs' dependencies are the releases of this day.
 class Row(NamedTuple):
     name: str
     title: str  # in the manual, which leaves out a row without one
+    # The program, and any locked package that has to give way to an older one.
     packages: str
     command: str  # as the program's documentation gives it
     small: str  # further arguments, only for paths, sizes and noise
     inputs: str  # the functions of the maker that write model and data
     # A step has so many mini-batches, or samples if it has one mini-batch.
     parts: int
-    files: tuple[Path, ...] = ()  # They are copied into the program's folder.
+    files: str = ""  # those of files/ that the program gets
     variables: dict[str, str] = {}
     # What the run has to say if it cannot share the work or give the model.
     says: str = ""
@@ -31,16 +32,35 @@ class Row(NamedTuple):
     def words(self) -> list[str]:
         return shlex.split(f"{self.command} {self.small}")
 
+    def find_files(self) -> list[Path]:
+        return [HERE / "files" / name for name in self.files.split()]
+
     def fingerprint(self) -> str:
         return repr([self.packages, self.words(), self.inputs, self.variables,
-                     *(x.read_text() for x in self.files)])
+                     *(x.read_text() for x in self.find_files())])
 
 
 _YOLO = ("epochs=4 warmup_epochs=1 imgsz=64 hsv_h=0 hsv_s=0 hsv_v=0 scale=0 "
          "fliplr=0")
 
 ROWS = [
-    # torchmetrics imports transformers, so that must fit LitGPT's packages.
+    *(Row(f"factory-{stage}", "LLaMA-Factory 0.9.5",
+          "llamafactory==0.9.5 kernels==0.12.1",
+          f"llamafactory-cli train factory.yaml stage={stage}",
+          f"dataset={data}", "qwen chats preferences", 8, "factory.yaml")
+      for stage, data in (("sft", "chats"), ("dpo", "preferences"))),
+    Row("swift", "ms-swift 4.6.0", "ms-swift==4.6.0",
+        "swift sft --model model --tuner_type lora --dataset chats.json",
+        "--per_device_train_batch_size 1 --gradient_accumulation_steps 8 "
+        "--num_train_epochs 1 --save_steps 6 --save_total_limit 2 "
+        "--output_dir out --dataloader_num_workers 1 --torch_dtype float32 "
+        "--fp16 false --bf16 false --lora_dropout 0 --model_type qwen2 "
+        "--template qwen --check_model false", "qwen chats", 8),
+    Row("axolotl", "axolotl 0.19.0", "axolotl==0.19.0",
+        "axolotl train axolotl.yaml", "", "qwen chats", 2, "axolotl.yaml"),
+    Row("unsloth", "Unsloth 2026.10.9", "unsloth==2026.10.9",
+        "python unsloth_sft.py", "", "qwen chats", 4, "unsloth_sft.py",
+        {"UNSLOTH_SKIP_TORCHVISION_CHECK": "1"}),
     Row("litgpt", "LitGPT 0.5.13", "litgpt==0.5.13 transformers",
         "litgpt finetune model --data JSON --data.json_path chats.json",
         "--data.val_split_fraction 0.1 --out_dir out --train.epochs 2 "
@@ -53,4 +73,9 @@ ROWS = [
         "yolo classify train data=photos model=yolo26n-cls.yaml",
         f"{_YOLO} batch=8 nbs=32 erasing=0 auto_augment=None",
         "photos font", 4),
+    *(Row(name.replace("_", "-"), "", "", f"{launcher} imitations.py {name}",
+          "", "", parts, "imitations.py") for launcher, name, parts in (
+        ("python", "no_loader", 6), ("python", "epochs", 16),
+        ("accelerate launch", "counted_steps", 4),
+        ("python", "ready_batches", 3), ("python", "dated_lightning", 16))),
 ]

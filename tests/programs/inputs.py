@@ -66,6 +66,17 @@ def chats() -> None:
         for _ in range(160)]))
 
 
+def preferences() -> None:
+    """Also writes LLaMA-Factory's list of data sets."""
+    keys = "prompt", "query", "chosen", "rejected"
+    place("preferences.json").write_text(json.dumps([
+        {key: text() for key in keys} for _ in range(144)]))
+    place("dataset_info.json").write_text(json.dumps({
+        "chats": {"file_name": "chats.json"},
+        "preferences": {"file_name": "preferences.json", "ranking": True,
+                        "columns": dict(zip(keys, keys))}}))
+
+
 def byte_tokenizer() -> Any:
     tokenizers = import_module("tokenizers")
     level = tokenizers.pre_tokenizers.ByteLevel
@@ -75,6 +86,18 @@ def byte_tokenizer() -> Any:
     made.decoder = tokenizers.decoders.ByteLevel()
     made.add_special_tokens([*_SPECIAL])
     return made
+
+
+def qwen() -> None:
+    transformers = import_module("transformers")
+    transformers.PreTrainedTokenizerFast(
+        tokenizer_object=byte_tokenizer(), pad_token=_SPECIAL[0],
+        eos_token=_SPECIAL[2], chat_template=_TEMPLATE
+    ).save_pretrained("model")
+    transformers.Qwen2ForCausalLM(transformers.Qwen2Config(
+        vocab_size=259, hidden_size=128, intermediate_size=256,
+        num_hidden_layers=2, num_attention_heads=4, num_key_value_heads=2,
+        pad_token_id=256, eos_token_id=258)).save_pretrained("model")
 
 
 def lit_llama() -> None:

@@ -18,10 +18,12 @@ from pathlib import Path
 sys.path.append(str(Path(__file__).resolve().parents[1] / "torch" / "tools"))
 
 import judgement  # noqa: E402
+import manual  # noqa: E402
 import trial  # noqa: E402
 from catalog import ROWS, Row  # noqa: E402
 
-SCENES = {"speed": "time the steps with the emulated speeds 1 and 0.5",
+SCENES = {"plain": "run undisturbed, which is the default",
+          "speed": "time the steps with the emulated speeds 1 and 0.5",
           "kill": f"kill worker 1 after step {trial.FAULTY_STEP}",
           "kill-lead": "kill worker 0 there",
           "resume": "interrupt the run there, and resume it"}
@@ -66,6 +68,8 @@ def holds(row: Row, folder: Path, scene: str,
     for key, value in result.items():
         if value:
             print(f"  {key}: {json.dumps(value)}")
+    if options.write and row.title:
+        manual.write(row, scene, result)
     return not result["faults"]
 
 
@@ -78,7 +82,10 @@ def make_parser() -> argparse.ArgumentParser:
     parser.add_argument("names", nargs="*", metavar="ROW")
     parser.add_argument("--ebsp", type=resolve, help="the program in a build "
                         "folder; without it the rows only run alone")
-    parser.add_argument("--options", default="", help="more for ebsp run")
+    either = parser.add_mutually_exclusive_group()
+    either.add_argument("--options", default="", help="more for ebsp run")
+    either.add_argument("--write", action="store_true",
+                        help="update results.json and the manual")
     parser.add_argument("--folder", type=resolve, help="keep all runs there, "
                         "and reuse the inputs and the runs alone")
     parser.add_argument("--rows", help="a Python file with further ROWS")

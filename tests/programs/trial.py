@@ -114,7 +114,7 @@ def prepare(row: Row, folder: Path) -> Path:
         trial.begin()
         if row.source:
             shutil.copytree(row.source, trial.work, dirs_exist_ok=True)
-        for path in row.files:
+        for path in row.find_files():
             shutil.copy(path, trial.work)
         trial.execute(["python", str(row.maker), *row.inputs.split()],
                       {"PYTHONPATH": f"{HERE / 'probe'}:{HERE}"})

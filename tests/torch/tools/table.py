@@ -25,7 +25,7 @@ ROOT = HERE.parents[2]
 RESULTS, MANUAL = HERE / "results.json", ROOT / "man" / "ebsp-tools.7.pod"
 TOLERANCE = 1e-3
 NOISE = 1e-4  # a smaller figure, such as the loss of GRPO, stands for 0
-MARKS = r"(?s)(=for comment table.py writes from here\n\n).*?(=for comment to)"
+MARKS = r"(?s)(=for comment {} writes from here\n\n).*?(=for comment to)"
 # The first says that the machine is slow, and the others come with any --ddp.
 OF_ANY_TOOL = re.compile("not joined yet|with --ddp ebsp can take no checkp|"
                          "--ddp gives the ranks unequal shares")
@@ -152,12 +152,17 @@ def format_row(row, result):
                        subsequent_indent=" " * 5)]) + "\n"
 
 
+def replace_table(page: str, writer: str, table: str) -> str:
+    return re.sub(MARKS.format(writer),
+                  lambda found: f"{found[1]}{table}\n{found[2]}", page)
+
+
 def enter_table(page, results):
     """The text of the manual with the table of these results."""
     table = f" {'tool':25} {'training':24} lines  model  logs\n" + "".join(
         format_row(row, results[row.name]) for row in ROWS
         if row.name in results)
-    return re.sub(MARKS, lambda found: f"{found[1]}{table}\n{found[2]}", page)
+    return replace_table(page, "table.py", table)
 
 
 def write(new):
