@@ -70,6 +70,43 @@ is_from_lead() {
     [ "$(cat out/*/checkpoint-{6,8,10}/writer out/*/done)" = 0111 ]
 }
 
+# interrupt_and_resume COMMAND...: it makes ../held, and waits for ../go.
+interrupt_and_resume() {
+    bg ../log ebsp run -r ../run -n 2 -p balance -- "$@"
+    local pid=$!
+    wait_for ../held held 120
+    ebsp ctl ../run stop
+    touch ../go
+    finish "$pid"
+    [ ! -e "$(echo out/*)/checkpoint-14" ]
+    stat -c '%n %y' out/*/checkpoint-[468]/* >../before
+    expect 0 run --resume ../run
+    stat -c '%n %y' out/*/checkpoint-[468]/* | cmp - ../before
+}
+
+# bats test_tags=extra
+@test "a resumed Trainer goes on in its first folder, and in a callback's log" {
+    need_newest_python
+    mkdir project
+    cd project
+    cat >train.py <<'END'
+import os, time, torch, transformers as t
+os.makedirs(out := f"out/v0-{time.time_ns()}")
+class Net(torch.nn.Linear):
+    def forward(self, x): return {"loss": super().forward(x).square().mean()}
+class Log(t.TrainerCallback):
+    def on_train_begin(self, *_, **__): self.file = open(f"{out}/log", "w")
+    def on_step_end(self, args, state, control, **_):
+        print(state.global_step, file=self.file)
+        if state.global_step == 9:
+            os.system("echo held >../held; until [ -e ../go ]; do sleep 0.05; done")
+t.Trainer(Net(4, 1), t.TrainingArguments(out, max_steps=14, save_steps=2, report_to="none"),
+          train_dataset=[{"x": torch.ones(4)}] * 32, callbacks=[Log]).train()
+END
+    interrupt_and_resume "$python" train.py
+    seq 14 | cmp - "$(echo out/*)/log"
+}
+
 # loses_trainer RANK: the first checkpoint is the best one, and the lead is
 # killed before it saves the second.  RANK is the name of its variable.
 loses_trainer() {

@@ -22,6 +22,7 @@ LINES = [
     "os.close(os.open('d/a', os.O_WRONLY | os.O_TRUNC))",
     "Path('d/new').touch(); Path('d/a').touch(); os.truncate('d/a', 1)",
     "Path('d/a').unlink(); assert not os.path.exists('d/a')",
+    "os.remove('d/a'); assert [x.name for x in Path('d').glob('*')] == ['e']",
     "os.replace(src='d/a', dst='d/e/b')",
     "Path('d').rename('c'); os.mkdir('d')",
     "shutil.rmtree('d'); os.makedirs('d/e/f')",

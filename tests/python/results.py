@@ -85,5 +85,6 @@ for epoch in range(7):
         if step % 2 == 0:
             save(step)
         if step == 9 and "holds" in words:
-            os.system(": >../held; until [ -e ../go ]; do sleep 0.05; done")
+            os.system("echo held >../held; "
+                      "until [ -e ../go ]; do sleep 0.05; done")
 (out / "done").write_text(me)

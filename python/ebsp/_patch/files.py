@@ -3,15 +3,14 @@
 from __future__ import annotations
 
 import importlib
-import pathlib
 import sys
 from typing import Any, Callable
 
 from . import names
 from .python import wrap_builtin
 
-# Before Python 3.11 pathlib keeps the functions of os in this class.
-_ACCESSOR = "_NormalAccessor"
+# Some versions of Python keep functions of os in these classes.
+_KEEPERS = {"pathlib": "_NormalAccessor", "glob": "_StringGlobber"}
 _KEPT_OPENS = {"tarfile": "bltn_open", "bz2": "_builtin_open"}
 
 
@@ -27,7 +26,9 @@ def wrap_function(path: str, call: Callable[..., Any]) -> None:
         getattr(module, name).__module__ = home
         return
     wrap_builtin(module, name, call)
-    for owner, kept in ((getattr(pathlib, _ACCESSOR, None), name), *(
-            (sys.modules.get(x), y) for x, y in _KEPT_OPENS.items())):
+    places = [(getattr(sys.modules.get(x), kind, None), name)
+              for x, kind in _KEEPERS.items()]
+    places += [(sys.modules.get(x), kept) for x, kept in _KEPT_OPENS.items()]
+    for owner, kept in places:
         if getattr(owner, kept, None) is own:
             names.assign(owner, kept, getattr(module, name))

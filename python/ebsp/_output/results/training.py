@@ -68,7 +68,7 @@ class Results(Listener, Rule):
         self._pid = os.getpid()
         self._is_apart = tells_workers_apart()
         self._has_joined = self._replays = False
-        self._switched: tuple[bool, int] | None = None
+        self._switched: tuple[int, ...] = ()
         with view.plain():
             self._own = _describe_home()
         self._home: dict[str, Any] = {}  # that of the results so far
@@ -90,7 +90,13 @@ class Results(Listener, Rule):
 
     def is_draft(self, path: str = "") -> bool:
         return (self._replays or self._membership.skips_as_lead()
-                or not (self._group.leads or self._is_apart))
+                or not (self._group.leads or self._is_apart)
+                or self._begins_again() and os.path.isfile(path)
+                and not _has_changed(path, self._own["since"]))
+
+    def _begins_again(self) -> bool:
+        """A resumed trainer replays nothing, but starts its callbacks anew."""
+        return self._run.has_trainer and not self._membership.has_arrived()
 
     def may_share(self, folder: str) -> bool:
         return self.is_draft() and _has_changed(folder,
@@ -126,7 +132,7 @@ class Results(Listener, Rule):
     def _switch(self) -> None:
         """Open files follow the rule, too. A worker that has left may have
         taken a link with it that this one needs."""
-        now = self.is_draft(), self._group.n_departures
+        now = self.is_draft(), self._begins_again(), self._group.n_departures
         if not self._has_joined or self._switched == now:
             return
         self._switched = now
@@ -221,7 +227,7 @@ class Results(Listener, Rule):
                 elif (twin := drafts.resolve(twin, False)) != target:
                     drafts.divert(view.is_result)
                     twins.merge(drafts, twin, target, made)
-                    self._switched = None
+                    self._switched = ()
 
     # ---- a new lead ----
 
