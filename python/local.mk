@@ -193,6 +193,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_patch/collectives.py \
 	python/ebsp/_patch/ddp.py \
 	python/ebsp/_patch/files.py \
+	python/ebsp/_patch/launchers.py \
 	python/ebsp/_patch/losses.py \
 	python/ebsp/_patch/names.py \
 	python/ebsp/_patch/python.py \

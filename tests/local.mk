@@ -332,7 +332,7 @@ PYTHON_TESTS = tests/bats/ddp.bats \
 	tests/bats/python-models.bats
 BATS_TESTS += $(PYTHON_TESTS) tests/bats/lockstep.bats \
 	tests/bats/auto-join.bats tests/bats/trainers.bats \
-	tests/bats/batch-norm.bats \
+	tests/bats/batch-norm.bats tests/bats/launchers.bats \
 	tests/bats/gathers.bats tests/bats/trainings.bats \
 	tests/bats/grants.bats \
 	tests/bats/planned.bats \

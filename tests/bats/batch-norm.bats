@@ -99,3 +99,28 @@ END
     expect 0 run -n 2 --max-batch 0:5 --max-batch 1:3 -- "$python" fit.py
     grep -qx 'result: as the script alone' <<<"$output"
 }
+
+# bats test_tags=slow
+@test "under --ddp the option gives unequal ranks the model of a single one" {
+    needs torch
+    cat >ranks.py <<'END'
+import torch, torch.distributed as dist
+from torch import nn
+from torch.utils.data import DataLoader, DistributedSampler
+dist.init_process_group("gloo")
+torch.manual_seed(0)
+data, n = torch.randn(64, 3), dist.get_world_size()
+net = nn.Sequential(nn.Linear(3, 3), nn.BatchNorm1d(3))
+model, opt = nn.parallel.DistributedDataParallel(net), torch.optim.SGD(net.parameters(), 0.5)
+for x in DataLoader(data, 16 // n, sampler=DistributedSampler(data)):
+    opt.zero_grad()
+    (model(x) * x).sin().mean().backward()
+    opt.step()
+if n == 1:
+    torch.save(net.state_dict(), "single")
+torch.testing.assert_close(net.state_dict(), torch.load("single"))
+END
+    expect 0 run --ddp -n 1 -- "$python" ranks.py
+    expect 0 run --ddp -n 2 --max-batch 1:4 --batch-norm sync -- "$python" ranks.py
+    stdout_has "different from torchrun's model, because BatchNorm normalizes over all"
+}

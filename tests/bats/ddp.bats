@@ -69,6 +69,17 @@ is_as_expected() {
 }
 
 # bats test_tags=slow
+@test "any sampler with a rank and a world size is balanced, also behind torchrun" {
+    prepare
+    run_torchrun foreign
+    expect 0 run --ddp -n 2 -p "$restless" -- "$python" -m torch.distributed.run \
+        --nproc_per_node 2 "$programs/ddp.py" got same=expected foreign
+    is_as_expected unequal
+    expect 0 run --ddp -n 2 --max-batch 1:5 -- "${script[@]}" got same=expected foreign
+    is_as_expected unequal
+}
+
+# bats test_tags=slow
 @test "a script that gathers its rows keeps equal shares" {
     prepare
     expect 0 run --ddp -n 2 -p "$restless" -- "${script[@]}" got gathers
@@ -81,13 +92,14 @@ is_as_expected() {
     local command=(-- "$python" "$programs/ranks.py")
     expect 0 run --ddp -n 2 -p "$restless" "${command[@]}" labels
     stdout_has 'shares: unequal'
-    stdout_has 'result: no difference found'
+    stdout_has "result: no difference found from torchrun's model"
     expect 0 run --ddp -n 2 -p "$restless" "${command[@]}" coupled
     stdout_has 'shares: equal'
-    stdout_has 'result: as the script alone'
+    stdout_has 'result: as under torchrun'
     stderr_has 'all ranks keep equal shares: the loss compares the samples'
     expect 0 run --ddp -n 2 -p balance --max-batch 1:3 "${command[@]}" coupled
-    stdout_has 'result: different from the script alone, because the loss comp'
+    stdout_has "result: different from torchrun's model, because the loss comp"
+    stderr_has "the result differs from torchrun's model"
 }
 
 # bats test_tags=slow

@@ -19,6 +19,15 @@ def cut(rank, shares, rows):
     return Divider(group, shares).cut(shares, rows)
 
 
+@pytest.mark.parametrize("size, limits, counts", [
+    (6, (0, 0), [10, 2]), (8, (5, 0), [4, 12]), (8, (11, 5), [11, 5]),
+    (4, (5, 0), [5, 3])])
+def test_an_even_batch_size_gives_even_shares(size, limits, counts):
+    shares = (0, 9, limits[0]), (1, 1, limits[1])
+    assert [len(cut(rank, shares, list(range(2 * size))).rows)
+            for rank in (0, 1)] == counts
+
+
 def test_each_rank_gets_samples_and_each_sample_one_rank(trials):
     for rng in trials:
         n, size = rng.randint(1, 5), rng.randint(1, 9)

@@ -33,7 +33,21 @@ class Reversed(DistributedSampler):
         return reversed(list(super().__iter__()))
 
 
-kind = Reversed if "subclass" in features else DistributedSampler
+class Foreign:
+    """As the DefaultSampler of mmengine."""
+
+    def __init__(self, data, seed):
+        self.rank, self.world_size, self.epoch = rank, dist.get_world_size(), 0
+
+    def set_epoch(self, epoch):
+        self.epoch = epoch
+
+    def __iter__(self):
+        return iter(range(self.epoch, 600)[self.rank:576:self.world_size])
+
+
+kind = (Reversed if "subclass" in features
+        else Foreign if "foreign" in features else DistributedSampler)
 sampler = kind(data, seed=rank if "seeds" in features else 0)
 if "uncut" in features:
     loader = DataLoader(data, 16, sampler=range(rank, 600, 2))

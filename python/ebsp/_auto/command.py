@@ -46,6 +46,11 @@ def _list_commands() -> Iterator[tuple[str, str]]:
             process = Path("/proc", facts.split()[1].decode())
 
 
+def is_this_process() -> bool:
+    """Whether the run has started it, and not a shell or another program."""
+    return len(list(_list_commands())) == 1
+
+
 def _list_imports(text: str) -> Iterator[str]:
     """A name that is imported from a package may be a module, too."""
     for package, names in _IMPORT.findall(text):

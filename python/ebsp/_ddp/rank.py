@@ -40,7 +40,8 @@ class Rank:
         cards.report(client, list_devices(
             x for model in models for x in model.parameters()))
         self._n_steps = 0
-        self.group = Group(client, lambda: Place(self._n_steps, 0, 0))
+        self.group = Group(client, lambda: Place(self._n_steps, 0, 0),
+                           is_ddp=True)
         self.divider = Divider(self.group,
                                self.group.call(_abi.COLLECT_ENTER, "").shares)
         self.is_uneven = False  # with Join a rank may run out of samples
@@ -204,7 +205,8 @@ class Rank:
         (None) for now."""
         reading, obstacle = self._reading, self.divider.obstacle
         if obstacle or not reading:
-            return obstacle or "the script reads no DataLoader"
+            return obstacle or ("the script reads no DataLoader; if it "
+                                "accumulates, run it without --ddp")
         backlog, self._backlog = self._backlog, len(reading.ahead.pending)
         if self._is_regular and self._backlog <= backlog:
             return reading.offer(2 * len(self._new) + 1)

@@ -11,6 +11,15 @@ from typing import Any, Iterator
 from torch.distributed import get_world_size
 from torch.utils.data import BatchSampler, DistributedSampler
 
+_RANKS = "rank", "global_rank", "process_index"
+_SIZES = "num_replicas", "world_size", "num_processes"
+
+
+def _find_name(sampler: Any, names: tuple[str, ...]) -> str:
+    """That of an attribute with a number, which may be private."""
+    return next((x for name in names for x in (f"_{name}", name)
+                 if isinstance(getattr(sampler, x, None), int)), "")
+
 
 def _is_shard(batches: Any) -> bool:
     accelerate = sys.modules.get("accelerate.data_loader")
@@ -28,11 +37,13 @@ def find_obstacle(loader: Any) -> str | None:
     batches = loader.batch_sampler
     if _is_shard(batches):
         ranks = batches.num_processes
-    elif isinstance(batches, BatchSampler) and isinstance(batches.sampler,
-                                                          DistributedSampler):
-        ranks = getattr(batches.sampler, "num_replicas", 0)
+    elif (isinstance(batches, BatchSampler)
+          and _find_name(batches.sampler, _RANKS)
+          and (size := _find_name(batches.sampler, _SIZES))):
+        ranks = getattr(batches.sampler, size)
     else:
-        return "the loader has no mini-batches from a DistributedSampler"
+        return ("the loader has no mini-batches from a sampler with a rank "
+                "and a world_size, such as a DistributedSampler")
     if ranks != get_world_size():
         return "the sampler does not divide the samples among all ranks"
     if not getattr(loader, "in_order", True):
@@ -72,6 +83,7 @@ def draw_for_all(batches: Any) -> list[Iterator[Any]]:
                              num_samples=sampler.total_size))
         samplers = [order[rank::len(ranks)] for rank in ranks]
     else:
-        samplers = [sampler if rank == sampler.rank
-                    else _change(sampler, rank=rank) for rank in ranks]
+        name = _find_name(sampler, _RANKS)
+        samplers = [sampler if rank == getattr(sampler, name)
+                    else _change(sampler, **{name: rank}) for rank in ranks]
     return [iter(_change(batches, sampler=x)) for x in samplers]

@@ -21,6 +21,15 @@ _UNSEEN = ("the loop has begun its loader before the model was wrapped in DDP "
            "and in training mode")
 
 
+def _choose_unit(shares: Shares, size: int) -> int:
+    """An even batch size gives even shares, because mixup pairs the samples.
+    Pairs are too coarse for a tiny one, and may not fit the limits."""
+    total = size * len(shares)
+    rooms = [(most or total) // 2 * 2 for _, _, most in shares]
+    fits = all(rooms) and sum(rooms) >= total
+    return 2 if fits and size % 2 == 0 and size > 2 * LEAST else 1
+
+
 class Divider:
     def __init__(self, group: Group, shares: Shares) -> None:
         self._group = group
@@ -38,11 +47,13 @@ class Divider:
     def cut(self, shares: Shares, rows: list[Any]) -> Batch:
         """DDP needs a gradient from every rank, so none is left out."""
         size, rank = len(rows) // len(shares), self._group.rank
-        counts = self._group.client.cut(
-            [(max(share, 1), most) for _, share, most in shares], len(rows))
-        while min(counts) < min(LEAST, size, max(counts) - 1):
-            counts[counts.index(max(counts))] -= 1
-            counts[counts.index(min(counts))] += 1
+        unit = _choose_unit(shares, size)
+        counts = [n * unit for n in self._group.client.cut(
+            [(max(share, 1), most // unit) for _, share, most in shares],
+            len(rows) // unit)]
+        while min(counts) < min(LEAST, size, max(counts) - unit):
+            counts[counts.index(max(counts))] -= unit
+            counts[counts.index(min(counts))] += unit
         if max(counts) > size:
             self._has_planned_cut = True
             self._group.warn(_ASSUMPTION)

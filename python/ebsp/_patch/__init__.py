@@ -7,6 +7,7 @@ of the package uses only public interfaces.
     batch_norm.py    the function below PyTorch's BatchNorm
     losses.py        the functions below cross_entropy and nll_loss
     ddp.py           DistributedDataParallel and loaders, for `ebsp run --ddp`
+    launchers.py     torchrun and `accelerate launch` in the command
     collectives.py   the gathers and reductions of the trainers
     safetensors.py   the saving of its files
     files.py         the functions that take the name of a file

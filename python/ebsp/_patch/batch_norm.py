@@ -36,6 +36,11 @@ def list_names() -> list[Names]:
             optional("_register_builtin _C _are_functorch_transforms_active")]
 
 
+def differentiate(*args: Any) -> Any:
+    """The backward pass of native_batch_norm."""
+    return getattr(torch, "ops").aten.native_batch_norm_backward(*args)
+
+
 def _is_traced(x: Any) -> bool:
     return (_is_compiling() or _is_transforming() or torch.jit.is_tracing()
             or not isinstance(x, Tensor) or x.is_meta

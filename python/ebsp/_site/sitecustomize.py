@@ -45,6 +45,10 @@ _HOOKS["auto"].update(_HOOKS["seeds"])
 # With the first of these the package begins to watch the files of a script,
 # and with ebsp it stops.
 _FILES = dict.fromkeys(("torch", "hydra", "ebsp"), "_output.results.start")
+for _way in "auto", "check", "ddp":
+    _HOOKS[_way].update(dict.fromkeys(
+        ("torch.distributed.launcher.api", "accelerate.utils.launch"),
+        "_patch.launchers"))
 # The modules that have a global generator, and the function that seeds it.
 _GENERATORS = {"random": "seed", "numpy.random": "seed",
                "torch": "manual_seed"}

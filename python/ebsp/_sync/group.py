@@ -88,8 +88,9 @@ def _read_members(table: bytes, stride: int) -> _Members:
 
 
 class Group:
-    def __init__(self, client: Client, locate: Callable[[], Place]) -> None:
-        self.client = client
+    def __init__(self, client: Client, locate: Callable[[], Place],
+                 is_ddp: bool = False) -> None:
+        self.client, self._is_ddp = client, is_ddp
         self.rank: int = client.memory.rank
         self.cutter = Cutter(self.rank, client.start.least, client.cut)
         self.digests = Digests()
@@ -364,7 +365,8 @@ class Group:
         and its summary names the cause. `cause` is a short clause that can
         follow "because", and `advice` a line or an option that helps."""
         self.judge(_abi.REPORT_DIFFERENT, cause)
-        self.warn("the result differs from the script alone, because "
+        model = "torchrun's model" if self._is_ddp else "the script alone"
+        self.warn(f"the result differs from {model}, because "
                   f"{cause}{': ' if advice else ''}{advice}")
 
     def doubt(self, reason: str, advice: str, can_check: bool = True) -> None:

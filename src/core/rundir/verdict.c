@@ -6,13 +6,15 @@
 #include <string.h>
 
 static const struct {
-    const char *key, *words, *before_first, *before_next;
+    const char *key, *words, *words_of_ddp, *before_first, *before_next;
 } kinds[] = {
-    [VERDICT_SAME] = {"same", "as the script alone", ", apart from ", " and "},
-    [VERDICT_UNCHECKED] = {"not_checked", "not checked", ", because ",
-                           ", and because "},
-    [VERDICT_DIFFERENT] = {"different", "different from the script alone",
+    [VERDICT_SAME] = {"same", "as the script alone", "as under torchrun",
+                      ", apart from ", " and "},
+    [VERDICT_UNCHECKED] = {"not_checked", "not checked", "not checked",
                            ", because ", ", and because "},
+    [VERDICT_DIFFERENT] = {"different", "different from the script alone",
+                           "different from torchrun's model", ", because ",
+                           ", and because "},
 };
 
 /* Anything but printable ASCII could steer a terminal, or be invalid JSON. */
@@ -66,14 +68,15 @@ verdict_to_json(const struct verdict *v)
             json_decref(reasons);
             return NULL;
         }
-    return json_pack("{s:s, s:o, s:I, s:{s:I, s:I, s:I}, s:I, s:b, s:b}",
+    return json_pack("{s:s, s:o, s:I, s:{s:I, s:I, s:I}, s:I, s:b, s:b, s:o*}",
                      "result", kinds[v->kind].key, "reasons", reasons,
                      "untrained_samples", (json_int_t)v->untrained, "steps",
                      "cut", (json_int_t)v->steps.cut, "compared",
                      (json_int_t)v->steps.compared, "watched",
                      (json_int_t)v->steps.watched, "affected_steps",
                      (json_int_t)v->steps.affected, "waits_for_silent",
-                     v->was_patient, "beyond_check", v->is_beyond_check);
+                     v->was_patient, "beyond_check", v->is_beyond_check, "ddp",
+                     v->is_ddp ? json_true() : NULL);
 }
 
 static uint64_t
@@ -98,6 +101,7 @@ verdict_from_json(const json_t *object)
     v.steps.affected = get_count(object, "affected_steps");
     v.was_patient = json_is_true(json_object_get(object, "waits_for_silent"));
     v.is_beyond_check = json_is_true(json_object_get(object, "beyond_check"));
+    v.is_ddp = json_is_true(json_object_get(object, "ddp"));
     for (int k = VERDICT_SAME; result && k <= VERDICT_DIFFERENT; k++)
         if (strcmp(result, kinds[k].key) == 0)
             v.kind = (enum verdict_kind)k;
@@ -114,6 +118,15 @@ is_uncompared(const struct verdict_steps *steps)
     return steps->watched > 0 || (steps->cut > 0 && steps->compared == 0);
 }
 
+static const char *
+choose_words(const struct verdict *v, bool is_only_watched)
+{
+    if (is_only_watched)
+        return v->is_ddp ? "no difference found from torchrun's model"
+                         : "no difference found";
+    return v->is_ddp ? kinds[v->kind].words_of_ddp : kinds[v->kind].words;
+}
+
 struct verdict_text
 verdict_describe(const json_t *summary)
 {
@@ -128,8 +141,7 @@ verdict_describe(const json_t *summary)
         !v.is_beyond_check &&
         (is_only_watched || (v.kind == VERDICT_UNCHECKED && v.steps.cut > 0));
     (void)str_printf(t.line[t.n++], VERDICT_CAP_LINE, "result: %s",
-                     is_only_watched ? "no difference found"
-                                     : kinds[v.kind].words);
+                     choose_words(&v, is_only_watched));
     for (unsigned i = 0; i < v.n_reasons; i++) {
         size_t n = strlen(line);
 

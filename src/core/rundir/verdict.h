@@ -39,6 +39,7 @@ struct verdict {
     uint64_t untrained; /* samples that the script has drawn in vain */
     struct verdict_steps steps;
     bool is_beyond_check; /* "ebsp check" cannot settle what is open */
+    bool is_ddp;          /* the run is compared with torchrun */
 };
 
 /* Takes a finding, unless a worse one is known.  The reason may be empty, and

@@ -81,6 +81,7 @@ coordinator_get_verdict(const struct coordinator *co)
     const struct verdict *before = &co->model->before.verdict;
     struct verdict v = co->verdict;
 
+    v.is_ddp = co->c.job->program.is_ddp;
     verdict_merge(&v, before);
     if (co->c.resume && v.kind != VERDICT_NONE && before->kind == VERDICT_NONE)
         verdict_add(&v, VERDICT_UNCHECKED,

@@ -86,8 +86,7 @@ class BatchNorm(Listener):
                   **options: Any) -> None:
         """A constant stands for the loss of a share that has none."""
         n_reduced = self._gradients.n_reduced
-        if isinstance(tensors, Tensor) and tensors.is_leaf and (
-                tensors.requires_grad):
+        if getattr(tensors, "is_leaf", False) and tensors.requires_grad:
             with tensors.register_hook(lambda _: self.answer()):
                 own(tensors, *args, **options)
         else:

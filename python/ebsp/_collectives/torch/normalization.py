@@ -11,7 +11,7 @@ from typing import Any, Callable
 import torch
 from torch import Tensor
 
-from ..._patch.batch_norm import Call
+from ..._patch import batch_norm
 
 # Gets the gradients of weight and bias in this share, or None if it has no
 # loss. Returns their sums over all shares, in the scale of this one.
@@ -32,7 +32,7 @@ def measure(x: Tensor) -> Tensor:
     return torch.stack([count, *found]).cpu()
 
 
-def normalize(call: Call, shares: list[Tensor], add_up: AddUp,
+def normalize(call: batch_norm.Call, shares: list[Tensor], add_up: AddUp,
               on_inexact: Callable[[], None]) -> Any:
     """`shares` has what `measure` has given for each. Returns the output, and
     a handle: a backward pass from that only answers the other members."""
@@ -80,8 +80,7 @@ class SpanningBatchNorm(torch.autograd.Function):  # type: ignore[misc]
         needs_x = context.needs_input_grad[0]
         of_x = of_weight = of_bias = own = None
         if gradient is not None and x.numel():
-            differentiate = torch.ops.aten.native_batch_norm_backward
-            of_x, of_weight, of_bias = differentiate(
+            of_x, of_weight, of_bias = batch_norm.differentiate(
                 gradient, x, weight, mean, variance, mean, inverse, is_local,
                 eps, [needs_x, True, True])
             own = torch.stack([of_weight, of_bias])
