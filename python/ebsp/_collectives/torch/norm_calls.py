@@ -59,6 +59,11 @@ class NormCalls:
         if told and self.n_met == 1 and not confirm():
             return None
         shapes, shares = zip(*[*filter(None, told)] or [own])
+        y: Tensor
+        if normalization.are_copies(shares):
+            y, _ = normalization.normalize(call, [shares[0]],
+                                           lambda own: own, lambda: None)
+            return y
         add_up: normalization.AddUp = self._keep_own
         if told:
             add_up = functools.partial(self._add_up, self.n_met, samples)
@@ -67,7 +72,6 @@ class NormCalls:
             self._group.judge(_abi.REPORT_WATCHED)
             self._group.judge(_abi.REPORT_SAME,
                               "the running statistics of BatchNorm")
-        y: Tensor
         y, handle = normalization.normalize(call, list(shares), add_up,
                                             self._note_inexact)
         if told and handle.requires_grad and self._get_factor() is None:

@@ -6,7 +6,7 @@ in the backward pass. As PyTorch does, a layer saves only its input.
 """
 from __future__ import annotations
 
-from typing import Any, Callable
+from typing import Any, Callable, Sequence
 
 import torch
 from torch import Tensor
@@ -32,6 +32,12 @@ def measure(x: Tensor) -> Tensor:
     return torch.stack([count, *found]).cpu()
 
 
+def are_copies(shares: Sequence[Tensor]) -> bool:
+    """Whether all have the same rows, such as the fixed noise of a GAN."""
+    return (len(shares) > 1 and all(map(shares[0].equal, shares[1:]))
+            and bool(shares[0][2].any()))
+
+
 def normalize(call: batch_norm.Call, shares: list[Tensor], add_up: AddUp,
               on_inexact: Callable[[], None]) -> Any:
     """`shares` has what `measure` has given for each. Returns the output, and
@@ -42,11 +48,9 @@ def normalize(call: batch_norm.Call, shares: list[Tensor], add_up: AddUp,
     variance = (counts * (variances + (means - mean).square())).sum(0) / n
     ones = _fill_channels(call.x, 1)
     mean, variance = torch.stack([mean, variance]).to(ones)
-    # All members may have the same rows, such as the fixed noise of a GAN.
-    rows = n / len(shares) if all(map(shares[0].equal, shares[1:])) else n
-    for running, new in ((call.running_mean, mean), (
-            call.running_var, variance * (rows / max(rows - 1, 1)))):
-        if running is not None and rows > 1:
+    for running, new in ((call.running_mean, mean),
+                         (call.running_var, variance * (n / max(n - 1, 1)))):
+        if running is not None and n > 1:
             running.data.lerp_(new.to(running), call.momentum)
     weight = ones if call.weight is None else call.weight.to(ones)
     bias = ones * 0 if call.bias is None else call.bias.to(ones)
