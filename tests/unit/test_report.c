@@ -5,6 +5,7 @@
 #include "base/fs.h"
 #include "base/json.h"
 #include "base/mem.h"
+#include "core/rundir/verdict.h"
 #include "study/report/chrome.h"
 #include "study/report/csv.h"
 #include "study/report/gnuplot.h"
@@ -746,6 +747,17 @@ test_bench(void)
     buf_release(&b);
 }
 
+static void
+test_verdict(bool is_ddp, const char *words)
+{
+    struct verdict v = {.kind = VERDICT_SAME, .is_ddp = is_ddp};
+    json_t *summary = json_pack("{s:o}", "verdict", verdict_to_json(&v));
+    struct verdict_text text = verdict_describe(summary);
+
+    ok(strcmp(text.line[0], words) == 0, "%s", words);
+    json_decref(summary);
+}
+
 int
 main(void)
 {
@@ -766,6 +778,8 @@ main(void)
     test_page();
     test_csv();
     test_bench();
+    test_verdict(false, "result: as the script alone");
+    test_verdict(true, "result: as under torchrun");
     (void)fs_remove(dir, NULL);
     return done();
 }

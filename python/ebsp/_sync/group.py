@@ -315,12 +315,23 @@ class Group:
     def try_gather(self, what: str, value: Any) -> dict[int, Any]:
         """As `gather`, at a place to which the others may not come. The result
         is empty if they make another call, or if no call can be made."""
+        found = self.try_exchange(what, _tree.pack(value))
+        if list(found) == [self.rank]:
+            return {self.rank: value}
+        return {rank: _tree.unpack(note) for rank, note in found.items()}
+
+    def try_exchange(self, what: str,
+                     note: Sequence[_tree.Part]) -> Mapping[int, memoryview]:
+        """As `try_gather`, for bytes. They are valid until the next call."""
         if not self.is_active or self._has_failed or self.client.is_waiting:
             return {}
+        if self.size == 1:
+            return {self.rank: memoryview(_tree.join(note))}
         streak = self.streak  # which has to stay equal in all members
-        found = self.gather(what, value, _abi.COLLECT_OPTIONAL)
+        result = self.call(_abi.COLLECT_PLAIN, what, note,
+                           flags=_abi.COLLECT_OPTIONAL)
         self.streak = streak
-        return found if self.is_active else {}
+        return result.notes if self.is_active else {}
 
     def await_lead(self) -> bool:
         """Waits until the lead has made its next call, or this worker has

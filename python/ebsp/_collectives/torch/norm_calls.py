@@ -8,8 +8,9 @@ from __future__ import annotations
 
 import functools
 import os
+import struct
 import threading
-from typing import Any, Callable, Iterable
+from typing import Any, Callable, Iterable, NamedTuple
 
 import torch
 from torch import Tensor
@@ -19,9 +20,23 @@ from ... import _abi
 from ..._patch import pytorch
 from ..._patch.batch_norm import Call
 from ..._sync.group import Group
+from ..._tree import Part
 from . import normalization
 
 _BACKWARD = 2  # follows the forward passes without and with gradients
+_HEAD = struct.Struct("5q")
+
+
+class _Note(NamedTuple):
+    place: tuple[int, ...]  # mini-batch, kind of pass, layer and channels
+    shape: int  # a hash of that of one sample
+    numbers: Any  # rows of 64 bits for each channel, or None
+
+
+def _read(note: memoryview) -> _Note:
+    head, data = _HEAD.unpack_from(note), bytearray(note[_HEAD.size:])
+    return _Note(head[:4], head[4], torch.frombuffer(
+        data, dtype=torch.float64).view(-1, head[3]) if data else None)
 
 
 class NormCalls:
@@ -52,13 +67,14 @@ class NormCalls:
         """This member has so many samples of the mini-batch `key`. All members
         call `confirm` at the first layer, and get None if that says no."""
         x, number = call.x, self._identify(call, key)
-        own = [[*x.shape[2:]], normalization.measure(x)]
-        told = self._meet([key, torch.is_grad_enabled(), number, x.shape[1]],
-                          own if samples else None)
+        own = normalization.measure(x)
+        told = self._meet((key, torch.is_grad_enabled(), number, x.shape[1]),
+                          own if samples else None, hash(tuple(x.shape[2:])))
         self.n_met += bool(told)
         if told and self.n_met == 1 and not confirm():
             return None
-        shapes, shares = zip(*[*filter(None, told)] or [own])
+        notes = [note for note in told if note.numbers is not None]
+        shares = [note.numbers for note in notes] or [own]
         y: Tensor
         if normalization.are_copies(shares):
             y, _ = normalization.normalize(call, [shares[0]],
@@ -66,13 +82,14 @@ class NormCalls:
             return y
         add_up: normalization.AddUp = self._keep_own
         if told:
-            add_up = functools.partial(self._add_up, self.n_met, samples)
-            self._check_input(x, number, samples, shapes)
+            add_up = functools.partial(self._add_up, (-self.n_met, x.shape[1]),
+                                       samples)
+            self._check_input(x, number, samples, notes)
         else:
             self._group.judge(_abi.REPORT_WATCHED)
             self._group.judge(_abi.REPORT_SAME,
                               "the running statistics of BatchNorm")
-        y, handle = normalization.normalize(call, list(shares), add_up,
+        y, handle = normalization.normalize(call, shares, add_up,
                                             self._note_inexact)
         if told and handle.requires_grad and self._get_factor() is None:
             if number in self._handles:  # so they hold at most one graph
@@ -110,8 +127,8 @@ class NormCalls:
         return number
 
     def _check_input(self, x: Tensor, number: int, samples: int,
-                     shapes: tuple[Any, ...]) -> None:
-        if shapes.count(shapes[0]) < len(shapes):
+                     notes: list[_Note]) -> None:
+        if len({note.shape for note in notes}) > 1:
             self._group.differ("BatchNorm gets another length or size in each "
                                "share", "pad all samples to a fixed one")
         recurs = number >= 0 and number in self._handles
@@ -120,20 +137,25 @@ class NormCalls:
             self._group.judge(_abi.REPORT_UNCHECKED, "a BatchNorm may get "
                               "only some samples at a time", can_check=False)
 
-    def _meet(self, place: list[int], value: Any) -> list[Any]:
-        """The values of all members, or none if some do not come to this
-        place. Members at an earlier place go on alone, and the others wait."""
-        while found := self._group.try_gather("BatchNorm", [place, value]):
-            places, values = zip(*found.values())
-            if place == min(places):
-                return list(values) if place == max(places) else []
+    def _meet(self, place: tuple[int, int, int, int], numbers: Tensor | None,
+              shape: int = 0) -> list[_Note]:
+        """The notes of all members, or none if some do not come to this place.
+        Members at an earlier place go on alone, and the others wait. A step
+        has hundreds of these calls, for which _tree.py would be too slow."""
+        note = [Part.of(_HEAD.pack(*place, shape))]
+        if numbers is not None:
+            note.append(Part(numbers.data_ptr(), 8 * numbers.numel(), numbers))
+        while found := self._group.try_exchange("BatchNorm", note):
+            told = list(map(_read, found.values()))
+            if place == min(x.place for x in told):
+                return told if place == max(x.place for x in told) else []
         return []
 
     def _keep_own(self, own: Tensor | None) -> Tensor | None:
         self._note_inexact()
         return own
 
-    def _add_up(self, turn: int, samples: int,
+    def _add_up(self, layer: tuple[int, int], samples: int,
                 own: Tensor | None) -> Tensor | None:
         """The sums are weighed as the gradient of gathered rows is."""
         factor = self._get_factor()
@@ -141,9 +163,9 @@ class NormCalls:
             factor = samples
             self._group.judge(_abi.REPORT_UNCHECKED, "torch.autograd.grad "
                               "goes through a BatchNorm", can_check=False)
-        told = self._meet([self._key, _BACKWARD, -turn], None if (
+        told = self._meet((self._key, _BACKWARD, *layer), None if (
             own is None or not factor) else own.cpu().double() * factor)
-        sums = [x for x in told if x is not None]
+        sums = [x.numbers for x in told if x.numbers is not None]
         if not told or sums and samples and not factor:
             return self._keep_own(own)
         return torch.stack(sums).sum(0) / factor if sums and factor else None

@@ -21,7 +21,7 @@ _MOST_PART = 0.25  # of the time that the fastest member needs for a mini-batch
 # For a mini-batch, less than the first is always fine, more than the second
 # never.
 _FREE_NS, _MOST_NS = 20e6, 1e9
-_DEVICE_NS = 0.25e6  # is assumed for emptying and filling the queue of a GPU
+_DEVICE_NS = 0.5e6  # a GPU is assumed to stand still so long for each call
 
 
 class NormCost(Listener):

@@ -24,12 +24,13 @@ def _fill_channels(x: Tensor, value: float) -> Tensor:
 
 
 def measure(x: Tensor) -> Tensor:
-    """The count, mean and variance of each channel, in main memory."""
+    """The count, mean and variance of each channel, with 64 bits in main
+    memory."""
     found = _fill_channels(x, 0), _fill_channels(x, 0)
     if x.numel():  # these arguments give the result at least 32 bits
         found = torch.batch_norm_update_stats(x.detach(), *found, 0)
     count = _fill_channels(x, x.numel() // x.shape[1])
-    return torch.stack([count, *found]).cpu()
+    return torch.stack([count, *found]).cpu().double()
 
 
 def are_copies(shares: Sequence[Tensor]) -> bool:
@@ -42,7 +43,7 @@ def normalize(call: batch_norm.Call, shares: list[Tensor], add_up: AddUp,
               on_inexact: Callable[[], None]) -> Any:
     """`shares` has what `measure` has given for each. Returns the output, and
     a handle: a backward pass from that only answers the other members."""
-    counts, means, variances = torch.stack(shares).double().unbind(1)
+    counts, means, variances = torch.stack(shares).unbind(1)
     n = max(float(counts[:, 0].sum()), 1)
     mean = (counts * means).sum(0) / n
     variance = (counts * (variances + (means - mean).square())).sum(0) / n
