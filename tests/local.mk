@@ -586,11 +586,11 @@ check-large:
 check-generated: all tests/tools/restless.so
 	"`$(srcdir)/tests/newest-python --default`" \
 		$(srcdir)/tests/generator/generate.py --build .
-MEASURE_PROGRAMS = $(srcdir)/tests/programs/measure.py --ebsp ebsp --folder programs
+PROGRAMS_MEASURE = $(srcdir)/tests/programs/measure.py --ebsp ebsp --folder programs
 check-programs: all
 	rm -rf programs
-	$(MEASURE_PROGRAMS) $(PROGRAMS_FLAGS)
-	$(MEASURE_PROGRAMS) --kill --resume litgpt swift yolo-detect
+	$(PROGRAMS_MEASURE) $(PROGRAMS_FLAGS)
+	$(PROGRAMS_MEASURE) --kill --resume litgpt swift yolo-detect
 # These tests only read sources, so another PyTorch cannot change their results.
 NO_SOURCE_TESTS = not (test_structure.py or test_troubleshooting.py or test_generator.py)
 # The tests write no bytecode, so each process would compile the package again.
