@@ -149,6 +149,10 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_integrations/hugging_face/adapter.py \
 	python/ebsp/_integrations/hugging_face/auto.py \
 	python/ebsp/_integrations/hugging_face/evaluation.py \
+	python/ebsp/_integrations/hugging_face/figures.py \
+	python/ebsp/_integrations/hugging_face/inputs_watch.py \
+	python/ebsp/_integrations/hugging_face/overrides.py \
+	python/ebsp/_integrations/hugging_face/reader.py \
 	python/ebsp/_integrations/hugging_face/sentence_transformers.py \
 	python/ebsp/_integrations/hugging_face/transformers.py \
 	python/ebsp/_integrations/hugging_face/transformers4.py \
@@ -157,6 +161,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_integrations/lightning/__init__.py \
 	python/ebsp/_integrations/lightning/auto.py \
 	python/ebsp/_integrations/lightning/evaluation.py \
+	python/ebsp/_integrations/lightning/figures.py \
 	python/ebsp/_integrations/lightning/lightning.py \
 	python/ebsp/_integrations/lightning/strategy.py \
 	python/ebsp/_integrations/lightning/windows.py \

@@ -298,3 +298,69 @@ survives() {
             any(.reasons[]; test("untested .* 99.0.0"))'
     done
 }
+
+# subclass_alone CLASS...: later runs of these are compared with this one.
+subclass_alone() {
+    need_newest_python
+    "$python" "$programs/subclasses.py" "$@"
+}
+
+# subclass CLASS OPTION...
+subclass() {
+    rm -rf run
+    expect 0 run -r run -n 2 -p balance:leave_out=0 "${@:2}" \
+        -- "$python" "$programs/subclasses.py" "$1"
+    [ ! -e "$1" ] || stdout_has "equal to $1"
+}
+
+# bats test_tags=extra
+@test "a Trainer whose overrides keep no state gets whole mini-batches" {
+    subclass_alone Stateless Patched
+    local kind
+    for kind in Stateless Patched; do
+        subclass "$kind"
+        stdout_has 'result: as the script alone'
+        jq_true -s 'map(select(.event == "push")) |
+            length > 0 and all(.whole == 1)' run/events.jsonl
+    done
+}
+
+# bats test_tags=slow
+@test "its overrides also hold for cut mini-batches, and in the test of the cut" {
+    BATCH=4 subclass_alone Stateless
+    BATCH=4 subclass Stateless --mini-batches cut
+    stdout_has 'result: as the script alone'
+    json_true run/summary.json '.verdict.steps.compared > 0'
+}
+
+# bats test_tags=slow
+@test "overrides that keep state get cut mini-batches, or are named" {
+    subclass_alone Buffering
+    subclass Buffering
+    stderr_has "the trainer's _prepare_inputs keeps state"
+    subclass Hiding
+    stdout_has 'result: not checked'
+    stderr_has "_prepare_inputs changes the trainer's turn"
+    stderr_has 'get_batch_samples gives other results'
+}
+
+# bats test_tags=slow
+@test "the lists that an override logs are merged, and other metrics are named" {
+    subclass_alone Noting
+    subclass Noting
+    stderr_has 'metrics of its own in meter'
+    [[ $stderr != *'own in noted'* ]]
+    touch crash
+    subclass Noting
+    [ ! -e crash ]
+    rm Noting
+    BATCH=4 subclass Noting --mini-batches cut
+    stderr_has 'metrics of its own in noted'
+}
+
+# bats test_tags=slow
+@test "a Trainer whose overrides give no gradient to compare is told so" {
+    need_newest_python
+    BATCH=4 subclass Flat --mini-batches cut
+    stdout_has 'result: no difference found'
+}

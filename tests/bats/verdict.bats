@@ -186,9 +186,11 @@ EOF
     need_newest_python
     local script=(-p balance -- "$python" "$programs/monitored.py")
     judges same 'result: as the script alone' "${script[@]}" loss
+    [[ $stderr != *TorchMetrics* ]]
     judges same 'result: no difference found' "${script[@]}" loss counts
     judges same 'result: no difference found' "${script[@]}" root
     judges not_checked 'the monitored metric "metric"' "${script[@]}" metric
+    stderr_has 'metrics of TorchMetrics in training_step'
     judges not_checked 'a hook changes the mini-batch' "${script[@]}" loss centers
 }
 

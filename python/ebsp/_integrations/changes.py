@@ -6,10 +6,11 @@ A change is a path of attributes and keys, and the new value at its end.
 """
 from __future__ import annotations
 
+import inspect
 import numbers
 import sys
 from collections import OrderedDict, defaultdict, deque
-from typing import Any, Collection, Sequence
+from typing import Any, Collection, Dict, Sequence, Tuple
 
 import torch
 from torch import Tensor, nn
@@ -20,6 +21,8 @@ from .._digest import digest
 from .._error import PACKAGE
 from .._objects import Path, is_array, walk
 from .._patch.pytorch import get_version
+
+Numbers = Dict[Path, Tuple[Any, Any]]  # each value, and its description
 
 # The objects of these packages keep no results of the script.
 _PACKAGES = {"accelerate", "datasets", "lightning", "lightning_fabric",
@@ -71,6 +74,28 @@ def is_plain(value: Any) -> bool:
                or type(x).__module__ == "numpy" and is_array(x)
                and not x.dtype.hasobject
                for x in _nested.walk(value))
+
+
+def get_stored(x: Any, names: Sequence[str]) -> dict[str, Any]:
+    """These attributes of an object or its class. No property is run."""
+    return {name: inspect.getattr_static(x, name, None) for name in names}
+
+
+def find_numbers(roots: dict[str, Any]) -> Numbers:
+    """The nearest numbers, arrays and lists outside of models. This look is
+    cheap enough for each pass, and does not wait for a GPU."""
+    def enter(x: Any) -> dict[Any, Any]:
+        is_model = isinstance(x, nn.Module) and not hasattr(x, "update_count")
+        return {} if is_model or _is_ignored(x) else _find_items(x) or {}
+
+    return {path: (x, describe(x, 1))
+            for path, x in walk(roots, enter, _MOST_ITEMS)
+            if isinstance(x, (numbers.Number, list, deque)) or is_array(x)}
+
+
+def find_changed(before: Numbers, after: Numbers) -> dict[Path, Any]:
+    return {path: x for path, (x, sign) in after.items()
+            if path not in before or before[path][1] != sign}
 
 
 class Changes:

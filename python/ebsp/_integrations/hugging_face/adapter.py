@@ -19,6 +19,7 @@ from ..._sync.torch.run import TorchRun
 from .. import trainers
 from . import (evaluation, sentence_transformers, transformers, transformers4,
                trl)
+from .reader import Reader
 from .windows import Turns
 
 _CHOSEN = ("learning_rate num_train_epochs max_steps lr_scheduler_type "
@@ -36,7 +37,7 @@ class _Methods:
     _turns: Turns
 
     def __init__(self, trainer: Any) -> None:
-        self._trainer = trainer
+        self._trainer, self._reader = trainer, Reader(trainer)
         self._had_more_gpus = trainer.args.n_gpu > 1
         if self._had_more_gpus:
             transformers.use_one_gpu(trainer)
@@ -100,7 +101,7 @@ class _Methods:
         sentence_transformers.gather_in_losses(trainer, self._run.gathers)
         self._run.add_owners(
             [trainer, *trainer.callback_handler.callbacks])
-        self._turns = Turns(trainer, self._run)
+        self._turns = Turns(trainer, self._reader, self._run)
         evaluation.leave_to_one(trainer, self._run.evaluation)
         self._follow_lead()
         return loader
@@ -108,10 +109,9 @@ class _Methods:
     def _prove(self, model: Any, loader: Any) -> NoReturn:
         """Makes only the Trainer's backward passes, so that no callback logs
         or saves. The proof ends the process."""
-        trainer = self._trainer
-        if trainers.begins_whole(
-                trainer.args.gradient_accumulation_steps,
-                transformers.keeps_state_between_passes(trainer)):
+        trainer, reader = self._trainer, self._reader
+        if trainers.begins_whole(trainer.args.gradient_accumulation_steps,
+                                 reader.keeps_state):
             finding.conclude(finding.WHOLE)
         if transformers.generates_groups(trainer):
             finding.give_up("the Trainer generates groups of samples, which a "
@@ -123,11 +123,11 @@ class _Methods:
         trainer.current_gradient_accumulation_steps = 1
         for inputs in tensors.join(model, trainer.optimizer, loader, "mean",
                                    is_trainer=True):
-            n_tokens = transformers.count_tokens(trainer, inputs,
-                                                 trainer.args.device)
+            n_tokens = reader.count_tokens(inputs, trainer.args.device)
             if n_tokens is not None:
                 _process.weigh(n_tokens)
-            type(trainer).training_step(trainer, model, inputs, n_tokens)
+            type(trainer).training_step(trainer, model,
+                                        reader.read_one(inputs), n_tokens)
         finding.give_up("the Trainer has no mini-batch")
 
     def _follow_lead(self) -> None:
@@ -251,12 +251,7 @@ class _Methods:
         if window is None:
             return [], None
         self._follow_lead()
-
-        def collect(inputs: list[Any]) -> list[Any]:
-            with transformers.without_counting_tokens(self._trainer):
-                return list(own(iter(inputs), len(inputs), device)[0])
-
-        return self._turns.begin(window, collect), None
+        return self._turns.begin(window), None
 
     def training_step(self, own: Any, model: Any, inputs: Any,
                       n_tokens: Any = None) -> Any:

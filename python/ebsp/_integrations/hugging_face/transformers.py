@@ -17,6 +17,7 @@ from ..._patch import names
 from ..._patch.names import Convenience, Names, later, optional, present, wrap
 from ..._state import keeping
 from ..._state.values import OnlyData
+from . import overrides
 
 _REPLACED = ("_init_training_state", "_prepare_for_training", "_run_epoch",
              "_load_rng_state", "_finalize_training", "get_batch_samples",
@@ -171,21 +172,23 @@ def count_tokens(trainer: Any, batch: Any, device: Any) -> Any:
     return trainer._get_num_items_in_batch([batch], device)
 
 
-def without_counting_tokens(trainer: Any) -> Any:
-    """In this context `get_batch_samples` makes no count, which the window has
-    already. A subclass that reads in its own way may use it, and keeps it."""
-    if keeps_state_between_passes(trainer):
-        return contextlib.nullcontext()
-    return names.wrapped(trainer, "_get_num_items_in_batch", lambda own: None)
+def without_gathers(trainer: Any) -> Any:
+    """The test of the cut would take a gathered count of tokens for a loss
+    that gathers."""
+    return names.wrapped(trainer.accelerator, "gather",
+                         lambda own, tensor: tensor)
+
+
+def wrap_preparation(trainer: Any, wrapper: Callable[..., Any]) -> None:
+    """Wraps `_prepare_inputs`, unless it is the original."""
+    if not overrides.is_original(trainer._prepare_inputs):
+        wrap(trainer, "_prepare_inputs", wrapper)
 
 
 def keeps_state_between_passes(trainer: Any) -> bool:
     """Such trainers prepare the inputs of several passes at once, as GRPO and
-    RLOO do, or read a window in a way of their own."""
-    plain = sys.modules["transformers.trainer"].Trainer
-    return generates_groups(trainer) or any(
-        getattr(type(trainer), name) is not getattr(plain, name)
-        for name in ("_prepare_inputs", "get_batch_samples"))
+    RLOO do."""
+    return generates_groups(trainer) or bool(overrides.find_stateful(trainer))
 
 
 def balances_experts(trainer: Any) -> bool:
@@ -256,10 +259,10 @@ def add_work(trainer: Any, shares: list[Work]) -> None:
                 round(x.n_tokens * factor) if counts_padding else x.n_tokens)
 
 
-def describe_added_state(trainer: Any) -> dict[str, str]:
+def get_added_state(trainer: Any) -> dict[str, Any]:
     """The attributes that a subclass has added to the Trainer's state."""
     known = {x.name for x in dataclasses.fields(trainer.state)}
-    return {name: repr(value) for name, value in vars(trainer.state).items()
+    return {name: value for name, value in vars(trainer.state).items()
             if name not in known}
 
 

@@ -42,6 +42,12 @@ def _has_metrics(trainer: Any) -> bool:
                                                     defaultdict)
 
 
+def covers_all_workers(trainer: Any, attribute: str) -> bool:
+    """GRPO and RLOO gather what they keep in `_logs`."""
+    return _has_metrics(trainer) and attribute in (
+        "_logs", "_metrics", "_total_train_tokens")
+
+
 def describe(trainer: Any) -> dict[str, Any]:
     if not _has_metrics(trainer):
         return {}
@@ -72,7 +78,7 @@ def taking_metrics(trainer: Any) -> Iterator[dict[str, Any]]:
 
 
 def add_metrics(trainer: Any, metrics: dict[str, Any]) -> None:
-    if not metrics:
+    if "lists" not in metrics:
         return
     lists = trainer._metrics["train"]
     for name, values in metrics["lists"].items():

@@ -7,7 +7,6 @@ all-reduce.
 """
 from __future__ import annotations
 
-import contextlib
 import functools
 import math
 from collections import defaultdict
@@ -19,7 +18,10 @@ from torch import Tensor
 from ..._accumulation.window import Window
 from ..._sync.torch.run import TorchRun
 from .. import trainers
-from . import transformers, trl
+from . import overrides, transformers, trl
+from .figures import Figures
+from .inputs_watch import InputsWatch
+from .reader import Reader
 
 _OPEN: dict[str, Any] = {}  # the inputs of a turn that may get no pass
 
@@ -27,32 +29,40 @@ _OPEN: dict[str, Any] = {}  # the inputs of a turn that may get no pass
 class Turns:
     _window: Window
 
-    def __init__(self, trainer: Any, run: TorchRun) -> None:
-        self._trainer, self._run = trainer, run
+    def __init__(self, trainer: Any, reader: Reader, run: TorchRun) -> None:
+        self._trainer, self._reader, self._run = trainer, reader, run
+        self._figures = Figures(trainer, run.group)
+        self._watch = InputsWatch(
+            trainer, reader, run.group,
+            lambda: self._is_in_step and run.collectives.has_own_batch)
         self._planner = trainers.Planner(run)
         self._is_coupled = (transformers.balances_experts(trainer)
                             or trl.averages_completions(trainer))
         self._n_left = 0  # turns of the window
         self._is_local = False  # the last window had no all-reduce
         self._is_in_step = False  # of the Trainer, on a mini-batch
-        self._has_watched = False  # a pass for metrics of a subclass
         run.collectives.require(lambda: self._is_in_step)
 
     def iterate(self, end: int, skip: int) -> Iterator[Window]:
         """Begins an epoch of `end` mini-batches."""
-        trainer = self._trainer
+        args = self._trainer.args
+        if (args.train_batch_size == 1 < args.gradient_accumulation_steps
+                and self._run.group.client.memory.workers > 1
+                and not transformers.generates_groups(self._trainer)
+                and (method := overrides.find_stateful(self._trainer))):
+            self._run.group.warn(
+                f"the trainer's {method} keeps state, so its mini-batches "
+                "must be cut, and one sample cannot be: raise "
+                "per_device_train_batch_size")
         return self._planner.iterate(
-            trainer.args.gradient_accumulation_steps, end, skip,
-            transformers.keeps_state_between_passes(trainer),
-            self._count_tokens)
+            args.gradient_accumulation_steps, end, skip,
+            self._reader.keeps_state, self._count_tokens)
 
-    def begin(self, window: Window,
-              collect: Callable[[list[Any]], list[Any]]) -> list[Any]:
-        """Returns the inputs of each turn. Those that are known in advance go
-        through `collect`."""
+    def begin(self, window: Window) -> list[Any]:
+        """Returns the inputs of each turn."""
         self._window, self._is_local = window, self._run.stepping.are_local
         own = window.peek()[:len(window)]
-        inputs = collect(own) + [_OPEN] * (len(window) - len(own))
+        inputs = self._reader.read(own) + [_OPEN] * (len(window) - len(own))
         self._n_left = len(inputs)
         return inputs
 
@@ -63,11 +73,12 @@ class Turns:
         window = self._window
         if window.has_pass():
             batch = window.take()
-            window.attempt(self._pass, step, model,
-                           batch if inputs is _OPEN else inputs)
+            if self._reader.keeps_state and inputs is not _OPEN:
+                batch = inputs  # whose tokens cannot be counted otherwise
+            window.attempt(self._pass, step, model, batch, inputs)
         if self._n_left == 0:
             for batch in window:
-                window.attempt(self._pass, step, model, batch)
+                window.attempt(self._pass, step, model, batch, _OPEN)
         return torch.full((), self._add_metrics(),
                           device=self._trainer.args.device)
 
@@ -77,28 +88,32 @@ class Turns:
             self._run.metrics.share()
             transformers.add_loss(self._trainer, self._add_metrics())
 
-    def _count_tokens(self, batch: Any) -> int | None:
-        n = transformers.count_tokens(self._trainer, batch, "cpu")
-        return None if n is None else int(n)
+    def _count_tokens(self, batch: Any) -> Any:
+        n = self._reader.count_tokens(batch, "cpu")
+        return n.item() if hasattr(n, "item") else n
 
-    def _pass(self, step: Any, model: Any, inputs: Any) -> None:
+    def _pass(self, step: Any, model: Any, batch: Any, inputs: Any) -> None:
         """A pass has the weight of its tokens among those of its mini-batch,
         and the window's count is scaled by the same. So the gradient is right
         both for a loss that divides by the count and for a plain mean."""
         trainer, window = self._trainer, self._window
         if window.tokens:
             self._run.divisors.leave_quotients()
-        inputs = self._planner.begin_pass(window, trainers.Task(
-            model, functools.partial(self._rehearse, step, model), inputs,
+        if len(window) > 1:
+            self._watch.test_reading(batch)
+        rows = self._planner.begin_pass(window, trainers.Task(
+            model, functools.partial(self._rehearse, step, model), batch,
             [trainer, trainer.state, trainer.control],
             is_coupled=self._is_coupled,
             is_in_last_step=(trainer.state.global_step + 1
                              == trainer.state.max_steps),
             begin=functools.partial(transformers.begin_training_mode, trainer,
                                     model)))
+        if inputs is _OPEN or rows is not batch:
+            inputs = self._reader.read_one(rows)
         n_tokens = None
         if self._run.passes.current.weight and window.tokens.get(window.index):
-            window.reweigh((self._count_tokens(inputs) or 0)
+            window.reweigh((self._count_tokens(rows) or 0)
                            / window.tokens[window.index])
         stated = self._run.passes.current
         if window.tokens:
@@ -107,31 +122,18 @@ class Turns:
             n_tokens = torch.full((), n * (stated.weight or 1),
                                   device=trainer.args.device)
         work = transformers.count_work(trainer, inputs)
-        with self._watching_state(), transformers.wrapped_backward(
-                trainer, self._backward):
-            loss, metrics = self._step(step, model, inputs, n_tokens)
         cut = stated.cut
+        is_uncut = bool(cut and (cut.is_whole or cut.n_rows in map(
+            len, cut.parts.values())))
+        with self._figures.watching(is_uncut) as noted, \
+                transformers.wrapped_backward(trainer, self._backward):
+            loss, metrics = self._step(step, model, inputs, n_tokens)
+        if noted:
+            metrics["noted"] = noted
         if cut and cut.count:  # a dummy batch's loss may be NaN
             self._run.metrics.add(
                 [loss * stated.weight if stated.weight else 0, metrics,
                  cut.key, *work])
-
-    @contextlib.contextmanager
-    def _watching_state(self) -> Iterator[None]:
-        """ebsp cannot merge what a subclass counts in its passes. One pass is
-        enough to see that, and each look may have to wait for a GPU."""
-        if self._has_watched or self._run.group.size == 1:
-            yield
-            return
-        self._has_watched = True
-        before = transformers.describe_added_state(self._trainer)
-        yield
-        after = transformers.describe_added_state(self._trainer)
-        for name, _ in sorted(after.items() - before.items()):
-            self._run.group.warn(
-                f"the trainer keeps metrics of its own in state.{name}, which "
-                "cover only the lead worker's shares; the model is not "
-                "affected")
 
     def _step(self, step: Any, *args: Any) -> tuple[Tensor, dict[str, Any]]:
         """Returns the loss, and the metrics of TRL unless it has gathered
@@ -158,20 +160,23 @@ class Turns:
             return own(loss)
 
         trainer = self._trainer
-        n = transformers.count_tokens(trainer, rows, trainer.args.device)
+        n = self._reader.count_tokens(rows, trainer.args.device)
         weigh(None if n is None else float(n))
         with transformers.without_logs(trainer), transformers.wrapped_backward(
                 trainer, backward):
-            step(model, rows, n)
+            step(model, self._reader.read_one(rows), n)
 
     def _add_metrics(self) -> float:
         """Counts the work of the passes that have become known, and returns
         the sum of their losses."""
         entries = self._run.metrics.take()
-        batches = defaultdict(list)
+        batches, noted = defaultdict(list), defaultdict(list)
         for _, metrics, key, *work in entries:
             trl.add_metrics(self._trainer, metrics)
             batches[key].append(transformers.Work(*work))
+            noted[key].append(metrics.get("noted", []))
+        if entries:
+            self._figures.merge([noted[key] for key in sorted(noted)])
         for shares in batches.values():
             transformers.add_work(self._trainer, shares)
         return float(sum(loss for loss, *_ in entries))
