@@ -175,6 +175,8 @@ class CutTests(Listener):
             n = (n + 1) // 2
         if outcome.has_passed:
             self._group.count_compared()
+        elif outcome.is_blank:  # "no difference found" until one has passed
+            self._group.judge(_abi.REPORT_SAME)
         return outcome
 
     def _compare_parts(self, window: Window, own: Task,
