@@ -74,8 +74,7 @@ def _has_effect(node: ast.AST | None) -> bool:
     return node is None
 
 
-def find_stateful(trainer: Any) -> str | None:
-    """The method by which a trainer prepares several passes at once, if any.
-    Such a one changes an attribute of the trainer, or generates."""
-    return next((x for x in ("_prepare_inputs", "get_batch_samples")
-                 if any(map(_has_effect, _read(trainer.__class__, x)))), None)
+def keeps_state(trainer: Any, method: str) -> bool:
+    """Whether an override changes an attribute of the trainer, or generates.
+    """
+    return any(map(_has_effect, _read(trainer.__class__, method)))

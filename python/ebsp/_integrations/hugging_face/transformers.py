@@ -3,7 +3,6 @@
 it uses."""
 from __future__ import annotations
 
-import contextlib
 import copy
 import dataclasses
 import functools
@@ -185,10 +184,16 @@ def wrap_preparation(trainer: Any, wrapper: Callable[..., Any]) -> None:
         wrap(trainer, "_prepare_inputs", wrapper)
 
 
+def find_stateful(trainer: Any) -> str | None:
+    """The method that keeps state while it makes the inputs of a pass."""
+    return next((x for x in ("_prepare_inputs", "get_batch_samples")
+                 if overrides.keeps_state(trainer, x)), None)
+
+
 def keeps_state_between_passes(trainer: Any) -> bool:
     """Such trainers prepare the inputs of several passes at once, as GRPO and
     RLOO do."""
-    return generates_groups(trainer) or bool(overrides.find_stateful(trainer))
+    return generates_groups(trainer) or bool(find_stateful(trainer))
 
 
 def balances_experts(trainer: Any) -> bool:

@@ -15,7 +15,7 @@ _TOKENS = "num_tokens"  # the one metric that is a total, and no mean
 
 
 def list_names() -> list[Names]:
-    return [optional("_metrics _total_train_tokens")]
+    return [optional("_logs _metrics _total_train_tokens")]
 
 
 def find_grain(trainer: Any) -> Grain:

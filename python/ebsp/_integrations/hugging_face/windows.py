@@ -18,7 +18,7 @@ from torch import Tensor
 from ..._accumulation.window import Window
 from ..._sync.torch.run import TorchRun
 from .. import trainers
-from . import overrides, transformers, trl
+from . import transformers, trl
 from .figures import Figures
 from .inputs_watch import InputsWatch
 from .reader import Reader
@@ -49,7 +49,7 @@ class Turns:
         if (args.train_batch_size == 1 < args.gradient_accumulation_steps
                 and self._run.group.client.memory.workers > 1
                 and not transformers.generates_groups(self._trainer)
-                and (method := overrides.find_stateful(self._trainer))):
+                and (method := transformers.find_stateful(self._trainer))):
             self._run.group.warn(
                 f"the trainer's {method} keeps state, so its mini-batches "
                 "must be cut, and one sample cannot be: raise "
