@@ -14,7 +14,7 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import torch
-from transformers import Trainer, TrainingArguments
+from transformers import Trainer, TrainerCallback, TrainingArguments
 
 RANK = os.environ.get("EBSP_RANK")
 
@@ -46,10 +46,18 @@ class Stateless(Trainer):
                                      *args)
 
 
+class Probe(TrainerCallback):
+    def on_step_begin(self, args, state, control, **options):
+        if state.global_step == 0:
+            torch.ones(2, requires_grad=True).square().sum().backward()
+
+
 class Patched(Trainer):
+    """It also tries a backward pass before the first mini-batch."""
+
     def __init__(self, *args, **options):
         Trainer.get_batch_samples = get_batch_samples
-        super().__init__(*args, **options)
+        super().__init__(*args, **options, callbacks=[Probe()])
 
 
 class Noting(Stateless):

@@ -136,8 +136,11 @@ class Verdict(Listener):
             self._seeks_carried = False
 
     def is_divided(self) -> bool:
-        """Whether no worker has all rows of the mini-batch under way."""
+        """Whether no worker has all rows of the mini-batch under way. A
+        library may try its kernels in a pass before the loader's first one."""
         cut = self._run.passes.current.cut
+        if self._run.loop and not cut:
+            return False
         return not (self._run.is_whole()
                     or cut and cut.n_rows in map(len, cut.parts.values()))
 

@@ -59,7 +59,7 @@ class Figures:
         finally:
             for path, x in changes.find_changed(before, self._look()).items():
                 if (added := _find_added(lists.get(path, ()), x)) is None:
-                    self._warn(path)
+                    self._name_unmerged(path)
                 else:
                     noted.append([path, added, is_whole])
                     if is_whole:
@@ -76,7 +76,7 @@ class Figures:
             if values[n_older:] == added:
                 del values[n_older:]
             else:  # the trainer has changed the list in the middle of a step
-                self._warn(path)
+                self._name_unmerged(path)
                 unmerged.add(path)
         for shares in batches:
             for entry in (x for share in shares for x in share):
@@ -84,7 +84,7 @@ class Figures:
                 if is_whole and tuple(path) not in unmerged:
                     self._find_list(path).extend(added)
                 elif any(repr(entry) not in map(repr, x) for x in shares):
-                    self._warn(path)
+                    self._name_unmerged(path)
 
     def _find_list(self, path: Path) -> list[Any]:
         """Only another worker's samples may have led to this list so far."""
@@ -96,13 +96,13 @@ class Figures:
                  else getattr(x, path[-1]))
             if type(x) is list:
                 return x
-        self._warn(path)
+        self._name_unmerged(path)
         return []
 
-    def _warn(self, path: Path) -> None:
+    def _name_unmerged(self, path: Path) -> None:
         if self._group.size == 1:
             return
-        name = ".".join(path[:1 + (path[0] == "state")])
+        keys = path[:1 + (path[0] == "state")]
         self._group.warn(
-            f"the trainer keeps metrics of its own in {name}, which cover "
-            "only the lead worker's samples; the logged loss covers all")
+            f"the trainer keeps metrics of its own in {'.'.join(keys)}, which "
+            "cover only the lead worker's samples; the logged loss covers all")
