@@ -5,6 +5,7 @@
 # shellcheck disable=SC2154 # variables of the loaded files
 load ebsp
 load python
+load ../tools/stand-in-ssh
 
 # alone NAMING: leaves the reference in alone/, and enters an empty folder.
 alone() {
@@ -107,15 +108,16 @@ END
     seq 14 | cmp - "$(echo out/*)/log"
 }
 
-# loses_trainer RANK: the first checkpoint is the best one, and the lead is
-# killed before it saves the second.  RANK is the name of its variable.
-loses_trainer() {
+# write_trainer RANK: its first checkpoint is the best one.  The worker for which
+# the variable RANK is 0 is killed before it saves the second.
+write_trainer() {
     need_newest_python
     cat >train.py <<END
 import os, time, torch, transformers as t
 os.makedirs(out := f"out/v0-{time.time_ns()}")
 class Net(torch.nn.Linear):
     def forward(self, x, labels):
+        if not self.training: print(trainer.state.global_step, file=open(f"{out}/seen", "a"))
         return {"loss": (super().forward(x) - labels).square().mean()}
 class Killer(t.TrainerCallback):
     def on_evaluate(self, args, state, control, **_):
@@ -128,6 +130,10 @@ trainer = t.Trainer(Net(4, 1), t.TrainingArguments(
 trainer.train()
 trainer.save_model()
 END
+}
+
+loses_trainer() {
+    write_trainer "$1"
     expect 0 run -r run -n 2 -p balance --on-worker-loss drop -- "$python" train.py
 }
 
@@ -144,6 +150,43 @@ END
     loses_trainer '"EBSP_RANK"'
     stdout_has 'different from the script alone, because the lead worker lacks the best'
     stderr_has "$(dirname out/*/checkpoint-2)\""
+}
+
+# bats test_tags=extra
+@test "a worker that evaluates for all writes real files" {
+    write_trainer '"NOBODY"'
+    script_lockstep_times 0+0.03 0+0.01
+    expect 0 run -r run -n 2 -p balance:leave_out=0 -- "$python" train.py
+    stderr_has 'evaluates for all'
+    [[ $stderr != *'same file'* ]]
+    [ "$(xargs <"$(echo out/*)/seen")" = '2 2 4 4 6 6' ]
+}
+
+# bats test_tags=extra
+@test "a slow lead hands over only to a worker with its folder" {
+    local rests=$EBSP_BUILDDIR/tests/tools/restless.so:rest=3,who=0
+    make_ssh
+    write_trainer '"NOBODY"'
+    expect 0 run -r near -n 2 -p "$rests" -- "$python" train.py
+    stderr_has 'takes over the lead'
+    cmp "$(echo out/*)"/{.,checkpoint-2}/model.safetensors
+    mkdir project
+    cd project
+    sed 's/_steps=2/_steps=6/' ../train.py >train.py
+    expect 0 run -r ../far -p "$rests" --ssh ../ssh --hosts local,127.0.0.1 --send . \
+        -- "$python" train.py
+    [[ $stderr != *'takes over the lead'* ]]
+}
+
+# bats test_tags=extra
+@test "the results of a successor on another host come home" {
+    make_ssh
+    alone counter
+    expect 0 run -r ../run -p balance --ssh ../ssh --hosts local,127.0.0.1 --send . \
+        --on-worker-loss drop -- "${script[@]}" dies
+    stderr_has "the earlier lead's files, which are on"
+    [ "$(cat ../run/files/127.0.0.1/out/v0/{checkpoint-{6,8}/writer,done})" = 111 ]
+    [ "$(<out/v0/checkpoint-6/writer)" = 0 ]
 }
 
 # first_start LINE...: runs these lines in a first start, with stand-ins for the

@@ -35,6 +35,11 @@ class Evaluation:
         self._needs_all = False  # the evaluation cannot be left to one
         self._agreed_at: int | None = None  # see `agree` and Group.n_changes
 
+    @property
+    def is_for_all(self) -> bool:
+        """Whether this worker evaluates now, and no other does."""
+        return self._is_awaited
+
     def agree(self, is_able: bool) -> None:
         """All members call this before an evaluation. One whose version of the
         trainer lacks a name is not able to call `run`. The others then make no

@@ -67,8 +67,9 @@ def check_open_files(group: Group) -> None:
 
 
 class Files:
-    def __init__(self, group: Group) -> None:
+    def __init__(self, group: Group, has_drafts: bool = False) -> None:
         self._group = group
+        self._may_clash = not has_drafts or tells_workers_apart()
         self._caller = os.getpid(), get_ident()
         self._joined_ns = time.time_ns()
         # No later change must get an earlier time from the clock of files.
@@ -222,7 +223,7 @@ class Files:
         self._note_write()
         if self._skips_as_lead() and os.path.isfile(path):
             _warn_of_skipping(self._group, "a file")
-        if not self._is_shared(path, is_moved):
+        if not (self._may_clash and self._is_shared(path, is_moved)):
             return
         if self._group.leads:  # so that the others leave it alone from now on
             self.claims.claim(path, "lead")

@@ -23,7 +23,7 @@ class Protection(Listener):
     def __init__(self, run: LockstepRun, has_drafts: bool = False) -> None:
         self._run, self._has_drafts = run, has_drafts
         self._group, self._membership = run.group, run.membership
-        self.files = Files(run.group)
+        self.files = Files(run.group, has_drafts)
         self.following = Following(run.group, run.epochs, run.passes,
                                    run.membership, self.files, run.ending,
                                    run.loop)

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Gives a program that joins by itself one set of results.
 
-A change to a file is real only when the run makes it for the first time, in
-the lead. A worker that repeats it, beside the lead or in a replay, changes a
-*draft*: a copy that only this worker sees, and that ends with it.
+A change to a file is real only when the run makes it for the first time.
+A worker that repeats it, beside the lead or in a replay, changes a *draft*:
+a copy that only this worker sees, and that ends with it.
 
     start.py     until the join: worker 0 goes first, and new files are real
     training.py  from the join on: who drafts, and what a new lead takes over

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """The files of a script from its join on.
 
-All changes to results are drafts, unless the worker leads and replays nothing.
+All changes to results are drafts, unless the worker leads and replays nothing,
+or evaluates for all.
 """
 from __future__ import annotations
 
@@ -89,6 +90,10 @@ class Results(Listener, Rule):
     # ---- the rule ----
 
     def is_draft(self, path: str = "") -> bool:
+        """Without a path it answers for the files that stay open."""
+        if path and self._run.evaluation.is_for_all and not self._group.leads:
+            return view.drafts.covers(path) and any(
+                path == x for _, x in view.drafts.list_open())
         return (self._replays or self._membership.skips_as_lead()
                 or not (self._group.leads or self._is_apart)
                 or self._begins_again() and os.path.isfile(path)
@@ -110,7 +115,7 @@ class Results(Listener, Rule):
             self._switch()
 
     def note_change(self, path: str, mode: str) -> None:
-        if mode and self.is_draft():
+        if mode and self.is_draft(path):
             self._begin_step()
             if "w" not in self._fresh.get(path, ""):
                 self._fresh[path] = mode
