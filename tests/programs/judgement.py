@@ -23,9 +23,15 @@ def measure_gap(alone: list[Any], other: list[Any], step: int = -1,
                 key: str = "parameters") -> float | None:
     """As a fraction of how far the training alone has come at that step."""
     try:
-        gap = math.dist(alone[step][key], other[step][key]) / math.dist(
-            alone[step][key], alone[0][key])
-    except (IndexError, ValueError, ZeroDivisionError):
+        vectors = [x[key] for x in (alone[0], alone[step], other[step])]
+        if key == "parameters":  # a recorded number stands for a whole stride
+            weights = [stride ** 0.5 for size, stride in other[step]["strides"]
+                       for _ in range(0, size, stride)]
+            vectors = [[a * b for a, b in zip(x, weights, strict=True)]
+                       for x in vectors]
+        start, expected, got = vectors
+        gap = math.dist(expected, got) / math.dist(expected, start)
+    except (LookupError, ValueError, ZeroDivisionError):
         return None
     return float(f"{gap:.1g}") if math.isfinite(gap) else None
 

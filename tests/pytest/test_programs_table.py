@@ -32,11 +32,12 @@ def test_a_row_needs_shared_work_and_the_results_alone(load, changes, holds):
     assert (not faults) == holds
 
 
-@pytest.mark.parametrize("end, gap", [([4, 6], 0.2), ([4], None),
+@pytest.mark.parametrize("end, gap", [([4, 4], 0.4), ([4], None),
                                       ([4, math.nan], None)])
 def test_a_gap_is_a_fraction_of_the_movement(load, end, gap):
-    alone = [{"parameters": [1, 1]}, {"parameters": [4, 5]}]
-    assert load("judgement").measure_gap(alone, [{"parameters": end}]) == gap
+    alone = [{"parameters": [1, 1]}, {"parameters": [4, 3]}]
+    other = [{"parameters": end, "strides": [[1, 1], [4, 4]]}]
+    assert load("judgement").measure_gap(alone, other) == gap
 
 
 def test_the_best_division_keeps_parts_whole(load):

@@ -25,11 +25,14 @@ _NUMBERS_OF_A_TENSOR = 100
 _records = os.open(_SETTINGS["records"], os.O_WRONLY | os.O_APPEND)
 
 
+def _find_stride(tensor: Any) -> int:
+    return int(tensor.numel()) // _NUMBERS_OF_A_TENSOR + 1
+
+
 def _sample(tensors: list[Any]) -> str:
-    flat = (x.detach().float().numpy().ravel() for x in tensors)
     return base64.b64encode(b"".join(
-        x[::len(x) // _NUMBERS_OF_A_TENSOR + 1].tobytes()
-        for x in flat)).decode()
+        x.detach().float().numpy().ravel()[::_find_stride(x)].tobytes()
+        for x in tensors)).decode()
 
 
 class _Recorder:
@@ -65,6 +68,8 @@ class _Recorder:
         os.write(_records, json.dumps({
             "rank": _RANK, "pid": os.getpid(), "time": time.monotonic(),
             "parameters": _sample(self._parameters),
+            "strides": [(x.numel(), _find_stride(x))
+                        for x in self._parameters],
             "statistics": _sample([
                 x for norm in self._norms
                 for x in (norm.running_mean, norm.running_var)])
