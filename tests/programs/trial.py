@@ -70,8 +70,8 @@ class Trial:
         (self.folder / "command").write_text(shlex.join(line) + "\n")
         with open(self.folder / "output", "a") as output:
             self.status = subprocess.call(
-                ["timeout", "-k", "20", str(SECONDS), *line], stdout=output,
-                stderr=output, stdin=subprocess.DEVNULL)
+                ["timeout", "--foreground", "-k", "20", str(SECONDS), *line],
+                stdout=output, stderr=output, stdin=subprocess.DEVNULL)
 
     def is_cached(self) -> bool:
         mark = self.folder / "complete"
