@@ -210,6 +210,7 @@ first_start() {
     first_start 'for x in "old1 spare1 foreign1 read1 large1 data/train1 data/test1".split():
     os.makedirs(x, exist_ok=True)
     with open(f"{x}/log", "a") as file: file.write("x" * (1 << 24 * (x == "large1")))' \
+        'os.makedirs(".cache/part"); os.rename(".cache/part", ".cache/whole")' \
         'os.system("touch foreign1/other")' 'log = open("new.log", "w")' \
         'Path("read1/log").read_text(), os.listdir("data/train1")'
     ls {old,foreign,read,large}1/log foreign1/other data/{train,test}1/log

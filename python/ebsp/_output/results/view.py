@@ -47,7 +47,7 @@ class Rule:
         for a new folder, or empty if nothing is written."""
 
     def note_move(self, source: str) -> None:
-        """A file or folder gets another name."""
+        """A file or folder gets another name, which is not in a cache."""
 
 
 class _Entry:
@@ -325,8 +325,9 @@ class View:
         source, is_from_draft = self._decide(old, follows=False)
         return source, not is_from_draft, path, is_draft or is_from_draft
 
-    def _note_reuse(self, source: str) -> None:
-        if not self._is_temporary(source):
+    def _note_reuse(self, source: str, path: str) -> None:
+        if not (self._is_temporary(source) or caches.has_path(path)
+                or caches.is_being_filled()):
             self._rule.note_move(source)
 
     def _rename(self, own: _Call, old: Any, new: Any, /,
@@ -335,7 +336,7 @@ class View:
         if is_draft:
             self.drafts.move(source, path, is_own)
         else:
-            self._note_reuse(source)
+            self._note_reuse(source, path)
             own(self._spell(old, source, False), self._spell(new, path, False))
             self.drafts.drop(source)
         self._forget(source)
@@ -346,7 +347,7 @@ class View:
         if own.__name__ == "link":
             source = self.drafts.resolve(os.fsdecode(old))
             is_draft = is_draft or self.drafts.covers(source)
-            self._note_reuse(source)
+            self._note_reuse(source, path)
             old = (self.drafts.prepare(source, copies=True) if is_draft
                    else self._spell(old, source))
         own(old, self.drafts.prepare(path) if is_draft
