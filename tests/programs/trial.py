@@ -29,7 +29,7 @@ VARYING = re.compile(r"(?<=tfevents).*|\d{8}-\d{6}|[0-9a-f]{16,}"
 
 
 class Failure(Exception):
-    """A command that has to succeed has failed."""
+    """A row cannot be measured."""
 
 
 def read_lines(path: Path) -> list[Any]:
@@ -147,4 +147,8 @@ def run_shared(row: Row, folder: Path, ebsp: Path, scene: str,
                    *row.words()], **faults.get(scene, {}))
     if scene == "resume":
         trial.execute([str(ebsp), "run", f"--resume={trial.run}"])
+    if scene in faults and not (trial.status or any(
+            re.search("interrupted|signal 9", x.get("why", ""))
+            for kind in ("end", "lost") for x in trial.read_events(kind))):
+        raise Failure(f"{trial.folder}: the run has ended before its fault")
     return trial
