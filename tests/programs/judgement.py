@@ -67,6 +67,9 @@ def compare(alone: Trial, shared: Trial) -> Result:
              for x in shared.read_output()]
     verdicts = re.findall(r"(?m)^ *result: (.*)", "\n".join(lines))
     expected, got = Counter(alone.list_files()), Counter(shared.list_files())
+    if shared.was_interrupted():
+        # TensorBoard begins a further file when a program is resumed.
+        got -= Counter(x for x in got if "tfevents" in x and got[x] > 1)
     pushes, early = shared.read_events("push"), find_first_shared_step(shared)
     return {"status": shared.status, "steps": len(alone.read_steps()) - 1,
             "early_step": early, "gaps": measure_gaps(alone, shared, early),
@@ -80,10 +83,12 @@ def compare(alone: Trial, shared: Trial) -> Result:
 
 
 def has_same_model(result: Result) -> bool:
+    """The verdict may leave out the running statistics of BatchNorm."""
     rounding = result.get("rounding", {})
     return all(gap is not None and gap <= max(
         TOLERANCE, ROUNDING_MARGIN * (rounding.get(key) or 0))
-        for key, gap in result["gaps"].items())
+        for key, gap in result["gaps"].items()
+        if f"running {key}" not in result["verdict"])
 
 
 def find_faults(row: Row, result: Result) -> list[str]:

@@ -92,6 +92,9 @@ class Trial:
         return [x for x in (read_lines(path) if path.exists() else ())
                 if x["event"] == kind]
 
+    def was_interrupted(self) -> bool:
+        return "interrupted" in (x.get("why") for x in self.read_events("end"))
+
     def read_steps(self, which: int = -1) -> list[Any]:
         """The records of the first lead (0), or of the last one (-1). They
         begin with the model before its first step."""
@@ -147,8 +150,7 @@ def run_shared(row: Row, folder: Path, ebsp: Path, scene: str,
                    *row.words()], **faults.get(scene, {}))
     if scene == "resume":
         trial.execute([str(ebsp), "run", f"--resume={trial.run}"])
-    if scene in faults and not (trial.status or any(
-            re.search("interrupted|signal 9", x.get("why", ""))
-            for kind in ("end", "lost") for x in trial.read_events(kind))):
+    was_hit = trial.read_events("lost") or trial.was_interrupted()
+    if scene in faults and not (was_hit or trial.status):
         raise Failure(f"{trial.folder}: the run has ended before its fault")
     return trial
