@@ -7,12 +7,13 @@ load python
 
 # judges RESULT WORDS OPTION... -- SCRIPT...: in its last lines and its summary.
 # To find that out, the run starts the script no more than once for each worker.
+# The starts are counted in a cache, which all workers of any script really write.
 judges() {
-    rm -rf run starts
+    rm -rf run starts.cache
     expect 0 run -r run -n 2 "${@:3}"
     stdout_has "$2"
     json_true run/summary.json ".verdict.result == \"$1\""
-    [ "$(wc -l <starts)" -eq 2 ]
+    [ "$(wc -l <starts.cache)" -eq 2 ]
 }
 
 # pastes: runs the command that the last lines give.
@@ -26,7 +27,7 @@ pastes() {
 write_program() {
     cat >train.py <<'EOF'
 import sys, numpy, ebsp
-print(file=open("starts", "a"), flush=True)
+print(file=open("starts.cache", "a"), flush=True)
 model = {"w": numpy.zeros(3)}
 batches = ebsp.join(model, 64, batch=8)
 for _ in range(ebsp.epoch(), 1 + ("again" in sys.argv)):
@@ -106,7 +107,7 @@ EOF
     cat >train.py <<'EOF'
 import sys, numpy, ebsp
 from ebsp import _abi, _process
-print(file=open("starts", "a"), flush=True)
+print(file=open("starts.cache", "a"), flush=True)
 batches = ebsp.join({"w": numpy.zeros(1)}, 16, batch=8)
 group = _process._run.group
 group.judge = lambda *_: None  # the arguments have the report of each epoch

@@ -6,7 +6,7 @@ import lightning
 import torch
 import torchmetrics
 
-with open("starts", "a") as file:
+with open("starts.cache", "a") as file:
     print(file=file)
 figure = sys.argv[1]
 

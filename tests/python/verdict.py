@@ -8,7 +8,7 @@ from torch.nn import functional as F
 
 import ebsp.torch as ebsp
 
-with open("starts", "a") as file:
+with open("starts.cache", "a") as file:
     print(file=file)
 habit = sys.argv[1]
 torch.manual_seed(0)

@@ -205,8 +205,7 @@ class Rank:
         (None) for now."""
         reading, obstacle = self._reading, self.divider.obstacle
         if obstacle or not reading:
-            return obstacle or ("the script reads no DataLoader; if it "
-                                "accumulates, run it without --ddp")
+            return obstacle or "the script reads no DataLoader"
         backlog, self._backlog = self._backlog, len(reading.ahead.pending)
         if self._is_regular and self._backlog <= backlog:
             return reading.offer(2 * len(self._new) + 1)
