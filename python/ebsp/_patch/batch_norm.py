@@ -3,7 +3,6 @@
 also a subclass with a `forward` of its own."""
 from __future__ import annotations
 
-import sys
 from typing import Any, Callable, NamedTuple
 
 import torch
@@ -11,10 +10,10 @@ import torch.nn.functional as functional
 from torch import Tensor
 
 from . import names
+from .losses import is_compiling, keep_scriptable
 from .names import Names, optional, present, wrap
 from .pytorch import uncompiled
 
-_is_compiling = getattr(getattr(torch, "compiler", None), "is_compiling", bool)
 _is_transforming = getattr(torch._C, "_are_functorch_transforms_active", bool)
 
 
@@ -33,7 +32,7 @@ class Call(NamedTuple):
 def list_names() -> list[Names]:
     return [present(torch, "batch_norm batch_norm_update_stats "
                     "native_batch_norm ops.aten.native_batch_norm_backward"),
-            optional("_register_builtin _C _are_functorch_transforms_active")]
+            optional("_C _are_functorch_transforms_active")]
 
 
 def differentiate(*args: Any) -> Any:
@@ -42,7 +41,7 @@ def differentiate(*args: Any) -> Any:
 
 
 def _is_traced(x: Any) -> bool:
-    return (_is_compiling() or _is_transforming() or torch.jit.is_tracing()
+    return (is_compiling() or _is_transforming() or torch.jit.is_tracing()
             or not isinstance(x, Tensor) or x.is_meta
             or type(x).__torch_dispatch__ is not Tensor.__torch_dispatch__)
 
@@ -62,9 +61,7 @@ def replace(normalize: Callable[[Call], Tensor | None],
 
     names.check("torch", list_names())
     wrap(torch, "batch_norm", compute)
-    script = sys.modules.get("torch.jit._builtins")
-    if register := getattr(script, "_register_builtin", None):
-        register(torch.batch_norm, "aten::batch_norm")
+    keep_scriptable(torch, "batch_norm")
     if breaks_graphs:
         plain = functional.batch_norm
         names.assign(functional, "batch_norm", uncompiled(plain))

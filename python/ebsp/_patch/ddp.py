@@ -11,6 +11,7 @@ from torch.nn.parallel import DistributedDataParallel, distributed
 from torch.utils.data import dataloader
 
 from . import names
+from .losses import is_compiling
 from .names import Names, later, optional, present, wrap
 
 _Function = Callable[..., Any]
@@ -60,9 +61,6 @@ def wrap_stores(wrapper: _Function) -> None:
 
 def watch_gathers(listener: Callable[[Any, Any], None]) -> None:
     """The listener gets the own tensor and the group of each gather."""
-    is_compiling = getattr(getattr(torch, "compiler", None), "is_compiling",
-                           bool)
-
     def gather(own: _Function, *args: Any, **options: Any) -> Any:
         if not is_compiling():
             tensor = args[1] if len(args) > 1 else options.get(

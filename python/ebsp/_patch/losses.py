@@ -19,7 +19,7 @@ Observer = Callable[[Callable[[Tensor], Tensor], Tensor, Labels], Tensor]
 Follower = Callable[[Tensor, Labels], Tensor]
 
 _MEAN = 1  # the number of that reduction
-_is_compiling = getattr(getattr(torch, "compiler", None), "is_compiling", bool)
+is_compiling = getattr(getattr(torch, "compiler", None), "is_compiling", bool)
 _is_wrapped = getattr(getattr(torch._C, "_functorch", None),
                       "is_functorch_wrapped_tensor", None)
 
@@ -27,6 +27,13 @@ _is_wrapped = getattr(getattr(torch._C, "_functorch", None),
 def list_names() -> list[Names]:
     return [present(torch, "_C._nn.cross_entropy_loss _C._nn.nll_loss_nd"),
             optional("_register_builtin _functorch")]
+
+
+def keep_scriptable(module: Any, name: str) -> None:
+    """TorchScript takes this wrapped function for the operator of its name."""
+    script = sys.modules.get("torch.jit._builtins")
+    if register := getattr(script, "_register_builtin", None):
+        register(getattr(module, name), f"aten::{name}")
 
 
 def _is_plain(x: Any) -> bool:
@@ -40,7 +47,7 @@ def watch_means(observe: Observer,
     with another reduction passes through `follow`."""
     def compute(own: Callable[..., Tensor], *args: Any,
                 **options: Any) -> Any:
-        if (_is_compiling() or len(args) < 5
+        if (is_compiling() or len(args) < 5
                 or not (_is_plain(args[0]) and _is_plain(args[1]))
                 or args[1].is_floating_point()):
             return own(*args, **options)
@@ -51,11 +58,9 @@ def watch_means(observe: Observer,
         return observe(lambda x: own(x, *args[1:], **options), scores, labels)
 
     names.check("torch", list_names())
-    script = sys.modules.get("torch.jit._builtins")
     for name in "cross_entropy_loss", "nll_loss_nd":
         wrap(torch._C._nn, name, compute)
-        if register := getattr(script, "_register_builtin", None):
-            register(getattr(torch._C._nn, name), f"aten::{name}")
+        keep_scriptable(torch._C._nn, name)
 
 
 def zero_if_empty(mean: Tensor, labels: Divisor) -> Tensor:

@@ -105,6 +105,11 @@ class Cut:
         return sum(map(len, self.parts.values()))
 
     @property
+    def is_undivided(self) -> bool:
+        """One rank has all rows."""
+        return self.n_rows in map(len, self.parts.values())
+
+    @property
     def fraction(self) -> float:
         return self.count and self.count / self.n_placed
 

@@ -141,8 +141,7 @@ class Verdict(Listener):
         cut = self._run.passes.current.cut
         if self._run.loop and not cut:
             return False
-        return not (self._run.is_whole()
-                    or cut and cut.n_rows in map(len, cut.parts.values()))
+        return not (self._run.is_whole() or cut and cut.is_undivided)
 
     def _name_exceptions(self) -> None:
         """What is as with another seed draws no warning."""

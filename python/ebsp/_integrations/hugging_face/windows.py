@@ -123,8 +123,7 @@ class Turns:
                                   device=trainer.args.device)
         work = transformers.count_work(trainer, inputs)
         cut = stated.cut
-        is_uncut = bool(cut and (cut.is_whole or cut.n_rows in map(
-            len, cut.parts.values())))
+        is_uncut = bool(cut and (cut.is_whole or cut.is_undivided))
         with self._figures.watching(is_uncut) as noted, \
                 transformers.wrapped_backward(trainer, self._backward):
             loss, metrics = self._step(step, model, inputs, n_tokens)
