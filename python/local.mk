@@ -18,11 +18,12 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_advice.py \
 	python/ebsp/_arrays.py \
 	python/ebsp/_auto/__init__.py \
-	python/ebsp/_auto/alone.py \
 	python/ebsp/_auto/check.py \
 	python/ebsp/_auto/claim.py \
 	python/ebsp/_auto/command.py \
+	python/ebsp/_auto/loaders.py \
 	python/ebsp/_auto/loops.py \
+	python/ebsp/_auto/parts.py \
 	python/ebsp/_checks/__init__.py \
 	python/ebsp/_checks/comparison.py \
 	python/ebsp/_checks/datasets.py \
@@ -39,6 +40,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_checks/torch/norms.py \
 	python/ebsp/_checks/torch/partial.py \
 	python/ebsp/_checks/torch/rollback.py \
+	python/ebsp/_checks/torch/skipped.py \
 	python/ebsp/_checks/torch/strangers.py \
 	python/ebsp/_checks/torch/verdict.py \
 	python/ebsp/_client/__init__.py \
@@ -199,6 +201,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_patch/ddp.py \
 	python/ebsp/_patch/files.py \
 	python/ebsp/_patch/launchers.py \
+	python/ebsp/_patch/loops.py \
 	python/ebsp/_patch/losses.py \
 	python/ebsp/_patch/names.py \
 	python/ebsp/_patch/python.py \
@@ -217,6 +220,18 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_proof/trials.py \
 	python/ebsp/_script.py \
 	python/ebsp/_site/sitecustomize.py \
+	python/ebsp/_skip/__init__.py \
+	python/ebsp/_skip/agreement.py \
+	python/ebsp/_skip/averages.py \
+	python/ebsp/_skip/blocks.py \
+	python/ebsp/_skip/calls.py \
+	python/ebsp/_skip/cutting.py \
+	python/ebsp/_skip/loop.py \
+	python/ebsp/_skip/readings.py \
+	python/ebsp/_skip/replay.py \
+	python/ebsp/_skip/run.py \
+	python/ebsp/_skip/samples.py \
+	python/ebsp/_skip/template.py \
 	python/ebsp/_stand_in.py \
 	python/ebsp/_state/__init__.py \
 	python/ebsp/_state/choices.py \

@@ -4,7 +4,7 @@ import os
 from ctypes import (CDLL, POINTER, Structure, c_char, c_char_p, c_double,
                     c_int64, c_uint8, c_uint32, c_uint64, c_void_p)
 
-from ._error import Error
+from ._error import PACKAGE, Error
 
 SONAME = "libebsp.so.1"
 
@@ -199,8 +199,9 @@ class Grant(Structure):
 def load_library() -> CDLL:
     """Loads $EBSP_LIBRARY, else the package's library, else the system's."""
     own = os.path.join(os.path.dirname(__file__), SONAME)
+    of_run = PACKAGE != "ebsp" and os.environ.get("EBSP_HOOK_LIBRARY")
     try:
-        lib = CDLL(os.environ.get("EBSP_LIBRARY")
+        lib = CDLL(os.environ.get("EBSP_LIBRARY") or of_run
                    or (own if os.path.exists(own) else SONAME))
     except OSError as reason:
         raise Error(f"{reason}; install the package with pip, or name "

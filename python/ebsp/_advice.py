@@ -43,10 +43,12 @@ _TOOLS = {
         "trainer.is_global_zero", "`import ebsp.lightning` and "
         "`Trainer(strategy=ebsp.lightning.Strategy())`",
         "its module and all that configure_optimizers returns"),
-    "_integrations.fabric.auto": _Tool("fabric.is_global_zero",
-                                       f"{_LOOP} before fabric.setup"),
-    "_integrations.accelerate.auto": _Tool(
-        "accelerator.is_main_process", f"{_LOOP} after accelerator.prepare")}
+    **dict.fromkeys(("_integrations.fabric.auto", "fabric.plugins"), _Tool(
+        "fabric.is_global_zero", f"{_LOOP} before fabric.setup")),
+    **dict.fromkeys(
+        ("_integrations.accelerate.auto", "accelerate.accelerator"),
+        _Tool("accelerator.is_main_process",
+              f"{_LOOP} after accelerator.prepare"))}
 _CALL = re.compile(r"\bebsp\.(?!load)[a-z]")
 # How Python and libraries say that a file is in the way, or is missing.
 _EXISTS = re.compile(r"(?i)FileExists|already (exist|present)|not empty")

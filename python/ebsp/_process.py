@@ -47,7 +47,7 @@ class Run(Protocol):
 _run: Run | None = None
 _client: Client | None = None
 _has_led: bool | None = None  # in the last training that has ended
-_is_in_trainer = False
+_is_in_trainer = _has_had_trainer = False
 _is_in_tuner = False  # which each worker runs alone
 _has_told_rank = False
 
@@ -104,6 +104,11 @@ def get_mini_batches() -> str:
     return os.environ.get("EBSP_MINI_BATCHES", "auto")
 
 
+def has_limits() -> bool:
+    """Whether the run has the option --max-batch."""
+    return os.environ.get("EBSP_LIMITED") == "1"
+
+
 def positive(name: str, value: int) -> int:
     if operator.index(value) < 1:
         raise Error(f"{name}={value}: expected at least 1")
@@ -152,8 +157,12 @@ def leave_training(leads: bool) -> None:
 
 
 def note_trainer(is_at_work: bool) -> None:
-    global _is_in_trainer
-    _is_in_trainer = is_at_work
+    global _is_in_trainer, _has_had_trainer
+    _is_in_trainer, _has_had_trainer = is_at_work, True
+
+
+def has_had_trainer() -> bool:
+    return _has_had_trainer
 
 
 def is_in_trainer() -> bool:

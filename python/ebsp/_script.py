@@ -12,7 +12,7 @@ import sys
 import traceback
 from pathlib import Path
 from types import CodeType, FrameType, ModuleType
-from typing import Iterable, Iterator, NamedTuple
+from typing import Iterable, Iterator, NamedTuple, Tuple
 
 from ._digest import digest
 from ._error import PACKAGE
@@ -24,6 +24,8 @@ LOADER = "torch.utils.data"  # the package whose code calls a data set
 # The test for worker 0 that ebsp advises before the join.
 _ADVISED = "('EBSP_RANK', '0') == '0'"
 _NAMES_OF_LOCALS = {"locals", "vars"}
+
+Site = Tuple[Tuple[int, int], ...]  # see find_site
 
 
 class Use(NamedTuple):
@@ -119,6 +121,13 @@ def name_place(stack: Iterable[tuple[FrameType, int]]) -> str:
 def name_line() -> str:
     """The line that has led to this call."""
     return name_place(traceback.walk_stack(sys._getframe()))
+
+
+def find_site() -> Site:
+    """Stands for the lines of the script that have led to this call."""
+    return tuple((id(frame.f_code), line)
+                 for frame, line in traceback.walk_stack(sys._getframe())
+                 if not is_library(frame))
 
 
 def owns_process() -> bool:

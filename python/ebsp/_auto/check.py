@@ -11,9 +11,9 @@ from typing import Any
 import torch
 from torch.utils.data import DataLoader
 
-from .._patch import ddp
+from .._patch import ddp, pytorch
 from .._proof import finding
-from . import claim
+from . import claim, loaders, parts
 
 
 def _end_training(losses: Any) -> None:
@@ -22,7 +22,7 @@ def _end_training(losses: Any) -> None:
     if finding.is_for_ddp():
         finding.give_up("the script does not train a model in DDP on a "
                         "DataLoader")
-    finding.give_up("the script trains without a trainer that joins by itself",
+    finding.give_up("ebsp has not found a DataLoader that the script trains on",
                     "add `import ebsp.torch as ebsp` and "
                     "`loader = ebsp.join(model, opt, loader)`")
 
@@ -51,3 +51,6 @@ def install(package: Any) -> None:
         ddp.watch_backward(_end_training)
         if finding.is_for_ddp():
             _watch_ddp()
+        else:
+            pytorch.watch_new_optimizers(parts.note_optimizer)
+            loaders.watch_plain()

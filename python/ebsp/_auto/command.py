@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Whether some part of the run's command joins with lines of its own.
+"""Whether some part of the run's command has lines for ebsp, or a trainer.
 
 That part may run much later, as in `sh -c 'pretrain.py && train.py'`. So this
 module reads the files that the command names, and those that they name in
@@ -30,6 +30,13 @@ _IMPORT = re.compile(r"""(?:^|[;:]|-c ["']?)[ \t]*(?:from +([\w.]+) +)?"""
 _RUN_MODULE = re.compile(r"""[\s"']-(?:[a-zA-Z]?m|-module)[\s\\"',]+"""
                          r"([\w.]+)")
 _QUOTED_SCRIPT = re.compile(r"""(?:["']|python3? )([\w./+-]+\.(?:py|sh))\b""")
+_LIGHTNING = {"lightning", "lightning_fabric"}
+_IMPORTED_WITH = {"Trainer": {"transformers.trainer", *_LIGHTNING},
+                  "LightningCLI": _LIGHTNING, "Fabric": _LIGHTNING,
+                  "Accelerator": {"accelerate"}}
+_TRAINER = re.compile(
+    r"\b(?:accelerate|\w*lightning\w*|\w*transformers|trl|L|pl)\.[\w.]*"
+    rf"({'|'.join(_IMPORTED_WITH)})\b")
 
 
 def _list_commands() -> Iterator[tuple[str, str]]:
@@ -99,17 +106,26 @@ class _Search:
         self._folders = folders
         self.files = deque(_script.list_files())  # that are still to be read
         self._asked: set[tuple[str, str]] = set()  # modules, and where
+        # The files of this process, and those that they may import.
+        self._own = set(map(os.path.realpath, self.files)) | set(self.files)
+        self.has_trainer = False
 
-    def scan(self, text: str, folder: str, programs: re.Pattern[str]) -> bool:
-        """Notes the files that the text may run. True if it imports ebsp."""
+    def scan(self, text: str, folder: str, programs: re.Pattern[str],
+             is_own: bool = False) -> bool:
+        """Notes the files that the text may run. True if it imports ebsp. This
+        process is taken to use only a trainer that it has imported."""
         imports = set(_list_imports(text))
         if any(name.partition(".")[0] == "ebsp" for name in imports):
             return True
+        self.has_trainer |= any(
+            not is_own or _IMPORTED_WITH[kind] & sys.modules.keys()
+            for kind in _TRAINER.findall(" ".join([text, *imports])))
         folders = {folder, *self._folders}
         for name in imports.union(_RUN_MODULE.findall(text)):
             new = {x for x in folders if (name, x) not in self._asked}
             self._asked.update((name, x) for x in new)
-            self.files += _find_module(name, new)
+            self.files += (found := _find_module(name, new))
+            self._own.update(found * (is_own and name in imports))
         for name in set(programs.findall(text)):
             self.files += _find_program(name, folders)
         return False
@@ -120,22 +136,32 @@ class _Search:
             return _SYMBOL in code
         is_python = file.endswith(".py") or _PYTHON.match(code)
         return self.scan(_drop_comments(code), os.path.dirname(file),
-                         _QUOTED_SCRIPT if is_python else _WORD)
+                         _QUOTED_SCRIPT if is_python else _WORD,
+                         file in self._own)
 
 
-def search_for_lines() -> bool:
-    """Whether it imports the package, or has a program with the library."""
+def _search() -> tuple[bool, bool]:
     commands = list(_list_commands())
     search = _Search({sys.path[0], *(folder for _, folder in commands)})
     if any(search.scan(line, folder, _WORD) for line, folder in commands):
-        return True
+        return True, search.has_trainer
     seen = set()
     while search.files:
         file = search.files.popleft()
         if file not in seen and search.scan_file(file):
-            return True
+            return True, search.has_trainer
         seen.add(file)
-    return False
+    return False, search.has_trainer
+
+
+def search_for_lines() -> bool:
+    """Whether it imports the package, or has a program with the library."""
+    return _search()[0]
+
+
+@functools.lru_cache(maxsize=None)
+def has_trainer() -> bool:
+    return _search()[1]
 
 
 has_lines = functools.lru_cache(maxsize=None)(search_for_lines)

@@ -1,147 +1,109 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Finds the loader that trains in a script's own loop.
+"""Joins a script's own loop at its first backward pass.
 
-A mini-batch is cut before the script computes anything with it, so the choice
-is made when an iteration begins, from what the script has done until then.
+Only that pass proves that the script trains, and shows what. A loop that has
+to be cut from its first mini-batch on joins earlier; see loaders.py.
 """
 from __future__ import annotations
 
-import weakref
+import sys
 from typing import Any
 
 import torch
-from torch.utils.data import SequentialSampler
 
 from .. import _process
 from .._error import Error
-from .._patch import names
-from .._proof import finding
-from . import claim
+from .._patch import names, pytorch
+from .._skip import readings
+from . import claim, command, loaders, parts
+
+_LINES = ("add `import ebsp.torch as ebsp` and "
+          "`loader = ebsp.join(model, {}, loader)`")
+_ALONE = ("ebsp: warning: this loop trains without the run, which is left to "
+          "the trainer of the command: to join the loop instead, "
+          + _LINES.format("opt"))
+_WATCHED_PASSES = 4
 
 
-class _Living:
-    """Objects in their order, which the script may still free."""
-
+class _Joiner:
     def __init__(self) -> None:
-        self._references: list[weakref.ref[Any]] = []
+        self._look: Any = self._join_if_due
+        self._skips = False  # the present training
+        self._weights: list[list[float]] = []  # see _refuse_own_updates
 
-    def __contains__(self, x: Any) -> bool:
-        return any(x is other for other in self.get())
+    def follows_loaders(self) -> bool:
+        return claim.may_join() and not _is_in_trainer() and (
+            self._skips or not _process.current() or bool(parts.new.get()))
 
-    def add(self, x: Any) -> None:
-        if x not in self:
-            self._references = [weakref.ref(y) for y in (*self.get(), x)]
+    def note_optimizer(self, optimizer: Any) -> None:
+        """The compiler is imported by now, so keeping it out costs nothing."""
+        if claim.may_join() and not _is_in_trainer():
+            parts.note_optimizer(optimizer)
+            self._look = pytorch.uncompiled(self._join_if_due)
 
-    def get(self) -> list[Any]:
-        return [x for ref in self._references if (x := ref()) is not None]
+    def backward(self, own: Any, *args: Any, **options: Any) -> Any:
+        """A pass that has joined begins again, with the run's wrappers."""
+        if self._look(args[0] if args else options.get("tensors")):
+            own = torch.autograd.backward
+        return own(*args, **options)
 
-
-def _shuffles(loader: Any) -> bool:
-    """Any order but that of the data set counts."""
-    sampler = getattr(loader, "batch_sampler", None)
-    while hasattr(sampler, "sampler"):
-        sampler = getattr(sampler, "sampler")
-    return hasattr(sampler, "__len__") and not isinstance(sampler,
-                                                          SequentialSampler)
-
-
-class Parts:
-    """The models, optimizers and loaders that a library has been given."""
-
-    def __init__(self) -> None:
-        self._models, self._optimizers = _Living(), _Living()
-        self._loaders = _Living()
-        self._sets_modes = False  # a model has been seen in training mode
-        self._trained_on = _Living()  # loaders
-        self._first = _Living()  # the first loader since each of those
-        self._awaits_first = True
-        self._forget_training()
-
-    def _forget_training(self) -> None:
-        self._joined_models = _Living()
-        self._loader: Any = None  # the script's, which is joined now
-        self._joined: Any = None  # and what takes its place
-
-    def add_model(self, model: Any) -> None:
-        self._models.add(model)
-        self._sets_modes |= model.training
-
-    def add_optimizer(self, optimizer: Any) -> None:
-        if not _process.is_in_trainer():  # which may use accelerate
-            self._optimizers.add(optimizer)
-
-    def add_loader(self, loader: Any) -> None:
-        self._loaders.add(loader)
-        if self._awaits_first:
-            self._first.add(loader)
-        self._awaits_first = False
-
-    def choose(self, loader: Any, resumes: bool = False) -> Any:
-        """An iteration begins. Returns the loader to loop over. A new model
-        begins a new training, and a new loader alone goes on with the old."""
-        if _process.is_in_trainer() or not (
-                claim.may_join() and loader in self._loaders
-                and self._list_trained()):
-            return loader
-        if any(x not in self._joined_models for x in self._list_trained()):
-            if resumes or self._trains(loader, loader in self._first):
-                self._join(loader)
-        elif loader is not self._loader and self._trains(loader, False):
-            self._change_loader(loader)
-        return self._joined if loader is self._loader else loader
-
-    def _trains(self, loader: Any, is_first: bool) -> bool:
-        """Whether the iteration that begins looks like a training. A
-        pretrained model comes in evaluation mode, and may be trained so."""
-        if not torch.is_grad_enabled():
+    def _join_if_due(self, losses: Any) -> bool:
+        if not claim.may_join() or _is_in_trainer():
             return False
-        if loader in self._trained_on:
-            return True
-        if any(model.training for model in self._list_trained()):
-            return _shuffles(loader) or is_first
-        return _shuffles(loader) and not self._sets_modes
+        if not parts.optimizers.get() and claim.is_open():
+            self._refuse_own_updates(losses)
+        if not parts.begins_training(losses):
+            return False
+        if not loaders.may_join():
+            parts.new.clear()
+            if claim.is_open() and not command.has_lines():
+                print(_ALONE, file=sys.stderr)
+            return False
+        if not claim.take():
+            return False
+        self._join(losses)
+        return True
 
-    def _join(self, loader: Any) -> None:
-        claim.take()
-        from .._proof import tensors
-        from .._sync.torch import run
+    def _join(self, losses: Any) -> None:
+        from .._skip import run
         from .._sync.trainings import end_previous
-        end_previous()  # which frees the same models in all workers
-        models = self._list_trained()
-        parts = (models[0] if len(models) == 1 else models,
-                 self._optimizers.get(), loader)
-        self._take(loader, tensors.join(*parts, "mean") if finding.is_asked()
-                   else run.start(*parts, None, (), "mean")[1])
-        for model in models:
-            self._joined_models.add(model)
+        end_previous()
+        optimizers = parts.find_optimizers(losses)
+        parts.new.clear()
+        prepared = loaders.prepared.list_trained()
+        run.start(parts.find_models(optimizers, prepared), optimizers,
+                  ends_loader=bool(prepared))
+        self._skips = True
         with names.for_training():
-            names.on_undo(self._forget_training)
+            names.on_undo(lambda: setattr(self, "_skips", False))
+            pytorch.wrap_backward(self.backward)
 
-    def _change_loader(self, loader: Any) -> None:
-        """One that is begun inside the joined loop stays whole."""
-        from .._sync.torch.run import TorchRun
-        run = _process.current()
-        if (isinstance(run, TorchRun) and not run.epochs.is_inside
-                and run.can_take(loader)):
-            self._take(loader, run.take_loader(loader))
-
-    def _take(self, loader: Any, joined: Any) -> None:
-        self._loader, self._joined = loader, joined
-        self._trained_on.add(loader)
-        self._awaits_first = True
-
-    def refuse_pass(self) -> None:
+    def _refuse_own_updates(self, losses: Any) -> None:
         """Every worker would train alone, and the run would fail only when
         they have finished."""
-        if claim.is_open() and self._optimizers.get():
-            raise Error("the script trains, but ebsp has not found the loader "
-                        "that it trains on: add `import ebsp.torch` and "
-                        "`loader = ebsp.torch.join(model, opt, loader)`; see "
-                        "TRAINERS in ebsp-python(7)")
+        if len(self._weights) == _WATCHED_PASSES:
+            return
+        weights = [x for x in parts.list_reached(losses)
+                   if isinstance(x, torch.nn.Parameter)]
+        self._weights.append(
+            [id(weights[0]), float(pytorch.measure_all(weights).sum())]
+            if weights else [0, 0])
+        tensors, sums = map(set, zip(*self._weights))
+        if (len(tensors), len(sums)) == (1, _WATCHED_PASSES) and (
+                loaders.may_join()):
+            raise Error("the script trains without an optimizer of PyTorch: "
+                        f"{_LINES.format(None)}, and call `ebsp.step()` after "
+                        "each update")
 
-    def _list_trained(self) -> list[Any]:
-        """Leaves out the models that no optimizer steps, such as a teacher."""
-        stepped = {id(x) for opt in self._optimizers.get()
-                   for group in opt.param_groups for x in group["params"]}
-        return [model for model in self._models.get()
-                if any(id(x) in stepped for x in model.parameters())]
+
+def _is_in_trainer() -> bool:
+    return _process.is_in_trainer() or _process.is_in_tuner()
+
+
+def install(package: Any) -> None:
+    if claim.may_join():
+        joiner = _Joiner()
+        pytorch.watch_new_optimizers(joiner.note_optimizer)
+        pytorch.wrap_backward(joiner.backward, may_compile=True)
+        readings.watch(joiner.follows_loaders)
+        loaders.watch_plain()

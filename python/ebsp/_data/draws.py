@@ -41,6 +41,10 @@ class Draws:
         if self.has_diverged:
             self._generators.diverge(self._group.rank, self._epochs.next)
 
+    def stay_together(self) -> None:
+        """The loop gives each pass a seed of its own."""
+        self._is_apart = False
+
     def part(self) -> None:
         """Passes follow, in which each worker needs noise of its own."""
         if not self._is_apart:

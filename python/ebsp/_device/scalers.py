@@ -125,13 +125,16 @@ class Scalers:
     # ---- a step ----
 
     def begin_step(self, opt: Optimizer) -> None:
-        """An optimizer leaves alone the parameters that have no gradient."""
         if self._overflowed and not self._overflowed.isdisjoint(
                 parameters := list_parameters(opt)):
             self._overflowed.difference_update(parameters)
-            self._hidden = [(x, x.grad) for x in parameters]
-            for x in parameters:
-                x.grad = None
+            self.hide_gradients(parameters)
+
+    def hide_gradients(self, parameters: Sequence[Tensor]) -> None:
+        """The step under way leaves alone the parameters without one."""
+        self._hidden += [(x, x.grad) for x in parameters]
+        for x in parameters:
+            x.grad = None
 
     def end_step(self) -> None:
         while self._hidden:

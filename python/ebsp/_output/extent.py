@@ -13,11 +13,18 @@ import linecache
 import sys
 import traceback
 from types import CodeType, FrameType
-from typing import Iterator, Tuple
+from typing import Iterator, Protocol, Tuple
 
 from .._script import is_installed, is_users, list_nodes
 
 Extent = Tuple[CodeType, range]  # a function, and the lines of a loop in it
+
+
+class LoopOwner(Protocol):
+    """A run that tells of the script's epochs."""
+
+    @property
+    def has_trainer(self) -> bool: ...
 
 
 @functools.lru_cache(maxsize=None)

@@ -14,7 +14,6 @@ from types import FrameType
 from typing import Any, Callable
 
 from .._data.epochs import Epochs
-from .._data.loop import Loop
 from .._error import PACKAGE, Lost
 from .._patch import safetensors
 from .._process import tells_workers_apart
@@ -26,7 +25,7 @@ from .._sync.passes import Passes
 from .._turns import holds_lock
 from . import audit, tracing
 from .earlier import find_watched_path
-from .extent import Extent, find_loops, is_within, list_frames
+from .extent import Extent, LoopOwner, find_loops, is_within, list_frames
 from .files import Files
 from .sinks import divert, list_outputs, open_sink, restore
 
@@ -40,7 +39,7 @@ _CHANGES = {"os.mkdir": [(0, 2)], "os.remove": [(0, 1)], "os.rmdir": [(0, 1)],
 class Following:
     def __init__(self, group: Group, epochs: Epochs, passes: Passes,
                  membership: Membership, files: Files, ending: Ending,
-                 loop: Loop | None) -> None:
+                 loop: LoopOwner | None) -> None:
         self._group, self._epochs, self._passes = group, epochs, passes
         self._membership, self._files = membership, files
         self._ending, self._loop = ending, loop

@@ -24,11 +24,12 @@ class Protection(Listener):
         self._run, self._has_drafts = run, has_drafts
         self._group, self._membership = run.group, run.membership
         self.files = Files(run.group, has_drafts)
+        owner = None if run.rows else run
         self.following = Following(run.group, run.epochs, run.passes,
                                    run.membership, self.files, run.ending,
-                                   run.loop)
+                                   owner)
         self._loop_end = LoopEnd(run.group, run.epochs,
-                                 run.membership.last_lines, run.loop)
+                                 run.membership.last_lines, owner)
         names.on_undo(self.files.claims.release)
         names.on_undo(tracing.unwatch_lines)
 

@@ -8,20 +8,19 @@ from types import FrameType
 from typing import Any
 
 from .._data.epochs import Epochs
-from .._data.loop import Loop
 from .._patch import names, safetensors
 from .._state.last_lines import LastLines
 from .._sync.events import Epoch
 from .._sync.group import Group
 from . import audit, tracing
 from .earlier import find_replaced_path
-from .extent import (Extent, find_loops, has_left, is_outside_of_loops,
-                     list_frames)
+from .extent import (Extent, LoopOwner, find_loops, has_left,
+                     is_outside_of_loops, list_frames)
 
 
 class LoopEnd:
     def __init__(self, group: Group, epochs: Epochs, last_lines: LastLines,
-                 loop: Loop | None) -> None:
+                 loop: LoopOwner | None) -> None:
         self._group, self._epochs = group, epochs
         self._last_lines, self._loop = last_lines, loop
         self._around_join = find_loops(None)

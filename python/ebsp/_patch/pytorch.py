@@ -306,6 +306,11 @@ def list_iterators(loader: Any) -> list[str]:
             if isinstance(value, kind) and name != "_iterator"]
 
 
+def watch_new_loaders(on_new: Callable[[Any], None]) -> None:
+    names.watch(torch.utils.data.DataLoader, "__init__",
+                lambda loader, _: on_new(loader))
+
+
 def wrap_iteration(wrapper: _Function) -> None:
     wrap(torch.utils.data.DataLoader, "__iter__", wrapper)
 
@@ -316,12 +321,13 @@ def wrap_next_batch(wrapper: _Function) -> None:
 
 # ---- backward passes and files ----
 
-def wrap_backward(wrapper: _Function) -> None:
+def wrap_backward(wrapper: _Function, may_compile: bool = False) -> None:
     """Tensor.backward and reentrant checkpoints both call this function. Hooks
     on parameters could not tell the end of the one from that of the other."""
     wrap(torch.autograd, "backward", wrapper)
-    names.assign(torch.autograd, "backward",
-                 uncompiled(torch.autograd.backward))
+    if not may_compile:
+        names.assign(torch.autograd, "backward",
+                     uncompiled(torch.autograd.backward))
 
 
 def watch_differentiation(
@@ -498,15 +504,19 @@ def watch_steps(opt: Any, before_update: Callable[[], None],
     _wrap_step(opt, step)
 
 
-def watch_gradient_reads(on_read: Callable[[FrameType, Tensor], None]) -> None:
+def watch_gradient_reads(on_read: Callable[[FrameType, Tensor], None],
+                         on_write: Callable[[], None] = lambda: None) -> None:
     """Reports each frame that reads `grad` of a parameter."""
     def read(parameter: Tensor) -> Any:
         on_read(sys._getframe(1), parameter)
         return own.__get__(parameter)
 
+    def write(parameter: Tensor, gradient: Any) -> None:
+        on_write()
+        own.__set__(parameter, gradient)
+
     own: Any = Tensor.grad
-    names.assign(nn.Parameter, "grad",
-                 property(read, own.__set__, own.__delete__))
+    names.assign(nn.Parameter, "grad", property(read, write, own.__delete__))
 
 
 def watch_new_optimizers(on_new: Callable[[Optimizer], None]) -> None:

@@ -70,6 +70,7 @@ class Membership:
         self.is_founder = False  # it has been a member since the run began
         self._n_astray = 0
         self.is_resumed = False  # its last state came from a checkpoint
+        self._replays = self._is_in_replay = False
 
     @property
     def is_live(self) -> bool:
@@ -79,10 +80,20 @@ class Membership:
         self._unsaved.expect_trainer()
         self.last_lines.expect_trainer()
 
+    def expect_replay(self) -> None:
+        """The script repeats the steps that are done, which rebuilds its
+        variables. Until then it gets only the values of a state, because its
+        schedulers would run past their end."""
+        self._replays = True
+        self.draws.stay_together()
+
+    def note_replay(self, is_on: bool) -> None:
+        self._is_in_replay = is_on
+
     def has_arrived(self) -> bool:
         """False while the script skips epochs to get to its state."""
-        return not self.state or (self.state["final"]
-                                  and not self._epochs.is_behind())
+        return not self.state or self.state["final"] and not (
+            self._epochs.is_behind() or self._is_in_replay)
 
     def skips_as_lead(self) -> bool:
         """Whether the lead's script is in epochs that its model is past."""
@@ -163,14 +174,17 @@ class Membership:
             self._unsaved.take(state["replica"], not self.is_resumed)
         if state and self._values:
             if not self.last_lines.settle():
-                self._load(state, self._epochs.n_skipped == 0, False)
+                self._load(state, not (self._epochs.n_skipped or self._replays),
+                           False)
             self._unsaved.compare(state["replica"], not self.is_resumed,
                                   state["final"])
-            self._unsaved.note_missed_steps()
+            if not self._replays:
+                self._unsaved.note_missed_steps()
             del state["replica"]  # others may still refer to the rest
         self._values = {}
         # A script that extends a run has drawn its data since the final state.
-        if state and not (state["final"] and self._epochs.run.data_vary):
+        if state and not (state["final"] and (self._epochs.run.data_vary
+                                             or self._replays)):
             self.draws.take(state["generators"])
         else:
             self.draws.take()
@@ -294,8 +308,12 @@ class Membership:
             group.differ("the checkpoint was taken when ebsp refused the "
                          "script, and lacks the place in its epoch",
                          "for the exact model, start a new run")
-        self._load(state, False, is_early=True)
-        self.last_lines.take(state)
+        if self._replays:
+            with self._loading():
+                self._replica.take_values(self._values)
+        else:
+            self._load(state, False, is_early=True)
+            self.last_lines.take(state)
         for listener in self._listeners:
             listener.on_load(state, has_members)
 
@@ -388,6 +406,13 @@ class Membership:
         self._passes.set_unstepped(0)
         give(self._group, self._replica, _abi.COLLECT_STATE, what,
              lambda: {**self._save(), **entries, "final": True},
+             _abi.COLLECT_ONLY_SAVES | _abi.COLLECT_RESEND)
+
+    def give_step_back(self, entries: dict[str, Any]) -> None:
+        """Gives a checkpoint for the start of the step under way."""
+        self._passes.set_unstepped(0)
+        give(self._group, self._replica, _abi.COLLECT_STATE, "a lost pass",
+             lambda: {**self._save(), **entries, "generators": None},
              _abi.COLLECT_ONLY_SAVES | _abi.COLLECT_RESEND)
 
     def _close_epoch(self) -> None:

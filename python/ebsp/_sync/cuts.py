@@ -94,6 +94,7 @@ class Cut:
     whole: Any = field(default=None, compare=False)
     is_padded: bool = False  # the own rows, to the length of other ones
     avoided: int = 0  # see Cutter.avoid
+    is_rehearsal: bool = False  # the checks watch this dummy batch
 
     @property
     def n_rows(self) -> int:
@@ -272,9 +273,10 @@ class Cutter:
                                               self._announced)
                             for rank, share, _ in shares))
 
-    def cut(self, key: int, rows: Sequence[Any] | int) -> Cut:
+    def cut(self, key: int, rows: Sequence[Any] | int,
+            shares: Shares = ()) -> Cut:
         """Cuts numbers of samples, or a count if the samples have none."""
-        shares = self._find_shares(key)
+        shares = shares or self._find_shares(key)
         if isinstance(rows, int):
             cut = self.divide(key, shares, rows)
         else:
@@ -371,6 +373,13 @@ class Cutter:
         count = cut.n_rows * (rank == self._rank)
         return replace(cut, parts={rank: range(cut.n_rows)}, own=range(count),
                        count=count)
+
+    def pass_over(self, end: int, has_own: bool) -> None:
+        """The caller has assigned the mini-batches before `end` itself."""
+        self.uncut, self._has_computed = max(end, self.uncut), has_own
+
+    def count_dropped(self, n: int) -> None:
+        self.n_dropped += n
 
     def cut_again(self, cut: Cut, rows: range) -> list[Cut]:
         """Divides rows of a mini-batch among the members, in as many passes as

@@ -50,6 +50,12 @@ class Metadata:
         self._write_place = write_place
         self._has_lead_part = False
         self._rates: list[Any] = []  # after the last all-reduce
+        self._held: list[Any] = []
+
+    def hold_rates(self, is_on: bool) -> None:
+        """The members will all-reduce at different mini-batches, for each of
+        which a script may set its rates. So they compare the present ones."""
+        self._held = self._replica.get_rates() if is_on else []
 
     def expect_lead_part(self) -> None:
         """The script has a part that only the lead runs, and may set the rates
@@ -63,7 +69,7 @@ class Metadata:
         if not (leads or metrics or scale):
             return []
         progress = self._epochs.describe(max(self._replica.steps))
-        rates = self._replica.get_rates() if leads else None
+        rates = (self._held or self._replica.get_rates()) if leads else None
         note = [rates, progress.save(), metrics, scale,
                 digests if leads else [],
                 self._write_place() if leads else None,
@@ -75,7 +81,8 @@ class Metadata:
                  if rank != self._group.rank}
         self._replica.take_scales([self._replica.get_scale(),
                                    *(x and x[3] for x in notes.values())])
-        if rates := self._read_lead_note(notes.get(self._group.lead)):
+        rates = self._read_lead_note(notes.get(self._group.lead))
+        if rates and rates != self._held:
             self._take_rates(rates)
 
     def read_late(self, result: Result, then: list[Any]) -> None:
@@ -103,7 +110,9 @@ class Metadata:
         their own samples, and then the lead's rate is wrong, too."""
         if self._is_newcomer():
             return
-        if self._replica.has_stepped_plateau():
+        if self._held:
+            self._doubt_rates()
+        elif self._replica.has_stepped_plateau():
             self._group.differ(
                 "ReduceLROnPlateau decides otherwise than in the lead "
                 "worker", "add up `ebsp.mean(loss.item())` in each step, and "
@@ -114,8 +123,11 @@ class Metadata:
                 "lead worker's; compute the rate from `ebsp.sum(len(x))` or "
                 "`ebsp.mean(loss)`")
         elif has_set_own:
-            self._group.judge(_abi.REPORT_UNCHECKED, "the learning rate may "
-                              "depend on the lead worker's own samples")
+            self._doubt_rates()
+
+    def _doubt_rates(self) -> None:
+        self._group.judge(_abi.REPORT_UNCHECKED, "the learning rate may "
+                          "depend on the lead worker's own samples")
 
     def _read_lead_note(self, note: Any) -> Any:
         """Takes the digests and kept numbers of a parsed note, and returns its

@@ -69,26 +69,25 @@ class LockstepRun:
                                                   passes, feed, self.listeners)
         self._kept = kept = KeptNumbers(replica.keep)
         group.call_on_taking_lead(kept.take_over)
-        self._metadata = Metadata(group, replica, epochs, kept, lambda: not (
+        self.metadata = Metadata(group, replica, epochs, kept, lambda: not (
             membership.is_founder or membership.is_resumed),
-            membership.write_place)
-        self._all_reduce = AllReduce(group, replica, epochs, passes,
-                                     self._metadata, bool(feed))
+            self._write_place)
+        self.all_reduce = AllReduce(group, replica, epochs, passes,
+                                    self.metadata, bool(feed))
         self.local = local = LocalSteps(group, replica, passes, membership,
-                                        self._all_reduce, bool(feed))
+                                        self.all_reduce, bool(feed))
         self.loop = (Loop(group, replica, epochs, passes, feed, membership,
                           local, totals, self.listeners) if feed else None)
         self.windowing = (Windows(self._make_context(feed), self.loop, local)
                           if feed and self.loop else None)
         # The loader that the script has got, and what reads it in windows.
         self._joined: tuple[Any, ReadWindows] | None = None
-        self._batches: Batches = self.loop or Rows(group, replica, passes,
-                                                   membership, local, totals)
+        self._batches = self._make_batches()
         self.rows = self._batches if isinstance(self._batches, Rows) else None
         self.collectives = Collectives(group, replica, epochs, passes,
                                        membership, local, bool(feed))
         self.stepping = Steps(group, replica, passes, membership,
-                              self._all_reduce, local, self._batches,
+                              self.all_reduce, local, self._batches,
                               is_sum=reduction == "sum")
         self.evaluation = Evaluation(group, replica, passes, membership, local)
         self._sizes = Sizes(group, replica, passes)
@@ -96,9 +95,19 @@ class LockstepRun:
         self.ending = Ending(group, replica, epochs, passes, membership,
                              local, self._broadcasts, self.listeners)
 
+    def _make_batches(self) -> Batches:
+        return self.loop or Rows(self.group, self._replica, self.passes,
+                                 self.membership, self.local, self.totals)
+
+    def _write_place(self) -> Any:
+        return self.membership.write_place()
+
+    def _is_in_whole_pass(self) -> bool:
+        return bool(self.windowing and self.windowing.is_in_whole_pass)
+
     def _make_context(self, feed: Feed) -> Context:
         supply = Supply(feed, self.stopwatch, self.group.read_clock)
-        return Context(self.group, self.passes, feed, self._all_reduce,
+        return Context(self.group, self.passes, feed, self.all_reduce,
                        self.totals, self.metrics, supply,
                        Grants(self.group, self.stopwatch, supply))
 
@@ -109,7 +118,7 @@ class LockstepRun:
     def begin(self, chosen: Choices | None = None) -> None:
         """A newcomer with a loader enters only when its loop needs it to, so
         that the others do not wait while it gets ready."""
-        self.membership.enter(_abi.COLLECT_IF_FIRST if self.loop else 0,
+        self.membership.enter(0 if self.rows else _abi.COLLECT_IF_FIRST,
                               chosen)
         for listener in self.listeners:
             listener.on_join()
@@ -171,7 +180,7 @@ class LockstepRun:
             self.evaluation.call_in_all("has a part that only the lead worker "
                                         "runs")
             if not self.has_trainer:
-                self._metadata.expect_lead_part()
+                self.metadata.expect_lead_part()
                 self.membership.rescue.note_lead_part()
         if not (self.group.leads and self.membership.has_arrived()):
             return False
@@ -192,7 +201,7 @@ class LockstepRun:
                 or not self.group.is_member or self.collectives.is_alone):
             return
         if "train_loss" in numbers and self.membership.is_live:
-            self._all_reduce.add_loss(numbers.pop("train_loss"))
+            self.all_reduce.add_loss(numbers.pop("train_loss"))
         if numbers:
             self.group.client.tell(numbers)
 
@@ -257,7 +266,7 @@ class LockstepRun:
     def is_any(self, take_flag: Callable[[], bool]) -> bool:
         """Whether any member has set a flag. In a whole mini-batch the flag
         stays until the others are there, at the end of the window."""
-        if self.windowing and self.windowing.is_in_whole_pass:
+        if self._is_in_whole_pass():
             return False
         self.evaluation.call_in_all("checks a trigger")
         if not self.membership.is_live:
@@ -283,8 +292,9 @@ class LockstepRun:
         """Whether the others are elsewhere, so that no call can be made."""
         if self.collectives.is_alone:
             return True
-        if self.windowing and self.windowing.is_in_whole_pass:
-            self.windowing.note_call()
+        if self._is_in_whole_pass():
+            if self.windowing:
+                self.windowing.note_call()
             return True
         return bool(self.membership.state)
 

@@ -55,6 +55,11 @@ class Steps:
         self.has_weighed = False  # the script has called `weigh`
         self._counts_once = False  # the next pass, although its loss is a sum
         self._is_owed = False  # a gradient for the last mini-batch
+        self._reduces_on_use = False
+
+    def reduce_on_use(self) -> None:
+        """The loop all-reduces before the script can read any gradient."""
+        self._reduces_on_use = True
 
     @property
     def are_local(self) -> bool:
@@ -74,8 +79,9 @@ class Steps:
     def has_partial_gradients(self) -> bool:
         """Whether those before the all-reduce may lack the passes of others.
         """
-        return self._group.size > 1 and (not self._passes.is_in_window
-                                         or len(self._passes.new) > 1)
+        passes = self._passes
+        return self._group.size > 1 and (not passes.is_in_window or (
+            len(passes.new) > 1 and not self._reduces_on_use))
 
     @property
     def awaits_passes(self) -> bool:

@@ -7,6 +7,7 @@
     coupling.py    follows a term of the loss back to its samples
     partial.py     notices a script that uses gradients before their all-reduce
     carried.py     notices state that the script carries from step to step
+    skipped.py     the verdict of a loop that skips passes
     strangers.py   notices optimizers that were not joined
     norms.py       BatchNorm layers that pass ebsp by
     noise.py       the random numbers that differ from those of the script

@@ -2,18 +2,21 @@
 """The checks of a PyTorch script."""
 from __future__ import annotations
 
+from ..._skip.run import SkippingRun
 from ..._sync.events import Listener
 from ..._sync.torch.run import TorchRun
 from ..datasets import Datasets
 from .cut_tests import CutTests
 from .partial import PartialGradients
+from .skipped import SkippingVerdict
 from .strangers import Strangers
 from .verdict import Verdict
 
 
 def make_listeners(run: TorchRun) -> list[Listener]:
     datasets = Datasets(run.group, run.epochs, run.membership.stream)
-    verdict = Verdict(run)
+    verdict = (SkippingVerdict(run) if isinstance(run, SkippingRun)
+               else Verdict(run))
     return [datasets, Strangers(run.group, run.tensors.trained), verdict,
             CutTests(run, verdict, datasets),
             PartialGradients(run.group, run.stepping)]

@@ -45,8 +45,10 @@ def _was_changed(gradient: Tensor | None, before: Tensor) -> bool:
 class ShareGradients:
     """Those that hooks get, and that torch.autograd.grad returns."""
 
-    def __init__(self, group: Group, passes: Passes) -> None:
-        self._group, self._passes = group, passes
+    def __init__(self, report: Callable[[str, str], None],
+                 passes: Passes) -> None:
+        """`report` is as Group.doubt."""
+        self._report, self._passes = report, passes
         self._differentiated: Cut | None = None
         pytorch.watch_differentiation(self._note_differentiation)
 
@@ -83,8 +85,8 @@ class ShareGradients:
         return result
 
     def _doubt(self, use: str, advice: str) -> None:
-        self._group.doubt(f"{use} the gradient of one worker's share",
-                          f"{advice}, or use `ebsp.windows(loader, N)`")
+        self._report(f"{use} the gradient of one worker's share",
+                     f"{advice}, or use `ebsp.windows(loader, N)`")
 
 
 class PartialGradients(Listener):

@@ -37,7 +37,7 @@ class Verdict(Listener):
         self._run, self._group, self._model = run, run.group, run.tensors.whole
         self._loader, self._noise = run.loader, Noise(run.generators)
         self._gathers, self._scalers = run.gathers, run.scalers
-        self._shares = ShareGradients(run.group, run.passes)
+        self._shares = ShareGradients(self._doubt, run.passes)
         # The run plans the shares and estimates its gain from that pass.
         self._schedule = Schedule(spared=UNTIMED_STEPS + 1)
         self._has_trainer = False  # which tests the cut before its passes
@@ -51,10 +51,17 @@ class Verdict(Listener):
             run.owners, not self._has_trainer))
         self._is_last = False  # the step ends an epoch or the training
 
+    def _count_rows(self, cut: Cut) -> int:
+        """Those of the own share that can be watched."""
+        return cut.count
+
+    def _doubt(self, reason: str, advice: str) -> None:
+        self._group.doubt(reason, advice)
+
     def _can_examine(self) -> bool:
         cut = self._run.passes.current.cut
-        return (cut is not None and cut.count > self._group.cutter.unit
-                and not self._run.is_whole())
+        return (cut is not None and not self._run.is_whole()
+                and self._count_rows(cut) > self._group.cutter.unit)
 
     def _is_watched(self, cut: Cut) -> bool:
         if self._has_trainer:
@@ -149,6 +156,9 @@ class Verdict(Listener):
         if not is_cut and has_batch_norm(self._model):
             self._group.judge(_abi.REPORT_SAME,
                               "the running statistics of BatchNorm")
+        self._name_noise()
+
+    def _name_noise(self) -> None:
         self._noise.look([self._model], self._loader, self._run.epochs.current)
         for source in self._noise.sources:
             self._group.judge(_abi.REPORT_SAME, source)
@@ -176,8 +186,8 @@ class Verdict(Listener):
         have the same, and if each row depends only on its own sample."""
         self._needs_watch = False
         self._shares.examine(cut, self._model.parameters())
-        Watch([x for x in as_list(losses) if isinstance(x, Tensor)], cut.count,
-              cut.n_rows,
+        Watch([x for x in as_list(losses) if isinstance(x, Tensor)],
+              self._count_rows(cut), cut.n_rows,
               lambda cause: self._take(cause, gathers or self._has_trainer),
               self._gathers.list_counts(), self._group.cutter.unit,
               self._run.stepping.given_weight)

@@ -78,12 +78,16 @@ def watch_preparations(package: Any, on_model: Callable[[Any], None],
 
 
 def watch_loops(package: Any, replace: Callable[[Any, bool], Any],
-                before_pass: Callable[[], None]) -> None:
+                defer: Callable[..., Iterator[Any]]) -> None:
     """`replace` gives the loader to read in place of a prepared one. It is
-    told whether the script resumes a training with it."""
+    told whether the script resumes a training with it. See readings.py for
+    `defer`."""
     def iterate(own: Any, loader: Any) -> Any:
-        other = replace(loader, False)
-        return own(loader) if other is loader else iter(other)
+        if (other := replace(loader, False)) is not loader:
+            return iter(other)
+        if type(loader) is not loaders.DataLoaderShard:
+            return own(loader)
+        return defer(own(loader), functools.partial(place, loader))
 
     def skip(own: Any, self: Any, dataloader: Any, *args: Any,
              **options: Any) -> Any:
@@ -93,7 +97,6 @@ def watch_loops(package: Any, replace: Callable[[Any, bool], Any],
     for kind in loaders.DataLoaderShard, loaders.DataLoaderDispatcher:
         wrap(kind, "__iter__", iterate)
     wrap(package.Accelerator, "skip_first_batches", skip)
-    names.precede(package.Accelerator, "backward", lambda _: before_pass())
 
 
 def watch_clipping(before: Callable[[], None]) -> None:

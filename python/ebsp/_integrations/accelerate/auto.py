@@ -4,22 +4,22 @@ from __future__ import annotations
 
 from typing import Any
 
-from ..._auto import claim
-from ..._auto.loops import Parts
+from ..._auto import claim, loaders
+from ..._skip import readings
 from . import accelerate
 
 
 def install(package: Any) -> None:
     if not claim.may_join():
         return
-    parts = Parts()
+    parts = loaders.prepared
 
     def replace(loader: Any, resumes: bool) -> Any:
-        chosen = parts.choose(loader, resumes)
+        chosen = loaders.choose_prepared(loader, resumes)
         if chosen is not loader:
             accelerate.share_attributes(loader, chosen)
         return chosen
 
     accelerate.watch_preparations(package, parts.add_model,
                                   parts.add_optimizer, parts.add_loader)
-    accelerate.watch_loops(package, replace, parts.refuse_pass)
+    accelerate.watch_loops(package, replace, readings.defer)

@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from ..._auto import claim
-from ..._auto.loops import Parts
+from ..._auto import claim, loaders
 from ..._patch import names
 from ..._proof import finding
 from ..lightning import lightning
@@ -17,17 +16,17 @@ def install(package: Any) -> None:
         return
     if finding.is_for_ddp():
         names.replace_options(package.Fabric, lightning.ONE_DEVICE)
-    parts = Parts()
+    parts = loaders.prepared
 
     def replace(loader: Any) -> Any:
         if claim.is_taken():
             from ..._data.torch.loaders import find_original
             loader = find_original(loader)
-        chosen = parts.choose(loader)
+        chosen = loaders.choose_prepared(loader)
         if chosen is not loader:
             fabric.check(package)
         return chosen
 
     fabric.watch_setups(package, parts.add_model, parts.add_optimizer,
                         parts.add_loader)
-    fabric.watch_loops(package, replace, parts.refuse_pass)
+    fabric.watch_loops(package, replace)

@@ -21,7 +21,6 @@ def list_names(package: Any) -> list[Names]:
     return [
         present(package, "Fabric.no_backward_sync(self, module, enabled) "
                 "Fabric.is_global_zero Fabric.save(...) Fabric.log_dict(...) "
-                "Fabric.backward(...) "
                 "wrappers._FabricModule wrappers._FabricOptimizer"),
         later(package, "wrappers._FabricDataLoader._dataloader")]
 
@@ -49,15 +48,13 @@ def watch_setups(package: Any, on_model: _Note, on_optimizer: _Note,
           lambda self, _: on_loader(self._dataloader))
 
 
-def watch_loops(package: Any, replace: Callable[[Any], Any],
-                before_pass: Callable[[], None]) -> None:
+def watch_loops(package: Any, replace: Callable[[Any], Any]) -> None:
     """When an iteration begins, `replace` may give another loader for good."""
     def iterate(own: Any, self: Any) -> Any:
         self._dataloader = replace(self._dataloader)
         return own(self)
 
     wrap(package.wrappers._FabricDataLoader, "__iter__", iterate)
-    names.precede(package.Fabric, "backward", lambda _: before_pass())
 
 
 def adapt(run: Run) -> None:

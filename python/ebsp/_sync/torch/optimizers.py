@@ -36,7 +36,8 @@ class Optimizers:
         self._abstain, self._explain_pass = abstain, explain_pass
         self._edits_gradients = self._has_abstained_late = False
 
-    def watch(self) -> None:
+    def watch(self, begin_step: Callable[[Optimizer], None]) -> None:
+        self._begin_step = begin_step
         for index, opt in enumerate(self._replica.optimizers):
             self._watch_steps(opt, index)
         pytorch.wrap_scaled_steps(self._step_scaled)
@@ -78,6 +79,7 @@ class Optimizers:
         scalers = self._replica.scalers
 
         def before_update() -> None:
+            self._begin_step(opt)
             self._complete_gradients()
             scalers.begin_step(opt)
 

@@ -6,7 +6,7 @@ from __future__ import annotations
 import functools
 import gc
 import sys
-from typing import Any, Iterable, Iterator, Sequence
+from typing import Any, Callable, Iterable, Iterator, Sequence
 
 import torch
 from torch.nn import Module
@@ -75,7 +75,7 @@ class TorchRun(LockstepRun):
                               self.listeners)
         replica.scalers.watch()
         self.divisors.watch()
-        self._gradients = gradients
+        self.gradients = gradients
         gradients.watch(self._follow_model)
         if self.windowing:
             self.windowing.combine_with(gradients)
@@ -87,7 +87,7 @@ class TorchRun(LockstepRun):
         norm.watch()
         Optimizers(self.group, self.passes, self.stepping, replica, tensors,
                    gradients, lambda: self.gathers.abstain(norm.answer),
-                   others.explain_pass).watch()
+                   others.explain_pass).watch(self._begin_step)
         collectives.replace_in_lightning(self.gathers, self)
         # A decorator would import the compiler together with this package.
         self._gather = pytorch.uncompiled(self._gather_any)
@@ -108,7 +108,7 @@ class TorchRun(LockstepRun):
         needs.tell(client, self.tensors, self._replica.optimizers)
         memory = self._map_memory(client)
         self._replica.take_memory(memory)
-        self._gradients.take_memory(memory)
+        self.gradients.take_memory(memory)
         self.membership.enter_again()
         self.local.follow_tensors()
         self.stopwatch.spoil()
@@ -147,6 +147,9 @@ class TorchRun(LockstepRun):
         self.divisors.begin_pass(coming.scale, losses)
         return coming
 
+    def _begin_step(self, opt: Optimizer) -> None:
+        """The optimizer is about to use its gradients."""
+
     def gather(self, x: Any) -> Any:
         return self._gather(x)
 
@@ -169,8 +172,9 @@ class TorchRun(LockstepRun):
 def start(model: Module | Sequence[Module],
           opt: Optimizer | Sequence[Optimizer] | None, loader: Any,
           epochs: int | None, keep: Iterable[object], reduction: str,
-          grain: Grain = Grain(),
-          chosen: Choices | None = None) -> tuple[TorchRun, Any]:
+          grain: Grain = Grain(), chosen: Choices | None = None,
+          make_run: Callable[..., TorchRun] = TorchRun
+          ) -> tuple[TorchRun, Any]:
     """Joins the run for one training. Returns it, and the loader to loop over.
     `chosen` takes the place of the settings that are compared by default."""
     end_previous()
@@ -188,7 +192,7 @@ def start(model: Module | Sequence[Module],
     cards.report(client, tensors.devices)
     if len(tensors.devices) > 1:
         pytorch.keep_backward_in_thread()
-    run = TorchRun(client, tensors, optimizers, loader, kept, reduction)
+    run = make_run(client, tensors, optimizers, loader, kept, reduction)
     run.group.cutter.keep_together(grain)
     _guards.attach(run, has_torch=True)
     run.take_data(_loader.describe_data(loader, client.start.sketch))

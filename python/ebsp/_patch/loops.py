@@ -1,0 +1,118 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What ebsp wraps in PyTorch to follow a loop that has no line for it: the
+iterators of loaders, and the calls of modules and loss functions."""
+from __future__ import annotations
+
+import functools
+import sys
+from typing import Any, Callable, Protocol
+
+import torch
+from torch.utils.data import dataloader
+
+from . import losses, names
+from .names import Names, optional, present, wrap
+from .pytorch import uncompiled
+
+_Function = Callable[..., Any]
+
+_LOSSES = ("cross_entropy_loss nll_loss_nd binary_cross_entropy mse_loss "
+           "l1_loss smooth_l1_loss huber_loss").split()
+
+
+def list_names() -> list[Names]:
+    return [present(dataloader, "_BaseDataLoaderIter._next_index(self) "
+                    "_BaseDataLoaderIter._reset(self, loader, first_iter) "
+                    "_SingleProcessDataLoaderIter "
+                    "_MultiProcessingDataLoaderIter"),
+            optional("_C _nn")]
+
+
+def check() -> None:
+    names.check("torch", list_names())
+
+
+# ---- loaders ----
+
+def watch_iterators(on_begin: Callable[[Any, Any], None],
+                    prepare: Callable[[Any], Any]) -> None:
+    """`on_begin` gets an iterator and its loader before either draws a random
+    number. `prepare` gives the loader from which processes are started."""
+    def init(own: _Function, iterator: Any, loader: Any) -> None:
+        on_begin(iterator, loader)
+        own(iterator, loader)
+
+    def reset(own: _Function, iterator: Any, loader: Any,
+              first_iter: bool = False) -> None:
+        if not first_iter:  # persistent processes keep their iterator
+            on_begin(iterator, loader)
+        own(iterator, loader, first_iter)
+
+    wrap(dataloader._BaseDataLoaderIter, "__init__", init)
+    wrap(dataloader._BaseDataLoaderIter, "_reset", reset)
+    wrap(dataloader._MultiProcessingDataLoaderIter, "__init__",
+         lambda own, iterator, loader: own(iterator, prepare(loader)))
+
+
+def wrap_sampling(wrapper: _Function) -> None:
+    """An iterator calls this for the numbers of the samples that it loads."""
+    wrap(dataloader._BaseDataLoaderIter, "_next_index", wrapper)
+
+
+def sample(iterator: Any) -> Any:
+    return iterator._next_index()
+
+
+def is_of_pytorch(iterator: Any) -> bool:
+    return type(iterator) in (dataloader._SingleProcessDataLoaderIter,
+                              dataloader._MultiProcessingDataLoaderIter)
+
+
+# ---- calls ----
+
+class Observer(Protocol):
+    is_inside: bool  # of a call, so that further ones are of no interest
+
+    def enter(self, callee: Any, inputs: Any) -> tuple[Any] | None:
+        """Returns the output, or None if the call has to be made."""
+
+    def leave(self, outputs: list[Any]) -> None:
+        """The call was made. The list is empty if that has failed."""
+
+
+def wrap_calls(observer: Observer) -> None:
+    """Hooks on modules could not leave a call out. The compiler does not take
+    the wrapper for a function of its own, or it would compile it again for
+    each module that has a graph break."""
+    enter = uncompiled(lambda *x: observer.enter(*x))
+    leave = uncompiled(lambda x: observer.leave(x))
+
+    def patch(own: _Function, is_method: bool) -> _Function:
+        @functools.wraps(own)
+        def call(*args: Any, **options: Any) -> Any:
+            if observer.is_inside or losses.is_compiling():
+                return own(*args, **options)
+            if kept := enter(args[0] if is_method else own, (args, options)):
+                return kept[0]
+            outputs = []
+            try:
+                outputs.append(own(*args, **options))
+            finally:
+                leave(outputs)
+            return outputs.pop()
+
+        frames = sys.modules.get("torch._dynamo.eval_frame")
+        getattr(frames, "skip_code", id)(call.__code__)
+        return call
+
+    module = torch.nn.Module
+    names.assign(module, "__call__", patch(module.__call__, True))
+    for name in _LOSSES:
+        names.assign(torch._C._nn, name,
+                     patch(getattr(torch._C._nn, name), False))
+        losses.keep_scriptable(torch._C._nn, name)
+
+
+def wrap_differentiation(wrapper: _Function) -> None:
+    with names.also_in_importers(torch.autograd, "grad"):
+        wrap(torch.autograd, "grad", wrapper)

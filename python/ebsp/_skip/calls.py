@@ -1,0 +1,183 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Skips the outermost calls of modules and loss functions.
+
+An evaluation must never get a kept output. So a call counts as part of a pass
+only if the same lines have made it, in the same mode, before the backward
+passes of two mini-batches in a row. A call that cannot be skipped is computed.
+"""
+from __future__ import annotations
+
+import contextlib
+from typing import Any, ContextManager, Hashable, Iterator, Protocol
+
+import torch
+from torch import Tensor
+from torch.nn import Module, Parameter
+
+from .. import _nested
+from .._collectives.torch.nodes import list_leaves
+from .._script import find_site
+from .._sync.torch.tensors import as_list
+from . import readings
+from .template import Template, keep
+
+_FEW = 16  # numbers in an output such as the terms of a loss
+
+
+class Owner(Protocol):
+    def note_forward(self, rows: int) -> None:
+        """A model is about to compute a part of a pass on so many samples."""
+
+    def note_evaluation(self) -> None: ...
+    def is_evaluating(self) -> bool: ...
+
+    def seeded(self, number: int) -> ContextManager[None]:
+        """Encloses a call that other workers skip."""
+
+
+def _find_tensors(x: Any) -> list[Tensor]:
+    return [y for y in _nested.find(x, torch.is_tensor) if not y.is_nested]
+
+
+def _has_weights(callee: Any) -> bool:
+    return isinstance(callee, Module) and any(
+        True for _ in callee.parameters())
+
+
+class Calls:
+    """See loops.Observer."""
+
+    def __init__(self, owner: Owner) -> None:
+        self._owner = owner
+        self.is_inside = False
+        self._of_passes: set[Hashable] = set()  # the places of such calls
+        # The places before the passes of the last mini-batch and of this one,
+        # and those since the last backward pass.
+        self._earlier: set[Hashable] = set()
+        self._used: set[Hashable] = set()
+        self._pending: set[Hashable] = set()
+        # By place and by the shapes of the inputs.
+        self._templates: dict[Hashable, dict[Hashable, Template | None]] = {}
+        self._running: tuple[Hashable, Hashable] | None = None
+        self._scope = contextlib.ExitStack()
+        self._rows = 0
+        self.has_seen_model = False
+        self.begin_batch()
+
+    def begin_batch(self, skips: bool = False, keeps: bool = False,
+                    losses: list[Any] | None = None) -> None:
+        """With `keeps` its outputs will stand in for later ones. `losses` are
+        those that another worker has got from it."""
+        self._skips, self._keeps = skips, keeps
+        self._true_losses = iter(losses or ())
+        self.losses: list[Tensor] = []  # and what else has only a few numbers
+        self._new: dict[Hashable, dict[Hashable, Template | None]] = {}
+        self._inputs: list[Tensor] = []  # skipped, and asking for a gradient
+        self._n_calls = 0
+        self.has_skipped = False
+        if self._used:
+            self._earlier, self._used = self._used, set()
+
+    def forget_calls(self) -> None:
+        """Those since the last backward pass belong to no further one."""
+        self._pending.clear()
+
+    def forget_outputs(self) -> None:
+        self._templates.clear()
+
+    @contextlib.contextmanager
+    def unwatched(self) -> Iterator[None]:
+        was_inside, self.is_inside = self.is_inside, True
+        try:
+            yield
+        finally:
+            self.is_inside = was_inside
+
+    # ---- the forward pass ----
+
+    def enter(self, callee: Any, inputs: Any) -> tuple[Any] | None:
+        if not readings.is_of_loop():
+            return None
+        is_model, tensors = _has_weights(callee), _find_tensors(inputs)
+        has_gradient = torch.is_grad_enabled()
+        place = (find_site(), id(callee) if is_model else type(callee),
+                 getattr(callee, "training", None), has_gradient)
+        is_known, owner = place in self._of_passes, self._owner
+        if owner.is_evaluating():
+            owner.note_evaluation()
+            self.is_inside = True
+            return None
+        if is_model and (is_known or has_gradient and not self._of_passes):
+            self._rows = next((len(x) for x in tensors if x.dim()), 0)
+            self.has_seen_model = True
+            owner.note_forward(self._rows)
+        elif is_model and not has_gradient and self._of_passes:
+            owner.note_evaluation()
+        self._pending.add(place)
+        shapes = tuple(x.shape for x in tensors)
+        if is_known:
+            self._n_calls += 1
+            kept = self._skips and self._templates.get(place, {}).get(shapes)
+            if kept:
+                return (self._stand_in(kept, tensors),)
+            self._scope.enter_context(owner.seeded(self._n_calls))
+        self._running, self.is_inside = (place, shapes), True
+        return None
+
+    def leave(self, outputs: list[Any]) -> None:
+        if not readings.is_of_loop():
+            return
+        running, self._running, self.is_inside = self._running, None, False
+        self._scope.close()
+        if not (running and outputs):
+            return
+        place, shapes = running
+        if place in self._of_passes:
+            self._note_losses(outputs)
+        if self._keeps and (place in self._of_passes
+                            or place in self._earlier):
+            found = self._new.setdefault(place, {})
+            found[shapes] = found.get(shapes) or keep(outputs[0], True)
+
+    def _stand_in(self, template: Template, inputs: list[Tensor]) -> Any:
+        self.has_skipped = True
+        self._inputs += [x for x in inputs if x.requires_grad]
+        self._note_losses(output := template.make())
+        return output
+
+    def _note_losses(self, output: Any) -> None:
+        """In a skipped pass they get their true values, if these are known."""
+        for x in _find_tensors(output):
+            if not (x.is_floating_point() and (x.dim() == 0 or x.dim() == 1
+                    and self._rows != len(x) <= _FEW)):
+                continue
+            if not self._skips:
+                self.losses.append(x.detach().flatten().clone())
+            elif len(true := next(self._true_losses, ())) == x.numel():
+                x.data = x.new_tensor(true).view(x.shape)
+
+    # ---- the backward pass ----
+
+    def end_forward(self, losses: Any) -> None:
+        self._note_losses(losses)
+        self._used |= self._pending
+        self._of_passes |= self._pending & self._earlier
+        self._pending.clear()
+        self._templates.update(self._new)
+
+    def skip_backward(self, losses: Any) -> None:
+        """An adversarial training reads the gradient of its input."""
+        ends = [*self._inputs, *_find_tensors(losses)]
+        for x in *ends, *list_leaves(ends):
+            if x.is_leaf and not isinstance(x, Parameter) and x.grad is None:
+                x.grad = torch.zeros_like(x)
+
+    def differentiate(self, own: Any, outputs: Any, inputs: Any, *args: Any,
+                      **options: Any) -> Any:
+        """Wraps torch.autograd.grad. Scripts divide by its result."""
+        if self.has_skipped and not self.is_inside and any(
+                x.numel() == 0 for x in list_leaves(_find_tensors(outputs))):
+            return tuple(map(torch.ones_like, inputs if isinstance(
+                inputs, Iterator) else as_list(inputs)))
+        with self.unwatched():
+            return own(outputs, inputs, *args, **options)

@@ -1,0 +1,319 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What a worker does with each mini-batch of the script's loop.
+
+A mini-batch begins when the loop takes it from its loader. If there is none,
+or the loop reads ahead, it begins with the forward pass. It lasts until the
+next one begins, so all of its passes belong to one worker.
+"""
+from __future__ import annotations
+
+import contextlib
+import enum
+from collections import deque
+from typing import Any, Callable, ContextManager
+
+from torch.optim import Optimizer
+
+from .. import _abi, _process
+from .._client.whereabouts import name_error
+from .._digest import derive_seed
+from .._error import Error
+from .._patch import names, pytorch
+from .._state.torch.replica import Replica
+from .._sync.cuts import Cut
+from .._sync.passes import Pass
+from .._sync.torch.run import TorchRun
+from . import readings
+from .agreement import OWN_COUNTS, Agreement
+from .blocks import Blocks, divide
+from .calls import Calls
+from .cutting import Cutting
+from .replay import Replay
+
+# Every worker computes the mini-batches before this one, to learn their calls.
+FIRST_SKIPPED = 3
+# Unless it is cut, all compute this one, too, and compare its loss.
+_COMPARED = FIRST_SKIPPED + 1
+# A loop may begin to accumulate after a warm-up, so until then no worker rests
+# for lack of something to divide.
+_WARM_UP = 64
+
+
+class Role(enum.Enum):
+    COMPUTES = enum.auto()  # the whole mini-batch, or a share
+    LEARNS = enum.auto()  # from a forward pass that does not count
+    SKIPS = enum.auto()
+
+
+class Loop:
+    """See calls.Owner."""
+
+    def __init__(self, run: TorchRun, replica: Replica,
+                 note_forward: Callable[[int], None],
+                 lose_samples: Callable[[int], None]) -> None:
+        self._run, self._group, self._passes = run, run.group, run.passes
+        self._membership, self._replica = run.membership, replica
+        self._note_forward, self._lose_samples = note_forward, lose_samples
+        self.calls, self.cutting = Calls(self), Cutting(run.group)
+        self.agreement = Agreement(run.group)
+        self.replay = Replay(run, replica)
+        self._blocks: Blocks | None = None
+        self._gradient_watch = contextlib.ExitStack()
+        self._is_watching = self._was_training = False
+        names.on_undo(self._gradient_watch.close)
+
+        # These describe the mini-batch in hand.
+        self.batch, self.role, self.size = -1, Role.LEARNS, 1
+        self.cut: Cut | None = None
+        self.keeps = False  # it will stand in for later ones
+        self.n_passes = 0
+        self._own_noise = contextlib.ExitStack()  # of a share
+
+        self._usual_passes = 1  # of the mini-batch before
+        self._step_began = 0  # the first mini-batch since the last step
+        self._lengths = deque([1], 2)  # of the last steps, in mini-batches
+        self.accumulates = self.has_shared_window = False
+
+    # ---- from one mini-batch to the next ----
+
+    def advance(self, may_give_state: bool) -> None:
+        """Ends the mini-batch in hand, and makes the calls between two steps.
+        """
+        membership, passes = self._membership, self._passes
+        self._end_batch()
+        self.batch += 1
+        if self._blocks and (self.batch >= self._blocks.end
+                             or not membership.is_live):
+            self.close_window()
+            if self.batch == _COMPARED + 1 and membership.is_live:
+                self.agreement.compare_losses(_COMPARED)
+        if (membership.is_live and not self._blocks and may_give_state
+                and passes.is_between_steps()):
+            self.agreement.check_order()
+            membership.rescue.mark()
+            self._run.local.between_steps()
+            membership.rest_if_idle(_abi.COLLECT_IF_FIRST)
+
+    def _end_batch(self) -> None:
+        self._own_noise.close()
+        if self.cut:
+            self._run.all_reduce.carry(None)
+            self.cutting.end_batch()
+            self.put_down()
+        if self.n_passes and self._step_began <= self.batch:
+            self.accumulates = True
+            self.cutting.stop()
+        elif not self.n_passes and self._step_began == self.batch:
+            self._step_began += 1
+        self._usual_passes = self.n_passes or self._usual_passes
+        self.n_passes, self.cut = 0, None
+
+    def put_down(self) -> None:
+        """From now on no call is skipped, and none spans the members."""
+        self.calls.begin_batch()
+        if self.cut:
+            self._passes.ahead.restart(self._passes.ahead.n_computed)
+            self._passes.state(Pass())
+
+    def begin(self, size: int, cut: Cut | None, n_left: int | None,
+              may_keep: bool) -> None:
+        """Follows `advance`. `n_left` counts the rest of the epoch."""
+        self.size, self.cut, is_own = size, cut, False
+        self._passes.stopwatch.come_back()
+        if cut and self._membership.is_live:
+            self._begin_share(cut)
+        elif self._membership.is_live:
+            self._blocks = self._blocks or self._open_window(n_left)
+            is_own = self._blocks.enter(self.batch, size)
+        learns = self.batch < FIRST_SKIPPED or self.batch == _COMPARED
+        self.role = (Role.COMPUTES if cut or is_own
+                     else Role.LEARNS if learns else Role.SKIPS)
+        blocks = self._blocks
+        is_last = bool(is_own and blocks and blocks.is_last_own(self.batch))
+        self.keeps = may_keep and not cut and (
+            learns or is_last and self._group.size > 1)
+        self.calls.begin_batch(self.role is Role.SKIPS, self.keeps,
+                               blocks.losses.get(self.batch) if blocks else [])
+
+    def _begin_share(self, cut: Cut) -> None:
+        self._passes.deliver(cut)
+        self._run.all_reduce.carry(self.cutting)
+        if self.cutting.is_on_trial():
+            self._passes.stopwatch.spoil()
+        elif len(cut.parts.get(self._group.lead, ())) < cut.n_rows:
+            self._note_sharing()
+
+    def draw_own_noise(self) -> None:
+        """Each share needs other random numbers, up to its last pass."""
+        self._own_noise.enter_context(self.seeded(-1))
+
+    def seeded(self, number: int,
+               is_common: bool = False) -> ContextManager[None]:
+        """What a worker may skip draws from a seed of its own. So all other
+        lines of the script get the same random numbers in all workers."""
+        if not self.may_skip():
+            return contextlib.nullcontext()
+        first = self.cut.own.start if self.cut and not is_common else 0
+        return self._run.generators.seeded(
+            derive_seed(self._replica.seed, self.batch, first, number))
+
+    def may_skip(self, n_ahead: int = 0) -> bool:
+        """The only worker of a run draws and loads as the script does alone.
+        """
+        return self.batch + n_ahead >= FIRST_SKIPPED and (
+            max(_process.workers(), self._group.size) > 1
+            or not self._membership.is_live)
+
+    def _note_sharing(self) -> None:
+        self.agreement.note_sharing()
+        if self._group.leads:
+            self._group.warn(
+                "the training metrics that the script counts itself, such as "
+                "an accuracy or tokens, cover only the lead worker's samples; "
+                "the model and its evaluations are not affected")
+
+    # ---- windows ----
+
+    def _open_window(self, n_left: int | None) -> Blocks:
+        """A step is expected to be as long as the last ones. If it goes on
+        beyond that, the windows double."""
+        group, usual = self._group, max(self._lengths)
+        n_done = self.batch - self._step_began
+        length = usual - n_done if n_done < usual else n_done - usual + 1
+        length = min(length, n_left or length)
+        n_first = _COMPARED + 1 - self.batch  # these are the lead's
+        if n_first > 0:
+            length = n_first if self.replay.steps == 0 else min(n_first, length)
+        is_on_trial = n_first > 0 or length == 1 and self.batch < _WARM_UP
+        ranks = ([group.lead] * length if is_on_trial
+                 else divide(group, length, self.size))
+        if set(ranks) != {group.lead}:
+            self.has_shared_window = True
+            self._note_sharing()
+        self._run.metadata.hold_rates(True)
+        return Blocks(group, self._passes, self._run.all_reduce, self._combine,
+                      self.batch, ranks, self.size,
+                      is_on_trial or self.replay.steps == 0,
+                      self._run.local.is_on)
+
+    def expects_own(self, batch: int) -> bool:
+        """Whether this worker will probably need a later mini-batch. That is
+        true for some of each step, or a loader would draw without an end."""
+        if not self._membership.is_live:
+            return not _COMPARED < batch < self.replay.goal - 1
+        if batch <= _COMPARED or not self.accumulates:
+            return True
+        rank = self._blocks.find_rank(batch) if self._blocks else None
+        if rank is not None:
+            return rank == self._group.rank
+        ranks = divide(self._group, max(self._lengths), self.size)
+        index = (batch - self._step_began) % len(ranks)
+        return ranks[index] == self._group.rank or (
+            index == 0 and self._group.rank not in ranks)
+
+    def complete(self) -> None:
+        """The script is about to use its gradients, or to leave its loop."""
+        if self._blocks and readings.is_of_loop() and not self.calls.is_inside:
+            self._blocks.complete()
+
+    def close_window(self) -> None:
+        if blocks := self._blocks:
+            blocks.close()
+            self._blocks = None
+            self._run.metadata.hold_rates(False)
+
+    @property
+    def is_in_window(self) -> bool:
+        """Then the other members may be at other mini-batches."""
+        return bool(self._blocks) and self._step_began <= self.batch
+
+    def _combine(self) -> None:
+        assert self._blocks
+        self._gradient_watch.close()
+        self._is_watching, n_lost = False, len(self._blocks.lost)
+        try:
+            self._run.gradients.combine()
+        except Error as error:  # the members are at different steps
+            if type(error) is not Error:
+                raise
+            raise Error(f"{error}; {OWN_COUNTS}") from None
+        if n_lost := len(self._blocks.lost) - n_lost:
+            self._lose_samples(n_lost * self.size)
+
+    # ---- passes ----
+
+    def note_forward(self, rows: int) -> None:
+        self._note_forward(rows)
+
+    def is_evaluating(self) -> bool:
+        return self._was_training and not self._run.tensors.is_training()
+
+    def note_evaluation(self) -> None:
+        """The members that wait for this one would evaluate only after it."""
+        if self.n_passes:
+            self.replay.note_evaluation()
+            self.complete()
+            self._passes.stopwatch.go_away()
+
+    def backward(self, compute: Callable[[], None], losses: Any) -> None:
+        self._was_training = self._run.tensors.is_training()
+        self.n_passes += 1
+        self.calls.end_forward(losses)
+        if self.calls.losses and self._blocks and 0 < self.batch <= _COMPARED:
+            self.agreement.note_loss(self.batch, self.calls.losses[-1],
+                                     self._run.generators)
+        counts = self.role is Role.COMPUTES and self._membership.is_live
+        if self._blocks:
+            self._blocks.count_pass(self.calls.losses if counts else None)
+        if counts:
+            with self.calls.unwatched():
+                compute()
+        else:
+            self._skip_backward(losses)
+        if self.n_passes >= self._usual_passes:
+            self._own_noise.close()
+        if self._blocks:
+            self._passes.set_unstepped(max(self._passes.n_unstepped, 1))
+            self._watch_gradients(self._blocks)
+
+    def _skip_backward(self, losses: Any) -> None:
+        self.calls.skip_backward(losses)
+        if not (self._blocks and self._membership.is_live):
+            self.replay.give_zeros()
+            return
+        self._passes.count_begun()
+
+    def _watch_gradients(self, blocks: Blocks) -> None:
+        if not (self._is_watching or blocks.is_complete):
+            self._is_watching = True
+            with names.until(self._gradient_watch):
+                pytorch.watch_gradient_reads(lambda *_: self.complete(),
+                                             self.complete)
+
+    def blame(self, error: BaseException) -> None:
+        """The process ends with this exception."""
+        is_misled = self.calls.has_skipped or (self.cut
+                                               and self.cut.is_rehearsal)
+        if (is_misled and isinstance(error, Exception)
+                and self._membership.is_live and not self._group.leads
+                and self.batch <= _COMPARED + 1):
+            self.agreement.leave(
+                f"of {name_error(error)}", "let the program accumulate "
+                "gradients" if self.cut else "run with --mini-batches cut")
+
+    # ---- steps ----
+
+    def begin_step(self, opt: Optimizer) -> None:
+        self.complete()
+        if not self._membership.is_live:
+            self.replay.empty_step(opt)
+        elif not self._run.local.is_on:
+            self.agreement.compare_gradients(opt, self.replay.steps)
+
+    def end_step(self) -> None:
+        self.replay.count_step()
+        if self._step_began <= self.batch:
+            self._lengths.append(self.batch + 1 - self._step_began)
+            self._step_began = self.batch + 1
+        if self._blocks:
+            self._blocks.end_early()

@@ -1,0 +1,179 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Brings a new, rested or resumed worker to the step of the run.
+
+Its script *replays* the steps that are done: all passes are skipped, and the
+optimizers get no gradient. That rebuilds its counts, its schedules and the
+place of its loader. It then takes the state, like any newcomer. The members go
+on meanwhile, and wait only for the last few steps.
+"""
+from __future__ import annotations
+
+import base64
+import contextlib
+from time import monotonic
+from typing import Any
+
+import torch
+from torch import Tensor
+from torch.optim import Optimizer
+
+from .. import _abi, _progress, _tree
+from .._error import exit_now
+from .._state.torch.replica import Replica
+from .._sync.metadata import read_place
+from .._sync.torch.run import TorchRun
+from .._sync.torch.table import list_parameters
+from .averages import Averages
+
+OWN_RESUME = "start a new run with the program's own option to resume"
+
+_SHORT_SECONDS = 1.0  # the members may wait for so much replay
+
+
+class Replay:
+    def __init__(self, run: TorchRun, replica: Replica) -> None:
+        self._run, self._replica = run, replica
+        self._group, self._membership = run.group, run.membership
+        self.averages = Averages(run.tensors)
+        self._last_step = 0  # of the state
+        self.steps = 0  # of all optimizers of this script
+        self.has_evaluated = False
+        # The lead's generators before its loader drew the present order, under
+        # the number of the mini-batch that came next.
+        self.order: dict[int, Any] = {}
+        self.goal = 0  # a mini-batch that the run has come to
+        self._heard_at: float | None = None  # of that goal
+        self._is_on = self._has_missed_steps = False
+        self._scope = contextlib.ExitStack()
+        self._zeros: dict[Tensor, Tensor] = {}  # by parameter
+        run.group.call_on_taking_lead(self._judge_lead)
+
+    # ---- the lead ----
+
+    def note_order(self, order: dict[int, Any]) -> None:
+        self.order = order
+
+    def note_evaluation(self) -> None:
+        self.has_evaluated = True
+
+    def write_place(self, batch: int) -> Any:
+        """For the lead's note."""
+        return self._group.wants_place and [batch, base64.b64encode(
+            _tree.join(_tree.pack(self.order))).decode()]
+
+    def save(self, batch: int) -> dict[str, Any]:
+        return {"batch": batch, "steps": self.steps, "order": self.order}
+
+    # ---- a worker that is not live ----
+
+    def load(self, state: dict[str, Any]) -> None:
+        """A state from a loop that has joined at its loader has only steps."""
+        place = state.get("skipping", {})
+        self._last_step = place.get("steps", sum(state["replica"]["steps"]))
+        self.goal = 0 if state["final"] else place.get("batch", 0)
+        self.order = place.get("order", {})
+
+    def has_arrived(self, batch: int) -> bool:
+        """The script comes to this mini-batch. If the result is true, this
+        worker is a member, and its state belongs here."""
+        group = self._group
+        while not (group.is_member or group.is_over or batch < self.goal):
+            self._ask()
+        is_there = group.is_active and (not self._membership.state or (
+            batch >= self.goal and self.steps >= self._last_step))
+        if is_there and self._membership.state and self.steps > self._last_step:
+            self._refuse_overshoot(batch)
+        self._switch(not is_there and (group.goes_on or not group.is_over))
+        if self._is_on:
+            self._show(batch, self.goal)
+        elif is_there and group.leads:
+            self._judge_lead()
+        return is_there
+
+    def _ask(self) -> None:
+        """Learns where the members are, or enters if it is close behind."""
+        is_close = bool(self._heard_at and monotonic() - self._heard_at
+                        < _SHORT_SECONDS)
+        self._heard_at = None
+        self._membership.note_astray()
+        note = self._membership.enter(_abi.COLLECT_IF_SOON if is_close
+                                      else _abi.COLLECT_PREPARES)
+        if place := note and read_place(note):
+            self.goal, self._heard_at = place[0], monotonic()
+            self.order = _tree.unpack(memoryview(base64.b64decode(place[1])))
+
+    def _refuse_overshoot(self, batch: int) -> None:
+        if batch > self.goal:  # the run has gone back to a checkpoint
+            self._group.start_again()
+        self._refuse("it steps at other times than before")
+
+    def _refuse(self, cause: str) -> None:
+        text = f"the script cannot repeat the steps that are done, as {cause}"
+        if self._group.leads:
+            self._group.fail(f"{text}: {OWN_RESUME}")
+        self._group.withdraw(text, _abi.CHOICE_FORCED)
+
+    def _switch(self, is_on: bool) -> None:
+        if is_on == self._is_on:
+            return
+        self._is_on = is_on
+        if not is_on:
+            self._scope.close()
+            self._zeros.clear()
+        elif (self._replica.is_trained and not self._group.is_over
+              and not self._run.epochs.run.began_trained):
+            self._refuse("it has loaded a checkpoint of its own")
+        else:
+            self._has_missed_steps = True
+            self._show = self._scope.enter_context(_progress.show(
+                self._group.client, "it replays the steps that are done"))
+        self._membership.note_replay(is_on)
+        for listener in self._run.listeners:
+            listener.on_replay(is_on)
+
+    def _judge_lead(self) -> None:
+        if self._has_missed_steps and self.has_evaluated:
+            self._group.judge(
+                _abi.REPORT_UNCHECKED, "the lead's script has repeated its "
+                "evaluations with another model", can_check=False)
+        elif self._has_missed_steps:
+            self._group.judge(_abi.REPORT_SAME, "what the script has noted of "
+                              "the losses and weights of replayed steps")
+
+    def end_loop(self) -> None:
+        """The last lines of a finished training may follow."""
+        state = self._membership.state
+        if state and state["final"] and self.steps >= self._last_step:
+            self._switch(False)
+            self._run.epochs.jump()
+            self._membership.restore()
+            self.load_averages(state)
+
+    def load_averages(self, state: dict[str, Any]) -> None:
+        self.averages.load(state.get("averages", {}))
+
+    def check_end(self) -> None:
+        """The script has come to its end."""
+        if (self._group.leads and self._membership.state
+                and not self._group.is_over and self.steps < self._last_step):
+            self._group.client.report(_abi.REPORT_HOPELESS)
+            exit_now(1, "ebsp: the script has ended while it repeated the "
+                     f"steps that are done, as by an early stop: {OWN_RESUME}")
+        self._switch(False)
+
+    # ---- its steps ----
+
+    def give_zeros(self) -> None:
+        """Takes the place of a backward pass, for a gradient scaler or a log.
+        """
+        for x in self._run.tensors.trained:
+            if x.grad is None:
+                if x not in self._zeros:
+                    self._zeros[x] = torch.zeros_like(x)
+                x.grad = self._zeros[x]
+
+    def empty_step(self, opt: Optimizer) -> None:
+        self._replica.scalers.hide_gradients(list_parameters(opt))
+
+    def count_step(self) -> None:
+        self.steps += 1

@@ -1,0 +1,214 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Joins a loop at its first backward pass, and connects the parts of this
+folder with the run."""
+from __future__ import annotations
+
+import contextlib
+from functools import partial
+from typing import Any
+
+from torch.optim import Optimizer
+
+from .. import _abi, _process
+from .._client.client import Client
+from .._error import Lost
+from .._patch import loops, names, pytorch
+from .._sync.events import Listener
+from .._sync.passes import Pass
+from .._sync.steps import Batches
+from .._sync.torch import run as _run
+from .._sync.torch.run import TorchRun
+from .._sync.torch.tensors import Tensors
+from . import readings
+from .loop import Loop
+from .replay import OWN_RESUME
+from .samples import Samples
+
+_MOST_LATE_EPOCHS = 10_000
+
+
+class Joined(Listener):
+    """See steps.Batches. A script without a line cannot call its first two."""
+
+    def __init__(self, run: SkippingRun) -> None:
+        self._run = run
+
+    def share(self, rows: Any) -> Any:
+        return rows
+
+    def position(self) -> int:
+        return 0
+
+    def prepare_pass(self) -> None:
+        """The loop has made all calls."""
+
+    def find_pass(self) -> Pass:
+        passes = self._run.passes
+        return passes.current if passes.is_in_window else passes.guess()
+
+    def end_step(self) -> None:
+        self._run.skipping.end_step()
+        if not self._run.samples.has_loader:
+            self._run.skipping.replay.end_loop()
+
+    def on_save(self, state: dict[str, Any]) -> None:
+        replay = self._run.skipping.replay
+        state["skipping"] = self._run.describe_place()
+        state["averages"] = replay.averages.save() if replay.steps else {}
+
+    def on_load(self, state: dict[str, Any], has_members: bool) -> None:
+        self._run.skipping.replay.load(state)
+
+
+class SkippingRun(TorchRun):
+    def __init__(self, client: Client, tensors: Tensors,
+                 optimizers: list[Optimizer], loader: Any, *rest: Any,
+                 ends_loader: bool) -> None:
+        """With `ends_loader` a stop leaves the script its last lines."""
+        self._joined_loop = Joined(self)
+        super().__init__(client, tensors, optimizers, None, *rest)
+        self.loader = loader
+        self._step_start: dict[str, Any] = {}  # see describe_place
+        self.listeners.append(self._joined_loop)
+        self._n_late = 0 if ends_loader else _MOST_LATE_EPOCHS
+        self.skipping: Loop = Loop(self, self._replica,
+                                   lambda x: self.samples.note_forward(x),
+                                   self._lose_samples)
+        self.samples: Samples = Samples(self, self.skipping, self._advance)
+        self.membership.expect_replay()
+        self.stepping.reduce_on_use()
+        self.passes.ahead.set_lag(0, is_fixed=True)
+        self.group.allow_handover()
+        if _process.get_mini_batches() == "whole":
+            self.skipping.cutting.stop("the run has --mini-batches whole")
+
+    def _make_batches(self) -> Batches:
+        return self._joined_loop
+
+    def watch(self) -> None:
+        """These wrappers come last, so that they can leave out all others."""
+        calls = self.skipping.calls
+        loops.wrap_calls(calls)
+        loops.wrap_differentiation(calls.differentiate)
+        pytorch.wrap_backward(self._backward)
+        pytorch.watch_clipping(self.skipping.complete)
+        pytorch.watch_new_optimizers(self._note_optimizer)
+        readings.serve(self.samples)
+        if _process.workers() > 1:
+            self.group.count_watched()
+
+    def _backward(self, own: Any, *args: Any, **options: Any) -> None:
+        if self.skipping.calls.is_inside:  # as in a reentrant checkpoint
+            own(*args, **options)
+            return
+        self.samples.note_backward()
+        self.skipping.backward(partial(own, *args, **options),
+                               args[0] if args else options.get("tensors"))
+
+    def _note_optimizer(self, opt: Optimizer) -> None:
+        if opt not in self._replica.optimizers:
+            self.samples.forget()
+
+    # ---- entering and leaving ----
+
+    def describe_place(self) -> dict[str, Any]:
+        loop = self.skipping
+        return {**loop.replay.save(loop.batch), "cutting": loop.cutting.save(),
+                "samples": self.samples.last_digest}
+
+    def _advance(self, may_give_state: bool, is_in_loader: bool) -> None:
+        loop = self.skipping
+        loop.advance(may_give_state)
+        if not self.membership.is_live and loop.replay.has_arrived(loop.batch):
+            self._go_live()
+        if self.group.is_over and not self.group.goes_on:
+            self._stop(is_in_loader)
+        if self.passes.is_between_steps():
+            self._step_start = self.describe_place()
+
+    def _go_live(self) -> None:
+        state = self.membership.state
+        self.epochs.jump()
+        self.local.go_live()
+        self.passes.ahead.set_lag(0)
+        if not state:
+            return
+        if saved := state.get("skipping"):
+            self.skipping.cutting.load(saved["cutting"])
+        self.skipping.replay.load_averages(state)
+        if not (saved and (state["final"]
+                           or saved["samples"] == self.samples.last_digest)):
+            self._doubt_order()
+        with readings.unwatched():
+            self.membership.admit()
+
+    def _doubt_order(self) -> None:
+        if not self.membership.is_resumed:
+            self.group.withdraw("its loader draws other samples than the lead "
+                                "worker's", _abi.CHOICE_FORCED)
+        self.group.judge(_abi.REPORT_UNCHECKED, "the resumed script may draw "
+                         "its samples in another order", can_check=False)
+
+    def _stop(self, is_in_loader: bool) -> None:
+        """The run has ended before the script's loop."""
+        if not self.group.leads:
+            self.ending.leave_to_lead()
+        elif self.skipping.replay.has_evaluated:
+            self.group.warn("--resume keeps the model, but not the script's "
+                            "best score so far or its count for an early "
+                            f"stop: if these matter, {OWN_RESUME}")
+        self._n_late += 1
+        if self._n_late < _MOST_LATE_EPOCHS and is_in_loader:
+            raise StopIteration
+        raise SystemExit(0)
+
+    def _lose_samples(self, n: int) -> None:
+        """All members have skipped what a lost one had to compute. A script
+        cannot go back, so they start again from the beginning of the step."""
+        if self._step_start.get("steps") == self.skipping.replay.steps:
+            self.membership.give_step_back({"skipping": self._step_start})
+            self.group.start_again()
+        self.group.cutter.count_dropped(n)
+        self.group.count_affected()
+
+    def _close(self) -> None:
+        self.skipping.close_window()
+        self.skipping.replay.check_end()
+
+    def end_training(self) -> None:
+        self._close()
+        super().end_training()
+
+    def leave(self, error: BaseException | None) -> None:
+        with contextlib.suppress(Lost):
+            if error is not None:
+                self.skipping.blame(error)
+            elif not self.group.client.is_waiting:
+                self._close()
+        if not self.epochs.is_inside:
+            self.passes.ahead.exhaust()
+        super().leave(error)
+
+    # ---- what the other parts of a run ask ----
+
+    def _begin_step(self, opt: Optimizer) -> None:
+        self.skipping.begin_step(opt)
+
+    def _write_place(self) -> Any:
+        return self.skipping.replay.write_place(self.skipping.batch)
+
+    def _is_in_whole_pass(self) -> bool:
+        return self.skipping.is_in_window
+
+
+def start(models: list[Any], optimizers: list[Any], ends_loader: bool) -> None:
+    loops.check()
+    loaders = [x.loader for x in readings.list_new()]
+    with readings.unwatched():
+        run, _ = _run.start(
+            models[0] if len(models) == 1 else models, optimizers,
+            loaders[-1] if loaders else None, None, (), "mean",
+            make_run=partial(SkippingRun, ends_loader=ends_loader))
+    assert isinstance(run, SkippingRun)
+    with names.for_training():
+        run.watch()

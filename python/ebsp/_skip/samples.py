@@ -1,0 +1,380 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Finds the loader that trains, and gives the loop what this worker needs of
+each mini-batch: all of it, a share, or a stand-in.
+
+A stand-in must never reach a pass that counts. So the loop gets one only if it
+takes one mini-batch at a time, from one loader, and does not store it. In any
+other loop every worker loads everything.
+"""
+from __future__ import annotations
+
+import contextlib
+import gc
+import weakref
+from collections import deque
+from functools import partial
+from typing import Any, Protocol
+
+import torch
+
+from .. import _abi, _nested
+from .._data.collation import Slicer
+from .._data.feeds import count_rows, take_rows
+from .._data.torch.generators import TorchGenerators
+from .._data.torch.loaders import find_generators
+from .._digest import digest
+from .._error import Error
+from .._sync.cuts import Cut
+from .._sync.events import Epoch
+from .._sync.torch.run import TorchRun
+from .._sync.torch.table import fingerprint
+from . import readings
+from .loop import Loop, Role
+from .readings import Drawn, Reading
+from .template import Template, keep
+
+_TOLD_AT = 7  # the mini-batch at which a loop learns that it gains nothing
+
+
+def _digest(drawn: Drawn) -> int:
+    """Machines may round the floats of a stream differently."""
+    if drawn.rows is not None:
+        return digest([list(drawn.rows)])
+    return digest(fingerprint(x)
+                  for x in _nested.find(drawn.loaded, torch.is_tensor)
+                  if not x.is_floating_point())
+
+
+class Advance(Protocol):
+    def __call__(self, may_give_state: bool, is_in_loader: bool) -> None:
+        """As Loop.advance, but it also lets this worker enter or stop."""
+
+
+class _Storing:
+    """Finds out whether a loop stores its mini-batches, as itertools.cycle
+    does. It gets a copy of one, which nothing else refers to."""
+
+    def __init__(self) -> None:
+        self.is_ruled_out = False
+        self._parts: list[Any] | None = None
+        self._n_since = 0
+
+    def mark(self, batch: Any) -> Any:
+        if self._parts is None and (template := keep(batch)):
+            self._parts, batch = [], template.make()
+            for x in _nested.walk(batch):
+                with contextlib.suppress(TypeError):
+                    self._parts.append(weakref.ref(x))
+        return batch
+
+    def look(self, lag: int) -> None:
+        """The loop's variables still have the mini-batch before this one."""
+        self._n_since += self._parts is not None
+        if self._n_since == 2 + lag:
+            if self._is_alive():
+                gc.collect()
+            self.is_ruled_out = not self._is_alive()
+
+    def _is_alive(self) -> bool:
+        return {x() is None for x in self._parts or ()} == {False}
+
+
+class Samples:
+    """See readings.Server."""
+
+    def __init__(self, run: TorchRun, loop: Loop,
+                 advance: Advance) -> None:
+        self._run, self._group, self._loop = run, run.group, loop
+        self._advance = advance
+        self._training: Reading | None = None
+        self._other: Reading | None = None  # that has fed the last pass
+        self._lag = 0  # the mini-batches that the loop takes ahead
+        self._pending: deque[tuple[int, Cut | None]] = deque()  # with sizes
+        self._offset = 0  # from the numbers of the reading to the loop's
+        self._orders: weakref.WeakKeyDictionary[Reading, Any] = (
+            weakref.WeakKeyDictionary())
+        self._storing = _Storing()
+        self._template: Template | None = None
+        self._newest: Template | None = None  # until its backward pass
+        self._ready_size = 1  # of the mini-batches that the data set makes
+        self._is_begun = False  # a mini-batch that has had no pass yet
+        self.last_digest = 0
+
+    # ---- the loader that trains ----
+
+    @property
+    def has_loader(self) -> bool:
+        return bool(self._training and self._training.is_open)
+
+    def begin(self, reading: Reading) -> None:
+        """Only the lead may have evaluated, which draws random numbers."""
+        last, loop = self._training, self._loop
+        if not (last and torch.is_grad_enabled() and (
+                reading.site == last.site
+                or reading.loader.dataset is last.loader.dataset)):
+            return
+        loop.complete()
+        generators = TorchGenerators(find_generators(reading.loader),
+                                     self._run.tensors.devices)
+        own = [loop.replay.order.get(loop.batch), loop.is_evaluating()]
+        if self._run.membership.is_live:
+            own[0] = generators.save()
+            own = self._group.try_gather("the start of an epoch", own).get(
+                self._group.lead, own)
+        states, is_evaluation = own
+        if states:
+            generators.load(states)
+            self._orders[reading] = {loop.batch: states}
+        if not is_evaluation and reading.site == last.site and (
+                reading.loader.dataset is last.loader.dataset):
+            self._choose(reading, self._lag, loop.batch + 1)
+
+    def forget(self) -> None:
+        """Another training may begin, whose first pass must be a real one."""
+        if not self._pending:
+            self._training = self._other = None
+        self._loop.calls.forget_outputs()
+
+    def _choose(self, reading: Reading, lag: int, offset: int) -> None:
+        self._training, self._lag, self._offset = reading, lag, offset
+        if self._run.membership.is_live:
+            self._loop.replay.note_order(self._orders.get(reading, {}))
+
+    def _follow_readings(self) -> None:
+        """A backward pass shows which loader the loop reads, and how far."""
+        new, before = readings.list_new(), self._other
+        readings.count_pass()
+        self._other = new[0] if len(new) == 1 else None
+        if len(new) > 1 or len(self._pending) > self._lag:
+            self._training = None
+        elif (other := self._other) and other is not self._training and (
+                other is before or not self.has_loader):
+            lag = other.n_taken - other.n_used
+            if lag <= 1:
+                self._choose(other, lag, self._loop.batch + 1 - other.n_used)
+                self._pending = deque([(self._loop.size, None)] * lag)
+                self._enter_epoch()
+
+    def _enter_epoch(self) -> None:
+        run = self._run
+        if not run.epochs.is_inside and (self.has_loader
+                                         or not self._training):
+            run.epochs.go_inside()
+            self._tell(Epoch.IS_ENTERED if self._loop.is_in_window
+                       or not run.membership.is_live else Epoch.BEGINS)
+
+    def end(self, reading: Reading, is_exhausted: bool) -> None:
+        """Python may free an iterator at any time, so only the end of its
+        samples is a place for a call."""
+        if reading is not self._training:
+            return
+        if is_exhausted:
+            self._loop.complete()
+            if self._run.passes.is_between_steps() and not self._lag:
+                self._run.local.average()
+        if not self._lag:
+            self._loop.put_down()
+            self._is_begun = False
+        if self._run.epochs.is_inside:
+            self._run.epochs.go_outside()
+            self._run.stopwatch.go_away()
+            self._loop.replay.end_loop()
+            self._tell(Epoch.ENDS)
+
+    def _tell(self, what: Epoch) -> None:
+        if what is not Epoch.ENDS:
+            self._run.membership.last_lines.begin_epoch()
+        with readings.unwatched():
+            for listener in self._run.listeners:
+                listener.on_epoch(what)
+
+    # ---- mini-batches that begin with their forward pass ----
+
+    def note_forward(self, rows: int) -> None:
+        if self._is_begun or self.has_loader and not self._pending:
+            return
+        pending = self._pending
+        fits = [rows == (len(x.own) if x else size) for size, x in pending]
+        if fits == [False, True] and not pending[0][1]:
+            pending.popleft()  # the loop had only peeked at the first one
+            self._lag = 0
+        self._advance(not (self._group.wants_state
+                           and any(cut for _, cut in pending)), False)
+        self._enter_epoch()
+        rows = rows or max((x.size for x in readings.list_new()), default=0)
+        size, cut = pending.popleft() if pending else (rows, None)
+        self._begin(size or self._loop.size, cut, may_keep=not self._template
+                    or self._lag > 0 or not self._training)
+        if cut:
+            self._loop.draw_own_noise()
+
+    def note_backward(self) -> None:
+        """A second pass may use the graph of the first."""
+        if not self._loop.calls.has_seen_model or self._loop.batch < 0:
+            self.note_forward(0)
+        self._template, self._newest = self._newest or self._template, None
+        self._is_begun = False
+        self._follow_readings()
+
+    def _begin(self, size: int, cut: Cut | None, n_left: int | None = None,
+               may_keep: bool = True) -> None:
+        self._is_begun = True
+        self._loop.begin(size, cut, n_left, may_keep)
+        if self._loop.batch == _TOLD_AT or self._loop.cutting.reason:
+            self._tell_if_idle()
+
+    def _tell_if_idle(self) -> None:
+        """The coordinator warns of mini-batches that are too small."""
+        loop, group = self._loop, self._group
+        if (loop.accumulates or loop.cutting.has_begun or group.size < 2
+                or loop.size < 2 * group.client.start.least):
+            return
+        reason = loop.cutting.reason or (
+            "the loop does not take them one by one from one DataLoader")
+        group.warn(f"one worker computes all mini-batches, because {reason}: "
+                   "the others help when the program accumulates gradients")
+
+    # ---- mini-batches from the loader ----
+
+    def defers(self, drawn: Drawn) -> bool:
+        return drawn.reading is self._training and self._loop.may_skip(
+            drawn.number + self._offset - self._loop.batch)
+
+    def foresee(self, drawn: Drawn) -> list[Any] | None:
+        assert drawn.rows is not None
+        batch = drawn.number + self._offset
+        if not (self.defers(drawn) and self._storing.is_ruled_out):
+            return drawn.rows
+        if self._may_stand_in(drawn) and not self._loop.expects_own(batch):
+            return None
+        cut = self._loop.cutting.foresee(batch, len(drawn.rows))
+        if not cut or self._make_slicer(drawn).needs_whole(cut):
+            return drawn.rows
+        return list(cut.take(drawn.rows))
+
+    def _may_stand_in(self, drawn: Drawn) -> bool:
+        """A script may count the samples of a short last mini-batch."""
+        is_replayed = drawn.number + self._offset < self._loop.replay.goal - 1
+        return bool(self._template and self._storing.is_ruled_out
+                    and (is_replayed or not self._lag) and not _is_short(drawn))
+
+    def deliver(self, drawn: Drawn) -> Any:
+        reading, loop = drawn.reading, self._loop
+        if reading is not self._training:
+            return reading.load(drawn, drawn.rows)
+        self._offset = loop.batch + 1 + len(self._pending) - drawn.number
+        self._storing.look(self._lag)
+        self.last_digest = _digest(drawn)
+        if not self._lag:
+            self._check_used()
+            self._advance(may_give_state=True, is_in_loader=True)
+            self._enter_epoch()
+            loop.calls.forget_calls()
+        self._group.digests.add(drawn.number + self._offset, self.last_digest)
+        cut = self._cut(drawn)
+        size = cut.size if cut else self._count(drawn)
+        if self._lag:
+            self._pending.append((size, cut))
+        else:
+            length = reading.count_batches()
+            self._begin(size, cut, length and length - drawn.number,
+                        not (_is_short(drawn) and self._template))
+        began_ns = self._group.read_clock()
+        batch = self._load_share(drawn, cut) if cut else self._load(drawn)
+        self._run.stopwatch.count_loading(self._group.read_clock() - began_ns)
+        if cut and not self._lag:
+            loop.draw_own_noise()
+        return batch
+
+    def _check_used(self) -> None:
+        """The script may have left out a mini-batch for its size."""
+        loop = self._loop
+        if not (self._is_begun and self._run.membership.is_live):
+            return
+        if loop.cut and loop.cut.is_rehearsal:
+            loop.agreement.leave("the script makes no pass on a share",
+                                 "let the program accumulate gradients")
+        if loop.cut or loop.role is Role.SKIPS:
+            self._group.judge(_abi.REPORT_UNCHECKED, "the loop makes no "
+                              "backward pass on some of its mini-batches",
+                              can_check=False)
+
+    def _count(self, drawn: Drawn) -> int:
+        if _has_rows(drawn):
+            return len(drawn.rows or ())
+        return self._ready_size
+
+    def _load(self, drawn: Drawn) -> Any:
+        loop = self._loop
+        if loop.role is Role.SKIPS and self._may_stand_in(drawn):
+            assert self._template
+            return self._template.make()
+        batch = self._storing.mark(self._load_whole(drawn))
+        self._newest = keep(batch) if loop.keeps else None
+        return batch
+
+    def _load_whole(self, drawn: Drawn) -> Any:
+        with self._loop.seeded(0, is_common=True):
+            batch = drawn.reading.load(drawn, drawn.rows)
+        if not _has_rows(drawn):
+            try:
+                self._ready_size = count_rows(batch) or 1
+            except Error:  # its arrays have no common first axis
+                self._ready_size = 1
+        return batch
+
+    # ---- shares ----
+
+    def _cut(self, drawn: Drawn) -> Cut | None:
+        loop, cutting = self._loop, self._loop.cutting
+        if not (cutting.is_possible and self._storing.is_ruled_out):
+            return None
+        loop.complete()
+        if not self._run.membership.is_live or (
+                self._lag and self._group.wants_state) or (
+                    self._group.size < 2 and not cutting.has_begun):
+            return None
+        batch = drawn.number + self._offset
+        if not _has_rows(drawn):
+            drawn.keep(self._load_whole(drawn))
+            return cutting.cut(batch, self._ready_size)
+        collation = readings.survey(drawn.reading)
+        if not (collation.is_equal or collation.slices):
+            cutting.object("a share would be collated into other rows")
+        return cutting.cut(batch, list(drawn.rows or ()))
+
+    def _make_slicer(self, drawn: Drawn) -> Slicer:
+        def load(cut: Cut, rows: range) -> Any:
+            assert cut.rows is not None
+            with self._loop.seeded(-2 - rows.start, is_common=True):
+                return drawn.reading.load(drawn,
+                                          cut.rows[rows.start:rows.stop])
+
+        return Slicer(self._group, partial(readings.survey, drawn.reading),
+                      load)
+
+    def _load_share(self, drawn: Drawn, cut: Cut) -> Any:
+        is_divided = 0 < cut.count < cut.n_rows
+        if _has_rows(drawn):
+            slicer = self._make_slicer(drawn)
+            batch, cut.whole = slicer.load_own(cut), None
+            if is_divided:
+                slicer.judge()
+            return batch
+        if is_divided and (drawn.reading.loader.batch_size or 1) == 1:
+            self._group.judge(
+                _abi.REPORT_UNCHECKED, "the data set makes the mini-batches, "
+                "whose first axis was taken for the samples", can_check=False)
+        batch = drawn.loaded.pop()
+        return batch if len(cut.own) == cut.n_rows else take_rows(batch, cut)
+
+
+def _has_rows(drawn: Drawn) -> bool:
+    """Whether the sampler's list has an item for each sample."""
+    return drawn.rows is not None and (len(drawn.rows) > 1 or _is_short(drawn))
+
+
+def _is_short(drawn: Drawn) -> bool:
+    usual = getattr(drawn.reading.loader.batch_sampler, "batch_size", None)
+    return drawn.rows is not None and len(drawn.rows) < (
+        drawn.reading.loader.batch_size or usual or 0)

@@ -1,0 +1,101 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A mini-batch or an output that is kept, to stand in for later ones.
+
+Pickle copies any container or object. Its bytes never leave this process, and
+tensors, modules and classes pass beside them.
+"""
+from __future__ import annotations
+
+import io
+import pickle
+from typing import Any
+
+import torch
+from torch import Tensor
+
+from .._error import Error
+from .._patch.pytorch import get_version
+
+_LARGE = 1 << 16  # numbers in an output
+
+
+class _Skipped(torch.autograd.Function):
+    @staticmethod
+    def forward(context: Any, *inputs: Any, **_: Any) -> Any:
+        return inputs[0].clone()
+
+    @staticmethod
+    def backward(context: Any, *gradients: Any) -> None:
+        raise Error("a backward pass needs an output for an earlier "
+                    "mini-batch, which another worker has computed: run with "
+                    "--mini-batches cut")
+
+
+class _KeptTensor:
+    """Logits can be as large as all activations. So of a large output only one
+    number is kept, which is expanded without memory."""
+
+    def __init__(self, x: Tensor, is_output: bool) -> None:
+        self._requires_grad, self._shape = x.requires_grad, x.shape
+        self._is_reduced = (is_output and x.is_floating_point()
+                            and x.numel() > _LARGE and not x.is_inference())
+        x = x.detach()
+        self._values = (x[(0,) * x.dim()] if self._is_reduced else x).clone()
+        if self._is_reduced:  # this goes on counting the changes in place
+            x.data = x.new_empty(0)
+            self._counter, self._version = x, get_version(x)
+
+    def make(self) -> Tensor:
+        skipped: Any = _Skipped
+        x: Tensor = (
+            skipped.apply(self._values, torch.empty(0, requires_grad=True))
+            if self._requires_grad else self._values.clone())
+        if not self._is_reduced:
+            return x
+        is_written = get_version(self._counter) != self._version
+        return x.repeat(self._shape) if is_written else x.expand(self._shape)
+
+
+class _Writer(pickle.Pickler):
+    def __init__(self, file: io.BytesIO, is_output: bool) -> None:
+        super().__init__(file, pickle.HIGHEST_PROTOCOL)
+        self._is_output = is_output
+        self.parts: list[Any] = []
+
+    def persistent_id(self, x: Any) -> int | None:
+        if isinstance(x, Tensor) and not isinstance(x, torch.nn.Parameter):
+            x = _KeptTensor(x, self._is_output)
+        elif not (callable(x) or isinstance(x, Tensor)):
+            return None
+        self.parts.append(x)
+        return len(self.parts) - 1
+
+
+class _Reader(pickle.Unpickler):
+    def __init__(self, data: bytes, parts: list[Any]) -> None:
+        super().__init__(io.BytesIO(data))
+        self._parts = parts
+
+    def persistent_load(self, number: Any) -> Any:
+        x = self._parts[number]
+        return x.make() if isinstance(x, _KeptTensor) else x
+
+
+class Template:
+    def __init__(self, value: Any, is_output: bool) -> None:
+        file = io.BytesIO()
+        writer = _Writer(file, is_output)
+        writer.dump(value)
+        self._data, self._parts = file.getvalue(), writer.parts
+
+    def make(self) -> Any:
+        """Returns a new copy, which the script may change."""
+        return _Reader(self._data, self._parts).load()
+
+
+def keep(value: Any, is_output: bool = False) -> Template | None:
+    """None if the value cannot be copied."""
+    try:
+        return Template(value, is_output)
+    except Exception:  # each class refuses in its own way
+        return None
