@@ -219,6 +219,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_proof/tensors.py \
 	python/ebsp/_proof/trials.py \
 	python/ebsp/_script.py \
+	python/ebsp/_site/ebsp_guess.py \
 	python/ebsp/_site/sitecustomize.py \
 	python/ebsp/_skip/__init__.py \
 	python/ebsp/_skip/agreement.py \

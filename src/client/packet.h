@@ -29,7 +29,7 @@
  *   PASSES, IDLE         ---------->
  *                        <----------  GRANT, at any time, on the socket of DEAL
  *
- * The Python package may send TRAINER in the place of OPEN (_client/policy.py).
+ * The Python package may send TRAINER before OPEN (_client/policy.py).
  *
  * A packet is one message of SOCK_SEQPACKET: a struct, then its arrays. */
 #ifndef EBSP_CLIENT_PACKET_H

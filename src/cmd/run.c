@@ -11,6 +11,7 @@
 #include "cmd/options/words.h"
 #include "cmd/session.h"
 #include "core/checkpoint/rescue.h"
+#include "core/job/plugin.h"
 #include "core/job/program_env.h"
 #include "live/run/prepare.h"
 
@@ -106,7 +107,9 @@ print_plan(const struct train *t)
     printf("command  %s\n", t->job.program.text);
     printf("folder   %s\n", str_show(shown, t->job.program.dir));
     printf("policy   %s\n", str_show(shown, t->policy.spec));
-    if (t->options->is_policy_open && t->job.program.joins_trainers)
+    if (t->options->is_policy_open && t->job.program.is_lockstep)
+        puts("         or bsp, if the script calls ebsp.join");
+    else if (t->options->is_policy_open && t->job.program.joins_trainers)
         puts("         or balance, if the script has a trainer");
     printf("workers  %u on%s", t->job.workers,
            h->n || h->takes_joiners ? "" : " this machine");
@@ -185,6 +188,41 @@ move_rescued(struct options *o, struct job *j, struct err *err)
 }
 
 static int
+choose_balance(struct options *o, struct err *err)
+{
+    return overrides_add(&o->session.overrides, "policy", "balance",
+                         "the script's trainer") == 0
+               ? 0
+               : err_nomem(err);
+}
+
+/* Replaces the job by one under balance if the command seems to have no line,
+ * and if the options allow that policy.  The overrides stay as they are. */
+static int
+guess_policy(struct options *o, struct train *t, struct err *err)
+{
+    struct err ignored = ERR_INIT;
+    struct policy_lib lib = {0};
+    bool fits;
+
+    if (!t->options->is_policy_open || train_get_old_dir(t) ||
+        !t->job.program.joins_trainers ||
+        !program_env_may_join_by_itself(&t->job.program, t->program_env.data))
+        return 0;
+    if (choose_balance(o, err) != 0)
+        return -1;
+    job_release(&t->job);
+    fits = load_job(o, &t->job, &ignored) == 0 &&
+           job_open_policy(&t->job, &lib, &ignored) == 0;
+    policy_lib_close(&lib);
+    overrides_drop_last(&o->session.overrides);
+    if (fits)
+        return 0;
+    job_release(&t->job);
+    return load_job(o, &t->job, err);
+}
+
+static int
 run_program(struct options *o, struct train *t, struct err *err)
 {
     int r;
@@ -194,6 +232,8 @@ run_program(struct options *o, struct train *t, struct err *err)
         program_env_describe(&t->job.program, &t->program_env, err) != 0)
         return -1;
     o->session.run.is_policy_open = program_is_policy_open(&t->job);
+    if (guess_policy(o, t, err) != 0)
+        return -1;
     r = session_check(&o->session, t, err);
     if (r != 0)
         return r;
@@ -206,20 +246,23 @@ run_program(struct options *o, struct train *t, struct err *err)
     return prepare_servers(t, err) == 0 ? train_run(t, err) : -1;
 }
 
-/* Only a running script can tell that it has a trainer, and by then the workers
- * are set up for dealt mini-batches.  So the run is planned and started again.
- */
+/* The script joins in another way than its files have suggested, and the
+ * workers are set up for the wrong policy.  So the run is planned and started
+ * again. */
 static int
-run_in_lockstep(struct options *o, struct train *t, struct err *err)
+run_again(struct options *o, struct train *t, struct err *err)
 {
+    bool has_line = t->job.program.is_lockstep;
+    const char *policy = has_line ? "bsp" : "balance";
+
     if (!o->session.run.quiet)
-        fputs("ebsp run: note: the script has a trainer, so it starts again "
-              "under the policy balance; -p balance saves the first start\n",
-              stderr);
+        fprintf(stderr,
+                "ebsp run: note: the script %s, so it starts again "
+                "under the policy %s; -p %s saves the first start\n",
+                has_line ? "calls ebsp" : "has a trainer", policy, policy);
     session_begin_again(&o->session, t);
-    if (overrides_add(&o->session.overrides, "policy", "balance",
-                      "the script's trainer") != 0)
-        return err_nomem(err);
+    if (!has_line && choose_balance(o, err) != 0)
+        return -1;
     return run_program(o, t, err);
 }
 
@@ -252,8 +295,8 @@ run(int argc, char **argv, struct err *err)
         r = program_options_override(&o.program, &o.session.overrides, err);
     if (r == 0)
         r = run_program(&o, &t, err);
-    if (r == 0 && t.unstarted)
-        r = run_in_lockstep(&o, &t, err);
+    while (r == 0 && t.unstarted)
+        r = run_again(&o, &t, err);
     if (r < 0 && t.last_lines.len > 0)
         print_failure(&t, err);
     program_options_release(&o.program);

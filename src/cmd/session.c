@@ -236,7 +236,8 @@ on_note(void *ctx, const char *line)
 static void
 tell_of_default(const struct session_options *o, const struct job *j)
 {
-    if (o->run.is_policy_open && j->workers > 1 && !o->run.quiet)
+    if (o->run.is_policy_open && !j->program.is_lockstep && j->workers > 1 &&
+        !o->run.quiet)
         fprintf(stderr,
                 "%s: note: the default policy bsp multiplies the mini-batch "
                 "by %u, the number of workers; -p balance does not\n",
@@ -382,6 +383,7 @@ release_train(struct train *t)
 void
 session_begin_again(struct session_options *o, struct train *t)
 {
+    mem_free(o->unstarted);
     o->run.unstarted = o->unstarted = t->unstarted;
     o->run.resume = NULL;
     release_train(t);

@@ -59,6 +59,7 @@ write_library() {
 
 # write_script LINE...: train.py trains with that Trainer, and has these lines
 # behind it.  In lockstep it is a loop in NumPy, which saves the time of imports.
+# Without -p that line is a surprise, so the run tries balance, bsp and balance.
 write_script() {
     write_library
     export PYTHONPATH=$PWD/own:$PYTHONPATH
@@ -75,8 +76,7 @@ write_script() {
 @test "without -p the Trainer runs under balance, and trains what it does alone" {
     alone hugging_face
     expect 0 run -r run -n 2 -- "$python" -m unchanged hugging_face
-    stderr_has 'starts again under the policy balance'
-    [[ $stderr != *multiplies* && $stderr != *'trains without the run'* ]]
+    [[ $stderr != *@(multiplies|starts again)* && $stderr != *'trains without the run'* ]]
     have_passed 2
     json_true run/summary.json '.policy == "balance" and .status == "done"'
     expect 0 replay run
@@ -171,6 +171,19 @@ write_script() {
         json_true run/summary.json '.policy == "bsp"'
         [ -e trained-alone ]
     done
+}
+
+@test "a line keeps bsp, and costs a second start only if no file shows it" {
+    write_script
+    mv loop.py own
+    echo 'import numpy, loop' >shown.py
+    echo 'import numpy; __import__("loop")' >hidden.py
+    expect 0 run -r shown -n 2 -- "$python" shown.py
+    [[ $stderr != *'starts again'* ]]
+    expect 0 run -r hidden -n 2 -- "$python" hidden.py
+    stderr_has 'starts again under the policy bsp'
+    json_true hidden/summary.json '.policy == "bsp" and .status == "done"'
+    expect 0 replay hidden
 }
 
 # bats test_tags=extra

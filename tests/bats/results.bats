@@ -32,11 +32,10 @@ is_from_lead() {
     [ "$(cat out/*/{args.txt,done,*/writer})" = 00000000 ]
 }
 
-@test "two starts of two workers leave the files of the program alone" {
+@test "two workers start once, and leave the files of the program alone" {
     alone counter
     expect 0 run -r ../run -n 2 -- "${script[@]}"
-    stderr_has 'starts again'
-    [[ $stderr != *'same file'* ]]
+    [[ $stderr != *@(starts again|same file)* ]]
     is_from_lead
 }
 
@@ -189,44 +188,19 @@ loses_trainer() {
     [ "$(<out/v0/checkpoint-6/writer)" = 0 ]
 }
 
-# first_start LINE...: runs these lines in a first start, with stand-ins for the
-# libraries.  The second start ends at once.
-first_start() {
-    mkdir -p own/transformers
-    touch own/{hydra,transformers/__init__}.py
-    printf '%s\n' 'class Trainer:' '    def train(self): pass' >own/transformers/trainer.py
-    printf '%s\n' 'import hydra, os, shutil, sys' 'from pathlib import Path' \
-        'if os.getenv("EBSP_LOCKSTEP"): sys.exit()' "$@" \
-        'from transformers.trainer import Trainer' 'Trainer().train()' >own/train.py
-    rm -rf run
-    expect 3 run -r run -n 1 -- "$python" own/train.py
-    stderr_has 'starts again'
-}
-
 # bats test_tags=extra
-@test "a first start removes neither data nor the files of others" {
-    mkdir old1 data
-    echo mine >old1/log
-    first_start 'for x in "old1 spare1 foreign1 read1 large1 data/train1 data/test1".split():
-    os.makedirs(x, exist_ok=True)
-    with open(f"{x}/log", "a") as file: file.write("x" * (1 << 24 * (x == "large1")))' \
-        'os.makedirs(".cache/part"); os.rename(".cache/part", ".cache/whole")' \
-        'os.system("touch foreign1/other")' 'log = open("new.log", "w")' \
-        'Path("read1/log").read_text(), os.listdir("data/train1")'
-    ls {old,foreign,read,large}1/log foreign1/other data/{train,test}1/log
-    [ ! -e spare1 ]
-    [ ! -e new.log ]
-}
-
-# bats test_tags=extra
-@test "a first start keeps the backup that it has made of a file" {
-    local way
-    for way in 'os.rename("model", "backup1/model")' \
-        'shutil.copy("model", "backup1"); os.remove("model")' \
-        'shutil.copy("model", "backup1"); Path("model").write_text("new")'; do
-        rm -rf backup1
-        echo mine >model
-        first_start 'os.mkdir("backup1")' "$way"
-        [ "$(<backup1/model)" = mine ]
-    done
+@test "prepared data are there whenever their flag is" {
+    alone counter
+    cat >train.py <<END
+import os, runpy, torch
+for name in "all", f"own{'x' * int(os.environ['EBSP_' + 'RANK'])}":
+    if not os.path.exists(f"{name}.done"):
+        os.mkdir(name)
+        for path in f"{name}/rows", f"{name}.done": open(path, "w").close()
+    assert os.path.exists(f"{name}/rows")
+runpy.run_path("$programs/results.py")
+END
+    expect 0 run -r ../run -n 2 --on-worker-loss abort -- "$python" train.py counter accelerate
+    ls {all,own,ownx}{/rows,.done}
+    [ "$(echo out/*)" = out/v0 ]
 }

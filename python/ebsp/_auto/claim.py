@@ -2,23 +2,16 @@
 """Whether this process may join by itself."""
 from __future__ import annotations
 
-import contextlib
 import os
 import sys
-from typing import Callable, ContextManager
+from typing import Callable
 
 from .. import _process
 from .._client import policy
 from . import command
 
 _claimant: int | None = None  # the process, which a fork has inherited
-_around: Callable[[], ContextManager[None]] = contextlib.nullcontext
-
-
-def surround(around: Callable[[], ContextManager[None]]) -> None:
-    """The first training of this process is claimed in that context."""
-    global _around
-    _around = around
+before_join: list[Callable[[], None]] = []  # of the first training
 
 
 def is_open() -> bool:
@@ -46,14 +39,15 @@ def take(example: str = "") -> bool:
         return True
     if not is_open():
         return False
+    for call in before_join:
+        call()
     if not _process.is_lockstep():
         other = (f", or add the lines of {policy.find_example(example)}; "
                  "see TRAINERS in ebsp-dealt(7)")
-        with _around():
-            policy.ask_for_lockstep("use -p balance" + other * bool(example))
+        policy.ask_for_lockstep("use -p balance" + other * bool(example))
         return False
-    with _around():
-        _claimant = os.getpid()
+    _claimant = os.getpid()
+    policy.confirm_lockstep()
     if library := os.environ.get("EBSP_HOOK_LIBRARY"):
         os.environ.setdefault("EBSP_LIBRARY", library)
     return True

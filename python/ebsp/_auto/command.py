@@ -11,8 +11,10 @@ import contextlib
 import functools
 import os
 import re
+import shutil
 import sys
 from collections import deque
+from importlib.util import find_spec
 from pathlib import Path
 from typing import Iterator
 
@@ -102,13 +104,21 @@ def _drop_comments(code: str) -> str:
 
 
 class _Search:
-    def __init__(self, folders: set[str]) -> None:
+    def __init__(self, folders: set[str], imported: tuple[str, ...]) -> None:
         self._folders = folders
-        self.files = deque(_script.list_files())  # that are still to be read
+        self.files = deque(imported)  # that are still to be read
         self._asked: set[tuple[str, str]] = set()  # modules, and where
         # The files of this process, and those that they may import.
         self._own = set(map(os.path.realpath, self.files)) | set(self.files)
         self.has_trainer = False
+
+    def _find_new(self, name: str, folders: set[str]) -> list[str]:
+        new = {x for x in folders if (name, x) not in self._asked}
+        self._asked.update((name, x) for x in new)
+        return _find_module(name, new)
+
+    def _add_program(self, name: str, folders: set[str]) -> None:
+        self.files += _find_program(name, folders)
 
     def scan(self, text: str, folder: str, programs: re.Pattern[str],
              is_own: bool = False) -> bool:
@@ -122,12 +132,10 @@ class _Search:
             for kind in _TRAINER.findall(" ".join([text, *imports])))
         folders = {folder, *self._folders}
         for name in imports.union(_RUN_MODULE.findall(text)):
-            new = {x for x in folders if (name, x) not in self._asked}
-            self._asked.update((name, x) for x in new)
-            self.files += (found := _find_module(name, new))
+            self.files += (found := self._find_new(name, folders))
             self._own.update(found * (is_own and name in imports))
         for name in set(programs.findall(text)):
-            self.files += _find_program(name, folders)
+            self._add_program(name, folders)
         return False
 
     def scan_file(self, file: str) -> bool:
@@ -139,29 +147,75 @@ class _Search:
                          _QUOTED_SCRIPT if is_python else _WORD,
                          file in self._own)
 
+    def finds_lines(self, commands: list[tuple[str, str]]) -> bool:
+        if any(self.scan(line, folder, _WORD) for line, folder in commands):
+            return True
+        seen = set()
+        while self.files:
+            file = self.files.popleft()
+            if file not in seen and self.scan_file(file):
+                return True
+            seen.add(file)
+        return False
 
-def _search() -> tuple[bool, bool]:
+
+class _EarlySearch(_Search):
+    """Before its start a command has not yet shown where its code is. So this
+    search follows PATH, PYTHONPATH and editable installations, too."""
+
+    def __init__(self) -> None:
+        super().__init__({os.getcwd()}, ())
+        self.packages: set[str] = set()  # outside of the standard library
+
+    def _find_new(self, name: str, folders: set[str]) -> list[str]:
+        top = name.partition(".")[0]
+        if top and top not in getattr(sys, "stdlib_module_names", sys.modules):
+            self.packages.add(top)
+            folders = folders.union(_locate(top))
+        return super()._find_new(name, folders)
+
+    def _add_program(self, name: str, folders: set[str]) -> None:
+        super()._add_program(name, folders)
+        if file := shutil.which(name):
+            if _PYTHON.match(code := _read_code(file)) or _SYMBOL in code:
+                self.files.append(file)
+
+
+@functools.lru_cache(maxsize=None)
+def _locate(package: str) -> list[str]:
+    """The folders from which Python would import it."""
+    with contextlib.suppress(ImportError, ValueError):
+        if spec := find_spec(package):
+            return [os.path.dirname(x) for x in
+                    spec.submodule_search_locations or [spec.origin or ""]]
+    return []
+
+
+def may_join_by_itself(words: list[str]) -> bool:
+    """Whether a command has no lines, and uses a package that may train."""
+    search = _EarlySearch()
+    return not (search.finds_lines([(" ".join(words), os.getcwd())])
+                or "ebsp" in search.packages) and bool(search.packages)
+
+
+def _search(imported: tuple[str, ...]) -> tuple[bool, bool]:
     commands = list(_list_commands())
-    search = _Search({sys.path[0], *(folder for _, folder in commands)})
-    if any(search.scan(line, folder, _WORD) for line, folder in commands):
-        return True, search.has_trainer
-    seen = set()
-    while search.files:
-        file = search.files.popleft()
-        if file not in seen and search.scan_file(file):
-            return True, search.has_trainer
-        seen.add(file)
-    return False, search.has_trainer
+    search = _Search({sys.path[0], *(x for _, x in commands)}, imported)
+    return search.finds_lines(commands), search.has_trainer
+
+
+_search_once = functools.lru_cache(maxsize=None)(_search)
 
 
 def search_for_lines() -> bool:
-    """Whether it imports the package, or has a program with the library."""
-    return _search()[0]
+    """Whether it imports the package, or has a program with the library. The
+    files are read again only if the script has imported further ones."""
+    return _search_once(tuple(_script.list_files()))[0]
 
 
 @functools.lru_cache(maxsize=None)
 def has_trainer() -> bool:
-    return _search()[1]
+    return _search(tuple(_script.list_files()))[1]
 
 
 has_lines = functools.lru_cache(maxsize=None)(search_for_lines)

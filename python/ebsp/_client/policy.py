@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Asks a run that deals mini-batches for a policy that a trainer can join."""
+"""Tells a run that the script can join only in lockstep."""
 from __future__ import annotations
 
 import contextlib
@@ -44,3 +44,10 @@ def ask_for_lockstep(advice: str = "") -> None:
     # The worker has been stopped. An exception would let a `finally` of the
     # script save a model that was never trained.
     os._exit(1)
+
+
+def confirm_lockstep() -> None:
+    """A run without -p may have guessed its policy. It begins again under bsp
+    if the script joins without this call."""
+    if os.environ.pop("EBSP_HOOK_GUESSED", "") == "1":
+        ask_for_lockstep()

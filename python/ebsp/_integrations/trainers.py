@@ -118,6 +118,7 @@ def check_policy(what: str) -> None:
         policy.ask_for_lockstep()
         raise Error(f"{what} needs `ebsp run -p balance`; for other policies "
                     "see TRAINERS in ebsp-dealt(7)")
+    policy.confirm_lockstep()
 
 
 def join(model: Any, optimizers: Any, loader: Any, record: Record,

@@ -228,6 +228,12 @@ overrides_drop(struct overrides *o, const char *key)
 }
 
 void
+overrides_drop_last(struct overrides *o)
+{
+    release(&o->v[--o->n]);
+}
+
+void
 overrides_release(struct overrides *o)
 {
     for (size_t i = 0; i < o->n; i++)

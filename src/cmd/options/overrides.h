@@ -33,6 +33,7 @@ int overrides_seconds(struct overrides *o, const char *key, const char *flag,
 /* Sets a key; messages name `origin` as the cause.  Copies all strings. */
 int overrides_add(struct overrides *o, const char *key, const char *value,
                   const char *origin);
+void overrides_drop_last(struct overrides *o);
 /* --set KEY.PATH=VALUE */
 int overrides_set(struct overrides *o, const char *arg,
                   struct argp_state *state);

@@ -6,6 +6,7 @@
 #include "base/fs.h"
 #include "base/mem.h"
 #include "base/os/installed.h"
+#include "base/os/subprocess.h"
 #include "base/rng.h"
 #include "base/str.h"
 #include "core/job/program.h"
@@ -19,11 +20,14 @@
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
-#define BUNDLE   "EBSP_BUNDLE" /* names the folder of an ebsp that was sent */
-#define HOOK     "ebsp/_site"
-#define MAX_FILE ((size_t)16 << 20) /* larger ones are data, not compared */
+#define BUNDLE          "EBSP_BUNDLE" /* names the folder of an ebsp that was sent */
+#define GUESS_SECONDS   20
+#define JOINS_BY_ITSELF 10 /* an exit status of ebsp_guess.py */
+#define HOOK            "ebsp/_site"
+#define MAX_FILE        ((size_t)16 << 20) /* larger ones are data, not compared */
 
 int64_t
 program_env_hash_file(const char *dir, const char *name)
@@ -475,6 +479,53 @@ program_env_add_hook(enum program_hook hook, struct err *err)
     mem_free(library);
     mem_free(path);
     return r;
+}
+
+/* Returns only if it fails. */
+static void
+exec_guess(struct program *p, const char *text, const char *script)
+{
+    int null = open("/dev/null", O_RDWR | O_CLOEXEC);
+    struct buf notes = BUF_INIT(1 << 16);
+    struct err ignored = ERR_INIT;
+    const char **argv;
+    size_t n = 0;
+
+    if (program_env_enter(p, text, PROGRAM_AT_HOME, &notes, &ignored) != 0)
+        return;
+    while (p->argv[n])
+        n++;
+    argv = mem_alloc(n + 4, sizeof *argv);
+    if (!argv)
+        return;
+    argv[0] = is_python(p) ? p->argv[0] : "python3";
+    argv[1] = "-I";
+    argv[2] = script;
+    memcpy(argv + 3, p->argv, n * sizeof *argv);
+    alarm(GUESS_SECONDS);
+    subprocess_exec(argv[0], argv, null, null, null);
+    mem_free(argv);
+}
+
+bool
+program_env_may_join_by_itself(struct program *p, const char *text)
+{
+    char *folder = NULL, *script = NULL;
+    struct err ignored = ERR_INIT;
+    int status;
+    pid_t pid;
+
+    if (find_hook(&folder, &ignored) == 0 && folder)
+        script = fs_join(folder, HOOK "/ebsp_guess.py");
+    pid = script ? subprocess_fork(SIGKILL) : -1;
+    if (pid == 0) {
+        exec_guess(p, text, script);
+        _exit(ERR_SYS);
+    }
+    mem_free(folder);
+    mem_free(script);
+    status = subprocess_wait(pid);
+    return WIFEXITED(status) && WEXITSTATUS(status) == JOINS_BY_ITSELF;
 }
 
 int

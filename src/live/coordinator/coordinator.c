@@ -397,9 +397,9 @@ coordinator_is_past_first_training(const struct coordinator *co)
 }
 
 bool
-coordinator_wants_lockstep(const struct coordinator *co)
+coordinator_wants_other_policy(const struct coordinator *co)
 {
-    return co->wants_lockstep;
+    return co->wants_other_policy;
 }
 
 void

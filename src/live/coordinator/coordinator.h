@@ -306,8 +306,8 @@ bool coordinator_is_past_first_training(const struct coordinator *co);
 #define COORDINATOR_NO_NEWCOMERS                                               \
     "a new worker cannot enter after the script's first training"
 /* True if it has ended before the training, because the policy is open and the
- * script can join only in lockstep. */
-bool coordinator_wants_lockstep(const struct coordinator *co);
+ * script needs another one. */
+bool coordinator_wants_other_policy(const struct coordinator *co);
 /* Says how much work is lost if this process ends now. */
 void coordinator_tell_of_unsaved(const struct coordinator *co);
 /* Has a checkpoint with at least so many updates been written? */

@@ -254,9 +254,9 @@ struct coordinator {
     void *news_ctx;
     bool log_lost; /* the event stream failed, and a warning was logged */
 
-    struct gain gain;       /* the engine's latest estimate */
-    struct verdict verdict; /* what the engine has found in this session */
-    bool wants_lockstep;    /* see coordinator_wants_lockstep */
+    struct gain gain;        /* the engine's latest estimate */
+    struct verdict verdict;  /* what the engine has found in this session */
+    bool wants_other_policy; /* see coordinator_wants_other_policy */
     bool lacks_saver; /* a program's lead was lost, and no other took over */
 
     /* Each of these belongs to the folder of an engine or a placement, and is

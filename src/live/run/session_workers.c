@@ -207,6 +207,7 @@ running_make_workers(struct running *r, struct err *err)
         .cluster = &r->t->cluster,
         .key = r->key,
         .is_resumed = r->checkpoint != NULL,
+        .is_policy_open = r->t->options->is_policy_open,
         .script_seeds = r->script_seeds,
         .local = SESSION_LOOPBACK,
         .local_port = coordinator_get_port(r->coordinator),

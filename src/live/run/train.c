@@ -210,12 +210,12 @@ conclude(struct running *r, struct err *err)
                     recovery_is_wanted(r->recovery, r->t, r->coordinator);
     int x;
 
-    coordinator_release_joiners(r->coordinator,
-                                r->t->signal || recovers ||
-                                    coordinator_wants_lockstep(r->coordinator));
+    coordinator_release_joiners(
+        r->coordinator, r->t->signal || recovers ||
+                            coordinator_wants_other_policy(r->coordinator));
     await_processes(r);
     progress_clear(&r->progress);
-    if (coordinator_wants_lockstep(r->coordinator) && !r->t->signal) {
+    if (coordinator_wants_other_policy(r->coordinator) && !r->t->signal) {
         r->t->unstarted = mem_strdup(r->run);
         return r->t->unstarted ? 0 : err_nomem(err);
     }

@@ -74,8 +74,9 @@ struct train {
     struct buf
         last_lines; /* set by train_run: of the program that failed first */
     int signal;     /* set by train_run: the signal that interrupted it, or 0 */
-    /* Set by train_run if the script needs lockstep and nothing was trained:
-     * the run directory, in which to begin again.  Free it with mem_free. */
+    /* Set by train_run if the script needs another policy and nothing was
+     * trained: the run directory, in which to begin again.  Free it with
+     * mem_free. */
     char *unstarted;
 };
 

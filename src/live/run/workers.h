@@ -23,6 +23,7 @@ struct workers_config {
     uint64_t data_hash;    /* hash of its data set */
     char *program_env;     /* of its program, or NULL */
     bool is_resumed;       /* from a checkpoint */
+    bool is_policy_open;   /* the user has chosen none */
     struct script_seeds script_seeds;
     const struct cluster *cluster;
     const uint8_t *key; /* JOIN_KEY_BYTES */

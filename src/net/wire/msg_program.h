@@ -5,7 +5,7 @@
  *   coordinator                      agent
  *              <------------------  SCRIPT      JSON: job/command/command.h
  *   SCRIPT     ------------------>              to a joiner whose script fits
- *              <------------------  TRAINER     if the script needs lockstep
+ *              <------------------  TRAINER     if it needs another policy
  *   TRAINER    ------------------>              the run keeps its policy
  *              <------------------  MODEL       JSON: tensors, loop, ahead
  *   ACCEPT     ------------------>              a byte, 1: memory is shared

@@ -80,7 +80,8 @@ class Journal:
     def list_results(self, open_files: set[str],
                      shared: set[str]) -> list[str]:
         """`shared` has the results of the worker that has gone first. A folder
-        beside new data may be a part of these that is read later."""
+        beside new data may be a part of these that is read later. A file that
+        the script has only looked for may say that any folder is prepared."""
         if self.has_backup:
             return []
         tops = [x for x in self.made
@@ -88,6 +89,9 @@ class Journal:
         logs = self.list_logs(open_files)
         found = {x: self._list_if_results(x) if is_folder(x)
                  else [x] * (x in logs or dirname(x) in shared) for x in tops}
+        if any(not (found[x] or is_folder(x) or x in self._read)
+               and basename(x) in self._sought for x in tops):
+            return []
         with_data = {dirname(x) for x in tops if x in self._read
                      or is_folder(x) and not found[x]} - {START}
         return [path for top in tops if dirname(top) not in with_data

@@ -11,7 +11,7 @@ from __future__ import annotations
 import contextlib
 import os
 import sys
-from typing import Any, Iterator
+from typing import Any
 
 from ... import _process, _turns
 from ..._auto import claim, command
@@ -100,8 +100,12 @@ class Start(Rule):
                                     else self.list_results())
 
     def list_spare(self) -> list[str]:
-        """The results that can go with a worker that has never led."""
-        return self.list_results() if self._is_second else []
+        """The results that can go with a worker that has never led. A file
+        that stays might refer to them, so all that it has made goes, or none.
+        """
+        results = self.list_results() if self._is_second else []
+        others = self._journal.made.keys() - results
+        return [] if any(map(os.path.lexists, others)) else results
 
     def keep_all(self) -> None:
         self._is_second = False
@@ -112,23 +116,11 @@ class Start(Rule):
             *self._borrowed, *self._journal.list_logs(self._list_open()),
             *(x for x, mode in self._journal.made.items() if mode == "d")}))
 
-    @contextlib.contextmanager
-    def joining(self) -> Iterator[None]:
-        """Outside of lockstep the run may end the process in this context, and
-        start the script again."""
+    def tell_results(self) -> None:
         with view.plain():
             view.drafts.flush()
-            results = self.list_results()
             if _process.leads():
-                scratch.tell_results(results)
-            if not _process.is_lockstep():
-                scratch.set_leftovers({*results, *(
-                    x for x in self._borrowed
-                    if x in self._shared or os.path.dirname(x) in self._shared
-                    or any(caches.is_below(y, x) for y in results))})
-        yield
-        with view.plain():
-            scratch.set_leftovers(())
+                scratch.tell_results(self.list_results())
 
 
 view, start = View(), Start()
@@ -150,6 +142,6 @@ def install(module: Any) -> None:
         _patches.close()
     elif _turns.is_before_join() and not command.search_for_lines():
         view.follow(start)
-        claim.surround(start.joining)
+        claim.before_join[:] = [start.tell_results]
         with names.until(_patches):
             view.wrap()

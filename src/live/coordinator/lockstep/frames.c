@@ -259,6 +259,7 @@ const struct slot_frame lockstep_frames[] = {
     {MSG_TELL, program_is_accepted, NULL, program_on_tell},
     {MSG_REPORT, program_is_accepted, NULL, on_report},
     {MSG_SCRIPT, program_is_joined, NULL, program_on_script},
+    {MSG_TRAINER, program_is_joined, NULL, program_on_trainer},
     {MSG_MODEL, program_is_joined, NULL, lockstep_on_model},
     {MSG_READY, program_may_be_ready, NULL, program_on_ready},
     {MSG_BYE, program_may_say_bye, NULL, on_bye},

@@ -214,7 +214,7 @@ program_on_model(struct worker_slot *w, const struct frame_head *h,
                : -1;
 }
 
-/* ---- a script that needs lockstep ---------------------------------------- */
+/* ---- a script that needs another policy ---------------------------------- */
 
 /* A script that still prepares its data could leave half a file behind, so none
  * is stopped before all have come to their trainers. */
@@ -241,8 +241,8 @@ program_answer_trainer(struct worker_slot *w)
         if (conn_send_type(w->conn, MSG_TRAINER) != 0)
             conn_close(w->conn, false);
     } else if (have_all_trainers(co)) {
-        co->wants_lockstep = true;
-        coordinator_interrupt(co, "the script needs lockstep");
+        co->wants_other_policy = true;
+        coordinator_interrupt(co, "the script needs another policy");
     }
 }
 
@@ -251,7 +251,8 @@ program_on_trainer(struct worker_slot *w, const struct frame_head *h,
                    const void *body, struct err *err)
 {
     (void)h, (void)body, (void)err;
-    log_info(w->coordinator->c.log, "run", "rank=%u has a trainer", w->rank);
+    log_info(w->coordinator->c.log, "run", "rank=%u has a %s", w->rank,
+             w->coordinator->c.job->program.is_lockstep ? "line" : "trainer");
     w->program->has_trainer = true;
     program_answer_trainer(w);
     return 0;

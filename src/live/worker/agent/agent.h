@@ -115,7 +115,8 @@ struct agent {
     } signal; /* that the program has put off until `linger` is due */
     struct {
         bool is_waiting;
-        char advice[256]; /* empty: the program reports a refusal itself */
+        bool has_confirmed; /* the policy that the run has guessed */
+        char advice[256];   /* empty: the program reports a refusal itself */
     } trainer;
     struct model_in model;
     struct buf script_text; /* the body of SCRIPT */
@@ -191,6 +192,9 @@ void agent_dismiss_peer(struct agent *a);
 /* trainer.c */
 /* Handles the packet TRAINER, of n bytes. */
 void agent_on_trainer(struct agent *a, size_t n);
+/* Comes before a packet that describes the model.  True if the run has not
+ * expected a line, so that the program has to wait. */
+bool agent_holds_line(struct agent *a);
 /* Tells the coordinator, if a trainer waits for its answer. */
 void agent_report_trainer(const struct agent *a);
 int agent_on_trainer_declined(struct worker *w, const struct frame_head *h,

@@ -149,6 +149,8 @@ agent_set_environment(struct job *job, const struct join *j, struct err *err)
         set_count("EBSP_RANK", j->rank, true) != 0 ||
         set_count("EBSP_WORKERS", job->workers, true) != 0 ||
         set_count("EBSP_RESTARTS", j->life, true) != 0 ||
+        set_count("EBSP_HOOK_GUESSED",
+                  j->is_policy_open && job->program.is_lockstep, true) != 0 ||
         set_count("EBSP_RESUMED", j->is_resumed, true) != 0 ||
         set_count("EBSP_SCRIPT_SEED", j->script_seeds.generators, true) != 0 ||
         set_count("EBSP_TURNS", j->script_seeds.generators, true) != 0 ||

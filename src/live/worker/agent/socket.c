@@ -181,7 +181,7 @@ on_packet(struct agent *a, size_t n, struct err *err)
     if (a->stage == AGENT_STARTED) {
         if (type == PACKET_TRAINER)
             agent_on_trainer(a, n);
-        else
+        else if (!agent_holds_line(a))
             on_description(a, n);
         return 0;
     }

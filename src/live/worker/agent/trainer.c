@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A trainer, such as that of Lightning, can join only in lockstep.  Where
  * mini-batches are dealt, its program says so and waits.  The coordinator then
- * either stops all workers and begins again in lockstep, or declines. */
+ * either stops all workers and begins again in lockstep, or declines.
+ *
+ * A run that has only guessed lockstep does the opposite.  There a trainer goes
+ * on, and any other program waits for a start under bsp. */
 #include "live/worker/agent/agent.h"
 
 #include "base/str.h"
@@ -19,10 +22,28 @@ agent_on_trainer(struct agent *a, size_t n)
 {
     size_t head = sizeof(struct packet_head);
 
+    if (a->job.program.is_lockstep) {
+        a->trainer.has_confirmed = true;
+        agent_dismiss_peer(a);
+        return;
+    }
     str_printf(a->trainer.advice, sizeof a->trainer.advice, "%.*s",
                (int)(n - head), a->packet + head);
     a->trainer.is_waiting = true;
     agent_report_trainer(a);
+}
+
+bool
+agent_holds_line(struct agent *a)
+{
+    if (!a->job.program.is_lockstep || !a->w->join.is_policy_open ||
+        a->trainer.has_confirmed)
+        return false;
+    if (!a->trainer.is_waiting) {
+        a->trainer.is_waiting = true;
+        agent_report_trainer(a);
+    }
+    return true;
 }
 
 int
@@ -36,6 +57,13 @@ agent_on_trainer_declined(struct worker *w, const struct frame_head *h,
     if (!a->trainer.is_waiting || a->stage != AGENT_STARTED)
         return worker_refuse(h, err);
     a->trainer.is_waiting = false;
+    if (a->job.program.is_lockstep) {
+        err_set(&why, ERR_CONFIG,
+                "this worker's script calls ebsp, but the others have joined "
+                "by themselves: use -p balance");
+        uplink_end(&a->w->up, &why);
+        return 0;
+    }
     if (!*a->trainer.advice) {
         agent_dismiss_peer(a);
         return 0;
