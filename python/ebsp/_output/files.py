@@ -20,7 +20,7 @@ from .._sync.group import Group
 from . import audit
 from .claims import Claims
 from .earlier import EarlierModels, find_replaced_path, find_watched_path
-from .sinks import list_outputs
+from .sinks import identify, list_outputs
 
 # The events of sys.audit that two workers cannot have for one file, with the
 # place of its name among their arguments.
@@ -34,12 +34,6 @@ def _find_change_ns(path: str) -> int | None:
         if os.path.isfile(path):
             return os.stat(path).st_mtime_ns
     return None
-
-
-def _identify(path: str) -> tuple[int, ...]:
-    with contextlib.suppress(OSError):
-        return (status := os.stat(path)).st_ino, status.st_mtime_ns
-    return ()
 
 
 @contextlib.contextmanager
@@ -99,7 +93,7 @@ class Files:
     def has_saved(self, path: str) -> bool:
         """Whether the file is still the one from this worker's `write_whole`.
         The files of a worker that has handed over are its successor's."""
-        return not self._has_led and self._saved.get(path) == _identify(path)
+        return not self._has_led and self._saved.get(path) == identify(path)
 
     def is_of_another(self, path: str) -> bool:
         """For a path that this worker has not changed: whether another has."""
@@ -135,7 +129,7 @@ class Files:
                       is_current: bool) -> bool:
         """A script that saves under `if rank == 0` does so only in the worker
         that has handed over, which therefore replaces older runs' files."""
-        if changed_ns is None or self._saved.get(path) == _identify(path):
+        if changed_ns is None or self._saved.get(path) == identify(path):
             return False
         if (self._group.is_over and self.is_of_another(path)
                 and not tells_workers_apart()):
@@ -181,7 +175,7 @@ class Files:
             self.claims.claim(path, tag)
         elif self.claims.is_claimed(path, tag) and os.path.exists(path):
             return
-        self._saved[path] = _identify(new)
+        self._saved[path] = identify(new)
         shutil.move(new, path)
 
     @contextlib.contextmanager

@@ -23,6 +23,20 @@ def list_outputs(of_any_kind: bool = False) -> Iterator[tuple[int, str]]:
                 yield fd, os.readlink(f"/proc/self/fd/{fd}")
 
 
+def identify(path: str) -> tuple[int, ...]:
+    """The result changes when the file is written or replaced."""
+    with contextlib.suppress(OSError):
+        return (status := os.lstat(path)).st_ino, status.st_mtime_ns
+    return ()
+
+
+def redirect(fd: int, new: int) -> None:
+    """The descriptor goes on at the end of the file `new`, which is closed."""
+    os.lseek(new, 0, os.SEEK_END)
+    os.dup2(new, fd, os.get_inheritable(fd))
+    os.close(new)
+
+
 # The path that each descriptor stands for, and its sink. A file may stay open
 # from one training to the next.
 _sinks: dict[int, tuple[str, os.stat_result]] = {}
@@ -37,16 +51,11 @@ def open_sink(path: str) -> int:
     return fd
 
 
-def _move(source: int, target: int) -> None:
-    os.dup2(source, target, inheritable=False)
-    os.close(source)
-
-
 def divert(fd: int, path: str) -> None:
     with contextlib.suppress(OSError):
         sink = open_sink(path)
         _sinks[fd] = _sinks.pop(sink)
-        _move(sink, fd)
+        redirect(fd, sink)
 
 
 def restore() -> None:
@@ -56,4 +65,4 @@ def restore() -> None:
         with contextlib.suppress(OSError):
             status = os.fstat(fd)
             if os.path.samestat(status, sink) and status.st_nlink == 0:
-                _move(os.open(path, os.O_WRONLY | os.O_APPEND), fd)
+                redirect(fd, os.open(path, os.O_WRONLY | os.O_APPEND))

@@ -20,7 +20,9 @@ def wrap_function(path: str, call: Callable[..., Any]) -> None:
     module = importlib.import_module(home)
     if not (own := getattr(module, name, None)):
         return
-    if home == "torch":  # see pytorch.wrap_save
+    if home == "torch":
+        # Pickle finds a function by its module and its name. So the old one
+        # stays in torch.serialization, and the new one belongs to torch.
         with names.also_in_importers(module, name, but=module.serialization):
             names.wrap(module, name, call)
         getattr(module, name).__module__ = home

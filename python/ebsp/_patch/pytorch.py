@@ -391,14 +391,6 @@ def is_sink(node: Any) -> bool:
     return type(node).__name__.endswith("DDPSinkBackward")
 
 
-def wrap_save(wrapper: _Function) -> None:
-    """Pickle finds a function by its module and its name. So the old one stays
-    in torch.serialization, and the new one belongs to torch."""
-    with names.also_in_importers(torch, "save", but=torch.serialization):
-        wrap(torch, "save", wrapper)
-    torch.save.__module__ = "torch"
-
-
 # ---- optimizers ----
 
 def _is_of_pytorch(opt: Any) -> bool:

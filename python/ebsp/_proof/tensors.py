@@ -24,6 +24,7 @@ from .._data.torch.survey import survey_samples
 from .._integrations.accelerate import accelerate
 from .._integrations.fabric import fabric
 from .._patch import collectives, losses, pytorch
+from .._patch.files import wrap_function
 from .._patch.pytorch import uncompiled
 from .._sync.cuts import Cut
 from .._sync.torch.tensors import Tensors, as_list
@@ -152,7 +153,7 @@ def join(model: Any, opt: Any, loader: Any, reduction: str,
     fabric.adapt(trials)
     collectives.watch_calls(trials.note_gather)
     pytorch.stop_statistics(trials.note_batch_norm)
-    pytorch.wrap_save(lambda *args, **options: None)
+    wrap_function("torch.save", lambda *args, **options: None)
     if loader is None:
         return None
     return accelerate.wrap_like(

@@ -26,6 +26,7 @@ from ..._client.torch import cards, needs
 from ..._digest import derive_seed
 from ..._output.earlier import EarlierModels, find_watched_path
 from ..._patch import pytorch
+from ..._patch.files import wrap_function
 from ..._process import rank, workers
 from ..loop import Loop
 from ..run import DealtRun, needs_balance
@@ -88,7 +89,7 @@ def _watch_saves(earlier: EarlierModels) -> None:
             earlier.note_replacement(find_watched_path(os.fspath(f)))
         own(obj, f, *args, **options)
 
-    pytorch.wrap_save(save)
+    wrap_function("torch.save", save)
 
 
 class _Iterations:

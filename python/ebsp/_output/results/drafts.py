@@ -15,7 +15,7 @@ import weakref
 from os.path import isdir, isfile, islink, lexists
 from typing import IO, Any, Callable, Iterator
 
-from ..sinks import list_outputs
+from ..sinks import identify, list_outputs, redirect
 from . import scratch
 
 _MOST_LINKS = 40  # in a path, as in Linux
@@ -35,20 +35,10 @@ def walk(path: str) -> Iterator[str]:
             yield from walk(os.path.join(path, name))
 
 
-def _identify(path: str) -> tuple[int, ...]:
-    with contextlib.suppress(OSError):
-        return (status := os.lstat(path)).st_ino, status.st_mtime_ns
-    return ()
-
-
 def _reopen(fd: int, path: str) -> None:
-    """The descriptor goes on at the end of that file."""
-    flags = fcntl.fcntl(fd, fcntl.F_GETFL) & (os.O_ACCMODE | os.O_APPEND)
     os.makedirs(os.path.dirname(path), exist_ok=True)
-    new = os.open(path, flags | os.O_CREAT, 0o666)
-    os.lseek(new, 0, os.SEEK_END)
-    os.dup2(new, fd, os.get_inheritable(fd))
-    os.close(new)
+    flags = fcntl.fcntl(fd, fcntl.F_GETFL) & (os.O_ACCMODE | os.O_APPEND)
+    redirect(fd, os.open(path, flags | os.O_CREAT, 0o666))
 
 
 class Drafts:
@@ -85,7 +75,7 @@ class Drafts:
         return path
 
     def is_removed(self, path: str) -> bool:
-        return path in self._removed and self._removed[path] == _identify(path)
+        return path in self._removed and self._removed[path] == identify(path)
 
     def find(self, path: str) -> str:
         """Where the script reads this path."""
@@ -131,7 +121,7 @@ class Drafts:
 
     def hide(self, path: str) -> None:
         self._note(path)
-        self._removed[path] = _identify(path)
+        self._removed[path] = identify(path)
 
     def reveal(self) -> None:
         self._removed.clear()

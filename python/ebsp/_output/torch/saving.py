@@ -6,7 +6,7 @@ import os
 from typing import Any, Callable
 
 from ..._accumulation.local import LocalSteps
-from ..._patch import pytorch
+from ..._patch.files import wrap_function
 from ..._state.membership import Membership
 from ..files import Files
 
@@ -30,4 +30,4 @@ def guard_saves(files: Files, membership: Membership,
         else:
             write(f)
 
-    pytorch.wrap_save(save)
+    wrap_function("torch.save", save)
