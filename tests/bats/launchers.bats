@@ -46,7 +46,8 @@ follows() {
 import os, runpy, sys
 assert os.environ["ACCELERATE_MIXED_PRECISION"] == "bf16"
 is_rank = "RANK" in os.environ
-assert is_rank == (os.getenv("CUDA_VISIBLE_DEVICES") == "6,7")
+assert os.getenv("CUDA_VISIBLE_DEVICES") == (
+    "6,7" if is_rank else "67"[int(os.environ["EBSP_" + "RANK"])])
 sys.argv[1:] = ["labels" if is_rank else "plain"]
 runpy.run_path("$programs/" + ("ranks.py" if is_rank else "batch_norm.py"))
 END
@@ -56,4 +57,17 @@ END
     follows -n
     expect 0 run --ddp -n 2 -- "${launch[@]}" --cpu --num_processes 2 \
         "$programs/ranks.py" labels
+}
+
+# bats test_tags=slow
+@test "in a longer command the processes of torchrun may prepare data, but not train" {
+    need_newest_python
+    local torchrun="$python -m torch.distributed.run --nproc_per_node 2 --master-port 29518"
+    printf '%s\n' 'import os' 'open("part" + os.environ["RANK"], "w")' >prepare.py
+    expect 0 run -n 2 -- sh -c \
+        "$torchrun prepare.py && $python $programs/results.py counter accelerate"
+    ls part0 part1
+    printf '%s\n' 'import torch' 'torch.ones(1, requires_grad=True).backward()' >train.py
+    expect 1 run -n 1 -- sh -c "$torchrun train.py || exit"
+    stderr_has 'ebsp run --ddp -n 2'
 }

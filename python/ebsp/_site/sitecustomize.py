@@ -24,6 +24,7 @@ _PACKAGE = "_ebsp_of_run"
 # package whose `install` then gets them.
 _HOOKS = {
     "ddp": {"torch": "_ddp.hooks"},
+    "launched": {"torch": "_patch.launchers"},
     "auto": {"transformers.trainer": "_integrations.hugging_face.auto",
              "lightning.pytorch": "_integrations.lightning.auto",
              "pytorch_lightning": "_integrations.lightning.auto",
