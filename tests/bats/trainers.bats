@@ -234,6 +234,11 @@ survives() {
     survives hugging_face
 }
 
+# bats test_tags=slow
+@test "a Trainer with a loader that accelerate has not prepared is resumed" {
+    survives hugging_face_unprepared
+}
+
 @test "Lightning takes a replacement, and is resumed" {
     survives lightning
 }

@@ -135,6 +135,16 @@ def hugging_face(folder):
     return describe(trainer)
 
 
+def hugging_face_unprepared(folder):
+    """Unlike a loader of accelerate, this one begins as soon as iter() is
+    called."""
+    trainer = make_trainer(folder)
+    trainer.get_train_dataloader = lambda: DataLoader(
+        trainer.train_dataset, 8, shuffle=True)
+    trainer.train()
+    return describe(trainer)
+
+
 def hugging_face_resumed(folder):
     """The checkpoint is in the middle of the second epoch."""
     trainer = make_trainer(folder)

@@ -201,12 +201,21 @@ def join(loader: Any, sources: Sources | None, feed: Feed | None, loop: Loop,
         if is_cut and listener and (place := find_use(caller, use)):
             listener(place, is_of_samples)
 
-    def train(caller: FrameType) -> Iterator[Any]:
+    def begin() -> Iterator[Any]:
         if not (loop := get_loop()) or loop.is_closed:
             return iter(loader)
         if get_sources and (alive := get_sources()):
             alive.choose().begin()
         return loop.iterate(loader)
+
+    def begin_when_read() -> Iterator[Any]:
+        yield from begin()
+
+    def train(caller: FrameType) -> Iterator[Any]:
+        """A trainer's adapter begins each epoch. The trainer's own iterator
+        stays unread, and must not use up the place of a resumed run."""
+        loop = get_loop()
+        return begin_when_read() if loop and loop.has_trainer else begin()
 
     if not (has_state(loader) and isinstance(feed, StreamFeed)):
         return stand_in(loader, train, on_length)
