@@ -367,6 +367,10 @@ enum {
 /* Since 1.12.  STATE or END of the lead, without a state: the run frees the
  * memory of an earlier state, and then answers with EBSP_RESULT_WANTS_STATE. */
 #define EBSP_COLLECT_ASKS_ROOM 134217728u
+/* Since 1.12.  PLAIN: the members meet in the middle of a pass.  `data_ns` and
+ * `away_ns` are those of the step so far.  `exchange_ns` is the time that the
+ * last such call has cost, with its preparation and its wait. */
+#define EBSP_COLLECT_IN_PASS 268435456u
 
 struct ebsp_bytes {
     const void *at;

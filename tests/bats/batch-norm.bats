@@ -29,6 +29,16 @@ says() {
 }
 
 # bats test_tags=slow
+@test "a slow worker is late within its passes, and the policy sees common waits" {
+    trains 'plain plain plain plain' --slow 1:10 -p balance:leave_out=0
+    says 'same: True'
+    jq_true -s 'map(select(.event == "push")) | any(.waited == null)' run/events.jsonl
+    # Worker 0 has waited for it at the layers, and not only at the all-reduce.
+    jq_true -s '(map(select(.rank == 0).waited) | add) >
+        (map(select(.event == "release" and .rank == 0).held) | add)' run/events.jsonl
+}
+
+# bats test_tags=slow
 @test "BatchNorm is exact with changing shares and dummy batches" {
     needs torch
     expect 0 run -n 3 -p "$EBSP_BUILDDIR/tests/tools/restless.so" -- \

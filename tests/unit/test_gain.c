@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The estimate of a run's gain, on made-up machines whose truth is known. */
+#include "base/clock.h"
 #include "base/err.h"
 #include "base/rng.h"
 #include "core/job/job.h"
@@ -418,6 +419,38 @@ test_emulation(void)
     ok(emulate(1, EBSP_COLLECT_WHOLE, 0) == 1, "a worker without any has one");
 }
 
+/* A worker that is twice as slow has loaded for 10 s and computed for 30 s,
+ * of which it has made up for 20 s in earlier calls. */
+static void
+test_calls_in_pass(void)
+{
+    const int64_t s = NS_PER_S, now_ns = clock_now_ns();
+    struct call_times t = {.called_ns = now_ns,
+                           .busy_ns = 40 * s,
+                           .lead_ns = 20 * s,
+                           .in_pass_ns = 5 * s};
+    struct msg_collect m = {.batches = 1,
+                            .times.data_ns = 10 * s,
+                            .exchange_ns = 8 * s,
+                            .slowness = 2000};
+    struct job j = {.workers = 2};
+    struct emulator_order o = call_times_begin_in_pass(&t, &m, &j);
+    struct work_times total = {0};
+
+    ok(o.computed_ns + o.compute_ns == now_ns + 10 * s,
+       "a call within a pass is held for what is still owed");
+    t.called_ns -= 10 * s;
+    call_times_send_in_pass(&t);
+    t.called_ns = t.sent_ns;
+    o = call_times_begin_step(&t, &m, &j);
+    ok(o.computed_ns + o.compute_ns <= t.called_ns,
+       "the step then owes nothing");
+    call_times_send_step(&t, &o, &m, &total);
+    ok(m.times.wait_ns == 6 * s &&
+           m.times.compute_ns == t.sent_ns - now_ns + 54 * s,
+       "the work for such calls does not count as computing");
+}
+
 int
 main(void)
 {
@@ -432,5 +465,6 @@ main(void)
     test_other_work();
     test_words();
     test_emulation();
+    test_calls_in_pass();
     return done();
 }

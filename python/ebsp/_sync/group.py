@@ -320,8 +320,8 @@ class Group:
             return {self.rank: value}
         return {rank: _tree.unpack(note) for rank, note in found.items()}
 
-    def try_exchange(self, what: str,
-                     note: Sequence[_tree.Part]) -> Mapping[int, memoryview]:
+    def try_exchange(self, what: str, note: Sequence[_tree.Part],
+                     flags: int = 0, **times: int) -> Mapping[int, memoryview]:
         """As `try_gather`, for bytes. They are valid until the next call."""
         if not self.is_active or self._has_failed or self.client.is_waiting:
             return {}
@@ -329,7 +329,7 @@ class Group:
             return {self.rank: memoryview(_tree.join(note))}
         streak = self.streak  # which has to stay equal in all members
         result = self.call(_abi.COLLECT_PLAIN, what, note,
-                           flags=_abi.COLLECT_OPTIONAL)
+                           flags=_abi.COLLECT_OPTIONAL | flags, **times)
         self.streak = streak
         return result.notes if self.is_active else {}
 

@@ -28,7 +28,7 @@ class BatchNorm(Listener):
         self._group, self._collectives = group, collectives
         self._passes, self._gradients = passes, gradients
         self.calls = NormCalls(group, [tensors.whole],
-                               gradients.get_pass_factor)
+                               gradients.get_pass_factor, passes.stopwatch)
         self.cost = NormCost(group, all(x.type == "cpu"
                                         for x in tensors.devices))
         self._is_explicit = False  # the layer under way is a SyncBatchNorm

@@ -10,6 +10,7 @@ import functools
 import os
 import struct
 import threading
+from time import monotonic_ns
 from typing import Any, Callable, Iterable, NamedTuple
 
 import torch
@@ -20,6 +21,7 @@ from ... import _abi
 from ..._patch import pytorch
 from ..._patch.batch_norm import Call
 from ..._sync.group import Group
+from ..._sync.stopwatch import Stopwatch
 from ..._tree import Part
 from . import normalization
 
@@ -41,9 +43,14 @@ def _read(note: memoryview) -> _Note:
 
 class NormCalls:
     def __init__(self, group: Group, models: Iterable[Module],
-                 get_factor: Callable[[], float | None]) -> None:
+                 get_factor: Callable[[], float | None],
+                 stopwatch: Stopwatch | None = None) -> None:
         """For `get_factor` see Gradients.get_pass_factor."""
         self._group, self._models, self._get_factor = group, models, get_factor
+        self._stopwatch = stopwatch
+        # Time that a worker alone would save, and that no call has told yet.
+        # It leaves out the copies that wait for a GPU to compute.
+        self._spent_ns = 0
         self._home = os.getpid(), threading.get_ident()
         self._key = -1  # of the mini-batch that the next four are about
         self.layers: list[Module] = []
@@ -66,13 +73,22 @@ class NormCalls:
                   confirm: Callable[[], bool] = lambda: True) -> Tensor | None:
         """This member has so many samples of the mini-batch `key`. All members
         call `confirm` at the first layer, and get None if that says no."""
+        own, began_ns = normalization.measure(call.x), monotonic_ns()
+        y = self._normalize(call, own, key, samples, confirm)
+        self._spent_ns += monotonic_ns() - began_ns
+        return y
+
+    def _normalize(self, call: Call, own: Tensor, key: int, samples: int,
+                   confirm: Callable[[], bool]) -> Tensor | None:
         x, number = call.x, self._identify(call, key)
-        own = normalization.measure(x)
         told = self._meet((key, torch.is_grad_enabled(), number, x.shape[1]),
                           own if samples else None, hash(tuple(x.shape[2:])))
         self.n_met += bool(told)
-        if told and self.n_met == 1 and not confirm():
-            return None
+        if told and self.n_met == 1:
+            began_ns, is_confirmed = monotonic_ns(), confirm()
+            self._spent_ns -= monotonic_ns() - began_ns  # it makes other calls
+            if not is_confirmed:
+                return None
         notes = [note for note in told if note.numbers is not None]
         shares = [note.numbers for note in notes] or [own]
         y: Tensor
@@ -145,11 +161,17 @@ class NormCalls:
         note = [Part.of(_HEAD.pack(*place, shape))]
         if numbers is not None:
             note.append(Part(numbers.data_ptr(), 8 * numbers.numel(), numbers))
-        while found := self._group.try_exchange("BatchNorm", note):
+        while found := self._group.try_exchange("BatchNorm", note,
+                                                **self._take_times()):
             told = list(map(_read, found.values()))
             if place == min(x.place for x in told):
                 return told if place == max(x.place for x in told) else []
         return []
+
+    def _take_times(self) -> dict[str, int]:
+        spent_ns, self._spent_ns = self._spent_ns, 0
+        return {**self._stopwatch.read(), "exchange_ns": spent_ns,
+                "flags": _abi.COLLECT_IN_PASS} if self._stopwatch else {}
 
     def _keep_own(self, own: Tensor | None) -> Tensor | None:
         self._note_inexact()
@@ -163,8 +185,11 @@ class NormCalls:
             factor = samples
             self._group.judge(_abi.REPORT_UNCHECKED, "torch.autograd.grad "
                               "goes through a BatchNorm", can_check=False)
-        told = self._meet((self._key, _BACKWARD, *layer), None if (
-            own is None or not factor) else own.cpu().double() * factor)
+        sent = own.cpu().double() * factor if (
+            own is not None and factor) else None
+        began_ns = monotonic_ns()
+        told = self._meet((self._key, _BACKWARD, *layer), sent)
+        self._spent_ns += monotonic_ns() - began_ns
         sums = [x.numbers for x in told if x.numbers is not None]
         if not told or sums and samples and not factor:
             return self._keep_own(own)

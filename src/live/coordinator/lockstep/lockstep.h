@@ -56,7 +56,8 @@ struct slot_lockstep {
     uint8_t *present;   /* [tensors] of the call */
     struct notes *note; /* of the call; NULL: none */
     int64_t called_ns;
-    int64_t waited_ns; /* in other calls since its last STEP */
+    int64_t waited_ns;  /* in other calls since its last STEP */
+    int64_t in_pass_ns; /* the part of that within passes */
     int64_t behind_ns; /* in all calls since then, until the last member came */
     int64_t silent_ns; /* since then, in which it gave no sign of life */
     int64_t silent_until_ns; /* its silence is counted up to this moment */

@@ -74,6 +74,31 @@ call_times_begin_step(struct call_times *t, struct msg_collect *m,
         .compute_ns = m->times.compute_ns - done_ns};
 }
 
+/* The pace is left to the STEP, which knows its samples. */
+struct emulator_order
+call_times_begin_in_pass(struct call_times *t, const struct msg_collect *m,
+                         const struct job *j)
+{
+    struct call_times so_far = *t;
+    struct msg_collect step = *m;
+    struct emulator_order o = call_times_begin_step(&so_far, &step, j);
+
+    if (m->exchange_ns > t->in_pass_ns)
+        t->meeting_ns += clamp_ns(m->exchange_ns - t->in_pass_ns, t->busy_ns);
+    if (m->exchange_ns > 0)
+        t->in_pass_ns = 0;
+    t->is_in_pass = true;
+    o.size = 0;
+    return o;
+}
+
+void
+call_times_send_in_pass(struct call_times *t)
+{
+    t->sent_ns = clock_now_ns();
+    t->lead_ns += t->sent_ns - t->called_ns;
+}
+
 /* A pass in lockstep has no fixed cost unless the job names one.  A worker
  * without samples computes a whole mini-batch, or the least share of each cut
  * one, all the same. */
@@ -97,6 +122,20 @@ call_times_get_size(const struct msg_collect *m, const struct job *j)
            m->batches;
 }
 
+/* A policy infers from the time of computing how fast a worker is alone, so
+ * the work for calls within passes counts as waiting. */
+static void
+count_meetings(struct call_times *t, struct msg_collect *m)
+{
+    double slowness = m->slowness ? m->slowness / 1000.0 : 1;
+    int64_t ns = (int64_t)fmin((double)t->meeting_ns * slowness,
+                               (double)m->times.compute_ns);
+
+    m->times.compute_ns -= ns;
+    m->times.wait_ns += ns;
+    t->meeting_ns = 0;
+}
+
 void
 call_times_send_step(struct call_times *t, const struct emulator_order *o,
                      struct msg_collect *m, struct work_times *total)
@@ -106,6 +145,7 @@ call_times_send_step(struct call_times *t, const struct emulator_order *o,
         t->stretch = (double)(t->sent_ns - o->start_ns) /
                      (double)(o->computed_ns - o->start_ns);
     m->times.compute_ns += t->sent_ns - o->computed_ns;
+    count_meetings(t, m);
     work_times_add(total, &m->times);
     work_times_add(&m->times, &t->calls);
     t->calls = (struct work_times){0};
@@ -138,6 +178,9 @@ call_times_end(struct call_times *t, bool is_entry)
 {
     t->answered_ns = clock_now_ns();
     t->first_ns = 0;
+    if (t->is_in_pass)
+        t->in_pass_ns += t->answered_ns - t->called_ns;
+    t->is_in_pass = false;
     if (is_entry)
         *t = (struct call_times){.called_ns = t->answered_ns,
                                  .sent_ns = t->answered_ns,

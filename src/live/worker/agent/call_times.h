@@ -20,12 +20,16 @@ struct call_times {
     double stretch; /* the emulation has multiplied the work before it by this
                      */
 
+    bool is_in_pass;    /* see EBSP_COLLECT_IN_PASS */
+    int64_t in_pass_ns; /* in such calls, until the program tells their cost */
+
     /* These are sums since the last STEP. */
     struct work_times calls;
     int64_t busy_ns; /* in the program */
     int64_t idle_ns; /* the part of that in which it has waited for grants */
     int64_t emulated_ns; /* the part in passes that were emulated one by one */
     double unslowed_ns;  /* their time without the emulated slowness */
+    int64_t meeting_ns;  /* the part that only calls within passes need */
     /* The emulated machine has worked so much longer during calls than the
      * program has. */
     int64_t lead_ns;
@@ -40,6 +44,12 @@ void call_times_begin(struct call_times *t, int64_t ahead_ns,
 struct emulator_order call_times_begin_step(struct call_times *t,
                                             struct msg_collect *m,
                                             const struct job *j);
+/* Returns the work of the step up to a call with EBSP_COLLECT_IN_PASS. */
+struct emulator_order call_times_begin_in_pass(struct call_times *t,
+                                               const struct msg_collect *m,
+                                               const struct job *j);
+/* The emulated machine has come to that call, too. */
+void call_times_send_in_pass(struct call_times *t);
 /* Returns the size of a STEP for the emulator: 1 if the worker has computed an
  * equal share of each mini-batch. */
 double call_times_get_size(const struct msg_collect *m, const struct job *j);

@@ -446,6 +446,8 @@ end_emulation(struct lockstep *l, double factor)
     a->stage = AGENT_WAITING;
     if (l->grants.emulation.is_holding) {
         grants_end_hold(&l->grants, factor);
+    } else if (l->call.kind != EBSP_COLLECT_STEP) {
+        call_times_send_in_pass(&l->times);
     } else {
         l->call.slowness = emulator_round(factor);
         call_times_send_step(&l->times, &a->timing, &l->call,
@@ -463,7 +465,9 @@ emulate(uv_timer_t *t)
 {
     struct agent *a = t->data;
     struct lockstep *l = a->lockstep;
-    uint64_t step = l->grants.emulation.is_holding ? 0 : l->call.steps + 1;
+    bool is_step =
+        l->call.kind == EBSP_COLLECT_STEP && !l->grants.emulation.is_holding;
+    uint64_t step = is_step ? l->call.steps + 1 : 0;
     double factor = 1;
 
     a->stage = AGENT_EMULATING;
@@ -489,6 +493,28 @@ begin_step(struct lockstep *l)
     a->timing = call_times_begin_step(&l->times, &l->call, &a->job);
     a->timing.iteration = a->w->total.iterations + 1;
     emulate(&a->timer);
+}
+
+/* A slower machine also comes later to each call within a pass.  If it made up
+ * for all that at the STEP, it and the others would only compute in turns. */
+static void
+begin_other_call(struct lockstep *l)
+{
+    struct agent *a = l->agent;
+    struct msg_collect *m = &l->call;
+    bool is_in_pass = m->flags & EBSP_COLLECT_IN_PASS;
+
+    if (is_in_pass) {
+        a->timing = call_times_begin_in_pass(&l->times, m, &a->job);
+        a->timing.iteration = a->w->total.iterations + 1;
+    }
+    m->away_ns = 0;
+    m->exchange_ns = clamp_ns(m->exchange_ns, INT64_MAX);
+    m->times = l->times.calls;
+    if (is_in_pass && a->emulator.is_slow)
+        emulate(&a->timer);
+    else
+        send_call(l);
 }
 
 static int
@@ -539,14 +565,10 @@ on_collect(struct lockstep *l, size_t n, struct err *err)
         (m->flags & ~MSG_COLLECT_ODD) | (l->is_odd ? MSG_COLLECT_ODD : 0);
     grants_end_wait(&l->grants);
     call_times_begin(&l->times, ahead_ns, &l->agent->w->total.times);
-    if (m->kind == EBSP_COLLECT_STEP) {
+    if (m->kind == EBSP_COLLECT_STEP)
         begin_step(l);
-    } else {
-        m->away_ns = 0;
-        m->exchange_ns = clamp_ns(m->exchange_ns, INT64_MAX);
-        m->times = l->times.calls;
-        send_call(l);
-    }
+    else
+        begin_other_call(l);
     return 0;
 }
 

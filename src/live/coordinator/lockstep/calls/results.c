@@ -219,7 +219,9 @@ lockstep_end_call(struct worker_slot *w)
     if (s->call.kind != EBSP_COLLECT_STEP && s->call.kind != EBSP_COLLECT_ENTER)
         s->waited_ns += w->ordered_ns - s->called_ns;
     else
-        s->notes_ns = 0;
+        s->notes_ns = s->in_pass_ns = 0;
+    if (s->call.flags & EBSP_COLLECT_IN_PASS)
+        s->in_pass_ns += w->ordered_ns - s->called_ns;
     s->has_called = false;
     s->routes.moving_ns = 0;
     notes_unref(s->note);

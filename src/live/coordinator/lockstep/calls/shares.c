@@ -210,6 +210,20 @@ has_missed_round(const struct worker_slot *w)
     return false;
 }
 
+/* Members that meet within a pass wait for each other in turns.  What even the
+ * slowest has waited is a cost of working together, which the policy must see.
+ */
+static int64_t
+find_common_wait(const struct worker_slot *w)
+{
+    int64_t ns = clamp_ns(w->lockstep->in_pass_ns, w->lockstep->waited_ns);
+
+    if (ns > 0)
+        EACH_MEMBER (v, w->coordinator)
+            ns = clamp_ns(v->lockstep->in_pass_ns, ns);
+    return ns;
+}
+
 void
 lockstep_push(struct worker_slot *w)
 {
@@ -235,6 +249,7 @@ lockstep_push(struct worker_slot *w)
                                     .times = m->times,
                                     .factor = m->slowness};
     w->lacks_loss = !isfinite(m->loss);
+    s->waited_ns -= find_common_wait(w);
     w->away_ns = m->away_ns + s->waited_ns;
     w->sums.iterations++;
     w->cuts = 0;
