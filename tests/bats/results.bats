@@ -204,3 +204,18 @@ END
     ls {all,own,ownx}{/rows,.done}
     [ "$(echo out/*)" = out/v0 ]
 }
+
+# bats test_tags=extra
+@test "behind a launcher the workers import at the same time" {
+    alone counter
+    mkfifo ../met
+    cat >train.py <<END
+import os, runpy
+me = os.environ["EBSP_" + "RANK"]
+assert not os.system("timeout 240 " + ("cat ../met" if me == "0" else "tee ../met"))
+runpy.run_path("$programs/results.py")
+END
+    expect 0 run -r ../run -n 2 --on-worker-loss abort -- \
+        "$python" -m accelerate.commands.launch train.py counter accelerate
+    [ "$(echo out/*)" = out/v0 ]
+}

@@ -21,6 +21,7 @@ _MAKERS = re.compile(
     r"torch\.(utils\.(data|cpp_extension)|_inductor|_dynamo\.(?!eval_frame))"
     r"|(triton|numba|filelock|wandb\.sdk|mlflow\.store|datasets\.builder)\b"
     r"|datasets\..*:map$|.*:.*(download|extract|urlretrieve)")
+_SEEKERS = "importlib.metadata", "inspect", "gettext"
 
 
 def is_below(path: str, folder: str) -> bool:
@@ -36,6 +37,13 @@ def has_path(path: str) -> bool:
     rest = "/" + os.path.relpath(path, START)
     return bool(_SYSTEM.match(path) or _NAMES.search(rest)
                 or any(part in f"{rest}/" for part in CACHES))
+
+
+def is_seeking_installed() -> bool:
+    """Whether the caller looks for a package, a source file or a translation.
+    Launchers do so before they start the script."""
+    return any(get_module(frame) in _SEEKERS
+               for frame, _ in traceback.walk_stack(sys._getframe()))
 
 
 def is_importing() -> bool:

@@ -52,7 +52,7 @@ class Start(Rule):
 
     def note_look(self, name: str, reads: bool) -> None:
         if not (self._has_waited or reads and not os.path.isdir(name)
-                or caches.is_importing()
+                or caches.is_importing() or caches.is_seeking_installed()
                 or caches.has_path(os.path.abspath(name))):
             self._wait()
         self._journal.note_look(name, reads)
