@@ -62,12 +62,12 @@ END
 # bats test_tags=slow
 @test "in a longer command the processes of torchrun may prepare data, but not train" {
     need_newest_python
-    local torchrun="$python -m torch.distributed.run --nproc_per_node 2 --master-port 29518"
+    local launch_two="$python -m torch.distributed.run --nproc_per_node 2 --master-port 29518"
     printf '%s\n' 'import os' 'open("part" + os.environ["RANK"], "w")' >prepare.py
     expect 0 run -n 2 -- sh -c \
-        "$torchrun prepare.py && $python $programs/results.py counter accelerate"
+        "$launch_two prepare.py && $python $programs/results.py counter accelerate"
     ls part0 part1
     printf '%s\n' 'import torch' 'torch.ones(1, requires_grad=True).backward()' >train.py
-    expect 1 run -n 1 -- sh -c "$torchrun train.py || exit"
+    expect 1 run -n 1 -- sh -c "$launch_two train.py || exit"
     stderr_has 'ebsp run --ddp -n 2'
 }
