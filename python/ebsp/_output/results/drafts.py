@@ -2,7 +2,7 @@
 """The drafts of one process: a tree of files that lies over the real ones.
 
 All methods take real paths as `resolve` gives them, and need the functions of
-os as they are without view.py. Only `publish` and `settle` change real files.
+os as they are without view.py. Only the last section changes real files.
 """
 from __future__ import annotations
 
@@ -219,6 +219,13 @@ class Drafts:
         with tempfile.TemporaryDirectory("", ".ebsp-", folder) as hidden:
             os.replace(shutil.copy2(draft, hidden, follow_symlinks=False),
                        path)
+
+    def publish_removal(self, path: str) -> None:
+        """A file stays if it has changed since the script has removed it."""
+        for real in reversed([x for x in walk(path) if self.is_removed(x)
+                              and not lexists(self._root + x)]):
+            with contextlib.suppress(OSError):
+                os.rmdir(real) if is_folder(real) else os.remove(real)
 
     def settle(self) -> None:
         """The script sees the real files again, and its logs go on in them. A

@@ -115,9 +115,9 @@ class Results(Listener, Rule):
             self._switch()
 
     def note_change(self, path: str, mode: str) -> None:
-        if mode and self.is_draft(path):
+        if self.is_draft(path):
             self._begin_step()
-            if "w" not in self._fresh.get(path, ""):
+            if "w" not in self._fresh.setdefault(path, "") and mode:
                 self._fresh[path] = mode
         elif mode not in ("", "d"):
             self._bind_lead()
@@ -266,11 +266,16 @@ class Results(Listener, Rule):
                 unsaved = self._list_unsaved()
                 doubted = {x for _, x in view.drafts.list_open()}.union(
                     x for x, mode in self._fresh.items()
-                    if mode != "d" and os.path.lexists(view.drafts.find(x)))
+                    if mode.strip("d")
+                    and os.path.lexists(view.drafts.find(x)))
                 doubted = set(filter(view.drafts.covers, doubted))
             if self._membership.is_founder:
                 self._publish(unsaved)
                 doubted -= set(unsaved)
+                with view.plain(), self._files.unwatched():
+                    for path, mode in list(self._fresh.items()):
+                        if not (mode or self._replays):
+                            view.drafts.publish_removal(path)
             if doubted:
                 self._tell_gap("what the lost lead had not yet written to "
                                + ", ".join(f'"{os.path.basename(x)}"'
