@@ -9,12 +9,13 @@ from typing import Any, Sequence
 
 import torch
 from torch import Tensor
-from torch.nn import Module
+from torch.autograd.function import BackwardCFunction
+from torch.nn import Module, Parameter
 from torch.nn.parallel import DistributedDataParallel
 from torch.optim import Optimizer
 
 from .. import _nested, _process
-from .._collectives.torch.nodes import list_leaves
+from .._collectives.torch import nodes
 from .._patch import python
 from .._state.torch.wrappers import list_nested
 from .._sync.torch.table import list_parameters
@@ -50,7 +51,7 @@ def note_optimizer(optimizer: Optimizer) -> None:
 
 
 def list_reached(losses: Any) -> list[Tensor]:
-    return list_leaves(_nested.find(losses, torch.is_tensor))
+    return nodes.list_leaves(_nested.find(losses, torch.is_tensor))
 
 
 def _list_stepped(some: Sequence[Optimizer]) -> list[Tensor]:
@@ -64,11 +65,19 @@ def begins_training(losses: Any) -> bool:
         return False
     run: Any = _process.current()
     stepped = {x for x in _list_stepped(candidates) if not run or (
-        isinstance(x, torch.nn.Parameter) and not run.tensors.has(x))}
+        isinstance(x, Parameter) and not run.tensors.has(x))}
     if run and (not stepped or all(map(run.tensors.adopt, candidates))):
         new.clear()
         return False
-    return not stepped.isdisjoint(list_reached(losses))
+    reached = list_reached(losses)
+    return not stepped.isdisjoint(reached) or _may_hide_all(losses, reached)
+
+
+def _may_hide_all(losses: Any, reached: list[Tensor]) -> bool:
+    """A reentrant checkpoint has no graph of its layers until it runs."""
+    roots = (x.grad_fn for x in _nested.find(losses, torch.is_tensor))
+    return not any(isinstance(x, Parameter) for x in reached) and any(
+        isinstance(x, BackwardCFunction) for x in nodes.sort(roots))
 
 
 def find_optimizers(losses: Any = ()) -> list[Any]:

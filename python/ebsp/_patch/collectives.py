@@ -83,14 +83,15 @@ def _replace_call(gathers: Gathers, owner: Any, name: str,
 
 
 def _watch_log(run: LockstepRun, kind: type, name: str) -> None:
-    """A script that has imported ebsp may use ebsp.sum for its metrics."""
+    """A script that has imported ebsp may use ebsp.sum for its metrics. A loop
+    that skips passes has a warning of its own."""
     def check(_: Any) -> None:
         if run.collectives.has_own_batch:
             run.group.warn(_OWN_BATCHES)
         elif run.collectives.spans and not run.collectives.has_served_library:
             run.group.warn(_OWN_METRICS)
 
-    if PACKAGE != "ebsp":
+    if PACKAGE != "ebsp" and run.loop:
         precede(kind, name, check)
 
 

@@ -18,6 +18,7 @@ from .._patch.pytorch import measure_all
 from .._sync.group import Group
 from .._sync.torch.table import fingerprint, list_parameters
 
+ACCUMULATE = "let the program accumulate gradients"
 OWN_COUNTS = ("if it counts tokens or losses, loop over `ebsp.windows(loader, "
               "N)` and add them up with `ebsp.sum`")
 

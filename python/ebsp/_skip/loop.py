@@ -24,7 +24,7 @@ from .._sync.cuts import Cut
 from .._sync.passes import Pass
 from .._sync.torch.run import TorchRun
 from . import readings
-from .agreement import OWN_COUNTS, Agreement
+from .agreement import ACCUMULATE, OWN_COUNTS, Agreement
 from .blocks import Blocks, divide
 from .calls import Calls
 from .cutting import Cutting
@@ -189,6 +189,7 @@ class Loop:
                  else divide(group, length, self.size))
         if set(ranks) != {group.lead}:
             self.has_shared_window = True
+            group.judge(_abi.REPORT_WATCHED, can_check=False)
             self._note_sharing()
         self._run.metadata.hold_rates(True)
         return Blocks(group, self._passes, self._run.all_reduce, self._combine,
@@ -297,9 +298,10 @@ class Loop:
         if (is_misled and isinstance(error, Exception)
                 and self._membership.is_live and not self._group.leads
                 and self.batch <= _COMPARED + 1):
+            what, advice = (("share", ACCUMULATE) if self.cut else
+                            ("skipped pass", "run with --mini-batches cut"))
             self.agreement.leave(
-                f"of {name_error(error)}", "let the program accumulate "
-                "gradients" if self.cut else "run with --mini-batches cut")
+                f"a {what} has ended in {name_error(error)}", advice)
 
     # ---- steps ----
 

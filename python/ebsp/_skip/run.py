@@ -165,7 +165,8 @@ class SkippingRun(TorchRun):
     def _lose_samples(self, n: int) -> None:
         """All members have skipped what a lost one had to compute. A script
         cannot go back, so they start again from the beginning of the step."""
-        if self._step_start.get("steps") == self.skipping.replay.steps:
+        if (self._step_start.get("steps") == self.skipping.replay.steps
+                and not _process.has_left_training()):
             self.membership.give_step_back({"skipping": self._step_start})
             self.group.start_again()
         self.group.cutter.count_dropped(n)

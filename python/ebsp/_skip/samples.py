@@ -29,6 +29,7 @@ from .._sync.events import Epoch
 from .._sync.torch.run import TorchRun
 from .._sync.torch.table import fingerprint
 from . import readings
+from .agreement import ACCUMULATE
 from .loop import Loop, Role
 from .readings import Drawn, Reading
 from .template import Template, keep
@@ -293,7 +294,7 @@ class Samples:
             return
         if loop.cut and loop.cut.is_rehearsal:
             loop.agreement.leave("the script makes no pass on a share",
-                                 "let the program accumulate gradients")
+                                 ACCUMULATE)
         if loop.cut or loop.role is Role.SKIPS:
             self._group.judge(_abi.REPORT_UNCHECKED, "the loop makes no "
                               "backward pass on some of its mini-batches",

@@ -1,0 +1,204 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: Apache-2.0
+# A script's own loop joins without a line, and skips the passes of other workers.
+# shellcheck disable=SC2154 # variables of the loaded files
+load ebsp
+load python
+load jobs
+
+restless=$EBSP_BUILDDIR/tests/tools/restless.so
+
+# alone CASE...: makes the reference, and puts the same command into $command.
+alone() {
+    need_newest_python
+    unset EBSP_LIBRARY PYTHONPATH
+    "$python" "$programs/own_loops.py" alone "$@"
+    command=(-- "$python" "$programs/own_loops.py" out "$@")
+}
+
+# The run has made the same files, with the same numbers apart from rounding.
+equals_alone() {
+    local file
+    diff <(ls alone) <(ls out)
+    for file in alone/*; do
+        paste "$file" "out/${file#*/}" |
+            awk 'NF != 2 || !(($1 - $2) ^ 2 < 1e-10) { exit 1 }' || ! echo "$file"
+    done
+}
+
+samples_of() {
+    quick_jq -n "[inputs | select(.event == \"push\" and .rank == $1).samples] | add" \
+        run/events.jsonl
+}
+
+# shares WORKERS CASE...: in each case the lead computes less than alone.
+shares() {
+    alone "${@:2}" >counts
+    expect 0 run -r run -n "$1" -p "$restless" --on-worker-loss abort "${command[@]}"
+    equals_alone
+    stdout_has "result: no difference found"
+    paste counts <(grep ' loaded ' <<<"$output") | awk 'NF != 10 || $10 >= $5 { exit 1 }'
+}
+
+# begin WORKERS CASE: the run is held in its eighth step.
+begin() {
+    alone "$2"
+    script_shares 1:1
+    hold 8
+    bg log ebsp run -r run -n "$1" -p "$restless" "${@:3}" "${command[@]}"
+    run=$!
+    held 0 1
+}
+
+ends_as_alone() {
+    finish "$run"
+    cat log
+    [ "$status" -eq 0 ]
+    equals_alone
+    grep "result: no difference found" log
+}
+
+resumes() {
+    begin 2 "$1"
+    kill -TERM "$run"
+    finish "$run"
+    [ ! -e "out/$1" ]
+    stat -c '%i %y' out/step-5 >before
+    release
+    bg log ebsp run --resume run
+    run=$!
+    ends_as_alone
+    stat -c '%i %y' out/step-5 | diff before -
+}
+
+@test "loops share whole or cut mini-batches, one training after the other" {
+    shares 2 accumulating processes stream ready stored ahead zipped changing \
+        no_loader clipped_early two_optimizers scaled counted cut cut_processes \
+        cut_ahead ignored_labels
+    grep -E '^accumulating loaded (.*) computed \1$' <<<"$output"
+}
+
+@test "a resumed loop ends at its own count, and keeps its earlier checkpoints" {
+    resumes counted
+}
+
+# bats test_tags=extra
+@test "so does a loop whose mini-batches are cut" {
+    resumes cut_counted
+}
+
+# bats test_tags=extra
+@test "a finished loop is extended" {
+    alone prepared
+    EPOCHS=2 expect 0 run -r run -n 2 -p "$restless" "${command[@]}"
+    expect 0 run --resume run
+    equals_alone
+}
+
+# bats test_tags=extra
+@test "three workers share loops, also under accelerate" {
+    shares 3 changing clipped_early two_optimizers processes prepared cut_prepared
+}
+
+# bats test_tags=extra
+@test "without -p a loop runs under balance, and each sample counts once" {
+    alone counted
+    expect 0 run -r run -n 2 "${command[@]}"
+    equals_alone
+    json_true run/summary.json '.policy == "balance"'
+    [ "$(samples_of 1)" -gt 0 ]
+    [ $(($(samples_of 0) + $(samples_of 1))) -eq 160 ]
+    expect 3 run -n 1 --no-auto-join "${command[@]}"
+}
+
+# bats test_tags=extra
+@test "the worker before a lost one computes its mini-batches" {
+    begin 3 counted --max-restarts 0
+    kill -KILL "$(pid_of 1)"
+    release
+    ends_as_alone
+}
+
+# bats test_tags=extra
+@test "after the loss of the lead the step is made again" {
+    begin 2 counted
+    kill -KILL "$(pid_of 0)"
+    release
+    ends_as_alone
+}
+
+# bats test_tags=extra
+@test "a replacement replays the steps that are done, and computes again" {
+    export EPOCHS=12
+    begin 2 processes
+    kill -KILL "$(pid_of 1)"
+    hold 20
+    while_running grep -q 'rank=1 .*life=1.* opened' run/log
+    release
+    ends_as_alone
+    has_had 1 ready 2
+}
+
+# bats test_tags=extra
+@test "a worker may rest until the end, and the lead may hand over" {
+    local who
+    alone counted
+    for who in 0 1; do
+        rm -rf run out
+        expect 0 run -r run -n 2 -p "$restless:rest=6,who=$who" "${command[@]}"
+        stderr_has "it rests"
+        equals_alone
+    done
+}
+
+# bats test_tags=extra
+@test "a loop is not cut if a rehearsal speaks against that" {
+    alone coupled fixed_size
+    expect 0 run -r run -n 2 -p "$restless" "${command[@]}"
+    equals_alone
+    stderr_has "one worker computes all mini-batches, because the loss depends"
+    stderr_has "a share has ended in RuntimeError"
+    stdout_has "result: no difference found"
+}
+
+# bats test_tags=extra
+@test "a worker that a skipped pass misleads leaves before it does harm" {
+    local case
+    for case in carried own_tokens; do
+        rm -rf run out alone
+        alone "$case"
+        expect 0 run -r run -n 2 -p "$restless" "${command[@]}"
+        equals_alone
+        stderr_has "add them up with \`ebsp.sum\`"
+    done
+}
+
+# bats test_tags=extra
+@test "a loop with nothing to divide, or without an optimizer, is told so" {
+    alone single
+    expect 0 run -r run -n 2 "${command[@]}"
+    equals_alone
+    stderr_has "accumulat"
+    alone own_updates
+    expect 1 run -n 2 "${command[@]}"
+    stderr_has "the script trains without an optimizer of PyTorch"
+}
+
+# bats test_tags=extra
+@test "with a limit a loop is cut from its start, and ebsp check tests it" {
+    alone cut_counted
+    expect 0 run -r run -n 2 --max-batch 4 "${command[@]}"
+    equals_alone
+    json_true <(quick_jq -s . run/events.jsonl) \
+        'map(select(.event == "push").samples) | max == 4'
+    expect 0 check -n 2 -p balance "${command[@]}"
+}
+
+# bats test_tags=extra
+@test "a loop leaves the run to a later part of the command that has a trainer" {
+    alone cut
+    cp "$programs/own_loops.py" second.py
+    expect 0 run -r run -n 1 -- sh -c \
+        "${command[*]:1} && $python second.py out prepared"
+    stderr_has "this loop trains without the run"
+}

@@ -1,0 +1,315 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Loops whose script has no line for the run.
+
+    own_loops.py FOLDER CASE...
+
+Each case is a training, which leaves its results as numbers in FOLDER/CASE.
+It also prints how many samples this process has loaded and computed.
+"""
+import copy
+import itertools
+import os
+import sys
+from collections import Counter
+from pathlib import Path
+
+import torch
+from torch import nn
+from torch.nn import functional as F
+from torch.utils.data import DataLoader, Dataset, IterableDataset
+
+EPOCHS = int(os.getenv("EPOCHS", "3"))
+torch.manual_seed(0)
+X, Y = torch.randn(62, 4), torch.randint(3, (62,))
+counts = Counter()
+
+
+class Samples(Dataset):
+    def __len__(self):
+        return len(X)
+
+    def __getitem__(self, i):
+        counts["loaded"] += 1
+        return X[i], Y[i]
+
+
+class Stream(IterableDataset):
+    def __iter__(self):
+        return zip(X, Y)
+
+
+class Network(nn.Sequential):
+    def forward(self, x):
+        counts["computed"] += len(x) * torch.is_grad_enabled()
+        return super().forward(x)
+
+
+def make(norm=nn.Identity):
+    model = Network(nn.Linear(4, 8), norm(8), nn.Tanh(), nn.Linear(8, 3))
+    return model, torch.optim.SGD(model.parameters(), 0.1, 0.5,
+                                  weight_decay=0.01)
+
+
+def load(size=2, **options):
+    return DataLoader(Samples(), size, shuffle=True, **options)
+
+
+def train(loader, n=4, loss=F.cross_entropy, norm=nn.Identity):
+    """Accumulates `n` mini-batches, also beyond the end of an epoch."""
+    model, opt = make(norm)
+    seen = 0
+    for _ in range(EPOCHS):
+        for x, y in loader:
+            (loss(model(x), y) / n).backward()
+            if (seen := seen + 1) % n == 0:
+                nn.utils.clip_grad_norm_(model.parameters(), 0.5)
+                opt.step()
+                opt.zero_grad()
+    return model.parameters()
+
+
+def coupled_loss(scores, y):
+    return F.cross_entropy(scores - scores.mean(0), y)
+
+
+# ---- loops that accumulate ----
+
+def accumulating():
+    return train(load(4), loss=coupled_loss, norm=nn.BatchNorm1d)
+
+
+def processes():
+    return train(load(num_workers=1, persistent_workers=True))
+
+
+def stream():
+    return train(DataLoader(Stream(), 2))
+
+
+def ready():
+    batches = [*zip(X.split([1, 2, 3] * 10 + [2]),
+                    Y.split([1, 2, 3] * 10 + [2]))]
+    return train(DataLoader(batches, shuffle=True, collate_fn=lambda x: x[0]))
+
+
+def stored():
+    return train(itertools.islice(itertools.cycle(load()), 80))
+
+
+def ahead(size=2, n=4):
+    class Prefetcher:
+        def __iter__(self):
+            batches = iter(loader)
+            last = next(batches)
+            for batch in batches:
+                yield last
+                last = batch
+            yield last
+
+    loader = load(size)
+    return train(Prefetcher(), n)
+
+
+def zipped():
+    return train(((x + other, y) for (x, y), (other, _)
+                  in zip(load(), load())))
+
+
+def changing():
+    """The count rises and falls, and the rate changes with each mini-batch."""
+    model, opt = make()
+    loader, seen = load(), 0
+    batches = (x for _ in range(3) for x in loader)
+    for n in 1, 1, 2, 3, 5, 8, 8, 2, 1, 1, 6, 6, 13, 4, 4:
+        for i, (x, y) in enumerate(itertools.islice(batches, n)):
+            if i == 0:
+                opt.zero_grad(set_to_none=False)
+            opt.param_groups[0]["lr"] = 0.05 - 0.0005 * (seen := seen + 1)
+            F.cross_entropy(model(x), y).backward()
+        opt.step()
+    return model.parameters()
+
+
+def no_loader():
+    """Its evaluation has gradients enabled, and it logs its losses."""
+    model, opt = make()
+    logged = []
+    for step in range(6 * EPOCHS):
+        for _ in range(5):
+            rows = torch.randint(len(X), (3,))
+            logged.append(F.cross_entropy(model(X[rows]), Y[rows]))
+            logged[-1].backward()
+        opt.step()
+        model.zero_grad()
+        if step % 4 == 3:
+            logged.append(F.cross_entropy(model(X[:3]), Y[:3]))
+    return [*model.parameters(), *logged[-12:]]
+
+
+def clipped_early():
+    """It changes the gradients by hand after each pass."""
+    model, opt = make()
+    for i, (x, y) in enumerate(load()):
+        F.cross_entropy(model(x), y).backward()
+        for parameter in model.parameters():
+            parameter.grad.clamp_(-0.2, 0.2)
+        if i % 4 == 3:
+            opt.step()
+            opt.zero_grad()
+    return model.parameters()
+
+
+def two_optimizers():
+    (first, first_opt), (second, second_opt) = make(), make()
+    for i, (x, y) in enumerate(load()):
+        scores = first(x)
+        F.mse_loss(second(x), scores.detach()).backward()
+        F.cross_entropy(scores + second(x).detach(), y).backward()
+        if i % 4 == 3:
+            for opt in first_opt, second_opt:
+                opt.step()
+                opt.zero_grad()
+    return [*first.parameters(), *second.parameters()]
+
+
+def scaled():
+    """It has a gradient scaler and an activation checkpoint."""
+    from torch.utils.checkpoint import checkpoint
+    model, opt = make()
+    scaler = torch.amp.GradScaler("cpu", growth_interval=2)
+    for i, (x, y) in enumerate(load()):
+        scores = checkpoint(model, x.requires_grad_(), use_reentrant=True)
+        scaler.scale(F.cross_entropy(scores, y)).backward()
+        if i % 4 == 3:
+            scaler.unscale_(opt)
+            nn.utils.clip_grad_norm_(model.parameters(), 1)
+            scaler.step(opt)
+            scaler.update()
+            opt.zero_grad()
+    return model.parameters()
+
+
+def counted(size=2, n=4):
+    """It counts its steps, and has a schedule, a mean and checkpoints."""
+    model, opt = make()
+    mean, loader, seen = copy.deepcopy(model), load(size), 0
+    schedule = torch.optim.lr_scheduler.OneCycleLR(opt, 0.2, 21)
+    while seen < 20 * n:
+        for x, y in loader:
+            (F.cross_entropy(model(x), y) / n).backward()
+            if (seen := seen + 1) % n:
+                continue
+            opt.step()
+            opt.zero_grad()
+            schedule.step()
+            for old, new in zip(mean.parameters(), model.parameters()):
+                old.data.lerp_(new.data, 0.1)
+            if seen % (5 * n) == 0:
+                save(f"step-{seen // n}", model.parameters())
+            if seen == 20 * n:
+                break
+    return [*model.parameters(), *mean.parameters()]
+
+
+def prepared(size=2, n=4):
+    from accelerate import Accelerator
+    own = Accelerator(gradient_accumulation_steps=n, cpu=True)
+    model, opt, loader = own.prepare(*make(), load(size))
+    for _ in range(EPOCHS):
+        for x, y in loader:
+            with own.accumulate(model):
+                loss = F.cross_entropy(model(x), y)
+                own.gather(loss.repeat(size)).mean().item()
+                own.backward(loss)
+                opt.step()
+                opt.zero_grad()
+    return model.parameters()
+
+
+# ---- loops that do not ----
+
+def cut():
+    return train(load(12), 1, norm=nn.BatchNorm1d)
+
+
+def cut_processes():
+    return train(load(6, num_workers=1), 1)
+
+
+def cut_ahead():
+    return ahead(6, 1)
+
+
+def cut_counted():
+    return counted(8, 1)
+
+
+def cut_prepared():
+    return prepared(8, 1)
+
+
+def ignored_labels():
+    return train(load(12, drop_last=True), 1,
+                 nn.CrossEntropyLoss(ignore_index=0))
+
+
+def coupled():
+    return train(load(8), 1, coupled_loss)
+
+
+def fixed_size():
+    return train(load(8, drop_last=True), 1,
+                 lambda x, y: F.cross_entropy(x.view(8, 3), y))
+
+
+def single():
+    return train(load(1), 1)
+
+
+# ---- loops that a skipped pass misleads ----
+
+def own_tokens():
+    model, opt = make()
+    total = 0
+    for i, (x, y) in enumerate(load()):
+        total += x.abs().sum()
+        F.cross_entropy(model(x), y).backward()
+        if i % 4 == 3:
+            for parameter in model.parameters():
+                parameter.grad /= total
+            opt.step()
+            opt.zero_grad()
+            total = 0
+    return model.parameters()
+
+
+def carried():
+    def loss(scores, y):
+        nonlocal before
+        result = F.cross_entropy(scores + before, y)
+        before = scores.detach()
+        return result
+
+    before = 0
+    return train(load(), loss=loss)
+
+
+def own_updates():
+    model = nn.Linear(4, 3)
+    for x, y in load():
+        F.cross_entropy(model(x), y).backward()
+        model.weight.data -= 0.1 * model.weight.grad
+    return model.parameters()
+
+
+def save(name, tensors):
+    Path(sys.argv[1]).mkdir(exist_ok=True)
+    Path(sys.argv[1], name).write_text("".join(
+        f"{x}\n" for tensor in tensors for x in tensor.flatten().tolist()))
+
+
+for case in sys.argv[2:]:
+    torch.manual_seed(1)
+    counts.clear()
+    save(case, globals()[case]())
+    print(case, "loaded", counts["loaded"], "computed", counts["computed"])
