@@ -24,6 +24,8 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_auto/loaders.py \
 	python/ebsp/_auto/loops.py \
 	python/ebsp/_auto/parts.py \
+	python/ebsp/_auto/plain.py \
+	python/ebsp/_auto/refusals.py \
 	python/ebsp/_checks/__init__.py \
 	python/ebsp/_checks/comparison.py \
 	python/ebsp/_checks/datasets.py \

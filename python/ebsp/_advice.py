@@ -10,7 +10,7 @@ import traceback
 from typing import NamedTuple
 
 from ._client.whereabouts import name_error
-from ._error import PACKAGE, Error
+from ._error import PACKAGE, Error, is_out_of_memory
 from ._script import get_module
 
 ACCUMULATE = ("raise gradient_accumulation_steps or accumulate_grad_batches "
@@ -113,4 +113,7 @@ def explain_clash(error: BaseException) -> str | None:
 def for_failure(error: BaseException, may_clash: bool) -> str | None:
     if isinstance(error, Error):
         return complete_advice(str(error))
+    if may_clash and PACKAGE != "ebsp" and is_out_of_memory(error):
+        return ("if a whole mini-batch is too large for this worker, run with "
+                "--mini-batches cut")
     return explain_clash(error) if may_clash else None

@@ -105,7 +105,7 @@ def get_mini_batches() -> str:
 
 
 def has_limits() -> bool:
-    """Whether the run has the option --max-batch."""
+    """Whether the user has limited the share of any worker."""
     return os.environ.get("EBSP_LIMITED") == "1"
 
 

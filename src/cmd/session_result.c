@@ -77,8 +77,7 @@ print_check(const struct program *p)
     buf_adds(&options, "-n 2 -p balance");
     if (p->is_ddp)
         buf_adds(&options, " --ddp");
-    else if (p->mini_batches == PROGRAM_CUT || p->max_batch.text ||
-             p->host_max_batch.text)
+    else if (p->mini_batches == PROGRAM_CUT || program_has_limits(p))
         buf_adds(&options, " --mini-batches cut");
     if (p->batch_norm != PROGRAM_NORM_AUTO)
         buf_addf(&options, " --batch-norm %s",

@@ -203,17 +203,6 @@ write_script() {
     expect 0 run --no-auto-join "$@"
 }
 
-@test "a loop without its two lines is told them at its first step, once" {
-    need_newest_python
-    expect 3 run -r run -n 1 -- "$python" -c 'import sys, torch
-opt = torch.optim.SGD([torch.ones(1, requires_grad=True)])
-for _ in range(2):
-    opt.step()
-    assert not sys.modules["torch.optim.optimizer"]._global_optimizer_pre_hooks
-    print("stepped", file=sys.stderr)'
-    stderr_has $'loader = ebsp.join(model, opt, loader)`; see ebsp-tutorial(7)\nstepped\nstepped'
-}
-
 # bats test_tags=extra
 @test "a chosen policy that deals stops a trainer before its first step" {
     local policy example
@@ -314,7 +303,7 @@ runpy.run_path("loop.py")'
         -p "$EBSP_BUILDDIR/tests/tools/restless.so:rest=4,who=1" -- \
         "$python" -m unchanged resting
     have_passed 2
-    stderr_has "the script logs metrics without gathering them"
+    stderr_has "cover only the lead worker's samples"
 }
 
 # bats test_tags=slow
@@ -334,7 +323,7 @@ runpy.run_path("loop.py")'
 }
 
 # bats test_tags=slow
-@test "a resumed loop without a line says that it has missed steps" {
+@test "a resumed loop that joins at its loader says that it has missed steps" {
     need_newest_python
     cat >train.py <<'EOF'
 import sys, torch, accelerate
@@ -347,7 +336,7 @@ for _ in range(int(sys.argv[1])):
         own.backward(model(x).mean())
         opt.step()
 EOF
-    expect 0 run -r run -n 1 -p balance -- "$python" train.py 1
+    expect 0 run -r run -n 1 -p balance --mini-batches cut -- "$python" train.py 1
     json_true run/summary.json '.verdict.result == "same"'
     expect 0 run --resume run -- "$python" train.py 2
     stderr_has "begin a count of steps at"

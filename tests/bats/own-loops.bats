@@ -129,14 +129,18 @@ resumes() {
 
 # bats test_tags=extra
 @test "a replacement replays the steps that are done, and computes again" {
-    export EPOCHS=12
+    local step=20
+    export EPOCHS=24
     begin 2 processes
     kill -KILL "$(pid_of 1)"
-    hold 20
-    while_running grep -q 'rank=1 .*life=1.* opened' run/log
+    hold "$step"
+    while_running grep -q 'rank=1 waits to enter' run/log
+    until has_had 1 ready 2; do
+        hold $((++step))
+        held 0
+    done
     release
     ends_as_alone
-    has_had 1 ready 2
 }
 
 # bats test_tags=extra
@@ -174,7 +178,7 @@ resumes() {
 }
 
 # bats test_tags=extra
-@test "a loop with nothing to divide, or without an optimizer, is told so" {
+@test "a loop with nothing to divide, or that cannot join, is told so" {
     alone single
     expect 0 run -r run -n 2 "${command[@]}"
     equals_alone
@@ -182,6 +186,9 @@ resumes() {
     alone own_updates
     expect 1 run -n 2 "${command[@]}"
     stderr_has "the script trains without an optimizer of PyTorch"
+    alone own_gradients
+    expect 1 run -n 1 "${command[@]}"
+    stderr_has "in place of torch.autograd.grad"
 }
 
 # bats test_tags=extra

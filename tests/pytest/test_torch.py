@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """The table of tensors, the stand-in loader and the watch of steps."""
-import sys
 
 import pytest
 
@@ -8,7 +7,6 @@ from ebsp import Error, _abi
 
 torch = pytest.importorskip("torch", reason="needs: torch")
 
-from ebsp._auto import alone  # noqa: E402
 from ebsp._data.torch.generators import TorchGenerators  # noqa: E402
 from ebsp._data.torch.loaders import stand_in  # noqa: E402
 from ebsp._dealt.torch.table import DealtTable  # noqa: E402
@@ -107,27 +105,6 @@ def test_each_step_is_counted_once(kind):
     opt.step()
     schedule.step()
     assert len(steps) == 1
-
-
-@pytest.mark.newest
-def test_a_loop_without_the_run_is_warned_once(monkeypatch, capsys):
-    """A hook of the script adds another, which comes last."""
-    def add_hook(*_):
-        opt.register_step_pre_hook(lambda *_: None)
-
-    module = sys.modules["torch.optim.optimizer"]
-    if not hasattr(module, "register_optimizer_step_pre_hook"):
-        pytest.skip("needs: PyTorch 2")
-    monkeypatch.setattr(alone.claim, "is_open", lambda: True)
-    monkeypatch.setattr(alone.command, "has_lines", lambda: False)
-    opt = torch.optim.SGD([torch.zeros(1)], 1)
-    before = dict(module._global_optimizer_pre_hooks)
-    alone.install(torch)
-    with module.register_optimizer_step_pre_hook(add_hook):
-        opt.step()
-    opt.step()
-    assert capsys.readouterr().err.count("trains without the run") == 1
-    assert module._global_optimizer_pre_hooks == before
 
 
 def test_dense_trained_tensors_declare_their_precision():

@@ -294,11 +294,22 @@ def carried():
     return train(load(), loss=loss)
 
 
+# ---- loops that cannot join ----
+
 def own_updates():
     model = nn.Linear(4, 3)
     for x, y in load():
         F.cross_entropy(model(x), y).backward()
         model.weight.data -= 0.1 * model.weight.grad
+    return model.parameters()
+
+
+def own_gradients():
+    model, opt = make()
+    for x, y in load():
+        model[0].weight.grad, = torch.autograd.grad(
+            F.cross_entropy(model(x), y), model[0].weight)
+        opt.step()
     return model.parameters()
 
 

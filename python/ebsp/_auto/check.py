@@ -22,7 +22,7 @@ def _end_training(losses: Any) -> None:
     if finding.is_for_ddp():
         finding.give_up("the script does not train a model in DDP on a "
                         "DataLoader")
-    finding.give_up("ebsp has not found a DataLoader that the script trains on",
+    finding.give_up("ebsp has not found the DataLoader of the training",
                     "add `import ebsp.torch as ebsp` and "
                     "`loader = ebsp.join(model, opt, loader)`")
 

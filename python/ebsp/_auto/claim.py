@@ -48,6 +48,4 @@ def take(example: str = "") -> bool:
         return False
     _claimant = os.getpid()
     policy.confirm_lockstep()
-    if library := os.environ.get("EBSP_HOOK_LIBRARY"):
-        os.environ.setdefault("EBSP_LIBRARY", library)
     return True

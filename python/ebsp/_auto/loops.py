@@ -6,39 +6,40 @@ to be cut from its first mini-batch on joins earlier; see loaders.py.
 """
 from __future__ import annotations
 
+import functools
 import sys
 from typing import Any
 
 import torch
 
 from .. import _process
-from .._error import Error
 from .._patch import names, pytorch
+from .._proof import finding
 from .._skip import readings
 from . import claim, command, loaders, parts
+from .refusals import Refusals
 
-_LINES = ("add `import ebsp.torch as ebsp` and "
-          "`loader = ebsp.join(model, {}, loader)`")
 _ALONE = ("ebsp: warning: this loop trains without the run, which is left to "
-          "the trainer of the command: to join the loop instead, "
-          + _LINES.format("opt"))
-_WATCHED_PASSES = 4
+          "the trainer of the command: to join the loop instead, add "
+          "`import ebsp.torch as ebsp` and "
+          "`loader = ebsp.join(model, opt, loader)`")
 
 
 class _Joiner:
     def __init__(self) -> None:
         self._look: Any = self._join_if_due
-        self._skips = False  # the present training
-        self._weights: list[list[float]] = []  # see _refuse_own_updates
+        self._refusals = Refusals()
 
     def follows_loaders(self) -> bool:
         return claim.may_join() and not _is_in_trainer() and (
-            self._skips or not _process.current() or bool(parts.new.get()))
+            readings.is_served() or not _process.current()
+            or bool(parts.new.get()))
 
     def note_optimizer(self, optimizer: Any) -> None:
         """The compiler is imported by now, so keeping it out costs nothing."""
         if claim.may_join() and not _is_in_trainer():
             parts.note_optimizer(optimizer)
+            self._refusals.note_optimizer(optimizer)
             self._look = pytorch.uncompiled(self._join_if_due)
 
     def backward(self, own: Any, *args: Any, **options: Any) -> Any:
@@ -50,8 +51,7 @@ class _Joiner:
     def _join_if_due(self, losses: Any) -> bool:
         if not claim.may_join() or _is_in_trainer():
             return False
-        if not parts.optimizers.get() and claim.is_open():
-            self._refuse_own_updates(losses)
+        self._refusals.note_pass(losses)
         if not parts.begins_training(losses):
             return False
         if not loaders.may_join():
@@ -73,35 +73,17 @@ class _Joiner:
         prepared = loaders.prepared.list_trained()
         run.start(parts.find_models(optimizers, prepared), optimizers,
                   ends_loader=bool(prepared))
-        self._skips = True
         with names.for_training():
-            names.on_undo(lambda: setattr(self, "_skips", False))
             pytorch.wrap_backward(self.backward)
-
-    def _refuse_own_updates(self, losses: Any) -> None:
-        """Every worker would train alone, and the run would fail only when
-        they have finished."""
-        if len(self._weights) == _WATCHED_PASSES:
-            return
-        weights = [x for x in parts.list_reached(losses)
-                   if isinstance(x, torch.nn.Parameter)]
-        self._weights.append(
-            [id(weights[0]), float(pytorch.measure_all(weights).sum())]
-            if weights else [0, 0])
-        tensors, sums = map(set, zip(*self._weights))
-        if (len(tensors), len(sums)) == (1, _WATCHED_PASSES) and (
-                loaders.may_join()):
-            raise Error("the script trains without an optimizer of PyTorch: "
-                        f"{_LINES.format(None)}, and call `ebsp.step()` after "
-                        "each update")
 
 
 def _is_in_trainer() -> bool:
     return _process.is_in_trainer() or _process.is_in_tuner()
 
 
-def install(package: Any) -> None:
-    if claim.may_join():
+@functools.lru_cache(maxsize=None)
+def watch() -> None:
+    if not finding.is_asked():
         joiner = _Joiner()
         pytorch.watch_new_optimizers(joiner.note_optimizer)
         pytorch.wrap_backward(joiner.backward, may_compile=True)

@@ -14,6 +14,7 @@ from threading import get_ident
 from typing import Any, Callable, Iterator
 
 from .. import _advice
+from .._error import PACKAGE
 from .._process import tells_workers_apart
 from .._script import LOADER, get_module, is_users, name_line, name_place
 from .._sync.group import Group
@@ -114,7 +115,8 @@ class Files:
         it replaces them."""
         self._earlier = EarlierModels(
             not is_founder, self._group.warn,
-            "hold the best score in a dict, and join with `keep=[best]`")
+            "hold the best score in a dict, and join with `keep=[best]`"
+            if PACKAGE == "ebsp" else "compare the two when the run has ended")
         self._group.call_on_taking_lead(self._earlier.extend)
 
     def note_save(self) -> None:

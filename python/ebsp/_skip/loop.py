@@ -183,7 +183,7 @@ class Loop:
         length = min(length, n_left or length)
         n_first = _COMPARED + 1 - self.batch  # these are the lead's
         if n_first > 0:
-            length = n_first if self.replay.steps == 0 else min(n_first, length)
+            length = min(n_first, length) if self.replay.steps else n_first
         is_on_trial = n_first > 0 or length == 1 and self.batch < _WARM_UP
         ranks = ([group.lead] * length if is_on_trial
                  else divide(group, length, self.size))

@@ -79,9 +79,10 @@ class Replay:
         group = self._group
         while not (group.is_member or group.is_over or batch < self.goal):
             self._ask()
-        is_there = group.is_active and (not self._membership.state or (
+        state = self._membership.state
+        is_there = group.is_active and (not state or (
             batch >= self.goal and self.steps >= self._last_step))
-        if is_there and self._membership.state and self.steps > self._last_step:
+        if is_there and state and self.steps > self._last_step:
             self._refuse_overshoot(batch)
         self._switch(not is_there and (group.goes_on or not group.is_over))
         if self._is_on:

@@ -257,7 +257,8 @@ class Samples:
         """A script may count the samples of a short last mini-batch."""
         is_replayed = drawn.number + self._offset < self._loop.replay.goal - 1
         return bool(self._template and self._storing.is_ruled_out
-                    and (is_replayed or not self._lag) and not _is_short(drawn))
+                    and (is_replayed or not self._lag)
+                    and not _is_short(drawn))
 
     def deliver(self, drawn: Drawn) -> Any:
         reading, loop = drawn.reading, self._loop

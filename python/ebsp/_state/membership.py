@@ -174,8 +174,8 @@ class Membership:
             self._unsaved.take(state["replica"], not self.is_resumed)
         if state and self._values:
             if not self.last_lines.settle():
-                self._load(state, not (self._epochs.n_skipped or self._replays),
-                           False)
+                has_jumped = not (self._epochs.n_skipped or self._replays)
+                self._load(state, has_jumped, False)
             self._unsaved.compare(state["replica"], not self.is_resumed,
                                   state["final"])
             if not self._replays:
@@ -184,7 +184,7 @@ class Membership:
         self._values = {}
         # A script that extends a run has drawn its data since the final state.
         if state and not (state["final"] and (self._epochs.run.data_vary
-                                             or self._replays)):
+                                              or self._replays)):
             self.draws.take(state["generators"])
         else:
             self.draws.take()
@@ -278,6 +278,10 @@ class Membership:
         if not isinstance(state, dict):
             raise Error("the state of the run is that of another kind of "
                         "program")
+        if "skipping" in state and not self._replays:
+            self._group.fail("the run has skipped passes so far: resume it "
+                             "without adding ebsp.join, --max-batch or "
+                             "--mini-batches, or start a new run")
         return values, {key: x if key == "replica" else _tree.copy(x)
                         for key, x in state.items()}
 

@@ -236,7 +236,7 @@ explain_silence(const struct check *c, enum ending how)
         return make_result(
             verdict, "failed",
             "the script has ended without calling ebsp.join, and "
-            "without a trainer that joins by itself",
+            "without a training that joins by itself",
             "see ebsp-python(7)");
     return make_result(verdict, "failed", "the script has failed",
                        "its own message is above; if it works alone, it may "

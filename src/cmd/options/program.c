@@ -57,7 +57,7 @@ static const struct argp_option options[] = {
      "mini_batches)",
      GROUP_PROGRAM},
     {"no-auto-join", OPT_NO_AUTO_JOIN, NULL, 0,
-     "a trainer joins only if its script has the line for that "
+     "a training joins only if its script has the line for that "
      "(job: auto_join)",
      GROUP_PROGRAM},
     {"no-checks", OPT_NO_CHECKS, NULL, 0,

@@ -112,7 +112,7 @@ policy_fit_check_program(const struct job *j, bool divides, struct err *err)
     bool is_resumed = p->model.t.n > 0;
     const struct facts f = {{
         [CHOSEN_POLICY_DEALS] = !divides && strcmp(j->policy, "bsp") != 0,
-        [CHOSEN_MAX_BATCH] = p->max_batch.text || p->host_max_batch.text,
+        [CHOSEN_MAX_BATCH] = program_has_limits(p),
         [CHOSEN_MINI_BATCHES] = p->mini_batches != PROGRAM_AUTO,
         [CHOSEN_SYNC_NORM] = p->batch_norm == PROGRAM_NORM_SYNC,
         [CHOSEN_NO_GUARD] = !p->has_checks || !p->protects_files,

@@ -104,9 +104,15 @@ program_ask_about_join(const struct program *p)
     if (!p->joins_trainers)
         return "does it call `ebsp.join`?";
     return "does it call `ebsp.join`? ebsp-tutorial(7) shows the two lines. "
-           "The Hugging Face Trainer, Lightning, Fabric or accelerate needs "
-           "none, unless the script has an import of ebsp or PYTHONPATH is "
-           "replaced. A script for torchrun needs --ddp.";
+           "A training with PyTorch needs none, unless the script has an "
+           "import of ebsp or PYTHONPATH is replaced. A script for torchrun "
+           "needs --ddp.";
+}
+
+bool
+program_has_limits(const struct program *p)
+{
+    return p->max_batch.text || p->host_max_batch.text;
 }
 
 /* ---- reading ------------------------------------------------------------- */

@@ -114,6 +114,8 @@ bool program_is_policy_open(const struct job *j);
 int program_set_lockstep(struct job *j, bool is_offered, struct err *err);
 /* Asks whether the program does what makes it join, for a message. */
 const char *program_ask_about_join(const struct program *p);
+/* Whether the user has limited the share of any worker. */
+bool program_has_limits(const struct program *p);
 /* Sets "command" of a job's document; argv ends with NULL. */
 int program_set_command(json_t *job, char *const *argv, struct err *err);
 /* Removes what names the author's machine from a job's document. */

@@ -169,6 +169,7 @@ struct join {
     bool hides_gpus;     /* its program is to compute on the processors */
     bool is_resumed;     /* the run goes on from a checkpoint */
     bool is_policy_open; /* the user has chosen none */
+    bool has_limits;     /* see program_has_limits */
     struct script_seeds script_seeds;
     /* The coordinator's bundle_hash_package; 0: it is not to be compared. */
     uint32_t package;

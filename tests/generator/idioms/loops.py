@@ -189,7 +189,7 @@ LINES = {
         join="loader = ebsp.join(model, optimizer, loader)",
         hf_join="ebsp.join(trainer)",
         lightning_arguments="strategy=ebsp.Strategy(),"),
-    "no_line": Idiom(avoids="plain", weight=2),
+    "no_line": Idiom(avoids="calls", weight=2),
 }
 
 STEPS = {
@@ -203,7 +203,7 @@ STEPS = {
         lightning_arguments="gradient_clip_val=0.3,"),
     "accumulated": Idiom(weight=2, accumulate="2", batches="${accumulation}"),
     "windows": Idiom(
-        avoids="library",
+        has="calls", avoids="library",
         batches="""
             for window in ebsp.windows(loader, 3):
                 for batch in window:

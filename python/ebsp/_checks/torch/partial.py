@@ -48,7 +48,7 @@ class ShareGradients:
     def __init__(self, report: Callable[[str, str], None],
                  passes: Passes) -> None:
         """`report` is as Group.doubt."""
-        self._report, self._passes = report, passes
+        self.doubt, self._passes = report, passes
         self._differentiated: Cut | None = None
         pytorch.watch_differentiation(self._note_differentiation)
 
@@ -85,8 +85,8 @@ class ShareGradients:
         return result
 
     def _doubt(self, use: str, advice: str) -> None:
-        self._report(f"{use} the gradient of one worker's share",
-                     f"{advice}, or use `ebsp.windows(loader, N)`")
+        self.doubt(f"{use} the gradient of one worker's share",
+                   f"{advice}, or use `ebsp.windows(loader, N)`")
 
 
 class PartialGradients(Listener):

@@ -39,7 +39,7 @@ class SkippingVerdict(Verdict):
         return ("no further mini-batch is cut; for the exact model, run with "
                 "--mini-batches whole")
 
-    def _doubt(self, reason: str, advice: str) -> None:
+    def doubt(self, reason: str, advice: str) -> None:
         self._loop.cutting.object(reason)
         if not self._is_rehearsal():
             self._group.judge(_abi.REPORT_UNCHECKED, reason)

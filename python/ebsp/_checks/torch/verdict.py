@@ -37,7 +37,7 @@ class Verdict(Listener):
         self._run, self._group, self._model = run, run.group, run.tensors.whole
         self._loader, self._noise = run.loader, Noise(run.generators)
         self._gathers, self._scalers = run.gathers, run.scalers
-        self._shares = ShareGradients(self._doubt, run.passes)
+        self._shares = ShareGradients(self.doubt, run.passes)
         # The run plans the shares and estimates its gain from that pass.
         self._schedule = Schedule(spared=UNTIMED_STEPS + 1)
         self._has_trainer = False  # which tests the cut before its passes
@@ -55,7 +55,8 @@ class Verdict(Listener):
         """Those of the own share that can be watched."""
         return cut.count
 
-    def _doubt(self, reason: str, advice: str) -> None:
+    def doubt(self, reason: str, advice: str) -> None:
+        """As `blame`, for a use of the gradient of a share."""
         self._group.doubt(reason, advice)
 
     def _can_examine(self) -> bool:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from ..._auto import claim, loaders
+from ..._auto import claim, loaders, loops
 from ..._skip import readings
 from . import accelerate
 
@@ -12,6 +12,7 @@ from . import accelerate
 def install(package: Any) -> None:
     if not claim.may_join():
         return
+    loops.watch()
     parts = loaders.prepared
 
     def replace(loader: Any, resumes: bool) -> Any:

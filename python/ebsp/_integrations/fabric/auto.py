@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from ..._auto import claim, loaders
+from ..._auto import claim, loaders, loops
 from ..._patch import names
 from ..._proof import finding
 from ..lightning import lightning
@@ -16,6 +16,7 @@ def install(package: Any) -> None:
         return
     if finding.is_for_ddp():
         names.replace_options(package.Fabric, lightning.ONE_DEVICE)
+    loops.watch()
     parts = loaders.prepared
 
     def replace(loader: Any) -> Any:

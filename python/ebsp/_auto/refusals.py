@@ -1,0 +1,63 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Ends a loop that cannot join, within its first steps. Otherwise every worker
+would train alone, and the run would fail only when they have finished."""
+from __future__ import annotations
+
+from typing import Any
+
+from torch.nn import Parameter
+
+from .._error import Error
+from .._patch import pytorch
+from .._sync.torch.table import list_parameters
+from . import claim, loaders, parts
+
+_FIRST_STEPS = 3
+_WATCHED_PASSES = 1000
+
+
+class Refusals:
+    def __init__(self) -> None:
+        self._hooks: list[Any] = []
+        self._n_passes = self._n_steps = 0
+        self._weights: dict[int, set[float]] = {}  # the past norms of each
+        claim.before_join.append(self._unhook)
+
+    def note_optimizer(self, optimizer: Any) -> None:
+        """PyTorch 1.13 has no hooks for steps."""
+        if claim.is_open() and hasattr(optimizer, "register_step_pre_hook"):
+            self._hooks.append(optimizer.register_step_pre_hook(
+                pytorch.uncompiled(lambda opt, *_: self._note_step(opt))))
+
+    def _unhook(self) -> None:
+        while self._hooks:
+            self._hooks.pop().remove()
+
+    def _note_step(self, optimizer: Any) -> None:
+        self._n_steps += any(x.grad is not None
+                             for x in list_parameters(optimizer))
+        if self._n_steps == _FIRST_STEPS and _would_join():
+            raise Error("the script steps on gradients that do not come from "
+                        "backward(), and ebsp can all-reduce no others: call "
+                        "`loss.backward()` in place of torch.autograd.grad")
+
+    def note_pass(self, losses: Any) -> None:
+        self._n_passes += 1
+        if (self._n_passes > _WATCHED_PASSES or parts.optimizers.get()
+                or not _would_join()):
+            return
+        reached = [x for x in parts.list_reached(losses)
+                   if isinstance(x, Parameter)]
+        for weight in reached[:1] + reached[-1:]:
+            norms = self._weights.setdefault(id(weight), set())
+            norms.add(float(pytorch.measure_all([weight])))
+            if len(norms) > _FIRST_STEPS:
+                raise Error(
+                    "the script trains without an optimizer of PyTorch: add "
+                    "`import ebsp.torch as ebsp` and "
+                    "`loader = ebsp.join(model, None, loader)`, and call "
+                    "`ebsp.step()` after each update")
+
+
+def _would_join() -> bool:
+    return claim.is_open() and loaders.may_join()
