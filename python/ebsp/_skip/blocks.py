@@ -93,6 +93,7 @@ class Blocks:
         self._sizes: list[int] = []
         self._own_losses: dict[int, list[Any]] = {}
         self._has_passed = False
+        self.n_unforeseen = -size * len(ranks)  # samples beyond the guess
         self.losses: dict[int, list[Any]] = {}  # of all members
         self.lost: list[int] = []  # mini-batches that nobody could compute
         group.cutter.pass_over(self.end, group.rank in ranks)
@@ -125,6 +126,7 @@ class Blocks:
         self._passes.state(Pass(cut, float(cut.count > 0),
                                 is_last=self.is_last_own(batch)))
         self._size = size
+        self.n_unforeseen += size
         return cut.count > 0
 
     def count_pass(self, own_losses: list[Any] | None) -> None:

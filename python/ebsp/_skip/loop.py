@@ -220,6 +220,7 @@ class Loop:
     def close_window(self) -> None:
         if blocks := self._blocks:
             blocks.close()
+            self._run.epochs.count_drawn(blocks.n_unforeseen)
             self._blocks = None
             self._run.metadata.hold_rates(False)
 

@@ -117,7 +117,7 @@ class Samples:
         loop.complete()
         generators = TorchGenerators(find_generators(reading.loader),
                                      self._run.tensors.devices)
-        own = [loop.replay.order.get(loop.batch), loop.is_evaluating()]
+        own: Any = [loop.replay.order.get(loop.batch), loop.is_evaluating()]
         if self._run.membership.is_live:
             own[0] = generators.save()
             own = self._group.try_gather("the start of an epoch", own).get(
@@ -225,12 +225,12 @@ class Samples:
             self._tell_if_idle()
 
     def _tell_if_idle(self) -> None:
-        """The coordinator warns of mini-batches that are too small."""
         loop, group = self._loop, self._group
-        if (loop.accumulates or loop.cutting.has_begun or group.size < 2
-                or loop.size < 2 * group.client.start.least):
+        if loop.accumulates or loop.cutting.has_begun or group.size < 2:
             return
         reason = loop.cutting.reason or (
+            "each has too few samples to be cut"
+            if loop.size < 2 * group.client.start.least else
             "the loop does not take them one by one from one DataLoader")
         group.warn(f"one worker computes all mini-batches, because {reason}: "
                    "the others help when the program accumulates gradients")

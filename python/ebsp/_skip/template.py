@@ -21,7 +21,7 @@ _LARGE = 1 << 16  # numbers in an output
 
 class _Skipped(torch.autograd.Function):
     @staticmethod
-    def forward(context: Any, *inputs: Any, **_: Any) -> Any:
+    def forward(context: Any, *inputs: Any, **options: Any) -> Any:
         return inputs[0].clone()
 
     @staticmethod
