@@ -194,7 +194,7 @@ resumes() {
 # bats test_tags=extra
 @test "with a limit a loop is cut from its start, and ebsp check tests it" {
     alone cut_counted
-    expect 0 run -r run -n 2 --max-batch 4 "${command[@]}"
+    expect 0 run -r run -n 2 --max-batch all:4 "${command[@]}"
     equals_alone
     json_true <(quick_jq -s . run/events.jsonl) \
         'map(select(.event == "push").samples) | max == 4'

@@ -48,6 +48,9 @@ class Joined(Listener):
 
     def end_step(self) -> None:
         self._run.skipping.end_step()
+        if self._run.membership.is_live:
+            for listener in self._run.listeners:
+                listener.on_step()
         if not self._run.samples.has_loader:
             self._run.skipping.replay.end_loop()
 

@@ -188,6 +188,8 @@ class Samples:
         with readings.unwatched():
             for listener in self._run.listeners:
                 listener.on_epoch(what)
+                if what is Epoch.ENDS:
+                    listener.describe_epoch()
 
     # ---- mini-batches that begin with their forward pass ----
 
