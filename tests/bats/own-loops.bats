@@ -96,8 +96,8 @@ resumes() {
 }
 
 # bats test_tags=extra
-@test "three workers share loops, also under accelerate" {
-    shares 3 changing clipped_early two_optimizers processes prepared cut_prepared
+@test "three workers share loops, also under accelerate and torch.compile" {
+    shares 3 changing clipped_early two_optimizers processes prepared cut_prepared compiled
 }
 
 # bats test_tags=extra

@@ -11,6 +11,7 @@ import itertools
 import os
 import sys
 from collections import Counter
+from functools import partial
 from pathlib import Path
 
 import torch
@@ -54,10 +55,11 @@ def load(size=2, **options):
     return DataLoader(Samples(), size, shuffle=True, **options)
 
 
-def train(loader, n=4, loss=F.cross_entropy, norm=nn.Identity):
+def train(loader, n=4, loss=F.cross_entropy, norm=nn.Identity,
+          wrap=lambda model: model):
     """Accumulates `n` mini-batches, also beyond the end of an epoch."""
     model, opt = make(norm)
-    seen = 0
+    model, seen = wrap(model), 0
     for _ in range(EPOCHS):
         for x, y in loader:
             (loss(model(x), y) / n).backward()
@@ -187,6 +189,10 @@ def scaled():
             scaler.update()
             opt.zero_grad()
     return model.parameters()
+
+
+def compiled():
+    return train(load(), wrap=partial(torch.compile, backend="aot_eager"))
 
 
 def counted(size=2, n=4):

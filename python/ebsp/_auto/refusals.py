@@ -56,7 +56,8 @@ class Refusals:
                     "the script trains without an optimizer of PyTorch: add "
                     "`import ebsp.torch as ebsp` and "
                     "`loader = ebsp.join(model, None, loader)`, and call "
-                    "`ebsp.step()` after each update")
+                    "`ebsp.step()` after each update; without a loader, see "
+                    "ebsp.share in ebsp-python(7)")
 
 
 def _would_join() -> bool:

@@ -70,7 +70,7 @@ class Agreement:
         noise = sum(fingerprint(x.get_state()) for x in generators.objects)
         self._losses[batch] = float(loss.sum()), _find_rounding([loss]), noise
 
-    def compare_losses(self, last: int) -> None:
+    def compare_losses(self, last: int, accumulates: bool) -> None:
         """Only the last mini-batch has come after a skipped one. The others
         show how much the devices differ anyway. A stand-in of another shape
         changes the noise that the script draws, which does no harm."""
@@ -82,7 +82,8 @@ class Agreement:
         if last in gaps and gaps.pop(last) > max(
                 [own[last][1], *(_MARGIN * x for x in gaps.values())]):
             self.leave("the script's loss depends on earlier mini-batches",
-                       OWN_COUNTS)
+                       OWN_COUNTS if accumulates else "reset its hidden state "
+                       "for each one, and accumulate gradients")
 
     def compare_gradients(self, opt: Optimizer, step: int) -> None:
         """Comes before an update. The script may have divided the gradients by

@@ -129,6 +129,11 @@ class Blocks:
         self.n_unforeseen += size
         return cut.count > 0
 
+    def add_samples(self, n: int) -> None:
+        """The mini-batch in hand counts for so many more than was foreseen."""
+        self._size += n
+        self.n_unforeseen += n
+
     def count_pass(self, own_losses: list[Any] | None) -> None:
         """A backward pass begins. It has no losses if it is skipped."""
         batch, n_passes = self._position

@@ -62,6 +62,7 @@ class Calls:
         self._scope = contextlib.ExitStack()
         self._rows = 0
         self.has_seen_model = False
+        self.has_missed = False  # an output, since the last ones were kept
         self.begin_batch()
 
     def begin_batch(self, skips: bool = False, keeps: bool = False,
@@ -69,6 +70,7 @@ class Calls:
         """With `keeps` its outputs will stand in for later ones. `losses` are
         those that another worker has got from it."""
         self._skips, self._keeps = skips, keeps
+        self.has_missed &= not keeps
         self._true_losses = iter(losses or ())
         self.losses: list[Tensor] = []  # and what else has only a few numbers
         self._new: dict[Hashable, dict[Hashable, Template | None]] = {}
@@ -120,6 +122,7 @@ class Calls:
             kept = self._skips and self._templates.get(place, {}).get(shapes)
             if kept:
                 return (self._stand_in(kept, tensors),)
+            self.has_missed |= self._skips
             self._scope.enter_context(owner.seeded(self._n_calls))
         self._running, self.is_inside = (place, shapes), True
         return None

@@ -37,6 +37,9 @@ _COMPARED = FIRST_SKIPPED + 1
 # A loop may begin to accumulate after a warm-up, so until then no worker rests
 # for lack of something to divide.
 _WARM_UP = 64
+# After so many mini-batches a new one is kept, so that the metrics which the
+# script counts from it follow the training.
+_RENEWAL = 32
 
 
 class Role(enum.Enum):
@@ -69,6 +72,8 @@ class Loop:
         self.n_passes = 0
         self._own_noise = contextlib.ExitStack()  # of a share
 
+        self._kept = 0  # the mini-batch that stands in for others
+        self._first_size = 0
         self._usual_passes = 1  # of the mini-batch before
         self._step_began = 0  # the first mini-batch since the last step
         self._lengths = deque([1], 2)  # of the last steps, in mini-batches
@@ -86,7 +91,7 @@ class Loop:
                              or not membership.is_live):
             self.close_window()
             if self.batch == _COMPARED + 1 and membership.is_live:
-                self.agreement.compare_losses(_COMPARED)
+                self.agreement.compare_losses(_COMPARED, self.accumulates)
         if (membership.is_live and not self._blocks and may_give_state
                 and passes.is_between_steps()):
             self.agreement.check_order()
@@ -119,6 +124,7 @@ class Loop:
               may_keep: bool) -> None:
         """Follows `advance`. `n_left` counts the rest of the epoch."""
         self.size, self.cut, is_own = size, cut, False
+        self._first_size = self._first_size or size
         self._passes.stopwatch.come_back()
         if cut and self._membership.is_live:
             self._begin_share(cut)
@@ -129,11 +135,20 @@ class Loop:
         self.role = (Role.COMPUTES if cut or is_own
                      else Role.LEARNS if learns else Role.SKIPS)
         blocks = self._blocks
-        is_last = bool(is_own and blocks and blocks.is_last_own(self.batch))
+        is_due = self.calls.has_missed or self.batch >= self._kept + _RENEWAL
         self.keeps = may_keep and not cut and (
-            learns or is_last and self._group.size > 1)
+            learns or is_own and is_due and self._group.size > 1)
+        self._kept = self.batch if self.keeps else self._kept
         self.calls.begin_batch(self.role is Role.SKIPS, self.keeps,
                                blocks.losses.get(self.batch) if blocks else [])
+
+    def correct_size(self, size: int) -> None:
+        """Only the loaded mini-batch has shown it. The first one may have come
+        and gone before the join, and is taken to be like the second."""
+        if self._blocks:
+            self._blocks.add_samples(size - self.size + (size - 1) * (
+                self.batch == 1 and self._first_size == 1))
+        self.size = size
 
     def _begin_share(self, cut: Cut) -> None:
         self._passes.deliver(cut)
@@ -231,8 +246,8 @@ class Loop:
 
     def _combine(self) -> None:
         assert self._blocks
-        self._gradient_watch.close()
-        self._is_watching, n_lost = False, len(self._blocks.lost)
+        self._unwatch_gradients()
+        n_lost = len(self._blocks.lost)
         try:
             self._run.gradients.combine()
         except Error as error:  # the members are at different steps
@@ -268,6 +283,7 @@ class Loop:
         if self._blocks:
             self._blocks.count_pass(self.calls.losses if counts else None)
         if counts:
+            self._unwatch_gradients()
             with self.calls.unwatched():
                 compute()
         else:
@@ -291,6 +307,11 @@ class Loop:
             with names.until(self._gradient_watch):
                 pytorch.watch_gradient_reads(lambda *_: self.complete(),
                                              self.complete)
+
+    def _unwatch_gradients(self) -> None:
+        """The watch would slow down each of the engine's own reads."""
+        self._gradient_watch.close()
+        self._is_watching = False
 
     def blame(self, error: BaseException) -> None:
         """The process ends with this exception."""

@@ -208,6 +208,7 @@ class Samples:
         size, cut = pending.popleft() if pending else (rows, None)
         self._begin(size or self._loop.size, cut, may_keep=not self._template
                     or self._lag > 0 or not self._training)
+        self._loop.correct_size(size == 1 and rows or self._loop.size)
         if cut:
             self._loop.draw_own_noise()
 
@@ -286,6 +287,8 @@ class Samples:
         began_ns = self._group.read_clock()
         batch = self._load_share(drawn, cut) if cut else self._load(drawn)
         self._run.stopwatch.count_loading(self._group.read_clock() - began_ns)
+        if not (cut or self._lag):
+            loop.correct_size(self._count(drawn))
         if cut and not self._lag:
             loop.draw_own_noise()
         return batch
