@@ -259,7 +259,7 @@ run_again(struct options *o, struct train *t, struct err *err)
         fprintf(stderr,
                 "ebsp run: note: the script %s, so it starts again "
                 "under the policy %s; -p %s saves the first start\n",
-                has_line ? "calls ebsp" : "has a trainer", policy, policy);
+                has_line ? "calls ebsp" : "needs lockstep", policy, policy);
     session_begin_again(&o->session, t);
     if (!has_line && choose_balance(o, err) != 0)
         return -1;

@@ -200,12 +200,14 @@ def counted(size=2, n=4):
     model, opt = make()
     mean, loader, seen = copy.deepcopy(model), load(size), 0
     schedule = torch.optim.lr_scheduler.OneCycleLR(opt, 0.2, 21)
+    scaler = torch.amp.GradScaler("cpu", growth_interval=6)
     while seen < 20 * n:
         for x, y in loader:
-            (F.cross_entropy(model(x), y) / n).backward()
+            scaler.scale(F.cross_entropy(model(x), y) / n).backward()
             if (seen := seen + 1) % n:
                 continue
-            opt.step()
+            scaler.step(opt)
+            scaler.update()
             opt.zero_grad()
             schedule.step()
             for old, new in zip(mean.parameters(), model.parameters()):

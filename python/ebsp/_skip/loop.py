@@ -89,8 +89,9 @@ class Loop:
         self.batch += 1
         if self._blocks and (self.batch >= self._blocks.end
                              or not membership.is_live):
+            compares = self._blocks.find_rank(_COMPARED) is not None
             self.close_window()
-            if self.batch == _COMPARED + 1 and membership.is_live:
+            if compares and membership.is_live:
                 self.agreement.compare_losses(_COMPARED, self.accumulates)
         if (membership.is_live and not self._blocks and may_give_state
                 and passes.is_between_steps()):
@@ -197,8 +198,8 @@ class Loop:
         length = usual - n_done if n_done < usual else n_done - usual + 1
         length = min(length, n_left or length)
         n_first = _COMPARED + 1 - self.batch  # these are the lead's
-        if n_first > 0:
-            length = min(n_first, length) if self.replay.steps else n_first
+        if n_first > 0 and self.replay.steps == 0:
+            length = n_first
         is_on_trial = n_first > 0 or length == 1 and self.batch < _WARM_UP
         ranks = ([group.lead] * length if is_on_trial
                  else divide(group, length, self.size))
@@ -319,7 +320,7 @@ class Loop:
                                                and self.cut.is_rehearsal)
         if (is_misled and isinstance(error, Exception)
                 and self._membership.is_live and not self._group.leads
-                and self.batch <= _COMPARED + 1):
+                and self.batch <= 2 * _COMPARED):
             what, advice = (("share", ACCUMULATE) if self.cut else
                             ("skipped pass", "run with --mini-batches cut"))
             self.agreement.leave(

@@ -224,7 +224,8 @@ class Samples:
                may_keep: bool = True) -> None:
         self._is_begun = True
         self._loop.begin(size, cut, n_left, may_keep)
-        if self._loop.batch == _TOLD_AT or self._loop.cutting.reason:
+        if self._run.membership.is_live and (self._loop.batch == _TOLD_AT
+                                             or self._loop.cutting.reason):
             self._tell_if_idle()
 
     def _tell_if_idle(self) -> None:

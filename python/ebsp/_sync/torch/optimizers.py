@@ -35,6 +35,7 @@ class Optimizers:
         self._gradients = gradients
         self._abstain, self._explain_pass = abstain, explain_pass
         self._edits_gradients = self._has_abstained_late = False
+        self._n_steps = 0  # also those of a worker that is not live
 
     def watch(self, begin_step: Callable[[Optimizer], None]) -> None:
         self._begin_step = begin_step
@@ -105,16 +106,17 @@ class Optimizers:
                 "an optimizer steps after the script has created another for "
                 "its parameters, so new workers and checkpoints lack its "
                 "state: create both before ebsp.join, and pass a list")
+        self._n_steps += 1
         self._steps.count_step(index)
 
     def _step_scaled(self, optimizer: Any, step: Callable[[], Any]) -> Any:
         """A step that a gradient scaler leaves out counts all the same, so
         that the workers stay together: a fused optimizer is called for it, and
         between two means the others may have had no overflow."""
-        replica, before = self._replica, list(self._replica.steps)
+        replica, before = self._replica, self._n_steps
         loss = step()
         opt = fabric.unwrap_optimizer(optimizer)
-        if opt in replica.optimizers and before == replica.steps:
+        if opt in replica.optimizers and before == self._n_steps:
             self._steps.count_step(replica.optimizers.index(opt))
         return loss
 
