@@ -270,6 +270,11 @@ def fixed_size():
                  lambda x, y: F.cross_entropy(x.view(8, 3), y))
 
 
+def squeezed():
+    return train(load(6, drop_last=True), 1,
+                 lambda x, y: F.cross_entropy(x.squeeze(), y))
+
+
 def single():
     return train(load(1), 1)
 

@@ -11,7 +11,7 @@ from .._client import policy
 from . import command
 
 _claimant: int | None = None  # the process, which a fork has inherited
-before_join: list[Callable[[], None]] = []  # of the first training
+before_join: set[Callable[[], None]] = set()  # of the first training
 
 
 def is_open() -> bool:

@@ -21,7 +21,7 @@ class Refusals:
         self._hooks: list[Any] = []
         self._n_passes = self._n_steps = 0
         self._weights: dict[int, set[float]] = {}  # the past norms of each
-        claim.before_join.append(self._unhook)
+        claim.before_join.add(self._unhook)
 
     def note_optimizer(self, optimizer: Any) -> None:
         """PyTorch 1.13 has no hooks for steps."""

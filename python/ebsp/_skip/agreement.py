@@ -24,6 +24,7 @@ OWN_COUNTS = ("if it counts tokens or losses, loop over `ebsp.windows(loader, "
 
 _FIRST_STEPS = 8
 _ROUNDING = 1e-4
+_OTHER_DATA = 0.05
 _MARGIN = 30  # times the difference between two workers that skip nothing
 
 
@@ -79,7 +80,10 @@ class Agreement:
         gaps = {batch: _measure_gap(own[batch][0], x[0])
                 for batch, x in of_lead.items()
                 if batch in own and own[batch][2] == x[2]}
-        if last in gaps and gaps.pop(last) > max(
+        if any(x > _OTHER_DATA for batch, x in gaps.items() if batch < last):
+            group.judge(_abi.REPORT_UNCHECKED, "the workers get other losses "
+                        "from the first mini-batches", can_check=False)
+        elif last in gaps and gaps.pop(last) > max(
                 [own[last][1], *(_MARGIN * x for x in gaps.values())]):
             self.leave("the script's loss depends on earlier mini-batches",
                        OWN_COUNTS if accumulates else "reset its hidden state "

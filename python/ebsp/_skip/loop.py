@@ -10,7 +10,7 @@ from __future__ import annotations
 import contextlib
 import enum
 from collections import deque
-from typing import Any, Callable, ContextManager
+from typing import Any, Callable, Iterator
 
 from torch.optim import Optimizer
 
@@ -18,6 +18,7 @@ from .. import _abi, _process
 from .._client.whereabouts import name_error
 from .._digest import derive_seed
 from .._error import Error
+from .._generators import are_equal
 from .._patch import names, pytorch
 from .._state.torch.replica import Replica
 from .._sync.cuts import Cut
@@ -40,6 +41,7 @@ _WARM_UP = 64
 # After so many mini-batches a new one is kept, so that the metrics which the
 # script counts from it follow the training.
 _RENEWAL = 32
+_LOOKS_APART = 17  # mini-batches; see Loop.has_drawn
 
 
 class Role(enum.Enum):
@@ -78,6 +80,7 @@ class Loop:
         self._step_began = 0  # the first mini-batch since the last step
         self._lengths = deque([1], 2)  # of the last steps, in mini-batches
         self.accumulates = self.has_shared_window = False
+        self.has_drawn = False  # from a seed that the script alone lacks
 
     # ---- from one mini-batch to the next ----
 
@@ -163,15 +166,23 @@ class Loop:
         """Each share needs other random numbers, up to its last pass."""
         self._own_noise.enter_context(self.seeded(-1))
 
-    def seeded(self, number: int,
-               is_common: bool = False) -> ContextManager[None]:
+    @contextlib.contextmanager
+    def seeded(self, number: int, is_common: bool = False) -> Iterator[None]:
         """What a worker may skip draws from a seed of its own. So all other
         lines of the script get the same random numbers in all workers."""
         if not self.may_skip():
-            return contextlib.nullcontext()
+            yield
+            return
+        generators = self._run.generators
         first = self.cut.own.start if self.cut and not is_common else 0
-        return self._run.generators.seeded(
-            derive_seed(self._replica.seed, self.batch, first, number))
+        looks = not self.has_drawn and (self.batch < _LOOKS_APART
+                                        or self.batch % _LOOKS_APART == 0)
+        with generators.seeded(
+                derive_seed(self._replica.seed, self.batch, first, number)):
+            before = looks and generators.save()
+            yield
+            self.has_drawn |= looks and not are_equal(before,
+                                                      generators.save())
 
     def may_skip(self, n_ahead: int = 0) -> bool:
         """The only worker of a run draws and loads as the script does alone.
@@ -287,6 +298,8 @@ class Loop:
             self._unwatch_gradients()
             with self.calls.unwatched():
                 compute()
+            if self.batch == 0:  # its loss was scaled before the join
+                self._run.scalers.skip_pass()
         else:
             self._skip_backward(losses)
         if self.n_passes >= self._usual_passes:

@@ -11,6 +11,7 @@ from torch.nn import Module
 from ..._generators import Generators, are_equal
 from ..._patch import pytorch
 
+OF_STEPS = "the random numbers that its steps draw"
 _LOOKS = 2
 
 
@@ -36,7 +37,7 @@ class Noise:
         if any(map(pytorch.has_dropout, models)):
             self.sources.append("the random numbers of dropout")
         elif self._has_drawn(epoch):
-            self.sources.append("the random numbers that its steps draw")
+            self.sources.append(OF_STEPS)
         if getattr(loader, "num_workers", 0):
             self.sources.append("any random numbers that its loader draws")
 

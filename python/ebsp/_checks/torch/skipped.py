@@ -6,10 +6,12 @@ from __future__ import annotations
 from typing import Any
 
 from ... import _abi
+from ..._patch import pytorch
 from ..._skip.run import SkippingRun
 from ..._sync.cuts import Cut
 from ..._sync.passes import Pass
 from ..comparison import Cause
+from .noise import OF_STEPS
 from .norms import has_batch_norm
 from .verdict import Verdict
 
@@ -21,7 +23,7 @@ class SkippingVerdict(Verdict):
     def __init__(self, run: SkippingRun) -> None:
         super().__init__(run)
         self._loop = run.skipping
-        self._has_shared_window = False
+        self._has_shared_window = self._has_drawn = False
 
     def _is_rehearsal(self) -> bool:
         return bool(self._loop.cut and self._loop.cut.is_rehearsal)
@@ -46,6 +48,10 @@ class SkippingVerdict(Verdict):
 
     def on_backward(self, coming: Pass, losses: Any) -> None:
         super().on_backward(coming, losses)
+        if self._loop.has_drawn and not self._has_drawn:
+            self._has_drawn = True
+            if not pytorch.has_dropout(self._model):
+                self._group.judge(_abi.REPORT_SAME, OF_STEPS)
         if self._loop.has_shared_window and not self._has_shared_window:
             self._has_shared_window = True
             if has_batch_norm(self._model):

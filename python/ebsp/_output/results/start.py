@@ -142,6 +142,6 @@ def install(module: Any) -> None:
         _patches.close()
     elif _turns.is_before_join() and not command.search_for_lines():
         view.follow(start)
-        claim.before_join[:] = [start.tell_results]
+        claim.before_join.add(start.tell_results)
         with names.until(_patches):
             view.wrap()
