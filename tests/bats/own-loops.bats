@@ -166,6 +166,15 @@ resumes() {
 }
 
 # bats test_tags=extra
+@test "a loop that fails on a single sample begins again with larger shares" {
+    alone squeezed
+    script_shares 5:1
+    expect 0 run -r run -n 2 -p "$restless" "${command[@]}"
+    equals_alone
+    stderr_has "no share has a single sample"
+}
+
+# bats test_tags=extra
 @test "a worker that a skipped pass misleads leaves before it does harm" {
     local case
     for case in carried own_tokens; do

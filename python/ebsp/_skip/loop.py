@@ -109,7 +109,7 @@ class Loop:
             self._run.all_reduce.carry(None)
             self.cutting.end_batch()
             self.put_down()
-        if self.n_passes and self._step_began <= self.batch:
+        if self.n_passes and self.is_in_step:
             self.accumulates = True
             self.cutting.stop()
         elif not self.n_passes and self._step_began == self.batch:
@@ -252,9 +252,13 @@ class Loop:
             self._run.metadata.hold_rates(False)
 
     @property
+    def is_in_step(self) -> bool:
+        return self._step_began <= self.batch
+
+    @property
     def is_in_window(self) -> bool:
         """Then the other members may be at other mini-batches."""
-        return bool(self._blocks) and self._step_began <= self.batch
+        return bool(self._blocks) and self.is_in_step
 
     def _combine(self) -> None:
         assert self._blocks
@@ -328,9 +332,12 @@ class Loop:
         self._is_watching = False
 
     def blame(self, error: BaseException) -> None:
-        """The process ends with this exception."""
-        is_misled = self.calls.has_skipped or (self.cut
-                                               and self.cut.is_rehearsal)
+        """The process ends with this exception in the middle of an epoch. It
+        has closed the loader on its way, and so has put down the share."""
+        if self.cut and self.is_in_step:
+            self._passes.deliver(self.cut)
+        is_misled = self.role is Role.SKIPS or (self.cut
+                                                and self.cut.is_rehearsal)
         if (is_misled and isinstance(error, Exception)
                 and self._membership.is_live and not self._group.leads
                 and self.batch <= 2 * _COMPARED):
@@ -350,7 +357,7 @@ class Loop:
 
     def end_step(self) -> None:
         self.replay.count_step()
-        if self._step_began <= self.batch:
+        if self.is_in_step:
             self._lengths.append(self.batch + 1 - self._step_began)
             self._step_began = self.batch + 1
         if self._blocks:

@@ -185,12 +185,12 @@ class SkippingRun(TorchRun):
 
     def leave(self, error: BaseException | None) -> None:
         with contextlib.suppress(Lost):
-            if error is not None:
-                self.skipping.blame(error)
-            elif not self.group.client.is_waiting:
+            if error is None and not self.group.client.is_waiting:
                 self._close()
-        if not self.epochs.is_inside:
-            self.passes.ahead.exhaust()
+            if self.samples.is_exhausted:
+                self.passes.ahead.exhaust()
+            elif error is not None:
+                self.skipping.blame(error)
         super().leave(error)
 
     # ---- what the other parts of a run ask ----

@@ -99,6 +99,7 @@ class Samples:
         self._newest: Template | None = None  # until its backward pass
         self._ready_size = 1  # of the mini-batches that the data set makes
         self._is_begun = False  # a mini-batch that has had no pass yet
+        self.is_exhausted = False  # the loader, since the last mini-batch
         self.last_digest = 0
 
     # ---- the loader that trains ----
@@ -170,6 +171,7 @@ class Samples:
         if reading is not self._training:
             return
         if is_exhausted:
+            self.is_exhausted = True
             self._loop.complete()
             if self._run.passes.is_between_steps() and not self._lag:
                 self._run.local.average()
@@ -222,7 +224,7 @@ class Samples:
 
     def _begin(self, size: int, cut: Cut | None, n_left: int | None = None,
                may_keep: bool = True) -> None:
-        self._is_begun = True
+        self._is_begun, self.is_exhausted = True, False
         self._loop.begin(size, cut, n_left, may_keep)
         if self._run.membership.is_live and (self._loop.batch == _TOLD_AT
                                              or self._loop.cutting.reason):
