@@ -88,6 +88,18 @@ resumes() {
 }
 
 # bats test_tags=extra
+@test "a loop that evaluates is told of its own way to resume" {
+    begin 2 evaluated
+    kill -TERM "$run"
+    finish "$run"
+    grep "the program's own option to resume" log
+    release
+    expect 0 run --resume run
+    equals_alone
+    stdout_has "not checked, because the lead's script has repeated its evaluations"
+}
+
+# bats test_tags=extra
 @test "a finished loop is extended" {
     alone prepared
     EPOCHS=2 expect 0 run -r run -n 2 -p "$restless" "${command[@]}"

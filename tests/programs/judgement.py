@@ -16,7 +16,9 @@ Result = dict[str, Any]  # of one scene, as results.json has it
 FIRST_TIMED_STEP = 9
 # A gap may be so many times that between two runs alone with other rounding.
 ROUNDING_MARGIN = 3
-AGREEING = "as the script alone", "no difference found"
+AGREEING = ("as the script alone", "no difference found",
+            "not checked, because the lead's script has repeated its "
+            "evaluations")  # which says nothing against the weights
 
 
 def measure_gap(alone: list[Any], other: list[Any], step: int = -1,
@@ -70,6 +72,8 @@ def compare(alone: Trial, shared: Trial) -> Result:
     if shared.was_interrupted():
         # TensorBoard begins a further file when a program is resumed.
         got -= Counter(x for x in got if "tfevents" in x and got[x] > 1)
+    if shared.folder.name in ("resume", "kill-lead"):
+        got -= Counter(x for x in got if ".earlier-" in x)
     pushes, early = shared.read_events("push"), find_first_shared_step(shared)
     return {"status": shared.status, "steps": len(alone.read_steps()) - 1,
             "early_step": early, "gaps": measure_gaps(alone, shared, early),

@@ -191,6 +191,17 @@ def scaled():
     return model.parameters()
 
 
+def evaluated():
+    class Loader:
+        def __iter__(self):
+            yield from loader
+            with torch.no_grad():
+                models[0](X)
+
+    loader, models = load(4), []
+    return train(Loader(), wrap=lambda x: models.append(x) or x)
+
+
 def compiled():
     return train(load(), wrap=partial(torch.compile, backend="aot_eager"))
 

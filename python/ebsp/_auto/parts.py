@@ -99,7 +99,7 @@ def find_optimizers(losses: Any = ()) -> list[Any]:
 def list_outermost(objects: list[Any]) -> list[Any]:
     """Leaves out the modules that are part of another one."""
     inner: set[int] = set()
-    for x in objects:
+    for x in (x for x in objects if isinstance(x, Module)):
         with contextlib.suppress(AttributeError):  # it is no finished module
             inner.update(map(id, x.children()))
     return [x for x in objects if id(x) not in inner]

@@ -64,7 +64,7 @@ class Averages:
         self._searched = monotonic()
 
     def _read(self, holder: Any) -> list[Tensor]:
-        """Its tensors that are shaped like those that the training changes."""
+        """Its counters, and its tensors of the shapes that are trained."""
         tensors = self._tensors
         shapes = {x.shape for x in (*tensors.trained, *tensors.levels())}
         try:
@@ -72,6 +72,7 @@ class Averages:
                    *(x.data_ptr() for x in tensors.whole.buffers())}
             return [x.detach() for x in _nested.find(holder.state_dict(),
                                                      torch.is_tensor)
-                    if x.shape in shapes and x.data_ptr() not in own]
+                    if (x.shape in shapes or x.numel() == 1)
+                    and x.data_ptr() not in own]
         except Exception:  # the script alone may never ask for this state
             return []

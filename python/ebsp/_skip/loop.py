@@ -336,8 +336,8 @@ class Loop:
         has closed the loader on its way, and so has put down the share."""
         if self.cut and self.is_in_step:
             self._passes.deliver(self.cut)
-        is_misled = self.role is Role.SKIPS or (self.cut
-                                                and self.cut.is_rehearsal)
+        is_misled = (self.cut.is_rehearsal if self.cut
+                     else self.role is not Role.COMPUTES)
         if (is_misled and isinstance(error, Exception)
                 and self._membership.is_live and not self._group.leads
                 and self.batch <= 2 * _COMPARED):

@@ -4,6 +4,7 @@ folder with the run."""
 from __future__ import annotations
 
 import contextlib
+import sys
 from functools import partial
 from typing import Any
 
@@ -32,6 +33,7 @@ class Joined(Listener):
 
     def __init__(self, run: SkippingRun) -> None:
         self._run = run
+        self._has_lead_part = self._has_missed_lead_part = False
 
     def share(self, rows: Any) -> Any:
         return rows
@@ -58,6 +60,18 @@ class Joined(Listener):
         replay = self._run.skipping.replay
         state["skipping"] = self._run.describe_place()
         state["averages"] = replay.averages.save() if replay.steps else {}
+        if state["averages"] and self._has_lead_part:
+            self._run.group.keep_lead()
+        if state["averages"] and self._has_missed_lead_part:
+            self._run.group.judge(
+                _abi.REPORT_UNCHECKED, "a moving average may lack the updates "
+                "of the lost lead worker", can_check=False)
+
+    def on_lead_part(self, is_run: bool) -> None:
+        """A script may update its moving average there."""
+        if self._run.membership.is_live:
+            self._has_lead_part = True
+            self._has_missed_lead_part |= not is_run
 
     def on_load(self, state: dict[str, Any], has_members: bool) -> None:
         self._run.skipping.replay.load(state)
@@ -73,7 +87,8 @@ class SkippingRun(TorchRun):
         self.loader = loader
         self._step_start: dict[str, Any] = {}  # see describe_place
         self.listeners.append(self._joined_loop)
-        self._n_late = 0 if ends_loader else _MOST_LATE_EPOCHS
+        self._ends_loader = ends_loader
+        self._n_late = 0  # mini-batches that it has asked for since a stop
         self.skipping: Loop = Loop(self, self._replica,
                                    lambda x: self.samples.note_forward(x),
                                    self._lose_samples)
@@ -156,12 +171,13 @@ class SkippingRun(TorchRun):
         """The run has ended before the script's loop."""
         if not self.group.leads:
             self.ending.leave_to_lead()
-        elif self.skipping.replay.has_evaluated:
-            self.group.warn("--resume keeps the model, but not the script's "
-                            "best score so far or its count for an early "
-                            f"stop: if these matter, {OWN_RESUME}")
+        elif self.skipping.replay.has_evaluated and not self._n_late:
+            print("\nebsp: note: --resume keeps the model, but not the "
+                  "script's best score so far or its count for an early "
+                  f"stop: if these matter, {OWN_RESUME}", file=sys.stderr)
         self._n_late += 1
-        if self._n_late < _MOST_LATE_EPOCHS and is_in_loader:
+        if (self._ends_loader and is_in_loader
+                and self._n_late < _MOST_LATE_EPOCHS):
             raise StopIteration
         raise SystemExit(0)
 

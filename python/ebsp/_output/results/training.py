@@ -245,6 +245,7 @@ class Results(Listener, Rule):
         self._begin_step()
         paths = [x for path, mode in list(self._fresh.items())
                  if "w" in mode or "x" in mode
+                 or "a" in mode and not os.path.lexists(path)
                  for x in view.drafts.list_paths(path)]
         return paths + [x for x in view.drafts.list_paths()
                         if self._is_elsewhere()
