@@ -148,6 +148,22 @@ def no_loader():
     return [*model.parameters(), *logged[-12:]]
 
 
+def two_phases():
+    """Other lines make the passes of the second phase."""
+    def fit():
+        for i in range(24):
+            F.cross_entropy(model(X[i:i + 2]), Y[i:i + 2]).backward()
+            if i % 4 == 3:
+                opt.step()
+                opt.zero_grad()
+
+    model, opt = make()
+    fit()
+    counts.clear()
+    fit()
+    return model.parameters()
+
+
 def clipped_early():
     """It changes the gradients by hand after each pass."""
     model, opt = make()

@@ -61,7 +61,8 @@ class Calls:
         self._running: tuple[Hashable, Hashable] | None = None
         self._scope = contextlib.ExitStack()
         self._rows = 0
-        self.has_seen_model = False
+        self._has_seen_model = False
+        self._has_new_call = False  # of a model, since the last backward pass
         self.has_missed = False  # an output, since the last ones were kept
         self.begin_batch()
 
@@ -111,9 +112,11 @@ class Calls:
             return None
         if is_model and (is_known or has_gradient and not self._of_passes):
             self._rows = next((len(x) for x in tensors if x.dim()), 0)
-            self.has_seen_model = True
+            self._has_seen_model = True
             owner.note_forward(self._rows)
-        elif is_model and not has_gradient and self._of_passes:
+        elif is_model and has_gradient:  # only a backward pass can tell
+            self._has_new_call, self._skips = True, False
+        elif is_model and self._of_passes:
             owner.note_evaluation()
         self._pending.add(place)
         shapes = tuple(x.shape for x in tensors)
@@ -161,7 +164,13 @@ class Calls:
 
     # ---- the backward pass ----
 
+    @property
+    def may_have_missed_forward(self) -> bool:
+        """Otherwise a pass without a forward pass uses an earlier graph."""
+        return self._has_new_call or not self._has_seen_model
+
     def end_forward(self, losses: Any) -> None:
+        self._has_new_call = False
         self._note_losses(losses)
         self._used |= self._pending
         self._of_passes |= self._pending & self._earlier

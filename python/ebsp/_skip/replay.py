@@ -25,7 +25,7 @@ from .._sync.torch.run import TorchRun
 from .._sync.torch.table import list_parameters
 from .averages import Averages
 
-OWN_RESUME = "start a new run with the program's own option to resume"
+_OWN_RESUME = "start a new run with the program's own option to resume"
 
 _SHORT_SECONDS = 1.0  # the members may wait for so much replay
 
@@ -34,10 +34,11 @@ class Replay:
     def __init__(self, run: TorchRun, replica: Replica) -> None:
         self._run, self._replica = run, replica
         self._group, self._membership = run.group, run.membership
-        self.averages = Averages(run.tensors)
+        self._has_lead_part = self._has_missed_lead_part = False
+        self._averages = Averages(run.tensors)
         self._last_step = 0  # of the state
         self.steps = 0  # of all optimizers of this script
-        self.has_evaluated = False
+        self._has_evaluated = False
         # The lead's generators before its loader drew the present order, under
         # the number of the mini-batch that came next.
         self.order: dict[int, Any] = {}
@@ -54,7 +55,7 @@ class Replay:
         self.order = order
 
     def note_evaluation(self) -> None:
-        self.has_evaluated = True
+        self._has_evaluated = True
 
     def write_place(self, batch: int) -> Any:
         """For the lead's note."""
@@ -63,6 +64,27 @@ class Replay:
 
     def save(self, batch: int) -> dict[str, Any]:
         return {"batch": batch, "steps": self.steps, "order": self.order}
+
+    def note_lead_part(self, is_run: bool) -> None:
+        """A script may update its moving average there."""
+        if self._membership.is_live:
+            self._has_lead_part = True
+            self._has_missed_lead_part |= not is_run
+
+    def save_rest(self) -> dict[str, Any]:
+        """The entries of a state that no replay can rebuild."""
+        group = self._group
+        averages = self._averages.save() if self.steps else {}
+        if averages and self._has_lead_part:
+            group.keep_lead()
+        if averages and self._has_missed_lead_part:
+            group.judge(_abi.REPORT_UNCHECKED, "a moving average may lack the "
+                        "updates of the lost lead worker", can_check=False)
+        if self._has_evaluated and group.wants_state:  # as at an interruption
+            group.warn("--resume keeps the model, but not the script's best "
+                       "score so far or its count for an early stop: if "
+                       f"these matter, {_OWN_RESUME}")
+        return {"averages": averages}
 
     # ---- a worker that is not live ----
 
@@ -111,7 +133,7 @@ class Replay:
     def _refuse(self, cause: str) -> None:
         text = f"the script cannot repeat the steps that are done, as {cause}"
         if self._group.leads:
-            self._group.fail(f"{text}: {OWN_RESUME}")
+            self._group.fail(f"{text}: {_OWN_RESUME}")
         self._group.withdraw(text, _abi.CHOICE_FORCED)
 
     def _switch(self, is_on: bool) -> None:
@@ -133,7 +155,7 @@ class Replay:
             listener.on_replay(is_on)
 
     def _judge_lead(self) -> None:
-        if self._has_missed_steps and self.has_evaluated:
+        if self._has_missed_steps and self._has_evaluated:
             self._group.judge(
                 _abi.REPORT_UNCHECKED, "the lead's script has repeated its "
                 "evaluations with another model", can_check=False)
@@ -151,7 +173,7 @@ class Replay:
             self.load_averages(state)
 
     def load_averages(self, state: dict[str, Any]) -> None:
-        self.averages.load(state.get("averages", {}))
+        self._averages.load(state.get("averages", {}))
 
     def check_end(self) -> None:
         """The script has come to its end."""
@@ -159,7 +181,7 @@ class Replay:
                 and not self._group.is_over and self.steps < self._last_step):
             self._group.client.report(_abi.REPORT_HOPELESS)
             exit_now(1, "ebsp: the script has ended while it repeated the "
-                     f"steps that are done, as by an early stop: {OWN_RESUME}")
+                     f"steps that are done, as by an early stop: {_OWN_RESUME}")
         self._switch(False)
 
     # ---- its steps ----

@@ -4,7 +4,6 @@ folder with the run."""
 from __future__ import annotations
 
 import contextlib
-import sys
 from functools import partial
 from typing import Any
 
@@ -22,7 +21,6 @@ from .._sync.torch.run import TorchRun
 from .._sync.torch.tensors import Tensors
 from . import readings
 from .loop import Loop
-from .replay import OWN_RESUME
 from .samples import Samples
 
 _MOST_LATE_EPOCHS = 10_000
@@ -33,7 +31,6 @@ class Joined(Listener):
 
     def __init__(self, run: SkippingRun) -> None:
         self._run = run
-        self._has_lead_part = self._has_missed_lead_part = False
 
     def share(self, rows: Any) -> Any:
         return rows
@@ -57,21 +54,10 @@ class Joined(Listener):
             self._run.skipping.replay.end_loop()
 
     def on_save(self, state: dict[str, Any]) -> None:
-        replay = self._run.skipping.replay
         state["skipping"] = self._run.describe_place()
-        state["averages"] = replay.averages.save() if replay.steps else {}
-        if state["averages"] and self._has_lead_part:
-            self._run.group.keep_lead()
-        if state["averages"] and self._has_missed_lead_part:
-            self._run.group.judge(
-                _abi.REPORT_UNCHECKED, "a moving average may lack the updates "
-                "of the lost lead worker", can_check=False)
 
     def on_lead_part(self, is_run: bool) -> None:
-        """A script may update its moving average there."""
-        if self._run.membership.is_live:
-            self._has_lead_part = True
-            self._has_missed_lead_part |= not is_run
+        self._run.skipping.replay.note_lead_part(is_run)
 
     def on_load(self, state: dict[str, Any], has_members: bool) -> None:
         self._run.skipping.replay.load(state)
@@ -93,7 +79,7 @@ class SkippingRun(TorchRun):
                                    lambda x: self.samples.note_forward(x),
                                    self._lose_samples)
         self.samples: Samples = Samples(self, self.skipping, self._advance)
-        self.membership.expect_replay()
+        self.membership.expect_replay(self.skipping.replay.save_rest)
         self.stepping.reduce_on_use()
         self.passes.ahead.set_lag(0, is_fixed=True)
         self.group.allow_handover()
@@ -171,10 +157,6 @@ class SkippingRun(TorchRun):
         """The run has ended before the script's loop."""
         if not self.group.leads:
             self.ending.leave_to_lead()
-        elif self.skipping.replay.has_evaluated and not self._n_late:
-            print("\nebsp: note: --resume keeps the model, but not the "
-                  "script's best score so far or its count for an early "
-                  f"stop: if these matter, {OWN_RESUME}", file=sys.stderr)
         self._n_late += 1
         if (self._ends_loader and is_in_loader
                 and self._n_late < _MOST_LATE_EPOCHS):

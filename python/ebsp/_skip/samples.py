@@ -215,8 +215,7 @@ class Samples:
             self._loop.draw_own_noise()
 
     def note_backward(self) -> None:
-        """A second pass may use the graph of the first."""
-        if not self._loop.calls.has_seen_model or self._loop.batch < 0:
+        if self._loop.calls.may_have_missed_forward:
             self.note_forward(0)
         self._template, self._newest = self._newest or self._template, None
         self._is_begun = False

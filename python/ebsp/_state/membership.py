@@ -71,6 +71,7 @@ class Membership:
         self._n_astray = 0
         self.is_resumed = False  # its last state came from a checkpoint
         self._replays = self._is_in_replay = False
+        self._save_rest: Callable[[], dict[str, Any]] = dict
 
     @property
     def is_live(self) -> bool:
@@ -80,11 +81,11 @@ class Membership:
         self._unsaved.expect_trainer()
         self.last_lines.expect_trainer()
 
-    def expect_replay(self) -> None:
+    def expect_replay(self, save_rest: Callable[[], dict[str, Any]]) -> None:
         """The script repeats the steps that are done, which rebuilds its
         variables. Until then it gets only the values of a state, because its
-        schedulers would run past their end."""
-        self._replays = True
+        schedulers would run past their end. `save_rest` adds to a state."""
+        self._replays, self._save_rest = True, save_rest
         self.draws.stay_together()
 
     def note_replay(self, is_on: bool) -> None:
@@ -438,7 +439,8 @@ class Membership:
         passes, replica = self._passes, self._replica
         return {**self._describe_place(), "checks": self._drift.save(),
                 "generators": replica.generators.save(), "final": False,
-                "replica": replica.save(passes.n_unstepped > 0)}
+                "replica": replica.save(passes.n_unstepped > 0),
+                **self._save_rest()}
 
     def _describe_place(self) -> dict[str, Any]:
         """The entries that are quick to make."""
