@@ -25,7 +25,7 @@ def find_loss(logits: Any, tokens: Any) -> Any:
     return cross_entropy(shifted.flatten(0, 1), tokens[:, 1:].flatten())
 
 
-class Model(torch.nn.Linear):
+class Model(torch.nn.Linear):  # type: ignore[misc]
     n_calls = 0
 
     def forward(self, tokens: Any) -> Any:

@@ -37,7 +37,7 @@ import os, sitecustomize, sys
 print(sitecustomize.mark, os.environ["EBSP_HOOK"],
       [x for x in sys.modules if "ebsp" in x])'
     stdout_has "7 auto []"
-    stderr_has "Hugging Face Trainer, Lightning, Fabric or accelerate"
+    stderr_has "A training with PyTorch needs none"
 }
 
 # shellcheck disable=SC2016 # for the inner shell
@@ -300,7 +300,7 @@ runpy.run_path("loop.py")'
 @test "a worker that rests at the end gets what Fabric broadcasts after the loop" {
     alone resting
     expect 0 run -r run -n 2 --on-worker-loss abort \
-        -p "$EBSP_BUILDDIR/tests/tools/restless.so:rest=4,who=1" -- \
+        -p "$EBSP_BUILDDIR/tests/tools/restless.so:rest=6,who=1" -- \
         "$python" -m unchanged resting
     have_passed 2
     stderr_has "cover only the lead worker's samples"

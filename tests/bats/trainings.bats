@@ -18,7 +18,7 @@ arrays() {
 equals_alone() {
     needs torch
     "$python" "$programs/trainings.py" "$@"
-    expect 0 run -r run -n 2 -p balance:leave_out=0 -- \
+    expect 0 run -r run -n 2 -p balance:leave_out=0 --mini-batches "${way:-auto}" -- \
         "$python" "$programs/trainings.py" "$@"
     json_true run/summary.json '.verdict.result == "same"'
 }
@@ -94,7 +94,7 @@ equals_alone() {
 # bats test_tags=extra
 @test "all four trainers train several times without a line, and only the lead ends the script" {
     need_newest_python
-    equals_alone fabric accelerate lightning hugging_face
+    way="cut" equals_alone fabric accelerate lightning hugging_face
     [[ $stderr != *removed* ]]
     [ "$(echo passed-*)" = passed-0 ]
 }

@@ -22,7 +22,7 @@ def has_lines(tmp_path, monkeypatch):
         monkeypatch.setattr(command._script, "list_files", list)
         monkeypatch.setattr(command, "_list_commands",
                             lambda: [(line, str(folder))])
-        return command.has_lines.__wrapped__()
+        return command._search(())[0]
 
     return judge
 

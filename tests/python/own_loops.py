@@ -283,6 +283,16 @@ def cut_prepared():
     return prepared(8, 1)
 
 
+def kept_losses():
+    """Their graphs must not keep the mini-batches alive."""
+    def loss(scores, y):
+        losses.append(F.cross_entropy(scores, y))
+        return losses[-1]
+
+    losses = []
+    return train(load(8), 1, loss)
+
+
 def ignored_labels():
     return train(load(12, drop_last=True), 1,
                  nn.CrossEntropyLoss(ignore_index=0))

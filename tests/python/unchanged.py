@@ -37,7 +37,9 @@ class Network(torch.nn.Linear):
                 os.kill(os.getpid(), signal.SIGKILL)
         passes.append(None)
         y = super().forward(x)
-        return {"loss": F.mse_loss(y - y.mean() / 2 * IS_COUPLED, labels)}
+        if IS_COUPLED:
+            y = y - y.mean() / 2
+        return {"loss": F.mse_loss(y, labels)}
 
 
 def is_trial():

@@ -109,7 +109,7 @@ class _Search:
         self.files = deque(imported)  # that are still to be read
         self._asked: set[tuple[str, str]] = set()  # modules, and where
         # The files of this process, and those that they may import.
-        self._own = set(map(os.path.realpath, self.files)) | set(self.files)
+        self._own = {*imported, *(os.path.realpath(x) for x in imported)}
         self.has_trainer = False
 
     def _find_new(self, name: str, folders: set[str]) -> list[str]:

@@ -17,7 +17,7 @@ from .._patch import names, pytorch
 from .._proof import finding
 from .._skip import readings
 from . import claim, command, loaders, parts
-from .refusals import Refusals
+from .refusals import Refusals, check_own_memory
 
 _ALONE = ("ebsp: warning: this loop trains without the run, which is left to "
           "the trainer of the command: to join the loop instead, add "
@@ -59,6 +59,7 @@ class _Joiner:
             if claim.is_open() and not command.has_lines():
                 print(_ALONE, file=sys.stderr)
             return False
+        check_own_memory(parts.list_reached(losses))
         if not claim.take():
             return False
         self._join(losses)

@@ -3,6 +3,7 @@
 would train alone, and the run would fail only when they have finished."""
 from __future__ import annotations
 
+import multiprocessing
 from typing import Any
 
 from torch.nn import Parameter
@@ -58,6 +59,14 @@ class Refusals:
                     "`loader = ebsp.join(model, None, loader)`, and call "
                     "`ebsp.step()` after each update; without a loader, see "
                     "ebsp.share in ebsp-python(7)")
+
+
+def check_own_memory(weights: list[Any]) -> None:
+    if multiprocessing.parent_process() and any(
+            isinstance(x, Parameter) and x.device.type == "cpu"
+            and x.is_shared() for x in weights):
+        raise Error("the model is in memory that several processes share, but "
+                    "a worker trains in only one: train in the main process")
 
 
 def _would_join() -> bool:

@@ -3,6 +3,7 @@
 iterators of loaders, and the calls of modules and loss functions."""
 from __future__ import annotations
 
+import contextlib
 import functools
 import sys
 from typing import Any, Callable, Protocol
@@ -111,6 +112,22 @@ def wrap_calls(observer: Observer) -> None:
         names.assign(torch._C._nn, name,
                      patch(getattr(torch._C._nn, name), False))
         losses.keep_scriptable(torch._C._nn, name)
+
+
+@functools.lru_cache(maxsize=None)
+def _list_saved(kind: type) -> list[str]:
+    return [name for name in dir(kind) if name.startswith("_raw_saved_")]
+
+
+def free_saved(node: Any) -> None:
+    """Frees the activations that a node of a graph holds, as its backward pass
+    would. PyTorch refuses those that are absent or have hooks already."""
+    for name in _list_saved(type(node)):
+        with contextlib.suppress(RuntimeError):
+            saved = getattr(node, name)
+            for x in saved if isinstance(saved, tuple) else [saved]:
+                with contextlib.suppress(RuntimeError):
+                    x.register_hooks(lambda _: None, lambda _: None)
 
 
 def wrap_differentiation(wrapper: _Function) -> None:

@@ -15,7 +15,8 @@ from torch import Tensor
 from torch.nn import Module, Parameter
 
 from .. import _nested
-from .._collectives.torch.nodes import list_leaves
+from .._collectives.torch.nodes import list_leaves, sort
+from .._patch import loops
 from .._script import find_site
 from .._sync.torch.tensors import as_list
 from . import readings
@@ -177,12 +178,15 @@ class Calls:
         self._pending.clear()
         self._templates.update(self._new)
 
-    def skip_backward(self, losses: Any) -> None:
+    def skip_backward(self, losses: Any, retains_graph: bool) -> None:
         """An adversarial training reads the gradient of its input."""
         ends = [*self._inputs, *_find_tensors(losses)]
         for x in *ends, *list_leaves(ends):
             if x.is_leaf and not isinstance(x, Parameter) and x.grad is None:
                 x.grad = torch.zeros_like(x)
+        if not retains_graph:
+            for node in sort(x.grad_fn for x in _find_tensors(losses)):
+                loops.free_saved(node)
 
     def differentiate(self, own: Any, outputs: Any, inputs: Any, *args: Any,
                       **options: Any) -> Any:

@@ -288,7 +288,8 @@ class Loop:
             self.complete()
             self._passes.stopwatch.go_away()
 
-    def backward(self, compute: Callable[[], None], losses: Any) -> None:
+    def backward(self, compute: Callable[[], None], losses: Any,
+                 retains_graph: bool) -> None:
         self._was_training = self._run.tensors.is_training()
         self.n_passes += 1
         self.calls.end_forward(losses)
@@ -305,19 +306,16 @@ class Loop:
             if self.batch == 0:  # its loss was scaled before the join
                 self._run.scalers.skip_pass()
         else:
-            self._skip_backward(losses)
+            self.calls.skip_backward(losses, retains_graph)
+            if self._blocks and self._membership.is_live:
+                self._passes.count_begun()
+            else:
+                self.replay.give_zeros()
         if self.n_passes >= self._usual_passes:
             self._own_noise.close()
         if self._blocks:
             self._passes.set_unstepped(max(self._passes.n_unstepped, 1))
             self._watch_gradients(self._blocks)
-
-    def _skip_backward(self, losses: Any) -> None:
-        self.calls.skip_backward(losses)
-        if not (self._blocks and self._membership.is_live):
-            self.replay.give_zeros()
-            return
-        self._passes.count_begun()
 
     def _watch_gradients(self, blocks: Blocks) -> None:
         if not (self._is_watching or blocks.is_complete):

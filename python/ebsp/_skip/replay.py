@@ -19,6 +19,7 @@ from torch.optim import Optimizer
 
 from .. import _abi, _progress, _tree
 from .._error import exit_now
+from .._process import tells_workers_apart
 from .._state.torch.replica import Replica
 from .._sync.metadata import read_place
 from .._sync.torch.run import TorchRun
@@ -106,12 +107,19 @@ class Replay:
             batch >= self.goal and self.steps >= self._last_step))
         if is_there and state and self.steps > self._last_step:
             self._refuse_overshoot(batch)
-        self._switch(not is_there and (group.goes_on or not group.is_over))
+        self._switch(not (is_there or self.is_stopped()))
         if self._is_on:
             self._show(batch, self.goal)
         elif is_there and group.leads:
             self._judge_lead()
         return is_there
+
+    def is_stopped(self) -> bool:
+        """Whether the run has ended before this script's loop. One that tells
+        its workers apart replays up to its last lines."""
+        group, state = self._group, self._membership.state
+        return group.is_over and not (group.goes_on or (
+            state and state["final"] and tells_workers_apart()))
 
     def _ask(self) -> None:
         """Learns where the members are, or enters if it is close behind."""
@@ -181,7 +189,7 @@ class Replay:
                 and not self._group.is_over and self.steps < self._last_step):
             self._group.client.report(_abi.REPORT_HOPELESS)
             exit_now(1, "ebsp: the script has ended while it repeated the "
-                     f"steps that are done, as by an early stop: {_OWN_RESUME}")
+                     f"finished steps, as by an early stop: {_OWN_RESUME}")
         self._switch(False)
 
     # ---- its steps ----

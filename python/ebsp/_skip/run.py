@@ -106,8 +106,11 @@ class SkippingRun(TorchRun):
             own(*args, **options)
             return
         self.samples.note_backward()
-        self.skipping.backward(partial(own, *args, **options),
-                               args[0] if args else options.get("tensors"))
+        self.skipping.backward(
+            partial(own, *args, **options),
+            args[0] if args else options.get("tensors"),
+            any([*args[2:4], options.get("retain_graph"),
+                 options.get("create_graph")]))
 
     def _note_optimizer(self, opt: Optimizer) -> None:
         if opt not in self._replica.optimizers:
@@ -125,7 +128,7 @@ class SkippingRun(TorchRun):
         loop.advance(may_give_state)
         if not self.membership.is_live and loop.replay.has_arrived(loop.batch):
             self._go_live()
-        if self.group.is_over and not self.group.goes_on:
+        if loop.replay.is_stopped():
             self._stop(is_in_loader)
         if self.passes.is_between_steps():
             self._step_start = self.describe_place()
@@ -154,7 +157,6 @@ class SkippingRun(TorchRun):
                          "its samples in another order", can_check=False)
 
     def _stop(self, is_in_loader: bool) -> None:
-        """The run has ended before the script's loop."""
         if not self.group.leads:
             self.ending.leave_to_lead()
         self._n_late += 1

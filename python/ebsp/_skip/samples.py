@@ -56,7 +56,7 @@ class _Storing:
     does. It gets a copy of one, which nothing else refers to."""
 
     def __init__(self) -> None:
-        self.is_ruled_out = False
+        self.is_decided = self.is_ruled_out = False
         self._parts: list[Any] | None = None
         self._n_since = 0
 
@@ -74,7 +74,7 @@ class _Storing:
         if self._n_since == 2 + lag:
             if self._is_alive():
                 gc.collect()
-            self.is_ruled_out = not self._is_alive()
+            self.is_decided, self.is_ruled_out = True, not self._is_alive()
 
     def _is_alive(self) -> bool:
         return {x() is None for x in self._parts or ()} == {False}
@@ -336,12 +336,16 @@ class Samples:
 
     def _cut(self, drawn: Drawn) -> Cut | None:
         loop, cutting = self._loop, self._loop.cutting
-        if not (cutting.is_possible and self._storing.is_ruled_out):
+        if not (cutting.is_possible and self._storing.is_decided):
             return None
         loop.complete()
         if not self._run.membership.is_live or (
                 self._lag and self._group.wants_state) or (
                     self._group.size < 2 and not cutting.has_begun):
+            return None
+        if not (cutting.has_begun or all(self._group.gather(
+                "the first cut", self._storing.is_ruled_out).values())):
+            cutting.stop("the loop stores them")
             return None
         batch = drawn.number + self._offset
         if not _has_rows(drawn):

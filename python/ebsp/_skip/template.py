@@ -19,7 +19,7 @@ from .._patch.pytorch import get_version
 _LARGE = 1 << 16  # numbers in an output
 
 
-class _Skipped(torch.autograd.Function):
+class _Skipped(torch.autograd.Function):  # type: ignore[misc]
     @staticmethod
     def forward(context: Any, *inputs: Any, **options: Any) -> Any:
         return inputs[0].clone()
