@@ -58,9 +58,17 @@ def time_step(trial: Trial) -> float:
     return float(median(b - a for a, b in zip(times, times[1:])))
 
 
-def find_best_gain(parts: int) -> float:
-    """For equal parts, the speeds 1 and 0.5, and a step with no other cost."""
-    return parts / min(max(parts - slow, 2 * slow) for slow in range(parts))
+def time_update(trial: Trial) -> float:
+    """That of the optimizer and the probe, which every worker repeats."""
+    return float(median(x["update"]
+                        for x in trial.read_steps()[FIRST_TIMED_STEP:]))
+
+
+def find_best_gain(parts: int, fixed: float = 0) -> float:
+    """For equal parts and the speeds 1 and 0.5. `fixed` is the fraction of the
+    step that cannot be divided."""
+    moved = ((1 - fixed) * slow / parts for slow in range(parts))
+    return 1 / min(1, *(max(1 - x, 2 * (fixed + x)) for x in moved))
 
 
 def compare(alone: Trial, shared: Trial) -> Result:

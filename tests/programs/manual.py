@@ -29,9 +29,12 @@ def list_notes(result: Result) -> list[str]:
 
 
 def format_entry(entry: dict[str, Any]) -> str:
-    result, timed = entry["plain"], entry.get("speed", {})
+    timed = entry.get("speed", {})
+    result = entry.get("plain", timed)
     verdict = re.split(",| from ", result["verdict"])[0]
-    notes = "; ".join(list_notes(result))
+    notes = "; ".join(list_notes(result) + [
+        f"with its optimizer at best {timed[x]:.2f}"
+        for x in timed.keys() & {"bound"}])
     return "\n".join([
         _LINE.format(entry["title"], format_gap(result["gaps"]["early"]),
                      format_gap(result["gaps"]["end"]),
@@ -45,7 +48,8 @@ def format_entry(entry: dict[str, Any]) -> str:
 
 def enter_table(page: str, entries: dict[str, Any]) -> str:
     head = _LINE.format("program", "early", "end", "verdict", "speed") + "\n"
-    shown = sorted((x for x in entries.values() if "plain" in x),
+    shown = sorted((x for x in entries.values()
+                    if x.keys() & {"plain", "speed"}),
                    key=lambda x: (x["title"].lower(), x["command"]))
     return replace_table(page, "measure.py",
                          head + "".join(map(format_entry, shown)))

@@ -45,7 +45,10 @@ def measure(row: Row, folder: Path, scene: str,
         seconds = judgement.time_step(alone)
         result.update(step_seconds=round(seconds, 3),
                       gain=round(seconds / judgement.time_step(shared), 2),
-                      best_gain=round(judgement.find_best_gain(row.parts), 2))
+                      best_gain=round(judgement.find_best_gain(row.parts), 2),
+                      bound=round(judgement.find_best_gain(
+                          row.parts, judgement.time_update(alone) / seconds
+                      ), 2))
     steps, others = alone.read_steps(), shared.read_steps(0)
     print("  gap after each step:", *(judgement.measure_gap(steps, others, i)
                                       for i in range(1, len(others))))

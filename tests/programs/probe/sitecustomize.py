@@ -40,9 +40,10 @@ class _Recorder:
         self._norm_class = torch.nn.modules.batchnorm._BatchNorm
         self._parameters: list[Any] = []
         self._norms: list[Any] = []
-        self._step = 0
+        self._step, self._began = 0, 0.0
 
     def before_step(self, optimizer: Any, *_: Any) -> None:
+        self._began = time.monotonic()
         if self._parameters:
             return
         self._parameters = [x for group in optimizer.param_groups
@@ -72,7 +73,8 @@ class _Recorder:
                         for x in self._parameters],
             "statistics": _sample([
                 x for norm in self._norms
-                for x in (norm.running_mean, norm.running_var)])
+                for x in (norm.running_mean, norm.running_var)]),
+            "update": time.monotonic() - self._began
         }).encode() + b"\n")
 
 
