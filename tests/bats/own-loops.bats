@@ -113,6 +113,13 @@ resumes() {
 }
 
 # bats test_tags=extra
+@test "a module may make its backward pass itself" {
+    alone inner_backward
+    expect 0 run -r run -n 2 -p "$restless" "${command[@]}"
+    equals_alone
+}
+
+# bats test_tags=extra
 @test "without -p a loop runs under balance, and each sample counts once" {
     alone counted
     expect 0 run -r run -n 2 "${command[@]}"

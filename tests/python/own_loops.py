@@ -164,6 +164,20 @@ def two_phases():
     return model.parameters()
 
 
+def inner_backward():
+    class Step(nn.Module):
+        def forward(self, x, y):
+            F.cross_entropy(model(x), y).backward()
+
+    (model, opt), step = make(), Step()
+    for i, batch in enumerate(load()):
+        step(*batch)
+        if i % 4 == 3:
+            opt.step()
+            opt.zero_grad()
+    return model.parameters()
+
+
 def clipped_early():
     """It changes the gradients by hand after each pass."""
     model, opt = make()

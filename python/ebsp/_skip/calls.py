@@ -146,6 +146,12 @@ class Calls:
             found = self._new.setdefault(place, {})
             found[shapes] = found.get(shapes) or keep(outputs[0], True)
 
+    def give_up_call(self) -> None:
+        """A module that makes a backward pass itself is never skipped."""
+        if self._running:
+            self._pending.discard(self._running[0])
+            self.leave([])
+
     def _stand_in(self, template: Template, inputs: list[Tensor]) -> Any:
         self.has_skipped = True
         self._inputs += [x for x in inputs if x.requires_grad]

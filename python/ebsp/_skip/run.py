@@ -102,6 +102,7 @@ class SkippingRun(TorchRun):
             self.group.count_watched()
 
     def _backward(self, own: Any, *args: Any, **options: Any) -> None:
+        self.skipping.calls.give_up_call()
         if self.skipping.calls.is_inside:  # as in a reentrant checkpoint
             own(*args, **options)
             return

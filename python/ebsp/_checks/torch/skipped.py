@@ -24,6 +24,7 @@ class SkippingVerdict(Verdict):
         super().__init__(run)
         self._loop = run.skipping
         self._has_shared_window = self._has_drawn = False
+        self._hidden_by: set[Cause] = set()
 
     def _is_rehearsal(self) -> bool:
         return bool(self._loop.cut and self._loop.cut.is_rehearsal)
@@ -32,9 +33,14 @@ class SkippingVerdict(Verdict):
         return len(cut.own) if cut.is_rehearsal else cut.count
 
     def blame(self, cause: Cause) -> None:
-        if cause not in _NO_OBJECTION:
+        """No term can be followed through a hidden part of the graph."""
+        if cause is Cause.UNCLEAR and Cause.OPAQUE in self._hidden_by:
+            return
+        if cause in _NO_OBJECTION:
+            self._hidden_by.add(cause)
+        else:
             self._loop.cutting.object(cause.value)
-        if cause in _NO_OBJECTION or not self._is_rehearsal():
+        if not self._is_rehearsal():
             super().blame(cause)
 
     def _advise(self, cause: Cause) -> str:
@@ -67,4 +73,7 @@ class SkippingVerdict(Verdict):
         """The verdict is at best "no difference found" anyway."""
 
     def _examine_shares(self) -> None:
-        """The rehearsal has had several samples."""
+        """The first cut counts. Even if its shares have single samples, the
+        rehearsal has had several."""
+        for cause in self._hidden_by:
+            self.blame(cause)
