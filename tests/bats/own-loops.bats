@@ -100,6 +100,25 @@ resumes() {
 }
 
 # bats test_tags=extra
+@test "a run that has joined at its loader is resumed with skipped passes" {
+    begin 2 prepared --mini-batches cut
+    kill -TERM "$run"
+    finish "$run"
+    release
+    expect 0 run --resume run --mini-batches auto
+    equals_alone
+}
+
+# bats test_tags=extra
+@test "with local steps a loop shares its work, and the verdict says that it differs" {
+    alone counted cut_counted
+    expect 0 run -r run -n 2 -p "$restless:steps=2" --on-worker-loss abort "${command[@]}"
+    stdout_has "result: different"
+    [[ $stderr != *removed* ]]
+    [ "$(samples_of 1)" -gt 0 ]
+}
+
+# bats test_tags=extra
 @test "a finished loop is extended" {
     alone prepared
     EPOCHS=2 expect 0 run -r run -n 2 -p "$restless" "${command[@]}"

@@ -63,8 +63,8 @@ class Refusals:
 
 def check_own_memory(weights: list[Any]) -> None:
     if multiprocessing.parent_process() and any(
-            isinstance(x, Parameter) and x.device.type == "cpu"
-            and x.is_shared() for x in weights):
+            x.device.type == "cpu" and x.is_shared()
+            and isinstance(x, Parameter) for x in weights):
         raise Error("the model is in memory that several processes share, but "
                     "a worker trains in only one: train in the main process")
 

@@ -122,7 +122,7 @@ def _list_saved(kind: type) -> list[str]:
 def free_saved(node: Any) -> None:
     """Frees the activations that a node of a graph holds, as its backward pass
     would. PyTorch refuses those that are absent or have hooks already."""
-    for name in _list_saved(type(node)):
+    for name in _list_saved(node.__class__):
         with contextlib.suppress(RuntimeError):
             saved = getattr(node, name)
             for x in saved if isinstance(saved, tuple) else [saved]:

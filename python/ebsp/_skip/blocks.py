@@ -92,7 +92,7 @@ class Blocks:
         # These are of the own mini-batches since the last all-reduce.
         self._sizes: list[int] = []
         self._own_losses: dict[int, list[Any]] = {}
-        self._has_passed = False
+        self.has_computed = False
         self.n_unforeseen = -size * len(ranks)  # samples beyond the guess
         self.losses: dict[int, list[Any]] = {}  # of all members
         self.lost: list[int] = []  # mini-batches that nobody could compute
@@ -141,7 +141,7 @@ class Blocks:
         self._has_begun = True
         if own_losses is not None:
             self._sizes += [self._size] * (n_passes == 0)
-            self._own_losses[batch], self._has_passed = own_losses, True
+            self._own_losses[batch], self.has_computed = own_losses, True
             self._weigh()
 
     def complete(self) -> None:
@@ -159,7 +159,7 @@ class Blocks:
     # ---- the all-reduce ----
 
     def _get_weight(self) -> int:
-        return max(len(self._sizes), int(self._has_passed))
+        return max(len(self._sizes), int(self.has_computed))
 
     def _weigh(self) -> None:
         """The only member keeps its gradient as it is, to the last bit."""
@@ -182,7 +182,7 @@ class Blocks:
             self._all_reduce.carry(self)
             self._combine()
             self._all_reduce.carry(None)
-            self._sizes, self._own_losses, self._has_passed = [], {}, False
+            self._sizes, self._own_losses, self.has_computed = [], {}, False
             self._has_reported = not self._is_local
 
     def is_on_trial(self) -> bool:

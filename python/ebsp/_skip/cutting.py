@@ -95,8 +95,14 @@ class Cutting:
 
     def end_batch(self) -> None:
         """All passes on a mini-batch that was cut are over."""
-        if self._stage == _REHEARSES:
-            self._stage = _CUTS if self._group.size > 1 else _WAITS
+        if self._stage != _REHEARSES:
+            return
+        # In local steps no all-reduce has carried the objections.
+        told = self._group.gather("the end of a rehearsal", self._objection)
+        if objection := max(told.values()):
+            self.stop(objection)
+        else:
+            self._stage = _CUTS if len(told) > 1 else _WAITS
 
     def save(self) -> Any:
         return [_WAITS if self.is_on_trial() else self._stage, self.reason]

@@ -94,7 +94,7 @@ class Loop:
                              or not membership.is_live):
             compares = self._blocks.find_rank(_COMPARED) is not None
             self.close_window()
-            if compares and membership.is_live:
+            if compares and membership.is_live and not self._run.local.is_on:
                 self.agreement.compare_losses(_COMPARED, self.accumulates)
         if (membership.is_live and not self._blocks and may_give_state
                 and passes.is_between_steps()):
@@ -193,6 +193,9 @@ class Loop:
 
     def _note_sharing(self) -> None:
         self.agreement.note_sharing()
+        if self._run.local.is_on:  # a member may be lost before the first mean
+            self._group.judge(_abi.REPORT_UNCHECKED, "the workers have taken "
+                              "steps of their own", can_check=False)
         if self._group.leads:
             self._group.warn(
                 "the training metrics that the script counts itself, such as "
@@ -209,7 +212,7 @@ class Loop:
         length = usual - n_done if n_done < usual else n_done - usual + 1
         length = min(length, n_left or length)
         n_first = _COMPARED + 1 - self.batch  # these are the lead's
-        if n_first > 0 and self.replay.steps == 0:
+        if n_first > 0 and not (self.replay.steps or self._run.local.is_on):
             length = n_first
         is_on_trial = n_first > 0 or length == 1 and self.batch < _WARM_UP
         ranks = ([group.lead] * length if is_on_trial
@@ -270,6 +273,8 @@ class Loop:
             if type(error) is not Error:
                 raise
             raise Error(f"{error}; {OWN_COUNTS}") from None
+        if self._run.local.is_on and not self._blocks.has_computed:
+            self.replay.give_zeros()
         if n_lost := len(self._blocks.lost) - n_lost:
             self._lose_samples(n_lost * self.size)
 

@@ -92,6 +92,8 @@ class Replay:
     def load(self, state: dict[str, Any]) -> None:
         """A state from a loop that has joined at its loader has only steps."""
         place = state.get("skipping", {})
+        if not place:  # its generators may be from before the epoch's order
+            state["generators"] = None
         self._last_step = place.get("steps", sum(state["replica"]["steps"]))
         self.goal = 0 if state["final"] else place.get("batch", 0)
         self.order = place.get("order", {})
@@ -199,9 +201,10 @@ class Replay:
         """
         for x in self._run.tensors.trained:
             if x.grad is None:
-                if x not in self._zeros:
-                    self._zeros[x] = torch.zeros_like(x)
-                x.grad = self._zeros[x]
+                zeros = self._zeros.get(x)
+                x.grad = torch.zeros_like(x) if zeros is None else zeros
+                if self._is_on:
+                    self._zeros[x] = x.grad
 
     def empty_step(self, opt: Optimizer) -> None:
         self._replica.scalers.hide_gradients(list_parameters(opt))
