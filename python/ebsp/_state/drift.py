@@ -19,7 +19,8 @@ _ROUNDING, _FOREIGN_ROUNDING = 1e-3, 3e-2
 # older package expects exactly two.
 _UNTRAINED, _TRANSFERS = " with untrained changes", " with transfers"
 _BLAME = ("the script changes it in a way that depends on the worker, such as "
-          "its own samples, its rank or random numbers")
+          "its own samples, its rank or random numbers; add up a count with "
+          '`ebsp.sum`, and join a summed loss with reduction="sum"')
 
 
 class Drift:
