@@ -22,7 +22,8 @@ equals_alone() {
     diff <(ls alone) <(ls out)
     for file in alone/*; do
         paste "$file" "out/${file#*/}" |
-            awk 'NF != 2 || !(($1 - $2) ^ 2 < 1e-10) { exit 1 }' || ! echo "$file"
+            awk 'NF != 2 || !(($1 - $2) ^ 2 < 1e-10) { exit 1 }' ||
+            { echo "$file differs" && return 1; }
     done
 }
 

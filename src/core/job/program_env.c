@@ -485,11 +485,11 @@ program_env_add_hook(enum program_hook hook, struct err *err)
 static void
 exec_guess(struct program *p, const char *text, const char *script)
 {
-    int null = open("/dev/null", O_RDWR | O_CLOEXEC);
     struct buf notes = BUF_INIT(1 << 16);
     struct err ignored = ERR_INIT;
     const char **argv;
-    size_t n = 0;
+    size_t n = 1;
+    int null;
 
     if (program_env_enter(p, text, PROGRAM_AT_HOME, &notes, &ignored) != 0)
         return;
@@ -503,7 +503,11 @@ exec_guess(struct program *p, const char *text, const char *script)
     argv[2] = script;
     memcpy(argv + 3, p->argv, n * sizeof *argv);
     alarm(GUESS_SECONDS);
-    subprocess_exec(argv[0], argv, null, null, null);
+    null = open("/dev/null", O_RDWR | O_CLOEXEC);
+    if (null >= 0) {
+        subprocess_exec(argv[0], argv, null, null, null);
+        close(null);
+    }
     mem_free(argv);
 }
 

@@ -64,7 +64,8 @@ encode_join(const struct seat *s, struct buf *to, struct err *err)
                      .pace_ms = c->emulation->pace_ms,
                      .seed = c->job->seed,
                      .is_policy_open = c->is_policy_open,
-                     .has_limits = program_has_limits(&c->job->program),
+                     .has_limits = c->job->program.max_batch.text ||
+                                   c->job->program.host_max_batch.text,
                      .script_seeds = c->script_seeds,
                      .age_ms =
                          (double)(clock_now_ns() - c->log->start_ns) / 1e6};
