@@ -21,6 +21,7 @@ UNCOUPLE = ("set router_aux_loss_coef and entropy_coef to 0, and use another "
             "loss_type than bnpo")
 GATHER = "compute the loss on `self.all_gather(x)`"
 EQUAL_SHARES = "use -p bsp, under which the ranks keep equal shares"
+OWN_RESUME = "start a new run with the program's own option to resume"
 
 
 class _Tool(NamedTuple):
@@ -81,8 +82,8 @@ def complete_advice(text: str) -> str | None:
     if _tool.parts and re.search(r"(to|before) ebsp\.join|join was not", text):
         return f"a trainer calls ebsp.join itself, with {_tool.parts}"
     if PACKAGE != "ebsp" and _CALL.search(text):
-        return (f"for a function of ebsp the script needs {_tool.lines}, "
-                "because with that import it no longer joins by itself")
+        return (f"for a function of ebsp use -p balance, {_tool.lines}, "
+                "because with that import a script no longer joins by itself")
     return None
 
 
@@ -92,10 +93,14 @@ def leave_to_lead() -> str:
             "only its saving)")
 
 
+def _quote(error: BaseException) -> str:
+    return " ".join(f"{type(x).__name__} {x}"
+                    for x in (error, error.__cause__ or error.__context__))
+
+
 def explain_clash(error: BaseException) -> str | None:
     """None unless another worker's use of a file may explain the error."""
-    text = " ".join(f"{type(x).__name__} {x}"
-                    for x in (error, error.__cause__ or error.__context__))
+    text = _quote(error)
     if _EXISTS.search(text):
         remedy = ("let it accept what exists, as os.makedirs does with "
                   "exist_ok=True")
@@ -110,9 +115,15 @@ def explain_clash(error: BaseException) -> str | None:
             f"clash over a file; if the script works alone, {remedy}")
 
 
-def for_failure(error: BaseException, may_clash: bool) -> str | None:
+def for_failure(error: BaseException, may_clash: bool,
+                starts_again: bool) -> str | None:
+    """The flags are true only before the join. `starts_again` is for a resumed
+    run, and for the replacement of a lost worker."""
     if isinstance(error, Error):
         return complete_advice(str(error))
+    if starts_again and _EXISTS.search(_quote(error)):
+        return ("the script has started again, and refuses the files of this "
+                f"run: let it accept them, or {OWN_RESUME}")
     if may_clash and PACKAGE != "ebsp" and is_out_of_memory(error):
         return ("if a whole mini-batch is too large for this worker, run with "
                 "--mini-batches cut")

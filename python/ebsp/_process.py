@@ -79,7 +79,16 @@ def leads() -> bool:
         return bool(group.leads)
     if _has_led is not None:
         return _has_led
-    return get_rank() == 0 and os.getenv("EBSP_RESTARTS", "0") == "0"
+    return get_rank() == 0 and not is_replacement()
+
+
+def is_replacement() -> bool:
+    """Whether this rank has had an earlier process."""
+    return os.getenv("EBSP_RESTARTS", "0") != "0"
+
+
+def is_resumed() -> bool:
+    return os.getenv("EBSP_RESUMED") == "1"
 
 
 def await_lead() -> None:
@@ -199,7 +208,9 @@ def _advise_at_exit(pid: int) -> None:
     error = exits.find_failure()
     if error and os.getpid() == pid and (PACKAGE == "ebsp"
                                          or "ebsp" not in sys.modules):
-        if advice := _advice.for_failure(error, not _run and workers() > 1):
+        if advice := _advice.for_failure(
+                error, not _run and workers() > 1,
+                not _run and (is_resumed() or is_replacement())):
             print(f"{type(error).__name__}: {error}; {advice}",
                   file=sys.stderr)
         elif not _client and get_gpu_advice():

@@ -56,9 +56,10 @@ class Refusals:
                 raise Error(
                     "the script trains without an optimizer of PyTorch: add "
                     "`import ebsp.torch as ebsp` and "
-                    "`loader = ebsp.join(model, None, loader)`, and call "
-                    "`ebsp.step()` after each update; without a loader, see "
-                    "ebsp.share in ebsp-python(7)")
+                    "`loader = ebsp.join(model, None, loader)`, call "
+                    "`ebsp.step()` after each update, and run with -p "
+                    "balance; see ebsp.share in ebsp-python(7) if it has no "
+                    "loader, and ebsp-tools(7) for Keras and fastai")
 
 
 def check_own_memory(weights: list[Any]) -> None:

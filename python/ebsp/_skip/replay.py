@@ -18,6 +18,7 @@ from torch import Tensor
 from torch.optim import Optimizer
 
 from .. import _abi, _progress, _tree
+from .._advice import OWN_RESUME
 from .._error import exit_now
 from .._process import tells_workers_apart
 from .._state.torch.replica import Replica
@@ -25,8 +26,6 @@ from .._sync.metadata import read_place
 from .._sync.torch.run import TorchRun
 from .._sync.torch.table import list_parameters
 from .averages import Averages
-
-_OWN_RESUME = "start a new run with the program's own option to resume"
 
 _SHORT_SECONDS = 1.0  # the members may wait for so much replay
 
@@ -82,9 +81,9 @@ class Replay:
             group.judge(_abi.REPORT_UNCHECKED, "a moving average may lack the "
                         "updates of the lost lead worker", can_check=False)
         if self._has_evaluated and group.wants_state:  # as at an interruption
-            group.warn("--resume keeps the model, but not the script's best "
-                       "score so far or its count for an early stop: if "
-                       f"these matter, {_OWN_RESUME}")
+            group.warn("a lead that starts again, as with --resume, forgets "
+                       "the script's best score and its count for an early "
+                       f"stop: if these matter, {OWN_RESUME}")
         return {"averages": averages}
 
     # ---- a worker that is not live ----
@@ -143,7 +142,7 @@ class Replay:
     def _refuse(self, cause: str) -> None:
         text = f"the script cannot repeat the steps that are done, as {cause}"
         if self._group.leads:
-            self._group.fail(f"{text}: {_OWN_RESUME}")
+            self._group.fail(f"{text}: {OWN_RESUME}")
         self._group.withdraw(text, _abi.CHOICE_FORCED)
 
     def _switch(self, is_on: bool) -> None:
@@ -191,7 +190,7 @@ class Replay:
                 and not self._group.is_over and self.steps < self._last_step):
             self._group.client.report(_abi.REPORT_HOPELESS)
             exit_now(1, "ebsp: the script has ended while it repeated the "
-                     f"finished steps, as by an early stop: {_OWN_RESUME}")
+                     f"finished steps, as by an early stop: {OWN_RESUME}")
         self._switch(False)
 
     # ---- its steps ----

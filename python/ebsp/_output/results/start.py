@@ -32,7 +32,7 @@ class Start(Rule):
         self._has_waited = False
         self._shared: set[str] = set()  # the results of worker 0
         self._is_second = False  # worker 0 has gone first in this folder
-        self._repeats = os.getenv("EBSP_RESUMED") == "1"
+        self._repeats = _process.is_resumed()
 
     def _wait(self) -> None:
         """In a script that asks for its rank, worker 0 may wait for others.
@@ -43,8 +43,7 @@ class Start(Rule):
         if not (_process.leads() or is_apart):
             results = scratch.ask_results()
             self._is_second = results is not None
-            self._repeats |= (self._is_second
-                              or os.getenv("EBSP_RESTARTS") != "0")
+            self._repeats |= self._is_second or _process.is_replacement()
             self._shared = set(results or ())
             for path in self._shared:
                 view.drafts.hide(path)
