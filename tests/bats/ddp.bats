@@ -205,3 +205,20 @@ print(*map(os.getenv, """RANK WORLD_SIZE LOCAL_RANK MASTER_ADDR MASTER_PORT
         "${script[@]}" got same=expected
     is_as_expected unequal
 }
+
+# bats test_tags=extra
+@test "a script without DDP is refused in its first steps, unless it may still join" {
+    prepare
+    cat >plain.py <<'END'
+import torch
+for _ in range(5):
+    torch.ones(1, requires_grad=True).backward()
+open("trained", "w").close()
+END
+    expect 1 run --ddp -n 1 -- "$python" plain.py
+    stderr_has 'trains without DistributedDataParallel: leave out --ddp'
+    [ ! -e trained ]
+    expect 3 run --ddp -n 1 -- sh -c "'$python' plain.py; true"
+    stderr_has 'unless a training with DDP follows'
+    [ -e trained ]
+}

@@ -4,6 +4,7 @@ this package. Only a process that wraps a model in DDP joins the run."""
 from __future__ import annotations
 
 import functools
+import sys
 import weakref
 from time import monotonic_ns
 from typing import TYPE_CHECKING, Any
@@ -12,7 +13,9 @@ import torch
 from torch.utils.hooks import unserializable_hook
 
 from .. import _nested
+from .._auto.command import is_this_process
 from .._collectives.cross_entropy import Labels
+from .._error import exit_now
 from .._integrations.hugging_face import transformers
 from .._patch import ddp, losses
 from . import store
@@ -22,7 +25,10 @@ from .reading import Divide, Reading
 if TYPE_CHECKING:
     from .rank import Rank
 
+_FIRST_PASSES = 3
+
 _rank: Rank | None = None
+_n_early_passes = 0  # before the join
 _models: weakref.WeakSet[Any] = weakref.WeakSet()  # that DDP has wrapped
 _trainers: weakref.WeakSet[Any] = weakref.WeakSet()  # whose passes are wrapped
 _reads_window = False  # a Trainer takes the mini-batches of a step
@@ -166,6 +172,21 @@ def _join() -> Rank:
     return rank
 
 
+def _count_early_pass(losses: Any) -> None:
+    """A script without DDP would otherwise fail only after its training. One
+    that has a process group, or is a part of a command, may still join."""
+    global _n_early_passes
+    _n_early_passes += not _rank
+    if _rank or _n_early_passes != _FIRST_PASSES:
+        return
+    text = ("the script trains without DistributedDataParallel: leave out "
+            "--ddp and the launcher")
+    if is_this_process() and not torch.distributed.is_initialized():
+        exit_now(1, f"ebsp: {text}")
+    print(f"ebsp: warning: {text}, unless a training with DDP follows",
+          file=sys.stderr)
+
+
 def _watch_model(method: Any, self: Any, *args: Any, **kwargs: Any) -> None:
     global _rank
     method(self, *args, **kwargs)
@@ -191,3 +212,4 @@ def install(module: object = None) -> None:
     ddp.wrap_iterators(_begin_reading, _deliver)
     ddp.wrap_models(_watch_model, _forward)
     ddp.watch_shadow_passes(_stand_by)
+    ddp.watch_backward(_count_early_pass)
