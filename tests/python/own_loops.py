@@ -208,7 +208,8 @@ def scaled():
     """It has a gradient scaler and an activation checkpoint."""
     from torch.utils.checkpoint import checkpoint
     model, opt = make()
-    scaler = torch.amp.GradScaler("cpu", growth_interval=2)
+    scaler, *_unused = (torch.amp.GradScaler("cpu", scale, growth_interval=2)
+                        for scale in (1024, 2, 4, 8))
     for i, (x, y) in enumerate(load()):
         scores = checkpoint(model, x.requires_grad_(), use_reentrant=True)
         scaler.scale(F.cross_entropy(scores, y)).backward()

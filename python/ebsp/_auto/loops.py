@@ -87,6 +87,7 @@ def watch() -> None:
     if not finding.is_asked():
         joiner = _Joiner()
         pytorch.watch_new_optimizers(joiner.note_optimizer)
+        pytorch.watch_scaling(parts.note_scaler)
         pytorch.wrap_backward(joiner.backward, may_compile=True)
         readings.watch(joiner.follows_loaders)
         loaders.watch_plain()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Finds the optimizers and the modules that a script trains."""
+"""Finds the optimizers, modules and gradient scalers of a script."""
 from __future__ import annotations
 
 import contextlib
@@ -43,11 +43,23 @@ class Living:
 
 optimizers = Living()  # that the script has created outside of a trainer
 new = Living()  # those of them that no training has had
+_scalers = Living()  # that have scaled a loss since the last backward pass
 
 
 def note_optimizer(optimizer: Optimizer) -> None:
     optimizers.add(optimizer)
     new.add(optimizer)
+
+
+def note_scaler(scaler: Any, losses: Any) -> None:
+    _scalers.add(scaler)
+
+
+def take_scaler() -> Any:
+    """That of the backward pass which begins, or None."""
+    found = _scalers.get()
+    _scalers.clear()
+    return found[-1] if found else None
 
 
 def list_reached(losses: Any) -> list[Tensor]:

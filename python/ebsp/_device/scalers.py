@@ -62,6 +62,12 @@ class Scalers:
     def forget_pass(self) -> None:
         self._scaler = self._scale = None
 
+    def assume_pass(self, scaler: Any) -> None:
+        """This scaler, or none, has scaled a loss whose pass no hook has seen.
+        """
+        self._scaler, self._scale = scaler or self._scaler, None
+        self._has_searched = True
+
     def skip_pass(self) -> None:
         """This worker has no pass in an all-reduce, but its scaler will divide
         the sum all the same. A scaler starts with the first loss that it gets.

@@ -15,6 +15,7 @@ from typing import Any, Callable, Iterator
 from torch.optim import Optimizer
 
 from .. import _abi, _process
+from .._auto.parts import take_scaler
 from .._client.whereabouts import name_error
 from .._digest import derive_seed
 from .._error import Error
@@ -304,18 +305,19 @@ class Loop:
         counts = self.role is Role.COMPUTES and self._membership.is_live
         if self._blocks:
             self._blocks.count_pass(self.calls.losses if counts else None)
+        scaler = take_scaler()
         if counts:
             self._unwatch_gradients()
             with self.calls.unwatched():
                 compute()
-            if self.batch == 0:  # its loss was scaled before the join
-                self._run.scalers.skip_pass()
         else:
             self.calls.skip_backward(losses, retains_graph)
             if self._blocks and self._membership.is_live:
                 self._passes.count_begun()
             else:
                 self.replay.give_zeros()
+        if not counts or self.batch == 0:  # which was scaled before the join
+            self._run.scalers.assume_pass(scaler)
         if self.n_passes >= self._usual_passes:
             self._own_noise.close()
         if self._blocks:
