@@ -18,10 +18,10 @@ class Row(NamedTuple):
     command: str  # as the program's documentation gives it
     small: str  # further arguments, only for paths, sizes and noise
     inputs: str  # the functions of the maker that write model and data
-    # A step has so many mini-batches, or samples if it has one mini-batch.
-    parts: int
+    parts: int  # the mini-batches of a step, or its samples if it is cut
     files: str = ""  # those of files/ that the program gets
     variables: dict[str, str] = {}
+    is_cut: bool = False  # a step has one mini-batch
     # What the run has to say if it cannot share the work or give the model.
     says: str = ""
     # These are for a program that runs from its source.
@@ -74,8 +74,10 @@ ROWS = [
         f"{_YOLO} batch=8 nbs=32 erasing=0 auto_augment=None",
         "photos font", 4),
     *(Row(name.replace("_", "-"), "", "", f"{launcher} imitations.py {name}",
-          "", "", parts, "imitations.py") for launcher, name, parts in (
-        ("python", "no_loader", 6), ("python", "epochs", 16),
-        ("accelerate launch", "counted_steps", 4),
-        ("python", "ready_batches", 3), ("python", "dated_lightning", 16))),
+          "", "", parts, "imitations.py", is_cut=is_cut)
+      for launcher, name, parts, is_cut in (
+        ("python", "no_loader", 6, False), ("python", "epochs", 16, True),
+        ("accelerate launch", "counted_steps", 4, False),
+        ("python", "ready_batches", 3, False),
+        ("python", "dated_lightning", 16, True))),
 ]

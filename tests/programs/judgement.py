@@ -13,7 +13,6 @@ from table import FOLDERS, TOLERANCE, find_messages
 from trial import Trial
 
 Result = dict[str, Any]  # of one scene, as results.json has it
-FIRST_TIMED_STEP = 9
 # A gap may be so many times that between two runs alone with other rounding.
 ROUNDING_MARGIN = 3
 AGREEING = ("as the script alone", "no difference found",
@@ -53,22 +52,16 @@ def find_first_shared_step(shared: Trial) -> int:
 
 
 def time_step(trial: Trial) -> float:
-    """The median leaves out the steps after an evaluation."""
-    times = [x["time"] for x in trial.read_steps()[FIRST_TIMED_STEP:]]
+    """In the first half of a run ebsp learns the speeds. The median leaves out
+    the steps after an evaluation."""
+    times = [x["time"] for x in trial.read_steps()]
+    times = times[len(times) // 2:]
     return float(median(b - a for a, b in zip(times, times[1:])))
 
 
-def time_update(trial: Trial) -> float:
-    """That of the optimizer and the probe, which every worker repeats."""
-    return float(median(x["update"]
-                        for x in trial.read_steps()[FIRST_TIMED_STEP:]))
-
-
-def find_best_gain(parts: int, fixed: float = 0) -> float:
-    """For equal parts and the speeds 1 and 0.5. `fixed` is the fraction of the
-    step that cannot be divided."""
-    moved = ((1 - fixed) * slow / parts for slow in range(parts))
-    return 1 / min(1, *(max(1 - x, 2 * (fixed + x)) for x in moved))
+def find_best_gain(parts: int) -> float:
+    """For equal parts and the speeds 1 and 0.5."""
+    return parts / min(max(parts - slow, 2 * slow) for slow in range(parts))
 
 
 def compare(alone: Trial, shared: Trial) -> Result:

@@ -20,10 +20,11 @@ def format_gap(gap: float | None) -> str:
                                           else "g")
 
 
-def list_notes(result: Result) -> list[str]:
+def list_notes(result: Result, timed: Result) -> list[str]:
     rounding = result.get("rounding", {}).get("end") or 0
     notes = {f"other rounding alone: {rounding:g}": rounding > TOLERANCE,
              "one worker computes all": not all(result["samples"]),
+             "timed without the device": timed and not timed.get("device"),
              "other files": result["missing_files"] + result["further_files"]}
     return [note for note, applies in notes.items() if applies]
 
@@ -32,9 +33,7 @@ def format_entry(entry: dict[str, Any]) -> str:
     timed = entry.get("speed", {})
     result = entry.get("plain", timed)
     verdict = re.split(",| from ", result["verdict"])[0]
-    notes = "; ".join(list_notes(result) + [
-        f"with its optimizer at best {timed[x]:.2f}"
-        for x in timed.keys() & {"bound"}])
+    notes = "; ".join(list_notes(result, timed))
     return "\n".join([
         _LINE.format(entry["title"], format_gap(result["gaps"]["early"]),
                      format_gap(result["gaps"]["end"]),

@@ -31,7 +31,8 @@ SCENES = {"plain": "run undisturbed, which is the default",
 
 def measure(row: Row, folder: Path, scene: str,
             options: argparse.Namespace) -> judgement.Result:
-    alone = trial.run_alone(row, folder, anew=scene == "speed")
+    alone = (trial.run_alone(row, folder, "timed", **trial.emulate_device(row))
+             if scene == "speed" else trial.run_alone(row, folder))
     shared = trial.run_shared(row, folder, options.ebsp, scene,
                               shlex.split(options.options))
     result = judgement.compare(alone, shared)
@@ -44,11 +45,9 @@ def measure(row: Row, folder: Path, scene: str,
     if scene == "speed" and not shared.status:
         seconds = judgement.time_step(alone)
         result.update(step_seconds=round(seconds, 3),
+                      device=trial.DEVICE_SECONDS,
                       gain=round(seconds / judgement.time_step(shared), 2),
-                      best_gain=round(judgement.find_best_gain(row.parts), 2),
-                      bound=round(judgement.find_best_gain(
-                          row.parts, judgement.time_update(alone) / seconds
-                      ), 2))
+                      best_gain=round(judgement.find_best_gain(row.parts), 2))
     steps, others = alone.read_steps(), shared.read_steps(0)
     print("  gap after each step:", *(judgement.measure_gap(steps, others, i)
                                       for i in range(1, len(others))))

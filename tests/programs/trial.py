@@ -18,6 +18,9 @@ from catalog import DAY, HERE, Row
 
 FAULTY_STEP = 8
 SECONDS = 900
+# A timed step also waits so long for an emulated device. Otherwise its time
+# would mostly show how busy the machine's processors are.
+DEVICE_SECONDS = 1
 NO_TELEMETRY = {
     "DO_NOT_TRACK": "1", "AXOLOTL_DO_NOT_TRACK": "1", "WANDB_MODE": "disabled",
     "UNSLOTH_DISABLE_STATISTICS": "1", "YOLO_AUTOINSTALL": "false"}
@@ -125,13 +128,18 @@ def prepare(row: Row, folder: Path) -> Path:
     return trial.folder
 
 
+def emulate_device(row: Row) -> dict[str, Any]:
+    """The probe's settings: the seconds for each pass and for each sample."""
+    seconds = DEVICE_SECONDS / row.parts
+    return {"device": [0, seconds] if row.is_cut else [seconds, 0]}
+
+
 def run_alone(row: Row, folder: Path, name: str = "alone",
-              variables: dict[str, str] | None = None,
-              anew: bool = False) -> Trial:
+              variables: dict[str, str] | None = None, **probe: Any) -> Trial:
     trial = Trial(row, folder / name)
-    if anew or not trial.is_cached():
+    if not trial.is_cached():
         trial.begin(prepare(row, folder))
-        trial.execute(row.words(), variables)
+        trial.execute(row.words(), variables, **probe)
         trial.cache()
     return trial
 
@@ -145,9 +153,11 @@ def run_shared(row: Row, folder: Path, ebsp: Path, scene: str,
         "kill-lead": {"fault_at": [0, FAULTY_STEP]},
         "resume": {"fault_at": [0, FAULTY_STEP],
                    "interrupt": str(trial.run / "coordinator.json")}}
+    probe = faults.get(scene, {})
+    if scene == "speed":
+        options, probe = ["--slow=1:2", *options], emulate_device(row)
     trial.execute([str(ebsp), "run", "-n", "2", f"--run-dir={trial.run}",
-                   *["--slow=1:2"] * (scene == "speed"), *options, "--",
-                   *row.words()], **faults.get(scene, {}))
+                   *options, "--", *row.words()], **probe)
     if scene == "resume":
         trial.execute([str(ebsp), "run", f"--resume={trial.run}"])
     was_hit = trial.read_events("lost") or trial.was_interrupted()

@@ -3,7 +3,7 @@
 
 It records the model after each step of an optimizer, removes the noise for
 which a program may have no option, and refuses connections to other machines.
-trial.py gives it its settings.
+It can also emulate a device. trial.py gives it its settings.
 """
 from __future__ import annotations
 
@@ -40,10 +40,9 @@ class _Recorder:
         self._norm_class = torch.nn.modules.batchnorm._BatchNorm
         self._parameters: list[Any] = []
         self._norms: list[Any] = []
-        self._step, self._began = 0, 0.0
+        self._step = 0
 
     def before_step(self, optimizer: Any, *_: Any) -> None:
-        self._began = time.monotonic()
         if self._parameters:
             return
         self._parameters = [x for group in optimizer.param_groups
@@ -73,9 +72,40 @@ class _Recorder:
                         for x in self._parameters],
             "statistics": _sample([
                 x for norm in self._norms
-                for x in (norm.running_mean, norm.running_var)]),
-            "update": time.monotonic() - self._began
+                for x in (norm.running_mean, norm.running_var)])
         }).encode() + b"\n")
+
+
+class _Device:
+    """Lets each backward pass that PyTorch really computes sleep, as if it
+    waited for a GPU. The last layer before it tells the number of samples."""
+
+    def __init__(self, torch: Any, each_pass: float,
+                 each_sample: float) -> None:
+        self._each_pass, self._each_sample = each_pass, each_sample
+        self._n_samples = 0
+        self._is_inside = False  # an activation checkpoint makes inner passes
+        self._run = torch.autograd._engine_run_backward
+        torch.autograd._engine_run_backward = self._wait_and_run
+        for layer in torch.nn.Linear, torch.nn.Conv2d:
+            self._count_samples(layer)
+
+    def _count_samples(self, layer: Any) -> None:
+        def counting(module: Any, x: Any) -> Any:
+            self._n_samples = len(x)
+            return forward(module, x)
+
+        forward, layer.forward = layer.forward, counting
+
+    def _wait_and_run(self, *args: Any, **options: Any) -> Any:
+        was_inside, self._is_inside = self._is_inside, True
+        try:
+            if options["accumulate_grad"] and not was_inside:
+                time.sleep(self._each_pass
+                           + self._each_sample * self._n_samples)
+            return self._run(*args, **options)
+        finally:
+            self._is_inside = was_inside
 
 
 def _never_apply(layer: Any) -> None:
@@ -91,6 +121,8 @@ def _patch_torch(torch: Any) -> None:
     recorder, hooks = _Recorder(torch), sys.modules["torch.optim.optimizer"]
     hooks.register_optimizer_step_pre_hook(recorder.before_step)
     hooks.register_optimizer_step_post_hook(recorder.after_step)
+    if "device" in _SETTINGS:
+        _Device(torch, *_SETTINGS["device"])
 
 
 def _patch_transforms(transforms: Any) -> None:
