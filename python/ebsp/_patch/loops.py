@@ -19,6 +19,7 @@ _Function = Callable[..., Any]
 
 _LOSSES = ("cross_entropy_loss nll_loss_nd binary_cross_entropy mse_loss "
            "l1_loss smooth_l1_loss huber_loss").split()
+_SAVED = "_raw_saved_"  # the prefix of a node's attributes for its activations
 
 
 def list_names() -> list[Names]:
@@ -116,7 +117,7 @@ def wrap_calls(observer: Observer) -> None:
 
 @functools.lru_cache(maxsize=None)
 def _list_saved(kind: type) -> list[str]:
-    return [name for name in dir(kind) if name.startswith("_raw_saved_")]
+    return [name for name in dir(kind) if name.startswith(_SAVED)]
 
 
 def free_saved(node: Any) -> None:
