@@ -169,8 +169,9 @@ class Replay:
                 _abi.REPORT_UNCHECKED, "the lead's script has repeated its "
                 "evaluations with another model", can_check=False)
         elif self._has_missed_steps:
-            self._group.judge(_abi.REPORT_SAME, "what the script has noted of "
-                              "the losses and weights of replayed steps")
+            self._group.judge(
+                _abi.REPORT_SAME, "what the script has noted in replayed "
+                "steps (losses, or a moving average without a state_dict)")
 
     def end_loop(self) -> None:
         """The last lines of a finished training may follow."""

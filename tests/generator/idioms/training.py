@@ -147,7 +147,7 @@ SAVINGS = {
             os.makedirs(folder)
             save_file(model.state_dict(), f"{folder}/model.safetensors")"""),
     "averaged": Idiom(
-        has="memory",
+        has="memory", excuse="a moving average without a state_dict",
         before_fit="average = copy.deepcopy(model.state_dict())",
         epoch_end="""
             for name, value in model.state_dict().items():
