@@ -221,4 +221,7 @@ END
     expect 3 run --ddp -n 1 -- sh -c "'$python' plain.py; true"
     stderr_has 'unless a training with DDP follows'
     [ -e trained ]
+    echo 'torch.distributed.init_process_group("gloo")' >>plain.py
+    expect 3 run --ddp -n 1 -- "$python" plain.py
+    stderr_has 'unless a training with DDP follows'
 }

@@ -18,6 +18,7 @@ from .._collectives.cross_entropy import Labels
 from .._error import exit_now
 from .._integrations.hugging_face import transformers
 from .._patch import ddp, losses
+from .._script import list_files, list_nodes
 from . import store
 from .gathers import Gathers
 from .reading import Divide, Reading
@@ -172,16 +173,23 @@ def _join() -> Rank:
     return rank
 
 
+def _may_join_later() -> bool:
+    """Whether this process, or another one of the command, may yet use DDP."""
+    return torch.distributed.is_initialized() or not is_this_process() or any(
+        getattr(node, field, None) == "init_process_group"
+        for file in list_files() for node in list_nodes(file)
+        for field in ("attr", "id"))
+
+
 def _count_early_pass(losses: Any) -> None:
-    """A script without DDP would otherwise fail only after its training. One
-    that has a process group, or is a part of a command, may still join."""
+    """A script without DDP would otherwise fail only after its training."""
     global _n_early_passes
     _n_early_passes += not _rank
     if _rank or _n_early_passes != _FIRST_PASSES:
         return
     text = ("the script trains without DistributedDataParallel: leave out "
             "--ddp and the launcher")
-    if is_this_process() and not torch.distributed.is_initialized():
+    if not _may_join_later():
         exit_now(1, f"ebsp: {text}")
     print(f"ebsp: warning: {text}, unless a training with DDP follows",
           file=sys.stderr)
