@@ -114,6 +114,14 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_dealt/means.py \
 	python/ebsp/_dealt/run.py \
 	python/ebsp/_dealt/sources.py \
+	python/ebsp/_dealt/steps/__init__.py \
+	python/ebsp/_dealt/steps/exchange.py \
+	python/ebsp/_dealt/steps/loop.py \
+	python/ebsp/_dealt/steps/optimizers.py \
+	python/ebsp/_dealt/steps/results.py \
+	python/ebsp/_dealt/steps/run.py \
+	python/ebsp/_dealt/steps/samples.py \
+	python/ebsp/_dealt/steps/table.py \
 	python/ebsp/_dealt/torch/__init__.py \
 	python/ebsp/_dealt/torch/loader.py \
 	python/ebsp/_dealt/torch/optimizer.py \
@@ -184,6 +192,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_output/overtime.py \
 	python/ebsp/_output/results/__init__.py \
 	python/ebsp/_output/results/caches.py \
+	python/ebsp/_output/results/drafting.py \
 	python/ebsp/_output/results/drafts.py \
 	python/ebsp/_output/results/journal.py \
 	python/ebsp/_output/results/scratch.py \
@@ -234,6 +243,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_skip/replay.py \
 	python/ebsp/_skip/run.py \
 	python/ebsp/_skip/samples.py \
+	python/ebsp/_skip/storing.py \
 	python/ebsp/_skip/template.py \
 	python/ebsp/_stand_in.py \
 	python/ebsp/_state/__init__.py \

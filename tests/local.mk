@@ -331,6 +331,7 @@ PYTHON_TESTS = tests/bats/ddp.bats \
 	tests/bats/python-examples.bats tests/bats/python-package.bats \
 	tests/bats/python-models.bats
 BATS_TESTS += $(PYTHON_TESTS) tests/bats/lockstep.bats \
+	tests/bats/dealt-steps.bats \
 	tests/bats/own-loops.bats \
 	tests/bats/auto-join.bats tests/bats/trainers.bats \
 	tests/bats/batch-norm.bats tests/bats/launchers.bats \

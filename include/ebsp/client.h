@@ -28,7 +28,7 @@ extern "C" {
 #endif
 
 #define EBSP_CLIENT_ABI_MAJOR 1
-#define EBSP_CLIENT_ABI_MINOR 12
+#define EBSP_CLIENT_ABI_MINOR 13
 
 /* Results.  After a negative one ebsp_client_error has the reason. */
 enum {
@@ -82,6 +82,10 @@ enum {
 #define EBSP_START_MOVING_SUMS 1u
 /* Since 1.12, in lockstep.  The program understands EBSP_RESULT_ABANDONED. */
 #define EBSP_START_RESCUES 2u
+/* Since 1.13, with EBSP_OPTIMIZER_OWN.  The program counts its steps as it does
+ * alone, and skips those of the other workers.  ebsp_batch numbers steps in
+ * place of mini-batches, so `batches` is their limit, and `epochs` is 0. */
+#define EBSP_START_WHOLE_STEPS 4u
 
 /* All workers of a run tell the same, except for `ahead`, `precision` and
  * `flags`. */
@@ -135,6 +139,9 @@ struct ebsp_memory {
      * NULL if no tensor has 16 bits, or if the run is older. */
     void *narrow;
     const uint64_t *narrow_offset; /* [n_tensors + 1], in bytes */
+    /* Since 1.13, with EBSP_START_WHOLE_STEPS.  The program gets no earlier
+     * step, so it may skip these before its first push. */
+    uint64_t first_step;
 };
 
 /* Returns when the coordinator has accepted the tensors. */
@@ -172,6 +179,10 @@ struct ebsp_done {
     /* Since 1.1.  Bytes that the worker which evaluates tells the others. */
     const void *notice;
     uint64_t notice_size;
+    /* Since 1.13, with EBSP_START_WHOLE_STEPS.  The count of steps at the end
+     * of the epoch, or 0 if it is unknown.  After a push without samples the
+     * next order comes when so many are done. */
+    uint64_t epoch_end;
 };
 
 /* Go on with the parameters that you have. */

@@ -16,7 +16,7 @@ ORDER_KEEP, ORDER_LOCAL, ORDER_OVER, ORDER_FRESH = 1, 2, 4, 8
 MAX_ADDENDS = 1024
 MAX_NOTICE = 8000
 SKETCH_SIZE = 16
-START_MOVING_SUMS, START_RESCUES = 1, 2
+START_MOVING_SUMS, START_RESCUES, START_WHOLE_STEPS = 1, 2, 4
 (COLLECT_ENTER, COLLECT_STEP, COLLECT_PLAIN, COLLECT_STATE,
  COLLECT_END) = 1, 2, 3, 4, 5
 (COLLECT_UNTIMED, COLLECT_RESEND, COLLECT_TO_ALL, COLLECT_BY_USER,
@@ -80,7 +80,8 @@ class Memory(Structure):
                 ("workers", c_uint32), ("reserved", c_uint32),
                 ("push", c_void_p), ("offset", POINTER(c_uint64)),
                 ("n_floats", c_uint64), ("seed", c_uint64),
-                ("narrow", c_void_p), ("narrow_offset", POINTER(c_uint64))]
+                ("narrow", c_void_p), ("narrow_offset", POINTER(c_uint64)),
+                ("first_step", c_uint64)]
 
 
 class Setting(Structure):
@@ -97,7 +98,8 @@ class Done(Structure):
                 ("steps", c_uint32), ("data_ns", c_int64),
                 ("setting", POINTER(Setting)), ("absent", POINTER(c_uint8)),
                 ("weight", c_double),
-                ("notice", c_char_p), ("notice_size", c_uint64)]
+                ("notice", c_char_p), ("notice_size", c_uint64),
+                ("epoch_end", c_uint64)]
 
 
 class Order(Structure):

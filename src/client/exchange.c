@@ -84,6 +84,7 @@ ebsp_push(struct ebsp_run *run, const struct ebsp_done *done)
         p.away_ns = run->away_ns;
         p.weight = d.weight;
         p.notice_size = d.notice_size;
+        p.epoch_end = d.epoch_end;
     }
     run->n_pushed += p.batches;
     run->away_ns = run->away_since_ns = 0;

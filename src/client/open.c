@@ -173,7 +173,8 @@ receive_memory(struct ebsp_run *run, struct ebsp_memory *to)
                              .n_floats = p.n_floats,
                              .seed = p.seed,
                              .narrow = run->narrow.base,
-                             .narrow_offset = run->narrow_offset};
+                             .narrow_offset = run->narrow_offset,
+                             .first_step = p.first_step};
     client_fill(to, &m, sizeof m);
     return EBSP_OK;
 }

@@ -80,7 +80,7 @@ enum packet_type {
     PACKET_PARTS,
     PACKET_ASK_PARTS, /* only a head */
     PACKET_SIGNAL,
-    PACKET_TRAINER, /* a head, then advice as text */
+    PACKET_TRAINER, /* only a head */
     PACKET_PASSES,
     PACKET_IDLE,
     PACKET_GRANT,
@@ -136,6 +136,7 @@ struct packet_memory {
     uint32_t rank, workers;
     uint64_t n_floats, seed;
     uint64_t last_type; /* of packets that the agent knows; 0 before 1.2 */
+    uint64_t first_step;
 };
 
 struct packet_setting {
@@ -153,6 +154,7 @@ struct packet_push {
     int64_t data_ns, away_ns; /* away: evaluating */
     double weight;
     uint64_t notice_size;
+    uint64_t epoch_end;
 };
 
 /* Then the notice. */

@@ -222,6 +222,20 @@ guess_policy(struct options *o, struct train *t, struct err *err)
     return load_job(o, &t->job, err);
 }
 
+/* Workers that skip each other's steps must draw their samples in the same
+ * order.  A script with a line keeps its own random numbers. */
+static int
+guess_seeds(struct train *t, struct err *err)
+{
+    struct program *p = &t->job.program;
+
+    if (t->options->is_policy_open || p->is_lockstep || !p->joins_trainers ||
+        json_object_get(t->job.doc.root, "same_seeds") || p->model.t.n > 0 ||
+        !program_env_may_join_by_itself(p, t->program_env.data))
+        return 0;
+    return program_set_same_seeds(&t->job, err);
+}
+
 static int
 run_program(struct options *o, struct train *t, struct err *err)
 {
@@ -241,6 +255,8 @@ run_program(struct options *o, struct train *t, struct err *err)
         print_plan(t);
         return 0;
     }
+    if (guess_seeds(t, err) != 0)
+        return -1;
     if (!o->session.run.unstarted)
         session_announce(&o->session, t);
     return prepare_servers(t, err) == 0 ? train_run(t, err) : -1;

@@ -204,20 +204,6 @@ write_script() {
 }
 
 # bats test_tags=extra
-@test "a chosen policy that deals stops a trainer before its first step" {
-    local policy example
-    example=$(readlink -f "$EBSP_SRCDIR/examples/with_hf_trainer.py")
-    write_script
-    sed -i '1i print("loading")' train.py
-    for policy in bsp ssp elasticbsp; do
-        expect 3 run -r "$policy" -n 2 -p "$policy" -- "$python" train.py
-        stderr_has "\"$policy\": use -p balance, or add the lines of $example;"
-        [[ $stderr != *'| loading'* ]]
-    done
-    [ ! -e trained-alone ]
-}
-
-# bats test_tags=extra
 @test "a script that imports ebsp behind its trainer keeps bsp" {
     write_script 'import ebsp' 'runpy.run_path("loop.py")'
     expect 0 run -r run -n 2 -- "$python" train.py

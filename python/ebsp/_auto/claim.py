@@ -31,9 +31,8 @@ def may_join() -> bool:
     return is_taken() or is_open()
 
 
-def take(example: str = "") -> bool:
-    """Returns whether the training that begins joins. An example
-    has the lines with which it could join where mini-batches are dealt."""
+def take() -> bool:
+    """Returns whether the training that begins joins."""
     global _claimant
     if is_taken():
         return True
@@ -41,11 +40,9 @@ def take(example: str = "") -> bool:
         return False
     for call in before_join:
         call()
-    if not _process.is_lockstep():
-        other = (f", or add the lines of {policy.find_example(example)}; "
-                 "see TRAINERS in ebsp-dealt(7)")
-        policy.ask_for_lockstep("use -p balance" + other * bool(example))
-        return False
     _claimant = os.getpid()
-    policy.confirm_lockstep()
+    if _process.is_lockstep():
+        policy.confirm_lockstep()
+    else:
+        policy.ask_for_lockstep()
     return True

@@ -129,7 +129,9 @@ prepared = Parts()  # by accelerate or Fabric
 
 def may_join() -> bool:
     """A plain loop leaves the run to any other part of the command that can
-    join."""
+    join. Where steps are dealt, the loop of a trainer is a plain one."""
+    if claim.is_taken() and not _process.is_lockstep():
+        return True
     return claim.may_join() and (bool(prepared.list_trained()) or not (
         command.has_lines() or command.has_trainer()
         or _process.has_had_trainer()))
@@ -137,8 +139,9 @@ def may_join() -> bool:
 
 def _must_cut() -> bool:
     """L-BFGS decides by each loss, so no pass of it can be skipped."""
-    return (_process.get_mini_batches() == "cut" or _process.has_limits()
-            or any(isinstance(x, LBFGS) for x in parts.optimizers.get()))
+    return _process.is_lockstep() and (
+        _process.get_mini_batches() == "cut" or _process.has_limits()
+        or any(isinstance(x, LBFGS) for x in parts.optimizers.get()))
 
 
 def choose_prepared(loader: Any, resumes: bool = False) -> Any:

@@ -40,6 +40,9 @@ class _Joiner:
         if claim.may_join() and not _is_in_trainer():
             parts.note_optimizer(optimizer)
             self._refusals.note_optimizer(optimizer)
+            if not _process.is_lockstep():
+                from .._dealt.steps import optimizers
+                optimizers.watch(optimizer)
             self._look = pytorch.uncompiled(self._join_if_due)
 
     def backward(self, own: Any, *args: Any, **options: Any) -> Any:
@@ -66,16 +69,35 @@ class _Joiner:
         return True
 
     def _join(self, losses: Any) -> None:
-        from .._skip import run
-        from .._sync.trainings import end_previous
-        end_previous()
-        optimizers = parts.find_optimizers(losses)
-        parts.new.clear()
-        prepared = loaders.prepared.list_trained()
-        run.start(parts.find_models(optimizers, prepared), optimizers,
-                  ends_loader=bool(prepared))
+        (_share_passes if _process.is_lockstep() else _share_steps)(losses)
         with names.for_training():
             pytorch.wrap_backward(self.backward)
+
+
+def _find_parts(losses: Any) -> tuple[list[Any], list[Any]]:
+    """Returns the models and the optimizers of a new training."""
+    optimizers = parts.find_optimizers(losses)
+    parts.new.clear()
+    return (parts.find_models(optimizers, loaders.prepared.list_trained()),
+            optimizers)
+
+
+def _share_passes(losses: Any) -> None:
+    from .._skip import run
+    from .._sync.trainings import end_previous
+    end_previous()
+    run.start(*_find_parts(losses),
+              ends_loader=bool(loaders.prepared.list_trained()))
+
+
+def _share_steps(losses: Any) -> None:
+    """The run has the tensors of the first training only."""
+    from .._dealt.steps import run
+    if isinstance(current := _process.current(), run.StepsRun):
+        parts.new.clear()
+        current.go_alone()
+    else:
+        run.start(*_find_parts(losses))
 
 
 def _is_in_trainer() -> bool:

@@ -63,14 +63,15 @@ class Client:
         self.can_map_states = hasattr(self._lib, "ebsp_make_state")
         self.open(entries, **start)
 
-    def open(self, entries: Sequence[Entry], **start: Any) -> None:
+    def open(self, entries: Sequence[Entry], flags: int = 0,
+             **start: Any) -> None:
         """`start` has fields of struct ebsp_start. A further call needs a
         result with RESULT_AGAIN, and frees the vectors of the one before."""
         n, self.described = len(entries), start
         self.start = _abi.Start(
             sizeof(_abi.Start), sizeof(_abi.Tensor),
             (_abi.Tensor * n)(*map(Entry.to_struct, entries)), n,
-            flags=_abi.START_MOVING_SUMS | _abi.START_RESCUES,
+            flags=flags | _abi.START_MOVING_SUMS | _abi.START_RESCUES,
             precision=(c_uint8 * n)(*(x.precision for x in entries)), **start)
         self.memory = _abi.Memory(sizeof(_abi.Memory))
         while self.pinned:

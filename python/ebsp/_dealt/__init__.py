@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """A script that is dealt whole mini-batches: each worker steps at its own
-pace, and the run holds the model. Nothing here knows PyTorch.
+pace, and the run holds the model. Only the subfolders know PyTorch.
 
     run.py      the functions that a script calls
     loop.py     what an iteration gets, and when an epoch ends
@@ -9,4 +9,5 @@ pace, and the run holds the model. Nothing here knows PyTorch.
     means.py    ebsp.mean
     watch.py    loops that mean something else in a worker
     arrays.py   a model of NumPy arrays
+    steps/      whole steps, for a program that joins by itself
 """

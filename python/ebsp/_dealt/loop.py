@@ -2,13 +2,13 @@
 """The loop rules: what an iteration gets, and when an epoch ends."""
 from __future__ import annotations
 
-import os
 import sys
 from time import monotonic_ns
 from typing import Any, Iterator
 
 from .. import _abi
 from .._error import Error, exit_now, warn
+from .._process import is_replacement
 from .._script import LENGTH
 from .sources import Source
 from .watch import check_length
@@ -97,7 +97,7 @@ class Loop:
         loop has. A script that stops early leaves any number untrained."""
         if self.worker.is_over or not self._skipped:
             return
-        if os.environ.get("EBSP_RESTARTS", "0") != "0" and self._has_arrived():
+        if is_replacement() and self._has_arrived():
             return  # its predecessor was lost after the last step
         untrained = self._epochs - self.epoch
         text = (f"the script ends in epoch {self.epoch}, and the first "

@@ -148,13 +148,22 @@ class Worker:
 
     def wait(self) -> None:
         """Waits for an order and prepares the replica for it."""
+        self._receive_order()
+        self._follow_order()
+
+    def _receive_order(self) -> None:
         self.client.wait()
+
+    def _read_parameters(self) -> None:
+        self._replica.read(self.client.order.params)
+
+    def _follow_order(self) -> None:
         order = self.client.order
         self.is_over = bool(order.flags & _abi.ORDER_OVER)
         self.is_local = (bool(order.flags & _abi.ORDER_LOCAL)
                          and not self.is_over)
         if self.is_over or not order.flags & _abi.ORDER_KEEP:
-            self._replica.read(order.params)
+            self._read_parameters()
         if self.is_local:
             self._replica.mark()
             self._ordered_ns = monotonic_ns()

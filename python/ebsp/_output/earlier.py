@@ -56,9 +56,12 @@ class EarlierModels:
         self._warn, self._advice, self._pid = warn, advice, os.getpid()
         self._replaced: set[str] = set()  # by this worker
         self._has_warned = False
+
+    def watch_saves(self) -> None:
         safetensors.watch_saves(self.note_replacement)
 
     def watch_events(self) -> None:
+        self.watch_saves()
         audit.watch_events({"open", "os.rename"}, lambda *event:
                            self.note_replacement(find_replaced_path(*event)))
 

@@ -117,6 +117,7 @@ class Files:
             not is_founder, self._group.warn,
             "hold the best score in a dict, and join with `keep=[best]`"
             if PACKAGE == "ebsp" else "compare the two when the run has ended")
+        self._earlier.watch_saves()
         self._group.call_on_taking_lead(self._earlier.extend)
 
     def note_save(self) -> None:

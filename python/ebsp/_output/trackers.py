@@ -8,18 +8,21 @@ from typing import Any
 
 from .. import _guards, _process
 from .._auto import claim
+from .._client import policy
 from .._patch import trackers
 from .._proof import finding
 
 
 def _may_open() -> bool:
-    """Where mini-batches are dealt, any worker may log. But a script without a
-    line does not train there: the run starts it again in lockstep. The steps
-    of `ebsp check` are no training, so nothing tracks them."""
+    """Where mini-batches are dealt, any worker of a script with a line may
+    log. One without a line is started again, unless the user has chosen the
+    policy. The steps of `ebsp check` are no training, so nothing tracks them.
+    """
     if finding.is_asked():
         return False
     if not _process.is_lockstep():
-        return not claim.is_open()
+        return not claim.may_join() or (_process.leads()
+                                        and not policy.is_guessed())
     process = sys.modules.get("ebsp._process", _process)
     if not hasattr(process, "leads"):  # the script imports an older release
         return True

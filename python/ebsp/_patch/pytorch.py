@@ -397,7 +397,7 @@ def _is_of_pytorch(opt: Any) -> bool:
     return type(opt).__module__.startswith("torch.optim")
 
 
-def _wrap_step(opt: Any, wrapper: _Function) -> None:
+def wrap_step(opt: Any, wrapper: _Function) -> None:
     own, held = opt.step, names.guard(wrapper)
 
     # GradScaler reads the signature, and schedulers look for their marks.
@@ -472,7 +472,7 @@ def enclose_updates(opt: Any, begin: Callable[[], None],
 
     if not _is_of_pytorch(opt):
         begin, pause, end = map(uncompiled, (begin, pause, end))
-        _wrap_step(opt, step)
+        wrap_step(opt, step)
 
 
 def watch_steps(opt: Any, before_update: Callable[[], None],
@@ -493,7 +493,7 @@ def watch_steps(opt: Any, before_update: Callable[[], None],
         after_step()
         return loss
 
-    _wrap_step(opt, step)
+    wrap_step(opt, step)
 
 
 def watch_gradient_reads(on_read: Callable[[FrameType, Tensor], None],
@@ -603,7 +603,7 @@ def stop_steps(opt: Optimizer) -> None:
     def step(own: _Function, closure: Any = None, **options: Any) -> Any:
         return closure() if closure else None
 
-    _wrap_step(opt, step)
+    wrap_step(opt, step)
 
 
 def find_dropout_rates(module: Module) -> dict[str, float]:

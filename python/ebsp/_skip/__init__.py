@@ -11,6 +11,7 @@ modules return what they have returned before, and backward() does nothing.
     calls.py      skips the calls of modules
     samples.py    finds the loader that trains, and skips or cuts its loads
     readings.py   parts the drawing of a mini-batch from its loading
+    storing.py    whether a loop stores its mini-batches
     template.py   a mini-batch or an output that is kept for skipped passes
     cutting.py    whether a loop without gradient accumulation is cut
     agreement.py  notices a script that a skipped pass misleads

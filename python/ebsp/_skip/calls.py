@@ -8,7 +8,8 @@ passes of two mini-batches in a row. A call that cannot be skipped is computed.
 from __future__ import annotations
 
 import contextlib
-from typing import Any, ContextManager, Hashable, Iterator, Protocol
+from functools import partial
+from typing import Any, Callable, ContextManager, Hashable, Iterator, Protocol
 
 import torch
 from torch import Tensor
@@ -16,13 +17,20 @@ from torch.nn import Module, Parameter
 
 from .. import _nested
 from .._collectives.torch.nodes import list_leaves, sort
-from .._patch import loops
+from .._patch import loops, pytorch
 from .._script import find_site
 from .._sync.torch.tensors import as_list
 from . import readings
 from .template import Template, keep
 
+# Every worker computes the mini-batches before this one, to learn their calls.
+FIRST_SKIPPED = 3
+# After so many mini-batches a new one is kept, so that the metrics which the
+# script counts from it follow the training.
+RENEWAL = 32
 _FEW = 16  # numbers in an output such as the terms of a loss
+
+_Backward = Callable[[Callable[[], None], Any, bool], None]
 
 
 class Owner(Protocol):
@@ -97,6 +105,24 @@ class Calls:
         finally:
             self.is_inside = was_inside
 
+    def watch(self, backward: _Backward) -> None:
+        """These wrappers come last, so that they can leave out all others.
+        `backward` gets each outermost pass, its losses, and whether it retains
+        the graph."""
+        def wrapper(own: Any, *args: Any, **options: Any) -> None:
+            self._give_up_call()
+            if self.is_inside:  # as in a reentrant checkpoint
+                own(*args, **options)
+                return
+            backward(partial(own, *args, **options),
+                     args[0] if args else options.get("tensors"),
+                     any([*args[2:4], options.get("retain_graph"),
+                          options.get("create_graph")]))
+
+        loops.wrap_calls(self)
+        loops.wrap_differentiation(self._differentiate)
+        pytorch.wrap_backward(wrapper)
+
     # ---- the forward pass ----
 
     def enter(self, callee: Any, inputs: Any) -> tuple[Any] | None:
@@ -146,7 +172,7 @@ class Calls:
             found = self._new.setdefault(place, {})
             found[shapes] = found.get(shapes) or keep(outputs[0], True)
 
-    def give_up_call(self) -> None:
+    def _give_up_call(self) -> None:
         """A module that makes a backward pass itself is never skipped."""
         if self._running:
             self._pending.discard(self._running[0])
@@ -194,8 +220,8 @@ class Calls:
             for node in sort(x.grad_fn for x in _find_tensors(losses)):
                 loops.free_saved(node)
 
-    def differentiate(self, own: Any, outputs: Any, inputs: Any, *args: Any,
-                      **options: Any) -> Any:
+    def _differentiate(self, own: Any, outputs: Any, inputs: Any, *args: Any,
+                       **options: Any) -> Any:
         """Wraps torch.autograd.grad. Scripts divide by its result."""
         if self.has_skipped and not self.is_inside and any(
                 x.numel() == 0 for x in list_leaves(_find_tensors(outputs))):

@@ -28,20 +28,15 @@ from .._sync.torch.run import TorchRun
 from . import readings
 from .agreement import ACCUMULATE, OWN_COUNTS, Agreement
 from .blocks import Blocks, divide
-from .calls import Calls
+from .calls import FIRST_SKIPPED, RENEWAL, Calls
 from .cutting import Cutting
 from .replay import Replay
 
-# Every worker computes the mini-batches before this one, to learn their calls.
-FIRST_SKIPPED = 3
 # Unless it is cut, all compute this one, too, and compare its loss.
 _COMPARED = FIRST_SKIPPED + 1
 # A loop may begin to accumulate after a warm-up, so until then no worker rests
 # for lack of something to divide.
 _WARM_UP = 64
-# After so many mini-batches a new one is kept, so that the metrics which the
-# script counts from it follow the training.
-_RENEWAL = 32
 _LOOKS_APART = 17  # mini-batches; see Loop.has_drawn
 
 
@@ -140,7 +135,7 @@ class Loop:
         self.role = (Role.COMPUTES if cut or is_own
                      else Role.LEARNS if learns else Role.SKIPS)
         blocks = self._blocks
-        is_due = self.calls.has_missed or self.batch >= self._kept + _RENEWAL
+        is_due = self.calls.has_missed or self.batch >= self._kept + RENEWAL
         self.keeps = may_keep and not cut and (
             learns or is_own and is_due and self._group.size > 1)
         self._kept = self.batch if self.keeps else self._kept

@@ -34,6 +34,13 @@ class Drawn:
     sent: list[Any] | None = None  # those that a process loads ahead
     loaded: list[Any] = field(default_factory=list)  # the result, or nothing
 
+    @property
+    def is_short(self) -> bool:
+        loader = self.reading.loader
+        usual = getattr(loader.batch_sampler, "batch_size", None)
+        return self.rows is not None and len(self.rows) < (
+            loader.batch_size or usual or 0)
+
     def keep(self, whole: Any) -> None:
         self.loaded, self.sent = [whole], self.rows
 

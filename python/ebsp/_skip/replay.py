@@ -13,7 +13,6 @@ import contextlib
 from time import monotonic
 from typing import Any
 
-import torch
 from torch import Tensor
 from torch.optim import Optimizer
 
@@ -26,6 +25,7 @@ from .._sync.metadata import read_place
 from .._sync.torch.run import TorchRun
 from .._sync.torch.table import list_parameters
 from .averages import Averages
+from .template import give_zeros
 
 _SHORT_SECONDS = 1.0  # the members may wait for so much replay
 
@@ -197,14 +197,8 @@ class Replay:
     # ---- its steps ----
 
     def give_zeros(self) -> None:
-        """Takes the place of a backward pass, for a gradient scaler or a log.
-        """
-        for x in self._run.tensors.trained:
-            if x.grad is None:
-                zeros = self._zeros.get(x)
-                x.grad = torch.zeros_like(x) if zeros is None else zeros
-                if self._is_on:
-                    self._zeros[x] = x.grad
+        give_zeros(self._run.tensors.trained,
+                   self._zeros if self._is_on else {})
 
     def empty_step(self, opt: Optimizer) -> None:
         self._replica.scalers.hide_gradients(list_parameters(opt))

@@ -90,28 +90,16 @@ class SkippingRun(TorchRun):
         return self._joined_loop
 
     def watch(self) -> None:
-        """These wrappers come last, so that they can leave out all others."""
-        calls = self.skipping.calls
-        loops.wrap_calls(calls)
-        loops.wrap_differentiation(calls.differentiate)
-        pytorch.wrap_backward(self._backward)
+        self.skipping.calls.watch(self._backward)
         pytorch.watch_clipping(self.skipping.complete)
         pytorch.watch_new_optimizers(self._note_optimizer)
         readings.serve(self.samples)
         if _process.workers() > 1:
             self.group.count_watched()
 
-    def _backward(self, own: Any, *args: Any, **options: Any) -> None:
-        self.skipping.calls.give_up_call()
-        if self.skipping.calls.is_inside:  # as in a reentrant checkpoint
-            own(*args, **options)
-            return
+    def _backward(self, *described: Any) -> None:
         self.samples.note_backward()
-        self.skipping.backward(
-            partial(own, *args, **options),
-            args[0] if args else options.get("tensors"),
-            any([*args[2:4], options.get("retain_graph"),
-                 options.get("create_graph")]))
+        self.skipping.backward(*described)
 
     def _note_optimizer(self, opt: Optimizer) -> None:
         if opt not in self._replica.optimizers:

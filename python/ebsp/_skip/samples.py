@@ -8,8 +8,6 @@ other loop every worker loads everything.
 """
 from __future__ import annotations
 
-import contextlib
-import gc
 import weakref
 from collections import deque
 from functools import partial
@@ -32,6 +30,7 @@ from . import readings
 from .agreement import ACCUMULATE
 from .loop import Loop, Role
 from .readings import Drawn, Reading
+from .storing import Storing
 from .template import Template, keep
 
 _TOLD_AT = 7  # the mini-batch at which a loop learns that it gains nothing
@@ -51,35 +50,6 @@ class Advance(Protocol):
         """As Loop.advance, but it also lets this worker enter or stop."""
 
 
-class _Storing:
-    """Finds out whether a loop stores its mini-batches, as itertools.cycle
-    does. It gets a copy of one, which nothing else refers to."""
-
-    def __init__(self) -> None:
-        self.is_decided = self.is_ruled_out = False
-        self._parts: list[Any] | None = None
-        self._n_since = 0
-
-    def mark(self, batch: Any) -> Any:
-        if self._parts is None and (template := keep(batch)):
-            self._parts, batch = [], template.make()
-            for x in _nested.walk(batch):
-                with contextlib.suppress(TypeError):
-                    self._parts.append(weakref.ref(x))
-        return batch
-
-    def look(self, lag: int) -> None:
-        """The loop's variables still have the mini-batch before this one."""
-        self._n_since += self._parts is not None
-        if self._n_since == 2 + lag:
-            if self._is_alive():
-                gc.collect()
-            self.is_decided, self.is_ruled_out = True, not self._is_alive()
-
-    def _is_alive(self) -> bool:
-        return {x() is None for x in self._parts or ()} == {False}
-
-
 class Samples:
     """See readings.Server."""
 
@@ -94,7 +64,7 @@ class Samples:
         self._offset = 0  # from the numbers of the reading to the loop's
         self._orders: weakref.WeakKeyDictionary[Reading, Any] = (
             weakref.WeakKeyDictionary())
-        self._storing = _Storing()
+        self._storing = Storing()
         self._template: Template | None = None
         self._newest: Template | None = None  # until its backward pass
         self._ready_size = 1  # of the mini-batches that the data set makes
@@ -263,7 +233,7 @@ class Samples:
         is_replayed = drawn.number + self._offset < self._loop.replay.goal - 1
         return bool(self._template and self._storing.is_ruled_out
                     and (is_replayed or not self._lag)
-                    and not _is_short(drawn))
+                    and not drawn.is_short)
 
     def deliver(self, drawn: Drawn) -> Any:
         reading, loop = drawn.reading, self._loop
@@ -285,7 +255,7 @@ class Samples:
         else:
             length = reading.count_batches()
             self._begin(size, cut, length and length - drawn.number,
-                        not (_is_short(drawn) and self._template))
+                        not (drawn.is_short and self._template))
         began_ns = self._group.read_clock()
         batch = self._load_share(drawn, cut) if cut else self._load(drawn)
         self._run.stopwatch.count_loading(self._group.read_clock() - began_ns)
@@ -384,10 +354,4 @@ class Samples:
 
 def _has_rows(drawn: Drawn) -> bool:
     """Whether the sampler's list has an item for each sample."""
-    return drawn.rows is not None and (len(drawn.rows) > 1 or _is_short(drawn))
-
-
-def _is_short(drawn: Drawn) -> bool:
-    usual = getattr(drawn.reading.loader.batch_sampler, "batch_size", None)
-    return drawn.rows is not None and len(drawn.rows) < (
-        drawn.reading.loader.batch_size or usual or 0)
+    return drawn.rows is not None and (len(drawn.rows) > 1 or drawn.is_short)

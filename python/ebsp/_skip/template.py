@@ -99,3 +99,13 @@ def keep(value: Any, is_output: bool = False) -> Template | None:
         return Template(value, is_output)
     except Exception:  # each class refuses in its own way
         return None
+
+
+def give_zeros(parameters: list[Tensor], zeros: dict[Tensor, Tensor]) -> None:
+    """Takes the place of a backward pass, for a gradient scaler or a log. The
+    dictionary keeps the gradients for the next call."""
+    for x in parameters:
+        if x.grad is None:
+            if x not in zeros:
+                zeros[x] = torch.zeros_like(x)
+            x.grad = zeros[x]

@@ -20,6 +20,7 @@ enum {
     OPT_GPU_GROUPS,
     OPT_MAX_BATCH,
     OPT_MINI_BATCHES,
+    OPT_MOVEMENTS,
     OPT_NO_AUTO_JOIN,
     OPT_NO_CHECKS,
     OPT_NO_PROTECT_FILES,
@@ -55,6 +56,10 @@ static const struct argp_option options[] = {
      "under -p balance the mini-batches that a trainer or accelerate "
      "accumulates go to the workers whole or cut; default auto (job: "
      "mini_batches)",
+     GROUP_PROGRAM},
+    {"movements", OPT_MOVEMENTS, "WAY", 0,
+     "where whole steps are dealt, add or average how far they move the "
+     "model; default auto (job: movements)",
      GROUP_PROGRAM},
     {"no-auto-join", OPT_NO_AUTO_JOIN, NULL, 0,
      "a training joins only if its script has the line for that "
@@ -142,6 +147,9 @@ parse(int key, char *arg, struct argp_state *state)
         return 0;
     case OPT_MINI_BATCHES:
         o->mini_batches = arg;
+        return 0;
+    case OPT_MOVEMENTS:
+        o->movements = arg;
         return 0;
     case OPT_MAX_BATCH:
         if (max_batch_add(&o->max_batch, arg, &err) != 0)
@@ -254,6 +262,9 @@ program_options_override(const struct program_options *o,
         return err_nomem(err);
     if (o->batch_norm && overrides_flag(overrides, "batch_norm", "batch-norm",
                                         o->batch_norm) != 0)
+        return err_nomem(err);
+    if (o->movements &&
+        overrides_flag(overrides, "movements", "movements", o->movements) != 0)
         return err_nomem(err);
     if (o->mini_batches && overrides_flag(overrides, "mini_batches",
                                           "mini-batches", o->mini_batches) != 0)

@@ -12,7 +12,7 @@ struct cluster_options;
 struct program_options {
     char **argv; /* ended by NULL; NULL: no command was given */
     const char *dir, *gpu_groups, *join_limit, *mini_batches, *send;
-    const char *batch_norm, *send_limit, *fetch_limit;
+    const char *batch_norm, *movements, *send_limit, *fetch_limit;
     bool is_ddp, no_auto_join, no_checks, no_protect_files;
     json_t *env; /* list of the words of --env, or NULL */
     struct max_batch max_batch;

@@ -22,6 +22,8 @@ const struct job_key job_keys[] = {
     {"max_batch", KEY_PROGRAM | KEY_JOINER},
     {"mini_batches", KEY_PROGRAM | KEY_JOINER},
     {"batch_norm", KEY_PROGRAM | KEY_JOINER},
+    {"movements", KEY_PROGRAM},
+    {"same_seeds", KEY_PROGRAM | KEY_JOINER},
     {"ddp", KEY_PROGRAM},
     {"tensors", KEY_PROGRAM | KEY_JOINER},
     {"loop", KEY_PROGRAM | KEY_JOINER},

@@ -110,6 +110,21 @@ program_ask_about_join(const struct program *p)
 }
 
 bool
+program_shares_seeds(const struct program *p)
+{
+    return (p->is_lockstep || p->has_same_seeds) && !p->is_ddp;
+}
+
+int
+program_set_same_seeds(struct job *j, struct err *err)
+{
+    j->program.has_same_seeds = true;
+    return json_object_set_new(j->doc.root, "same_seeds", json_true()) == 0
+               ? 0
+               : err_nomem(err);
+}
+
+bool
 program_has_limits(const struct program *p)
 {
     return p->max_batch.text || p->host_max_batch.text;
@@ -219,6 +234,17 @@ read_batch_norm(struct program *p, const struct jcur *root, struct err *err)
     return r;
 }
 
+static int
+read_movements(struct program *p, const struct jcur *root, struct err *err)
+{
+    static const char *const names[] = {"auto", "add", "average", NULL};
+    int way = PROGRAM_MOVEMENTS_AUTO;
+    int r = jcur_enum_or(root, "movements", names, &way, err);
+
+    p->movements = (enum program_movements)way;
+    return r;
+}
+
 /* A process group takes no further rank.  The least `max_workers` means as many
  * as start. */
 static int
@@ -289,7 +315,9 @@ program_read(struct job *j, const struct jcur *root, struct err *err)
         jcur_bool_or(root, "auto_join", &p->joins_trainers, err) != 0 ||
         jcur_bool_or(root, "checks", &p->has_checks, err) != 0 ||
         jcur_bool_or(root, "protect_files", &p->protects_files, err) != 0 ||
+        jcur_bool_or(root, "same_seeds", &p->has_same_seeds, err) != 0 ||
         read_max_batch(p, root, err) != 0 ||
+        read_movements(p, root, err) != 0 ||
         read_batch_norm(p, root, err) != 0 ||
         read_mini_batches(p, root, err) != 0 || read_ddp(j, root, err) != 0 ||
         read_gpu_groups(p, root, err) != 0 || quote_command(p, err) != 0 ||

@@ -43,6 +43,13 @@ enum program_batch_norm {
 };
 extern const char *const program_batch_norm_names[];
 
+/* How much of the movement of a whole step goes into the common model. */
+enum program_movements {
+    PROGRAM_MOVEMENTS_AUTO,
+    PROGRAM_MOVEMENTS_ADD,
+    PROGRAM_MOVEMENTS_AVERAGE
+};
+
 /* What a program tells when it joins (struct ebsp_start). */
 struct program_model {
     struct segtab t;  /* t.n 0: none has joined yet */
@@ -54,7 +61,8 @@ struct program_model {
     enum program_optimizer optimizer;
     uint32_t n_groups;
     uint32_t batch,
-        least; /* lockstep: samples of a mini-batch and of a share */
+        least;            /* lockstep: samples of a mini-batch and of a share */
+    bool has_whole_steps; /* `batches` numbers its steps */
 };
 
 /* Strings belong to the job's document. */
@@ -72,7 +80,9 @@ struct program {
     struct max_batch host_max_batch; /* for the workers of the start */
     enum program_mini_batches mini_batches;
     enum program_batch_norm batch_norm;
-    bool joins_trainers; /* in lockstep, also without a line in the script */
+    enum program_movements movements;
+    bool joins_trainers; /* also without a line in the script */
+    bool has_same_seeds; /* although it is not in lockstep */
     bool is_ddp;         /* in lockstep, with gradients that PyTorch carries */
     bool has_checks, protects_files; /* the optional parts of the package */
     struct program_model model;
@@ -114,6 +124,10 @@ bool program_is_policy_open(const struct job *j);
 int program_set_lockstep(struct job *j, bool is_offered, struct err *err);
 /* Asks whether the program does what makes it join, for a message. */
 const char *program_ask_about_join(const struct program *p);
+/* Whether all workers begin with the same random numbers. */
+bool program_shares_seeds(const struct program *p);
+/* Lets them, in this session and after a resume. */
+int program_set_same_seeds(struct job *j, struct err *err);
 /* Whether the user has limited the share of any worker. */
 bool program_has_limits(const struct program *p);
 /* Sets "command" of a job's document; argv ends with NULL. */

@@ -48,8 +48,9 @@ static int
 read_loop(struct program_model *m, const struct jcur *loop, struct err *err)
 {
     static const char *const known[] = {
-        "batches", "samples", "epochs", "optimizer", "groups", "constants",
-        "data",    "batch",   "least",  "code",      "sketch", NULL};
+        "batches",   "samples",     "epochs", "optimizer", "groups",
+        "constants", "data",        "batch",  "least",     "code",
+        "sketch",    "whole_steps", NULL};
     int64_t batches = 0, samples = 0, epochs = 0, groups = 0;
     int64_t batch = 0, least = 1;
     int kind = PROGRAM_OWN;
@@ -66,11 +67,17 @@ read_loop(struct program_model *m, const struct jcur *loop, struct err *err)
                  err) != 0 ||
         jcur_int_or(loop, "batch", 0, INT32_MAX, &batch, err) != 0 ||
         jcur_int_or(loop, "least", 1, INT32_MAX, &least, err) != 0 ||
+        jcur_bool_or(loop, "whole_steps", &m->has_whole_steps, err) != 0 ||
         read_hash(loop, "constants", &m->constants, err) != 0 ||
         read_hash(loop, "code", &m->code, err) != 0 ||
         read_sketch(m->sketch, loop, err) != 0 ||
         read_hash(loop, "data", &m->data, err) != 0)
         return -1;
+    if (m->has_whole_steps &&
+        (batches == 0 || epochs > 0 || kind != PROGRAM_OWN))
+        return jcur_fail(loop, err,
+                         "whole steps need a number of batches, no epochs, and "
+                         "the program's own optimizer");
     m->batches = (uint32_t)batches;
     m->samples = (uint64_t)samples;
     m->epochs = (uint32_t)epochs;
@@ -231,6 +238,10 @@ program_model_compare(const struct program_model *m,
                            "its tensor %zu is %s, but %s has %s", i, here,
                            owner, there);
     }
+    if (m->has_whole_steps != known->has_whole_steps)
+        return err_set(
+            err, ERR_CONFIG, "it %s, but %s does not: run the same script",
+            m->has_whole_steps ? "joins by itself" : "calls ebsp", owner);
     if (m->optimizer != known->optimizer)
         return err_set(err, ERR_CONFIG, "its optimizer is %s, but %s has %s",
                        program_optimizer_names[m->optimizer], owner,

@@ -101,6 +101,22 @@ dealer_fill(struct dealer *d, uint32_t rank, uint32_t wanted, uint32_t epoch,
     return 0;
 }
 
+int
+dealer_fill_from(struct dealer *d, uint32_t rank, uint32_t wanted,
+                 uint64_t first, struct err *err)
+{
+    struct prefetch_queue *h = &d->queue[rank];
+
+    while (h->n < wanted && h->n < WIRE_MAX_DEALT) {
+        struct dealt x = {0};
+
+        if (!assign_take_from(d->assign, first, &x.at) ||
+            queue_add(h, &x, err) != 0)
+            return err_nomem(err);
+    }
+    return 0;
+}
+
 bool
 dealer_has_dealt(const struct dealer *d)
 {

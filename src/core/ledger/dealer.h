@@ -40,6 +40,9 @@ void dealer_release(struct dealer *d);
  * `wanted`, or none is left. */
 int dealer_fill(struct dealer *d, uint32_t rank, uint32_t wanted,
                 uint32_t epoch, struct err *err);
+/* Does so for whole steps: in rising order, and none before `first`. */
+int dealer_fill_from(struct dealer *d, uint32_t rank, uint32_t wanted,
+                     uint64_t first, struct err *err);
 /* True if any worker that takes part holds a mini-batch. */
 bool dealer_has_dealt(const struct dealer *d);
 /* Returns the oldest n mini-batches of a worker's prefetch queue to the run's

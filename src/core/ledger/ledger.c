@@ -425,6 +425,7 @@ add_push(struct ledger *l, struct order *s, const float *push, double weight,
         optim_mark_push(store_get_optim(l->store), s->absent);
         l->policy_weight += order_weight(s, weight);
         l->is_weighed |= s->weight_per_sample != 1;
+        l->n_gradients += order_get_kind(s) == EBSP_PUSH_GRADIENT;
     }
     scaling_add(&l->scaling, weight,
                 s->is_sized ? (double)s->samples / l->job->batch : 1);
@@ -447,6 +448,16 @@ normalize_weight(const struct ledger *l, double weight)
     return l->is_weighed && sum != 0 ? weight * l->policy_weight / sum : weight;
 }
 
+/* A policy takes the mean of gradients, as for a larger mini-batch.  But whole
+ * steps each have the program's own size, so their movements are summed. */
+static double
+sum_whole_steps(const struct ledger *l, double weight, uint32_t pushes)
+{
+    if (!l->job->program.model.has_whole_steps || l->n_gradients != pushes)
+        return weight;
+    return weight * pushes / fmax(fabs(weight * store_get_weight(l->store)), 1);
+}
+
 int
 ledger_commit_added(struct ledger *l, double weight, uint32_t pushes,
                     bool is_covered, double *lr, struct err *err)
@@ -461,7 +472,7 @@ ledger_commit_added(struct ledger *l, double weight, uint32_t pushes,
     double k = scaling_commit(&l->scaling, &u);
 
     *lr = ledger_rate(l, assign_get_done(l->assign) + l->added.samples, k);
-    l->update.weight = factor;
+    l->update.weight = sum_whole_steps(l, factor, pushes);
     l->update.lr = l->has_moves ? ledger_get_local_rate(l) : *lr;
     if (store_aggregate(l->store, err) != 0 ||
         (is_covered && store_average(l->store, err) != 0) ||
@@ -471,6 +482,7 @@ ledger_commit_added(struct ledger *l, double weight, uint32_t pushes,
     ledger_mark_done(l);
     l->n_sized = l->sized_samples = 0;
     l->policy_weight = 0;
+    l->n_gradients = 0;
     l->is_weighed = false;
     return 0;
 }
@@ -641,7 +653,9 @@ ledger_epochs(const struct ledger *l)
 {
     uint64_t per_epoch = ledger_get_per_epoch(l);
 
-    if (assign_get_total(l->assign) == 0) /* programs with data of their own */
+    /* The numbers of own data and of whole steps say nothing of epochs. */
+    if (assign_get_total(l->assign) == 0 ||
+        l->job->program.model.has_whole_steps)
         return per_epoch ? (double)l->samples / (double)per_epoch : 0;
     return (double)assign_get_done(l->assign) /
            (double)assign_get_total(l->assign) * l->job->epochs;
@@ -657,7 +671,9 @@ ledger_get_program_progress(const struct job *j, uint64_t samples)
         .share = m->epochs ? fmin(epochs / m->epochs, 1) : 0,
         .epochs = epochs,
         .lr = 1, /* the schedule is the program's */
-        .batches = (m->batches + j->workers - 1) / j->workers};
+        .batches = m->has_whole_steps
+                       ? 0
+                       : (m->batches + j->workers - 1) / j->workers};
 }
 
 /* Mini-batches in one pass over the worker's data. */

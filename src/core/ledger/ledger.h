@@ -137,6 +137,7 @@ struct ledger {
     struct reported carried_reported;
     double policy_weight; /* of what was ADDed, without weight_per_sample */
     bool is_weighed;      /* any weight_per_sample of that was not 1 */
+    uint32_t n_gradients; /* pushes of that which were ordered as gradients */
     struct {
         double weight, lr;
     } update; /* what the last ledger_commit has passed to store_commit */

@@ -56,6 +56,20 @@ verdict_merge(struct verdict *v, const struct verdict *other)
     v->steps.compared += other->steps.compared;
     v->steps.watched += other->steps.watched;
     v->steps.affected += other->steps.affected;
+    v->staleness.steps += other->staleness.steps;
+    v->staleness.sum += other->staleness.sum;
+    if (v->staleness.max < other->staleness.max)
+        v->staleness.max = other->staleness.max;
+}
+
+/* Returns NULL if no whole steps were dealt. */
+static json_t *
+pack_staleness(const struct verdict_staleness *s)
+{
+    if (s->steps == 0)
+        return NULL;
+    return json_pack("{s:I, s:I, s:I}", "steps", (json_int_t)s->steps, "sum",
+                     (json_int_t)s->sum, "max", (json_int_t)s->max);
 }
 
 json_t *
@@ -68,15 +82,16 @@ verdict_to_json(const struct verdict *v)
             json_decref(reasons);
             return NULL;
         }
-    return json_pack("{s:s, s:o, s:I, s:{s:I, s:I, s:I}, s:I, s:b, s:b, s:o*}",
-                     "result", kinds[v->kind].key, "reasons", reasons,
-                     "untrained_samples", (json_int_t)v->untrained, "steps",
-                     "cut", (json_int_t)v->steps.cut, "compared",
-                     (json_int_t)v->steps.compared, "watched",
-                     (json_int_t)v->steps.watched, "affected_steps",
-                     (json_int_t)v->steps.affected, "waits_for_silent",
-                     v->was_patient, "beyond_check", v->is_beyond_check, "ddp",
-                     v->is_ddp ? json_true() : NULL);
+    return json_pack(
+        "{s:s, s:o, s:I, s:{s:I, s:I, s:I}, s:I, s:b, s:b, s:o*, s:o*}",
+        "result", kinds[v->kind].key, "reasons", reasons, "untrained_samples",
+        (json_int_t)v->untrained, "steps", "cut", (json_int_t)v->steps.cut,
+        "compared", (json_int_t)v->steps.compared, "watched",
+        (json_int_t)v->steps.watched, "affected_steps",
+        (json_int_t)v->steps.affected, "waits_for_silent", v->was_patient,
+        "beyond_check", v->is_beyond_check, "ddp",
+        v->is_ddp ? json_true() : NULL, "staleness",
+        pack_staleness(&v->staleness));
 }
 
 static uint64_t
@@ -93,12 +108,16 @@ verdict_from_json(const json_t *object)
     const char *result = json_string_value(json_object_get(object, "result"));
     const json_t *reasons = json_object_get(object, "reasons");
     const json_t *steps = json_object_get(object, "steps");
+    const json_t *stale = json_object_get(object, "staleness");
     struct verdict v = {.untrained = get_count(object, "untrained_samples"),
                         .steps = {.cut = get_count(steps, "cut"),
                                   .compared = get_count(steps, "compared"),
                                   .watched = get_count(steps, "watched")}};
 
     v.steps.affected = get_count(object, "affected_steps");
+    v.staleness = (struct verdict_staleness){get_count(stale, "steps"),
+                                             get_count(stale, "sum"),
+                                             get_count(stale, "max")};
     v.was_patient = json_is_true(json_object_get(object, "waits_for_silent"));
     v.is_beyond_check = json_is_true(json_object_get(object, "beyond_check"));
     v.is_ddp = json_is_true(json_object_get(object, "ddp"));
@@ -150,6 +169,13 @@ verdict_describe(const json_t *summary)
                                 : kinds[v.kind].before_next,
                          v.reason[i]);
     }
+    if (v.staleness.steps > 0 && v.staleness.max > 0)
+        (void)str_printf(t.line[t.n++], VERDICT_CAP_LINE,
+                         "staleness: each of the %llu steps has missed %.1f "
+                         "steps of other workers on average, and at most %llu",
+                         (unsigned long long)v.staleness.steps,
+                         (double)v.staleness.sum / (double)v.staleness.steps,
+                         (unsigned long long)v.staleness.max);
     if (v.untrained > 0)
         (void)str_printf(t.line[t.n++], VERDICT_CAP_LINE,
                          "%llu sample%s never trained on",

@@ -29,6 +29,11 @@ struct verdict_steps {
     uint64_t affected; /* a lost worker has changed its samples */
 };
 
+/* How many steps of other workers the parameters of whole steps have lacked. */
+struct verdict_staleness {
+    uint64_t steps, sum, max;
+};
+
 struct verdict {
     bool was_patient; /* the job has made the run wait for silent workers */
     enum verdict_kind kind;
@@ -38,6 +43,7 @@ struct verdict {
     unsigned n_reasons;
     uint64_t untrained; /* samples that the script has drawn in vain */
     struct verdict_steps steps;
+    struct verdict_staleness staleness;
     bool is_beyond_check; /* "ebsp check" cannot settle what is open */
     bool is_ddp;          /* the run is compared with torchrun */
 };
@@ -55,13 +61,13 @@ struct verdict verdict_from_json(const json_t *object);
 
 #define VERDICT_CAP_LINE (VERDICT_REASONS * (VERDICT_CAP_REASON + 16) + 64)
 struct verdict_text {
-    char line[3][VERDICT_CAP_LINE];
+    char line[4][VERDICT_CAP_LINE];
     unsigned n;
     bool needs_check; /* the run has left open what "ebsp check" can find */
 };
-/* "result: as the script alone", the samples that were never trained, and the
- * steps that lost workers have affected.  A summary that is NULL or has no
- * verdict gives no line. */
+/* "result: as the script alone", the staleness, the samples that were never
+ * trained, and the steps that lost workers have affected.  A summary that is
+ * NULL or has no verdict gives no line. */
 struct verdict_text verdict_describe(const json_t *summary);
 
 #endif

@@ -189,12 +189,11 @@ take_new(const struct assign *a, struct lane *l, uint32_t shard, uint32_t batch,
     assert(l->epoch <= a->epochs);
 }
 
-bool
-assign_take(struct assign *a, uint32_t worker, uint32_t batch,
-            struct data_cursor *c)
+/* back: the cursor to take of those that were given back, or NULL. */
+static bool
+take(struct assign *a, uint32_t shard, const struct data_cursor *back,
+     uint32_t batch, struct data_cursor *c)
 {
-    uint32_t shard = worker % a->n_lanes;
-    const struct data_cursor *back = lowest(&a->back, shard);
     struct lane *l = &a->lane[shard];
 
     if (batch == 0)
@@ -211,6 +210,29 @@ assign_take(struct assign *a, uint32_t worker, uint32_t batch,
     cursors_add(&a->taken, c);
     a->n_taken += c->count;
     return true;
+}
+
+bool
+assign_take(struct assign *a, uint32_t worker, uint32_t batch,
+            struct data_cursor *c)
+{
+    uint32_t shard = worker % a->n_lanes;
+
+    return take(a, shard, lowest(&a->back, shard), batch, c);
+}
+
+bool
+assign_take_from(struct assign *a, uint64_t first, struct data_cursor *c)
+{
+    return take(a, 0, cursors_from(&a->back, 0, 0, first), 1, c);
+}
+
+uint64_t
+assign_peek_from(const struct assign *a, uint64_t first)
+{
+    const struct data_cursor *back = cursors_from(&a->back, 0, 0, first);
+
+    return back ? back->first : a->lane->first;
 }
 
 uint32_t

@@ -81,6 +81,10 @@ uint64_t assign_count_left(const struct assign *a);
  * samples. */
 bool assign_take(struct assign *a, uint32_t worker, uint32_t batch,
                  struct data_cursor *c);
+/* These two are for a single shard in its first epoch, whose mini-batches have
+ * one sample.  They pass over those before `first` that were given back. */
+bool assign_take_from(struct assign *a, uint64_t first, struct data_cursor *c);
+uint64_t assign_peek_from(const struct assign *a, uint64_t first);
 /* Does assign_take have a mini-batch for the worker? */
 bool assign_has(const struct assign *a, uint32_t worker);
 /* The epoch of that mini-batch. */

@@ -123,6 +123,7 @@ libebsp_a_SOURCES += \
 	src/live/coordinator/routes/survey_map.c \
 	src/live/coordinator/routes/survey_paths.c \
 	src/live/coordinator/routes/survey_rates.c \
+	src/live/coordinator/program/batches.c \
 	src/live/coordinator/program/cards.c \
 	src/live/coordinator/program/compare.c \
 	src/live/coordinator/program/ending.c \
@@ -136,6 +137,7 @@ libebsp_a_SOURCES += \
 	src/live/coordinator/program/orders.c \
 	src/live/coordinator/program/program.h \
 	src/live/coordinator/program/pushes.c \
+	src/live/coordinator/program/steps.c \
 	src/live/coordinator/program/totals.c \
 	src/live/coordinator/servers/gather.c \
 	src/live/coordinator/servers/lockstep.c \

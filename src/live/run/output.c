@@ -28,8 +28,7 @@ struct stream {
 struct source {
     struct stream stream[2]; /* stdout, stderr */
     bool is_shown;
-    char *failure;    /* NULL: none was told */
-    bool was_stopped; /* so its last lines do not explain the failure */
+    char *failure; /* NULL: none was told */
     struct traceback traceback;
     size_t n_withheld; /* bytes of it that repeat an earlier one */
 };
@@ -163,7 +162,7 @@ static bool
 take_marked(struct output *o, uint32_t rank, struct buf *line)
 {
     struct source *s = &o->source[rank];
-    char *failed, *stopped;
+    char *failed;
 
     if (line->len == 0)
         return false;
@@ -177,15 +176,12 @@ take_marked(struct output *o, uint32_t rank, struct buf *line)
         !strncmp(line->data, JOIN_ECHO, strlen(JOIN_ECHO)) ||
         !strcmp(line->data, JOIN_SHARED_FOLDER))
         return true;
-    /* These marks may stand behind an unfinished line. */
-    stopped = strstr(line->data, JOIN_STOPPED);
-    failed = stopped ? stopped : strstr(line->data, JOIN_FAILED);
+    /* This mark may stand behind an unfinished line. */
+    failed = strstr(line->data, JOIN_FAILED);
     if (!failed)
         return !strncmp(line->data, JOIN_SIGNAL, strlen(JOIN_SIGNAL));
     mem_free(s->failure);
-    s->failure =
-        mem_strdup(failed + strlen(stopped ? JOIN_STOPPED : JOIN_FAILED));
-    s->was_stopped = stopped != NULL;
+    s->failure = mem_strdup(failed + strlen(JOIN_FAILED));
     *failed = '\0';
     line->len = (size_t)(failed - line->data);
     return line->len == 0;
@@ -328,8 +324,7 @@ output_end(struct output *o, uint32_t rank, struct buf *last)
         if (src->stream[i].line.len > 0)
             end_line(o, rank, i, '\n');
     s = &src->stream[src->stream[1].n_last > 0];
-    for (unsigned i = 0; src->failure && !src->was_stopped && i < LAST_LINES;
-         i++) {
+    for (unsigned i = 0; src->failure && i < LAST_LINES; i++) {
         const char *line = s->last[(s->n_last + i) % LAST_LINES];
 
         if (line)

@@ -67,7 +67,7 @@ script_seeds_choose(struct script_seeds *s, const struct job *j,
 
     if (rng_secret(s, sizeof *s) != 0)
         return err_errno(err, "random numbers for the script");
-    if (!j->program.is_lockstep || j->program.is_ddp)
+    if (!program_shares_seeds(&j->program))
         return 0;
     path = fs_join(run, "seeds.json");
     if (!path)

@@ -60,8 +60,6 @@ enum join_tunnel {
 /* Start of a line on stdout in which an agent says how its program has failed.
  */
 #define JOIN_FAILED "ebsp-failed "
-/* And of one that says why it has stopped a program that had not failed. */
-#define JOIN_STOPPED "ebsp-stopped "
 /* And of one with a warning. */
 #define JOIN_WARNING "ebsp-warning "
 /* And of one that says how many GPUs the host has and which ones the program

@@ -42,6 +42,7 @@ msg_put_used(struct buf *b, const struct msg_used *m)
     buf_u8(b, m->has_loss);
     buf_i64(b, m->away_ns);
     buf_f64(b, m->weight);
+    buf_u64(b, m->epoch_end);
     buf_u32(b, m->n_groups);
     buf_u32(b, m->n_tensors);
     buf_u32(b, m->notice_size);
@@ -146,6 +147,7 @@ msg_get_used(struct msg_used *m, const void *p, size_t n, struct err *err)
     m->has_loss = rd_u8(&r);
     m->away_ns = rd_i64(&r);
     m->weight = rd_f64(&r);
+    m->epoch_end = rd_u64(&r);
     m->n_groups = rd_u32(&r);
     m->n_tensors = rd_u32(&r);
     m->notice_size = rd_u32(&r);

@@ -8,7 +8,8 @@
  *              <------------------  TRAINER     if it needs another policy
  *   TRAINER    ------------------>              the run keeps its policy
  *              <------------------  MODEL       JSON: tensors, loop, ahead
- *   ACCEPT     ------------------>              a byte, 1: memory is shared
+ *   ACCEPT     ------------------>              a byte, 1: memory is shared;
+ *                                               u64: the first step
  *              <------------------  READY
  *   INITIAL    ------------------>              to one agent of a new run
  *              <------------------  INITIAL (+ the initial values)
@@ -75,7 +76,8 @@ struct msg_used {
     uint64_t serial;
     bool has_loss;
     int64_t away_ns; /* it has evaluated */
-    double weight;   /* as in struct ebsp_done */
+    double weight;   /* these two as in struct ebsp_done */
+    uint64_t epoch_end;
     uint32_t n_groups, n_tensors, notice_size;
     struct rd settings;    /* n_groups */
     const uint8_t *absent; /* [n_tensors] */

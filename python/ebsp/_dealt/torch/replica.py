@@ -10,8 +10,7 @@ from torch import Tensor
 from ..._client.client import Client
 from ..._device.memory import memory_for
 from ..._patch import pytorch
-from ..._sync.torch.table import list_devices
-from .table import DealtTable
+from ..._sync.torch.table import Table, list_devices
 
 
 def keep_digits(own: Tensor, given: Tensor) -> Tensor:
@@ -26,7 +25,7 @@ def keep_digits(own: Tensor, given: Tensor) -> Tensor:
 class Replica:
     """See ebsp._dealt.worker.Replica. The outgoing vector holds the mark."""
 
-    def __init__(self, client: Client, table: DealtTable) -> None:
+    def __init__(self, client: Client, table: Table) -> None:
         self._client = client
         self._table = table
         self._steps_done = 0  # of the run, at the last push

@@ -59,8 +59,6 @@ def _find_kept(prefix: str, holder: Any) -> Iterator[Place]:
 
 
 class DealtTable(Table):
-    """The last `n_kept` levels are tensors of `keep`."""
-
     def __init__(self, model: nn.Module, opt: torch.optim.Optimizer | None,
                  keep: Iterable[object] = ()) -> None:
         if isinstance(model, nn.parallel.DistributedDataParallel):
@@ -92,7 +90,6 @@ class DealtTable(Table):
             self._refuse(tensor, "was added after ebsp.join: join later")
 
     def check_step(self) -> None:
-        """Fails if the script trains a parameter that does not travel."""
         if self._count_optimized() != self._n_optimized:
             self.check_model()
             self._n_optimized = self._count_optimized()

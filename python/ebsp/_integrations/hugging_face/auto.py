@@ -4,14 +4,19 @@ from __future__ import annotations
 
 from typing import Any
 
+from ... import _process
 from ..._auto import claim
 from . import transformers
 
 
 def _join(trainer: Any) -> None:
-    if claim.take("with_hf_trainer.py"):
+    if not claim.take():
+        return
+    if _process.is_lockstep():
         from . import adapter
         adapter.join(trainer)
+    else:  # it joins like any other loop
+        transformers.leave_uploads(trainer, _process.evaluates)
 
 
 def install(module: Any) -> None:

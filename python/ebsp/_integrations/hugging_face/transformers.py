@@ -126,6 +126,12 @@ def replace_should_save(trainer: Any, saves: Callable[[], bool]) -> None:
     type(trainer.args).should_save = property(lambda _: saves())
 
 
+def leave_uploads(trainer: Any, leads: Callable[[], bool]) -> None:
+    """Only the main process of a Trainer uploads, and reports to trackers."""
+    if "is_world_process_zero" not in vars(trainer):
+        wrap(trainer, "is_world_process_zero", lambda own: leads())
+
+
 def hold_back_epoch_begin(trainer: Any) -> None:
     """The Trainer no longer tells its callbacks that an epoch begins."""
     wrap(trainer.callback_handler, "on_epoch_begin",

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
+from ... import _process
 from ..._auto import claim
 from ..._patch import names
 from ..._proof import finding
@@ -11,7 +12,8 @@ from . import lightning
 
 
 def _fit(own: Any, trainer: Any, /, *args: Any, **options: Any) -> Any:
-    if not claim.take("with_lightning.py"):
+    """Where steps are dealt, the trainer joins like any other loop."""
+    if not (claim.take() and _process.is_lockstep()):
         return own(trainer, *args, **options)
     from .strategy import Strategy
     Strategy.take_over(trainer)

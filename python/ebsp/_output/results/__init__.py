@@ -6,7 +6,8 @@ A worker that repeats it, beside the lead or in a replay, changes a *draft*:
 a copy that only this worker sees, and that ends with it.
 
     start.py     until the join: worker 0 goes first, and new files are real
-    training.py  from the join on: who drafts, and what a new lead takes over
+    drafting.py  from the join on: the drafts of each step, and the one folder
+    training.py  in lockstep: who drafts, and what a new lead takes over
     view.py      leads the script's calls to the real files or to the drafts
     drafts.py    the drafts of one process
     caches.py    the files that are no results, and so are always real

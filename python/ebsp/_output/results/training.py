@@ -1,45 +1,25 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The files of a script from its join on.
+"""The files of a script in lockstep, from its join on.
 
 All changes to results are drafts, unless the worker leads and replays nothing,
 or evaluates for all.
 """
 from __future__ import annotations
 
-import contextlib
-import importlib
 import os
-import socket
-import threading
-import time
 from typing import Any
 
 from ... import _abi
 from ..._patch import names
-from ..._process import has_left_training, tells_workers_apart
+from ..._process import has_left_training
 from ..._sync.events import Epoch, Listener
 from ..._sync.passes import Pass
 from ..._sync.run import LockstepRun
-from ..claims import is_on_local_disk
 from ..files import Files
 from ..following import Following
-from . import scratch, twins
-from .caches import is_below
-from .start import start, view
+from .drafting import Drafting, has_changed
+from .start import view
 from .view import Rule
-
-_TICK = 0.02  # seconds by which the time of a file may lag behind the clock
-_MOST_KEPT = 1000  # drafts of earlier steps whose sizes are added up
-
-
-def _describe_home() -> dict[str, Any]:
-    """Where this worker would put the results."""
-    host, folder = socket.gethostname(), scratch.START
-    return {"host": host, "folder": folder, "since": time.time() - _TICK,
-            "identity": twins.identify(folder)
-            + host * is_on_local_disk(folder),
-            "names": twins.describe(
-                () if has_left_training() else start.list_named())}
 
 
 class _Between(Rule):
@@ -52,37 +32,18 @@ class _Between(Rule):
         return self._drafts
 
     def may_share(self, folder: str) -> bool:
-        return self._drafts and _has_changed(folder, self._since)
+        return self._drafts and has_changed(folder, self._since)
 
 
-def _has_changed(path: str, since: float) -> bool:
-    with contextlib.suppress(OSError):
-        return os.lstat(path).st_ctime >= since
-    return False
-
-
-class Results(Listener, Rule):
+class Results(Listener, Drafting):
     def __init__(self, run: LockstepRun, files: Files,
                  following: Following) -> None:
+        super().__init__(files.unwatched)
         self._group, self._membership = run.group, run.membership
         self._run, self._files, self._following = run, files, following
-        self._pid = os.getpid()
-        self._is_apart = tells_workers_apart()
-        self._has_joined = self._replays = False
-        self._switched: tuple[int, ...] = ()
-        with view.plain():
-            self._own = _describe_home()
-        self._home: dict[str, Any] = {}  # that of the results so far
-        self._strays: dict[str, str] = {}  # twins that are not merged
+        self._replays = False
         self._has_neighbour = True  # a successor can go on in the same folder
-        self._step = -1  # of the last change
-        self._fresh: dict[str, str] = {}  # the modes of that step's drafts
-        self._earlier: list[str] = []  # the drafts of the steps before it
         self._skipped_at = -1  # the last step after which only the lead saved
-        with names.until(None):
-            with contextlib.suppress(ImportError):
-                importlib.import_module("safetensors")
-            view.wrap()
         run.group.call_on_taking_lead(self._take_over)
         names.on_undo(lambda: view.follow(
             _Between(self.is_draft(), self._own["since"])))
@@ -90,67 +51,39 @@ class Results(Listener, Rule):
     # ---- the rule ----
 
     def is_draft(self, path: str = "") -> bool:
-        """Without a path it answers for the files that stay open."""
         if path and self._run.evaluation.is_for_all and not self._group.leads:
             return view.drafts.covers(path) and any(
                 path == x for _, x in view.drafts.list_open())
         return (self._replays or self._membership.skips_as_lead()
                 or not (self._group.leads or self._is_apart)
                 or self._begins_again() and os.path.isfile(path)
-                and not _has_changed(path, self._own["since"]))
+                and not has_changed(path, self._own["since"]))
 
     def _begins_again(self) -> bool:
         """A resumed trainer replays nothing, but starts its callbacks anew."""
         return self._run.has_trainer and not self._membership.has_arrived()
 
-    def may_share(self, folder: str) -> bool:
-        return self.is_draft() and _has_changed(folder,
-                                                self._home.get("since", 0))
-
     def await_turn(self, path: str, is_model: bool) -> None:
-        if (self._pid == os.getpid()
-                and threading.current_thread() is threading.main_thread()):
+        if self._is_script():
             if not (is_model or self._replays):
                 self._following.let_lead_go_first(path)
             self._switch()
 
     def note_change(self, path: str, mode: str) -> None:
-        if self.is_draft(path):
-            self._begin_step()
-            if "w" not in self._fresh.setdefault(path, "") and mode:
-                self._fresh[path] = mode
-        elif mode not in ("", "d"):
+        super().note_change(path, mode)
+        if mode not in ("", "d") and not self.is_draft(path):
             self._bind_lead()
 
-    def _begin_step(self) -> None:
-        """Drafts that are open or appended to are never dropped."""
-        if self._step == (step := self._group.count_steps()):
-            return
-        fresh, self._fresh, self._step = self._fresh, {}, step
-        if new := [x for path, mode in fresh.items() if mode == "wb"
-                   for x in view.drafts.list_paths(path)]:
-            held = {path for _, path in view.drafts.list_open()}
-            self._earlier = view.drafts.trim([
-                x for x in dict.fromkeys(self._earlier[-_MOST_KEPT:] + new)
-                if x not in held])
+    def _describe_rule(self) -> tuple[int, ...]:
+        """A worker that has left may have taken a link with it that this one
+        needs."""
+        return self.is_draft(), self._begins_again(), self._group.n_departures
 
-    def _switch(self) -> None:
-        """Open files follow the rule, too. A worker that has left may have
-        taken a link with it that this one needs."""
-        now = self.is_draft(), self._begins_again(), self._group.n_departures
-        if not self._has_joined or self._switched == now:
-            return
-        self._switched = now
-        with view.plain(), self._files.unwatched():
-            strays = (os.path.join(scratch.START, x) for x in self._strays)
-            spare = [x for x in strays if self._is_apart and os.path.isdir(x)]
-            if self.is_draft():
-                view.drafts.divert(view.is_result)
-                spare += start.list_spare()
-            else:
-                view.drafts.settle()
-                start.keep_all()
-            scratch.set_leftovers(twins.link(view.drafts) + spare)
+    def _count_steps(self) -> int:
+        return self._group.count_steps()
+
+    def _warn(self, text: str) -> None:
+        self._group.warn(text)
 
     # ---- the events ----
 
@@ -158,9 +91,7 @@ class Results(Listener, Rule):
         view.drafts.reveal()
         if self._membership.is_founder:
             self._meet()
-        self._has_joined = True
-        view.follow(self)
-        self._switch()
+        self._begin_following()
 
     def on_epoch(self, what: Epoch) -> None:
         self._switch()
@@ -216,28 +147,7 @@ class Results(Listener, Rule):
         if not self._has_neighbour:
             self._group.keep_lead()
 
-    def _adopt(self, home: dict[str, Any]) -> None:
-        self._home, drafts = home, view.drafts
-        with view.plain(), self._files.unwatched():
-            made = start.list_repeated()
-            for name, leads in twins.find(self._own["names"],
-                                          home["names"]).items():
-                twin, target = (os.path.join(scratch.START, x)
-                                for x in (name, leads))
-                if any(is_below(name, x) for x in self._strays):
-                    continue
-                if (self._is_apart or twin not in made or twins.is_chosen(name)
-                        or twins.identify(target) != home["names"][leads]):
-                    self._strays[name] = leads
-                elif (twin := drafts.resolve(twin, False)) != target:
-                    drafts.divert(view.is_result)
-                    twins.merge(drafts, twin, target, made)
-                    self._switched = ()
-
     # ---- a new lead ----
-
-    def _is_elsewhere(self) -> bool:
-        return bool(self._home["identity"] != self._own["identity"])
 
     def _list_unsaved(self) -> list[str]:
         """The drafts that the user may lack: those of this step, and all if
@@ -249,13 +159,7 @@ class Results(Listener, Rule):
                  for x in view.drafts.list_paths(path)]
         return paths + [x for x in view.drafts.list_paths()
                         if self._is_elsewhere()
-                        and not _has_changed(x, self._own["since"])]
-
-    def _publish(self, paths: list[str]) -> None:
-        with view.plain(), self._files.unwatched():
-            view.drafts.flush()
-            for path in dict.fromkeys(paths):
-                view.drafts.publish(path)
+                        and not has_changed(x, self._own["since"])]
 
     def _take_over(self) -> None:
         """The drafts of a worker that has missed steps may be false."""
@@ -290,17 +194,4 @@ class Results(Listener, Rule):
     def _tell_gap(self, what: str) -> None:
         """A worse finding would hide it in the verdict, so it also warns."""
         self._group.judge(_abi.REPORT_SAME, what)
-        self._group.warn(f"the results of the run lack {what}")
-
-    def _tell_places(self, is_after_loss: bool) -> None:
-        home = self._home
-        for twin, target in list(view.drafts.aliases.items())[:1]:
-            self._group.warn(f'the results go on in "{twins.shorten(target)}",'
-                             f' which the script now calls '
-                             f'"{twins.shorten(twin)}"')
-        if self._strays or is_after_loss and self._is_elsewhere():
-            folder = os.path.join(home["folder"],
-                                  min(self._strays.values(), default=""))
-            self._tell_gap("the earlier lead's files, which are on "
-                           f'{home["host"]} in "{folder}"')
-            self._home, self._strays = self._own, {}
+        super()._tell_gap(what)

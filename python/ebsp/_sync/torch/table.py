@@ -150,6 +150,11 @@ class Table:
 
     # ---- what a way to train may decide otherwise ----
 
+    n_kept = 0  # of the last levels, which are tensors of `keep`
+
+    def check_step(self) -> None:
+        """Fails if the script trains a parameter that does not travel."""
+
     def _name_outsider(self, tensor: Tensor) -> str:
         """An optimizer has this parameter, and the model does not."""
         return f"parameter.{len(self._names)}"
@@ -157,12 +162,8 @@ class Table:
     def _add_parameter(self, name: str, tensor: Tensor) -> None:
         if not tensor.requires_grad:
             self.frozen[name] = tensor
-        elif tensor.layout != torch.strided or tensor.is_nested:
-            self._refuse(tensor, "is not a dense tensor")
         else:
-            self.trained.append(tensor)
-            self.entries.append(Entry(name, as_real(tensor).shape,
-                                      group=self._find_group(tensor)))
+            self._add_trained(name, tensor)
 
     def _find_group(self, tensor: Tensor) -> int:
         """The group of the coordinator's optimizer that trains it."""
@@ -176,6 +177,13 @@ class Table:
     def _read_names(self) -> dict[Tensor, str]:
         return {x: plain_name(name)
                 for name, x in self.whole.named_parameters()}
+
+    def _add_trained(self, name: str, tensor: Tensor) -> None:
+        if tensor.layout != torch.strided or tensor.is_nested:
+            self._refuse(tensor, "is not a dense tensor")
+        self.trained.append(tensor)
+        self.entries.append(Entry(name, as_real(tensor).shape,
+                                  group=self._find_group(tensor)))
 
     def _list_optimized(self) -> list[Tensor]:
         return [x for opt in self._optimizers for x in list_parameters(opt)]

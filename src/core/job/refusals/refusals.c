@@ -58,6 +58,9 @@ static const struct refusal refusals[] = {
     {RUN_DEALT | RUN_DDP, {CHOSEN_MINI_BATCHES}, ERR_CONFIG, NULL,
      "--mini-batches says how workers in lockstep share an accumulation: "
      "use it with -p balance, and without --ddp"},
+    {RUN_LOCKSTEP | RUN_DDP, {CHOSEN_MOVEMENTS}, ERR_CONFIG, NULL,
+     "--movements is for workers that take steps of their own: use it with a "
+     "policy such as -p elasticbsp, and without --ddp"},
     {RUN_DEALT, {CHOSEN_SYNC_NORM}, ERR_CONFIG, NULL,
      "--batch-norm sync spans the shares of a mini-batch, but policy "
      "\"{policy}\" deals whole ones: use -p balance"},

@@ -62,6 +62,7 @@ enum fact {
     CHOSEN_POLICY_DEALS, /* and is not bsp */
     CHOSEN_MAX_BATCH,
     CHOSEN_MINI_BATCHES,
+    CHOSEN_MOVEMENTS,
     CHOSEN_SYNC_NORM,
     CHOSEN_NO_GUARD, /* --no-checks or --no-protect-files */
     RESUMES_DEALT,

@@ -33,6 +33,10 @@ note_early_end(const struct worker_slot *w)
     if (!w->program->has_ended)
         co->program->ends_by_signal =
             w->program->epochs_begun < w->program->signal_until;
+    if (w->program->place.leads) {
+        co->program->lead_has_ended = true;
+        co->lacks_saver = false;
+    }
     if (w->rank != co->lead || !has_known_end(co))
         return;
     if (co->program->has_local_work && !co->program->lead_has_ended)
@@ -43,12 +47,25 @@ note_early_end(const struct worker_slot *w)
     co->program->lead_has_ended = true;
 }
 
+/* NULL: the training is complete. */
+static const char *
+explain_end(const struct coordinator *co)
+{
+    if (co->c.job->epochs != PROGRAM_ENDLESS)
+        return "the programs have ended before their last epoch";
+    return co->program->ends_by_signal
+               ? "the programs have ended after a signal"
+               : NULL;
+}
+
 static void
 follow_lead(struct coordinator *co)
 {
     if (co->program->lead_has_ended && co->state.phase == COORDINATOR_TRAINING)
         coordinator_begin_ending(
-            co, "the evaluating program has ended before its last epoch");
+            co, has_known_end(co)
+                    ? "the evaluating program has ended before its last epoch"
+                    : explain_end(co));
 }
 
 int
@@ -117,17 +134,6 @@ program_on_lost(struct worker_slot *w)
         !w->program->has_ended)
         co->lacks_saver = true;
     program_forget(w);
-}
-
-/* NULL: the training is complete. */
-static const char *
-explain_end(const struct coordinator *co)
-{
-    if (co->c.job->epochs != PROGRAM_ENDLESS)
-        return "the programs have ended before their last epoch";
-    return co->program->ends_by_signal
-               ? "the programs have ended after a signal"
-               : NULL;
 }
 
 /* The policy may still collect the work of a finished program.  Among peers the

@@ -82,6 +82,13 @@ program_get_epochs(const struct trained_model *m)
     return m->c.job->program.model.epochs;
 }
 
+static void
+on_settled(struct coordinator *co)
+{
+    program_answer_totals(co);
+    CALL_OPTIONAL(program_get_dealing(co)->on_settled, co);
+}
+
 /* The rate of the ledger only multiplies the program's own rate. */
 double
 program_show_rate(const struct coordinator *co, double lr)
@@ -163,7 +170,7 @@ const struct engine_ops program_engine = {
     .delays_start = program_ask_values,
     .describe_start = program_describe_start,
     .is_proven = program_is_proven,
-    .on_settled = program_answer_totals,
+    .on_settled = on_settled,
     .end_if_done = program_end_if_done,
     .let_finish = program_let_finish,
     .get_epochs = program_get_epochs,

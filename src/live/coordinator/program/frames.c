@@ -165,13 +165,12 @@ static void
 judge_dealing(const struct worker_slot *w)
 {
     struct coordinator *co = w->coordinator;
+    const char *reason = program_get_dealing(co)->different;
 
     if (co->c.job->program.is_lockstep)
         return;
-    if (w->rank > 0)
-        verdict_add(&co->verdict, VERDICT_DIFFERENT,
-                    "each worker computes whole mini-batches of its own "
-                    "(-p balance divides them instead)");
+    if (w->rank > 0 && reason)
+        verdict_add(&co->verdict, VERDICT_DIFFERENT, reason);
     else
         verdict_add(&co->verdict, VERDICT_UNCHECKED,
                     "only a run in lockstep is checked, as under -p balance");

@@ -68,6 +68,12 @@ take_first(struct worker_slot *w, const struct jcur *root, struct err *err)
         coordinator_fail(co, err);
         return -1;
     }
+    if (co->model->ledger.has_peers && co->c.job->program.model.has_whole_steps)
+        return coordinator_failf(
+            co, ERR_CONFIG,
+            "policy \"%s\" has no common model, which a program that joins by "
+            "itself needs: use -p elasticbsp, or see ebsp-dealt(7)",
+            co->c.job->policy);
     p->owner = w->rank;
     if (co->c.job->program.model.batches == 0)
         log_info(co->c.log, "run",
@@ -137,7 +143,8 @@ alloc_push(struct worker_slot *w, struct err *err)
 int
 program_send_accept(struct worker_slot *w, struct err *err)
 {
-    struct buf body = BUF_INIT(8);
+    const struct dealing *d = program_get_dealing(w->coordinator);
+    struct buf body = BUF_INIT(16);
 
     if (!w->order.absent)
         w->order.absent = mem_alloc(w->model->t->n, 1);
@@ -149,6 +156,7 @@ program_send_accept(struct worker_slot *w, struct err *err)
     if (!coordinator_is_past_first_training(w->coordinator))
         slot_set_limits(w);
     buf_u8(&body, w->shared.base != NULL);
+    buf_u64(&body, d->admit ? d->admit(w) : 0);
     conn_send_or_close(w->conn, MSG_ACCEPT, &body);
     buf_release(&body);
     return 0;

@@ -5,6 +5,13 @@
 
 #include <ebsp/policy.h>
 
+const struct dealing *
+program_get_dealing(const struct coordinator *co)
+{
+    return co->c.job->program.model.has_whole_steps ? &dealing_of_steps
+                                                    : &dealing_of_batches;
+}
+
 struct prefetch_queue *
 program_get_queue(const struct worker_slot *w)
 {
@@ -17,33 +24,6 @@ program_has_own_data(const struct coordinator *co)
     return co->c.job->program.model.batches == 0;
 }
 
-/* Chooses the lead, the program that evaluates: the lowest rank that trains, or
- * else the lowest that is ready. It stays the lead while it reconnects, unless
- * the run ends. */
-static void
-choose_lead(struct coordinator *co)
-{
-    bool found = false;
-
-    if (co->program->lead_has_ended)
-        return;
-    for (uint32_t i = 0; i < co->n_slots; i++) {
-        const struct worker_slot *w = &co->slot[i];
-        bool is_there = slot_is(w, SLOT_TAKING_PART);
-
-        if (w->program->has_ended)
-            continue;
-        if (w->program->has_trained &&
-            (is_there || co->state.phase == COORDINATOR_TRAINING)) {
-            co->lead = i;
-            return;
-        }
-        if (is_there && !found)
-            co->lead = i;
-        found |= is_there;
-    }
-}
-
 bool
 program_has_rounds(const struct coordinator *co)
 {
@@ -53,18 +33,12 @@ program_has_rounds(const struct coordinator *co)
            (b->flags & EBSP_BOUND_GAP);
 }
 
-/* Returns the steps of all workers, also those that they still carry. */
-static uint64_t
-count_steps_done(const struct coordinator *co)
-{
-    return co->model->ledger.steps + co->model->ledger.carried_reported.steps;
-}
-
 /* A round is a step of each worker, also of one that has missed it. */
 static uint64_t
 count_steps_each(const struct coordinator *co)
 {
-    uint64_t mean = count_steps_done(co) / co->c.job->workers;
+    uint64_t mean =
+        program_get_dealing(co)->count_done(co) / co->c.job->workers;
     uint64_t rounds =
         program_has_rounds(co) ? store_get_version(co->model->ledger.store) : 0;
 
@@ -82,7 +56,7 @@ send_deal(struct worker_slot *w, uint32_t flags)
     struct buf body = BUF_INIT(FRAME_MAX_BODY);
     struct msg_deal m = {.flags = flags,
                          .steps = p->steps,
-                         .steps_done = count_steps_done(co),
+                         .steps_done = program_get_dealing(co)->count_done(co),
                          .steps_each = count_steps_each(co),
                          .workers = coordinator_count(co, SLOT_TAKING_PART),
                          .serial = q->serial + known,
@@ -90,7 +64,7 @@ send_deal(struct worker_slot *w, uint32_t flags)
 
     if (w->rank == co->lead)
         m.flags |= MSG_DEAL_EVALUATES;
-    else
+    if (w->rank != co->lead || program_get_dealing(co)->ends_with_lead)
         m.notice_size = co->program->notice_size;
     msg_put_deal(&body, &m);
     for (uint32_t i = known; i < q->n; i++) {
@@ -123,36 +97,8 @@ begin_order(struct worker_slot *w, uint32_t flags)
 bool
 program_has_work(const struct worker_slot *w)
 {
-    if (w->program->is_finished || program_has_own_data(w->coordinator))
-        return !w->program->is_finished;
-    return program_get_queue(w)->n > 0 ||
-           assign_has(w->model->ledger.assign, 0);
-}
-
-/* A round never mixes two epochs, as a mini-batch of one process would not: a
- * worker for which the epoch has nothing left gets no order.  It leaves the
- * policy, and is invited back while the others finish the round. */
-static int
-fill_queue(struct worker_slot *w, uint32_t wanted, struct err *err)
-{
-    struct coordinator *co = w->coordinator;
-    struct dealer *d = &co->program->dealer;
-    const struct prefetch_queue *q = program_get_queue(w);
-    uint64_t round = store_get_version(co->model->ledger.store) + 1;
-
-    d->in_turns = program_has_rounds(co);
-    if (dealer_fill(d, w->rank, wanted, q->epoch, err) != 0)
-        return -1;
-    if (q->n == 0 && d->in_turns && dealer_has_dealt(d) &&
-        w->program->sat_out != round) {
-        w->program->sat_out = round;
-        return 0;
-    }
-    while (q->n == 0 && assign_has(d->assign, 0))
-        if (dealer_fill(d, w->rank, wanted, assign_peek_epoch(d->assign, 0),
-                        err) != 0)
-            return -1;
-    return 0;
+    return !w->program->is_finished &&
+           program_get_dealing(w->coordinator)->has_work(w);
 }
 
 /* An order with a time limit asks for more steps than it will do: its prefetch
@@ -176,24 +122,30 @@ deal_steps(struct worker_slot *w, const struct policy_host_release *how,
     const struct slot_program *p = w->program;
     uint32_t per_step = p->per_step ? p->per_step : 1;
     uint32_t n = count_steps(w->coordinator->c.job, how);
+    bool has_any;
 
     if (n < w->order.overlap) /* the program may have taken these */
         n = w->order.overlap;
-    if (fill_queue(w, p->ahead + per_step * (n + how->overlap), err) != 0)
+    if (program_get_dealing(w->coordinator)
+            ->fill_queue(w, p->ahead + per_step * (n + how->overlap), &has_any,
+                         err) != 0)
         return -1;
     if (q->n > 0 && q->n < per_step * n) /* the epoch ends */
         n = q->n > per_step ? q->n / per_step : 1;
-    *steps = q->n > 0 || program_has_own_data(w->coordinator) ? n : 0;
+    *steps = has_any ? n : 0;
     return 0;
 }
 
 /* Returns the factor of the program's learning rate.  A step of a peer stands
  * for an update of all, so lr_scaling applies to it. */
 static double
-get_factor(const struct ledger *l, const struct policy_host_release *how)
+get_factor(const struct worker_slot *w, const struct policy_host_release *how)
 {
+    const struct dealing *d = program_get_dealing(w->coordinator);
+    const struct ledger *l = &w->model->ledger;
+
     if (how->contribution == EBSP_PUSH_GRADIENT)
-        return 1;
+        return d->weigh_movement ? d->weigh_movement(w->coordinator) : 1;
     return how->lr_factor *
            (l->has_peers ? ledger_rate(l, 0, ledger_count_averaged(l, how))
                          : 1);
@@ -223,15 +175,14 @@ program_deal(struct worker_slot *w, const struct policy_host_release *how,
         ledger_count_replica(l, &w->order);
     w->order.is_empty = steps == 0;
     order_begin(&w->order, how);
-    w->order.lr = get_factor(l, how);
+    w->order.lr = get_factor(w, how);
     p->steps = is_lost ? how->steps : steps;
     p->is_working = !is_lost;
     if (steps == 0) {
         number_order(w);
         return 0;
     }
-    p->has_trained = true;
-    choose_lead(w->coordinator);
+    program_get_dealing(w->coordinator)->begin_order(w, how);
     begin_order(w, p->is_fresh ? MSG_DEAL_FRESH : 0);
     p->is_fresh = false;
     return 0;
@@ -298,7 +249,7 @@ program_on_ask(struct worker_slot *w, const struct frame_head *h,
     if (!m.wants)
         return 0;
     if (w->state != SLOT_STOPPING && m.serial >= q->serial + q->n &&
-        dealer_fill(&co->program->dealer, w->rank, q->n + 1, m.epoch, err) != 0)
+        program_get_dealing(co)->add_to_queue(w, q->n + 1, m.epoch, err) != 0)
         return -1;
     send_deal(w, MSG_DEAL_ANSWERS);
     return 0;
@@ -324,7 +275,11 @@ program_on_answer(struct worker_slot *w)
 void
 program_let_finish(struct coordinator *co)
 {
-    choose_lead(co);
+    const struct dealing *d = program_get_dealing(co);
+
+    if (d->ends_with_lead && co->program->lead_has_ended)
+        return;
+    CALL_OPTIONAL(d->on_ending, co);
     for (uint32_t i = 0; i < co->n_slots; i++) {
         struct worker_slot *w = &co->slot[i];
 

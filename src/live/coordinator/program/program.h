@@ -7,6 +7,8 @@
  *   cards.c   the GPUs on which they compute
  *   needs.c   whether each machine has the memory for the run
  *   orders.c  orders and mini-batches, to the last order
+ *   batches.c how mini-batches are dealt, and who leads
+ *   steps.c   the same for whole steps, if the program joins by itself
  *   models.c  work that stays in a worker's own model, which its agent holds
  *   pushes.c  what a push stands for; the mini-batches of a bad one
  *   totals.c  sums of the programs' numbers
@@ -40,6 +42,17 @@ struct slot_needs {
     bool was_warned; /* about its machine */
 };
 
+/* Where a program stands that is dealt whole steps. */
+struct step_place {
+    uint64_t first;     /* the lowest step that it can be dealt */
+    uint64_t awaited;   /* it gets no order until so many steps are done */
+    uint64_t epoch_end; /* where it expects to wait next; 0: unknown */
+    uint64_t seen;      /* steps that its parameters have */
+    int64_t step_ns;    /* the usual time of a step; 0: unknown */
+    int64_t last_ns;    /* and that of the last one */
+    bool leads;
+};
+
 /* The state of the program that has a rank. */
 struct slot_program {
     bool is_accepted;  /* its model was accepted */
@@ -71,6 +84,7 @@ struct slot_program {
     uint64_t model_hash; /* of the text that was accepted; 0: none */
     bool has_same_code;  /* as the run, and both have told theirs */
     struct waiting_model waiting;
+    struct step_place place;
     struct slot_needs needs; /* this outlives the program */
 };
 
@@ -107,9 +121,42 @@ struct run_program {
         uint32_t epoch, rank;
         uint64_t hash; /* hash of that rank's mini-batches, or 0 */
     } order[PROGRAM_EPOCHS_COMPARED];
+    uint64_t n_reached; /* the script is known to have so many whole steps */
 
     struct slot_program slot[]; /* the workers' slots point here */
 };
+
+/* What differs between dealing mini-batches and dealing whole steps. */
+struct dealing {
+    const char
+        *different; /* the verdict's reason with several workers, or NULL */
+    bool ends_with_lead; /* whose results are then the only ones */
+    /* Optional.  Returns ebsp_memory.first_step for a program that joins. */
+    uint64_t (*admit)(struct worker_slot *w);
+    bool (*has_work)(const struct worker_slot *w);
+    /* Fills the prefetch queue for an order, which the worker may have to do
+     * without. */
+    int (*fill_queue)(struct worker_slot *w, uint32_t wanted, bool *has_any,
+                      struct err *err);
+    /* The program asks for more, in this epoch. */
+    int (*add_to_queue)(struct worker_slot *w, uint32_t wanted, uint32_t epoch,
+                        struct err *err);
+    /* The worker gets an order with steps.  This chooses the lead. */
+    void (*begin_order)(struct worker_slot *w,
+                        const struct policy_host_release *how);
+    uint64_t (*count_done)(const struct coordinator *co); /* for steps_done */
+    /* Optional.  The factor of a step that is ordered as a gradient. */
+    double (*weigh_movement)(const struct coordinator *co);
+    /* Optional.  The program has pushed nothing, or w->order has its push. */
+    void (*on_skipped)(struct worker_slot *w);
+    void (*on_accepted)(struct worker_slot *w);
+    /* Takes what a bad push stands for out of the prefetch queue. */
+    void (*pass_on)(struct worker_slot *w);
+    void (*on_settled)(struct coordinator *co); /* optional */
+    void (*on_ending)(struct coordinator *co);  /* optional */
+};
+
+extern const struct dealing dealing_of_batches, dealing_of_steps;
 
 /* Functions without a comment are entries of struct engine_ops or of struct
  * slot_frame. */
@@ -182,6 +229,7 @@ void program_check_needs(struct worker_slot *w);
 void program_add_need(const struct coordinator *co, struct memory_need *n);
 
 /* orders.c */
+const struct dealing *program_get_dealing(const struct coordinator *co);
 /* The queues exist from when the first program has described its model. */
 struct prefetch_queue *program_get_queue(const struct worker_slot *w);
 /* Does each program read its own data, instead of being dealt mini-batches? */
@@ -220,6 +268,14 @@ int program_on_fetch(struct worker_slot *w, struct err *err);
 void program_withdraw(struct worker_slot *w, const char *why);
 
 /* pushes.c */
+/* Counts the mini-batches that the program has last reported as used. */
+uint32_t program_count_used(const struct worker_slot *w);
+/* Marks the oldest n mini-batches of the prefetch queue as done, although they
+ * have contributed nothing. */
+void program_skip(struct worker_slot *w, uint32_t n, const char *why);
+/* Was this mini-batch in a bad push of another worker? */
+bool program_was_bad_elsewhere(const struct worker_slot *w,
+                               const struct dealt *x);
 int program_on_used(struct worker_slot *w, const struct frame_head *h,
                     const void *body, struct err *err);
 bool program_take_answer(struct worker_slot *w);
@@ -230,7 +286,6 @@ int program_accept(struct worker_slot *w, struct err *err);
 /* Leaves out the mini-batches of a bad push that were bad on another worker,
  * too.  False: there are none. */
 bool program_blame_data(struct worker_slot *w);
-/* A program cannot compute its mini-batches again, so another worker does. */
 void program_pass_on(struct worker_slot *w);
 void program_retry(struct worker_slot *w);
 

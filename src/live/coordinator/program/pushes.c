@@ -11,8 +11,8 @@
 /* Keeps weighed sums of gradients far from the limits of a float. */
 #define MAX_WEIGHT_PER_SAMPLE 1e9
 
-static uint32_t
-count_used(const struct worker_slot *w)
+uint32_t
+program_count_used(const struct worker_slot *w)
 {
     return (uint32_t)(w->program->used.serial - program_get_queue(w)->serial);
 }
@@ -39,15 +39,14 @@ program_describe_push(const struct worker_slot *w, struct events *e)
     if (!w->push_msg.is_long) /* else the event has them */
         events_uint(e, "steps", w->push_msg.n_steps);
     events_seconds(e, "away", w->away_ns);
-    events_json(e, "batches",
-                list_batches(program_get_queue(w), count_used(w), &list));
+    events_json(
+        e, "batches",
+        list_batches(program_get_queue(w), program_count_used(w), &list));
     buf_release(&list);
 }
 
-/* Marks the oldest n mini-batches of the prefetch queue as done, although they
- * have contributed nothing. */
-static void
-skip(struct worker_slot *w, uint32_t n, const char *why)
+void
+program_skip(struct worker_slot *w, uint32_t n, const char *why)
 {
     struct coordinator *co = w->coordinator;
     struct prefetch_queue *q = program_get_queue(w);
@@ -97,7 +96,7 @@ on_pushed(struct worker_slot *w, struct msg_used *m, struct err *err)
     const struct program_model *model = &w->coordinator->c.job->program.model;
 
     if (m->n_groups != model->n_groups || m->n_tensors != model->t.n ||
-        (model->batches > 0 && count_used(w) == 0))
+        (model->batches > 0 && program_count_used(w) == 0))
         return err_set(err, ERR_PROTO, "USED does not fit its model");
     memcpy(w->order.absent, m->absent, m->n_tensors);
     w->program->has_used = true;
@@ -113,7 +112,8 @@ on_skipped(struct worker_slot *w)
 {
     struct coordinator *co = w->coordinator;
 
-    skip(w, count_used(w), "no step");
+    program_skip(w, program_count_used(w), "no step");
+    CALL_OPTIONAL(program_get_dealing(co)->on_skipped, w);
     w->program->is_finished = co->c.job->program.model.batches == 0;
     if (w->program->used.kind == MSG_USED_ENDED)
         program_on_ended(w);
@@ -148,7 +148,7 @@ program_on_used(struct worker_slot *w, const struct frame_head *h,
         return on_pushed(w, &m, err);
     if (m.kind == MSG_USED_IN_VAIN)
         return dealer_give_back(&w->coordinator->program->dealer, w->rank,
-                                count_used(w), err);
+                                program_count_used(w), err);
     on_skipped(w);
     return 0;
 }
@@ -209,7 +209,7 @@ program_accept(struct worker_slot *w, struct err *err)
 {
     struct prefetch_queue *q = program_get_queue(w);
     struct order *s = &w->order;
-    uint32_t n = count_used(w);
+    uint32_t n = program_count_used(w);
 
     if (order_reserve(s, n, err) != 0)
         return -1;
@@ -223,41 +223,20 @@ program_accept(struct worker_slot *w, struct err *err)
     if (n > 0)
         w->program->epochs_begun = s->cursor[n - 1].epoch + 1;
     prefetch_queue_remove(q, n);
+    CALL_OPTIONAL(program_get_dealing(w->coordinator)->on_accepted, w);
     return 0;
 }
 
-static bool
-was_bad_elsewhere(const struct worker_slot *w, const struct dealt *x)
+bool
+program_was_bad_elsewhere(const struct worker_slot *w, const struct dealt *x)
 {
     return x->bad_on && x->bad_on != w->rank + 1;
-}
-
-static void
-leave_out_oldest(struct worker_slot *w)
-{
-    const struct dealt *x = program_get_queue(w)->v;
-
-    log_warn(w->coordinator->c.log, "run",
-             "mini-batch %u of epoch %u is left out: it was bad on workers %u "
-             "and %u, so look at its samples",
-             (unsigned)x->at.first, x->at.epoch, x->bad_on - 1, w->rank);
-    skip(w, 1, "bad");
 }
 
 void
 program_pass_on(struct worker_slot *w)
 {
-    struct coordinator *co = w->coordinator;
-    struct err err = ERR_INIT;
-
-    while (count_used(w) > 0) {
-        if (was_bad_elsewhere(w, program_get_queue(w)->v)) {
-            leave_out_oldest(w);
-        } else if (dealer_pass_on(&co->program->dealer, w->rank, &err) != 0) {
-            coordinator_fail(co, &err);
-            return;
-        }
-    }
+    program_get_dealing(w->coordinator)->pass_on(w);
     w->program->is_fresh = true;
 }
 
@@ -273,8 +252,8 @@ program_blame_data(struct worker_slot *w)
 {
     const struct prefetch_queue *q = program_get_queue(w);
 
-    for (uint32_t i = 0; i < count_used(w); i++)
-        if (was_bad_elsewhere(w, &q->v[i])) {
+    for (uint32_t i = 0; i < program_count_used(w); i++)
+        if (program_was_bad_elsewhere(w, &q->v[i])) {
             struct worker_slot *first =
                 &w->coordinator->slot[q->v[i].bad_on - 1];
 

@@ -112,10 +112,16 @@ on_accept(struct worker *w, const struct frame_head *h, const void *body,
           struct err *err)
 {
     struct agent *a = w->model->engine_state;
+    uint64_t first_step;
+    bool is_shared;
+    struct rd r;
 
-    if (a->stage != AGENT_DESCRIBED || h->body_len != 1)
+    rd_init(&r, body, h->body_len);
+    is_shared = rd_u8(&r);
+    first_step = rd_u64(&r);
+    if (a->stage != AGENT_DESCRIBED || !rd_done(&r))
         return worker_refuse(h, err);
-    if (agent_give_memory(a, *(const uint8_t *)body, err) != 0)
+    if (agent_give_memory(a, is_shared, first_step, err) != 0)
         uplink_end(&w->up, err);
     return 0;
 }
@@ -493,17 +499,12 @@ agent_free(struct agent *a)
 static void
 release(struct worker *w, struct err *failure)
 {
-    struct agent *a = w->model->engine_state;
-    /* A declined trainer that has left advice was stopped by the agent. */
-    const char *mark = a && *a->trainer.advice && !a->trainer.is_waiting
-                           ? JOIN_STOPPED
-                           : JOIN_FAILED;
     char shown[STR_SHOWN];
 
-    agent_free(a);
+    agent_free(w->model->engine_state);
     if (!failure)
         return;
-    dprintf(STDOUT_FILENO, "%s%s\n", mark, str_show(shown, failure->text));
+    dprintf(STDOUT_FILENO, JOIN_FAILED "%s\n", str_show(shown, failure->text));
     *failure->text = '\0';
 }
 

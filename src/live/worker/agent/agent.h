@@ -116,7 +116,6 @@ struct agent {
     struct {
         bool is_waiting;
         bool has_confirmed; /* the policy that the run has guessed */
-        char advice[256];   /* empty: the program reports a refusal itself */
     } trainer;
     struct model_in model;
     struct buf script_text; /* the body of SCRIPT */
@@ -182,7 +181,8 @@ bool agent_read(struct agent *a);
 /* Has the loop handle packets, until a->poll is stopped. */
 void agent_read_on(struct agent *a);
 /* is_shared: the inherited memory is the coordinator's. */
-int agent_give_memory(struct agent *a, bool is_shared, struct err *err);
+int agent_give_memory(struct agent *a, bool is_shared, uint64_t first_step,
+                      struct err *err);
 /* Returns a vector that the program can read, for parameters that were not
  * pulled as they are. */
 float *agent_get_spare(const struct agent *a);
@@ -190,8 +190,8 @@ float *agent_get_spare(const struct agent *a);
 void agent_dismiss_peer(struct agent *a);
 
 /* trainer.c */
-/* Handles the packet TRAINER, of n bytes. */
-void agent_on_trainer(struct agent *a, size_t n);
+/* Handles the packet TRAINER. */
+void agent_on_trainer(struct agent *a);
 /* Comes before a packet that describes the model.  True if the run has not
  * expected a line, so that the program has to wait. */
 bool agent_holds_line(struct agent *a);

@@ -69,9 +69,9 @@ prepare_rank(struct err *err)
     return program_env_add_hook(PROGRAM_HOOK_DDP, err);
 }
 
-/* Lets all workers in lockstep begin with the same random numbers.  The Python
- * processes of the command count themselves in a file, so that each takes
- * another seed.  That file stays open for as long as this process lives. */
+/* Lets all workers begin with the same random numbers.  The Python processes of
+ * the command count themselves in a file, so that each takes another seed.
+ * That file stays open for as long as this process lives. */
 static int
 share_seeds(const struct program *p, const struct join *j, struct err *err)
 {
@@ -148,8 +148,7 @@ agent_set_environment(struct job *job, const struct join *j, struct err *err)
         set_count("EBSP_RANK", j->rank, true) != 0 ||
         set_count("EBSP_WORKERS", job->workers, true) != 0 ||
         set_count("EBSP_RESTARTS", j->life, true) != 0 ||
-        set_count("EBSP_HOOK_GUESSED",
-                  j->is_policy_open && job->program.is_lockstep, true) != 0 ||
+        set_count("EBSP_HOOK_GUESSED", j->is_policy_open, true) != 0 ||
         set_count("EBSP_HOOK_LOCAL_RANK", j->local_rank, true) != 0 ||
         set_count("EBSP_HOOK_LOCAL_WORKERS", j->local_workers, true) != 0 ||
         set_count("EBSP_RESUMED", j->is_resumed, true) != 0 ||
@@ -161,7 +160,8 @@ agent_set_environment(struct job *job, const struct join *j, struct err *err)
         return err_nomem(err);
     if (job->program.is_ddp) /* the script chooses its GPU by LOCAL_RANK */
         return prepare_rank(err);
-    if (job->program.is_lockstep && share_seeds(&job->program, j, err) != 0)
+    if (program_shares_seeds(&job->program) &&
+        share_seeds(&job->program, j, err) != 0)
         return -1;
     if (job->program.joins_trainers &&
         program_env_add_hook(PROGRAM_HOOK_AUTO, err) != 0)

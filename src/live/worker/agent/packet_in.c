@@ -115,7 +115,13 @@ read_open(struct model_in *m, const void *bytes, size_t n, struct err *err)
     }
     if (add_inputs(m, &p, err) != 0)
         return -1;
-    return m->is_lockstep ? add_lockstep(m, &p, err) : 0;
+    if (m->is_lockstep)
+        return add_lockstep(m, &p, err);
+    if ((p.flags & EBSP_START_WHOLE_STEPS) &&
+        json_object_set_new(json_object_get(m->v, "loop"), "whole_steps",
+                            json_true()) != 0)
+        return err_nomem(err);
+    return 0;
 }
 
 /* float32 is right for any type, so a later version may add others. */

@@ -117,14 +117,16 @@ make_memory(struct agent *a, bool is_shared, int *fds, struct err *err)
 }
 
 int
-agent_give_memory(struct agent *a, bool is_shared, struct err *err)
+agent_give_memory(struct agent *a, bool is_shared, uint64_t first_step,
+                  struct err *err)
 {
     struct packet_memory p = {.head = {PACKET_MEMORY, sizeof p},
                               .rank = a->w->join.rank,
                               .workers = a->job.workers,
                               .n_floats = worker_vector_floats(a->w),
                               .seed = a->job.seed,
-                              .last_type = PACKET_LAST};
+                              .last_type = PACKET_LAST,
+                              .first_step = first_step};
     int fds[PACKET_FDS], pair[2];
     struct machine_memory m = {0};
 
@@ -180,7 +182,7 @@ on_packet(struct agent *a, size_t n, struct err *err)
         return 0;
     if (a->stage == AGENT_STARTED) {
         if (type == PACKET_TRAINER)
-            agent_on_trainer(a, n);
+            agent_on_trainer(a);
         else if (!agent_holds_line(a))
             on_description(a, n);
         return 0;

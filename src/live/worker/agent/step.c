@@ -123,7 +123,8 @@ answer(struct agent *a, struct packet_push p, struct err *err)
 
     a->used = (struct msg_used){.kind = a->has_ended ? MSG_USED_ENDED
                                                      : MSG_USED_SKIPPED,
-                                .serial = a->n_used};
+                                .serial = a->n_used,
+                                .epoch_end = p.epoch_end};
     agent_ahead_merge(a, &p);
     if (p.samples == 0) {
         step_order_abandon(&a->order);

@@ -1,13 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A trainer, such as that of Lightning, can join only in lockstep.  Where
- * mini-batches are dealt, its program says so and waits.  The coordinator then
- * either stops all workers and begins again in lockstep, or declines.
+/* A training that joins by itself prefers lockstep.  Under another policy its
+ * program says so and waits.  The coordinator then stops all workers and begins
+ * again in lockstep, or declines because the user has chosen the policy.
  *
  * A run that has only guessed lockstep does the opposite.  There a trainer goes
  * on, and any other program waits for a start under bsp. */
 #include "live/worker/agent/agent.h"
 
-#include "base/str.h"
 #include "live/worker/worker_impl.h"
 
 void
@@ -18,17 +17,13 @@ agent_report_trainer(const struct agent *a)
 }
 
 void
-agent_on_trainer(struct agent *a, size_t n)
+agent_on_trainer(struct agent *a)
 {
-    size_t head = sizeof(struct packet_head);
-
     if (a->job.program.is_lockstep) {
         a->trainer.has_confirmed = true;
         agent_dismiss_peer(a);
         return;
     }
-    str_printf(a->trainer.advice, sizeof a->trainer.advice, "%.*s",
-               (int)(n - head), a->packet + head);
     a->trainer.is_waiting = true;
     agent_report_trainer(a);
 }
@@ -64,14 +59,6 @@ agent_on_trainer_declined(struct worker *w, const struct frame_head *h,
         uplink_end(&a->w->up, &why);
         return 0;
     }
-    if (!*a->trainer.advice) {
-        agent_dismiss_peer(a);
-        return 0;
-    }
-    err_set(&why, ERR_CONFIG,
-            "the script's trainer cannot join by itself under policy "
-            "\"%.100s\": %s",
-            a->job.policy, a->trainer.advice);
-    uplink_end(&w->up, &why);
+    agent_dismiss_peer(a);
     return 0;
 }

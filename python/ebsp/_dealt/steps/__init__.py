@@ -1,0 +1,15 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Deals the whole steps of a program that has no line for ebsp.
+
+Every worker runs the whole program, and skips the steps of the others as
+_skip/ skips passes. In an own step it starts from the common model, steps its
+own optimizer, and pushes how far that has moved the parameters.
+
+    run.py         joins at the first backward pass, and leaves
+    loop.py        which step the program is in, and what it computes of it
+    exchange.py    the numbers of the own steps, their pushes, and the waits
+    optimizers.py  lets a run leave out the step of an optimizer
+    samples.py     the loader that trains, and the ends of its epochs
+    table.py       which tensors travel
+    results.py     leaves the files to the lead
+"""

@@ -1,0 +1,150 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Learns which steps are this worker's, pushes their movements, and waits for
+the steps of the others."""
+from __future__ import annotations
+
+import ctypes
+import math
+from typing import Callable
+
+from ... import _abi
+from ..._client.client import Client
+from ..worker import Replica, Worker
+
+MOST_STEPS = 2 ** 31 - 1
+
+
+class Exchange:
+    """The lead passes through every step. So whatever the script does to its
+    parameters between two steps, such as clamping, counts there alone."""
+
+    def __init__(self, client: Client, replica: Replica,
+                 on_order: Callable[[], None]) -> None:
+        self.client, self._replica, self._on_order = client, replica, on_order
+        self._worker: _Worker | None = None
+        self.position = 0  # the steps that the script has ended
+        self.leads = False
+        self._order = 0, 0  # see tell_order
+        self._number: int | None = None  # of the next own step
+        self._is_fresh = False
+
+    @property
+    def goal(self) -> int:
+        """The script skips at least the steps before this one."""
+        if self._number is None:
+            return int(self.client.memory.first_step)
+        return self._number
+
+    @property
+    def is_own(self) -> bool:
+        return self._number == self.position
+
+    @property
+    def is_over(self) -> bool:
+        return bool(self._worker and self._worker.is_over)
+
+    @property
+    def n_missing(self) -> int:
+        """The model lacks at least so many of the script's steps."""
+        return self.position - int(self.client.order.steps_done)
+
+    def read_notice(self) -> bytes:
+        order = self.client.order
+        return ctypes.string_at(order.notice, order.notice_size or 0)
+
+    def tell_notice(self, notice: bytes) -> None:
+        done = self.client.done
+        done.notice, done.notice_size = notice, len(notice)
+
+    def tell_order(self, epoch: int, digest: int) -> None:
+        """The run fails if another worker has other samples in this epoch."""
+        self._order = epoch, digest
+
+    def enter_if_due(self) -> None:
+        """Returns with the first order, if the script has come far enough."""
+        if not self._worker and self.position >= self.goal:
+            self._worker = _Worker(self.client, self._replica, self._take,
+                                   is_in_pass=self.position == 0)
+            self._end_wait()
+
+    def begin_update(self) -> None:
+        """An optimizer is about to make the first change of an own step."""
+        assert self._worker
+        if not (self.leads or self._worker.local_steps):
+            self._replica.mark()
+
+    def forgets_state(self) -> bool:
+        """After a bad push the state of an optimizer may be bad, too."""
+        return self._is_fresh
+
+    def end_step(self, samples: int, loss: float, epoch_end: int) -> None:
+        """Afterwards the script has the common model of the last order."""
+        is_own, worker = self.is_own, self._worker
+        self.position += 1
+        if worker and is_own:
+            self._number, self.client.done.epoch_end = None, epoch_end
+            self._is_fresh = False
+            worker.deliver(samples)
+            worker.weigh(1)
+            worker.tell({"train_loss": loss} if math.isfinite(loss) else {})
+            worker.count_local_step()
+            if worker.local_steps and not self._take():
+                self.await_steps()
+            self._end_wait()
+        elif worker and self.position == 1:
+            worker.read_late()
+        self.enter_if_due()
+
+    def await_steps(self) -> None:
+        """Returns when the model has all steps that the script has ended."""
+        worker = self._worker
+        while worker and not worker.is_over and (worker.local_steps
+                                                 or self.n_missing > 0):
+            self.client.done.epoch_end = self.position
+            worker.push_rest()
+            worker.wait()
+            self._end_wait()
+
+    def leave(self) -> None:
+        """The run ends with the lead, so that waits for the last steps."""
+        if self.leads or self._worker and self._worker.local_steps:
+            self.await_steps()
+
+    def _take(self) -> bool:
+        """Takes the number of the next own step. False if the run has given
+        back the last one, whose push it has lost, or if it has none."""
+        self.leads = self.client.evaluates()
+        if self._number is None and (dealt := self.client.batch(*self._order)):
+            if dealt[1] < self.position:
+                return False
+            self._number = dealt[1]
+        return self._number is not None
+
+    def _end_wait(self) -> None:
+        self._is_fresh |= bool(self.client.order.flags & _abi.ORDER_FRESH)
+        self._on_order()
+
+
+class _Worker(Worker):
+    def __init__(self, client: Client, replica: Replica,
+                 take: Callable[[], bool], is_in_pass: bool) -> None:
+        """Autograd refuses a pass whose parameters have changed. So the first
+        step starts from the script's own values."""
+        self._take, self._is_in_pass = take, is_in_pass
+        super().__init__(client, replica)
+
+    def read_late(self) -> None:
+        self._follow_order()
+
+    def _receive_order(self) -> None:
+        """The push still has the last movement, if the run needs it again."""
+        client = self.client
+        client.wait()
+        while not (client.order.flags & _abi.ORDER_OVER or self._take()):
+            client.push()
+            client.wait()
+
+    def _read_parameters(self) -> None:
+        if not self._is_in_pass:
+            super()._read_parameters()
+        self._is_in_pass = False

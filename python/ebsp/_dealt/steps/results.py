@@ -1,0 +1,79 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Leaves the files of a script to the lead, which tells the others with each
+push where it has them. See _output/results/."""
+from __future__ import annotations
+
+import json
+from typing import Any
+
+from ... import _abi, _process
+from ..._error import warn
+from ..._output.earlier import EarlierModels
+from ..._output.results.drafting import Drafting
+from ..._output.results.start import view
+from .exchange import Exchange
+
+
+def _write_home(home: dict[str, Any]) -> bytes:
+    """The shortest names come first, and are those of the folders."""
+    names = list(home["names"].items())
+    while len(text := json.dumps({**home, "names": dict(names)})
+              ) > _abi.MAX_NOTICE and names:
+        names.pop()
+    return text.encode()[:_abi.MAX_NOTICE]
+
+
+class Results(Drafting):
+    def __init__(self, exchange: Exchange) -> None:
+        super().__init__()
+        self._exchange = exchange
+        self._first_real: int | None = None  # a step, once this worker leads
+        self._earlier: EarlierModels | None = None
+
+    def begin(self) -> None:
+        view.drafts.reveal()
+        self._begin_following()
+
+    def is_draft(self, path: str = "") -> bool:
+        """The lead's script repeats the changes of the steps that are done."""
+        return (self._first_real is None
+                or self._exchange.position < self._first_real)
+
+    def await_turn(self, path: str, is_model: bool) -> None:
+        if self._is_script():
+            self._switch()
+
+    def note_change(self, path: str, mode: str) -> None:
+        super().note_change(path, mode)
+        if self._earlier and "w" in mode and not self.is_draft():
+            self._earlier.note_replacement(path)
+
+    def follow_order(self) -> None:
+        exchange = self._exchange
+        if not self._home and (notice := exchange.read_notice()):
+            self._adopt(json.loads(notice))
+        if exchange.leads and self._first_real is None:
+            self._take_lead()
+        self._switch()
+
+    def _take_lead(self) -> None:
+        exchange = self._exchange
+        n_done = exchange.position - exchange.n_missing
+        self._first_real = min(exchange.goal, n_done)
+        if self._home:
+            self._tell_gap("what the lost lead had not saved by step "
+                           f"{self._first_real}")
+            self._tell_places(is_after_loss=True)
+        elif not n_done:
+            self._publish(view.drafts.list_paths())  # it repeats nothing
+        if n_done and (_process.is_resumed() or _process.is_replacement()):
+            self._earlier = EarlierModels(
+                True, warn, "compare the two when the run has ended")
+        self._home = self._home or self._own
+        exchange.tell_notice(_write_home(self._home))
+
+    def _count_steps(self) -> int:
+        return self._exchange.position
+
+    def _warn(self, text: str) -> None:
+        self._exchange.client.report(_abi.REPORT_WARNING, text)

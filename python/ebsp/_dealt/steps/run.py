@@ -1,0 +1,115 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Joins a program at its first backward pass, and connects the parts of this
+folder with the run."""
+from __future__ import annotations
+
+import contextlib
+from typing import Any, ContextManager
+
+from ... import _abi, _process
+from ..._client import whereabouts
+from ..._client.client import Client
+from ..._client.torch import cards, needs
+from ..._error import Error, Lost, exit_now
+from ..._integrations.accelerate import accelerate
+from ..._integrations.fabric import fabric
+from ..._patch import loops, names, pytorch
+from ..._skip import readings
+from ..torch.replica import Replica
+from . import optimizers as _optimizers
+from .exchange import MOST_STEPS, Exchange
+from .loop import Loop
+from .results import Results
+from .table import StepTable
+
+
+class StepsRun:
+    """Has those methods of _process.Run that a script without a line reaches.
+    """
+
+    def __init__(self, client: Client, table: StepTable) -> None:
+        self.tensors, self._client = table, client
+        self._exchange = Exchange(client, Replica(client, table),
+                                  self._follow_order)
+        self._results = Results(self._exchange)
+        self._is_alone = False
+
+    def begin(self) -> None:
+        with readings.unwatched():
+            self._exchange.enter_if_due()
+        self._results.begin()
+        self._loop = loop = Loop(self._exchange, self.tensors, self.go_alone)
+        whereabouts.watch(self._client, lambda: self._is_alone
+                          or loop.is_evaluating())
+        loop.calls.watch(loop.backward)
+        _optimizers.serve(loop)
+        readings.serve(loop.samples)
+
+    def evaluates(self) -> bool:
+        return not self._results.is_draft()
+
+    def no_sync(self) -> ContextManager[None]:
+        """Only a step exchanges anything, so there is nothing to hold back."""
+        return contextlib.nullcontext()
+
+    def _follow_order(self) -> None:
+        self._results.follow_order()
+        if self._exchange.is_over and not self._is_alone:
+            self._is_alone = True
+            raise SystemExit(0)
+
+    def go_alone(self) -> None:
+        """The script trains parameters that do not travel."""
+        if self._is_alone:
+            return
+        if not self._exchange.leads:
+            exit_now(0, "ebsp: the lead worker runs the rest of the script")
+        self._warn("the lead worker goes on alone, because the script now "
+                   "trains other parameters: -p balance can share that, too")
+        self._is_alone = True
+        self._loop.stop_skipping()
+        names.undo()
+
+    def leave(self, error: BaseException | None) -> None:
+        exchange = self._exchange
+        if error is None and not self._client.is_waiting:
+            with contextlib.suppress(Lost):
+                self._is_alone, n_missing = True, exchange.n_missing
+                if exchange.leads and n_missing >= max(
+                        self._client.order.workers, 2):
+                    self._warn(f"the script has ended with a model that lacks "
+                               f"{n_missing} steps: to save one with all, run "
+                               "it again with --resume")
+                exchange.leave()
+        elif type(error) is Error:  # a replacement would break the same rule
+            with contextlib.suppress(Error):
+                self._client.report(_abi.REPORT_HOPELESS)
+
+    def _warn(self, text: str) -> None:
+        self._client.report(_abi.REPORT_WARNING, text)
+
+
+def _count_samples() -> int:
+    """Those of an epoch, for the progress; 0 if they are not known."""
+    with contextlib.suppress(TypeError, IndexError, NotImplementedError):
+        return len(readings.list_new()[0].loader.dataset)
+    return 0
+
+
+def start(models: list[Any], optimizers: list[Any]) -> None:
+    pytorch.check()
+    loops.check()
+    inner = list(map(fabric.unwrap_optimizer, optimizers))
+    table = StepTable(models, inner)
+    client = _process.connect(
+        table.entries, None, constants=table.digest_constants(),
+        batches=MOST_STEPS, samples=_count_samples(),
+        flags=_abi.START_WHOLE_STEPS)
+    cards.report(client, table.devices)
+    needs.tell(client, table, inner)
+    run: Any = StepsRun(client, table)
+    _process.enter(run)
+    with names.for_training():
+        accelerate.adapt(run, optimizers, None)
+        fabric.adapt(run)
+        run.begin()

@@ -1,0 +1,169 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What holds for the files of a script from its join on, however the run
+shares its work: the drafts, and the one folder that has the results."""
+from __future__ import annotations
+
+import contextlib
+import importlib
+import os
+import socket
+import threading
+import time
+from typing import Any, Callable, ContextManager
+
+from ..._patch import names
+from ..._process import has_left_training, tells_workers_apart
+from ..claims import is_on_local_disk
+from . import scratch, twins
+from .caches import is_below
+from .start import start, view
+from .view import Rule
+
+_TICK = 0.02  # seconds by which the time of a file may lag behind the clock
+_MOST_KEPT = 1000  # drafts of earlier steps whose sizes are added up
+
+
+def _describe_home() -> dict[str, Any]:
+    """Where this worker would put the results."""
+    host, folder = socket.gethostname(), scratch.START
+    return {"host": host, "folder": folder, "since": time.time() - _TICK,
+            "identity": twins.identify(folder)
+            + host * is_on_local_disk(folder),
+            "names": twins.describe(
+                () if has_left_training() else start.list_named())}
+
+
+def has_changed(path: str, since: float) -> bool:
+    with contextlib.suppress(OSError):
+        return os.lstat(path).st_ctime >= since
+    return False
+
+
+class Drafting(Rule):
+    def __init__(self, unwatched: Callable[[], ContextManager[None]]
+                 = contextlib.nullcontext) -> None:
+        """`unwatched` encloses the changes to files that ebsp makes itself."""
+        self._unwatched, self._pid = unwatched, os.getpid()
+        self._is_apart = tells_workers_apart()
+        self._has_joined = False
+        self._switched: tuple[int, ...] = ()
+        with view.plain():
+            self._own = _describe_home()
+        self._home: dict[str, Any] = {}  # that of the results so far
+        self._strays: dict[str, str] = {}  # twins that are not merged
+        self._step = -1  # of the last change
+        self._fresh: dict[str, str] = {}  # the modes of that step's drafts
+        self._older: list[str] = []  # the drafts of the steps before it
+        with names.until(None):
+            with contextlib.suppress(ImportError):
+                importlib.import_module("safetensors")
+            view.wrap()
+
+    # ---- what a way to run decides ----
+
+    def is_draft(self, path: str = "") -> bool:
+        """Without a path it answers for the files that stay open."""
+        raise NotImplementedError
+
+    def _count_steps(self) -> int:
+        raise NotImplementedError
+
+    def _warn(self, text: str) -> None:
+        raise NotImplementedError
+
+    def _describe_rule(self) -> tuple[int, ...]:
+        """Open files and links are renewed when the result changes."""
+        return (self.is_draft(),)
+
+    def _tell_gap(self, what: str) -> None:
+        self._warn(f"the results of the run lack {what}")
+
+    # ---- drafts ----
+
+    def _begin_following(self) -> None:
+        self._has_joined = True
+        view.follow(self)
+        self._switch()
+
+    def _is_script(self) -> bool:
+        return (self._pid == os.getpid()
+                and threading.current_thread() is threading.main_thread())
+
+    def may_share(self, folder: str) -> bool:
+        return self.is_draft() and has_changed(folder,
+                                               self._home.get("since", 0))
+
+    def note_change(self, path: str, mode: str) -> None:
+        if self.is_draft(path):
+            self._begin_step()
+            if "w" not in self._fresh.setdefault(path, "") and mode:
+                self._fresh[path] = mode
+
+    def _begin_step(self) -> None:
+        """Drafts that are open or appended to are never dropped."""
+        if self._step == (step := self._count_steps()):
+            return
+        fresh, self._fresh, self._step = self._fresh, {}, step
+        if new := [x for path, mode in fresh.items() if mode == "wb"
+                   for x in view.drafts.list_paths(path)]:
+            held = {path for _, path in view.drafts.list_open()}
+            self._older = view.drafts.trim([
+                x for x in dict.fromkeys(self._older[-_MOST_KEPT:] + new)
+                if x not in held])
+
+    def _switch(self) -> None:
+        """Open files follow the rule, too."""
+        if not self._has_joined or self._switched == self._describe_rule():
+            return
+        self._switched = self._describe_rule()
+        with view.plain(), self._unwatched():
+            strays = (os.path.join(scratch.START, x) for x in self._strays)
+            spare = [x for x in strays if self._is_apart and os.path.isdir(x)]
+            if self.is_draft():
+                view.drafts.divert(view.is_result)
+                spare += start.list_spare()
+            else:
+                view.drafts.settle()
+                start.keep_all()
+            scratch.set_leftovers(twins.link(view.drafts) + spare)
+
+    def _publish(self, paths: list[str]) -> None:
+        with view.plain(), self._unwatched():
+            view.drafts.flush()
+            for path in dict.fromkeys(paths):
+                view.drafts.publish(path)
+
+    # ---- one folder for all ----
+
+    def _adopt(self, home: dict[str, Any]) -> None:
+        self._home, drafts = home, view.drafts
+        with view.plain(), self._unwatched():
+            made = start.list_repeated()
+            for name, leads in twins.find(self._own["names"],
+                                          home["names"]).items():
+                twin, target = (os.path.join(scratch.START, x)
+                                for x in (name, leads))
+                if any(is_below(name, x) for x in self._strays):
+                    continue
+                if (self._is_apart or twin not in made or twins.is_chosen(name)
+                        or twins.identify(target) != home["names"][leads]):
+                    self._strays[name] = leads
+                elif (twin := drafts.resolve(twin, False)) != target:
+                    drafts.divert(view.is_result)
+                    twins.merge(drafts, twin, target, made)
+                    self._switched = ()
+
+    def _is_elsewhere(self) -> bool:
+        return bool(self._home["identity"] != self._own["identity"])
+
+    def _tell_places(self, is_after_loss: bool) -> None:
+        home = self._home
+        for twin, target in list(view.drafts.aliases.items())[:1]:
+            self._warn(f'the results go on in "{twins.shorten(target)}", which'
+                       f' the script now calls "{twins.shorten(twin)}"')
+        if self._strays or is_after_loss and self._is_elsewhere():
+            folder = os.path.join(home["folder"],
+                                  min(self._strays.values(), default=""))
+            self._tell_gap("the earlier lead's files, which are on "
+                           f'{home["host"]} in "{folder}"')
+            self._home, self._strays = self._own, {}

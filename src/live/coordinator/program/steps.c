@@ -1,0 +1,292 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Deals the whole steps of programs that count them (EBSP_START_WHOLE_STEPS).
+ *
+ * Every program passes through all steps, and skips those that it is not dealt.
+ * It cannot go back.  So a step that a lost worker has left goes to a program
+ * that has not passed it, which is a replacement as a rule.  If there is none,
+ * another program starts again. */
+#include "base/clock.h"
+#include "live/coordinator/program/program.h"
+
+#include <math.h>
+
+/* Up to so many workers' movements are added in full; see ebsp-steps(7). */
+#define MOST_ADDED 4.0
+
+static uint64_t
+count_done(const struct coordinator *co)
+{
+    return assign_get_done(co->model->ledger.assign);
+}
+
+/* Returns the lowest step from `first` on that waits for a worker. */
+static uint64_t
+find_next(const struct coordinator *co, uint64_t first)
+{
+    return assign_peek_from(co->model->ledger.assign, first);
+}
+
+static uint64_t
+get_larger(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
+/* ---- the lead ------------------------------------------------------------ */
+
+static bool
+has_lead(const struct coordinator *co)
+{
+    return co->slot[co->lead].program->place.leads;
+}
+
+/* The files of a joiner never reach the user, and a new program has not seen
+ * the evaluations so far.  A program with an order may be behind its last step
+ * already, and would then never learn that it leads. */
+static bool
+has_better_lead(const struct worker_slot *w)
+{
+    const struct coordinator *co = w->coordinator;
+
+    EACH_SLOT (v, co) {
+        if (v == w || !slot_is(v, SLOT_TAKING_PART) || v->seat)
+            continue;
+        if (w->seat || (!w->program->has_trained && !v->program->is_working &&
+                        (v->program->has_trained || v->rank < w->rank)))
+            return true;
+    }
+    return false;
+}
+
+/* The lead stays until it is lost, because its program has the results. */
+static void
+choose_lead(struct worker_slot *w)
+{
+    struct coordinator *co = w->coordinator;
+
+    if (has_lead(co) || co->program->lead_has_ended || has_better_lead(w))
+        return;
+    co->lead = w->rank;
+    w->program->place.leads = true;
+}
+
+/* ---- steps that all programs have passed --------------------------------- */
+
+/* Returns the worker whose program has to start again, or NULL.  A step behind
+ * the last one of the script is dealt and left, too, but is never reached. */
+static struct worker_slot *
+find_restart(const struct coordinator *co)
+{
+    uint64_t left = find_next(co, 0);
+    struct worker_slot *chosen = NULL;
+
+    if (left >= co->program->n_reached)
+        return NULL;
+    EACH_SLOT (w, co) {
+        if (slot_is(w, SLOT_REMAINING) && !w->is_vacant &&
+            w->program->place.first <= left)
+            return NULL;
+        if (slot_is(w, SLOT_TAKING_PART) && !w->seat &&
+            (!chosen || !w->program->place.leads))
+            chosen = w;
+    }
+    return chosen;
+}
+
+/* An idle program waits in a call, so it leaves no file half written. */
+static void
+restart_if_due(struct coordinator *co)
+{
+    struct worker_slot *w = find_restart(co);
+
+    if (!w || w->state != SLOT_IDLE)
+        return;
+    log_warn(co->c.log, "run",
+             "worker %u (%s) starts again, because all programs have skipped "
+             "step %llu, which another worker has left undone",
+             w->rank, w->host, (unsigned long long)find_next(co, 0) + 1);
+    coordinator_worker_restart(co, w, "it goes back to a step");
+}
+
+/* ---- the end of an epoch ------------------------------------------------- */
+
+/* All would wait for a step that ends later than the rest of its epoch.  Rounds
+ * do not depend on any time, so that their runs can be repeated. */
+static bool
+would_delay_epoch(const struct worker_slot *w)
+{
+    const struct coordinator *co = w->coordinator;
+    const struct step_place *own = &w->program->place;
+    uint64_t next = find_next(co, own->first), n_meanwhile = 0;
+    int64_t now = clock_now_ns();
+
+    if (program_has_rounds(co) || next < co->program->n_reached ||
+        next >= own->epoch_end || program_get_queue(w)->n > 0)
+        return false;
+    EACH_SLOT (v, co) {
+        const struct step_place *other = &v->program->place;
+        int64_t free_ns =
+            v->program->is_working ? v->ordered_ns + other->step_ns - now : 0;
+        int64_t spare_ns = own->step_ns - (free_ns > 0 ? free_ns : 0);
+
+        if (v != w && v->state == SLOT_READY && other->first <= next &&
+            other->step_ns > 0 && spare_ns > 0)
+            n_meanwhile += (uint64_t)(spare_ns / other->step_ns);
+    }
+    return n_meanwhile >= own->epoch_end - next;
+}
+
+/* ---- the table ----------------------------------------------------------- */
+
+/* A program that enters beside a lead first skips what is done, and nobody
+ * waits for that.  Without a lead it may have to save, so it gets the model at
+ * once: its averages and evaluations then see trained weights. */
+static uint64_t
+admit(struct worker_slot *w)
+{
+    const struct coordinator *co = w->coordinator;
+    uint64_t next = find_next(co, 0), done = count_done(co);
+
+    w->program->place.first = !has_lead(co) ? 0 : next < done ? next : done;
+    return w->program->place.first;
+}
+
+static bool
+has_work(const struct worker_slot *w)
+{
+    const struct coordinator *co = w->coordinator;
+
+    return count_done(co) >= w->program->place.awaited &&
+           find_restart(co) != w && !would_delay_epoch(w);
+}
+
+/* A program still has the movement of its last step, unless its agent has added
+ * that to a model.  So it can be dealt that step once more. */
+static int
+add_to_queue(struct worker_slot *w, uint32_t wanted, uint32_t epoch,
+             struct err *err)
+{
+    const struct prefetch_queue *q = program_get_queue(w);
+    struct slot_program *p = w->program;
+
+    (void)epoch;
+    if (dealer_fill_from(&w->coordinator->program->dealer, w->rank, wanted,
+                         p->place.first, err) != 0)
+        return -1;
+    if (q->n > 0)
+        p->place.first =
+            get_larger(p->place.first,
+                       q->v[q->n - 1].at.first + (q->n > 1 || p->has_model));
+    return 0;
+}
+
+static int
+fill_queue(struct worker_slot *w, uint32_t wanted, bool *has_any,
+           struct err *err)
+{
+    *has_any = has_work(w);
+    return *has_any ? add_to_queue(w, wanted, 0, err) : 0;
+}
+
+static void
+begin_order(struct worker_slot *w, const struct policy_host_release *how)
+{
+    choose_lead(w);
+    w->program->has_trained = true;
+    if (!how->keep)
+        w->program->place.seen = count_done(w->coordinator);
+}
+
+static double
+weigh_movement(const struct coordinator *co)
+{
+    double n = fmax(coordinator_count(co, SLOT_TAKING_PART), 1);
+    const double weight[] = {
+        [PROGRAM_MOVEMENTS_AUTO] = fmin(sqrt(MOST_ADDED / n), 1),
+        [PROGRAM_MOVEMENTS_ADD] = 1,
+        [PROGRAM_MOVEMENTS_AVERAGE] = 1 / n,
+    };
+
+    return weight[co->c.job->program.movements];
+}
+
+static void
+note_wait(struct worker_slot *w)
+{
+    struct step_place *own = &w->program->place;
+    struct run_program *all = w->coordinator->program;
+
+    own->awaited = w->program->used.epoch_end;
+    own->first = get_larger(own->first, own->awaited);
+    all->n_reached = get_larger(all->n_reached, own->awaited);
+}
+
+/* A step is stale by those of other workers that are pushed before it, and that
+ * its parameters have lacked. */
+static void
+count_staleness(struct worker_slot *w)
+{
+    struct coordinator *co = w->coordinator;
+    struct verdict_staleness *s = &co->verdict.staleness;
+    struct step_place *own = &w->program->place;
+    uint64_t before =
+        count_done(co) + co->model->ledger.added.n + co->model->ledger.carried;
+    uint64_t stale;
+
+    EACH_SLOT (v, co)
+        before += v == w ? 0 : v->order.n;
+    stale = before > own->seen ? before - own->seen : 0;
+    own->seen += w->order.n;
+    s->steps += w->order.n;
+    s->sum += stale * w->order.n;
+    s->max = get_larger(s->max, stale);
+    if (stale > 0)
+        verdict_add(&co->verdict, VERDICT_DIFFERENT,
+                    "the workers have stepped side by side, which acts like "
+                    "stale gradients");
+}
+
+/* An evaluation makes one step look long, so the shorter of two counts. */
+static void
+note_push(struct worker_slot *w)
+{
+    struct step_place *own = &w->program->place;
+    struct run_program *all = w->coordinator->program;
+    const struct order *s = &w->order;
+    int64_t ns;
+
+    if (s->n == 0)
+        return;
+    ns = (clock_now_ns() - w->ordered_ns) / s->n;
+    own->step_ns = ns < own->last_ns ? ns : own->last_ns;
+    own->last_ns = ns;
+    own->epoch_end = w->program->used.epoch_end;
+    all->n_reached = get_larger(all->n_reached, s->cursor[s->n - 1].first + 1);
+    count_staleness(w);
+}
+
+/* No other program can go back to the steps of a bad push. */
+static void
+leave_out(struct worker_slot *w)
+{
+    log_warn(w->coordinator->c.log, "run",
+             "step %llu is left out, because its push from worker %u was bad",
+             (unsigned long long)program_get_queue(w)->v->at.first + 1,
+             w->rank);
+    program_skip(w, program_count_used(w), "bad");
+}
+
+const struct dealing dealing_of_steps = {
+    .ends_with_lead = true,
+    .admit = admit,
+    .has_work = has_work,
+    .fill_queue = fill_queue,
+    .add_to_queue = add_to_queue,
+    .begin_order = begin_order,
+    .count_done = count_done,
+    .weigh_movement = weigh_movement,
+    .on_skipped = note_wait,
+    .on_accepted = note_push,
+    .pass_on = leave_out,
+    .on_settled = restart_if_due,
+};
