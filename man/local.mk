@@ -47,7 +47,7 @@ MAN_PODS += man/ebsp-policy-asp.7.pod man/ebsp-policy-backup.7.pod \
 # training loops of your own
 MAN_PODS += man/ebsp-client.3.pod man/ebsp-python.7.pod man/ebsp-dealt.7.pod \
 	man/ebsp-script.7.pod man/ebsp-step.7.pod man/ebsp-internals.7.pod \
-	man/ebsp-loops.7.pod man/ebsp-tools.7.pod
+	man/ebsp-loops.7.pod man/ebsp-steps.7.pod man/ebsp-tools.7.pod
 
 # to learn from
 MAN_PODS += man/ebsp-glossary.7.pod man/ebsp-tutorial.7.pod \

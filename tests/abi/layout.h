@@ -45,5 +45,6 @@ extern const struct layout client_added_1_7[], client_added_1_7_now[];
 extern const struct layout client_added_1_9[], client_added_1_9_now[];
 extern const struct layout client_added_1_10[], client_added_1_10_now[];
 extern const struct layout client_added_1_11[], client_added_1_11_now[];
+extern const struct layout client_added_1_12[], client_added_1_12_now[];
 
 #endif

@@ -58,3 +58,6 @@
 
 #define CLIENT_ADDED_1_11 client_added_1_11_now
 #include "client_added_1_11.inc"
+
+#define CLIENT_ADDED_1_12 client_added_1_12_now
+#include "client_added_1_12.inc"

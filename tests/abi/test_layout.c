@@ -44,5 +44,6 @@ main(void)
     compare("1.9", client_added_1_9, client_added_1_9_now);
     compare("1.10", client_added_1_10, client_added_1_10_now);
     compare("1.11", client_added_1_11, client_added_1_11_now);
+    compare("1.12", client_added_1_12, client_added_1_12_now);
     return done();
 }

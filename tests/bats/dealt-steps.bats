@@ -105,7 +105,7 @@ ends_as_alone() {
 # bats test_tags=extra
 @test "any policy with a common model takes each step once" {
     local policy
-    for policy in asp ssp:slack=1 elasticbsp:between=accumulate backup; do
+    for policy in asp ssp:staleness=1 elasticbsp:between=accumulate backup; do
         trains plain 72 2556 -p "$policy" --slow 1:2
     done
 }
@@ -162,22 +162,22 @@ ends_as_alone() {
     has_counts 48
 }
 
-@test "the replacement of a lost worker takes the step that the lead has skipped" {
-    begin
-    hold 6 0
-    hold 4 1
+# bats test_tags=extra
+@test "the lead takes the step of a lost worker if it has not skipped it yet" {
+    begin --on-worker-loss drop
     kill -KILL "$(pid_of 1)"
     ends_as_alone
 }
 
-# bats test_tags=extra
-@test "another worker saves in place of a lost lead" {
+@test "the replacement of a lost lead takes its step, and another worker saves" {
     begin
     kill -KILL "$(pid_of 0)"
     ends_as_alone
     grep 'what the lost lead had not saved' log
+    [[ $(<log) != *'starts again'* ]]
 }
 
+# bats test_tags=extra
 @test "without a replacement a worker starts again for a step that it has skipped" {
     begin --on-worker-loss drop
     kill -KILL "$(pid_of 0)"
@@ -188,7 +188,7 @@ ends_as_alone() {
 # bats test_tags=extra
 @test "an added worker skips the steps that are done" {
     begin
-    ebsp ctl run add
+    ebsp ctl run add-worker
     hold 20
     while_running grep -q '"event":"ready","rank":2' run/events.jsonl
     ends_as_alone

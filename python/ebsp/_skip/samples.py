@@ -208,7 +208,8 @@ class Samples:
             if loop.size < 2 * group.client.start.least else
             "the loop does not take them one by one from one DataLoader")
         group.warn(f"one worker computes all mini-batches, because {reason}: "
-                   "the others help when the program accumulates gradients")
+                   "let the program accumulate gradients, which is exact, or "
+                   "use -p elasticbsp")
 
     # ---- mini-batches from the loader ----
 
