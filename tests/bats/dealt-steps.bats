@@ -111,6 +111,22 @@ ends_as_alone() {
 }
 
 # bats test_tags=extra
+@test "parameter servers add the movements, too" {
+    trains plain 72 2556 -p bsp --servers 2
+}
+
+# bats test_tags=extra
+@test "balance and auto name both remedies for one sample in a step" {
+    use plain
+    expect 0 run -r run -n 2 -p balance "${command[@]}"
+    stderr_has 'which is exact, or use -p elasticbsp'
+    use lightning
+    expect 0 run -r run -n 2 -p auto "${command[@]}"
+    stderr_has 'which is exact, or use -p elasticbsp'
+    [[ $output != *'result: different'* ]]
+}
+
+# bats test_tags=extra
 @test "local steps are dealt, but a policy without a common model is refused" {
     use plain
     expect 0 run -r run -n 2 -p local:steps=5 "${command[@]}"
@@ -186,9 +202,18 @@ ends_as_alone() {
 }
 
 # bats test_tags=extra
+@test "a worker whose push is lost with its connection pushes it again" {
+    begin
+    cut_off 0
+    ends_as_alone
+    json_true run/summary.json '.per_worker[0].rejoins == 1 and .workers_lost == 0'
+    [[ $(<log) != *'starts again'* ]]
+}
+
+# bats test_tags=extra
 @test "an added worker skips the steps that are done" {
     begin
-    ebsp ctl run add-worker
+    ebsp ctl run add-worker local
     hold 20
     while_running grep -q '"event":"ready","rank":2' run/events.jsonl
     ends_as_alone

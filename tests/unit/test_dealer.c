@@ -111,18 +111,55 @@ play_faults(struct rng *rng)
     return end(&t) && r == 0;
 }
 
+/* A worker that is lost starts from the beginning, and one that has passed the
+ * last step waits for that. */
+static bool
+play_steps(struct rng *rng)
+{
+    uint32_t start[] = {0, INT32_MAX};
+    struct assign *a =
+        assign_new(&(struct shards){.n = 1, .start = start}, 1, 1, NULL);
+    struct table t = {0};
+    uint64_t first[MAX_WORKERS] = {0};
+    bool right = true;
+
+    if (!a || dealer_init(&t.d, a, MAX_WORKERS, NULL) != 0)
+        abort();
+    while (assign_get_done(a) < MAX_BATCHES) {
+        uint32_t w = (uint32_t)rng_below(rng, MAX_WORKERS);
+        struct prefetch_queue *h = &t.d.queue[w];
+        uint64_t next = assign_peek_from(a, first[w]);
+
+        if (h->n == 0) {
+            right &= dealer_fill_from(&t.d, w, 1, first[w], NULL) == 0 &&
+                     h->v->at.first == next && next >= first[w];
+        } else if (rng_below(rng, 4) == 0) {
+            right &= dealer_give_back(&t.d, w, 1, NULL) == 0;
+            first[w] = 0;
+        } else if (h->v->at.first < MAX_BATCHES) {
+            first[w] = use_oldest(&t, h) + 1;
+        }
+    }
+    for (uint32_t i = 0; i < MAX_BATCHES; i++)
+        right &= t.used[0][i] == 1;
+    return end(&t) && right;
+}
+
 int
 main(void)
 {
-    int rounds = 0, faults = 0;
+    int rounds = 0, faults = 0, steps = 0;
     struct rng rng;
 
     rng_init(&rng, tap_seed(15));
     for (int i = 0; i < RUNS; i++) {
         rounds += play_rounds(&rng);
         faults += play_faults(&rng);
+        steps += play_steps(&rng);
     }
     is_int(rounds, RUNS, "a round uses the next ones, however far each reads");
     is_int(faults, RUNS, "each is used once with lost workers and bad pushes");
+    is_int(steps, RUNS,
+           "each whole step is taken once, and no worker goes back");
     return done();
 }

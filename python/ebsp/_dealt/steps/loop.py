@@ -67,7 +67,7 @@ class Loop:
         exchange, samples = self._exchange, self.samples
         if exchange.is_own:
             self._own_outputs = [x.tolist() for x in self.calls.losses]
-        loss = math.fsum(map(float, self._losses)) if self._losses else math.nan
+        loss = sum(map(float, self._losses)) if self._losses else math.nan
         n_left = samples.count_steps_left()
         exchange.end_step(samples.n_samples or self._n_rows or 1, loss,
                           0 if n_left is None

@@ -87,9 +87,9 @@ tell_if_indivisible(struct coordinator *co)
         l->has_told_indivisible = true;
         log_warn(co->c.log, "run",
                  "a step has one mini-batch of %llu sample%s, which cannot be "
-                 "divided: accumulate gradients (gradient_accumulation_steps, "
+                 "divided: accumulate (gradient_accumulation_steps, "
                  "accumulate_grad_batches, ebsp.windows), which is exact, or "
-                 "use -p elasticbsp, which is not",
+                 "use -p elasticbsp",
                  (unsigned long long)l->total, l->total > 1 ? "s" : "");
     }
     l->last_step.steps = lead->lockstep->call.steps;
