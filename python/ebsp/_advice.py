@@ -22,6 +22,8 @@ UNCOUPLE = ("set router_aux_loss_coef and entropy_coef to 0, and use another "
 GATHER = "compute the loss on `self.all_gather(x)`"
 EQUAL_SHARES = "use -p bsp, under which the ranks keep equal shares"
 OWN_RESUME = "start a new run with the program's own option to resume"
+ENDED_IN_REPLAY = ("ebsp: the script has ended while it repeated the finished "
+                   f"steps, as by an early stop: {OWN_RESUME}")
 
 
 class _Tool(NamedTuple):

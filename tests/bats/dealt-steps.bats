@@ -5,6 +5,7 @@
 load ebsp
 load python
 load jobs
+load program
 
 # use CASE: puts it into $command.
 use() {
@@ -42,7 +43,7 @@ trains() {
 
 # begin OPTION...: the run is held in the fifth step of each worker.
 begin() {
-    use plain
+    use "${script:-plain}"
     hold 5
     bg log ebsp run -r run -n 2 -p bsp "$@" "${command[@]}"
     run=$!
@@ -217,6 +218,36 @@ ends_as_alone() {
     hold 20
     while_running grep -q '"event":"ready","rank":2' run/events.jsonl
     ends_as_alone
+}
+
+# bats test_tags=extra
+@test "the lead trains on when another program stops early" {
+    use stopping
+    STOPS=1 expect 0 run -r run -n 2 -p bsp "${command[@]}"
+    json_true <(tail -n 1 out/model) '. == 71 or . == 72'
+    [[ $stderr != *'starts again'* ]]
+}
+
+# bats test_tags=extra
+@test "a resumed script that stops in the finished steps fails the run" {
+    use stopping
+    expect 0 run -r run -n 2 -p bsp "${command[@]}"
+    expect 1 run --resume run
+    stderr_has 'repeats its evaluations with one model'
+    stderr_has 'has ended while it repeated the finished steps'
+}
+
+# bats test_tags=extra
+@test "a replacement that resumes by itself is refused, and the run says what it lacks" {
+    script=resuming begin --max-restarts 1
+    kill -KILL "$(pid_of 0)"
+    release
+    finish "$run"
+    cat log
+    [ "$status" -eq 0 ]
+    grep 'if the program resumes by itself' log
+    grep 'step 9 is left out, because no program can go back to it' log
+    takes_steps 24
 }
 
 @test "a resumed run takes the steps that its checkpoint lacks" {

@@ -124,12 +124,6 @@ release() {
     (($#)) || rm -f "$BATS_TEST_TMPDIR.hold"/{on,from.*}
 }
 
-# cut_off RANK: closes its connection, with the request of ebsp chaos.
-cut_off() {
-    perl -MIO::Socket::UNIX -e '$s = IO::Socket::UNIX->new("run/ctl") or die;
-        print $s qq({"do": "cut", "rank": $ARGV[0]}\n); exit(<$s> !~ /true/)' "$1"
-}
-
 are_times() { [[ "$* " =~ ^([0-9.]+\+[0-9.]+\ )+$ ]]; }
 script_times() { are_times "$@" && export EBSP_TEST_TIMES=$*; }
 script_lockstep_times() { are_times "$@" && export EBSP_TEST_LOCKSTEP_TIMES=$*; }

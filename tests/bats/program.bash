@@ -33,6 +33,12 @@ program_of() {
 # agent_of RANK
 agent_of() { ebsp ctl run status --json | jq ".workers[$1].pid"; }
 
+# cut_off RANK: closes its connection, with the request of ebsp chaos.
+cut_off() {
+    perl -MIO::Socket::UNIX -e '$s = IO::Socket::UNIX->new("run/ctl") or die;
+        print $s qq({"do": "cut", "rank": $ARGV[0]}\n); exit(<$s> !~ /true/)' "$1"
+}
+
 # start_held ARG...: a run in the background, with the process id $run, until one
 # of its programs waits for the file "go".
 start_held() {

@@ -174,6 +174,38 @@ def between_steps():
     return model
 
 
+def stopping():
+    """It stops after an epoch that seems to have gained nothing, and in the
+    worker STOPS after the first one."""
+    model, opt = make()
+    best = 0
+    for _ in range(EPOCHS):
+        for x in load():
+            model.train()(x).backward()
+            opt.step()
+            opt.zero_grad()
+        with torch.no_grad():
+            score = -model.eval()(torch.ones(1, N))
+        if score <= best or os.getenv("STOPS") == os.getenv("EBSP_RANK"):
+            break
+        best = score
+    return model
+
+
+def resuming():
+    """It goes on from its own checkpoint, which it saves after each step."""
+    model, path = Tally(), folder / "checkpoint"
+    opt = torch.optim.SGD(model.parameters(), 1, momentum=1e-30)
+    if path.exists():
+        opt.load_state_dict(torch.load(path))
+    for x in load():
+        model(x).backward()
+        opt.step()
+        opt.zero_grad()
+        torch.save(opt.state_dict(), path)
+    return model
+
+
 def two_models():
     plain()
     return plain()

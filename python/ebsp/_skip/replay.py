@@ -17,7 +17,7 @@ from torch import Tensor
 from torch.optim import Optimizer
 
 from .. import _abi, _progress, _tree
-from .._advice import OWN_RESUME
+from .._advice import ENDED_IN_REPLAY, OWN_RESUME
 from .._error import exit_now
 from .._process import tells_workers_apart
 from .._state.torch.replica import Replica
@@ -190,8 +190,7 @@ class Replay:
         if (self._group.leads and self._membership.state
                 and not self._group.is_over and self.steps < self._last_step):
             self._group.client.report(_abi.REPORT_HOPELESS)
-            exit_now(1, "ebsp: the script has ended while it repeated the "
-                     f"finished steps, as by an early stop: {OWN_RESUME}")
+            exit_now(1, ENDED_IN_REPLAY)
         self._switch(False)
 
     # ---- its steps ----

@@ -251,6 +251,12 @@ program_model_compare(const struct program_model *m,
             return err_set(
                 err, ERR_CONFIG, "it has %" PRIu32 " %s, but %s has %" PRIu32,
                 counts[i].here, counts[i].what, owner, counts[i].there);
+    if (m->constants != known->constants && m->has_whole_steps)
+        return err_set(
+            err, ERR_CONFIG,
+            "its frozen tensors or its optimizer differ from those of %s: if "
+            "the program resumes by itself, start a new run for that",
+            owner);
     if (m->constants != known->constants)
         return err_set(
             err, ERR_CONFIG,

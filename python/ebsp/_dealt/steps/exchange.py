@@ -26,6 +26,7 @@ class Exchange:
         self.leads = False
         self._order = 0, 0  # see tell_order
         self._number: int | None = None  # of the next own step
+        self._n_before = 0
         self._is_fresh = False
 
     @property
@@ -48,6 +49,11 @@ class Exchange:
         """The model lacks at least so many of the script's steps."""
         return self.position - int(self.client.order.steps_done)
 
+    @property
+    def is_repeating(self) -> bool:
+        """Whether the script skips steps that were done before it came."""
+        return not self._worker or self.position < self._n_before
+
     def read_notice(self) -> bytes:
         order = self.client.order
         return ctypes.string_at(order.notice, order.notice_size or 0)
@@ -63,9 +69,13 @@ class Exchange:
     def enter_if_due(self) -> None:
         """Returns with the first order, if the script has come far enough."""
         if not self._worker and self.position >= self.goal:
-            self._worker = _Worker(self.client, self._replica, self._take,
-                                   is_in_pass=self.position == 0)
-            self._end_wait()
+            self._enter()
+
+    def _enter(self) -> None:
+        self._worker = _Worker(self.client, self._replica, self._take,
+                               is_in_pass=self.position == 0)
+        self._n_before = min(self.goal, self.client.order.steps_done)
+        self._end_wait()
 
     def begin_update(self) -> None:
         """An optimizer is about to make the first change of an own step."""
@@ -107,7 +117,9 @@ class Exchange:
 
     def leave(self) -> None:
         """The run ends with the lead, so that waits for the last steps."""
-        if self.leads or self._worker and self._worker.local_steps:
+        if not self._worker:  # the run takes an end before that for a failure
+            self._enter()
+        elif self.leads or self._worker.local_steps:
             self.await_steps()
 
     def _take(self) -> bool:

@@ -17,9 +17,11 @@ from torch import Tensor
 from torch.optim import Optimizer
 
 from ... import _nested
+from ..._advice import OWN_RESUME
 from ..._auto.parts import take_scaler
 from ..._data.torch.generators import TorchGenerators
 from ..._digest import derive_seed
+from ..._error import warn
 from ..._skip.calls import FIRST_SKIPPED, RENEWAL, Calls
 from ..._skip.template import give_zeros
 from ..._sync.torch.table import list_parameters
@@ -105,7 +107,10 @@ class Loop:
         self.note_work()
 
     def note_evaluation(self) -> None:
-        """It gets the common model as it is."""
+        if self._exchange.is_repeating and self._exchange.position:
+            warn("the script repeats its evaluations with one model, which "
+                 "misleads a best score, an early stop and ReduceLROnPlateau: "
+                 f"if these matter, {OWN_RESUME}")
 
     def is_evaluating(self) -> bool:
         return self._was_training and not self._table.is_training()

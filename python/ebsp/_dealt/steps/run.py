@@ -7,6 +7,7 @@ import contextlib
 from typing import Any, ContextManager
 
 from ... import _abi, _process
+from ..._advice import ENDED_IN_REPLAY
 from ..._client import whereabouts
 from ..._client.client import Client
 from ..._client.torch import cards, needs
@@ -71,19 +72,30 @@ class StepsRun:
         names.undo()
 
     def leave(self, error: BaseException | None) -> None:
-        exchange = self._exchange
         if error is None and not self._client.is_waiting:
+            self._is_alone = True
             with contextlib.suppress(Lost):
-                self._is_alone, n_missing = True, exchange.n_missing
-                if exchange.leads and n_missing >= max(
-                        self._client.order.workers, 2):
-                    self._warn(f"the script has ended with a model that lacks "
-                               f"{n_missing} steps: to save one with all, run "
-                               "it again with --resume")
-                exchange.leave()
+                self._warn_of_missing()
+                self._exchange.leave()
+                self._refuse_early_end()
         elif type(error) is Error:  # a replacement would break the same rule
             with contextlib.suppress(Error):
                 self._client.report(_abi.REPORT_HOPELESS)
+
+    def _warn_of_missing(self) -> None:
+        """Each other worker may well have one step under way."""
+        n = self._exchange.n_missing
+        if self.evaluates() and n >= max(self._client.order.workers, 2):
+            self._warn(f"the script has ended with a model that lacks {n} "
+                       "steps: to save one with all, run it again with "
+                       "--resume")
+
+    def _refuse_early_end(self) -> None:
+        """The lead has saved nothing, and the run would end all the same."""
+        exchange = self._exchange
+        if exchange.leads and not (self.evaluates() or exchange.is_over):
+            self._client.report(_abi.REPORT_HOPELESS)
+            exit_now(1, ENDED_IN_REPLAY)
 
     def _warn(self, text: str) -> None:
         self._client.report(_abi.REPORT_WARNING, text)

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from typing import Sequence
 
+import torch
 from torch import Tensor, nn
 from torch.optim import Optimizer
 
+from ... import _nested
 from ..._digest import digest
 from ..._sync.torch.table import Table, list_parameters
 from ..torch.table import digest_tensor
@@ -30,7 +32,12 @@ class StepTable(Table):
                            if x not in self._stepped]
 
     def digest_constants(self) -> int:
-        return digest(map(digest_tensor, self.frozen.values()))
+        """A script that has loaded another checkpoint of its own counts its
+        steps from there. The state of one parameter shows that."""
+        states = [opt.state.get(x, {}) for opt in self._optimizers
+                  for x in _list_trained(opt)[:1]]
+        return digest(map(digest_tensor, [
+            *self.frozen.values(), *_nested.find(states, torch.is_tensor)]))
 
     def is_training(self) -> bool:
         return any(model.training for model in self._models)

@@ -106,7 +106,7 @@ leave_out_oldest(struct worker_slot *w)
              "mini-batch %u of epoch %u is left out: it was bad on workers %u "
              "and %u, so look at its samples",
              (unsigned)x->at.first, x->at.epoch, x->bad_on - 1, w->rank);
-    program_skip(w, 1, "bad");
+    program_skip(w, program_get_queue(w), 1, "bad");
 }
 
 /* A program cannot compute its mini-batches again, so another worker does. */

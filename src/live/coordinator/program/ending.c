@@ -33,6 +33,7 @@ note_early_end(const struct worker_slot *w)
     if (!w->program->has_ended)
         co->program->ends_by_signal =
             w->program->epochs_begun < w->program->signal_until;
+    co->program->may_not_return = true;
     if (w->program->place.leads) {
         co->program->lead_has_ended = true;
         co->lacks_saver = false;

@@ -205,8 +205,10 @@ program_read_model(struct worker_slot *w, const struct frame_head *h,
             w->program->ahead = p->ahead;
         }
     }
-    if (w->program->model_hash != hash && parse_model(w, h, body, err) != 0)
+    if (w->program->model_hash != hash && parse_model(w, h, body, err) != 0) {
+        w->coordinator->program->may_not_return = true;
         return -1;
+    }
     w->program->model_hash = hash;
     return 0;
 }

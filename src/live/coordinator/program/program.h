@@ -121,6 +121,9 @@ struct run_program {
         uint32_t epoch, rank;
         uint64_t hash; /* hash of that rank's mini-batches, or 0 */
     } order[PROGRAM_EPOCHS_COMPARED];
+    /* A program has ended before the lead's, or was refused.  One that starts
+     * again might do the same. */
+    bool may_not_return;
     uint64_t n_reached; /* the script is known to have so many whole steps */
 
     struct slot_program slot[]; /* the workers' slots point here */
@@ -270,9 +273,10 @@ void program_withdraw(struct worker_slot *w, const char *why);
 /* pushes.c */
 /* Counts the mini-batches that the program has last reported as used. */
 uint32_t program_count_used(const struct worker_slot *w);
-/* Marks the oldest n mini-batches of the prefetch queue as done, although they
- * have contributed nothing. */
-void program_skip(struct worker_slot *w, uint32_t n, const char *why);
+/* Marks the oldest n mini-batches of a queue as done, although they have
+ * contributed nothing. */
+void program_skip(struct worker_slot *w, struct prefetch_queue *q, uint32_t n,
+                  const char *why);
 /* Was this mini-batch in a bad push of another worker? */
 bool program_was_bad_elsewhere(const struct worker_slot *w,
                                const struct dealt *x);

@@ -46,10 +46,10 @@ program_describe_push(const struct worker_slot *w, struct events *e)
 }
 
 void
-program_skip(struct worker_slot *w, uint32_t n, const char *why)
+program_skip(struct worker_slot *w, struct prefetch_queue *q, uint32_t n,
+             const char *why)
 {
     struct coordinator *co = w->coordinator;
-    struct prefetch_queue *q = program_get_queue(w);
     struct buf list;
 
     if (n == 0)
@@ -112,7 +112,7 @@ on_skipped(struct worker_slot *w)
 {
     struct coordinator *co = w->coordinator;
 
-    program_skip(w, program_count_used(w), "no step");
+    program_skip(w, program_get_queue(w), program_count_used(w), "no step");
     CALL_OPTIONAL(program_get_dealing(co)->on_skipped, w);
     w->program->is_finished = co->c.job->program.model.batches == 0;
     if (w->program->used.kind == MSG_USED_ENDED)

@@ -4,7 +4,8 @@
  * Every program passes through all steps, and skips those that it is not dealt.
  * It cannot go back.  So a step that a lost worker has left goes to a program
  * that has not passed it, which is a replacement as a rule.  If there is none,
- * another program starts again. */
+ * another program starts again,
+ * or else the step is left out. */
 #include "base/clock.h"
 #include "live/coordinator/program/program.h"
 
@@ -93,19 +94,38 @@ find_restart(const struct coordinator *co)
     return chosen;
 }
 
+static void
+leave_out(struct worker_slot *w, struct prefetch_queue *q, uint32_t n,
+          const char *why)
+{
+    struct coordinator *co = w->coordinator;
+
+    log_warn(co->c.log, "run", "step %llu is left out, because %s",
+             (unsigned long long)q->v->at.first + 1, why);
+    verdict_add(&co->verdict, VERDICT_DIFFERENT, "steps were left out");
+    program_skip(w, q, n, why);
+}
+
 /* An idle program waits in a call, so it leaves no file half written. */
 static void
-restart_if_due(struct coordinator *co)
+go_back_if_due(struct coordinator *co)
 {
     struct worker_slot *w = find_restart(co);
+    struct dealt left = {0};
 
     if (!w || w->state != SLOT_IDLE)
         return;
-    log_warn(co->c.log, "run",
-             "worker %u (%s) starts again, because all programs have skipped "
-             "step %llu, which another worker has left undone",
-             w->rank, w->host, (unsigned long long)find_next(co, 0) + 1);
-    coordinator_worker_restart(co, w, "it goes back to a step");
+    if (!co->program->may_not_return) {
+        log_warn(co->c.log, "run",
+                 "worker %u (%s) starts again, because all programs have "
+                 "skipped step %llu, which another worker has left undone",
+                 w->rank, w->host, (unsigned long long)find_next(co, 0) + 1);
+        coordinator_worker_restart(co, w, "it goes back to a step");
+    } else if (assign_take_from(co->model->ledger.assign, 0, &left.at)) {
+        leave_out(w, &(struct prefetch_queue){.v = &left, .n = 1}, 1,
+                  "no program can go back to it");
+        coordinator_settle(co);
+    }
 }
 
 /* ---- the end of an epoch ------------------------------------------------- */
@@ -267,13 +287,10 @@ note_push(struct worker_slot *w)
 
 /* No other program can go back to the steps of a bad push. */
 static void
-leave_out(struct worker_slot *w)
+leave_out_bad(struct worker_slot *w)
 {
-    log_warn(w->coordinator->c.log, "run",
-             "step %llu is left out, because its push from worker %u was bad",
-             (unsigned long long)program_get_queue(w)->v->at.first + 1,
-             w->rank);
-    program_skip(w, program_count_used(w), "bad");
+    leave_out(w, program_get_queue(w), program_count_used(w),
+              "its push was bad");
 }
 
 const struct dealing dealing_of_steps = {
@@ -287,6 +304,6 @@ const struct dealing dealing_of_steps = {
     .weigh_movement = weigh_movement,
     .on_skipped = note_wait,
     .on_accepted = note_push,
-    .pass_on = leave_out,
-    .on_settled = restart_if_due,
+    .pass_on = leave_out_bad,
+    .on_settled = go_back_if_due,
 };
