@@ -222,7 +222,7 @@ weigh_movement(const struct coordinator *co)
 {
     double n = fmax(coordinator_count(co, SLOT_TAKING_PART), 1);
     const double weight[] = {
-        [PROGRAM_MOVEMENTS_AUTO] = fmin(sqrt(MOST_ADDED / n), 1),
+        [PROGRAM_MOVEMENTS_AUTO] = fmin(MOST_ADDED / n, 1),
         [PROGRAM_MOVEMENTS_ADD] = 1,
         [PROGRAM_MOVEMENTS_AVERAGE] = 1 / n,
     };
