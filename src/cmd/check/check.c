@@ -52,11 +52,8 @@ parse(int key, char *arg, struct argp_state *state)
         return 0;
     default:
         program_options_pass_on(&o->program, &o->cluster);
-        if (key == ARGP_KEY_END && o->program.argv && o->job)
-            argp_error(state, "expected a job or a command, got both");
-        if (key == ARGP_KEY_END && o->program.argv)
-            return 0;
-        return cmd_job(key, arg, state, &o->job, "lenet5-digits");
+        return program_options_parse_job(&o->program, key, arg, state, &o->job,
+                                         "lenet5-digits");
     }
 }
 
@@ -157,26 +154,13 @@ check_job(const struct check_options *o, struct err *err)
     return r > 0 ? 0 : r;
 }
 
-/* A single word behind "--" is a job, unless it can be executed. */
-static bool
-is_command(char **argv)
-{
-    return argv[0] &&
-           (argv[1] || (!strstr(argv[0], ".json") &&
-                        program_env_find_executable(argv[0], NULL) == 0));
-}
-
 static int
 run(int argc, char **argv, struct err *err)
 {
     struct check_options o = {.cluster = CLUSTER_OPTIONS_INIT};
-    int mine = 0, r;
+    int mine = program_options_take_command(&o.program, argc, argv);
+    int r = cmd_parse(&argp, mine, argv, &o, err);
 
-    while (mine < argc && strcmp(argv[mine], "--") != 0)
-        mine++;
-    if (mine < argc && is_command(argv + mine + 1))
-        o.program.argv = argv + mine + 1;
-    r = cmd_parse(&argp, o.program.argv ? mine : argc, argv, &o, err);
     if (r == 0)
         r = program_options_override(&o.program, &o.overrides, err);
     if (r == 0)

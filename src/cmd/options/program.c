@@ -7,9 +7,11 @@
 #include "base/mem.h"
 #include "base/os/gpu_groups.h"
 #include "cmd/cmd.h"
+#include "core/job/program_env.h"
 #include "hosts/cluster/cluster.h"
 
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 enum {
@@ -161,6 +163,40 @@ parse(int key, char *arg, struct argp_state *state)
 }
 
 const struct argp program_argp = {.options = options, .parser = parse};
+
+/* A single word behind "--" is a job, unless it can be executed. */
+static bool
+is_command(char **argv)
+{
+    return argv[0] &&
+           (argv[1] || (!strstr(argv[0], ".json") &&
+                        program_env_find_executable(argv[0], NULL) == 0));
+}
+
+int
+program_options_take_command(struct program_options *o, int argc, char **argv)
+{
+    int mine = 0;
+
+    while (mine < argc && strcmp(argv[mine], "--") != 0)
+        mine++;
+    if (mine == argc || !is_command(argv + mine + 1))
+        return argc;
+    o->argv = argv + mine + 1;
+    return mine;
+}
+
+error_t
+program_options_parse_job(const struct program_options *o, int key, char *arg,
+                          struct argp_state *state, const char **job,
+                          const char *example)
+{
+    if (key != ARGP_KEY_END || !o->argv)
+        return cmd_job(key, arg, state, job, example);
+    if (*job)
+        argp_error(state, "expected a job or a command, got both");
+    return 0;
+}
 
 /* Sets the program's folder. The current folder gets the name that the user's
  * shell shows, because other hosts have that name, too, whereas /home/ada may

@@ -21,6 +21,15 @@ struct program_options {
 /* For the `children` of a subcommand's argp; its input is the struct above. */
 extern const struct argp program_argp;
 
+/* For a subcommand that takes a job or "-- COMMAND...": sets o->argv if there
+ * is a command, and returns the number of words that are left for argp. */
+int program_options_take_command(struct program_options *o, int argc,
+                                 char **argv);
+/* Parses the arguments of such a subcommand, as cmd_job does. */
+error_t program_options_parse_job(const struct program_options *o, int key,
+                                  char *arg, struct argp_state *state,
+                                  const char **job, const char *example);
+
 /* Turns the options into overrides, for job_load_program. */
 int program_options_override(const struct program_options *o,
                              struct overrides *overrides, struct err *err);
