@@ -41,6 +41,16 @@ get_test_loss(const struct run_data *a)
     return &a->test_loss;
 }
 
+static bool
+has_points(const struct run_data *a, size_t n,
+           const struct curve *(*get)(const struct run_data *a))
+{
+    for (size_t i = 0; i < n; i++)
+        if (get(&a[i])->n > 0)
+            return true;
+    return false;
+}
+
 /* A run records only the sum of its bytes; they are spread over its samples. */
 static double
 get_x(const struct run_data *a, const struct curve_point *q, int axis)
@@ -196,6 +206,18 @@ table(struct page *p, const struct run_data *a, size_t n, const struct view *v,
 }
 
 static void
+put_note(struct page *p, const struct run_data *a, size_t n,
+         const struct view *v)
+{
+    fprintf(p->f, "<p class=\"note\">Lines: mean over pushes%s.",
+            n == 1 ? ", with their range" : "");
+    if (has_points(a, n, v->dashed))
+        fprintf(p->f, " Dashed: %s loss.",
+                a->is_validated ? "validation" : "test");
+    fputs("</p>\n", p->f);
+}
+
+static void
 draw(struct page *p, const struct run_data *a, size_t n, const struct view *v,
      int axis)
 {
@@ -230,12 +252,8 @@ draw(struct page *p, const struct run_data *a, size_t n, const struct view *v,
     html_figure(p, &f, &b);
     buf_release(&b);
     figures_legend(p, a, n);
-    if (v->dashed)
-        fprintf(p->f,
-                "<p class=\"note\">Lines: mean over pushes%s. Dashed: "
-                "%s loss.</p>\n",
-                n == 1 ? ", with their range" : "",
-                a->is_validated ? "validation" : "test");
+    if (v->is_noisy)
+        put_note(p, a, n, v);
     table(p, a, n, v, v->y);
     html_figure_end(p);
 }
@@ -244,6 +262,11 @@ void
 figures_learning(struct page *p, const struct run_data *a, size_t n)
 {
     bool is_validated = n > 0 && a[0].is_validated;
+    bool has_test_loss = has_points(a, n, get_test_loss);
+    const char *losses =
+        is_validated
+            ? "of the mini-batches of the workers, and of the validation data"
+            : "of the mini-batches of the workers, and of the test data";
     const struct view views[] = {
         {.title = is_validated ? "Validation accuracy" : "Test accuracy",
          .about = "evaluated beside the training",
@@ -255,11 +278,8 @@ figures_learning(struct page *p, const struct run_data *a, size_t n)
          .y = "error",
          .get = get_error,
          .scale = 1},
-        {.title = "Loss",
-         .about = is_validated ? "of the mini-batches of the workers, and of "
-                                 "the validation data"
-                               : "of the mini-batches of the workers, and of "
-                                 "the test data",
+        {.title = has_test_loss ? "Loss" : "Training loss",
+         .about = has_test_loss ? losses : "of the mini-batches of the workers",
          .y = "loss",
          .get = get_train_loss,
          .scale = 1,
