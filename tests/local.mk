@@ -387,7 +387,7 @@ EXTRA_DIST += tests/bats/peers-events.bash tests/bats/peers-events.jsonl
 # experiment
 UNIT_TESTS += tests/unit/test_experiment tests/unit/test_stragglers
 BATS_TESTS += tests/bats/bench.bats tests/bats/advise.bats
-BATS_TESTS += tests/bats/bench-run.bats
+BATS_TESTS += tests/bats/bench-command.bats tests/bats/bench-run.bats
 
 # the planner of windows
 UNIT_TESTS += tests/unit/test_window tests/unit/test_window_scenes

@@ -23,6 +23,7 @@ libebsp_a_SOURCES += \
 	src/cmd/advise/advise.c src/cmd/advise/advise.h \
 	src/cmd/advise/print.c \
 	src/cmd/bench/bench.c src/cmd/bench/bench.h \
+	src/cmd/bench/command.c \
 	src/cmd/bench/print.c \
 	src/cmd/bench/report.c \
 	src/cmd/bench/sync.c src/cmd/bench/sync.h \

@@ -68,6 +68,7 @@ accepted() {
     [ "$(offers train -p elasticbsp:lookahead=3,objective=w)" = waste ]
     [ "$(offers train lenet5-)" = "lenet5-digits lenet5-mnist" ]
     [ "$(offers bench x --scenario=equal,node)" = node-lost ]
+    [ "$(ebsp complete words ebsp bench -p bsp -- python3 '' | head -n 1)" = '*' ]
     [ "$(offers train --tls=)" = "auto always" ]
     [ "$(offers chaos --actions kill,)" = "$(accepted chaos --actions none | xargs)" ]
     [ "$(offers zipline -a n)" = naive ]

@@ -117,6 +117,8 @@ push(unsigned epoch)
     *pushed(LATE) = 1;
     *pushed(MEAN) = (float)(mean / (double)done.samples);
     done.loss /= (double)done.samples;
+    if (option("falling_loss", 0))
+        done.loss = option("falling_loss", 0) - n_pushes;
     done.has_loss = option("loss", 1);
     done.weight = option("weigh", 0) * (double)done.samples;
     done.setting = both;
@@ -204,7 +206,9 @@ evaluate(void)
     for (int k = 0; k < DIM; k++)
         n[0].value += pow((double)weight[k] - (k + 1), 2);
     n[1].value = 1 / (1 + n[0].value);
-    must(ebsp_tell(run, n, 3));
+    /* tell=2 leaves out the loss. */
+    must(option("tell", 1) == 2 ? ebsp_tell(run, n + 1, 2)
+                                : ebsp_tell(run, n, 3));
 }
 
 static void
@@ -270,9 +274,10 @@ main(int argc, char **argv)
     leave_orphan(option("orphan", 0));
     for (unsigned epoch = 0; epoch < option("epochs", 3); epoch++) {
         train_epoch(&s, epoch);
-        if (must(ebsp_evaluates(run)))
+        if (must(ebsp_evaluates(run)) && option("tell", 1))
             evaluate();
-        if (order.flags & EBSP_ORDER_OVER)
+        if ((order.flags & EBSP_ORDER_OVER) ||
+            epoch == option("break", UINT32_MAX))
             break;
     }
     if (option("hold_at_end", 0))

@@ -727,7 +727,7 @@ test_bench(void)
     is_int(matrix_write_csv(&m, out, &e), 0, "benchmark: data");
     curves = fs_join(out, "curves.csv");
     (void)fs_read(curves, &b, &e);
-    ok(strstr(b.data, "\n<s>,job,\"a'b\nplot\",1,1,10,,0.5\n"),
+    ok(strstr(b.data, "\n<s>,job,\"a'b\nplot\",1,1,10,,0.5,\n"),
        "benchmark: an evaluation");
     matrix_release(&m);
     put_bench("{\"format\": 2}");

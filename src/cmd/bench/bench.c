@@ -15,6 +15,7 @@
 #include "core/rundir/rundir.h"
 #include "hosts/cluster/cluster.h"
 #include "study/experiment/pool.h"
+#include "study/experiment/subject.h"
 
 #include <errno.h>
 #include <math.h>
@@ -59,7 +60,9 @@ static const struct argp_option options[] = {
      "measure the time until test accuracy A (0..1) (job: target_accuracy)", 9},
     {"target", OPT_TARGET, NULL, OPTION_ALIAS | OPTION_HIDDEN, NULL, 9},
     {"target-loss", OPT_TARGET_LOSS, "L", 0,
-     "measure the time until test loss L instead", 9},
+     "measure the time until test loss L instead, or until training loss L if "
+     "a program tells no test loss",
+     9},
     {"virtual", OPT_VIRTUAL, NULL, 0, "train in virtual time", 10},
     {"jobs", 'j', "N", 0,
      "with --virtual, N runs at a time; default one per processor", 11},
@@ -126,6 +129,7 @@ parse(int key, char *arg, struct argp_state *state)
     case ARGP_KEY_INIT:
         state->child_inputs[0] = &o->overrides;
         state->child_inputs[1] = &o->cluster;
+        state->child_inputs[2] = &o->program;
         return 0;
     case 'p':
         split_policies(o, arg, state);
@@ -178,23 +182,27 @@ parse(int key, char *arg, struct argp_state *state)
         o->quiet = true;
         return 0;
     default:
-        return cmd_job(key, arg, state, &o->job,
-                       "lenet5-digits -p bsp,asp --virtual");
+        return program_options_parse_job(&o->program, key, arg, state, &o->job,
+                                         "lenet5-digits -p bsp,asp --virtual");
     }
 }
 
 static const struct argp_child children[] = {{&job_argp, 0, NULL, 0},
                                              {&cluster_words_argp, 0, NULL, 0},
+                                             {&program_argp, 0, NULL, 0},
                                              {NULL, 0, NULL, 0}};
 
 static const struct argp argp = {
     .options = options,
     .parser = parse,
     .children = children,
-    .args_doc = "JOB",
+    .args_doc = "JOB\n-- COMMAND...",
     .doc = "Compare policies over seeds and scenarios, in live runs or in "
-           "virtual time."
-           "\vInterrupt it at any time: the same command continues.\n\n"
+           "virtual time.  In place of a job it takes the command of your own "
+           "program, as ebsp run does."
+           "\vInterrupt it at any time: the same command continues.  In the "
+           "words of COMMAND, {seed} becomes the seed of a run, and {run} its "
+           "directory.\n\n"
            "`ebsp bench sync' is another benchmark: what push, apply and pull "
            "cost when nothing is computed (ebsp bench sync --help).  A job "
            "file of that name is ./sync.\n\nSee ebsp-bench(1).",
@@ -234,30 +242,42 @@ set_target(struct experiment *s, const struct bench_options *o, struct err *err)
 }
 
 static int
+load_job(struct experiment *s, const struct bench_options *o, struct err *err)
+{
+    const char *name = o->job ? o->job : "the command line";
+    int r = s->command ? subject_command.load(s, s->override, s->n_overrides,
+                                              &s->job, err)
+                       : cmd_load_job(&s->job, o->job, &o->overrides, err);
+
+    if (r != 0)
+        return -1;
+    if (s->job.max_seconds > 0)
+        return err_set(err, ERR_USAGE,
+                       "%s: max_seconds: a bench trains to the end; with "
+                       "--set max_seconds=0 this job does",
+                       name);
+    if (json_object_get(s->job.doc.root, "emulate") && !o->quiet)
+        fprintf(stderr,
+                "ebsp bench: note: what %s emulates itself is left out; "
+                "scenarios say what is emulated\n",
+                name);
+    return 0;
+}
+
+static int
 make_experiment(struct experiment *s, const struct bench_options *o,
                 struct err *err)
 {
     s->is_virtual = o->is_virtual;
     s->job_path = o->job;
+    s->command = o->program.argv;
     s->override = o->overrides.v;
     s->n_overrides = o->overrides.n;
     s->data_dir = o->data_dir;
     s->workers = (uint32_t)o->workers;
     s->pace_ms = o->pace_ms;
     s->n_seeds = (uint32_t)o->seeds;
-    if (cmd_load_job(&s->job, o->job, &o->overrides, err) != 0)
-        return -1;
-    if (s->job.max_seconds > 0)
-        return err_set(err, ERR_USAGE,
-                       "%s: max_seconds: a bench trains to the end; with "
-                       "--set max_seconds=0 this job does",
-                       o->job);
-    if (json_object_get(s->job.doc.root, "emulate") && !o->quiet)
-        fprintf(stderr,
-                "ebsp bench: note: what %s emulates itself is left out; "
-                "scenarios say what is emulated\n",
-                o->job);
-    if (set_target(s, o, err) != 0)
+    if (load_job(s, o, err) != 0 || set_target(s, o, err) != 0)
         return -1;
     s->first_seed = o->has_seed ? o->seed : s->job.seed;
     for (size_t i = 0; i < o->n_policies; i++)
@@ -312,18 +332,21 @@ bench(const struct bench_options *o, struct err *err)
         cluster_is_spare_task(&b.experiment.job, "ebsp bench", stderr))
         r = 1;
     if (r == 0)
-        r = experiment_count_samples(&b.experiment, &b.samples, err);
+        r = subject_get(&b.experiment)->check(&b, err);
     if (r == 0) {
         rundir_safe_name(b.experiment.job.name, name, sizeof name);
         out = o->out ? mem_strdup(o->out) : mem_printf("bench-%s", name);
         r = out ? open_folder(&b, o, out, err) : err_nomem(err);
     }
+    if (r == 0 && o->program.argv && !(b.program_runs = bench_name_runs(&b, o)))
+        r = err_errno(err, "the current folder");
     if (!o->quiet)
         print_tuning_as(&b.tuning, &notice);
     if (r == 0)
         r = bench_report(&b, o, err);
     folder_close(&b.folder);
     experiment_release(&b.experiment);
+    mem_free(b.program_runs);
     mem_free(out);
     if (b.signal) { /* end by the same signal, so that the caller sees it */
         signal(b.signal, SIG_DFL);
@@ -381,7 +404,12 @@ run(int argc, char **argv, struct err *err)
     for (size_t i = 0; argc > 1 && parts[i]; i++)
         if (!strcmp(argv[1], parts[i]->name))
             return run_part(parts[i], argc, argv, err);
-    r = cmd_parse(&argp, argc, argv, &o, err);
+    argc = program_options_take_command(&o.program, argc, argv);
+    r = bench_check_options(&argp, argc, argv, o.program.argv, err);
+    if (r == 0)
+        r = cmd_parse(&argp, argc, argv, &o, err);
+    if (r == 0)
+        r = bench_pass_on_program(&o, err);
     if (r == 0)
         r = set_jobs(&o, err);
     if (r == 0)
@@ -395,6 +423,7 @@ run(int argc, char **argv, struct err *err)
     for (size_t i = 0; i < o.cluster.n; i++)
         mem_free(o.cluster.v[i]);
     mem_free(o.cluster.v);
+    program_options_release(&o.program);
     overrides_release(&o.overrides);
     return r;
 }

@@ -5,6 +5,7 @@
 
 #include "cmd/options/cluster.h"
 #include "cmd/options/overrides.h"
+#include "cmd/options/program.h"
 #include "study/experiment/bench.h"
 
 #include <stdbool.h>
@@ -24,7 +25,18 @@ struct bench_options {
     double target_loss;     /* 0: not given */
     struct overrides overrides;
     struct cluster_words cluster;
+    struct program_options program;
 };
+
+/* command.c: refuses the options of a job beside a command, and those of a
+ * command beside a job. */
+int bench_check_options(const struct argp *argp, int argc, char **argv,
+                        bool has_command, struct err *err);
+/* Turns the options about the program into overrides and words for its runs. */
+int bench_pass_on_program(struct bench_options *o, struct err *err);
+/* Returns the path under which the program finds FOLDER/runs, or NULL; free it
+ * with mem_free. */
+char *bench_name_runs(const struct bench *b, const struct bench_options *o);
 
 /* report.c: runs all missing cells, with progress, and prints the
  * results. */

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Prints bench.json as tables. */
+#include "base/mem.h"
 #include "base/rate.h"
 #include "base/str.h"
 #include "cmd/bench/bench.h"
@@ -70,16 +71,24 @@ has_metric(const json_t *bench, const char *metric)
 static const struct figure {
     const struct matrix_figure *of;
     const char *titles, *difference, *unit;
-    int digits;
+    const char *lacks_accuracy; /* why a target accuracy does not count */
+    const char *note;           /* lines above the tables */
 } figures[] = {
-    {&matrix_accuracy, "final %          best %", "final points", " %", 2},
-    {&matrix_loss, "final loss       best loss", "final loss", "", 4},
+    {&matrix_accuracy, "final %          best %", "final points", " %", "", ""},
+    {&matrix_loss, "final loss       best loss", "final loss", "",
+     "data without classes need", ""},
+    {&matrix_training_loss, "final training   best training",
+     "final training loss", "", "a program that tells no accuracy needs",
+     "The losses are training losses: means over a twentieth of a run.\n"},
 };
 
 static const struct figure *
 get_figure(const json_t *bench)
 {
-    return &figures[!strcmp(json_get_text(bench, "figure"), matrix_loss.name)];
+    for (size_t i = 0; i < ARRAY_LEN(figures); i++)
+        if (!strcmp(json_get_text(bench, "figure"), figures[i].of->name))
+            return &figures[i];
+    return &figures[0];
 }
 
 static void
@@ -87,8 +96,9 @@ print_scores(FILE *to, const json_t *g, const struct figure *f)
 {
     char final[48], best[48];
 
-    put_mean(final, sizeof final, g, f->of->final, f->of->scale, f->digits);
-    put_mean(best, sizeof best, g, f->of->best, f->of->scale, f->digits);
+    put_mean(final, sizeof final, g, f->of->final, f->of->scale,
+             f->of->decimals);
+    put_mean(best, sizeof best, g, f->of->best, f->of->scale, f->of->decimals);
     fprintf(to, "%15s %15s", final, best);
 }
 
@@ -150,7 +160,10 @@ print_rows(FILE *to, const json_t *bench, const char *scenario,
         if (peers)
             print_consensus(to, g);
         fputc('\n', to);
-        if (count(g, "censored") > 0 && target)
+        if (matrix_lacks_figure(g, f->of))
+            fprintf(to, "  %*s   its runs have told no %s\n", width, "",
+                    f->of->words);
+        else if (count(g, "censored") > 0 && target)
             fprintf(to,
                     "  %*s   %lld never reached it: the time is that of "
                     "the others\n",
@@ -221,7 +234,7 @@ print_pairs(FILE *to, const json_t *bench, const char *scenario,
         put_pairs(rate, sizeof rate, json_object_get(a, "samples_per_second"),
                   1, 2, "x");
         put_pairs(final, sizeof final, json_object_get(a, f->of->final),
-                  f->of->scale, f->digits, "");
+                  f->of->scale, f->of->decimals, "");
         fprintf(to, "  %-*s", width, json_get_text(g, "policy"));
         if (target)
             fprintf(to, " to target %s;", speedup);
@@ -242,11 +255,11 @@ bench_print(FILE *to, const json_t *bench)
     fprintf(to, "%s, %s time", str_show(shown, json_get_text(bench, "job")),
             strcmp(json_get_text(bench, "mode"), "live") ? "virtual" : "real");
     if (!isnan(target))
-        fprintf(to, ", target %s %g%s", f->of->name, f->of->scale * target,
+        fprintf(to, ", target %s %g%s", f->of->words, f->of->scale * target,
                 f->unit);
     else if (!isnan(json_get_number(bench, "target_accuracy")))
-        fputs(", no target: data without classes need --target-loss", to);
-    fputc('\n', to);
+        fprintf(to, ", no target: %s --target-loss", f->lacks_accuracy);
+    fprintf(to, "\n%s", f->note);
     json_array_foreach(json_object_get(bench, "scenarios"), i, scenario)
     {
         json_array_foreach(conventions, k, convention)

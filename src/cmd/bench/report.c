@@ -9,6 +9,7 @@
 
 #include <math.h>
 #include <stdio.h>
+#include <string.h>
 
 struct reporter {
     const struct bench *bench;
@@ -50,13 +51,29 @@ on_begin(void *ctx, const struct cell *c)
 }
 
 static void
+print_score(const json_t *result)
+{
+    double accuracy = json_get_number(result, "final_accuracy");
+    double test = json_get_number(result, "final_loss");
+    double training = result_get_final(result, RESULT_TRAINING, "loss");
+
+    if (!isnan(accuracy))
+        fprintf(stderr, "accuracy %.2f%%", 100 * accuracy);
+    else if (!isnan(test))
+        fprintf(stderr, "test loss %.4f", test);
+    else if (!isnan(training))
+        fprintf(stderr, "training loss %.4f", training);
+    else
+        fputs("done, without a loss", stderr);
+}
+
+static void
 on_end(void *ctx, const struct cell *c)
 {
     struct reporter *t = ctx;
     int64_t now = clock_now_ns();
     double took = (double)(now - c->begin_ns) / 1e9;
     double spent = (double)(now - t->begin_ns) / 1e9;
-    double accuracy = json_get_number(c->result, "final_accuracy");
     const char *status =
         json_string_value(json_object_get(c->result, "status"));
     const char *why = json_string_value(json_object_get(c->result, "failure"));
@@ -70,12 +87,10 @@ on_end(void *ctx, const struct cell *c)
         fputs("\r\033[K", stderr);
     fprintf(stderr, "%zu/%zu %s: ", t->n_done, t->n_missing, what);
     if (why)
-        fprintf(stderr, "%s: %s", status, str_show(shown, why));
-    else if (isnan(accuracy))
-        fprintf(stderr, "test loss %.4f",
-                json_get_number(c->result, "final_loss"));
+        fprintf(stderr, "%s: %s", status,
+                str_escape(shown, sizeof shown, why, strcspn(why, "\n")));
     else
-        fprintf(stderr, "accuracy %.2f%%", 100 * accuracy);
+        print_score(c->result);
     fprintf(stderr, ", took %s", str_duration(seconds, took));
     if (t->n_done < t->n_missing)
         fprintf(stderr, ", ETA %s",

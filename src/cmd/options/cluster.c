@@ -140,25 +140,31 @@ parse(int key, char *arg, struct argp_state *state)
     return take(state->input, key, arg, state);
 }
 
+int
+cluster_words_add(struct cluster_words *w, const char *name, const char *value)
+{
+    char **more = mem_resize(w->v, w->n, w->n + 1, sizeof *more);
+
+    if (!more)
+        return ENOMEM;
+    w->v = more;
+    more[w->n] =
+        mem_printf("--%s%s%s", name, value ? "=" : "", value ? value : "");
+    return more[w->n++] ? 0 : ENOMEM;
+}
+
 static error_t
 parse_words(int key, char *arg, struct argp_state *state)
 {
     struct cluster_words *w = state->input;
     const struct argp_option *o = options;
     error_t r = take(&w->options, key, arg, state);
-    char **more;
 
     if (r != 0 || key == OPT_HOSTS)
         return r;
     while (o->key != key)
         o++;
-    more = mem_resize(w->v, w->n, w->n + 1, sizeof *more);
-    if (!more)
-        return ENOMEM;
-    w->v = more;
-    more[w->n] =
-        mem_printf("--%s%s%s", o->name, arg ? "=" : "", arg ? arg : "");
-    return more[w->n++] ? 0 : ENOMEM;
+    return cluster_words_add(w, o->name, arg);
 }
 
 const struct argp cluster_words_argp = {.options = options,

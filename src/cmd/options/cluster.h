@@ -17,13 +17,16 @@ extern const struct argp cluster_argp;
 extern const struct argp program_cluster_argp; /* without those about data */
 
 /* The input of cluster_words_argp, for a subcommand that passes the options on
- * to ebsp train. */
+ * to ebsp train or ebsp run. */
 struct cluster_words {
     struct cluster_options options;
     char **v; /* "--ssh=COMMAND" and so on, without --hosts; mem_free each */
     size_t n;
 };
 extern const struct argp cluster_words_argp;
+/* Appends "--NAME=VALUE", or "--NAME" without a value.  Returns 0 or ENOMEM. */
+int cluster_words_add(struct cluster_words *w, const char *name,
+                      const char *value);
 
 /* Turns --hosts into an override of the job's "hosts", so that the job of a
  * run records where it ran, and of "workers", one per slot, unless that is

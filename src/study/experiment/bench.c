@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "study/experiment/pool.h"
+#include "study/experiment/subject.h"
 
 static int
 publish(const struct bench *b, json_t **bench, struct err *err)
@@ -121,7 +122,7 @@ bench_run(struct bench *b, const struct bench_handlers *h, void *ctx,
     b->handlers = h;
     b->ctx = ctx;
     *bench = NULL;
-    r = is_missing(&b->experiment)
+    r = subject_get(&b->experiment)->has_network && is_missing(&b->experiment)
             ? pool_prepare(&b->experiment, &b->tuning, err)
             : 0;
     if (r == 0)

@@ -18,10 +18,11 @@ struct bench_handlers {
 struct bench {
     struct experiment experiment;
     struct folder folder;
-    char *const *train_option; /* for the ebsp train of each live run */
+    char *const *train_option; /* for the command line of each live run */
     size_t n_train_options;
-    uint64_t samples; /* of one run */
-    unsigned jobs;    /* runs at the same time in virtual time, 1 to POOL_MAX */
+    char *program_runs; /* FOLDER/runs, as a program finds it */
+    uint64_t samples;   /* of one run; 0: unknown */
+    unsigned jobs; /* runs at the same time in virtual time, 1 to POOL_MAX */
     struct tuning tuning; /* of the convolutions, before the first cell */
     bool stopped;         /* a signal interrupted the benchmark */
     int signal;           /* the one that did, or 0 */
@@ -36,8 +37,8 @@ struct bench {
 int bench_run(struct bench *b, const struct bench_handlers *h, void *ctx,
               json_t **bench, struct err *err);
 
-/* live.c: runs one cell with `ebsp train`.  *result as by virtual_run, or NULL
- * when it was interrupted. */
+/* live.c: runs one cell with `ebsp train` or `ebsp run`.  *result as by
+ * virtual_run, or NULL when it was interrupted. */
 int bench_live(struct bench *b, const struct cell *c, json_t **result,
                struct err *err);
 

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "core/policy/lib.h"
+#include "study/experiment/subject.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -206,12 +207,13 @@ experiment_get_workers(const struct experiment *s,
 
 /* Replaces characters that do not suit a file name by '_'. */
 static void
-make_fit(char *id)
+make_fit(char *id, const char *marks)
 {
     for (; *id; id++)
         if (!strchr("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
-                    "0123456789-_.,=",
-                    *id))
+                    "0123456789",
+                    *id) &&
+            !strchr(marks, *id))
             *id = '_';
 }
 
@@ -223,7 +225,7 @@ init_cell(const struct experiment *s, struct cell *c, struct err *err)
                        s->policy[c->policy].spec, c->seed);
     if (!c->id)
         return err_nomem(err);
-    make_fit(c->id);
+    make_fit(c->id, subject_get(s)->id_marks);
     if (strlen(c->id) > 200)
         return err_set(err, ERR_USAGE,
                        "scenario and policy have names that are too long: %s",
@@ -376,14 +378,10 @@ experiment_load_job(const struct experiment *s, const struct cell *c,
         if (s->n_overrides > 0) /* else override is NULL */
             memcpy(all, s->override, s->n_overrides * sizeof *all);
         memcpy(all + s->n_overrides, more, n * sizeof *all);
-        r = job_load_named(job, s->job_path, all, s->n_overrides + n, err);
+        r = subject_get(s)->load(s, all, s->n_overrides + n, job, err);
         experiment_free_overrides(more, n);
     }
     mem_free(all);
-    if (r == 0 && job_set_data_dir(job, s->data_dir, err) != 0) {
-        job_release(job);
-        r = -1;
-    }
     return r;
 }
 

@@ -35,6 +35,7 @@ struct cell {
 struct experiment {
     bool is_virtual;
     const char *job_path;
+    char *const *command; /* in place of that, ended by NULL; or NULL */
     const struct job_override *override; /* [n_overrides], from the user */
     size_t n_overrides;
     const char *data_dir; /* as given, or NULL */
@@ -140,6 +141,11 @@ char *settings_checksum(const json_t *settings, const struct experiment *s,
 
 /* ---- result.c ------------------------------------------------------------ */
 
+/* The keys of a result's curves: the evaluations, and the training loss of a
+ * program (training_loss.h). */
+#define RESULT_EVALUATIONS "curve"
+#define RESULT_TRAINING    "training_curve"
+
 /* A result without measurements, with the reason: "diverged" or "failed". */
 json_t *result_failed(const struct err *why, json_t *curve);
 /* null when v is not finite. */
@@ -152,10 +158,15 @@ int result_take_curve(json_t *result, json_t *curve);
 /* Seconds until the accuracy was first reached, interpolated linearly from the
  * previous evaluation; NAN: never. */
 double result_time_to(const json_t *result, double accuracy);
-/* Like result_time_to, until the loss was first as low as this. */
-double result_time_to_loss(const json_t *result, double loss);
-/* The lowest loss of its evaluations, or NAN. */
-double result_get_best_loss(const json_t *result);
+/* Like result_time_to, until the loss of a curve was first as low as this. */
+double result_time_to_loss(const json_t *result, const char *curve,
+                           double loss);
+/* The lowest loss of a curve, or NAN. */
+double result_get_best_loss(const json_t *result, const char *curve);
+/* A value of a curve's last point; NAN if there is none or the run has
+ * diverged. */
+double result_get_final(const json_t *result, const char *curve,
+                        const char *key);
 
 /* ---- virtual.c ----------------------------------------------------------- */
 

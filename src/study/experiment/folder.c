@@ -244,11 +244,23 @@ folder_keep(const struct folder *f, const struct cell *c, struct err *err)
     return r;
 }
 
-static const char *const columns[] = {
-    "seconds",        "samples",       "updates",        "samples_per_second",
-    "final_accuracy", "final_loss",    "best_accuracy",  "waiting_share",
-    "mean_staleness", "max_staleness", "bytes_pushed",   "bytes_pulled",
-    "workers_lost",   "eval_seconds",  "target_seconds", "bytes_exchanged"};
+static const char *const columns[] = {"seconds",
+                                      "samples",
+                                      "updates",
+                                      "samples_per_second",
+                                      "final_accuracy",
+                                      "final_loss",
+                                      "best_accuracy",
+                                      "waiting_share",
+                                      "mean_staleness",
+                                      "max_staleness",
+                                      "bytes_pushed",
+                                      "bytes_pulled",
+                                      "workers_lost",
+                                      "eval_seconds",
+                                      "target_seconds",
+                                      "bytes_exchanged",
+                                      "final_training_loss"};
 static const char *const words[] = {"scenario", "convention", "policy"};
 
 /* Quotes by RFC 4180: a policy may contain commas. */

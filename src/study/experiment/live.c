@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Runs a cell live: starts `ebsp train` as a child process and follows its
- * event stream. */
+/* Runs a cell live: starts `ebsp train` or `ebsp run` as a child process and
+ * follows its event stream. */
 #include "study/experiment/bench.h"
 
 #include "base/clock.h"
@@ -12,6 +12,8 @@
 #include "hosts/launch/slurm.h"
 #include "hosts/launch/train_process.h"
 #include "study/experiment/live_curve.h"
+#include "study/experiment/subject.h"
+#include "study/experiment/training_loss.h"
 
 #include <inttypes.h>
 #include <math.h>
@@ -30,6 +32,7 @@ struct live {
     struct train_process child;
     struct follow follow;
     struct live_curve curve;
+    struct training_loss training;
     uint64_t samples; /* so far */
     pid_t *pid;       /* [n], of the workers; 0: unknown */
     uint32_t n;
@@ -38,28 +41,11 @@ struct live {
 
 /* ---- the command line ---------------------------------------------------- */
 
-struct args {
-    char *v[4096];
-    size_t n;
-    bool bad;
-};
-
-static void
-add(struct args *a, char *text)
-{
-    if (!text || a->n + 1 >= ARRAY_LEN(a->v)) {
-        a->bad = true;
-        mem_free(text);
-        return;
-    }
-    a->v[a->n++] = text;
-}
-
 static void
 add_overrides(struct args *a, const struct job_override *o, size_t n)
 {
     for (size_t i = 0; i < n; i++)
-        add(a, mem_printf("--set=%s=%s", o[i].path, o[i].value));
+        args_add(a, mem_printf("--set=%s=%s", o[i].path, o[i].value));
 }
 
 static int
@@ -74,30 +60,27 @@ make_args(struct args *a, const struct live *l, const struct cell *c,
 
     if (experiment_get_overrides(s, c, own, &n, err) != 0)
         return -1;
-    add(a, mem_strdup("ebsp"));
-    add(a, mem_strdup("train"));
-    add(a, mem_strdup("--quiet"));
-    add(a, mem_printf("--run-dir=%s", l->run));
+    args_add(a, mem_strdup("ebsp"));
+    args_add(a, mem_strdup(subject_get(s)->subcommand));
+    args_add(a, mem_strdup("--quiet"));
+    args_add(a, mem_printf("--run-dir=%s", l->run));
     for (size_t i = 0; i < l->b->n_train_options; i++)
-        add(a, mem_strdup(l->b->train_option[i]));
+        args_add(a, mem_strdup(l->b->train_option[i]));
     add_overrides(a, s->override, s->n_overrides);
     add_overrides(a, own, n);
     experiment_free_overrides(own, n);
-    if (s->data_dir)
-        add(a, mem_printf("--data-dir=%s", s->data_dir));
     if (pace > 0)
-        add(a, mem_printf("--pace=%.17g", pace));
+        args_add(a, mem_printf("--pace=%.17g", pace));
     if (json_object_get(l->scenario->doc.root, "fixed"))
-        add(a, mem_printf("--set=emulate.fixed=%.17g", e->fixed));
+        args_add(a, mem_printf("--set=emulate.fixed=%.17g", e->fixed));
     if (e->slow)
-        add(a, mem_printf("--slow=%s", e->slow));
+        args_add(a, mem_printf("--slow=%s", e->slow));
     if (e->net)
-        add(a, mem_printf("--net=%s", e->net));
+        args_add(a, mem_printf("--net=%s", e->net));
     /* Kills go by process id, which is valid on this node only. */
     if (l->scenario->n_kills > 0 && slurm_is_here(getenv))
-        add(a, mem_printf("--hosts=local:%" PRIu32, l->n));
-    add(a, mem_strdup("--"));
-    add(a, mem_strdup(s->job_path));
+        args_add(a, mem_printf("--hosts=local:%" PRIu32, l->n));
+    subject_get(s)->add_args(l->b, c, a);
     return a->bad ? err_nomem(err) : 0;
 }
 
@@ -168,7 +151,8 @@ read_events(struct live *l, struct err *err)
             on_hello(l, &e);
         else if (e.kind == EVENT_COMMIT)
             on_commit(l, &e);
-        else if (live_curve_take(&l->curve, &e, err) != 0)
+        else if (live_curve_take(&l->curve, &e, err) != 0 ||
+                 training_loss_take(&l->training, &e, err) != 0)
             return -1;
     }
     return r;
@@ -235,6 +219,16 @@ take_failure(struct live *l, const struct cell *c, const struct err *why)
     return v;
 }
 
+/* A program may stop early by its own rule. */
+static bool
+is_complete(const struct live *l, const json_t *summary)
+{
+    const char *own_end = subject_get(&l->b->experiment)->own_end;
+
+    return result_is(summary, "done") ||
+           (own_end && !strcmp(json_get_text(summary, "stopped"), own_end));
+}
+
 /* The exit status is 0 also for a run that `ebsp ctl` has stopped early. */
 static int
 read_summary(struct live *l, const struct cell *c, json_t **result,
@@ -250,7 +244,7 @@ read_summary(struct live *l, const struct cell *c, json_t **result,
         mem_free(path);
         return -1;
     }
-    if (result_is(doc.root, "done")) {
+    if (is_complete(l, doc.root)) {
         *result = take_summary(l, c, doc.root);
     } else {
         const char *text =
@@ -264,12 +258,23 @@ read_summary(struct live *l, const struct cell *c, json_t **result,
     return *result ? 0 : err_nomem(err);
 }
 
+/* A program's own output stands before the message with which its run ends. */
+static const char *
+find_message(const char *output)
+{
+    const char *last = output;
+
+    for (const char *at = output; (at = strstr(at, "\nebsp run: ")); at++)
+        last = at + 1;
+    return last;
+}
+
 static int
 take_result(struct live *l, const struct cell *c, json_t **result,
             struct err *err)
 {
     struct err why = ERR_INIT;
-    char text[400];
+    char text[sizeof why.text];
 
     if (l->child.signum) { /* a signal ended this process, which passed it on */
         l->b->stopped = true;
@@ -280,7 +285,7 @@ take_result(struct live *l, const struct cell *c, json_t **result,
         return read_summary(l, c, result, err);
     train_process_get_output(&l->child, text, sizeof text);
     err_set(&why, l->child.status == ERR_DIVERGED ? ERR_DIVERGED : ERR_FAIL,
-            "exit status %d: %s", l->child.status, text);
+            "exit status %d: %s", l->child.status, find_message(text));
     *result = take_failure(l, c, &why);
     return *result ? 0 : err_nomem(err);
 }
@@ -328,6 +333,8 @@ bench_live(struct bench *b, const struct cell *c, json_t **result,
         r = follow_run(&l, err);
     if (r == 0)
         r = take_result(&l, c, result, err);
+    if (*result && training_loss_put(&l.training, *result) != 0)
+        r = err_nomem(err);
     train_process_destroy(&l.child);
     train_process_release(&l.child);
 out:
@@ -335,6 +342,7 @@ out:
     for (size_t i = 0; a && i < a->n; i++)
         mem_free(a->v[i]);
     live_curve_release(&l.curve);
+    training_loss_release(&l.training);
     mem_free(l.killed);
     mem_free(l.pid);
     mem_free(run);

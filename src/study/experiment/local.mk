@@ -21,5 +21,8 @@ libebsp_a_SOURCES += \
 	src/study/experiment/settings.c \
 	src/study/experiment/stats.c src/study/experiment/stats.h \
 	src/study/experiment/stragglers.c src/study/experiment/stragglers.h \
+	src/study/experiment/subject.c src/study/experiment/subject.h \
+	src/study/experiment/subject_command.c \
 	src/study/experiment/tabulate.c \
+	src/study/experiment/training_loss.c src/study/experiment/training_loss.h \
 	src/study/experiment/virtual.c

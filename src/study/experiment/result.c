@@ -44,7 +44,7 @@ result_take_curve(json_t *result, json_t *curve)
     r |= json_object_set_new(result, "final_accuracy", result_number(last));
     r |= json_object_set_new(result, "final_loss", result_number(loss));
     r |= json_object_set_new(result, "best_accuracy", result_number(best));
-    r |= json_object_set_new(result, "curve", curve);
+    r |= json_object_set_new(result, RESULT_EVALUATIONS, curve);
     return r;
 }
 
@@ -70,7 +70,7 @@ result_failed(const struct err *why, json_t *curve)
 
 /* sign: 1 for a figure that is to rise, -1 for one that is to fall. */
 static double
-time_to(const json_t *result, const char *key, double sign, double target)
+time_to(const json_t *curve, const char *key, double sign, double target)
 {
     double before = NAN, at = NAN; /* of the previous evaluation */
     size_t i;
@@ -79,7 +79,7 @@ time_to(const json_t *result, const char *key, double sign, double target)
     if (!(target > 0))
         return NAN;
     target *= sign;
-    json_array_foreach(json_object_get(result, "curve"), i, point)
+    json_array_foreach(curve, i, point)
     {
         double a = sign * json_get_number(point, key);
         double t = json_get_number(point, "seconds");
@@ -97,22 +97,34 @@ time_to(const json_t *result, const char *key, double sign, double target)
 double
 result_time_to(const json_t *result, double accuracy)
 {
-    return time_to(result, "accuracy", 1, accuracy);
+    return time_to(json_object_get(result, RESULT_EVALUATIONS), "accuracy", 1,
+                   accuracy);
 }
 
 double
-result_time_to_loss(const json_t *result, double loss)
+result_time_to_loss(const json_t *result, const char *curve, double loss)
 {
-    return time_to(result, "loss", -1, loss);
+    return time_to(json_object_get(result, curve), "loss", -1, loss);
 }
 
 double
-result_get_best_loss(const json_t *result)
+result_get_best_loss(const json_t *result, const char *curve)
 {
-    const json_t *curve = json_object_get(result, "curve");
+    const json_t *points = json_object_get(result, curve);
     double best = NAN;
 
-    for (size_t i = 0; i < json_array_size(curve); i++)
-        best = fmin(best, json_get_number(json_array_get(curve, i), "loss"));
+    for (size_t i = 0; i < json_array_size(points); i++)
+        best = fmin(best, json_get_number(json_array_get(points, i), "loss"));
     return best;
+}
+
+double
+result_get_final(const json_t *result, const char *curve, const char *key)
+{
+    const json_t *points = json_object_get(result, curve);
+    size_t n = json_array_size(points);
+
+    if (n == 0 || result_is(result, "diverged"))
+        return NAN;
+    return json_get_number(json_array_get(points, n - 1), key);
 }

@@ -6,6 +6,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "core/job/program_env.h"
 #include "study/experiment/experiment.h"
 
 #include <inttypes.h>
@@ -44,6 +45,38 @@ job_settings(const struct job *j)
     return v;
 }
 
+/* Other files that a command names may be those that it writes. */
+static bool
+is_source(const char *word)
+{
+    static const char *const configurations[] = {".toml", ".yaml", ".yml"};
+    const char *dot = strrchr(word, '.');
+
+    for (size_t i = 0; dot && i < ARRAY_LEN(configurations); i++)
+        if (!strcmp(dot, configurations[i]))
+            return true;
+    return program_is_script(word);
+}
+
+/* Adds the checksums of the scripts and configurations that a command names. */
+static int
+add_sources(json_t *settings, const struct program *p)
+{
+    json_t *sources = json_object();
+    int r = 0;
+
+    for (size_t i = 0; p->argv[i]; i++) {
+        const char *word = p->argv[i], *equals = strchr(word, '=');
+        const char *name = equals ? equals + 1 : word;
+        int64_t hash =
+            is_source(name) ? program_env_hash_file(p->dir, name) : 0;
+
+        if (hash != 0)
+            r |= json_object_set_new(sources, name, json_integer(hash));
+    }
+    return r | json_object_set_new(settings, "sources", sources);
+}
+
 json_t *
 settings_make(const struct experiment *s, struct err *err)
 {
@@ -65,6 +98,8 @@ settings_make(const struct experiment *s, struct err *err)
         PACKAGE_VERSION, "mode", s->is_virtual ? "virtual" : "live", "workers",
         (json_int_t)s->workers, "pace", s->pace_ms, "job",
         job_settings(&s->job), "scenarios", scenarios, "plugins", plugins);
+    if (s->command)
+        r |= add_sources(v, &s->job.program);
     if (v && r == 0)
         return v;
     json_decref(v);
@@ -173,6 +208,26 @@ compare_keys(const json_t *before, const json_t *now, bool only_common,
     return 0;
 }
 
+/* Names the first word that differs, since a command may be very long. */
+static int
+compare_commands(const json_t *before, const json_t *now, const char *path,
+                 struct err *err)
+{
+    const json_t *was =
+        json_object_get(json_object_get(before, "job"), "command");
+    const json_t *is = json_object_get(json_object_get(now, "job"), "command");
+    char what[48];
+    size_t i = 0;
+
+    if (!was || !is || json_equal(was, is))
+        return 0;
+    while (json_equal(json_array_get(was, i), json_array_get(is, i)))
+        i++;
+    snprintf(what, sizeof what, "word %zu of the ", i + 1);
+    return refuse(path, what, "command", json_array_get(was, i),
+                  json_array_get(is, i), err);
+}
+
 int
 settings_compare(const json_t *before, const json_t *now, const char *path,
                  struct err *err)
@@ -187,9 +242,13 @@ settings_compare(const json_t *before, const json_t *now, const char *path,
         if (!was || !json_equal(was, is))
             return refuse(path, "", plain[i], was, is, err);
     }
-    if (compare_keys(json_object_get(before, "job"),
+    if (compare_commands(before, now, path, err) != 0 ||
+        compare_keys(json_object_get(before, "job"),
                      json_object_get(now, "job"), false, "the job's ", path,
-                     err) != 0)
+                     err) != 0 ||
+        compare_keys(json_object_get(before, "sources"),
+                     json_object_get(now, "sources"), false, "the checksum of ",
+                     path, err) != 0)
         return -1;
     if (compare_keys(json_object_get(before, "scenarios"),
                      json_object_get(now, "scenarios"), true, "scenario ", path,
@@ -237,8 +296,8 @@ char *
 settings_checksum(const json_t *settings, const struct experiment *s,
                   const struct cell *c, struct err *err)
 {
-    static const char *const common[] = {"format",  "ebsp", "mode", "job",
-                                         "workers", "pace", NULL};
+    static const char *const common[] = {"format",  "ebsp", "mode",    "job",
+                                         "workers", "pace", "sources", NULL};
     struct buf b = BUF_INIT(MAX_TEXT);
     char *hex = NULL;
 

@@ -10,21 +10,54 @@
 #include <string.h>
 
 static const char *const metrics[] = {
-    "target_seconds", "final_accuracy", "best_accuracy", "samples_per_second",
-    "waiting_share",  "mean_staleness", "max_staleness", "bytes",
-    "own_accuracy",   "distance",       "final_loss",    "best_loss"};
+    "target_seconds",      "final_accuracy",
+    "best_accuracy",       "samples_per_second",
+    "waiting_share",       "mean_staleness",
+    "max_staleness",       "bytes",
+    "own_accuracy",        "distance",
+    "final_loss",          "best_loss",
+    "final_training_loss", "best_training_loss"};
 
-/* Returns a value of the last evaluation, or NaN if there is none or the run
- * has diverged. */
-static double
-get_final(const json_t *result, const char *key)
+/* Whether the function gives a number for any cell. */
+static bool
+is_known(const struct experiment *s, double (*get)(const json_t *result))
 {
-    const json_t *curve = json_object_get(result, "curve");
-    size_t n = json_array_size(curve);
+    for (size_t i = 0; i < s->n_cells; i++)
+        if (!isnan(get(s->cell[i].result)))
+            return true;
+    return false;
+}
 
-    if (n == 0 || result_is(result, "diverged"))
-        return NAN;
-    return json_get_number(json_array_get(curve, n - 1), key);
+static double
+get_test_loss(const json_t *result)
+{
+    return result_get_best_loss(result, RESULT_EVALUATIONS);
+}
+
+static double
+get_accuracy(const json_t *result)
+{
+    return json_get_number(result, "best_accuracy");
+}
+
+/* A program is judged by its training loss unless it tells a test loss, or an
+ * accuracy while the target is no loss.  That holds for all cells or for none,
+ * so that no table mixes the two losses. */
+static bool
+is_about_training(const struct experiment *s)
+{
+    return s->command && !is_known(s, get_test_loss) &&
+           (s->target_loss > 0 || !is_known(s, get_accuracy));
+}
+
+static double
+get_target_seconds(const struct experiment *s, const json_t *result)
+{
+    if (!(s->target_loss > 0))
+        return result_time_to(result, s->target);
+    return result_time_to_loss(
+        result, is_about_training(s) ? RESULT_TRAINING : RESULT_EVALUATIONS,
+        s->target_loss);
 }
 
 /* A metric as in a cell of bench.json; NAN when unknown, and for a failed
@@ -35,18 +68,20 @@ measure(const struct experiment *s, const struct cell *c, const char *metric)
     if (!c->result || result_is(c->result, "failed"))
         return NAN;
     if (!strcmp(metric, "target_seconds"))
-        return s->target_loss > 0
-                   ? result_time_to_loss(c->result, s->target_loss)
-                   : result_time_to(c->result, s->target);
+        return get_target_seconds(s, c->result);
     if (!strcmp(metric, "best_loss"))
-        return result_get_best_loss(c->result);
+        return get_test_loss(c->result);
+    if (!strcmp(metric, "best_training_loss"))
+        return result_get_best_loss(c->result, RESULT_TRAINING);
+    if (!strcmp(metric, "final_training_loss"))
+        return result_get_final(c->result, RESULT_TRAINING, "loss");
     if (metric == metrics[7])
         return json_get_number(c->result, "bytes_pushed") +
                json_get_number(c->result, "bytes_pulled") +
                fmax(0, json_get_number(c->result,
                                        "bytes_exchanged")); /* or none */
     if (!strcmp(metric, "own_accuracy") || !strcmp(metric, "distance"))
-        return get_final(c->result, metric);
+        return result_get_final(c->result, RESULT_EVALUATIONS, metric);
     return json_get_number(c->result, metric);
 }
 
@@ -61,6 +96,8 @@ cell_json(const struct experiment *s, const struct cell *c)
         "waiting_share", "mean_staleness", "max_staleness",
         "bytes_pushed",  "bytes_pulled",   "samples_per_second",
         "workers_lost",  "eval_seconds",   "bytes_exchanged"};
+    static const char *const derived[] = {
+        "target_seconds", "final_training_loss", "best_training_loss"};
     const char *status = c->result ? NULL : "missing";
     json_t *v = json_pack("{s:s, s:s, s:s, s:I, s:s*}", "scenario",
                           s->scenario[c->scenario].name, "convention",
@@ -77,9 +114,10 @@ cell_json(const struct experiment *s, const struct cell *c)
     if (!json_object_get(v, "run"))
         (void)json_object_set_new(v, "run", json_null());
     (void)json_object_set_new(v, "best_loss",
-                              result_number(result_get_best_loss(c->result)));
-    (void)json_object_set_new(v, "target_seconds",
-                              result_number(measure(s, c, metrics[0])));
+                              result_number(get_test_loss(c->result)));
+    for (size_t i = 0; i < ARRAY_LEN(derived); i++)
+        (void)json_object_set_new(v, derived[i],
+                                  result_number(measure(s, c, derived[i])));
     return v;
 }
 
@@ -103,6 +141,7 @@ static const struct comparison {
     {"samples_per_second", "samples_per_second", true, false},
     {"final_accuracy", "final_accuracy", false, false},
     {"final_loss", "final_loss", false, true},
+    {"final_training_loss", "final_training_loss", false, true},
 };
 
 static double
@@ -227,6 +266,14 @@ is_about_loss(const struct experiment *s)
             json_is_type(json_object_get(s->job.doc.root, "data"), "text"));
 }
 
+static const char *
+name_figure(const struct experiment *s)
+{
+    if (is_about_training(s))
+        return "training_loss";
+    return is_about_loss(s) ? "loss" : "accuracy";
+}
+
 static int
 add_axes(const struct experiment *s, json_t *v)
 {
@@ -286,8 +333,7 @@ experiment_tabulate(const struct experiment *s, struct err *err)
             "target_accuracy",
             s->target > 0 ? json_real(s->target) : json_null(), "target_loss",
             s->target_loss > 0 ? json_real(s->target_loss) : json_null(),
-            "figure", is_about_loss(s) ? "loss" : "accuracy", "confidence",
-            STATS_CONFIDENCE);
+            "figure", name_figure(s), "confidence", STATS_CONFIDENCE);
     mem_free(checksum);
     if (v && add_axes(s, v) == 0) {
         r = 0;

@@ -5,9 +5,10 @@
 
 #include <math.h>
 
-#define SUPERSTEPS 4   /* at most */
-#define ITERATIONS 5   /* of the slowest worker, without supersteps */
-#define MAX_DRAWN  600 /* limit of spans that can be told apart */
+#define SUPERSTEPS   4    /* at most */
+#define ITERATIONS   5    /* of the slowest worker, without supersteps */
+#define MAX_DRAWN    600  /* limit of spans that can be told apart */
+#define CLOCK_STEP_S 1e-6 /* of the times in events */
 
 /* The time drawn, from begin to end, on the clock of the spans. */
 struct window {
@@ -67,6 +68,43 @@ choose(const struct run_data *a)
     while (slowest > 0 && count_spans(a, w.begin_s, w.end_s) > MAX_DRAWN &&
            w.end_s - w.begin_s > slowest / 4)
         w.begin_s += (w.end_s - w.begin_s) / 4;
+    return w;
+}
+
+/* The longest of the runs' own windows, or less if a run has too many spans in
+ * that. */
+static double
+choose_length(const struct run_data *a, size_t n)
+{
+    double length_s = 0, least_s;
+
+    for (size_t i = 0; i < n; i++) {
+        struct window w = choose(&a[i]);
+
+        length_s = fmax(length_s, w.end_s - w.begin_s);
+    }
+    least_s = length_s / (2 * SUPERSTEPS);
+    for (size_t i = 0; i < n; i++) {
+        double end_s = choose(&a[i]).end_s;
+
+        while (length_s > least_s &&
+               count_spans(&a[i], end_s - length_s, end_s) > MAX_DRAWN)
+            length_s *= 0.9;
+    }
+    return length_s;
+}
+
+/* The run's own window with another length, and the barriers in that. */
+static struct window
+stretch(const struct run_data *a, double length_s)
+{
+    struct window w = choose(a);
+
+    w.begin_s = w.end_s - length_s;
+    w.n = 0;
+    while (w.n < a->n_last && w.n < ACCOUNT_SUPERSTEPS &&
+           get_superstep(a, w.n)->end_s > w.begin_s + CLOCK_STEP_S)
+        w.n++;
     return w;
 }
 
@@ -169,7 +207,7 @@ legend(struct page *p, const struct run_data *a, const struct window *w)
 }
 
 static void
-gantt(struct page *p, const struct run_data *a, bool is_named)
+gantt(struct page *p, const struct run_data *a, struct window w, bool is_named)
 {
     struct figure f = {.about = "A row for each worker with what it did, and "
                                 "lines where the barriers were and where they "
@@ -177,7 +215,6 @@ gantt(struct page *p, const struct run_data *a, bool is_named)
                        .of = is_named ? a->label : NULL,
                        .width = 1120,
                        .is_wide = true};
-    struct window w = choose(a);
     struct buf b = BUF_INIT(PLOT_MAX);
     double unit = 1, length_s = w.end_s - w.begin_s;
     char title[64], x[64];
@@ -229,6 +266,15 @@ figures_gantt(struct page *p, const struct run_data *a, size_t n)
 {
     html_section(p, "timeline", "Timeline");
     for (size_t i = 0; i < n; i++)
-        gantt(p, &a[i], n > 1);
+        gantt(p, &a[i], choose(&a[i]), n > 1);
     html_section_end(p);
+}
+
+void
+figures_gantt_alike(struct page *p, const struct run_data *a, size_t n)
+{
+    double length_s = choose_length(a, n);
+
+    for (size_t i = 0; i < n; i++)
+        gantt(p, &a[i], stretch(&a[i], length_s), true);
 }

@@ -66,20 +66,38 @@ static const struct measure {
     const struct matrix_figure *of;
     const char *final_head, *difference_head, *best_head;
     const char *axis, *range, *unit, *time_title;
+    const char *curve_title, *note; /* the second stands below its curves */
     const char *(*show)(char *to, double v);
     const char *(*show_difference)(char *to, double v);
 } measures[] = {
     {&matrix_accuracy, "final accuracy", "difference, points", "best accuracy",
      "accuracy, %", "[*:*<100]", "&#8239;%", "Time to the target accuracy",
-     html_percent, show_points},
+     "Test accuracy", NULL, html_percent, show_points},
     {&matrix_loss, "final loss", "difference", "best loss", "loss", "[*:*]",
-     " (loss)", "Time to the target loss", html_fixed, html_fixed},
+     " (loss)", "Time to the target loss", "Test loss", NULL, html_fixed,
+     html_fixed},
+    {&matrix_training_loss, "final training loss", "difference",
+     "best training loss", "training loss", "[*:*]", " (training loss)",
+     "Time to the target training loss", "Training loss",
+     "Each point is the mean over a twentieth of the run's samples, and stands "
+     "at the end of that part.",
+     html_fixed, html_fixed},
 };
+
+static const struct measure *
+find_measure(const struct matrix_figure *of)
+{
+    const struct measure *by = measures;
+
+    while (by->of != of)
+        by++;
+    return by;
+}
 
 static const struct measure *
 get_measure(const struct matrix *m, const struct matrix_setting *s)
 {
-    return &measures[matrix_is_about_loss(m, s)];
+    return find_measure(matrix_get_figure(m, s));
 }
 
 /* Writes a ratio or difference to the baseline, with its interval and
@@ -119,7 +137,7 @@ put_count(struct page *p, const json_t *g, const char *key)
 
 /* Writes the number of runs, and how many of them have reached the target. */
 static void
-runs(struct page *p, const json_t *g, bool has_target)
+runs(struct page *p, const json_t *g, const struct measure *by, bool has_target)
 {
     char text[HTML_NUMBER];
 
@@ -131,6 +149,9 @@ runs(struct page *p, const json_t *g, bool has_target)
     put_count(p, g, "diverged");
     put_count(p, g, "failed");
     put_count(p, g, "missing");
+    if (matrix_lacks_figure(g, by->of))
+        fprintf(p->f, " <span class=\"range\">told no %s</span>",
+                by->of->words);
     fputs("</td>", p->f);
 }
 
@@ -169,7 +190,7 @@ table(struct page *p, const struct matrix *m, const struct matrix_setting *s)
         html_swatch(p, k);
         html_text(p, policy);
         fputs("</th>", p->f);
-        runs(p, g, has_target);
+        runs(p, g, by, has_target);
         if (has_target) {
             interval(p, json_object_get(g, "target_seconds"), html_seconds);
             against(p, g, "speedup", show_ratio);
@@ -223,7 +244,8 @@ consensus_table(struct page *p, const struct matrix *m,
 /* ---- curves -------------------------------------------------------------- */
 
 static double
-last_x(const struct matrix *m, const struct matrix_setting *s, const char *axis)
+last_x(const struct matrix *m, const struct matrix_setting *s,
+       const struct measure *by, const char *axis)
 {
     const json_t *cell, *point;
     double last = 0;
@@ -233,8 +255,8 @@ last_x(const struct matrix *m, const struct matrix_setting *s, const char *axis)
     {
         if (!matrix_has_cell(cell, s, json_get_text(cell, "policy")))
             continue;
-        json_array_foreach(json_object_get(cell, "curve"), k, point) last =
-            fmax(last, json_get_number(point, axis));
+        json_array_foreach(json_object_get(cell, by->of->curve), k, point)
+            last = fmax(last, json_get_number(point, axis));
     }
     return last;
 }
@@ -242,14 +264,15 @@ last_x(const struct matrix *m, const struct matrix_setting *s, const char *axis)
 /* Evaluations of the cell that has most: few points are marked, as a single one
  * makes no line. */
 static size_t
-most_points(const struct matrix *m, const struct matrix_setting *s)
+most_points(const struct matrix *m, const struct matrix_setting *s,
+            const struct measure *by)
 {
     const json_t *cell;
     size_t i, most = 0;
 
     json_array_foreach(json_object_get(m->doc.root, "cells"), i, cell)
     {
-        size_t n = json_array_size(json_object_get(cell, "curve"));
+        size_t n = json_array_size(json_object_get(cell, by->of->curve));
 
         if (matrix_has_cell(cell, s, json_get_text(cell, "policy")) && n > most)
             most = n;
@@ -260,10 +283,9 @@ most_points(const struct matrix *m, const struct matrix_setting *s)
 /* Writes one data set per policy, with empty lines between seeds. */
 static bool
 put_policy(struct buf *b, const struct matrix *m,
-           const struct matrix_setting *s, size_t policy, const char *axis,
-           double unit)
+           const struct matrix_setting *s, const struct measure *by,
+           size_t policy, const char *axis, double unit)
 {
-    const struct measure *by = get_measure(m, s);
     const json_t *cell, *point;
     bool any = false;
     size_t i, k;
@@ -273,10 +295,10 @@ put_policy(struct buf *b, const struct matrix *m,
     {
         if (!matrix_has_cell(cell, s, matrix_policy(m, policy)))
             continue;
-        json_array_foreach(json_object_get(cell, "curve"), k, point)
+        json_array_foreach(json_object_get(cell, by->of->curve), k, point)
         {
             double x = json_get_number(point, axis);
-            double y = json_get_number(point, by->of->name);
+            double y = json_get_number(point, by->of->value);
 
             if (!isfinite(x) || !isfinite(y))
                 continue;
@@ -291,16 +313,15 @@ put_policy(struct buf *b, const struct matrix *m,
 
 static void
 curve_table(struct page *p, const struct matrix *m,
-            const struct matrix_setting *s)
+            const struct matrix_setting *s, const struct measure *by)
 {
-    const struct measure *by = get_measure(m, s);
     const char *const heads[] = {"policy",       "seed", "status",    "seconds",
                                  by->final_head, "best", "to target", NULL};
     const json_t *cell;
     char text[HTML_NUMBER];
     size_t i;
 
-    html_data(p, "The cells; their evaluations with <code>--csv</code>.");
+    html_data(p, "The cells; their curves with <code>--csv</code>.");
     html_table(p, heads);
     json_array_foreach(json_object_get(m->doc.root, "cells"), i, cell)
     {
@@ -321,20 +342,20 @@ curve_table(struct page *p, const struct matrix *m,
 
 static void
 curves(struct page *p, const struct matrix *m, const struct matrix_setting *s,
-       const char *axis)
+       const struct measure *by, const char *axis)
 {
     bool is_time = !strcmp(axis, "seconds");
-    const struct measure *by = get_measure(m, s);
     char title[64];
     struct figure f = {.title = title,
                        .about = "A line for each policy and seed.",
                        .width = 560,
                        .height = 330};
-    double last = last_x(m, s, axis), unit = 1;
+    double last = last_x(m, s, by, axis), unit = 1;
     double target = json_get_number(m->doc.root, by->of->target);
     struct buf b = BUF_INIT(PLOT_MAX), plot = BUF_INIT(1 << 16);
-    const char *style =
-        most_points(m, s) <= FEW_POINTS ? "linespoints pt 7 ps 0.6" : "lines";
+    const char *style = most_points(m, s, by) <= FEW_POINTS
+                            ? "linespoints pt 7 ps 0.6"
+                            : "lines";
     char x[64];
 
     if (last <= 0)
@@ -343,19 +364,19 @@ curves(struct page *p, const struct matrix *m, const struct matrix_setting *s,
         snprintf(x, sizeof x, "%s of training", plot_time_unit(last, &unit));
     else
         snprintf(x, sizeof x, "%s", plot_sample_unit(last, &unit));
-    snprintf(title, sizeof title, "Test %s against %s", by->of->name,
+    snprintf(title, sizeof title, "%s against %s", by->curve_title,
              is_time ? "time" : "samples");
     plot_begin(&b, &f, x, by->axis);
     buf_addf(&b, "set xrange [0:%.7g]\nset yrange %s\n", last / unit,
              by->range);
     for (size_t k = 0; k < matrix_count(m, "policies"); k++) {
-        if (!put_policy(&b, m, s, k, axis, unit))
+        if (!put_policy(&b, m, s, by, k, axis, unit))
             continue;
         buf_addf(&plot, "%s$c%zu with %s ", plot.len ? ", " : "plot ", k,
                  style);
         plot_line(&plot, k, 1.4);
     }
-    if (isfinite(target)) {
+    if (isfinite(target) && by == get_measure(m, s)) {
         buf_addf(&b,
                  "set arrow from graph 0, first %.7g to graph 1, first %.7g "
                  "nohead lw 1 dt 2 lc rgb \"#%06x\"\n",
@@ -367,8 +388,24 @@ curves(struct page *p, const struct matrix *m, const struct matrix_setting *s,
     buf_release(&b);
     buf_release(&plot);
     legend(p, m);
-    curve_table(p, m, s);
+    if (by->note)
+        fprintf(p->f, "<p class=\"note\">%s</p>\n", by->note);
+    curve_table(p, m, s, by);
     html_figure_end(p);
+}
+
+/* Draws what the policies are judged by, and a program's training loss. */
+static void
+all_curves(struct page *p, const struct matrix *m,
+           const struct matrix_setting *s)
+{
+    const struct measure *by[] = {get_measure(m, s),
+                                  find_measure(&matrix_training_loss)};
+
+    for (size_t i = 0; i < (by[0] == by[1] ? 1 : 2); i++) {
+        curves(p, m, s, by[i], "seconds");
+        curves(p, m, s, by[i], "samples");
+    }
 }
 
 /* ---- intervals ----------------------------------------------------------- */
@@ -519,11 +556,11 @@ figures_matrix(struct page *p, const struct matrix *m)
         table(p, m, &s);
         if (matrix_has_peers(m, &s))
             consensus_table(p, m, &s);
-        curves(p, m, &s, "seconds");
-        curves(p, m, &s, "samples");
+        all_curves(p, m, &s);
         dots(p, m, &s, "target_seconds", get_measure(m, &s)->time_title, NULL);
         dots(p, m, &s, "samples_per_second", "Throughput",
              "samples per second");
+        matrix_draw_timelines(p, m, &s);
         html_section_end(p);
     }
 }

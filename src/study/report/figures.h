@@ -23,6 +23,8 @@ void figures_time(struct page *p, const struct run_data *a, size_t n);
 void figures_progress(struct page *p, const struct run_data *a, size_t n);
 /* The last supersteps, worker by worker. */
 void figures_gantt(struct page *p, const struct run_data *a, size_t n);
+/* Draws these figures without a section, all on one scale of time. */
+void figures_gantt_alike(struct page *p, const struct run_data *a, size_t n);
 /* Scenario and settings: the effective jobs side by side. */
 void figures_settings(struct page *p, const struct run_data *a, size_t n);
 

@@ -20,6 +20,7 @@ libebsp_a_SOURCES += \
 	src/study/report/html.c src/study/report/html.h \
 	src/study/report/matrix.c src/study/report/matrix.h \
 	src/study/report/matrix_impl.h \
+	src/study/report/matrix_timelines.c \
 	src/study/report/peer_graph.c src/study/report/peer_graph.h \
 	src/study/report/plot.c \
 	src/study/report/report.c src/study/report/report.h \

@@ -17,9 +17,41 @@
 #define FORMAT    1
 
 const struct matrix_figure matrix_accuracy = {
-    "accuracy", "target_accuracy", "final_accuracy", "best_accuracy", 100};
-const struct matrix_figure matrix_loss = {"loss", "target_loss", "final_loss",
-                                          "best_loss", 1};
+    .name = "accuracy",
+    .target = "target_accuracy",
+    .final = "final_accuracy",
+    .best = "best_accuracy",
+    .curve = "curve",
+    .value = "accuracy",
+    .words = "accuracy",
+    .column = "final",
+    .scale = 100,
+    .decimals = 2,
+};
+const struct matrix_figure matrix_loss = {
+    .name = "loss",
+    .target = "target_loss",
+    .final = "final_loss",
+    .best = "best_loss",
+    .curve = "curve",
+    .value = "loss",
+    .words = "loss",
+    .column = "loss",
+    .scale = 1,
+    .decimals = 4,
+};
+const struct matrix_figure matrix_training_loss = {
+    .name = "training_loss",
+    .target = "target_loss",
+    .final = "final_training_loss",
+    .best = "best_training_loss",
+    .curve = "training_curve",
+    .value = "loss",
+    .words = "training loss",
+    .column = "train loss",
+    .scale = 1,
+    .decimals = 4,
+};
 
 bool
 matrix_is(const char *dir)
@@ -140,13 +172,28 @@ matrix_has_peers(const struct matrix *m, const struct matrix_setting *s)
     return has_metric(m, s, "distance");
 }
 
-bool
-matrix_is_about_loss(const struct matrix *m, const struct matrix_setting *s)
+const struct matrix_figure *
+matrix_get_figure(const struct matrix *m, const struct matrix_setting *s)
 {
+    const char *name = json_get_text(m->doc.root, "figure");
+
+    if (!strcmp(name, matrix_training_loss.name))
+        return &matrix_training_loss;
     /* Older benchmarks name no figure. */
-    return !strcmp(json_get_text(m->doc.root, "figure"), matrix_loss.name) ||
-           (has_metric(m, s, matrix_loss.final) &&
-            !has_metric(m, s, matrix_accuracy.final));
+    if (!strcmp(name, matrix_loss.name) ||
+        (has_metric(m, s, matrix_loss.final) &&
+         !has_metric(m, s, matrix_accuracy.final)))
+        return &matrix_loss;
+    return &matrix_accuracy;
+}
+
+bool
+matrix_lacks_figure(const json_t *group, const struct matrix_figure *f)
+{
+    return json_get_number(group, "runs") >
+               json_get_number(group, "diverged") &&
+           isnan(matrix_number_of(group, f->final, "mean")) &&
+           isnan(matrix_number_of(group, f->best, "mean"));
 }
 
 double
@@ -253,14 +300,13 @@ matrix_write_text(const struct matrix *m, FILE *f)
 
     for (size_t i = 0; matrix_get_setting(m, i, &s); i++) {
         bool has_peers = matrix_has_peers(m, &s);
-        bool is_loss = matrix_is_about_loss(m, &s);
+        const struct matrix_figure *by = matrix_get_figure(m, &s);
 
         str_escape(text, sizeof text, s.scenario, strlen(s.scenario));
         fprintf(f, "%s%s", i ? "\n" : "", text);
         str_escape(text, sizeof text, s.convention, strlen(s.convention));
         fprintf(f, ", %s\n%-*s %10s %10s %10s %10s %10s", text, width, "policy",
-                "target, s", "speedup", is_loss ? "loss" : "final", "samples/s",
-                "waiting");
+                "target, s", "speedup", by->column, "samples/s", "waiting");
         if (has_peers)
             fprintf(f, " %10s %10s", "own", "distance");
         fputc('\n', f);
@@ -275,11 +321,8 @@ matrix_write_text(const struct matrix *m, FILE *f)
                         matrix_number_of(json_object_get(g, "against"),
                                          "speedup", "mean"),
                         1, 2);
-            if (is_loss)
-                text_number(f, matrix_number_of(g, "final_loss", "mean"), 1, 4);
-            else
-                text_number(f, matrix_number_of(g, "final_accuracy", "mean"),
-                            100, 2);
+            text_number(f, matrix_number_of(g, by->final, "mean"), by->scale,
+                        by->decimals);
             text_number(f, rate, 1, rate_decimals(rate, 1));
             text_number(f, matrix_number_of(g, "waiting_share", "mean"), 100,
                         1);
@@ -292,24 +335,31 @@ matrix_write_text(const struct matrix *m, FILE *f)
 
 /* ---- data ---------------------------------------------------------------- */
 
+/* The keys of a curve's points in the columns of numbers; NULL: empty. */
+static const struct curve_columns {
+    const struct matrix_figure *figure;
+    const char *key[5];
+} curve_columns[] = {
+    {&matrix_loss, {"seconds", "samples", "loss", "accuracy", NULL}},
+    {&matrix_training_loss, {"seconds", "samples", NULL, NULL, "loss"}},
+};
+
 static void
-put_cell(FILE *f, const json_t *cell)
+put_curve(FILE *f, const json_t *cell, const struct curve_columns *of)
 {
     static const char *const names[] = {"scenario", "convention", "policy"};
-    static const char *const numbers[] = {"seconds", "samples", "loss",
-                                          "accuracy"};
     const json_t *point;
     size_t i;
 
-    json_array_foreach(json_object_get(cell, "curve"), i, point)
+    json_array_foreach(json_object_get(cell, of->figure->curve), i, point)
     {
         for (size_t k = 0; k < ARRAY_LEN(names); k++) {
             atomic_file_put_cell(f, json_get_text(cell, names[k]));
             fputc(',', f);
         }
         fprintf(f, "%.0f", json_get_number(cell, "seed"));
-        for (size_t k = 0; k < ARRAY_LEN(numbers); k++) {
-            double v = json_get_number(point, numbers[k]);
+        for (size_t k = 0; k < ARRAY_LEN(of->key); k++) {
+            double v = of->key[k] ? json_get_number(point, of->key[k]) : NAN;
 
             if (isfinite(v))
                 fprintf(f, ",%.10g", v);
@@ -337,11 +387,13 @@ matrix_write_csv(const struct matrix *m, const char *dir, struct err *err)
     mem_free(path);
     if (r != 0)
         return -1;
-    fputs("scenario,convention,policy,seed,seconds,samples,loss,accuracy\n",
+    fputs("scenario,convention,policy,seed,seconds,samples,loss,accuracy,"
+          "training_loss\n",
           d.f);
     json_array_foreach(json_object_get(m->doc.root, "cells"), i, cell)
     {
-        put_cell(d.f, cell);
+        for (size_t k = 0; k < ARRAY_LEN(curve_columns); k++)
+            put_curve(d.f, cell, &curve_columns[k]);
     }
     return atomic_file_keep(&d, err);
 }

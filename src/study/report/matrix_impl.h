@@ -26,12 +26,15 @@ bool matrix_has_cell(const json_t *cell, const struct matrix_setting *s,
                      const char *policy);
 /* True if a group of the setting has a consensus distance. */
 bool matrix_has_peers(const struct matrix *m, const struct matrix_setting *s);
-/* True if policies are judged by their loss, not by their accuracy. */
-bool matrix_is_about_loss(const struct matrix *m,
-                          const struct matrix_setting *s);
+/* What the policies are judged by. */
+const struct matrix_figure *matrix_get_figure(const struct matrix *m,
+                                              const struct matrix_setting *s);
 /* A member of a member; NAN when it is unknown. */
 double matrix_number_of(const json_t *v, const char *key, const char *member);
 
+/* Draws a timeline for each policy that has a run directory. */
+void matrix_draw_timelines(struct page *p, const struct matrix *m,
+                           const struct matrix_setting *s);
 /* Writes a section for each setting. */
 void figures_matrix(struct page *p, const struct matrix *m);
 

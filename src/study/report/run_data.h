@@ -29,7 +29,7 @@ extern const char *const part_names[N_PARTS];
 
 #define ACCOUNT_BINS       64 /* of the staleness histogram, as in summary.json */
 #define ACCOUNT_SPANS      8192 /* the newest are kept */
-#define ACCOUNT_SUPERSTEPS 32
+#define ACCOUNT_SUPERSTEPS 256
 
 struct run_data_worker {
     bool is_used;
