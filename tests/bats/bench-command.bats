@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # bats file_tags=live
 # ebsp bench with a command in place of a job, and its report.
-# shellcheck disable=SC2016 # scripts, and variables of jq
+# shellcheck disable=SC2016,SC2154 # scripts and jq; run sets stderr
 load ebsp
 load jobs
 load program
@@ -30,6 +30,11 @@ setup() {
         all(.status == "done" and .samples == 300 and .final_loss == null and
             (.final_training_loss | numbers) == .training_curve[-1].loss)) and
         .groups[1].against.final_training_loss.pairs == 2'
+    # The clock stops at the last update, and not when the programs have ended.
+    jq_true -s --slurpfile bench bench.json '$bench[0].cells[0] as $cell |
+        (map(select(.event == "commit"))[-1].t - map(select(.event == "start"))[0].t) as $t |
+        ($cell.seconds - $t | fabs) < 1e-7 and ($cell.samples_per_second * $t | round) == 300' \
+        runs/plain_job_bsp_7/events.jsonl
     [[ $(head -n 1 bench.csv) == *,final_training_loss ]]
     [ "$(grep -c ',done,.*[0-9]$' bench.csv)" -eq 4 ]
 }
@@ -53,6 +58,7 @@ setup() {
     json_true short/bench.json '.cells[0].training_curve[0] | [.samples, .loss] == [5, 98.8]'
 }
 
+# bats test_tags=extra
 @test "what a program tells of its tests goes before its training loss" {
     set -- ./client falling_loss=1000
     expect 0 bench -n 1 --seeds 1 -o both --target-loss 500 -- "$@"

@@ -34,6 +34,7 @@ struct live {
     struct live_curve curve;
     struct training_loss training;
     uint64_t samples; /* so far */
+    double updated_s; /* time of the last commit event */
     pid_t *pid;       /* [n], of the workers; 0: unknown */
     uint32_t n;
     bool *killed; /* [scenario->n_kills] */
@@ -128,6 +129,7 @@ on_commit(struct live *l, const struct event *e)
     const struct scenario *s = l->scenario;
 
     l->samples += (uint64_t)e->commit.samples;
+    l->updated_s = e->t_s;
     for (size_t i = 0; i < s->n_kills; i++) {
         pid_t pid = l->pid[s->kill[i].rank];
 
@@ -175,6 +177,22 @@ follow_run(struct live *l, struct err *err)
 
 /* ---- the result ---------------------------------------------------------- */
 
+/* A run that does not know the epochs of its program ends only with that
+ * program.  So the time of its summary may include the last evaluation, the
+ * saving and the exit, which would hide the differences between policies. */
+static int
+end_at_last_update(const struct live *l, json_t *result)
+{
+    double seconds = l->updated_s - l->training.begin_s;
+    double rate = json_get_number(result, "samples") / seconds;
+
+    if (!l->training.has_begun || seconds <= 0)
+        return 0;
+    return json_object_set_new(result, "seconds", result_number(seconds)) |
+           json_object_set_new(result, "samples_per_second",
+                               result_number(rate));
+}
+
 /* The result of a completed run. */
 static json_t *
 take_summary(struct live *l, const struct cell *c, const json_t *summary)
@@ -196,7 +214,7 @@ take_summary(struct live *l, const struct cell *c, const json_t *summary)
         r |= json_object_set(v, same[i],
                              json_is_number(one) ? one : json_null());
     }
-    if (!run || !v || r != 0 ||
+    if (!run || !v || r != 0 || end_at_last_update(l, v) != 0 ||
         result_take_curve(v, json_incref(l->curve.points)) != 0) {
         json_decref(v);
         v = NULL;
