@@ -4,6 +4,7 @@
 It records the model after each step of an optimizer, removes the noise for
 which a program may have no option, and refuses connections to other machines.
 It can also emulate a device. trial.py gives it its settings.
+With the setting "paced" it records the times of passes in place of the model.
 """
 from __future__ import annotations
 
@@ -19,10 +20,15 @@ from pathlib import Path
 from typing import Any
 
 _SETTINGS = json.loads(os.environ["PROGRAMS_PROBE"])
-_RANK = int(os.getenv("EBSP_RANK", "0"))
+_RANK = int(os.getenv("EBSP_RANK") or os.getenv("RANK", "0"))
 _NUMBERS_OF_A_TENSOR = 100
 # It is opened now, before ebsp leaves the program's files to the lead.
 _records = os.open(_SETTINGS["records"], os.O_WRONLY | os.O_APPEND)
+
+
+def _write_record(**fields: Any) -> None:
+    os.write(_records, json.dumps({
+        "rank": _RANK, "pid": os.getpid(), **fields}).encode() + b"\n")
 
 
 def _find_stride(tensor: Any) -> int:
@@ -65,15 +71,12 @@ class _Recorder:
             os.kill(os.getpid(), signal.SIGKILL)
 
     def _record(self) -> None:
-        os.write(_records, json.dumps({
-            "rank": _RANK, "pid": os.getpid(), "time": time.monotonic(),
-            "parameters": _sample(self._parameters),
-            "strides": [(x.numel(), _find_stride(x))
-                        for x in self._parameters],
-            "statistics": _sample([
+        _write_record(
+            time=time.monotonic(), parameters=_sample(self._parameters),
+            strides=[(x.numel(), _find_stride(x)) for x in self._parameters],
+            statistics=_sample([
                 x for norm in self._norms
-                for x in (norm.running_mean, norm.running_var)])
-        }).encode() + b"\n")
+                for x in (norm.running_mean, norm.running_var)]))
 
 
 class _Device:
@@ -108,6 +111,64 @@ class _Device:
             self._is_inside = was_inside
 
 
+class _PacedDevice:
+    """Gives each pass that PyTorch really computes a fixed time, so that the
+    speed of the processor does not matter. A pass begins with the first layer
+    that is trained, and ends with the backward pass. The device sleeps for
+    whatever the computation leaves of that time."""
+
+    def __init__(self, torch: Any, each_sample: float) -> None:
+        self._torch, self._each_sample = torch, each_sample
+        self._first_layer: Any = None
+        self._start, self._n_samples = 0.0, 0
+        self._run = torch.autograd._engine_run_backward
+        torch.autograd._engine_run_backward = self._run_and_wait
+        for layer in torch.nn.Linear, torch.nn.Conv2d:
+            self._watch(layer)
+
+    def _watch(self, layer: Any) -> None:
+        def watching(module: Any, x: Any) -> Any:
+            # If the first layer comes again, its last pass had no backward.
+            if (self._first_layer in (None, module)
+                    and module.weight.requires_grad
+                    and self._torch.is_grad_enabled()):
+                self._first_layer = module
+                self._start, self._n_samples = time.time(), len(x)
+            return forward(module, x)
+
+        forward, layer.forward = layer.forward, watching
+
+    def _run_and_wait(self, roots: Any, *args: Any, **options: Any) -> Any:
+        if self._first_layer is None:
+            return self._run(roots, *args, **options)
+        # The first callback runs before those that exchange the gradients,
+        # so their time is not hidden in the sleep.
+        engine = self._torch.autograd.Variable._execution_engine
+        self._first_layer = None
+        with roots[0].register_hook(
+                lambda _: engine.queue_callback(self._wait)):
+            return self._run(roots, *args, **options)
+
+    def _wait(self) -> None:
+        left = self._start + self._each_sample * self._n_samples - time.time()
+        time.sleep(max(left, 0))
+        _write_record(start=self._start, end=time.time(),
+                      samples=self._n_samples, overrun=max(-left, 0))
+
+
+def _hold_optimizers(optimizer: Any, gate: str) -> None:
+    """Lets the first optimizer wait until a file exists. So several programs
+    can finish their imports before any of them is timed."""
+    def hold(self: Any, *args: Any, **options: Any) -> None:
+        make(self, *args, **options)
+        if not os.path.exists(gate):
+            _write_record(is_ready=True)
+        while not os.path.exists(gate):
+            time.sleep(0.02)
+
+    make, optimizer.__init__ = optimizer.__init__, hold
+
+
 def _never_apply(layer: Any) -> None:
     layer.p = property(lambda _: 0.0, lambda *_: None)
 
@@ -118,6 +179,10 @@ def _patch_torch(torch: Any) -> None:
     # Some programs still use these decorators, which PyTorch has dropped.
     for name in "script", "script_if_tracing", "_script_if_tracing":
         vars(torch.jit).setdefault(name, lambda function: function)
+    if "paced" in _SETTINGS:
+        _PacedDevice(torch, _SETTINGS["paced"][_RANK])
+        _hold_optimizers(torch.optim.Optimizer, _SETTINGS["gate"])
+        return
     recorder, hooks = _Recorder(torch), sys.modules["torch.optim.optimizer"]
     hooks.register_optimizer_step_pre_hook(recorder.before_step)
     hooks.register_optimizer_step_post_hook(recorder.after_step)
