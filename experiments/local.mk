@@ -2,6 +2,7 @@
 EXTRA_DIST += experiments/README.md experiments/reproduce experiments/run \
 	experiments/results \
 	$(srcdir)/experiments/*.py $(srcdir)/experiments/reproduction/*.py \
+	$(srcdir)/experiments/comparison/*.py \
 	$(srcdir)/experiments/suites/*.py $(srcdir)/experiments/suites/papers/*.py
 
 # `make timeline` draws the picture of the README again; a test compares them.
