@@ -90,7 +90,7 @@ def measure(program: plan.Program, way: plan.Way, seeds: list[int],
     began, bench = time.monotonic(), cells.Bench(program, options)
     alone = tables.find_cells(results, program, "alone")
     found = cells.run_together(bench, [
-        cells.Cell(bench, way, x, alone[x]["host_seconds"] if x in alone else 0)
+        cells.Cell(bench, way, x, alone.get(x, {}).get("host_seconds", 0))
         for x in seeds])
     results.update(found)
     fresh = options.results.with_suffix(".new")

@@ -100,7 +100,7 @@ class Cell:
 
     def is_ready(self) -> bool:
         records = (self.trial.folder / "records").read_text()
-        return records.count("is_ready") >= len(self._seconds)
+        return records.count("is_ready") >= max(len(self._seconds) - 1, 1)
 
     def has_failed(self) -> bool:
         return bool(self.trial.status
@@ -128,7 +128,9 @@ class Cell:
         return {
             "seconds": curve[-1][0], "curve": curve,
             "samples": [sum(x["samples"] for x in rank) for rank in ranks],
-            "overrun_seconds": round(sum(x["overrun"] for x in passes), 3),
+            # In its first pass a worker also waits for the others to start.
+            "overrun_seconds": round(sum(
+                x["overrun"] for rank in ranks for x in rank[1:]), 3),
             "host_seconds": round(statistics.median(
                 b["start"] - a["end"] for rank in ranks
                 for a, b in zip(rank, rank[1:])), 4)}

@@ -81,7 +81,7 @@ PROGRAMS = {x.name: x for x in (
         "--network_dim=8 --network_alpha=8 --network_train_unet_only "
         "--train_data_dir=pictures --tokenizer_cache_dir=tokenizers "
         "--max_train_epochs=1 --max_data_loader_n_workers=0 --cache_latents "
-        "--save_every_n_steps={save}",
+        "--vae_batch_size=96 --save_every_n_steps={save}",
         "out/*-step*.safetensors", "out/last.safetensors", 96, 0.65,
         source="sd-scripts"))}
 

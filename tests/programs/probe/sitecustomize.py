@@ -23,7 +23,9 @@ _SETTINGS = json.loads(os.environ["PROGRAMS_PROBE"])
 _RANK = int(os.getenv("EBSP_RANK") or os.getenv("RANK", "0"))
 _NUMBERS_OF_A_TENSOR = 100
 # It is opened now, before ebsp leaves the program's files to the lead.
-_records = os.open(_SETTINGS["records"], os.O_WRONLY | os.O_APPEND)
+# Every worker can go on writing to a file that it has also opened for reading.
+_records = os.open(_SETTINGS["records"], os.O_APPEND | (
+    os.O_RDWR if "paced" in _SETTINGS else os.O_WRONLY))
 
 
 def _write_record(**fields: Any) -> None:
@@ -181,7 +183,9 @@ def _patch_torch(torch: Any) -> None:
         vars(torch.jit).setdefault(name, lambda function: function)
     if "paced" in _SETTINGS:
         _PacedDevice(torch, _SETTINGS["paced"][_RANK])
-        _hold_optimizers(torch.optim.Optimizer, _SETTINGS["gate"])
+        # Other workers may wait until the lead has joined, so it is not held.
+        if _RANK or len(_SETTINGS["paced"]) == 1:
+            _hold_optimizers(torch.optim.Optimizer, _SETTINGS["gate"])
         return
     recorder, hooks = _Recorder(torch), sys.modules["torch.optim.optimizer"]
     hooks.register_optimizer_step_pre_hook(recorder.before_step)
