@@ -102,7 +102,7 @@ class Task:
         """Returns the hidden values and the logarithms of probabilities."""
         w1, b1, w2, b2 = split(model, self.n_classes)
         hidden = np.maximum(x @ w1 + b1, 0)
-        logits = hidden @ w2 + b2
+        logits: Array = hidden @ w2 + b2
         logits -= logits.max(1, keepdims=True)
         return hidden, logits - np.log(np.exp(logits).sum(1, keepdims=True))
 
@@ -213,7 +213,8 @@ class Program(NamedTuple):
 
 def list_programs(tasks: list[Task]) -> Iterator[tuple[str, Program]]:
     for task, (kind, rates) in itertools.product(tasks, RATES.items()):
-        best = max(rates, key=lambda x: Program(task, kind, x).falls().mean())
+        _, best = max((Program(task, kind, x).falls().mean(), x)
+                      for x in rates)
         for name, factor in FACTORS.items():
             yield name, Program(task, kind, best * factor)
 

@@ -42,11 +42,12 @@ def with_lora(model: Any, measure: Callable[[], Any]) -> Loss:
     sd-scripts. The alpha of each of our LoRAs is its rank."""
     layers = {name.replace(".", "_"): x for name, x in model.named_modules()}
     first: dict[Any, Any] = {}
+    load = import_module("safetensors.torch").load_file
 
     def loss(path: str) -> float:
         for weight, value in first.items():
             weight.copy_(value)
-        saved = path and import_module("safetensors.torch").load_file(path)
+        saved = load(path) if path else {}
         for key in saved:
             if not (found := re.fullmatch(
                     r"(?:base_model.model|(?:lora_)?unet).(.*)"

@@ -20,7 +20,7 @@ from pathlib import Path
 from typing import Any
 
 _SETTINGS = json.loads(os.environ["PROGRAMS_PROBE"])
-_RANK = int(os.getenv("EBSP_RANK") or os.getenv("RANK", "0"))
+_RANK = int(os.getenv("EBSP_RANK") or os.getenv("RANK") or 0)
 _NUMBERS_OF_A_TENSOR = 100
 # It is opened now, before ebsp leaves the program's files to the lead.
 # Every worker can go on writing to a file that it has also opened for reading.
