@@ -83,7 +83,7 @@ PROGRAMS = {x.name: x for x in (
         "--max_train_epochs=1 --max_data_loader_n_workers=0 --cache_latents "
         "--vae_batch_size=96 --save_every_n_steps={save}",
         "out/*-step*.safetensors", "out/last.safetensors", 96, 0.65,
-        source="sd-scripts"))}
+        source="sd-scripts", has_ddp=False))}
 
 WAYS = {x.name: x for x in (
     Way("alone", "alone on the fast worker", (1,)),
