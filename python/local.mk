@@ -118,6 +118,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_dealt/steps/exchange.py \
 	python/ebsp/_dealt/steps/loop.py \
 	python/ebsp/_dealt/steps/optimizers.py \
+	python/ebsp/_dealt/steps/rates.py \
 	python/ebsp/_dealt/steps/results.py \
 	python/ebsp/_dealt/steps/run.py \
 	python/ebsp/_dealt/steps/samples.py \

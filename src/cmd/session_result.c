@@ -272,7 +272,9 @@ print(const struct train *t, const char *run, const struct json_doc *doc,
                json_is_true(json_object_get(summary, "resumed"))
                    ? " since the resume"
                    : "");
-    printf("max staleness %.0f\n", json_get_number(summary, "max_staleness"));
+    /* The verdict counts the staleness of whole steps in these. */
+    printf("max staleness %.0f%s\n", json_get_number(summary, "max_staleness"),
+           t->job.program.model.has_whole_steps ? " (in updates)" : "");
     if (lost == 1)
         printf("1 worker was lost on the way, see %s/log\n",
                str_show(shown, run));

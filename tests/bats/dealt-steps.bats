@@ -64,7 +64,7 @@ ends_as_alone() {
     trains plain 72 2556 -p bsp
     stdout_has 'loaded 37 computed 37'
     stdout_has 'stepped side by side, which acts like stale gradients'
-    stdout_has 'each of the 72 steps has missed 0.5 steps of other workers'
+    stdout_has '72 steps were pushed; each has missed 0.5 steps of other workers'
     json_true run/summary.json '.status == "done" and .samples == 72'
 }
 
@@ -93,13 +93,24 @@ ends_as_alone() {
 
 @test "the Trainer of Hugging Face is dealt steps, and only the lead saves" {
     trains hugging_face 36 72 -p elasticbsp
-    diff <(printf 'checkpoint-%s\n' 12 24 36) <(ls out/trainer)
+    diff <(printf 'checkpoint-%s\n' 24 36) <(ls out/trainer)
+}
+
+# bats test_tags=extra
+@test "a resumed Trainer keeps the checkpoints that it has" {
+    use hugging_face
+    expect 0 run -r run -n 1 -p bsp "${command[@]}"
+    expect 0 run --resume run
+    has_counts 72
+    diff <(printf 'checkpoint-%s\n' 24 36) <(ls out/trainer)
 }
 
 # bats test_tags=extra
 @test "so are Lightning and accelerate" {
     trains lightning 72 72 -p ssp
     [ "$(find out -name '*.ckpt' | wc -l)" -eq 1 ]
+    expect 0 run --resume run --on-worker-loss abort
+    has_counts 72
     trains accelerate 36 72 -p dssp
 }
 
@@ -248,6 +259,28 @@ ends_as_alone() {
     grep 'if the program resumes by itself' log
     grep 'step 9 is left out, because no program can go back to it' log
     takes_steps 24
+}
+
+# bats test_tags=extra
+@test "a worker gets the learning rate of the lead, also after a resume" {
+    STOPS=1 script=annealing begin
+    hold 28
+    held 0 1
+    kill -TERM "$run"
+    finish "$run"
+    release
+    STOPS=0 expect 0 run --resume run
+    # Each time that a rate has fallen, a step may come before the correction.
+    json_true <(tail -n 1 out/model) '. >= 69 and . <= 72'
+}
+
+# bats test_tags=extra
+@test "the files of a tokenizer are drafts, too" {
+    use tokenizer
+    expect 0 run -r run -n 2 -p bsp --on-worker-loss abort "${command[@]}"
+    [ -s out/0-23/tokenizer.json ]
+    [ -e out/0-23/vocab.json ]
+    run -1 compgen -G 'out/1-*'
 }
 
 @test "a resumed run takes the steps that its checkpoint lacks" {

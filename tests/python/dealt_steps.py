@@ -174,9 +174,13 @@ def between_steps():
     return model
 
 
-def stopping():
-    """It stops after an epoch that seems to have gained nothing, and in the
-    worker STOPS after the first one."""
+def annealing():
+    return stopping(anneals=True)
+
+
+def stopping(anneals=False):
+    """It stops or anneals after an epoch that seems to have gained nothing,
+    and in the worker STOPS after each one."""
     model, opt = make()
     best = 0
     for _ in range(EPOCHS):
@@ -187,7 +191,9 @@ def stopping():
         with torch.no_grad():
             score = -model.eval()(torch.ones(1, N))
         if score <= best or os.getenv("STOPS") == os.getenv("EBSP_RANK"):
-            break
+            if not anneals:
+                break
+            opt.param_groups[1]["lr"] /= 1000
         best = score
     return model
 
@@ -203,6 +209,19 @@ def resuming():
         opt.step()
         opt.zero_grad()
         torch.save(opt.state_dict(), path)
+    return model
+
+
+def tokenizer():
+    """Rust writes its files, into a folder that only the lead really makes."""
+    from tokenizers import Tokenizer, models
+    model, opt = make()
+    for i, x in enumerate(load()):
+        model(x).backward()
+        opt.step()
+        (own := folder / f"{os.environ['EBSP_RANK']}-{i}").mkdir()
+        Tokenizer(models.BPE()).save(str(own / "tokenizer.json"))
+        models.BPE().save(str(own))
     return model
 
 
@@ -249,7 +268,9 @@ def accelerate():
 
 
 def hugging_face():
-    from transformers import Trainer, TrainerCallback, TrainingArguments
+    from tokenizers import Tokenizer, models
+    from transformers import (PreTrainedTokenizerFast, Trainer,
+                              TrainerCallback, TrainingArguments)
 
     class Model(Tally):
         def forward(self, x):
@@ -265,8 +286,10 @@ def hugging_face():
         gradient_accumulation_steps=2, num_train_epochs=EPOCHS,
         learning_rate=1, lr_scheduler_type="constant", max_grad_norm=0,
         save_strategy="epoch", report_to=[], disable_tqdm=True,
-        use_cpu=True), lambda rows: {"x": torch.stack(rows)}, Samples(),
-        callbacks=[Watch()]).train()
+        use_cpu=True, save_total_limit=2),
+        lambda rows: {"x": torch.stack(rows)}, Samples(), callbacks=[Watch()],
+        processing_class=PreTrainedTokenizerFast(tokenizer_object=Tokenizer(
+            models.BPE()))).train()
     return model
 
 
@@ -275,16 +298,20 @@ def lightning():
 
     class Model(Tally, lightning.LightningModule):
         def training_step(self, x):
+            self.log("step's", 1.0)
             return self(x)
 
         def on_train_epoch_end(self):
+            self.log("epoch's", 1.0)
             end_epoch(self)
 
         def configure_optimizers(self):
             return torch.optim.SGD(self.parameters(), 1)
 
     model = Model()
-    lightning.Trainer(max_epochs=EPOCHS, default_root_dir=folder / "trainer",
+    logger = lightning.pytorch.loggers.CSVLogger(folder, "trainer", "",
+                                                 flush_logs_every_n_steps=1)
+    lightning.Trainer(max_epochs=EPOCHS, logger=logger, log_every_n_steps=5,
                       enable_progress_bar=False).fit(model, load())
     return model
 

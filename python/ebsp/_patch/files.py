@@ -2,6 +2,7 @@
 """Wraps the functions of Python and PyTorch that take the name of a file."""
 from __future__ import annotations
 
+import contextlib
 import importlib
 import sys
 from typing import Any, Callable
@@ -12,11 +13,18 @@ from .python import wrap_builtin
 # Some versions of Python keep functions of os in these classes.
 _KEEPERS = {"pathlib": "_NormalAccessor", "glob": "_StringGlobber"}
 _KEPT_OPENS = {"tarfile": "bltn_open", "bz2": "_builtin_open"}
+# These write their files in Rust.
+_CLASSES = "tokenizers.Tokenizer", "tokenizers.models.Model"
 
 
 def wrap_function(path: str, call: Callable[..., Any]) -> None:
     """`path` is a name such as "os.stat"."""
     home, _, name = path.rpartition(".")
+    if home in _CLASSES:
+        package, _, kind = home.rpartition(".")
+        with contextlib.suppress(AttributeError, TypeError):  # it is sealed
+            names.wrap(getattr(sys.modules.get(package), kind), name, call)
+        return
     module = importlib.import_module(home)
     if not (own := getattr(module, name, None)):
         return

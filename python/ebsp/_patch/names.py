@@ -256,6 +256,14 @@ def precede(owner: Any, name: str, before: Callable[[Any], None]) -> None:
     wrap(owner, name, call)
 
 
+def call_only_if(owner: Any, name: str, is_due: Callable[[], bool]) -> None:
+    """Otherwise the function does nothing, and returns None."""
+    def call(own: Any, /, *args: Any, **options: Any) -> Any:
+        return own(*args, **options) if is_due() else None
+
+    wrap(owner, name, call)
+
+
 def watch(kind: type, name: str, after: Callable[[Any, Any], None]) -> None:
     """`after` gets the object and the result of each call of this method."""
     def call(own: Any, self: Any, /, *args: Any, **options: Any) -> Any:

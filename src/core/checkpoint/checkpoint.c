@@ -333,6 +333,20 @@ add_verdict(struct buf *b, const struct verdict *v)
     json_decref(object);
 }
 
+/* A notice that is no text is left out. */
+static void
+add_notice(struct buf *b, const char *notice)
+{
+    json_t *string = *notice ? json_string(notice) : NULL;
+
+    if (!string)
+        return;
+    buf_adds(b, " \"notice\": ");
+    (void)json_dump(string, 0, b, NULL); /* the caller checks b */
+    buf_adds(b, ",\n");
+    json_decref(string);
+}
+
 static void
 add_sums(struct buf *b, const struct checkpoint_state *st)
 {
@@ -355,6 +369,7 @@ add_sums(struct buf *b, const struct checkpoint_state *st)
         buf_addf(b, ", \"evaluations\": %" PRIu32 "},\n", st->patience.n);
     }
     add_verdict(b, &st->verdict);
+    add_notice(b, st->notice);
     if (st->earlier_trainings > 0)
         buf_addf(b, " \"earlier_trainings\": %" PRIu64 ",\n",
                  st->earlier_trainings);

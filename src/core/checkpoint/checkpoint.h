@@ -16,6 +16,8 @@ struct blob;
 struct err;
 struct log;
 
+#define CHECKPOINT_CAP_NOTICE 8001
+
 /* What a run needs besides parameters, optimizer and cursors: sums over all its
  * sessions. */
 struct checkpoint_state {
@@ -33,7 +35,8 @@ struct checkpoint_state {
     struct patience patience;   /* best.samples 0: no evaluation yet */
     uint64_t histogram[POLICY_HOST_HISTOGRAM];
     struct verdict verdict; /* of a program, about the steps so far */
-    bool cancels_weights;   /* see ledger/scaling.h */
+    char notice[CHECKPOINT_CAP_NOTICE]; /* of a program's lead, or empty */
+    bool cancels_weights;               /* see ledger/scaling.h */
     /* The parameters have changed without an update, so a checkpoint of the
      * same version is replaced.  This is not saved. */
     bool is_revised;

@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/os/ticker.h"
+#include "base/str.h"
 #include "core/checkpoint/checkpoint_impl.h"
 #include "core/checkpoint/manifest.h"
 #include "core/job/models/models.h"
@@ -205,6 +206,9 @@ read_sums(const struct jcur *root, struct checkpoint_state *st, struct err *err)
         memcpy((char *)st + checkpoint_sums[i].offset, &v, sizeof v);
     }
     st->verdict = verdict_from_json(jcur_key(root, "verdict").v);
+    if (!str_printf(st->notice, sizeof st->notice, "%s",
+                    json_get_text(root->v, "notice")))
+        *st->notice = '\0';
     st->cancels_weights = !jcur_has(root, "weights_act");
     st->best_accuracy = NAN;
     memset(bins, 0, sizeof bins);

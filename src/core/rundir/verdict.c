@@ -171,7 +171,7 @@ verdict_describe(const json_t *summary)
     }
     if (v.staleness.steps > 0 && v.staleness.max > 0)
         (void)str_printf(t.line[t.n++], VERDICT_CAP_LINE,
-                         "staleness: each of the %llu steps has missed %.1f "
+                         "%llu steps were pushed; each has missed %.1f "
                          "steps of other workers on average, and at most %llu",
                          (unsigned long long)v.staleness.steps,
                          (double)v.staleness.sum / (double)v.staleness.steps,

@@ -102,6 +102,9 @@ trained_model_get_sums(const struct trained_model *m,
     st->peak = m->eval.peak;
     st->patience = m->kept.patience;
     st->verdict = coordinator_get_verdict(m->coordinator);
+    *st->notice = '\0';
+    CALL_OPTIONAL(m->coordinator->engine->save_notice, m->coordinator,
+                  st->notice, sizeof st->notice);
     st->samples = m->ledger.samples;
     st->steps = m->ledger.steps;
     st->earlier_trainings = m->earlier_trainings;

@@ -55,6 +55,8 @@ struct engine_ops {
     double (*show_rate)(const struct coordinator *co, double lr);
     /* Optional.  Sets `exchange` and `state` from the other members. */
     void (*add_need)(const struct coordinator *co, struct memory_need *n);
+    /* Optional.  Writes checkpoint_state.notice, which is empty until then. */
+    void (*save_notice)(const struct coordinator *co, char *to, size_t cap);
 
     /* ---- a worker's process and connection ---- */
 

@@ -11,5 +11,6 @@ own optimizer, and pushes how far that has moved the parameters.
     optimizers.py  lets a run leave out the step of an optimizer
     samples.py     the loader that trains, and the ends of its epochs
     table.py       which tensors travel
+    rates.py       gives all workers the learning rates of the lead
     results.py     leaves the files to the lead
 """

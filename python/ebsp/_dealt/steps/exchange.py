@@ -4,8 +4,9 @@ the steps of the others."""
 from __future__ import annotations
 
 import ctypes
+import json
 import math
-from typing import Callable
+from typing import Any, Callable
 
 from ... import _abi
 from ..._client.client import Client
@@ -27,6 +28,7 @@ class Exchange:
         self._order = 0, 0  # see tell_order
         self._number: int | None = None  # of the next own step
         self._n_before = 0
+        self._notice: dict[str, Any] = {}
         self._is_fresh = False
 
     @property
@@ -54,13 +56,18 @@ class Exchange:
         """Whether the script skips steps that were done before it came."""
         return not self._worker or self.position < self._n_before
 
-    def read_notice(self) -> bytes:
+    def read_notice(self) -> dict[str, Any]:
+        """The entries that a lead has told with its last push."""
         order = self.client.order
-        return ctypes.string_at(order.notice, order.notice_size or 0)
+        text = ctypes.string_at(order.notice, order.notice_size)
+        return dict(json.loads(text or "{}"))
 
-    def tell_notice(self, notice: bytes) -> None:
-        done = self.client.done
-        done.notice, done.notice_size = notice, len(notice)
+    def tell_notice(self, name: str, value: Any) -> None:
+        """Sets an entry, if the notice has room for it."""
+        told = {**self._notice, name: value}
+        if len(text := json.dumps(told).encode()) <= _abi.MAX_NOTICE:
+            self._notice, done = told, self.client.done
+            done.notice, done.notice_size = text, len(text)
 
     def tell_order(self, epoch: int, digest: int) -> None:
         """The run fails if another worker has other samples in this epoch."""

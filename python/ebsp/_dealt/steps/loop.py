@@ -26,6 +26,7 @@ from ..._skip.calls import FIRST_SKIPPED, RENEWAL, Calls
 from ..._skip.template import give_zeros
 from ..._sync.torch.table import list_parameters
 from .exchange import Exchange
+from .rates import Rates
 from .samples import Samples
 from .table import StepTable
 
@@ -33,10 +34,10 @@ from .table import StepTable
 class Loop:
     """See calls.Owner, optimizers.Owner and samples.Steps."""
 
-    def __init__(self, exchange: Exchange, table: StepTable,
+    def __init__(self, exchange: Exchange, table: StepTable, rates: Rates,
                  on_growth: Callable[[], None]) -> None:
         self._exchange, self._table = exchange, table
-        self._on_growth = on_growth
+        self._rates, self._on_growth = rates, on_growth
         self.calls, self.samples = Calls(self), Samples(self, exchange)
         self._generators = TorchGenerators(devices=table.devices)
         self._seed = torch.initial_seed()
@@ -69,12 +70,14 @@ class Loop:
         exchange, samples = self._exchange, self.samples
         if exchange.is_own:
             self._own_outputs = [x.tolist() for x in self.calls.losses]
+        if exchange.is_own and exchange.leads:
+            exchange.tell_notice("rates", self._rates.last)
         loss = sum(map(float, self._losses)) if self._losses else math.nan
         n_left = samples.count_steps_left()
-        exchange.end_step(samples.n_samples or self._n_rows or 1, loss,
+        exchange.end_step(samples.count_samples() or self._n_rows or 1, loss,
                           0 if n_left is None
                           else exchange.position + 1 + n_left)
-        samples.end_step(self.n_passes)
+        samples.end_step()
         if n_left == 0:
             exchange.await_steps()
         self.seed(0)
@@ -107,9 +110,10 @@ class Loop:
         self.note_work()
 
     def note_evaluation(self) -> None:
-        if self._exchange.is_repeating and self._exchange.position:
+        exchange = self._exchange
+        if exchange.leads and exchange.is_repeating and exchange.position:
             warn("the script repeats its evaluations with one model, which "
-                 "misleads a best score, an early stop and ReduceLROnPlateau: "
+                 "misleads its best score and its count for an early stop: "
                  f"if these matter, {OWN_RESUME}")
 
     def is_evaluating(self) -> bool:
@@ -150,6 +154,8 @@ class Loop:
         exchange = self._exchange
         if not self._find_covered(opt):  # it optimizes an input
             return True
+        if not self._updated:
+            self._rates.begin_update(exchange.position)
         if exchange.is_own and not self._updated:
             exchange.begin_update()
         if exchange.is_own and exchange.forgets_state():

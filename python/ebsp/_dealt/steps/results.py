@@ -3,7 +3,6 @@
 push where it has them. See _output/results/."""
 from __future__ import annotations
 
-import json
 from typing import Any
 
 from ... import _abi, _process
@@ -13,14 +12,7 @@ from ..._output.results.drafting import Drafting
 from ..._output.results.start import view
 from .exchange import Exchange
 
-
-def _write_home(home: dict[str, Any]) -> bytes:
-    """The shortest names come first, and are those of the folders."""
-    names = list(home["names"].items())
-    while len(text := json.dumps({**home, "names": dict(names)})
-              ) > _abi.MAX_NOTICE and names:
-        names.pop()
-    return text.encode()[:_abi.MAX_NOTICE]
+_MOST_NAMES = 20  # the shortest ones, which are those of the folders
 
 
 class Results(Drafting):
@@ -28,6 +20,7 @@ class Results(Drafting):
         super().__init__()
         self._exchange = exchange
         self._first_real: int | None = None  # a step, once this worker leads
+        self._has_followed = False  # an order
         self._earlier: EarlierModels | None = None
 
     def begin(self) -> None:
@@ -48,29 +41,32 @@ class Results(Drafting):
         if self._earlier and "w" in mode and not self.is_draft():
             self._earlier.note_replacement(path)
 
-    def follow_order(self) -> None:
-        exchange = self._exchange
-        if not self._home and (notice := exchange.read_notice()):
-            self._adopt(json.loads(notice))
-        if exchange.leads and self._first_real is None:
+    def follow_order(self, home: dict[str, Any] | None) -> None:
+        if home and not self._home:
+            self._adopt(home)
+        if self._exchange.leads and self._first_real is None:
             self._take_lead()
+        self._has_followed = True
         self._switch()
 
     def _take_lead(self) -> None:
         exchange = self._exchange
         n_done = exchange.position - exchange.n_missing
         self._first_real = min(exchange.goal, n_done)
-        if self._home:
+        is_after_loss = self._has_followed or _process.is_replacement()
+        if self._home and is_after_loss:
             self._tell_gap("what the lost lead had not saved by step "
                            f"{self._first_real}")
-            self._tell_places(is_after_loss=True)
+        if self._home:
+            self._tell_places(is_after_loss)
         elif not n_done:
             self._publish(view.drafts.list_paths())  # it repeats nothing
         if n_done and (_process.is_resumed() or _process.is_replacement()):
             self._earlier = EarlierModels(
                 True, warn, "compare the two when the run has ended")
         self._home = self._home or self._own
-        exchange.tell_notice(_write_home(self._home))
+        names = list(self._home["names"].items())[:_MOST_NAMES]
+        exchange.tell_notice("home", {**self._home, "names": dict(names)})
 
     def _count_steps(self) -> int:
         return self._exchange.position

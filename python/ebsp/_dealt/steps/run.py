@@ -20,6 +20,7 @@ from ..torch.replica import Replica
 from . import optimizers as _optimizers
 from .exchange import MOST_STEPS, Exchange
 from .loop import Loop
+from .rates import Rates
 from .results import Results
 from .table import StepTable
 
@@ -28,8 +29,8 @@ class StepsRun:
     """Has those methods of _process.Run that a script without a line reaches.
     """
 
-    def __init__(self, client: Client, table: StepTable) -> None:
-        self.tensors, self._client = table, client
+    def __init__(self, client: Client, table: StepTable, rates: Rates) -> None:
+        self.tensors, self._client, self._rates = table, client, rates
         self._exchange = Exchange(client, Replica(client, table),
                                   self._follow_order)
         self._results = Results(self._exchange)
@@ -39,7 +40,8 @@ class StepsRun:
         with readings.unwatched():
             self._exchange.enter_if_due()
         self._results.begin()
-        self._loop = loop = Loop(self._exchange, self.tensors, self.go_alone)
+        self._loop = loop = Loop(self._exchange, self.tensors, self._rates,
+                                 self.go_alone)
         whereabouts.watch(self._client, lambda: self._is_alone
                           or loop.is_evaluating())
         loop.calls.watch(loop.backward)
@@ -54,7 +56,11 @@ class StepsRun:
         return contextlib.nullcontext()
 
     def _follow_order(self) -> None:
-        self._results.follow_order()
+        """A new lead hears what the last one has told."""
+        notice = self._exchange.read_notice()
+        if "rates" in notice and not self.evaluates():
+            self._rates.hear(*notice["rates"])
+        self._results.follow_order(notice.get("home"))
         if self._exchange.is_over and not self._is_alone:
             self._is_alone = True
             raise SystemExit(0)
@@ -84,7 +90,7 @@ class StepsRun:
 
     def _warn_of_missing(self) -> None:
         """Each other worker may well have one step under way."""
-        n = self._exchange.n_missing
+        n = 0 if self._exchange.is_over else self._exchange.n_missing
         if self.evaluates() and n >= max(self._client.order.workers, 2):
             self._warn(f"the script has ended with a model that lacks {n} "
                        "steps: to save one with all, run it again with "
@@ -119,7 +125,7 @@ def start(models: list[Any], optimizers: list[Any]) -> None:
         flags=_abi.START_WHOLE_STEPS)
     cards.report(client, table.devices)
     needs.tell(client, table, inner)
-    run: Any = StepsRun(client, table)
+    run: Any = StepsRun(client, table, Rates(inner))
     _process.enter(run)
     with names.for_training():
         accelerate.adapt(run, optimizers, None)

@@ -25,6 +25,7 @@ class Steps(Protocol):
     calls: Calls
     keeps: bool  # this step will stand in for later ones
     skips: bool
+    n_passes: int
 
     def seed(self, number: int) -> None: ...
     def is_evaluating(self) -> bool: ...
@@ -59,7 +60,7 @@ class Samples:
         self._is_plain = True  # the loop has been seen to allow a stand-in
         self._has_stand_in = False  # as the last mini-batch
         # The mini-batches and samples of this step, and those of the last one.
-        self._n_batches = self.n_samples = self._n_before = 0
+        self._n_batches = self._n_samples = self._n_before = 0
 
     # ---- the loader that trains ----
 
@@ -93,20 +94,25 @@ class Samples:
             self._choose(new[0])
             self._template, self._has_stand_in = None, False
             self._n_batches = new[0].n_taken
-            self.n_samples = self._n_batches * new[0].size
+            self._n_samples = self._n_batches * new[0].size
         if self._has_stand_in and self._exchange.is_own:
             self._is_plain = self._has_stand_in = False
             warn("a step has used an earlier mini-batch in place of its own, "
                  "because the loop has changed how it reads its loader")
 
-    def end_step(self, n_passes: int) -> None:
+    def count_samples(self) -> int:
+        """Those of this step, or 0 if its mini-batches may be of another."""
+        n = self._n_batches
+        return self._n_samples * (self._is_plain and n <= self._steps.n_passes)
+
+    def end_step(self) -> None:
         """A loop that reads ahead takes one more in its first step."""
         n, reading = self._n_batches, self._training
         if reading and self.has_loader:
             is_second = reading.n_taken == n + self._n_before
-            self._is_plain &= 0 < n <= n_passes and not (
+            self._is_plain &= 0 < n <= self._steps.n_passes and not (
                 is_second and n < self._n_before and self.count_steps_left())
-        self._n_before, self._n_batches, self.n_samples = n, 0, 0
+        self._n_before, self._n_batches, self._n_samples = n, 0, 0
 
     # ---- the end of an epoch ----
 
@@ -157,7 +163,7 @@ class Samples:
             self._exchange.tell_order(self._n_readings, digest([drawn.rows]))
             self._is_told = True
         self._n_batches += 1
-        self.n_samples += len(drawn.rows or ())
+        self._n_samples += len(drawn.rows or ())
         self._has_stand_in = steps.skips and self._may_stand_in(drawn)
         if self._has_stand_in:
             assert self._template

@@ -16,7 +16,7 @@ def _join(trainer: Any) -> None:
         from . import adapter
         adapter.join(trainer)
     else:  # it joins like any other loop
-        transformers.leave_uploads(trainer, _process.evaluates)
+        transformers.leave_to_lead(trainer, _process.evaluates)
 
 
 def install(module: Any) -> None:

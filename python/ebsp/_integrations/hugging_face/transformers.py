@@ -126,10 +126,15 @@ def replace_should_save(trainer: Any, saves: Callable[[], bool]) -> None:
     type(trainer.args).should_save = property(lambda _: saves())
 
 
-def leave_uploads(trainer: Any, leads: Callable[[], bool]) -> None:
-    """Only the main process of a Trainer uploads, and reports to trackers."""
-    if "is_world_process_zero" not in vars(trainer):
-        wrap(trainer, "is_world_process_zero", lambda own: leads())
+def leave_to_lead(trainer: Any, leads: Callable[[], bool]) -> None:
+    """Only the lead takes checkpoints, uploads, and stops early."""
+    if "is_world_process_zero" in vars(trainer):
+        return
+    wrap(trainer, "is_world_process_zero", lambda own: leads())
+    if hasattr(trainer, "_save_checkpoint"):
+        names.call_only_if(trainer, "_save_checkpoint", leads)
+    names.call_only_if(sys.modules["transformers"].EarlyStoppingCallback,
+                       "on_evaluate", leads)
 
 
 def hold_back_epoch_begin(trainer: Any) -> None:

@@ -12,8 +12,11 @@ from . import lightning
 
 
 def _fit(own: Any, trainer: Any, /, *args: Any, **options: Any) -> Any:
-    """Where steps are dealt, the trainer joins like any other loop."""
-    if not (claim.take() and _process.is_lockstep()):
+    if not claim.take():
+        return own(trainer, *args, **options)
+    if not _process.is_lockstep():  # it joins like any other loop
+        lightning.leave_stop_to_lead(trainer, _process.evaluates)
+        lightning.keep_columns(trainer)
         return own(trainer, *args, **options)
     from .strategy import Strategy
     Strategy.take_over(trainer)

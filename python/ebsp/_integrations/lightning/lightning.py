@@ -4,6 +4,7 @@ uses."""
 from __future__ import annotations
 
 import contextlib
+import csv
 import functools
 import importlib
 import math
@@ -94,6 +95,25 @@ def guess_package(script: dict[str, Any]) -> Any:
 
 def wrap_trainings(package: Any, wrapper: _Function) -> None:
     wrap(package.Trainer, "fit", wrapper)
+
+
+def leave_stop_to_lead(trainer: Any, leads: Callable[[], bool]) -> None:
+    for name in "on_train_epoch_end", "on_validation_end":
+        names.call_only_if(find_package(trainer).callbacks.EarlyStopping, name,
+                           leads)
+
+
+def keep_columns(trainer: Any) -> None:
+    """A CSVLogger fails on a file that has columns which it has not logged
+    yet. That of another worker, or from before a resume, may have them."""
+    def add_columns(logger: Any) -> None:
+        with contextlib.suppress(OSError, AttributeError):
+            writer = logger.experiment
+            with open(writer.metrics_file_path, newline="") as file:
+                writer.metrics_keys += [x for x in next(csv.reader(file), ())
+                                        if x not in writer.metrics_keys]
+
+    names.precede(find_package(trainer).loggers.CSVLogger, "save", add_columns)
 
 
 @contextlib.contextmanager

@@ -143,7 +143,8 @@ class Drafting(Rule):
                                           home["names"]).items():
                 twin, target = (os.path.join(scratch.START, x)
                                 for x in (name, leads))
-                if any(is_below(name, x) for x in self._strays):
+                if any(is_below(name, x) for x in self._strays) or any(
+                        is_below(twin, x) for x in drafts.aliases):
                     continue
                 if (self._is_apart or twin not in made or twins.is_chosen(name)
                         or twins.identify(target) != home["names"][leads]):

@@ -125,6 +125,8 @@ class View:
             "os.lstat os.readlink": part(self._look, follows=False),
             "torch.load safetensors.safe_open": part(self._look, reads=True),
             "torch.save safetensors.serialize_file": self._save,
+            "tokenizers.Tokenizer.save": self._save,
+            "tokenizers.models.Model.save": self._save_in_folder,
             "os.listdir": self._list, "os.scandir": self._list,
             "os.chmod os.utime os.truncate os.setxattr": self._adjust,
             "os.mkdir": self._make_folder,
@@ -139,7 +141,8 @@ class View:
 
     def _make_wrapper(self, method: _Call) -> _Call:
         thread, is_finalizing = self._thread, sys.is_finalizing
-        at = int(method == self._save)  # the place of the name
+        # This is the place of the name among the arguments.
+        at = int(method in (self._save, self._save_in_folder))
 
         def call(own: _Call, /, *args: Any, **options: Any) -> Any:
             if thread.is_plain or is_finalizing():
@@ -268,6 +271,11 @@ class View:
               **options: Any) -> Any:
         return own(what, self._place(name, "wb", is_model=True), *args,
                    **options)
+
+    def _save_in_folder(self, own: _Call, what: Any, folder: Any, /,
+                        *args: Any, **options: Any) -> Any:
+        return self._adjust(functools.partial(own, what), folder, *args,
+                            **options)
 
     def _adjust(self, own: _Call, name: Any, /, *args: Any,
                 **options: Any) -> Any:

@@ -7,6 +7,7 @@
 #include "live/coordinator/waits/waits.h"
 
 #include <math.h>
+#include <string.h>
 #include <unistd.h>
 
 /* ---- the run ------------------------------------------------------------- */
@@ -27,9 +28,13 @@ program_load(struct coordinator *co, struct err *err)
     trained_model_init_only(co);
     if (co->c.resume && checkpoint_check_resumable(co->c.resume, err) != 0)
         return err_wrap(err, "resume");
-    if (program_note_command(co, err) != 0)
+    if (program_note_command(co, err) != 0 ||
+        trained_model_load(co->model, false, -1, err) != 0)
         return -1;
-    return trained_model_load(co->model, false, -1, err);
+    p->notice_size =
+        (uint32_t)strnlen(co->model->before.notice, sizeof p->notice);
+    memcpy(p->notice, co->model->before.notice, p->notice_size);
+    return 0;
 }
 
 /* Workers on this machine inherit the memory of the parameters before its size
@@ -87,6 +92,16 @@ on_settled(struct coordinator *co)
 {
     program_answer_totals(co);
     CALL_OPTIONAL(program_get_dealing(co)->on_settled, co);
+}
+
+static void
+save_notice(const struct coordinator *co, char *to, size_t cap)
+{
+    const struct run_program *p = co->program;
+
+    if (program_get_dealing(co)->depends_on_lead)
+        str_printf(to, cap, "%.*s", (int)p->notice_size,
+                   (const char *)p->notice);
 }
 
 /* The rate of the ledger only multiplies the program's own rate. */
@@ -176,6 +191,7 @@ const struct engine_ops program_engine = {
     .get_epochs = program_get_epochs,
     .show_rate = program_show_rate,
     .add_need = program_add_need,
+    .save_notice = save_notice,
 
     .frames = program_frames,
     .max_body = FRAME_MAX_BODY,

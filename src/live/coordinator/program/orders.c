@@ -64,7 +64,7 @@ send_deal(struct worker_slot *w, uint32_t flags)
 
     if (w->rank == co->lead)
         m.flags |= MSG_DEAL_EVALUATES;
-    if (w->rank != co->lead || program_get_dealing(co)->ends_with_lead)
+    if (w->rank != co->lead || program_get_dealing(co)->depends_on_lead)
         m.notice_size = co->program->notice_size;
     msg_put_deal(&body, &m);
     for (uint32_t i = known; i < q->n; i++) {
@@ -277,7 +277,7 @@ program_let_finish(struct coordinator *co)
 {
     const struct dealing *d = program_get_dealing(co);
 
-    if (d->ends_with_lead && co->program->lead_has_ended)
+    if (d->depends_on_lead && co->program->lead_has_ended)
         return;
     CALL_OPTIONAL(d->on_ending, co);
     for (uint32_t i = 0; i < co->n_slots; i++) {

@@ -133,7 +133,8 @@ struct run_program {
 struct dealing {
     const char
         *different; /* the verdict's reason with several workers, or NULL */
-    bool ends_with_lead; /* whose results are then the only ones */
+    /* The run ends with the lead, and keeps its notice for the next one. */
+    bool depends_on_lead;
     /* Optional.  Returns ebsp_memory.first_step for a program that joins. */
     uint64_t (*admit)(struct worker_slot *w);
     bool (*has_work)(const struct worker_slot *w);

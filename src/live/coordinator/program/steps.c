@@ -68,6 +68,7 @@ choose_lead(struct worker_slot *w)
     if (has_lead(co) || co->program->lead_has_ended || has_better_lead(w))
         return;
     co->lead = w->rank;
+    co->first_output = FIRST_SHOWN_UNTIL_REPLACED;
     w->program->place.leads = true;
 }
 
@@ -294,7 +295,7 @@ leave_out_bad(struct worker_slot *w)
 }
 
 const struct dealing dealing_of_steps = {
-    .ends_with_lead = true,
+    .depends_on_lead = true,
     .admit = admit,
     .has_work = has_work,
     .fill_queue = fill_queue,
