@@ -180,8 +180,8 @@ struct ebsp_done {
     const void *notice;
     uint64_t notice_size;
     /* Since 1.13, with EBSP_START_WHOLE_STEPS.  The count of steps at the end
-     * of the epoch, or 0 if it is unknown.  After a push without samples the
-     * next order comes when so many are done. */
+     * of the epoch, or 0 if it is unknown.  A push without samples waits for
+     * so many; see ebsp-client(3). */
     uint64_t epoch_end;
 };
 

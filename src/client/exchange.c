@@ -34,7 +34,8 @@ read_done(const struct ebsp_run *run, const struct ebsp_done *given,
                            " bytes, expected a pointer to at most %d",
                            d->notice_size, EBSP_MAX_NOTICE);
     if (run->start.batches > 0 &&
-        (d->batches > taken || (d->batches == 0 && d->samples > 0)))
+        (d->batches > taken || (d->batches == 0 && d->samples > 0 &&
+                                !(run->start.flags & EBSP_START_WHOLE_STEPS))))
         return client_fail("a push for %" PRIu64 " mini-batches, but %" PRIu64
                            " were taken since the last one",
                            d->batches, taken);

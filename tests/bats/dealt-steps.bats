@@ -122,9 +122,20 @@ ends_as_alone() {
     done
 }
 
+@test "a worker that waits for the end of an epoch stays in the policy" {
+    trains odd 9 36 -p bsp
+    json_true run/summary.json '.samples == 72 and .updates == 6'
+    jq_true -s '[.[] | select(.event == "join")] | length == 2' run/events.jsonl
+}
+
+# bats test_tags=extra
+@test "no step is lost when a slow worker leaves the end of an epoch to the others" {
+    trains plain 72 2556 -p asp --pace 5 --slow 1:20
+}
+
 # bats test_tags=extra
 @test "parameter servers add the movements, too" {
-    trains plain 72 2556 -p bsp --servers 2
+    trains odd 9 36 -p bsp --servers 2
 }
 
 # bats test_tags=extra

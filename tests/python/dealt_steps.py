@@ -84,6 +84,10 @@ def accumulating():
     return train(lambda: load(batch_size=2), n=3)
 
 
+def odd():
+    return train(lambda: load(batch_size=8))
+
+
 def processes():
     return train(lambda: load(num_workers=1))
 

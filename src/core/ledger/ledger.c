@@ -169,6 +169,8 @@ ledger_mark_done(struct ledger *l)
         assign_done(l->assign, &l->added.v[i]);
     l->samples += l->added.reported.samples;
     l->steps += l->added.reported.steps;
+    l->n_blank += l->n_blank_added;
+    l->n_blank_added = 0;
     batch_list_clear(&l->added);
 }
 
@@ -425,6 +427,9 @@ add_push(struct ledger *l, struct order *s, const float *push, double weight,
         optim_mark_push(store_get_optim(l->store), s->absent);
         l->policy_weight += order_weight(s, weight);
         l->is_weighed |= s->weight_per_sample != 1;
+        if (l->job->program.model.has_whole_steps && s->n == 0 &&
+            order_get_kind(s) == EBSP_PUSH_GRADIENT)
+            l->n_blank_added += s->samples;
         l->n_gradients += order_get_kind(s) == EBSP_PUSH_GRADIENT;
     }
     scaling_add(&l->scaling, weight,
@@ -621,7 +626,8 @@ ledger_rate(const struct ledger *l, uint64_t samples, double k)
 uint64_t
 ledger_get_samples(const struct ledger *l)
 {
-    return job_is_program(l->job) ? l->samples : assign_get_done(l->assign);
+    return job_is_program(l->job) ? l->samples - l->n_blank
+                                  : assign_get_done(l->assign);
 }
 
 uint64_t

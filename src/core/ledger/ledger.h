@@ -135,6 +135,9 @@ struct ledger {
      * of samples: what its updates have used, and what its workers carry. */
     uint64_t samples, steps;
     struct reported carried_reported;
+    /* Samples of this session that stand for no whole step, since a policy
+     * takes no push without one: in `samples`, and in `added`. */
+    uint64_t n_blank, n_blank_added;
     double policy_weight; /* of what was ADDed, without weight_per_sample */
     bool is_weighed;      /* any weight_per_sample of that was not 1 */
     uint32_t n_gradients; /* pushes of that which were ordered as gradients */

@@ -364,6 +364,8 @@ int slot_free_push(struct worker_slot *w, struct err *err);
 int slot_fetch(struct worker_slot *w, struct err *err);
 /* Orders the same mini-batches again, on the newest parameters. */
 int slot_repeat(struct worker_slot *w, struct err *err);
+/* slot_repeat with a "retry" event.  An error ends the run. */
+void slot_retry(struct worker_slot *w);
 void slot_stop(struct worker_slot *w);
 void slot_release(struct worker_slot *w);
 

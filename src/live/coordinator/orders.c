@@ -170,6 +170,22 @@ slot_repeat(struct worker_slot *w, struct err *err)
 }
 
 void
+slot_retry(struct worker_slot *w)
+{
+    struct coordinator *co = w->coordinator;
+    struct events *e = w->model->c.events;
+    struct err err = ERR_INIT;
+
+    events_begin(e, co->clock.now_ns, "retry");
+    events_uint(e, "rank", w->rank);
+    events_uint(e, "iteration", w->order.iteration);
+    events_uint(e, "version", store_get_version(w->model->ledger.store));
+    events_end(e);
+    if (slot_repeat(w, &err) != 0)
+        coordinator_fail(co, &err);
+}
+
+void
 slot_stop(struct worker_slot *w)
 {
     bool reads = w->state == SLOT_JOINED;

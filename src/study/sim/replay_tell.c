@@ -188,7 +188,9 @@ replay_on_retry(struct replay *p, struct err *err)
 
     if (take_rank(p, POLICY_HOST_RUNNING, &rank, err) != 0)
         return -1;
-    if (!p->l || !order_is_pending(learner_get_order(p->l, rank)))
+    if (!p->l)
+        return 0;
+    if (!order_is_pending(learner_get_order(p->l, rank)))
         return jcur_fail(&p->e.at, err, "worker %u has no order", rank);
     return learner_retry(p->l, rank, err);
 }

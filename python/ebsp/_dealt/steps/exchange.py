@@ -114,11 +114,16 @@ class Exchange:
 
     def await_steps(self) -> None:
         """Returns when the model has all steps that the script has ended."""
-        worker = self._worker
+        worker, has_waited = self._worker, False
         while worker and not worker.is_over and (worker.local_steps
                                                  or self.n_missing > 0):
             self.client.done.epoch_end = self.position
-            worker.push_rest()
+            if has_waited:
+                self.begin_update()
+                worker.push_no_step()
+            else:
+                worker.push_rest()
+            has_waited = not (has_waited or self.client.done.samples)
             worker.wait()
             self._end_wait()
 
@@ -154,6 +159,12 @@ class _Worker(Worker):
 
     def read_late(self) -> None:
         self._follow_order()
+
+    def push_no_step(self) -> None:
+        """For a policy that holds the others' steps until this worker pushes.
+        """
+        self._replica.write_movement(1)
+        self._push(samples=1)
 
     def _receive_order(self) -> None:
         """The push still has the last movement, if the run needs it again."""

@@ -37,8 +37,8 @@ class Rates:
         self._own[step] = self._read()
         self._own.pop(step - _KEPT_STEPS, None)
         due = [self._pair(x) for x in sorted(self._told) if x <= step]
-        if (pairs := next(filter(None, reversed(due)), [])) and not all(
-                math.isclose(*pair) for pair in pairs):
+        pairs = next((x for x in reversed(due) if x), [])
+        if not all(math.isclose(*pair) for pair in pairs):
             for group, (told, own) in zip(self._list_groups(), pairs):
                 group["lr"] *= told / own if own else 1
             self._own = {step: self._read()}

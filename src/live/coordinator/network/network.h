@@ -29,7 +29,7 @@ struct dataset_sender;
     .describe_order = network_describe_order, \
     .long_step_level = LOG_WARN, \
     .take_answer = network_take_answer, \
-    .retry = network_retry
+    .retry = slot_retry
 /* clang-format on */
 
 /* engine.c: functions without a comment are entries of the table or of its
@@ -63,6 +63,5 @@ struct msg_cursor network_get_key(const struct worker_slot *w);
 void network_describe_order(const struct worker_slot *w, struct events *e);
 bool network_take_answer(struct worker_slot *w);
 int network_accept(struct worker_slot *w, struct err *err);
-void network_retry(struct worker_slot *w);
 
 #endif

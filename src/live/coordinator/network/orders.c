@@ -122,20 +122,3 @@ network_accept(struct worker_slot *w, struct err *err)
     co->n_given_back += w->order.n - w->push_msg.n_steps;
     return ledger_trim(&w->model->ledger, &w->order, w->push_msg.n_steps, err);
 }
-
-/* The worker computes the same mini-batches again. */
-void
-network_retry(struct worker_slot *w)
-{
-    struct coordinator *co = w->coordinator;
-    struct events *e = w->model->c.events;
-    struct err err = ERR_INIT;
-
-    events_begin(e, co->clock.now_ns, "retry");
-    events_uint(e, "rank", w->rank);
-    events_uint(e, "iteration", w->order.iteration);
-    events_uint(e, "version", store_get_version(w->model->ledger.store));
-    events_end(e);
-    if (slot_repeat(w, &err) != 0)
-        coordinator_fail(co, &err);
-}

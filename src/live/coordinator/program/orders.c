@@ -188,6 +188,14 @@ program_deal(struct worker_slot *w, const struct policy_host_release *how,
     return 0;
 }
 
+void
+program_repeat_order(struct worker_slot *w)
+{
+    w->program->is_working = true;
+    send_deal(w, 0);
+    slot_retry(w);
+}
+
 /* The agent learns its mini-batches from DEAL, so ORDER names only one position
  * that stands for the whole order. */
 struct msg_cursor

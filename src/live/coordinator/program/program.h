@@ -50,6 +50,7 @@ struct step_place {
     uint64_t seen;      /* steps that its parameters have */
     int64_t step_ns;    /* the usual time of a step; 0: unknown */
     int64_t last_ns;    /* and that of the last one */
+    bool is_parked; /* it waits with its order, and the policy is not told */
     bool leads;
 };
 
@@ -151,9 +152,9 @@ struct dealing {
     uint64_t (*count_done)(const struct coordinator *co); /* for steps_done */
     /* Optional.  The factor of a step that is ordered as a gradient. */
     double (*weigh_movement)(const struct coordinator *co);
-    /* Optional.  The program has pushed nothing, or w->order has its push. */
-    void (*on_skipped)(struct worker_slot *w);
-    void (*on_accepted)(struct worker_slot *w);
+    /* Optional.  The program has pushed nothing.  True: it keeps its order. */
+    bool (*on_skipped)(struct worker_slot *w);
+    void (*on_accepted)(struct worker_slot *w); /* optional; see w->order */
     /* Takes what a bad push stands for out of the prefetch queue. */
     void (*pass_on)(struct worker_slot *w);
     void (*on_settled)(struct coordinator *co); /* optional */
@@ -244,6 +245,8 @@ bool program_has_work(const struct worker_slot *w);
 /* Fills w->order, and sends the DEAL that comes before its ORDER. */
 int program_deal(struct worker_slot *w, const struct policy_host_release *how,
                  bool *none, struct err *err);
+/* Sends the order again, with the newest parameters. */
+void program_repeat_order(struct worker_slot *w);
 struct msg_cursor program_get_key(const struct worker_slot *w);
 void program_amend_order(const struct worker_slot *w, struct msg_order *m,
                          struct msg_cursor *step);

@@ -96,7 +96,8 @@ on_pushed(struct worker_slot *w, struct msg_used *m, struct err *err)
     const struct program_model *model = &w->coordinator->c.job->program.model;
 
     if (m->n_groups != model->n_groups || m->n_tensors != model->t.n ||
-        (model->batches > 0 && program_count_used(w) == 0))
+        (model->batches > 0 && !model->has_whole_steps &&
+         program_count_used(w) == 0))
         return err_set(err, ERR_PROTO, "USED does not fit its model");
     memcpy(w->order.absent, m->absent, m->n_tensors);
     w->program->has_used = true;
@@ -113,11 +114,10 @@ on_skipped(struct worker_slot *w)
     struct coordinator *co = w->coordinator;
 
     program_skip(w, program_get_queue(w), program_count_used(w), "no step");
-    CALL_OPTIONAL(program_get_dealing(co)->on_skipped, w);
     w->program->is_finished = co->c.job->program.model.batches == 0;
     if (w->program->used.kind == MSG_USED_ENDED)
         program_on_ended(w);
-    else
+    else if (!ASK_OPTIONAL(program_get_dealing(co)->on_skipped, w))
         program_withdraw(w, "its program has pushed nothing");
     coordinator_settle(co);
 }

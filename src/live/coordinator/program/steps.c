@@ -4,10 +4,16 @@
  * Every program passes through all steps, and skips those that it is not dealt.
  * It cannot go back.  So a step that a lost worker has left goes to a program
  * that has not passed it, which is a replacement as a rule.  If there is none,
- * another program starts again,
- * or else the step is left out. */
+ * another program starts again, or else the step is left out.
+ *
+ * At the end of an epoch a program waits for the steps of the others.  Its
+ * worker stays in the policy, because many policies let one that joins wait for
+ * their next barrier.  If the policy holds those steps until this worker has
+ * pushed, its program pushes no movement. */
 #include "base/clock.h"
 #include "live/coordinator/program/program.h"
+
+#include <ebsp/policy.h>
 
 #include <math.h>
 
@@ -107,15 +113,16 @@ leave_out(struct worker_slot *w, struct prefetch_queue *q, uint32_t n,
     program_skip(w, q, n, why);
 }
 
-/* An idle program waits in a call, so it leaves no file half written. */
-static void
+/* An idle program waits in a call, so it leaves no file half written.  Returns
+ * whether a step was left out instead. */
+static bool
 go_back_if_due(struct coordinator *co)
 {
     struct worker_slot *w = find_restart(co);
     struct dealt left = {0};
 
     if (!w || w->state != SLOT_IDLE)
-        return;
+        return false;
     if (!co->program->may_not_return) {
         log_warn(co->c.log, "run",
                  "worker %u (%s) starts again, because all programs have "
@@ -125,8 +132,9 @@ go_back_if_due(struct coordinator *co)
     } else if (assign_take_from(co->model->ledger.assign, 0, &left.at)) {
         leave_out(w, &(struct prefetch_queue){.v = &left, .n = 1}, 1,
                   "no program can go back to it");
-        coordinator_settle(co);
+        return true;
     }
+    return false;
 }
 
 /* ---- the end of an epoch ------------------------------------------------- */
@@ -142,7 +150,7 @@ would_delay_epoch(const struct worker_slot *w)
     int64_t now = clock_now_ns();
 
     if (program_has_rounds(co) || next < co->program->n_reached ||
-        next >= own->epoch_end || program_get_queue(w)->n > 0)
+        next >= own->epoch_end || own->epoch_end - next > WIRE_MAX_DEALT / 2)
         return false;
     EACH_SLOT (v, co) {
         const struct step_place *other = &v->program->place;
@@ -155,6 +163,98 @@ would_delay_epoch(const struct worker_slot *w)
             n_meanwhile += (uint64_t)(spare_ns / other->step_ns);
     }
     return n_meanwhile >= own->epoch_end - next;
+}
+
+/* Deals the worker the first step of the next epoch.  Its agent never hears of
+ * the steps before that, so they get no serial numbers. */
+static int
+leave_epoch_to_others(struct worker_slot *w, struct err *err)
+{
+    struct dealer *d = &w->coordinator->program->dealer;
+    struct prefetch_queue *q = program_get_queue(w);
+    const struct step_place *own = &w->program->place;
+    uint32_t n = 0;
+
+    for (;; n++) {
+        if (dealer_fill_from(d, w->rank, n + 1, own->first, err) != 0)
+            return -1;
+        if (q->n == n || q->v[n].at.first >= own->epoch_end)
+            break;
+    }
+    if (dealer_give_back(d, w->rank, n, err) != 0)
+        return -1;
+    q->serial -= n;
+    return 0;
+}
+
+static bool
+is_anyone_before(const struct coordinator *co, uint64_t step)
+{
+    EACH_SLOT (w, co) {
+        const struct prefetch_queue *q = program_get_queue(w);
+
+        if (w->program->is_working && q->n > 0 && q->v->at.first < step)
+            return true;
+    }
+    return false;
+}
+
+/* Can the workers in the policy take all steps before this one? */
+static bool
+can_reach(const struct coordinator *co, uint64_t step)
+{
+    uint64_t left = find_next(co, 0);
+    bool has_taker = left >= step;
+
+    EACH_SLOT (w, co) {
+        const struct prefetch_queue *q = program_get_queue(w);
+
+        if (w->state != SLOT_READY && q->n > 0 && q->v->at.first < step)
+            return false;
+        has_taker |= w->state == SLOT_READY && w->program->place.first <= left;
+    }
+    return has_taker;
+}
+
+/* A push without a movement would dilute a mean of local steps. */
+static bool
+park(struct worker_slot *w)
+{
+    struct step_place *own = &w->program->place;
+    struct run_program *all = w->coordinator->program;
+
+    own->awaited = w->program->used.epoch_end;
+    own->first = get_larger(own->first, own->awaited);
+    all->n_reached = get_larger(all->n_reached, own->awaited);
+    own->is_parked =
+        w->order.contribution == EBSP_PUSH_GRADIENT && !w->program->has_model;
+    w->program->is_working = false;
+    if (own->is_parked)
+        w->waited_until_ns = INT64_MAX;
+    return own->is_parked;
+}
+
+/* Returns whether a worker has left the policy. */
+static bool
+end_parking(struct coordinator *co)
+{
+    EACH_SLOT (w, co) {
+        struct step_place *own = &w->program->place;
+
+        if (!own->is_parked || is_anyone_before(co, own->awaited))
+            continue;
+        own->is_parked = false;
+        w->waited_until_ns = clock_now_ns();
+        if (!can_reach(co, own->awaited)) {
+            program_withdraw(w, "it waits for the end of an epoch");
+            return true;
+        }
+        own->awaited = 0;
+        own->seen = count_done(co);
+        choose_lead(w);
+        program_repeat_order(w);
+    }
+    return false;
 }
 
 /* ---- the table ----------------------------------------------------------- */
@@ -177,8 +277,7 @@ has_work(const struct worker_slot *w)
 {
     const struct coordinator *co = w->coordinator;
 
-    return count_done(co) >= w->program->place.awaited &&
-           find_restart(co) != w && !would_delay_epoch(w);
+    return count_done(co) >= w->program->place.awaited && find_restart(co) != w;
 }
 
 /* A program still has the movement of its last step, unless its agent has added
@@ -206,7 +305,12 @@ fill_queue(struct worker_slot *w, uint32_t wanted, bool *has_any,
            struct err *err)
 {
     *has_any = has_work(w);
-    return *has_any ? add_to_queue(w, wanted, 0, err) : 0;
+    if (!*has_any)
+        return 0;
+    if (wanted == 1 && program_get_queue(w)->n == 0 && would_delay_epoch(w) &&
+        leave_epoch_to_others(w, err) != 0)
+        return -1;
+    return add_to_queue(w, wanted, 0, err);
 }
 
 static void
@@ -229,17 +333,6 @@ weigh_movement(const struct coordinator *co)
     };
 
     return weight[co->c.job->program.movements];
-}
-
-static void
-note_wait(struct worker_slot *w)
-{
-    struct step_place *own = &w->program->place;
-    struct run_program *all = w->coordinator->program;
-
-    own->awaited = w->program->used.epoch_end;
-    own->first = get_larger(own->first, own->awaited);
-    all->n_reached = get_larger(all->n_reached, own->awaited);
 }
 
 /* A step is stale by those of other workers that are pushed before it, and that
@@ -294,6 +387,13 @@ leave_out_bad(struct worker_slot *w)
               "its push was bad");
 }
 
+static void
+settle(struct coordinator *co)
+{
+    if (end_parking(co) || go_back_if_due(co))
+        coordinator_settle(co);
+}
+
 const struct dealing dealing_of_steps = {
     .depends_on_lead = true,
     .admit = admit,
@@ -303,8 +403,8 @@ const struct dealing dealing_of_steps = {
     .begin_order = begin_order,
     .count_done = count_done,
     .weigh_movement = weigh_movement,
-    .on_skipped = note_wait,
+    .on_skipped = park,
     .on_accepted = note_push,
     .pass_on = leave_out_bad,
-    .on_settled = go_back_if_due,
+    .on_settled = settle,
 };

@@ -165,7 +165,10 @@ take_push(struct agent *a, struct packet_push *p, struct err *err)
     }
     account(a, p);
     a->stage = AGENT_EMULATING;
-    emulate(&a->timer);
+    if (p->batches == 0 && a->job.program.model.has_whole_steps)
+        finish(a); /* it has computed nothing */
+    else
+        emulate(&a->timer);
     return 0;
 }
 
