@@ -22,8 +22,8 @@ saves, skipped steps, exchanges and barriers. Only what ebsp does between the
 first trained layer and the last gradient is hidden, as behind a GPU.
 
 The clock runs from the first pass until the trained model is saved. After the
-run the saved models are evaluated, and their files tell their times. Three
-seeds run side by side, so the two processors should have no other work.
+run the saved models are evaluated, and their files tell their times. Up to
+three seeds run side by side, so the two processors should have no other work.
 """
 from __future__ import annotations
 
@@ -40,8 +40,6 @@ sys.path += [str(TOP / x) for x in ("bench", "tests/programs",
 sys.dont_write_bytecode = True
 import trial  # noqa: E402
 from comparison import cells, plan, tables  # noqa: E402
-
-MOST_WORKERS = 6  # that train at the same time
 
 
 def resolve(name: str) -> Path:
@@ -120,7 +118,7 @@ def run(results: cells.Json, options: argparse.Namespace) -> None:
         lacking = seeds - {*tables.find_cells(results, program, way.name)}
         possible = sorted(lacking if way.name == "alone" else lacking & {
             *tables.find_cells(results, program, "alone")})
-        n = MOST_WORKERS // len(way.speeds)
+        n = max(program.most_processes // way.count_processes(program), 1)
         for i in range(0, len(possible), n):
             if time.monotonic() > end:
                 return

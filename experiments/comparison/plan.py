@@ -26,6 +26,9 @@ class Program(NamedTuple):
     source: str = ""  # its folder below --sources
     hub_model: str = ""
     has_ddp: bool = True  # on processors
+    # The processes that may train at the same time. More would be held back by
+    # the processors, and not by their emulated devices.
+    most_processes: int = 6
 
 
 class Way(NamedTuple):
@@ -34,6 +37,9 @@ class Way(NamedTuple):
     speeds: tuple[float, ...] = (1, 0.4)
     policy: str = ""
     accumulation: int = 1
+
+    def count_processes(self, program: Program) -> int:
+        return len(self.speeds) if self.policy or program.has_ddp else 1
 
 
 _DIFFUSION = ("--pretrained_model_name_or_path=model --output_dir=out "
@@ -60,7 +66,7 @@ PROGRAMS = {x.name: x for x in (
         "erasing=0 auto_augment=None",
         "runs/classify/train/weights/epoch[0-3].pt",
         "runs/classify/train/weights/epoch4.pt", 120, 0.4, batch=16,
-        n_epochs=5, has_ddp=False),
+        n_epochs=5, has_ddp=False, most_processes=3),
     Program(
         "distilgpt2", "LoRA on distilgpt2", "",
         "python lora_gpt2.py {model} train.json --output_dir=out --use_cpu "
@@ -94,7 +100,7 @@ WAYS = {x.name: x for x in (
         accumulation=4),
     Way("four", "`elasticbsp`, four workers", (1, 1, 0.4, 0.4), "elasticbsp"))}
 
-_ALL, _CHEAP = list(PROGRAMS), ["dreambooth", "yolo"]
+_ALL, _CHEAP = list(PROGRAMS), ["dreambooth", "distilgpt2"]
 _COSTLY = [x for x in _ALL if x not in _CHEAP]
 _OTHERS = ["bsp", "ssp", "asp", "balance"]
 # The most important come first.
