@@ -37,7 +37,7 @@ class Rates:
         self._own[step] = self._read()
         self._own.pop(step - _KEPT_STEPS, None)
         due = [self._pair(x) for x in sorted(self._told) if x <= step]
-        pairs = next((x for x in reversed(due) if x), [])
+        pairs: list[tuple[float, float]] = next(filter(None, due[::-1]), [])
         if not all(math.isclose(*pair) for pair in pairs):
             for group, (told, own) in zip(self._list_groups(), pairs):
                 group["lr"] *= told / own if own else 1
