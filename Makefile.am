@@ -53,7 +53,7 @@ bench_sockets_LDADD = $(LIBEBSP)
 EXTRA_DIST += bench/README.md bench/internals.md bench/layers.md \
 	bench/jobs bench/results \
 	bench/run bench/tables bench/pages.py bench/script.bash bench/script.py \
-	bench/advice.py bench/choice.py \
+	bench/advice.py bench/choice.py bench/device.py \
 	bench/ddp.py bench/growth.py bench/language.py bench/layers.py \
 	bench/memory_scripts.py bench/pytorch/wide.py \
 	bench/memory.py bench/own.py bench/own_data.py bench/start.py bench/step.py \
@@ -65,7 +65,7 @@ EXTRA_DIST += bench/README.md bench/internals.md bench/layers.md \
 	bench/cables.bash bench/switch.bash bench/gossip.sh bench/overlap.sh \
 	bench/servers.sh bench/slow-link.sh bench/tunnel.sh bench/wire.sh \
 	bench/pytorch/allreduce.py bench/pytorch/ddp.py bench/pytorch/gpt.py \
-	bench/pytorch/gpt_generate.py bench/pytorch/skipped.py \
+	bench/pytorch/device_loop.py bench/pytorch/gpt_generate.py bench/pytorch/skipped.py \
 	bench/pytorch/nets.py bench/pytorch/processes.py bench/pytorch/step.py \
 	bench/pytorch/race_apart.py bench/pytorch/race_cards.py \
 	bench/pytorch/race_cost.py bench/pytorch/race_cables.py \

@@ -52,7 +52,7 @@ MAN_PODS += man/ebsp-client.3.pod man/ebsp-python.7.pod man/ebsp-dealt.7.pod \
 # to learn from
 MAN_PODS += man/ebsp-glossary.7.pod man/ebsp-tutorial.7.pod \
 	man/ebsp-tutorial-policies.7.pod man/ebsp-troubleshooting.7.pod \
-	man/ebsp-models.7.pod \
+	man/ebsp-devices.7.pod man/ebsp-models.7.pod \
 	man/ebsp-routes.7.pod man/ebsp-servers.7.pod man/ebsp-ways-to-run.7.pod
 
 # wire, io

@@ -145,6 +145,14 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_device/spread.py \
 	python/ebsp/_device/streams.py \
 	python/ebsp/_device/vector.py \
+	python/ebsp/_engine/__init__.py \
+	python/ebsp/_engine/batches.py \
+	python/ebsp/_engine/channel.py \
+	python/ebsp/_engine/description.py \
+	python/ebsp/_engine/main.py \
+	python/ebsp/_engine/network.py \
+	python/ebsp/_engine/server.py \
+	python/ebsp/_engine/tensors.py \
 	python/ebsp/_digest.py \
 	python/ebsp/_error.py \
 	python/ebsp/_generators.py \
@@ -231,6 +239,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_proof/tensors.py \
 	python/ebsp/_proof/trials.py \
 	python/ebsp/_script.py \
+	python/ebsp/_site/ebsp_engine.py \
 	python/ebsp/_site/ebsp_guess.py \
 	python/ebsp/_site/sitecustomize.py \
 	python/ebsp/_skip/__init__.py \

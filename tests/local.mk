@@ -58,7 +58,13 @@ tests_unit_test_reference_SOURCES = tests/unit/test_reference.c $(REFERENCE)
 check_PROGRAMS += tests/torch/dump_step
 tests_torch_dump_step_SOURCES = tests/torch/dump_step.c tests/torch/refdata.h
 tests_torch_dump_step_LDADD = $(LIBEBSP)
+check_PROGRAMS += tests/torch/compare_engines
+tests_torch_compare_engines_SOURCES = tests/torch/compare_engines.c \
+	tests/torch/refdata.h
+tests_torch_compare_engines_LDADD = $(LIBEBSP)
 BATS_TESTS += tests/bats/torch.bats
+BATS_TESTS += tests/bats/devices.bats
+EXTRA_DIST += tests/torch/all-layers.json tests/torch/all-sequence-layers.json
 BATS_TESTS += tests/bats/language.bats
 BATS_TESTS += tests/bats/gpt.bats
 BATS_TESTS += tests/bats/outputs.bats

@@ -34,6 +34,7 @@ libebsp_a_SOURCES += \
 	src/base/os/cache.c src/base/os/cache.h \
 	src/base/os/cgroup.c src/base/os/cgroup.h \
 	src/base/os/confine.c src/base/os/confine.h src/base/os/kernel.h \
+	src/base/os/device.c src/base/os/device.h \
 	src/base/os/gpu_groups.c src/base/os/gpu_groups.h \
 	src/base/os/gpus.c src/base/os/gpus.h \
 	src/base/os/installed.c src/base/os/installed.h \

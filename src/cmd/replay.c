@@ -162,7 +162,7 @@ print_json(const struct replay_result *r, const struct job *j)
     if (!alone || json_dump(alone, 0, &b, NULL) != 0)
         buf_adds(&b, "null");
     json_decref(alone);
-    if (job_is_program(j)) {
+    if (job_is_program(j) || r->has_devices) {
         printf("{\"samples\": %" PRIu64 ", \"updates\": %" PRIu64
                ", \"identical\": null, \"actions\": %" PRIu64
                ", \"decisions\": %" PRIu64
@@ -200,11 +200,11 @@ print_text(const struct replay_result *r, const struct job *j)
                r->decisions);
     if (r->sessions > 1)
         printf("%" PRIu32 " sessions\n", r->sessions);
-    if (job_is_program(j)) {
+    if (job_is_program(j) || r->has_devices) {
         printf("%" PRIu64 " samples, %" PRIu64
                " updates; parameters are not compared: their gradients were a "
-               "program's\n",
-               r->samples, r->updates);
+               "%s's\n",
+               r->samples, r->updates, r->has_devices ? "device" : "program");
         return;
     }
     printf("%" PRIu64 " samples, %" PRIu64 " updates, parameters %016" PRIx64

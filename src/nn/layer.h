@@ -45,7 +45,7 @@ struct layer_type {
     int (*forward)(struct plan *p, const struct layer *l, struct err *err);
     int (*backward)(struct plan *p, const struct layer *l, struct err *err);
     /* For outline.h: the operator, and a function that adds its attributes, or
-     * NULL.  A loss has none. */
+     * NULL.  A loss has no operator. */
     const char *op;
     void (*outline)(const struct layer *l, struct outline *o);
 };

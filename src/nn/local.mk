@@ -5,6 +5,12 @@ libebsp_a_SOURCES += \
 	src/nn/cpu/dnn_release.h \
 	src/nn/cpu/dnn_v2.c \
 	src/nn/cpu/dnn_v3.c \
+	src/nn/engine.h \
+	src/nn/native.c \
+	src/nn/pytorch/describe.c src/nn/pytorch/describe.h \
+	src/nn/pytorch/engine.c \
+	src/nn/pytorch/process.c src/nn/pytorch/process.h \
+	src/nn/pytorch/translate.c src/nn/pytorch/translate.h \
 	src/nn/dummy.c src/nn/dummy.h \
 	src/nn/freeze.c \
 	src/nn/graph.c src/nn/graph.h \

@@ -1,14 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A network ready to compute on this machine: a graph bound to oneDNN.
+/* A network ready to compute on this machine: a graph bound to an engine.
+ * That is the native one, or PyTorch on a device (pytorch/engine.c).
  *
- * Primitives, memory descriptors and buffers are made on the first use of each
- * (mini-batch size, mode) and kept.  Later steps of that size allocate nothing,
- * except working memory of oneDNN's matrix product (half a megabyte at most).
- * A net may be used by one thread at a time.  The same input, parameters and
- * number of threads give the same bits. */
+ * The native engine makes primitives, memory descriptors and buffers on the
+ * first use of each (mini-batch size, mode) and keeps them.  Later steps of
+ * that size allocate nothing, except working memory of oneDNN's matrix product
+ * (half a megabyte at most). A net may be used by one thread at a time.  The
+ * same input, parameters and number of threads give the same bits. */
 #ifndef EBSP_NN_NET_H
 #define EBSP_NN_NET_H
 
+#include "base/os/device.h"
 #include "nn/graph.h"
 
 struct net;
@@ -26,6 +28,12 @@ struct net_options {
      * language model holds the scores of all positions at once. */
     bool is_open;
     bool has_input_gradient; /* for net_get_input_gradient; not of tokens */
+    /* A net on a device is no stage, has no input gradient, and ignores
+     * `is_enough`.  It ends with the thread that has made it. */
+    struct device device;
+    /* So many samples are computed once before net_new returns, if a device's
+     * first step would be slow. */
+    size_t warm_up;
 };
 
 /* The number of threads a net gets if it requests `threads`: the environment
@@ -57,10 +65,11 @@ struct net_batch {
 };
 
 struct net_result {
-    /* Mean over the labels, with label smoothing if set.  NaN if any parameter
-     * or input is NaN or infinite, or any output is NaN. */
+    /* Mean over the labels, with label smoothing if set.  NaN if any output is
+     * NaN, and natively also if any parameter or input is NaN or infinite. */
     double loss;
-    uint64_t correct; /* labels that have the largest output */
+    uint64_t correct;   /* labels that have the largest output */
+    int64_t starved_ns; /* the device was done, and `load_next` was not */
 };
 
 /* The net borrows `graph`, which must outlive it. */
@@ -84,6 +93,9 @@ struct net_progress {
      * layers first.  Frozen segments are final before that; it may be called
      * for them or not. */
     void (*segment)(void *ctx, size_t index);
+    /* Called once while a device computes.  Returns the next mini-batch, or
+     * NULL.  A next call with that very pointer finds it on the device. */
+    const struct net_batch *(*load_next)(void *ctx);
     void *ctx;
     /* May be NULL.  When `segment` has set it the step ends, and leaves the
      * other gradients undefined. */
@@ -94,11 +106,11 @@ int net_step(struct net *n, const struct net_batch *b, const float *params,
              struct net_result *result, struct err *err);
 
 /* The two halves of net_step, for an open net.  net_forward stops at the
- * outputs (net_get_outputs); the statistics of batch normalization are then in
- * grads.  The caller may leave it at that, or write the gradient of the outputs
- * and call net_backward, which completes grads.  All arguments of net_forward
- * must stay valid until then.  A stage without the loss reports the loss 0, or
- * NaN as above. */
+ * outputs (net_get_outputs); natively the statistics of batch normalization are
+ * then in grads.  The caller may leave it at that, or write the gradient of the
+ * outputs and call net_backward, which completes grads.  All arguments of
+ * net_forward must stay valid until then.  A stage without the loss reports the
+ * loss 0, or NaN as above. */
 int net_forward(struct net *n, const struct net_batch *b, const float *params,
                 float *grads, const struct net_progress *progress,
                 struct net_result *result, struct err *err);
@@ -113,22 +125,29 @@ const float *net_get_input_gradient(const struct net *n);
 /* Forward pass in evaluation mode: running statistics, no dropout. */
 int net_eval(struct net *n, const struct net_batch *b, const float *params,
              struct net_result *result, struct err *err);
-/* Shows a language model the tokens at positions first .. first + count - 1 of
- * a text, at most up to graph_get_positions.  The net remembers keys and values
- * of the positions before `first` from earlier calls, which must have had the
- * same parameters.  The outputs are the scores of the token that follows. */
+/* Like net_eval, if the last call was an evaluation on the same values. */
+int net_eval_again(struct net *n, const struct net_batch *b,
+                   const float *params, struct net_result *result,
+                   struct err *err);
+/* Shows a native language model the tokens at positions first .. first + count
+ * - 1 of a text, at most up to graph_get_positions.  The net remembers keys and
+ * values of the positions before `first` from earlier calls, which must have
+ * had the same parameters.  The outputs are the scores of the token that
+ * follows. */
 int net_continue(struct net *n, const int32_t *token, size_t first,
                  size_t count, const float *params, struct err *err);
 
 /* The outputs of the last call, (n, outputs) float32, before softmax; valid
- * until the next call.  NULL if the last call failed, and after net_step and
- * net_eval of a language model that is not open.  An open one has (n,
- * positions, outputs), and a stage has the output of its last layer. */
+ * until the next call.  NULL if the last call failed, after net_step on a
+ * device, and after net_step and net_eval of a language model that is not open.
+ * An open one has (n, positions, outputs), and a stage has the output of its
+ * last layer. */
 const float *net_get_outputs(const struct net *n);
-/* The loss of each sample of the last call, (n). */
+/* The loss of each sample of the last call, (n); on a device only where there
+ * are outputs. */
 const double *net_get_losses(const struct net *n);
 
-/* ---- for tests and bench/step.c ------------------------------------------ */
+/* ---- for tests and bench/step.c, of a native net ------------------------- */
 
 size_t net_get_memory(const struct net *n); /* bytes of buffers */
 /* Appends one line per layer: the chosen implementations and layouts. */

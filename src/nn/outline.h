@@ -33,6 +33,7 @@ struct outline {
         double real;
     } attribute[OUTLINE_ATTRIBUTES];
     size_t n_attributes;
+    double dropout, label_smoothing; /* these are for training */
 };
 
 /* Layer i of the graph, other than the last, which is the loss: that one has

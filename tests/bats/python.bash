@@ -36,6 +36,17 @@ need_newest_python() {
     export HF_HUB_OFFLINE=1
 }
 
+# need_standin: from here on $python can import it, and there are two devices.
+need_standin() {
+    local built
+    need_newest_python
+    built=$(newest_python | cat - "$EBSP_SRCDIR"/tests/standin/*.{?pp,py,sh} | sha256sum)
+    built=$users_cache/ebsp/standin/${built:0:16}
+    requires command -v "${CXX:-g++}"
+    "$EBSP_SRCDIR/tests/standin/build.sh" "$python" "$built"
+    export PYTHONPATH=$PYTHONPATH:$built CUDA_VISIBLE_DEVICES=0,1
+}
+
 # passes WORKERS 'PROGRAM ARG...' OPTION...: runs it into run/, and every worker
 # comes to its end.
 passes() {

@@ -8,17 +8,6 @@ load ../tools/stand-in-ssh
 
 restless=$EBSP_BUILDDIR/tests/tools/restless.so
 
-# need_standin: from here on $python can import it, and there are two devices.
-need_standin() {
-    local built
-    need_newest_python
-    built=$(newest_python | cat - "$EBSP_SRCDIR"/tests/standin/*.{?pp,py,sh} | sha256sum)
-    built=$users_cache/ebsp/standin/${built:0:16}
-    requires command -v "${CXX:-g++}"
-    "$EBSP_SRCDIR/tests/standin/build.sh" "$python" "$built"
-    export PYTHONPATH=$PYTHONPATH:$built CUDA_VISIBLE_DEVICES=0,1
-}
-
 # trained_on DEVICE...: names what each rank has used.
 trained_on() { diff <(printf '%s\n' "$@") <(head -qn 1 model-*); }
 
@@ -210,8 +199,8 @@ torch.ones(1).to(1)'
     PYTHONPATH=$PYTHONPATH:$programs/standin_site TMPDIR=$PWD \
         PATH=$EBSP_BUILDDIR:$PATH \
         "$python" -m ebsp.selftest --quick cut whole bfloat16 scaler processor \
-        spread resume kill memory exchange | tee report
-    grep -qx '10 ok' report
+        spread resume kill memory job exchange | tee report
+    grep -qx '11 ok' report
     grep -q '^GPU 1: stand-in 1' report
     [ "$(grep -c / report)" -eq 0 ]
 }

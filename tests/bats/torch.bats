@@ -11,7 +11,7 @@ setup() {
     python=/usr/bin/python3
     requires "$python" -c 'import importlib.util as u; assert u.find_spec("torch")'
     # No compiled Python beside the sources, and one of two cores each.
-    export PYTHONDONTWRITEBYTECODE=1 OMP_NUM_THREADS=1
+    export PYTHONDONTWRITEBYTECODE=1 OMP_NUM_THREADS=1 PYTHONPATH=$EBSP_SRCDIR/python
 }
 
 # bats test_tags=heavy,slow

@@ -22,7 +22,7 @@ if has_modules flake8; then
     mapfile -t sources < <(files {python,examples,packaging,experiments}/'*.py' \
         tests/{python,pytest,torch/tools,standin,generator,programs}/'*.py' \
         tests/tools/startup.py setup.py \
-        bench/{choice,language,layers,own,pages,'pytorch/*','race*',script}.py \
+        bench/{choice,device,language,layers,own,pages,'pytorch/*','race*',script}.py \
         bench/tables experiments/{reproduce,run})
     verdict "$rule" "$(findings "$(check_style --version)" 64 check_style "${sources[@]}")"
 else

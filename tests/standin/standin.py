@@ -6,6 +6,7 @@ torch.cuda that would call the driver, and the library all that is below them.
 """
 from __future__ import annotations
 
+import contextlib
 import ctypes
 import itertools
 import os
@@ -214,6 +215,16 @@ def _replace_functions() -> None:
         setattr(cuda.random, name, getattr(cuda, name))
 
 
+def _choose_plain_attention() -> None:
+    """PyTorch asks for cuDNN in its first choice, whatever is enabled."""
+    for kind in "cudnn", "flash", "mem_efficient":
+        getattr(torch.backends.cuda, f"enable_{kind}_sdp")(False)
+    with contextlib.suppress(RuntimeError):
+        _torch.nn.functional.scaled_dot_product_attention(
+            *[torch.empty(1, 1, 1, 1, device="cuda")] * 3)
+    cards[0].peak = 0
+
+
 def _read_settings() -> None:
     state.n_devices = len(_visible)
     for index, card in enumerate(cards):
@@ -226,3 +237,4 @@ if _visible:
     _read_settings()
     _replace_kernels()
     _replace_functions()
+    _choose_plain_attention()

@@ -25,7 +25,7 @@ import tempfile
 import numpy
 import torch
 from jobnet import JobNet, load_safetensors
-from make_reference import gradients, prepare, statistics_of_the_batch
+from make_reference import gradients, prepare
 from refdata import draw, rng_hash
 
 # Single precision against double: see tests/unit/test_reference.c.
@@ -52,9 +52,7 @@ def compare_step(dump_step, path):
         got, meta = load_safetensors(out)
 
     net, x, label = prepare(name, seed)
-    net.train()
-    statistics_of_the_batch(net, True)
-    loss = net.loss(net(x), label)
+    loss = net.loss(net(x, trains=True), label)
     loss.backward()
     want = gradients(net)
     check(list(want) == list(got), f"{name}: other tensors")
@@ -98,9 +96,8 @@ def load_model(path):
     """The network of the job in the metadata, with the file's numbers."""
     tensors, meta = load_safetensors(path)
     net = JobNet(json.loads(meta["ebsp_job"]))
-    check(list(net.segments()) == list(tensors), f"{path}: other tensors")
-    net.load_state_dict(tensors, strict=False)  # no count of batches
-    return net.double().eval()
+    check(list(net.tensors) == list(tensors), f"{path}: other tensors")
+    return net.load(tensors)
 
 
 def compare_model(path, folder, summary):

@@ -4,12 +4,15 @@
  *
  *   dump_step JOB.json BATCH SEED GRADIENTS.safetensors
  *
- * The file has the loss as text in its metadata. */
+ * The file has the loss as text in its metadata.  Given only the job, it prints
+ * what the engine for PyTorch is told of its network, for jobnet.py. */
+#include "base/buf.h"
 #include "base/err.h"
 #include "base/json.h"
 #include "base/mem.h"
 #include "base/str.h"
 #include "nn/net.h"
+#include "nn/pytorch/describe.h"
 #include "nn/repeat.h"
 #include "nn/tensors.h"
 #include "refdata.h"
@@ -51,6 +54,17 @@ step(struct net *net, const struct graph *g, size_t n, uint64_t seed,
     return r;
 }
 
+static void
+describe(const struct graph *g, struct err *err)
+{
+    struct buf text = BUF_INIT(JSON_MAX_BYTES);
+
+    if (pytorch_describe(&text, g, &(struct net_options){.device.name = "cpu"},
+                         err) == 0)
+        puts(text.data);
+    buf_release(&text);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -60,17 +74,20 @@ main(int argc, char **argv)
     struct net *net = NULL;
     struct json_doc doc;
     struct jcur root;
-    uint64_t n, seed;
+    uint64_t n = 0, seed = 0;
 
-    if (argc != 5 || !str_u64(argv[2], &n) || !str_u64(argv[3], &seed) ||
-        n < 1 || n > 4096) {
-        fputs("usage: dump_step JOB.json BATCH SEED OUT.safetensors\n", stderr);
+    if (argc != 2 && (argc != 5 || !str_u64(argv[2], &n) ||
+                      !str_u64(argv[3], &seed) || n < 1 || n > 4096)) {
+        fputs("usage: dump_step JOB.json [BATCH SEED OUT.safetensors]\n",
+              stderr);
         return ERR_USAGE;
     }
     if (json_doc_load(&doc, argv[1], &err) == 0) {
         root = jcur_root(&doc);
         g = repeat_unroll(&doc, &err) == 0 ? graph_new(&root, &err) : NULL;
-        if (g)
+        if (g && argc == 2)
+            describe(g, &err);
+        else if (g)
             net = net_new(g, &o, &err);
         if (net)
             step(net, g, (size_t)n, seed, argv[4], &err);

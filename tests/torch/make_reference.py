@@ -6,11 +6,12 @@ usage: make_reference.py [--check]
 
 --check compares instead of writing.  tests/unit/test_reference.c holds the
 engine and the optimizers against the file, so that `make check` needs no
-PyTorch.
+PyTorch.  It needs the package ebsp in PYTHONPATH, and what jobnet.py names.
 """
 import json
 import os
 import sys
+from unittest import mock
 
 import torch
 from jobnet import JobNet
@@ -21,6 +22,7 @@ MODELS = os.path.join(HERE, "..", "..", "models")
 JOBS = ["mlp-mnist", "lenet5-mnist", "alexnet-cifar10",
         "alexnet-large-cifar10", "resnet20-cifar10"]
 BATCH = 4
+MOMENTUM = 0.1  # of their batch normalization
 KINK = 3e-6  # several times the error of an activation in single precision
 
 # Steps of every job, and each of these on a few numbers.
@@ -58,9 +60,9 @@ def prepare(name, seed):
     """The network of a job with its parameters, and its mini-batch."""
     with open(os.path.join(MODELS, name + ".json"), encoding="utf-8") as f:
         job = json.load(f)
-    net = JobNet(job).double()
-    for index, (key, value) in enumerate(net.segments().items()):
-        value.copy_(parameter(seed, index, key, tuple(value.shape)))
+    net = JobNet(job)
+    net.load({key: parameter(seed, index, key, tuple(value.shape))
+              for index, (key, value) in enumerate(net.tensors.items())})
     x, label = samples(seed, job["input"], BATCH, 10)
     return net, x, label
 
@@ -71,65 +73,48 @@ def find_seed(name):
     layers of ResNet-20 changes gradients by half a percent."""
     for seed in range(1, 1000):
         net, x, _ = prepare(name, seed)
-        nearest = []
-        for module in net.modules():
-            if isinstance(module, torch.nn.ReLU):
-                module.register_forward_hook(
-                    lambda _, i, o: nearest.append(i[0].abs().min().item()))
-        with torch.no_grad():
-            net.train()(x)
-        if min(nearest) > KINK:
+        with torch.no_grad(), mock.patch("torch.relu",
+                                         wraps=torch.relu) as relu:
+            net(x, trains=True)
+        if min(call.args[0].abs().min() for call in relu.mock_calls) > KINK:
             return seed
     sys.exit(f"{name}: no seed without kinks")
 
 
 def gradients(net):
     """By segment; statistics of the mini-batch where there is no gradient."""
-    by_name = {name: p.grad for name, p in net.named_parameters()}
-    return {name: by_name.get(name, value)
-            for name, value in net.segments().items()}
-
-
-def statistics_of_the_batch(net, on):
-    """Momentum 1: the running statistics become those of the mini-batch."""
-    for module in net.modules():
-        if isinstance(module, torch.nn.modules.batchnorm._BatchNorm):
-            if on:
-                module.momentum, module.usual = 1.0, module.momentum
-            else:
-                module.momentum = module.usual
+    return {name: net.statistics.get(name, value.grad)
+            for name, value in net.tensors.items()}
 
 
 def job_reference(name):
     seed = find_seed(name)
     net, x, label = prepare(name, seed)
     with torch.no_grad():
-        net.eval()
         y = net(x)
         result = {"name": name, "seed": seed, "batch": BATCH,
                   "eval_loss": net.loss(y, label).item(),
                   "outputs": summary(0, y)}
-    net.train()
-    statistics_of_the_batch(net, True)
-    loss = net.loss(net(x), label)
+    loss = net.loss(net(x, trains=True), label)
     loss.backward()
     result["loss"] = loss.item()
     result["segments"] = {key: summary(index, g) for index, (key, g)
                           in enumerate(gradients(net).items())}
 
     net, x, label = prepare(name, seed)
-    net.train()
-    weights = [p for p in net.parameters() if p.dim() > 1]
-    others = [p for p in net.parameters() if p.dim() == 1]
+    trained = [p for p in net.tensors.values() if p.requires_grad]
+    weights = [p for p in trained if p.dim() > 1]
+    others = [p for p in trained if p.dim() == 1]
     optimizer = make_optimizer(TRAINING, weights, others)
     result["losses"] = []
     for _ in range(3):
         optimizer.zero_grad()
-        loss = net.loss(net(x), label)
+        loss = net.loss(net(x, trains=True), label)
         loss.backward()
         optimizer.step()
+        for key, value in net.statistics.items():
+            net.tensors[key].lerp_(value, MOMENTUM)
         result["losses"].append(loss.item())
-    net.eval()
     result["trained_eval_loss"] = net.loss(net(x), label).item()
     return result
 

@@ -30,8 +30,8 @@ load(struct rig *r)
 {
     struct net_batch b;
 
-    if (loader_train(r->n.loader, &(struct data_cursor){.count = B}, &b,
-                     NULL) != 0)
+    if (loader_train(r->n.batches.v->loader, &(struct data_cursor){.count = B},
+                     &b, NULL) != 0)
         die("no mini-batch");
     return b;
 }

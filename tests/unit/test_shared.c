@@ -157,7 +157,8 @@ test_coded(double noise)
             squares[i] += pow((double)r.grads[i], 2);
         }
     }
-    if (loader_plain(r.n.loader, &r.n.data->train, 0, 300, &all, NULL) != 0 ||
+    if (loader_plain(r.n.batches.v->loader, &r.n.data->train, 0, 300, &all,
+                     NULL) != 0 ||
         net_step(r.n.net, &all, r.params, r.grads, NULL, &unused, NULL) != 0)
         die("no gradient");
     for (size_t i = 0; i < N_WEIGHTS; i++) {

@@ -9,10 +9,9 @@ from typing import Mapping, NamedTuple, Protocol
 import torch
 from torch import Tensor
 
-from .._client.client import Client
 from .._error import Error
 from .._patch.pytorch import copy_all
-from .vector import Vector
+from .vector import Vector, Vectors
 
 # Marks the rows that a sparse gradient lacks, which an optimizer treats
 # otherwise than rows of zeros. A sum is -0 only if all its terms are.
@@ -41,8 +40,7 @@ class Mark(Protocol):
     def synchronize(self) -> None: ...
 
     def wait(self) -> None:
-        """After `mark_writes`: the device's next work waits for it, and the
-        host does not."""
+        """The device's next work waits for it, and the host does not."""
 
 
 class _Passed:
@@ -63,7 +61,7 @@ class Mapped:
 
     is_asynchronous = False
 
-    def __init__(self, client: Client) -> None:
+    def __init__(self, client: Vectors) -> None:
         self._client = client
         self.push = client.memory.push  # the address of its floats
         self._shapes = [tuple(shape) for _, shape in client.layout]
@@ -127,6 +125,10 @@ class Mapped:
 
     def mark_writes(self) -> Mark:
         """The push has the writes so far once the host has seen it passed."""
+        return _Passed()
+
+    def mark_reads(self) -> Mark:
+        """The tensors have the reads so far in the work behind its `wait`."""
         return _Passed()
 
     def finish(self) -> None:

@@ -8,9 +8,9 @@ from typing import Any, Callable, Iterator, NamedTuple
 import torch
 from torch import Tensor
 
-from .._client.client import Client
 from .mapped import Mark
 from .memory import pin, unpin
+from .vector import Vectors
 
 _MOST_BYTES = 16 << 20  # of a ring
 _N_PARTS = 4  # a copy takes at most one of so many parts of it
@@ -30,7 +30,7 @@ class _Registration:
             unpin(self._address, self.devices)
 
 
-def register(client: Client, vector: Tensor, flags: int, device: torch.device,
+def register(client: Vectors, vector: Tensor, flags: int, device: torch.device,
              on_refusal: Callable[[], None]) -> bool:
     """Returns whether the device can copy a vector directly. That is pinned
     once for all devices, and until the client gives it up."""

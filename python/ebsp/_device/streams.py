@@ -15,11 +15,11 @@ from typing import Any, Callable, Mapping, NamedTuple
 import torch
 from torch import Tensor
 
-from .._client.client import Client
 from .._patch.pytorch import copy_all
 from .mapped import Mapped, Mark
 from .memory import READ_ONLY, WRITABLE
 from .pinned import Ring, get_bus_type, register
+from .vector import Vectors
 
 # A stage takes a 32nd of the vector, within these numbers of floats.
 _LEAST_STAGE, _MOST_STAGE = 1 << 13, 1 << 20
@@ -57,7 +57,7 @@ class _Written:
 class _Stages:
     """Gives each small tensor its place in the stage of either direction."""
 
-    def __init__(self, client: Client, device: torch.device) -> None:
+    def __init__(self, client: Vectors, device: torch.device) -> None:
         self._layout, self._device = client.layout, device
         self._room = min(max(client.memory.n_floats // 32, _LEAST_STAGE),
                          _MOST_STAGE)
@@ -98,7 +98,7 @@ class Streamed(Mapped):
 
     is_asynchronous = True
 
-    def __init__(self, client: Client, device: torch.device,
+    def __init__(self, client: Vectors, device: torch.device,
                  warn: Callable[[str], None]) -> None:
         super().__init__(client)
         self._device, self._warn = device, warn
@@ -184,6 +184,10 @@ class Streamed(Mapped):
     def mark_writes(self) -> Mark:
         return _Written(self._down.record_event(), self._down_ring,
                         self._device)
+
+    def mark_reads(self) -> Mark:
+        event: Mark = self._up.record_event()
+        return event
 
     def finish(self) -> None:
         _cuda.synchronize(self._device)

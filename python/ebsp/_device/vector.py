@@ -3,23 +3,38 @@
 from __future__ import annotations
 
 from ctypes import c_uint8
+from typing import Any, Callable, Protocol, Sequence
 
 import torch
 from torch import Tensor
 
 from .. import _abi
-from .._client.client import Client
 
 TYPES = {_abi.PRECISION_FLOAT32: torch.float32,
          _abi.PRECISION_BFLOAT16: torch.bfloat16,
          _abi.PRECISION_FLOAT16: torch.float16}
 
 
+class Vectors(Protocol):
+    """What the copies need of a Client, or of another owner of shared vectors.
+    """
+
+    @property
+    def layout(self) -> Sequence[tuple[slice, Sequence[int]]]: ...
+    @property
+    def memory(self) -> Any: ...
+    @property
+    def start(self) -> Any: ...
+    @property
+    def pinned(self) -> dict[int, Callable[[], object]]: ...
+    def may_pin(self, address: int) -> bool: ...
+
+
 class Vector:
     """The narrow push has each tensor in its declared type, and every other
     vector has float32."""
 
-    def __init__(self, client: Client, address: int) -> None:
+    def __init__(self, client: Vectors, address: int) -> None:
         memory, n = client.memory, len(client.layout)
         if address == memory.narrow:
             self.types = [TYPES[x] for x in client.start.precision[:n]]

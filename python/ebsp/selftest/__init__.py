@@ -5,6 +5,6 @@
     checks.py    what is tested, and what counts as right
     runs.py      starts the script, alone and under `ebsp run`
     script.py    the training script; only this one imports PyTorch
-    scene.py     the settings of that script
+    scene.py     the settings of that script, and a job
     privacy.py   keeps names and paths out of the report
 """

@@ -149,6 +149,16 @@ class Checks:
                        "{:.1f} and {:.1f} MB, alone {:.1f} MB".format(
                            *(x / 1e6 for x in peaks)))
 
+    def job(self) -> str:
+        """ebsp train --device gives the model of the native engine"""
+        first, native, own = (self._runs.train_job(*x) for x in (
+            ("native", 1e-30), ("native", 0.02), (self._device, 0.02)))
+        error = math.dist(own, native) / math.dist(first, native)
+        # A GPU's convolutions round their factors to the bits of float16.
+        limit = _TOLERANCE["float16" if self._n_gpus else "float32"]
+        return _expect(error <= limit, f"{error:.1e} from the native engine "
+                       f"(limit {limit:.0e})")
+
     def exchange(self) -> str:
         """measures how much of the exchange the backward pass hides"""
         scene = self._large._replace(steps=12, task="time_exchange")
@@ -200,5 +210,5 @@ class Checks:
 
 CHECKS: dict[str, Callable[[Checks], str]] = {x.__name__: x for x in (
     Checks.cut, Checks.whole, Checks.bfloat16, Checks.scaler, Checks.processor,
-    Checks.spread, Checks.resume, Checks.kill, Checks.memory, Checks.exchange,
-    Checks.gain)}
+    Checks.spread, Checks.resume, Checks.kill, Checks.memory, Checks.job,
+    Checks.exchange, Checks.gain)}

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Starts the self-test's script, alone and under `ebsp run`."""
+"""Starts the self-test's script, alone and under `ebsp run`, and jobs."""
 from __future__ import annotations
 
+import array
 import contextlib
 import json
 import os
@@ -13,7 +14,7 @@ import time
 from pathlib import Path
 from typing import Any, Iterator, NamedTuple, Sequence
 
-from .scene import Scene, Worker
+from .scene import JOB, Scene, Worker
 
 _SCRIPT = sys.executable, "-m", "ebsp.selftest.script"
 _PATIENCE_S = 900
@@ -76,6 +77,17 @@ class Runs:
                         for rank in range(len(workers))],
                        _read(folder / "run" / "summary.json"), output)
 
+    def train_job(self, device: str, rate: float) -> Sequence[float]:
+        """Returns the parameters after four steps of `ebsp train`."""
+        folder = self._make_folder()
+        (folder / "job.json").write_text(json.dumps(
+            {**JOB, "optimizer": {"type": "sgd", "lr": rate}}))
+        self._call(folder, self._program, "train", "job.json", "-r", "run",
+                   "--hosts", "local:1", "--device", device, "--tune", "off")
+        checkpoint = _read(folder / "run" / "summary.json")["checkpoint"]
+        data = (folder / checkpoint / "model.safetensors").read_bytes()
+        return array.array("f", data[8 + int.from_bytes(data[:8], "little"):])
+
     def _stop_at_pause(self, folder: Path, command: Sequence[str]) -> None:
         deadline = time.monotonic() + _PATIENCE_S
         with _running(folder, command) as process:
@@ -104,8 +116,10 @@ def _running(folder: Path,
     """At its end the context waits for the process, which must succeed."""
     # Python runs in another folder, and has to find the same packages there.
     paths = filter(None, os.environ.get("PYTHONPATH", "").split(os.pathsep))
-    environment = {**os.environ, "PYTHONPATH": os.pathsep.join(
-        map(os.path.abspath, paths))}
+    # `ebsp train` takes the first python3 in PATH.
+    programs = os.path.dirname(sys.executable), *os.get_exec_path()
+    environment = {**os.environ, "PATH": os.pathsep.join(programs),
+                   "PYTHONPATH": os.pathsep.join(map(os.path.abspath, paths))}
     with open(folder / "output", "wb") as output, subprocess.Popen(
             command, cwd=folder, env=environment, stdin=subprocess.DEVNULL,
             stdout=output, stderr=output) as process:

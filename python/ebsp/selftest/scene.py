@@ -26,3 +26,13 @@ class Worker(NamedTuple):
     # and with a GradScaler.
     precision: str = "float32"
     is_spread: bool = False  # the later layers are on a second GPU
+
+
+JOB = {
+    "input": [3, 16, 16], "batch": 16, "epochs": 1,
+    "data": {"type": "blobs", "classes": 4, "shape": [3, 16, 16], "train": 64},
+    "layers": [{"type": "conv2d", "filters": 16, "kernel": 3, "padding": 1},
+               {"type": "batchnorm"}, {"type": "gelu"}, {"type": "dropout"},
+               {"type": "dense", "units": 96}, {"type": "tanh"},
+               {"type": "dense", "units": 4},
+               {"type": "softmax_cross_entropy"}]}

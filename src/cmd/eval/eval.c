@@ -29,13 +29,14 @@ enum {
     OPT_CLASSES,
     OPT_DATA,
     OPT_DATA_DIR,
+    OPT_DEVICE,
     OPT_JSON,
     OPT_SET,
     OPT_THREADS
 };
 
 struct options {
-    const char *path, *data, *data_dir;
+    const char *path, *data, *data_dir, *device;
     struct overrides set;
     uint64_t threads;
     bool all, json, classes;
@@ -52,6 +53,8 @@ static const struct argp_option options[] = {
     {"classes", OPT_CLASSES, NULL, 0,
      "print the accuracy of each class, and what it is taken for", 2},
     {"threads", OPT_THREADS, "T", 0, "threads to compute with, default 1", 3},
+    {"device", OPT_DEVICE, "NAME", 0,
+     "compute with PyTorch on this device, such as cuda", 3},
     {"json", OPT_JSON, NULL, 0, "print JSON", 4},
     {NULL, 0, NULL, 0, NULL, 0},
 };
@@ -60,6 +63,7 @@ static error_t
 parse(int key, char *arg, struct argp_state *state)
 {
     struct options *o = state->input;
+    struct err err = ERR_INIT;
 
     switch (key) {
     case OPT_ALL:
@@ -84,6 +88,11 @@ parse(int key, char *arg, struct argp_state *state)
         return overrides_set(&o->set, arg, state);
     case OPT_THREADS:
         cmd_count(state, "threads", arg, 1, 1024, &o->threads);
+        return 0;
+    case OPT_DEVICE:
+        if (device_check_word(arg, &err) != 0)
+            argp_error(state, "--device: %s", err.text);
+        o->device = arg;
         return 0;
     case OPT_JSON:
         o->json = true;
@@ -345,7 +354,8 @@ evaluate(const struct options *o, struct model *m, struct err *err)
             cmd_warn_of_data("eval", d);
         if (!o->all && !o->data && o->set.n == 0 && !m->is_foreign)
             warn_if_changed(o, m, d);
-        e = evaluator_new(m->job.graph, d, &augment, (int)o->threads, err);
+        e = evaluator_new(m->job.graph, d, &augment, (int)o->threads, o->device,
+                          err);
         r = e ? 0 : -1;
     }
     if (r == 0 && o->classes)

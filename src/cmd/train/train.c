@@ -32,9 +32,24 @@ struct train_options {
     bool retune; /* --tune or --exact was given */
 };
 
-enum { OPT_DATA_DIR = 0x100, OPT_TUNE, OPT_EXACT };
+enum {
+    OPT_DATA_DIR = 0x100,
+    OPT_TUNE,
+    OPT_EXACT,
+    OPT_DEVICE,
+    OPT_EVAL_DEVICE,
+    OPT_BFLOAT16
+};
 
 static const struct argp_option options[] = {
+    {"device", OPT_DEVICE, "NAME", 0,
+     "compute with PyTorch on this device, such as cuda; default native",
+     GROUP_JOB},
+    {"eval-device", OPT_EVAL_DEVICE, "NAME", 0,
+     "evaluate on this one; default: the GPU of the workers here, else native",
+     GROUP_JOB},
+    {"bfloat16", OPT_BFLOAT16, NULL, 0,
+     "let devices compute in bfloat16, by autocast", GROUP_JOB},
     {"tune", OPT_TUNE, "off|quick|full", 0,
      "measure how convolutions are fastest: off, quick or full; default quick",
      GROUP_JOB},
@@ -70,6 +85,14 @@ parse(int key, char *arg, struct argp_state *state)
     case ARGP_KEY_INIT:
         session_set_inputs(&o->session, state);
         return 0;
+    case OPT_DEVICE:
+        return overrides_flag(&o->session.overrides, "device", "device", arg);
+    case OPT_EVAL_DEVICE:
+        return overrides_flag(&o->session.overrides, "eval_device",
+                              "eval-device", arg);
+    case OPT_BFLOAT16:
+        return overrides_add(&o->session.overrides, "bfloat16", "true",
+                             "--bfloat16");
     case OPT_TUNE:
         o->retune = true;
         return read_tune(&o->tuning, arg, state);

@@ -29,10 +29,12 @@ struct evaluator {
 
 struct evaluator *
 evaluator_new(const struct graph *g, const struct dataset *d,
-              const struct augment_config *a, int threads, struct err *err)
+              const struct augment_config *a, int threads, const char *device,
+              struct err *err)
 {
     struct evaluator *e = mem_alloc(1, sizeof *e);
-    struct net_options o = {.threads = threads};
+    struct net_options o = {.threads = threads,
+                            .device.name = device_get_name(device)};
 
     if (!e) {
         err_nomem(err);
@@ -147,7 +149,8 @@ evaluator_run(struct evaluator *e, const float *params, const atomic_bool *stop,
         if (stop && atomic_load(stop))
             return err_set(err, ERR_FAIL, "not evaluated: the run ended");
         if (loader_plain(e->loader, split, first, n, &b, err) != 0 ||
-            net_eval(e->net, &b, params, &r, err) != 0)
+            (first ? net_eval_again : net_eval)(e->net, &b, params, &r, err) !=
+                0)
             return -1;
         if (e->table)
             count_classes(e, &b);

@@ -32,10 +32,11 @@ const char *evaluation_error_text(char to[32], double error);
 
 struct evaluator;
 
-/* Borrows all arguments.  For one thread at a time. */
+/* Borrows all arguments.  device: a word as in os/device.h, or NULL.  For one
+ * thread at a time. */
 struct evaluator *evaluator_new(const struct graph *g, const struct dataset *d,
                                 const struct augment_config *a, int threads,
-                                struct err *err);
+                                const char *device, struct err *err);
 void evaluator_free(struct evaluator *e);
 /* Later runs measure these samples, not those for testing. */
 void evaluator_choose(struct evaluator *e, const struct data_split *samples);

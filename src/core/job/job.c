@@ -262,6 +262,7 @@ job_read(struct job *j, struct err *err)
     if (read_scalars(j, &root, err) != 0 ||
         stopping_read(&j->stopping, &root, err) != 0 ||
         read_servers(j, &root, err) != 0 ||
+        job_devices_read(&j->devices, &root, err) != 0 ||
         read_codec(&j->compress, &root, "compress", err) != 0 ||
         read_codec(&j->compress_back, &root, "compress_back", err) != 0 ||
         faults_parse(&j->faults, &faults, err) != 0 ||

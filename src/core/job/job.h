@@ -7,6 +7,7 @@
 
 #include "base/json.h"
 #include "core/job/codecs.h"
+#include "core/job/devices.h"
 #include "core/job/emulation.h"
 #include "core/job/faults.h"
 #include "core/job/liars/aggregate.h"
@@ -73,6 +74,7 @@ struct job {
     struct robust robust;
     struct shared shared;
     struct faults faults;
+    struct job_devices devices;
     struct codec_spec compress;      /* of pushes */
     struct codec_spec compress_back; /* of what workers receive */
     struct emulation emulation;

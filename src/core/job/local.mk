@@ -5,6 +5,7 @@ libebsp_a_SOURCES += \
 	src/core/job/batch.c src/core/job/batch.h \
 	src/core/job/codecs.c src/core/job/codecs.h \
 	src/core/job/data.c \
+	src/core/job/devices.c src/core/job/devices.h \
 	src/core/job/emulation.c src/core/job/emulation.h \
 	src/core/job/epoch_timer.c src/core/job/epoch_timer.h \
 	src/core/job/evaluate.c src/core/job/evaluate.h \

@@ -34,6 +34,7 @@ get_settings(const struct job *j)
         [HAS_FINITE_SHARDS] =
             j->assign.kind != ASSIGN_DYNAMIC && !j->assign.repeat,
         [HAS_LIES] = j->lies != NULL,
+        [HAS_MODELS] = j->models != NULL,
         [HAS_MOMENTUM_OF] = o->movement > 0 || o->mix_momentum > 0,
         [HAS_OUTER] = j->outer.lr > 0,
         [HAS_PEER_KEY] = optim_config_find_peer_key(o) != NULL,
@@ -131,18 +132,21 @@ policy_fit_check_program(const struct job *j, bool divides, struct err *err)
 struct run_mode
 policy_fit_get_mode(const struct job *j, bool has_servers)
 {
+    bool has_devices = j->devices.are_used;
+
     if (j->models)
-        return (struct run_mode){ENGINE_MODELS, PLACEMENT_MODELS};
+        return (struct run_mode){ENGINE_MODELS, PLACEMENT_MODELS, has_devices};
     if (j->program.is_ddp)
-        return (struct run_mode){ENGINE_DDP, PLACEMENT_DDP};
+        return (struct run_mode){ENGINE_DDP, PLACEMENT_DDP, false};
     if (j->pipeline.n_stages > 0)
-        return (struct run_mode){ENGINE_NETWORK, PLACEMENT_STAGES};
+        return (struct run_mode){ENGINE_NETWORK, PLACEMENT_STAGES, has_devices};
     if (j->program.is_lockstep)
         return (struct run_mode){
-            ENGINE_LOCKSTEP, has_servers ? PLACEMENT_SUMS : PLACEMENT_PROGRAMS};
+            ENGINE_LOCKSTEP, has_servers ? PLACEMENT_SUMS : PLACEMENT_PROGRAMS,
+            false};
     return (struct run_mode){
-        .engine = job_is_program(j) ? ENGINE_PROGRAM : ENGINE_NETWORK,
-        .placement = has_servers ? PLACEMENT_SERVERS : PLACEMENT_CENTRAL};
+        job_is_program(j) ? ENGINE_PROGRAM : ENGINE_NETWORK,
+        has_servers ? PLACEMENT_SERVERS : PLACEMENT_CENTRAL, has_devices};
 }
 
 static unsigned
@@ -151,6 +155,7 @@ get_ways(struct run_mode mode)
     return (mode.engine == ENGINE_PROGRAM ? RUN_DEALT : 0) |
            (mode.engine == ENGINE_LOCKSTEP ? RUN_LOCKSTEP : 0) |
            (mode.engine == ENGINE_DDP ? RUN_DDP : 0) |
+           (mode.has_devices ? RUN_DEVICES : 0) |
            (mode.placement == PLACEMENT_SERVERS ? RUN_SERVERS : 0);
 }
 

@@ -44,6 +44,7 @@ enum placement_kind {
 struct run_mode {
     enum engine_kind engine;
     enum placement_kind placement;
+    bool has_devices; /* see job/devices.h */
 };
 
 /* ERR_CONFIG if the job has a key that does not go with its "pipeline". */

@@ -303,14 +303,14 @@ inherit(const char *name, const char *value, const struct program_host *host,
                : -1;
 }
 
-/* An ebsp that was sent to this host (launch/send/bundle.h) has put its own
- * libraries first in LD_LIBRARY_PATH.  They would displace those of PyTorch. */
-static void
-hide_bundled_libraries(void)
+void
+program_env_hide_bundled_libraries(void)
 {
     const char *list = getenv("LD_LIBRARY_PATH");
     const char *rest = list ? strchr(list, ':') : NULL;
 
+    if (!getenv(BUNDLE))
+        return;
     if (rest)
         (void)setenv("LD_LIBRARY_PATH", rest + 1, true);
     else
@@ -599,8 +599,7 @@ program_env_enter(struct program *p, const char *text, enum program_site site,
         .gets_folder = json_is_true(json_object_get(doc.root, "gets_folder")),
         .gets_ebsp = json_is_true(json_object_get(doc.root, "gets_ebsp"))};
     r = change_folder(host.dir ? host.dir : p->dir, err);
-    if (bundle)
-        hide_bundled_libraries();
+    program_env_hide_bundled_libraries();
     json_object_foreach(json_object_get(doc.root, "inherited"), name, v)
     {
         if (r == 0 && json_is_string(v) &&

@@ -44,6 +44,11 @@ int program_env_hold_copy(const char *text, struct err *err);
  * the host. */
 void program_env_keep_copy(const char *text, const char *run);
 
+/* An ebsp that was sent to this host (launch/send/bundle.h) has put its own
+ * libraries first in LD_LIBRARY_PATH, where they would displace those of
+ * PyTorch.  This takes them out, and so does program_env_enter. */
+void program_env_hide_bundled_libraries(void);
+
 enum program_site { PROGRAM_AT_HOME, PROGRAM_ON_HOST, PROGRAM_AT_JOINER };
 
 /* On a worker's machine: changes this process' folder and environment, and

@@ -215,6 +215,27 @@ take_ahead(struct ledger *l, struct order *s, uint32_t worker, uint32_t batch,
     return 0;
 }
 
+/* Native workers get one, too, so that new sizes of mini-batches hold for all
+ * from the same round on.  The last mini-batches go to whoever is free. */
+static void
+take_next(struct ledger *l, struct order *s, uint32_t worker, uint32_t batch)
+{
+    if (!l->job->devices.are_used || s->n == 0 || s->n == WIRE_MAX_STEPS ||
+        s->overlap > 0 ||
+        assign_count_left(l->assign) <= 2 * (uint64_t)l->job->workers ||
+        !assign_take(l->assign, worker, batch, &s->next))
+        s->next.count = 0;
+}
+
+int
+ledger_return_next(struct ledger *l, struct order *s, struct err *err)
+{
+    struct data_cursor next = s->next;
+
+    s->next.count = 0;
+    return next.count > 0 ? assign_give_back(l->assign, &next, err) : 0;
+}
+
 static int
 take_batches(struct ledger *l, struct order *s, uint32_t worker,
              const struct policy_host_release *how, bool *none, struct err *err)
@@ -224,11 +245,15 @@ take_batches(struct ledger *l, struct order *s, uint32_t worker,
 
     if (policy_fit_check_order(l->job, how, err) != 0 ||
         order_reserve(s, steps + (uint32_t)s->ahead.n, err) != 0 ||
-        (!how->keep && ledger_forget(l, s, err) != 0))
+        (!how->keep && ledger_forget(l, s, err) != 0) ||
+        ((steps == 0 || assign_is_closed(l->assign)) &&
+         ledger_return_next(l, s, err) != 0))
         return -1;
     for (s->n = 0; s->n < s->ahead.n; s->n++)
         s->cursor[s->n] = s->ahead.v[s->n];
     batch_list_clear(&s->ahead);
+    if (s->next.count > 0)
+        s->cursor[s->n++] = s->next;
     while (s->n < steps &&
            assign_take(l->assign, worker, how->batch, &s->cursor[s->n]))
         s->n++;
@@ -242,6 +267,7 @@ take_batches(struct ledger *l, struct order *s, uint32_t worker,
     order_begin(s, how);
     if (take_ahead(l, s, worker, how->batch, err) != 0)
         return -1;
+    take_next(l, s, worker, how->batch);
     s->iteration++;
     s->version = store_get_version(l->store);
     sure = how->limit_ns > 0 && s->n > 0 ? s->cursor[0].count : s->samples;

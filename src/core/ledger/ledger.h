@@ -84,6 +84,9 @@ struct order {
      * these.  A program has them in its prefetch queue instead. */
     uint32_t overlap;
     struct batch_list ahead;
+    /* In a run with devices, the mini-batch that its next order begins with, so
+     * that the worker can load it early; count 0: none. */
+    struct data_cursor next;
     bool has_replica; /* the worker has a replica of the model */
     /* The server's part of a MIX into the worker's model, which travels with
      * the next order. It is a reference, or NULL. */

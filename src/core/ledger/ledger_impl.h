@@ -34,6 +34,7 @@ void batch_list_clear(struct batch_list *p);
 /* Returns these mini-batches to the queue, and leaves the list as it is. */
 int ledger_return(struct ledger *l, const struct batch_list *p,
                   struct err *err);
+int ledger_return_next(struct ledger *l, struct order *s, struct err *err);
 /* Adds a worker's whole model to the accumulator. */
 int ledger_add_model(struct ledger *l, const float *model, double weight,
                      struct err *err);

@@ -107,7 +107,9 @@ ledger_lose(struct ledger *l, struct order *s, struct err *err)
     order_drop_copy(s);
     l->n_replicas -= s->has_replica;
     s->has_replica = false;
-    if (ledger_forget(l, s, err) != 0 || ledger_return(l, &s->ahead, err) != 0)
+    if (ledger_forget(l, s, err) != 0 ||
+        ledger_return(l, &s->ahead, err) != 0 ||
+        ledger_return_next(l, s, err) != 0)
         return -1;
     batch_list_clear(&s->ahead);
     return l->n_replicas == 0 ? ledger_undo(l, err) : 0;

@@ -96,28 +96,32 @@ order_count_samples(const struct order *s, uint32_t n)
 struct msg_order
 order_get_message(const struct order *s, struct msg_cursor *step)
 {
+    const struct data_cursor *next = &s->next;
+
     for (uint32_t i = 0; i < s->n + s->ahead.n; i++) {
         const struct data_cursor *c =
             i < s->n ? &s->cursor[i] : &s->ahead.v[i - s->n];
 
         step[i] = (struct msg_cursor){c->epoch, c->shard, c->first, c->count};
     }
-    return (struct msg_order){.iteration = s->iteration,
-                              .version = s->version,
-                              .flags = s->flags |
-                                       (s->is_sized ? MSG_ORDER_SIZED : 0u) |
-                                       (s->bits ? MSG_ORDER_BITS : 0u) |
-                                       (s->overlap ? MSG_ORDER_OVERLAP : 0u) |
-                                       (s->task ? MSG_ORDER_TASK : 0u),
-                              .contribution = s->contribution,
-                              .lr = s->lr,
-                              .n_steps = s->n,
-                              .step = step,
-                              .terms = s->terms,
-                              .bits = s->bits,
-                              .overlap = s->overlap,
-                              .task = s->task,
-                              .follows = s->pass.follows};
+    return (struct msg_order){
+        .iteration = s->iteration,
+        .version = s->version,
+        .flags = s->flags | (s->is_sized ? MSG_ORDER_SIZED : 0u) |
+                 (s->bits ? MSG_ORDER_BITS : 0u) |
+                 (s->overlap ? MSG_ORDER_OVERLAP : 0u) |
+                 (next->count ? MSG_ORDER_NEXT : 0u) |
+                 (s->task ? MSG_ORDER_TASK : 0u),
+        .contribution = s->contribution,
+        .lr = s->lr,
+        .n_steps = s->n,
+        .step = step,
+        .terms = s->terms,
+        .bits = s->bits,
+        .overlap = s->overlap,
+        .next = {next->epoch, next->shard, next->first, next->count},
+        .task = s->task,
+        .follows = s->pass.follows};
 }
 
 struct policy_host_push

@@ -111,6 +111,7 @@ read_start(struct event *e, struct err *err)
 
     v->is_program = jcur_has(&e->at, "per_epoch");
     v->is_lockstep = jcur_has(&e->at, "lockstep");
+    v->has_devices = jcur_has(&e->at, "devices");
     return get_text(e, "policy", &v->policy, err) != 0 ||
            get_text(e, "name", &v->name, err) != 0 ||
            get_count(e, "per_epoch", &v->per_epoch, err) != 0 ||

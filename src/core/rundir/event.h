@@ -107,7 +107,7 @@ struct event_start {
     int64_t version, samples; /* done before */
     int64_t total;            /* samples of all epochs */
     uint32_t workers, epochs, servers, stages;
-    bool is_program, is_lockstep;
+    bool is_program, is_lockstep, has_devices;
     int64_t per_epoch; /* samples, of a program; total and epochs may be 0 */
 };
 

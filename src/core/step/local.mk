@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 libebsp_a_SOURCES += \
+	src/core/step/batches.c src/core/step/batches.h \
 	src/core/step/compressor.c src/core/step/compressor.h \
 	src/core/step/gradient_progress.c src/core/step/gradient_progress.h \
 	src/core/step/levels.c src/core/step/levels.h \

@@ -49,12 +49,16 @@ static int
 open_net(struct network *n, const struct network_setup *s, struct err *err)
 {
     const char *teacher = s->teacher ? s->teacher : n->job.distill.teacher;
+    const struct net_options o = {
+        .threads = n->threads,
+        .device = {s->device, s->python, n->job.devices.has_bfloat16},
+        .warm_up = n->job.batch};
 
     if (objective_init(&n->objective, &n->job,
-                       s->ignores_teacher ? NULL : teacher, n->data, n->threads,
+                       s->ignores_teacher ? NULL : teacher, n->data, &o,
                        err) != 0)
         return -1;
-    n->net = objective_new_net(&n->objective, n->job.graph, n->threads, err);
+    n->net = objective_new_net(&n->objective, n->job.graph, err);
     return n->net ? 0 : -1;
 }
 
@@ -75,14 +79,15 @@ network_init(struct network *n, const struct network_setup *setup,
     if (shards_init_for(&n->shards, &n->job.assign, n->job.workers, n->data,
                         n->job.seed, err) != 0)
         return -1;
-    n->loader = loader_new(n->data, &n->shards, &n->augment, n->job.seed, err);
-    if (!n->loader || open_net(n, setup, err) != 0 ||
+    if (step_batches_init(&n->batches, &n->job, n->data, &n->shards, err) !=
+            0 ||
+        open_net(n, setup, err) != 0 ||
         step_order_init(&n->order, &n->job, STEP_GRADIENTS, err) != 0)
         return -1;
-    if (!n->echo)
+    if (!n->echo && !setup->device)
         net_warm_up();
     n->order.threads = n->threads;
-    stage_runner_init(&n->stages, &n->job, n->loader, n->threads);
+    stage_runner_init(&n->stages, &n->job, n->batches.v->loader, n->threads);
     return gradient_progress_init(&n->progress, n->order.tensors, err);
 }
 
@@ -95,8 +100,7 @@ network_release(struct network *n)
     objective_release(&n->objective);
     subnet_release(&n->subnet);
     stage_runner_release(&n->stages);
-    loader_free(n->loader);
-    mem_free(n->false_labels.v);
+    step_batches_release(&n->batches);
     shards_release(&n->shards);
     dataset_free(n->own_data);
     gradient_progress_release(&n->progress);
@@ -112,8 +116,8 @@ enter_subnet(struct network *n, double width, struct err *err)
         net_free(n->narrow_net);
         n->narrow_net = NULL;
         if (subnet_set(&n->subnet, n->job.graph, &n->job.doc, width, err) == 0)
-            n->narrow_net = objective_new_net(&n->objective, n->subnet.graph,
-                                              n->threads, err);
+            n->narrow_net =
+                objective_new_net(&n->objective, n->subnet.graph, err);
     }
     return n->narrow_net ? graph_get_segments(n->subnet.graph) : NULL;
 }
@@ -156,6 +160,16 @@ on_partial_segment(void *ctx, size_t index)
         s->missing = s->t->n_floats - ready;
 }
 
+static const struct net_batch *
+load_next(void *ctx)
+{
+    struct network *n = ctx;
+
+    return n->next ? step_batches_load_next(&n->batches, n->next,
+                                            &n->order.state->lie)
+                   : NULL;
+}
+
 /* A push counts samples, and a window of a text is correct in part.  Rounding
  * at random keeps the mean right for small mini-batches, too. */
 static uint64_t
@@ -167,44 +181,56 @@ count_correct(const struct network *n, const struct net_batch *b,
     return (r->correct + rng_hash(b->key[0], 0, 0) % positions) / positions;
 }
 
-/* Adds the step's share to the result's loss, which is a sum for now. */
+/* Adds the share of step i to the result's loss, which is a sum for now. */
 static int
-one_step(struct network *n, const float *params, const struct msg_cursor *at,
-         struct err *err)
+compute_step(struct network *n, const float *params, uint32_t i,
+             struct err *err)
 {
     struct step_order *s = &n->order;
-    struct net *net = s->message->terms.width > 0 ? n->narrow_net : n->net;
-    struct net_progress progress = {
-        .need = on_need, .ctx = n, .is_enough = &n->is_late};
-    struct data_cursor cursor = {.epoch = at->epoch,
-                                 .shard = at->shard,
-                                 .first = at->first,
-                                 .count = at->count};
-    struct net_batch b;
-    struct net_result r;
+    const struct msg_order *o = s->message;
+    struct net *net = o->terms.width > 0 ? n->narrow_net : n->net;
+    struct net_progress progress = {.need = on_need,
+                                    .load_next = load_next,
+                                    .ctx = n,
+                                    .is_enough = &n->is_late};
     int64_t start = clock_now_ns(), loaded, waited = n->waited_ns;
+    const struct net_batch *b =
+        step_batches_take(&n->batches, &o->step[i], &s->state->lie, err);
+    struct net_result r;
 
-    if (loader_train(n->loader, &cursor, &b, err) != 0 ||
-        lie_change_labels(&s->state->lie, &b,
-                          b.n * graph_get_positions(n->job.graph),
-                          n->data->n_classes, &n->false_labels, err) != 0)
+    if (!b)
         return -1;
     loaded = clock_now_ns();
+    n->next = i + 1 < o->n_steps + o->overlap ? &o->step[i + 1]
+              : o->next.count > 0             ? &o->next
+                                              : NULL;
     if (s->deadline_ns > 0)
         progress.segment = on_partial_segment;
     else if (step_order_may_push_early(s))
         progress.segment = on_segment;
     gradient_progress_clear(&n->progress);
-    if (objective_step(&n->objective, net, &b, params,
+    if (objective_step(&n->objective, net, b, params,
                        step_order_get_gradient(s), n->flow ? &progress : NULL,
                        &r, err) != 0)
         return -1;
-    s->result.times.data_ns += loaded - start;
+    s->result.times.data_ns += loaded - start + r.starved_ns;
     s->result.times.compute_ns +=
-        clock_now_ns() - loaded - (n->waited_ns - waited);
-    s->result.correct += count_correct(n, &b, &r);
-    s->result.loss += r.loss * (double)at->count;
-    step_order_add_step(s, at->count);
+        clock_now_ns() - loaded - (n->waited_ns - waited) - r.starved_ns;
+    s->result.correct += count_correct(n, b, &r);
+    s->result.loss += r.loss * (double)b->n;
+    step_order_add_step(s, o->step[i].count);
+    return 0;
+}
+
+static int
+take_step(struct network *n, const float *params, uint32_t i, struct err *err)
+{
+    struct step_order *s = &n->order;
+
+    if (!n->is_blank)
+        return compute_step(n, params, i, err);
+    memset(step_order_get_gradient(s), 0, s->t->n_floats * sizeof(float));
+    step_order_add_step(s, s->message->step[i].count);
     return 0;
 }
 
@@ -221,7 +247,7 @@ take_steps(struct network *n, const float *params, struct err *err)
     for (uint32_t i = s->result.n_steps; i < o->n_steps; i++) {
         int64_t before = s->result.times.compute_ns;
 
-        if (one_step(n, params, &o->step[i], err) != 0)
+        if (take_step(n, params, i, err) != 0)
             return -1;
         if (o->terms.limit_ns == 0 || !n->flow)
             continue;
@@ -306,7 +332,7 @@ network_run_ahead(struct network *n, struct err *err)
         return -1;
     n->flow = NULL;
     for (uint32_t i = 0; i < o->overlap; i++)
-        if (one_step(n, params, &o->step[o->n_steps + i], err) != 0)
+        if (take_step(n, params, o->n_steps + i, err) != 0)
             return -1;
     step_order_end_ahead(&n->order);
     return 0;

@@ -6,6 +6,7 @@
 #define EBSP_CORE_STEP_NETWORK_H
 
 #include "core/job/job.h"
+#include "core/step/batches.h"
 #include "core/step/gradient_progress.h"
 #include "core/step/losses/objective.h"
 #include "core/step/order.h"
@@ -35,8 +36,9 @@ struct network {
     struct dataset *own_data; /* `data`, unless that is lent */
     struct augment_config augment;
     struct shards shards;
-    struct loader *loader;
-    bool echo; /* as in struct network_setup */
+    struct step_batches batches;
+    bool echo;     /* as in struct network_setup */
+    bool is_blank; /* its owner may set this: all gradients are zero */
     int threads;
     struct objective objective;
     struct net *net;
@@ -44,7 +46,6 @@ struct network {
     struct net *narrow_net; /* computes `subnet` */
     struct stage_runner stages;
     struct step_order order;
-    struct lie_labels false_labels;
     struct shared_trainer *shared; /* NULL until it is needed */
 
     /* These are in use while an order runs. */
@@ -52,6 +53,7 @@ struct network {
     int64_t waited_ns;               /* spent waiting for parameters */
     bool is_late; /* the deadline of a partial gradient has passed */
     struct gradient_progress progress;
+    const struct msg_cursor *next; /* behind the current step; or NULL */
 };
 
 struct network_setup {
@@ -67,6 +69,7 @@ struct network_setup {
     const char *teacher;  /* its model file; NULL: the job names that file */
     bool ignores_teacher; /* steps are only timed, and the file may be absent */
     int threads;
+    const char *device, *python; /* as in struct device */
     bool echo;          /* contributions are scaled parameters, not gradients */
     bool shared;        /* the data set was inherited as JOIN_FD_DATA */
     uint64_t data_hash; /* of the data set in the blob or in shared memory */

@@ -454,7 +454,9 @@ place_counters(struct reach_run *r, struct err *err)
     for (size_t i = 0; i < r->c->hosts.n; i++)
         r->prober[i].works = is_asked_for_gpus(&r->c->hosts.v[i]);
     r->program_env.max = JSON_MAX_BYTES;
-    return program_env_describe(&r->job->program, &r->program_env, err);
+    return job_is_program(r->job)
+               ? program_env_describe(&r->job->program, &r->program_env, err)
+               : 0;
 }
 
 static void

@@ -3,6 +3,7 @@
 
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/os/device.h"
 #include "base/os/gpu_groups.h"
 #include "base/str.h"
 #include "hosts/launch/expand.h"
@@ -276,6 +277,42 @@ hosts_get_gpu_groups(const struct hosts *h, const char *name, char *of_job)
     return own ? own : of_job;
 }
 
+int
+hosts_set_device(struct hosts *h, const char *names, const char *word,
+                 struct err *err)
+{
+    char name[HOST_MAX_NAME + 2];
+    struct expand e;
+
+    if (device_check_word(word, err) != 0)
+        return err_wrap(err, "device");
+    if (expand_start(&e, names, strlen(names), err) != 0)
+        return -1;
+    while (expand_next(&e, name, sizeof name)) {
+        struct host *host = get_added(h, name);
+
+        if (set_once(host, "device", &host->device, word, err) != 0)
+            return -1;
+    }
+    return 0;
+}
+
+const char *
+hosts_get_device(const struct hosts *h, const char *name, uint32_t k,
+                 const char *of_job)
+{
+    const char *own =
+        json_object_get(h->index, name) ? get_added(h, name)->device : NULL;
+
+    return hosts_is_cpu_worker(h, name, k) ? DEVICE_NATIVE : own ? own : of_job;
+}
+
+char *
+hosts_get_python(const struct hosts *h, const char *name)
+{
+    return json_object_get(h->index, name) ? get_added(h, name)->python : NULL;
+}
+
 static int
 set_path(const struct host *host, const char *key, char **to, const char *path,
          struct err *err)
@@ -314,6 +351,7 @@ hosts_release(struct hosts *h)
         mem_free(h->v[i].dir);
         mem_free(h->v[i].python);
         mem_free(h->v[i].gpu_groups);
+        mem_free(h->v[i].device);
     }
     mem_free(h->v);
     json_decref(h->index);

@@ -26,6 +26,7 @@ struct host {
     bool is_bare;       /* it has one other slot, because no number was given */
     char *dir, *python; /* folder and interpreter of a program; or NULL */
     char *gpu_groups;   /* see os/gpu_groups.h; NULL: those of the job */
+    char *device;       /* a word as in os/device.h; NULL: that of the job */
 };
 
 struct hosts {
@@ -67,6 +68,15 @@ int hosts_group_gpus(struct hosts *h, const char *names, const char *groups,
 /* Returns the groups of a host, or else those of the job. */
 char *hosts_get_gpu_groups(const struct hosts *h, const char *name,
                            char *of_job);
+/* Gives hosts that were added a device, like hosts_group_gpus. */
+int hosts_set_device(struct hosts *h, const char *names, const char *word,
+                     struct err *err);
+/* Returns the word for the device of worker k on a host.  The job's holds if
+ * the host has none, or is not among them. */
+const char *hosts_get_device(const struct hosts *h, const char *name,
+                             uint32_t k, const char *of_job);
+/* Returns the interpreter of a host, or NULL. */
+char *hosts_get_python(const struct hosts *h, const char *name);
 /* Gives hosts that were added a folder and an interpreter; each may be NULL.
  * ERR_CONFIG if a host has another one already. */
 int hosts_set_paths(struct hosts *h, const char *names, const char *dir,

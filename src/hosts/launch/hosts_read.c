@@ -29,7 +29,7 @@ struct scan {
 /* What a line says about one host, or about those of a range expression. */
 struct mention {
     struct word name, user, dir, python;
-    struct word gpu_groups; /* p is NULL: not given */
+    struct word gpu_groups, device; /* p is NULL: not given */
     uint32_t slots, max_slots, max_batch, cpu_workers; /* 0: not given */
 };
 
@@ -198,6 +198,7 @@ enum meaning {
     MAX_BATCH,
     CPU_WORKERS,
     GPU_GROUPS,
+    DEVICE,
     USER,
     FOLDER,
     PYTHON,
@@ -224,6 +225,7 @@ static const struct key {
     {"max_batch", MAX_BATCH},
     {"cpu_workers", CPU_WORKERS},
     {"gpu_groups", GPU_GROUPS},
+    {"device", DEVICE},
     {"user", USER},
     {"username", USER},
     {"user_name", USER},
@@ -285,6 +287,15 @@ read_path(const char *key, struct word w, struct word *path, struct err *err)
 }
 
 static int
+read_once(const char *key, struct word w, struct word *to, struct err *err)
+{
+    if (to->p)
+        return err_set(err, ERR_CONFIG, "%s is given twice", key);
+    *to = w;
+    return 0;
+}
+
+static int
 read_option(struct word name, struct word value, struct mention *m,
             struct err *err)
 {
@@ -295,7 +306,7 @@ read_option(struct word name, struct word value, struct mention *m,
         return err_set(err, ERR_CONFIG,
                        "unknown \"%s=\": expected slots=N, max_slots=N, "
                        "max_batch=N, cpu_workers=N, gpu_groups=0+1,2, "
-                       "user=NAME, dir=PATH or python=PATH",
+                       "device=NAME, user=NAME, dir=PATH or python=PATH",
                        show(name, shown));
     switch (key->meaning) {
     case SLOTS:
@@ -309,10 +320,9 @@ read_option(struct word name, struct word value, struct mention *m,
                    ? 0
                    : err_wrap(err, "cpu_workers");
     case GPU_GROUPS:
-        if (m->gpu_groups.p)
-            return err_set(err, ERR_CONFIG, "gpu_groups is given twice");
-        m->gpu_groups = value;
-        return 0;
+        return read_once(key->name, value, &m->gpu_groups, err);
+    case DEVICE:
+        return read_once(key->name, value, &m->device, err);
     case FOLDER:
         return read_path(key->name, value, &m->dir, err);
     case PYTHON:
@@ -418,13 +428,14 @@ add_paths(struct hosts *h, const char *name, const struct mention *m,
 }
 
 static int
-add_gpu_groups(struct hosts *h, const char *name, struct word w,
-               struct err *err)
+add_word(struct hosts *h, const char *name, struct word w,
+         int (*set)(struct hosts *, const char *, const char *, struct err *),
+         struct err *err)
 {
-    char *groups = mem_printf("%.*s", (int)w.len, w.p);
-    int r = groups ? hosts_group_gpus(h, name, groups, err) : err_nomem(err);
+    char *text = mem_printf("%.*s", (int)w.len, w.p);
+    int r = text ? set(h, name, text, err) : err_nomem(err);
 
-    mem_free(groups);
+    mem_free(text);
     return r;
 }
 
@@ -450,7 +461,9 @@ add_mention(struct hosts *h, const struct mention *m, struct err *err)
     if (r == 0 && m->max_batch > 0)
         r = hosts_limit_batch(h, name, m->max_batch, err);
     if (r == 0 && m->gpu_groups.p)
-        r = add_gpu_groups(h, name, m->gpu_groups, err);
+        r = add_word(h, name, m->gpu_groups, hosts_group_gpus, err);
+    if (r == 0 && m->device.p)
+        r = add_word(h, name, m->device, hosts_set_device, err);
     if (r == 0 && m->dir.len + m->python.len > 0)
         r = add_paths(h, name, m, err);
     mem_free(name);

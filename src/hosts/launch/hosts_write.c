@@ -24,6 +24,8 @@ write_line(const struct host *host, struct buf *to)
         buf_addf(to, " max_batch=%u", host->max_batch);
     if (host->gpu_groups)
         buf_addf(to, " gpu_groups=%s", host->gpu_groups);
+    if (host->device)
+        buf_addf(to, " device=%s", host->device);
     if (host->dir)
         buf_addf(to, " dir='%s'", host->dir);
     if (host->python)
@@ -35,7 +37,7 @@ static void
 write_host(const struct host *host, struct buf *to)
 {
     if (host->is_bare || host->cpu_workers > 0 || host->max_batch > 0 ||
-        host->gpu_groups || host->dir || host->python)
+        host->gpu_groups || host->device || host->dir || host->python)
         write_line(host, to);
     else if (host->max_slots > host->slots)
         buf_addf(to, "{\"host\": \"%s\", \"slots\": %u, \"max_slots\": %u}",

@@ -462,7 +462,7 @@ on_line(void *ctx, enum child_stream from, const char *line)
             refuse(p, &why);
         }
     }
-    if (from == CHILD_OUT && runs_program(p))
+    if (from == CHILD_OUT && (runs_program(p) || p->join.device))
         take_gpu(p, line);
     if (from == CHILD_OUT && p->remote && !strcmp(line, JOIN_SHARED_FOLDER))
         p->remote->shares_folder = true;

@@ -216,7 +216,8 @@ open_policy(struct coordinator *co, struct err *err)
         if (ledger_set_policy(&co->model[m].ledger, co->host, err) != 0)
             return -1;
     if (co->model->ledger.has_peers)
-        set_mode(co, (struct run_mode){co->mode.engine, PLACEMENT_PEERS});
+        set_mode(co, (struct run_mode){co->mode.engine, PLACEMENT_PEERS,
+                                       co->mode.has_devices});
     return co->placement->open(co, err);
 }
 

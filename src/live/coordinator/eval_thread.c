@@ -19,6 +19,7 @@ struct eval_thread {
     const struct dataset *data;
     const struct augment_config *augment;
     int threads;
+    const char *device;
     struct best *best;
     struct recalibration recalibration;
     eval_thread_fn *on_result;
@@ -81,8 +82,8 @@ run(void *ctx, struct task *t, const atomic_bool *is_closing)
     int64_t start = clock_now_ns();
 
     if (!w->evaluator)
-        w->evaluator =
-            evaluator_new(w->graph, w->data, w->augment, w->threads, &r->err);
+        w->evaluator = evaluator_new(w->graph, w->data, w->augment, w->threads,
+                                     w->device, &r->err);
     if (w->evaluator)
         (void)(r->params ? evaluate : test_best)(w, r, is_closing);
     r->cost_ns = clock_now_ns() - start;
@@ -116,6 +117,7 @@ eval_thread_new(uv_loop_t *loop, const struct job *j, const struct dataset *d,
     w->data = d;
     w->augment = a;
     w->threads = (int)j->threads;
+    w->device = j->devices.of_evaluations;
     w->recalibration =
         (struct recalibration){.job = j, .data = d, .augment = a};
     w->best = best;

@@ -162,6 +162,8 @@ coordinator_begin_start_event(const struct coordinator *co, struct events *e,
         events_uint(e, "epochs", st->epochs);
     if (co->c.servers > 0)
         events_uint(e, "servers", co->c.servers);
+    if (co->mode.has_devices)
+        events_json(e, "devices", "true");
 }
 
 void

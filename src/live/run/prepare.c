@@ -20,13 +20,14 @@
 /* ---- convolutions -------------------------------------------------------- */
 
 /* A resumed run keeps its algorithms, even where nothing was measured.  In a
- * new run the options take precedence over those that the job has saved. */
+ * new run the options take precedence over those that the job has saved.
+ * Devices have algorithms of their own. */
 static struct tuning_task *
 begin_tuning(struct train *t, const struct prepare_options *o, struct err *err)
 {
     const struct tuning off = {.effort = TUNING_OFF};
 
-    if (t->options->resume)
+    if (t->options->resume || (t->job.devices.are_exclusive && !o->retune))
         return tuning_begin(&t->job, &off, err);
     if (o->retune && tuning_remove(&t->job, err) != 0)
         return NULL;

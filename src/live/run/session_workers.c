@@ -217,7 +217,8 @@ running_make_workers(struct running *r, struct err *err)
         .emulation = &r->t->job.emulation,
         .zero_ns = r->log.start_ns,
         .served = r->t->servers > 0,
-        .echo = r->t->options->echo};
+        .echo = r->t->options->echo,
+        .is_quiet = r->t->options->quiet};
 
     if (job_is_program(c.job)) {
         r->output =

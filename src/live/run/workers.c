@@ -32,6 +32,7 @@ struct place {
     struct settings *settings; /* newest first */
     char gpu[GPUS_CAP_NAME];   /* of its program; "": none, or not known yet */
     bool is_gpu_told;          /* to the user */
+    char device[DEVICE_CAP];   /* of a worker that computes a network */
 };
 
 struct workers {
@@ -189,7 +190,7 @@ get_gpu_groups(const struct workers *w, uint32_t rank)
                                 w->c.job->program.gpu_groups);
 }
 
-/* A program gets its share of the host's processors and GPUs by these. */
+/* A worker gets its share of the host's processors and GPUs by these. */
 static void
 count_neighbours(const struct workers *w, struct join *j)
 {
@@ -201,6 +202,23 @@ count_neighbours(const struct workers *w, struct join *j)
     j->gpu_groups = get_gpu_groups(w, j->rank);
     j->hides_gpus = hosts_is_cpu_worker(&w->c.cluster->hosts,
                                         w->place[j->rank].host, j->local_rank);
+}
+
+/* The join only borrows the words. */
+static void
+choose_device(struct workers *w, struct join *j)
+{
+    const struct hosts *hosts = &w->c.cluster->hosts;
+    struct place *p = &w->place[j->rank];
+    const char *word = hosts_get_device(hosts, p->host, j->local_rank,
+                                        w->c.job->devices.of_workers);
+
+    (void)str_printf(p->device, sizeof p->device, "%s", word);
+    j->device = device_get_name(word) ? p->device : NULL;
+    j->python = hosts_get_python(hosts, p->host);
+    j->suggests_device = !*word && j->local_rank == 0 && !w->c.is_quiet;
+    if (!device_is_any_gpu(word))
+        (void)str_printf(p->gpu, sizeof p->gpu, GPUS_NONE);
 }
 
 static bool
@@ -291,8 +309,9 @@ start_worker(void *ctx, uint32_t rank, uint32_t life,
         cluster_adapt_program(w->c.cluster, w->c.job, p->host, &j.program_env,
                               err) != 0)
         return -1;
-    if (j.program_env)
-        count_neighbours(w, &j);
+    count_neighbours(w, &j);
+    if (!j.program_env)
+        choose_device(w, &j);
     if (w->ranks && ranks_describe(w->ranks, find_hosts(w, rank), &j, err) != 0)
         return -1;
     j.slow = settings->slow;

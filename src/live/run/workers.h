@@ -33,6 +33,7 @@ struct workers_config {
     int64_t zero_ns;                   /* when the run began */
     bool served; /* parameter servers hold the parameters */
     bool echo;   /* workers do not compute */
+    bool is_quiet;
 };
 
 /* Makes waiting threads sleep at once when workers have more threads than there

@@ -9,6 +9,7 @@ libebsp_a_SOURCES += \
 	src/live/worker/knock.c src/live/worker/knock.h \
 	src/live/worker/placement.h \
 	src/live/worker/overlap.c \
+	src/live/worker/own_gpus.c src/live/worker/own_gpus.h \
 	src/live/worker/receive.c \
 	src/live/worker/send.c \
 	src/live/worker/signals.c src/live/worker/signals.h \
@@ -38,6 +39,7 @@ libebsp_a_SOURCES += \
 	src/live/worker/network/dataset_fetch.c src/live/worker/network/dataset_fetch.h \
 	src/live/worker/network/own_data.c src/live/worker/network/own_data.h \
 	src/live/worker/network/teacher_file.c src/live/worker/network/teacher_file.h \
+	src/live/worker/network/device.c src/live/worker/network/device.h \
 	src/live/worker/network/engine.c src/live/worker/network/network.h \
 	src/live/worker/peers/mix.c \
 	src/live/worker/peers/peers.c src/live/worker/peers/peers.h \

@@ -134,6 +134,17 @@ add_program(json_t *v, const struct join *j)
 }
 
 static int
+add_device(json_t *v, const struct join *j)
+{
+    if (j->program_env || (!j->device && !j->suggests_device))
+        return 0;
+    return json_object_update_new(
+        v, json_pack("{s:s*, s:s*, s:b, s:I}", "device", j->device, "python",
+                     j->python, "suggests_device", (int)j->suggests_device,
+                     "local_rank", (json_int_t)j->local_rank));
+}
+
+static int
 add_session(json_t *v, const struct join *j)
 {
     if (!j->session)
@@ -169,7 +180,8 @@ join_encode(const struct join *j, struct buf *to, struct err *err)
         (void)json_object_set_new(v, "knock", json_string(j->knock));
     if (j->padding)
         (void)json_object_set_new(v, "padding", json_string(j->padding));
-    r = v && add_program(v, j) == 0 && add_session(v, j) == 0
+    r = v && add_program(v, j) == 0 && add_device(v, j) == 0 &&
+                add_session(v, j) == 0
             ? json_dump(v, 0, &text, err)
             : err_nomem(err);
     json_decref(v);
@@ -269,6 +281,22 @@ read_program(struct join *j, const struct jcur *root, struct err *err)
 }
 
 static int
+read_device(struct join *j, const struct jcur *root, struct err *err)
+{
+    int64_t rank = 0;
+
+    if ((jcur_has(root, "device") &&
+         copy(root, "device", &j->device, err) != 0) ||
+        (jcur_has(root, "python") &&
+         copy(root, "python", &j->python, err) != 0) ||
+        jcur_bool_or(root, "suggests_device", &j->suggests_device, err) != 0 ||
+        jcur_int_or(root, "local_rank", 0, UINT32_MAX, &rank, err) != 0)
+        return -1;
+    j->local_rank = (uint32_t)rank;
+    return 0;
+}
+
+static int
 read_session(struct join *j, const struct jcur *root, struct err *err)
 {
     int tunnel = JOIN_NO_TUNNEL;
@@ -311,7 +339,7 @@ read_fields(struct join *j, const struct jcur *root, struct err *err)
         read_hash(j, root, err) != 0 ||
         jcur_bool_or(root, "echo", &j->echo, err) != 0 ||
         read_emulation(j, root, err) != 0 || read_program(j, root, err) != 0 ||
-        read_session(j, root, err) != 0)
+        read_device(j, root, err) != 0 || read_session(j, root, err) != 0)
         return -1;
     if (join_key_from_hex(j->key, hex) != 0)
         return err_set(err, ERR_PROTO, "stdin: malformed key");
@@ -356,5 +384,7 @@ join_release(struct join *j)
     mem_free(j->net);
     mem_free(j->program_env);
     mem_free(j->gpu_groups);
+    mem_free(j->device);
+    mem_free(j->python);
     memset(j, 0, sizeof *j);
 }

@@ -163,11 +163,14 @@ struct join {
     /* This is worker `local_rank` of the `local_workers` on its host.  A probe
      * reports the GPUs of that many workers. */
     uint32_t local_rank, local_workers;
-    char *gpu_groups;    /* of its host (os/gpu_groups.h); may be NULL */
-    bool hides_gpus;     /* its program is to compute on the processors */
-    bool is_resumed;     /* the run goes on from a checkpoint */
-    bool is_policy_open; /* the user has chosen none */
-    bool has_limits;     /* see program_has_limits */
+    char *gpu_groups; /* of its host (os/gpu_groups.h); may be NULL */
+    bool hides_gpus;  /* its program is to compute on the processors */
+    /* For a job with a network: as in struct device (os/device.h). */
+    char *device, *python;
+    bool suggests_device; /* it tells the user if its host has a GPU */
+    bool is_resumed;      /* the run goes on from a checkpoint */
+    bool is_policy_open;  /* the user has chosen none */
+    bool has_limits;      /* see program_has_limits */
     struct script_seeds script_seeds;
     /* The coordinator's bundle_hash_package; 0: it is not to be compared. */
     uint32_t package;

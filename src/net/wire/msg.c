@@ -135,6 +135,15 @@ put_terms(struct buf *b, const struct msg_terms *t)
     buf_f64(b, t->width);
 }
 
+static void
+put_cursor(struct buf *b, const struct msg_cursor *c)
+{
+    buf_u32(b, c->epoch);
+    buf_u32(b, c->shard);
+    buf_u64(b, c->first);
+    buf_u32(b, c->count);
+}
+
 void
 msg_put_order(struct buf *b, const struct msg_order *m)
 {
@@ -155,13 +164,11 @@ msg_put_order(struct buf *b, const struct msg_order *m)
         buf_u32(b, m->follows);
     if (m->flags & MSG_ORDER_OVERLAP)
         buf_u32(b, m->overlap);
+    if (m->flags & MSG_ORDER_NEXT)
+        put_cursor(b, &m->next);
     buf_u32(b, m->n_steps);
-    for (uint32_t i = 0; i < m->n_steps + m->overlap; i++) {
-        buf_u32(b, m->step[i].epoch);
-        buf_u32(b, m->step[i].shard);
-        buf_u64(b, m->step[i].first);
-        buf_u32(b, m->step[i].count);
-    }
+    for (uint32_t i = 0; i < m->n_steps + m->overlap; i++)
+        put_cursor(b, &m->step[i]);
 }
 
 void
@@ -284,6 +291,16 @@ msg_get_ready(struct msg_ready *m, const void *p, size_t n, struct err *err)
     return in_end(&in);
 }
 
+static void
+in_cursor(struct in *in, struct msg_cursor *c)
+{
+    c->epoch = rd_u32(&in->r);
+    c->shard = rd_u32(&in->r);
+    c->first = rd_u64(&in->r);
+    c->count = in_u32(in, "count of a step", 1, UINT32_MAX);
+    in_range(in, "first sample of a step", c->first, 0, UINT64_MAX - c->count);
+}
+
 /* The caller has checked that exactly m->n_steps cursors are left. */
 static int
 get_steps(struct in *in, struct msg_order *m)
@@ -291,16 +308,8 @@ get_steps(struct in *in, struct msg_order *m)
     m->step = mem_alloc(m->n_steps + m->overlap, sizeof *m->step);
     if (!m->step)
         return err_nomem(in->err);
-    for (uint32_t i = 0; i < m->n_steps + m->overlap; i++) {
-        struct msg_cursor *c = &m->step[i];
-
-        c->epoch = rd_u32(&in->r);
-        c->shard = rd_u32(&in->r);
-        c->first = rd_u64(&in->r);
-        c->count = in_u32(in, "count of a step", 1, UINT32_MAX);
-        in_range(in, "first sample of a step", c->first, 0,
-                 UINT64_MAX - c->count);
-    }
+    for (uint32_t i = 0; i < m->n_steps + m->overlap; i++)
+        in_cursor(in, &m->step[i]);
     return in_end(in);
 }
 
@@ -329,7 +338,8 @@ msg_get_order(struct msg_order *m, const void *p, size_t n, struct err *err)
                                         MSG_ORDER_FRESH | MSG_ORDER_TERMS |
                                         MSG_ORDER_PARTIAL | MSG_ORDER_LEVELS |
                                         MSG_ORDER_BITS | MSG_ORDER_OVERLAP |
-                                        MSG_ORDER_TASK | MSG_ORDER_ANCHOR)))
+                                        MSG_ORDER_TASK | MSG_ORDER_ANCHOR |
+                                        MSG_ORDER_NEXT)))
         err_set(err, ERR_PROTO, "ORDER: unknown bits in flags %#" PRIx32,
                 m->flags);
     has_terms = m->flags & MSG_ORDER_TERMS;
@@ -358,6 +368,8 @@ msg_get_order(struct msg_order *m, const void *p, size_t n, struct err *err)
     if (in_wrong(&in, m->overlap > 0 && (m->contribution != EBSP_PUSH_DELTA ||
                                          m->terms.width > 0)))
         err_set(err, ERR_PROTO, "ORDER: only a delta has an overlap");
+    if (m->flags & MSG_ORDER_NEXT)
+        in_cursor(&in, &m->next);
     m->n_steps =
         in_u32(&in, "n_steps",
                has_terms && m->contribution != EBSP_PUSH_GRADIENT ? 0 : 1,

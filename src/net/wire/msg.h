@@ -160,7 +160,8 @@ enum {
     MSG_ORDER_OVERLAP = 1u << 11, /* it has `overlap` */
     MSG_ORDER_TASK = 1u << 12,    /* it has `task` */
     MSG_ORDER_ANCHOR = 1u << 13,  /* later distances are from its first model */
-    MSG_ORDER_STAGE = 1u << 14    /* it is for a stage, and has `follows` */
+    MSG_ORDER_STAGE = 1u << 14,   /* it is for a stage, and has `follows` */
+    MSG_ORDER_NEXT = 1u << 15     /* it has `next` */
 };
 
 /* The flags by which an order says where its parameters come from. */
@@ -193,8 +194,9 @@ struct msg_order {
     /* Further cursors in `step`: the first steps of the next order, which are
      * taken right after the push. */
     uint32_t overlap;
-    uint32_t task;    /* as in struct ebsp_action */
-    uint32_t follows; /* bit k: VALUES of the kind k follow the order */
+    struct msg_cursor next; /* the next order will probably begin with it */
+    uint32_t task;          /* as in struct ebsp_action */
+    uint32_t follows;       /* bit k: VALUES of the kind k follow the order */
 };
 
 /* What a pass needs, in the bulk. */

@@ -7,6 +7,7 @@
 #include "nn/cpu/kernels.h"
 #include "nn/cpu/par.h"
 #include "nn/layers/types.h"
+#include "nn/outline.h"
 #include "nn/plan.h"
 
 struct dropout_options {
@@ -132,6 +133,12 @@ backward_dropout(struct plan *p, const struct layer *l, struct err *err)
     return 0;
 }
 
+static void
+outline_dropout(const struct layer *l, struct outline *to)
+{
+    to->dropout = ((const struct dropout_options *)l->opt)->rate;
+}
+
 static const char *const keys[] = {LAYER_KEYS, "rate", NULL};
 
 const struct layer_type layer_dropout = {
@@ -146,4 +153,5 @@ const struct layer_type layer_dropout = {
     .forward = forward_dropout,
     .backward = backward_dropout,
     .op = "Identity",
+    .outline = outline_dropout,
 };

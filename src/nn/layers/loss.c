@@ -10,13 +10,10 @@
 #include "base/json.h"
 #include "base/mem.h"
 #include "nn/layers/types.h"
+#include "nn/outline.h"
 #include "nn/plan.h"
 
 #include <math.h>
-
-struct loss_options {
-    double label_smoothing;
-};
 
 static int
 read_softmax(const struct layer_reader *r, struct layer *l, struct err *err)
@@ -170,6 +167,13 @@ backward_loss(struct plan *p, const struct layer *l, struct err *err)
                          err);
 }
 
+void
+loss_outline(const struct layer *l, struct outline *to)
+{
+    to->label_smoothing =
+        ((const struct loss_options *)l->opt)->label_smoothing;
+}
+
 static const char *const softmax_keys[] = {LAYER_KEYS, "label_smoothing", NULL};
 static const char *const mse_keys[] = {LAYER_KEYS, NULL};
 
@@ -184,6 +188,7 @@ const struct layer_type layer_softmax_cross_entropy = {
     .opt_size = sizeof(struct loss_options),
     .for_sequences = &layer_sequence_loss,
     .read = read_softmax,
+    .outline = loss_outline,
     .forward = forward_loss,
     .backward = backward_loss,
 };

@@ -14,10 +14,6 @@
 
 #include <math.h>
 
-struct loss_options {
-    double label_smoothing;
-};
-
 static int
 read_loss(const struct layer_reader *r, struct layer *l, struct err *err)
 {
@@ -192,6 +188,7 @@ const struct layer_type layer_sequence_loss = {
     .loss = LOSS_SOFTMAX_CROSS_ENTROPY,
     .opt_size = sizeof(struct loss_options),
     .read = read_loss,
+    .outline = loss_outline,
     .forward = forward_loss,
     .backward = backward_loss,
 };

@@ -40,6 +40,11 @@ extern const struct layer_type layer_softmax_cross_entropy; /* loss.c */
 extern const struct layer_type layer_sequence_loss; /* loss_sequence.c */
 extern const struct layer_type layer_mse;           /* loss.c */
 
+struct loss_options {
+    double label_smoothing;
+};
+void loss_outline(const struct layer *l, struct outline *to);
+
 /* True for relu and leaky_relu. */
 bool relu_get_slope(const struct layer *l, float *slope);
 

@@ -63,7 +63,7 @@ learner_new(const struct job *job, struct err *err)
                                    .augment = &l->network.augment};
         l->evaluator =
             evaluator_new(l->network.job.graph, l->network.data,
-                          &l->network.augment, (int)job->threads, err);
+                          &l->network.augment, (int)job->threads, NULL, err);
         r = l->evaluator ? 0 : -1;
     }
     if (r == 0)
@@ -251,6 +251,12 @@ learner_finish(struct learner *l, uint32_t worker, uint32_t steps, double begin,
     if (ledger_trim(&l->ledger, &p->order, steps, err) != 0)
         return -1;
     return compute_push(l, p, (size_t)llround(begin * n_floats), err);
+}
+
+void
+learner_leave_out_gradients(struct learner *l)
+{
+    l->network.is_blank = true;
 }
 
 int

@@ -19,6 +19,8 @@ struct learner;
  * it. */
 struct learner *learner_new(const struct job *job, struct err *err);
 void learner_free(struct learner *l);
+/* From now on each gradient is zero, and takes no computing. */
+void learner_leave_out_gradients(struct learner *l);
 /* Extends the workers to 0 .. workers-1. */
 int learner_reserve(struct learner *l, uint32_t workers, struct err *err);
 uint32_t learner_get_workers(const struct learner *l);

@@ -218,15 +218,18 @@ on_end(struct replay *p, struct err *err)
 {
     struct jcur at = jcur_key(&p->e.at, "params_hash");
     const char *hash = p->e.end.params_hash;
+    bool has_numbers = p->l && !p->result->has_devices;
 
     if (strlen(hash) != 16 || strspn(hash, HEX_DIGITS) != 16)
         return jcur_fail(&at, err, "expected 16 digits of " HEX_DIGITS);
-    if (p->l && p->e.end.is_recalibrated && learner_recalibrate(p->l, err) != 0)
+    if (has_numbers && p->e.end.is_recalibrated &&
+        learner_recalibrate(p->l, err) != 0)
         return -1;
     p->result->recorded_hash = strtoull(hash, NULL, 16);
     p->result->has_recorded = true;
-    if (p->l && ledger_models_hash(p->learners->ledger, p->learners->n) !=
-                    p->result->recorded_hash)
+    if (has_numbers &&
+        ledger_models_hash(p->learners->ledger, p->learners->n) !=
+            p->result->recorded_hash)
         p->result->differs = true;
     p->over = true;
     return p->l && p->has_peers ? ledger_undo(learner_get_ledger(p->l), err)
@@ -456,6 +459,8 @@ describe_end(const struct learners *all, struct replay_result *result,
     for (uint32_t m = 0; m < all->n; m++) {
         result->samples += ledger_get_samples(all->ledger[m]);
         result->updates += store_get_version(all->ledger[m]->store);
+        if (result->has_devices)
+            continue;
         if (learner_evaluate(all->of[m], &result->eval[m], err) != 0)
             return -1;
         result->error[m] = evaluation_get_error(learner_get_data(all->of[m]),

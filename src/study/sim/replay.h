@@ -40,6 +40,9 @@ struct replay_result {
     uint64_t hash;          /* of the final parameters */
     uint64_t recorded_hash; /* of the last completed session ... */
     bool has_recorded;      /* ... if that was the last of all */
+    /* A device has computed gradients.  The replay takes zeros for all, and
+     * compares no number. */
+    bool has_devices;
     bool differs; /* a session reached other parameters than recorded */
     /* Build and processor of a session that another one has computed, so that
      * its bits may differ (tuning_describe_build); "": none. */

@@ -27,6 +27,7 @@ struct session {
     int64_t
         version[MODELS_MAX]; /* of each model's first parameters; 0: new ones */
     uint32_t epochs, servers;
+    bool has_devices;
     char policy[512];
     int64_t next[MODELS_MAX]; /* `version` of the next session that trained */
 };

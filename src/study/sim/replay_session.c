@@ -35,6 +35,7 @@ take_start(struct session *s, const struct event_start *v, bool has_models)
         s->version[0] = v->version;
     s->epochs = v->epochs;
     s->servers = v->servers;
+    s->has_devices = v->has_devices;
     str_printf(s->policy, sizeof s->policy, "%s", v->policy);
 }
 
@@ -63,6 +64,7 @@ replay_find_sessions(struct replay *p, const char *path, struct err *err)
             take_start(s, &e.start, p->c->job->models != NULL);
             memcpy(p->session[last].next, s->version, sizeof s->version);
             last = p->n_runs;
+            p->result->has_devices |= s->has_devices;
         }
     }
     events_reader_close(&r);
@@ -208,9 +210,12 @@ make_learners(struct replay *p, struct job *job, const struct session *s,
     if (job_is_program(p->c->job))
         return 0;
     job->n_servers = s->servers; /* their ranges can decide the bits */
+    job->devices.are_used = s->has_devices;
     *l = learners_new(job, err);
     if (!*l)
         return -1;
+    if (p->result->has_devices)
+        learner_leave_out_gradients((*l)->of[0]);
     for (uint32_t m = 0; m < (*l)->n; m++)
         if (s->version[m] > 0 && continue_from(p, p->kept[m], (*l)->ledger[m],
                                                s->version[m], err) != 0)

@@ -170,7 +170,7 @@ replay_on_push(struct replay *p, struct err *err)
     push.compute_ns = llround(p->e.push.compute_s * 1e9);
     push.bytes = (uint64_t)p->e.push.bytes;
     push.transfer_ns = llround(p->e.push.transfer_s * 1e9);
-    if (p->result->strange_line == 0 &&
+    if (p->result->strange_line == 0 && !p->result->has_devices &&
         (!is_same(push.loss, mine->loss, version) ||
          !is_same(push.gradient_norm, mine->gradient_norm, version)))
         p->result->strange_line = p->trace.number;

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""With this folder in PYTHONPATH, the processes of the self-test that compute
-have the stand-in."""
+"""With this folder in PYTHONPATH, the processes that compute for the self-test
+or for `ebsp train` have the stand-in."""
 import sys
 
-if "ebsp.selftest.script" in sys.orig_argv:
+if any(x.endswith(("ebsp.selftest.script", "/ebsp_engine.py"))
+       for x in sys.orig_argv):
     import standin  # noqa: F401

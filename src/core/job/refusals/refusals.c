@@ -124,6 +124,20 @@ static const struct refusal refusals[] = {
      "policy \"{policy}\" leaves work with the workers, which parameter "
      "servers cannot do: use --servers 0"},
 
+    /* ---- workers on devices ---- */
+    {RUN_DEVICES, {HAS_PIPELINE}, ERR_CONFIG, "pipeline",
+     "a worker with a device computes the whole network, and no stage: use "
+     "--device native"},
+    {RUN_DEVICES, {HAS_MODELS}, ERR_CONFIG, NULL,
+     "a worker with a device computes one network, but the run has several: "
+     "train them one by one, or use --device native"},
+    {RUN_DEVICES, {HAS_VERIFY}, ERR_CONFIG, NULL,
+     "faults.verify computes orders again, but a device rounds otherwise: use "
+     "aggregate, or --device native"},
+    {RUN_DEVICES, {ORDERS_PARTS}, ERR_POLICY, NULL,
+     "policy \"{policy}\" trains parts of the network, but a worker with a "
+     "device computes all of it; for unequal machines try -p balance"},
+
     /* ---- stages ---- */
     /* policy/passes.c says which passes a policy may order. */
     {RUN_STAGES, {HAS_SHARDS}, ERR_CONFIG, "assignment",

@@ -23,10 +23,11 @@ enum run_way {
     RUN_PEERS = 1 << 7,    /* its workers exchange their models */
     RUN_UNPACKED = 1 << 8, /* they never compress them */
     RUN_MIXES = 1 << 9,    /* it mixes models, with or without a server */
+    RUN_DEVICES = 1 << 10, /* a worker computes the network with PyTorch */
     /* These hold however the run goes. */
-    ANY_JOB = 1 << 10,
-    ANY_ORDER = 1 << 11,
-    ANY_EXCHANGE = 1 << 12
+    ANY_JOB = 1 << 11,
+    ANY_ORDER = 1 << 12,
+    ANY_EXCHANGE = 1 << 13
 };
 
 enum fact {
@@ -45,6 +46,7 @@ enum fact {
     HAS_FINITE_SHARDS, /* shards that are not repeated */
     HAS_LIES,
     HAS_LABEL_LIES,
+    HAS_MODELS,
     HAS_MOMENTUM_OF,
     HAS_OUTER,
     HAS_PEER_KEY, /* optim_config_find_peer_key */

@@ -6,11 +6,14 @@
 
 int
 objective_init(struct objective *o, const struct job *job, const char *teacher,
-               const struct dataset *data, int threads, struct err *err)
+               const struct dataset *data, const struct net_options *options,
+               struct err *err)
 {
-    const struct net_options open = {.threads = threads, .is_open = true};
+    const struct net_options open = {.threads = options->threads,
+                                     .is_open = true,
+                                     .device = options->device};
 
-    *o = (struct objective){.job = job};
+    *o = (struct objective){.job = job, .options = *options};
     if (teacher) {
         if (teacher_load(&o->teacher, teacher, job->graph, err) != 0)
             return err_wrap(err, "distill.teacher");
@@ -19,7 +22,7 @@ objective_init(struct objective *o, const struct job *job, const char *teacher,
             return -1;
     }
     return weights_init(&o->weights, &job->robust, job->graph,
-                        (size_t)data->n_groups, threads, err);
+                        (size_t)data->n_groups, options->threads, err);
 }
 
 void
@@ -37,12 +40,24 @@ is_plain(const struct objective *o)
 }
 
 struct net *
-objective_new_net(const struct objective *o, const struct graph *g, int threads,
+objective_new_net(const struct objective *o, const struct graph *g,
                   struct err *err)
 {
-    return net_new(
-        g, &(struct net_options){.threads = threads, .is_open = !is_plain(o)},
-        err);
+    struct net_options options = o->options;
+
+    options.is_open = !is_plain(o);
+    return net_new(g, &options, err);
+}
+
+static int
+teach(struct objective *o, const struct net_batch *b, struct err *err)
+{
+    struct net_result unused;
+    int r = (o->has_taught ? net_eval_again : net_eval)(
+        o->teacher_net, b, o->teacher.params, &unused, err);
+
+    o->has_taught = r == 0;
+    return r;
 }
 
 /* The teacher comes first, because it need not wait for the parameters. */
@@ -53,12 +68,10 @@ objective_step(struct objective *o, struct net *net, const struct net_batch *b,
                struct err *err)
 {
     const struct job *j = o->job;
-    struct net_result unused;
 
     if (is_plain(o))
         return net_step(net, b, params, grads, progress, result, err);
-    if ((o->teacher_net &&
-         net_eval(o->teacher_net, b, o->teacher.params, &unused, err) != 0) ||
+    if ((o->teacher_net && teach(o, b, err) != 0) ||
         net_forward(net, b, params, grads, progress, result, err) != 0)
         return -1;
     if (o->teacher_net)

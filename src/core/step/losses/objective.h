@@ -11,7 +11,9 @@
 
 struct objective {
     const struct job *job;
+    struct net_options options; /* of its nets */
     struct teacher teacher;
+    bool has_taught;
     struct net *teacher_net; /* NULL: there is no teacher */
     struct weights weights;
 };
@@ -19,12 +21,12 @@ struct objective {
 /* Borrows the job.  teacher: its model file, or NULL.  Call objective_release
  * also after a failure; an all-zero struct is fine for it. */
 int objective_init(struct objective *o, const struct job *job,
-                   const char *teacher, const struct dataset *data, int threads,
-                   struct err *err);
+                   const char *teacher, const struct dataset *data,
+                   const struct net_options *options, struct err *err);
 void objective_release(struct objective *o);
 /* Makes a net for objective_step, of the job's graph or of a subnet. */
 struct net *objective_new_net(const struct objective *o, const struct graph *g,
-                              int threads, struct err *err);
+                              struct err *err);
 /* Like net_step; it also writes the gradient of the tensors of "robust". */
 int objective_step(struct objective *o, struct net *net,
                    const struct net_batch *b, const float *params, float *grads,

@@ -3,12 +3,12 @@
  * host. */
 #include "base/err.h"
 #include "base/mem.h"
-#include "base/os/gpus.h"
 #include "base/os/machine.h"
 #include "base/str.h"
 #include "core/job/program_env.h"
 #include "hosts/launch/send/bundle.h"
 #include "live/worker/agent/agent.h"
+#include "live/worker/own_gpus.h"
 #include "net/wire/join.h"
 
 #include <stdio.h>
@@ -37,24 +37,6 @@ share_processors(const struct job *job, const struct join *j)
     if (json_object_get(job->doc.root, "threads"))
         return set_count(THREADS, job->threads, true);
     return set_count(THREADS, n ? n : 1, false);
-}
-
-/* Gives the program its GPUs or none, and tells the coordinator which. */
-static int
-choose_gpus(const struct join *j, struct err *err)
-{
-    char name[GPUS_CAP_NAME];
-    struct gpus g;
-
-    gpus_find("", &g);
-    if (gpus_set_groups(&g, j->gpu_groups, err) != 0)
-        return -1;
-    if (g.n > 0)
-        dprintf(STDOUT_FILENO, JOIN_GPU "%zu %s\n", g.n,
-                j->hides_gpus ? GPUS_NONE : gpus_name(&g, j->local_rank, name));
-    if (j->hides_gpus)
-        return gpus_hide(&g) == 0 ? 0 : err_nomem(err);
-    return gpus_take(&g, j->local_rank) == 0 ? 0 : err_nomem(err);
 }
 
 /* As under torchrun, an error of NCCL ends the rank instead of blocking it,
@@ -166,5 +148,5 @@ agent_set_environment(struct job *job, const struct join *j, struct err *err)
     if (job->program.joins_trainers &&
         program_env_add_hook(PROGRAM_HOOK_AUTO, err) != 0)
         return -1;
-    return choose_gpus(j, err);
+    return worker_choose_gpus(j, err);
 }

@@ -234,6 +234,8 @@ compute_loop(void *arg)
                                   .teacher = t->teacher,
                                   .data = t->data,
                                   .threads = (int)j->threads,
+                                  .device = j->device,
+                                  .python = j->python,
                                   .shared = j->shared,
                                   .data_hash = t->model->data_hash,
                                   .echo = j->echo};

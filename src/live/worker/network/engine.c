@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "live/worker/network/compute_thread.h"
 #include "live/worker/network/dataset_fetch.h"
+#include "live/worker/network/device.h"
 #include "live/worker/network/own_data.h"
 #include "live/worker/network/teacher_file.h"
 #include "net/wire/vector_in.h"
@@ -19,6 +20,7 @@ struct network_engine {
     struct teacher_file teacher;
     struct dataset_fetch *fetch;   /* only while one of the two is received */
     struct compute_thread *thread; /* NULL until both are there */
+    bool has_told_of_loading;
 };
 
 /* ---- what the thread reports --------------------------------------------- */
@@ -42,7 +44,7 @@ static void
 on_done(void *ctx)
 {
     struct worker *w = ctx;
-    const struct network_engine *e = w->model->engine_state;
+    struct network_engine *e = w->model->engine_state;
     struct err err = *compute_thread_get_error(e->thread);
 
     if (w->up.ending)
@@ -53,6 +55,9 @@ on_done(void *ctx)
         uplink_fail(&w->up, &err);
         return;
     }
+    if (!e->has_told_of_loading)
+        e->has_told_of_loading =
+            worker_device_tell_of_loading(&w->join, &w->total.times);
     if (w->overlap.is_running)
         worker_end_overlap(w);
     else if (w->ready)
@@ -235,7 +240,7 @@ worker_network_init(struct worker *w, struct err *err)
     for (uint32_t m = 0; m < w->n_models; m++)
         if (init_model(&w->models[m], &w->join, err) != 0)
             return -1;
-    return 0;
+    return worker_device_prepare(&w->join, err);
 }
 
 bool

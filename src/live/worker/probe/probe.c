@@ -105,7 +105,7 @@ handle_question(struct probe *p, char *line)
     } else if (strcmp(line, "program") == 0 && p->join->program_env) {
         answer(line, probe_program(p->join, strcmp(args, "trainer") == 0, &err),
                &err);
-    } else if (strcmp(line, "gpus") == 0 && p->join->program_env) {
+    } else if (strcmp(line, "gpus") == 0) {
         answer(line, probe_gpus(p->join, &err), &err);
     } else if (strcmp(line, "listen") == 0) {
         links_listen(p->links, args);

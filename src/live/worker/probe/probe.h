@@ -13,7 +13,7 @@
  *   compute                      steps of the network on its mini-batches
  *   program [trainer]            instead of those two: folder, files, library;
  *                                "trainer" if one could join by itself
- *   gpus                         only how many GPUs a program would see
+ *   gpus                         only how many GPUs a worker would see
  *   listen ADDRESS PORT HOW      accepts one other probe; port 0: any
  *   link ADDRESS PORT HOW        delay and bandwidth to a listening probe
  *   reach K ADDRESS PORT HOW     whether a connection is possible

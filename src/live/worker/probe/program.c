@@ -196,7 +196,7 @@ int
 probe_gpus(const struct join *j, struct err *err)
 {
     struct job job = {0};
-    int r = enter(&job, j, err);
+    int r = j->program_env ? enter(&job, j, err) : 0;
 
     if (r == 0)
         probe_print("gpus", "%zu", gpus_count("", NULL));
