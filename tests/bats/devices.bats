@@ -117,8 +117,9 @@ plans() {
 @test "a worker with PyTorch trains the native model, and either kind resumes it" {
     need_pytorch
     make_job
-    expect 0 train job.json -r run -n 1 --tune off --epochs 1 --device cpu
-    expect 0 train --resume run --epochs 2 --device native --eval-device cpu
+    expect 0 train job.json -r run --hosts 'local device=cpu' -n 1 --epochs 1 \
+        --eval-device cpu
+    PATH=/nowhere "$EBSP" train --resume run --epochs 2 --device native
     has_learned
     has_native_loss -n 1
     expect 0 train --resume native --epochs 3 --device cpu
@@ -225,6 +226,7 @@ has_learned_mnist() {
     plans 3 --hosts 'local device=cuda'
     plans 4 --device cuda --hosts 'local cpu_workers=1'
     plans 1 --device cuda --hosts 'local device=native'
+    plans 2 --device native --hosts 'local device=cuda cpu_workers=1'
 }
 
 # bats test_tags=live
@@ -249,7 +251,7 @@ has_learned_mnist() {
     stderr_has 'computes one network'
     expect 3 train job.json -r run --bfloat16
     stderr_has 'give --device'
-    expect 3 train job.json -r run --device 'cuda 0'
+    expect 3 train job.json -r run --device gpu
     stderr_has 'such as cuda, cuda:1'
     expect 3 run --hosts 'local device=cuda' -- true
     stderr_has 'chooses its device itself'
@@ -262,6 +264,9 @@ has_learned_mnist() {
     make_job '.workers = 1'
     CUDA_VISIBLE_DEVICES='' expect 3 train job.json -r a --device cuda
     stderr_has 'install the driver and a PyTorch for this GPU'
+    CUDA_VISIBLE_DEVICES='' expect 3 train job.json -r early --eval-device cuda
+    stderr_has '--eval-device: device cuda: '
+    [ ! -e early ]
     mkdir broken
     echo 'raise ImportError("not here")' >broken/torch.py
     PYTHONPATH=$PWD/broken expect 3 train job.json -r b --device cpu

@@ -323,7 +323,7 @@ engine_slope(struct rig *g, const struct segment *s, const float *d,
 {
     struct net_batch b = rig_batch(g);
     float *p = g->params + s->offset;
-    struct net_result res[2] = {{NAN, 0}, {NAN, 0}};
+    struct net_result res[2] = {{.loss = NAN}, {.loss = NAN}};
 
     for (int side = 0; side < 2; side++) {
         double step = (side ? -h : h) / length;

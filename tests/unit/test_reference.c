@@ -146,7 +146,7 @@ training_agrees(struct work *w, const struct jcur *root, const struct jcur *job)
     struct jcur config = jcur_key(root, "training"),
                 losses = jcur_key(job, "losses");
     struct err err = ERR_INIT;
-    struct net_result res = {NAN, 0};
+    struct net_result res = {.loss = NAN};
     struct optim_config c;
     struct optim *o = NULL;
     bool good = optim_config_parse(&c, &config, &err) == 0 &&
@@ -174,7 +174,7 @@ job_agrees(const struct jcur *root, const struct jcur *job)
     const char *name = json_string_value(jcur_key(job, "name").v);
     struct jcur segments = jcur_key(job, "segments"),
                 outputs = jcur_key(job, "outputs");
-    struct net_result res = {NAN, 0};
+    struct net_result res = {.loss = NAN};
     struct err err = ERR_INIT;
     struct net_batch b;
     struct work w;

@@ -554,6 +554,9 @@ test_order_ranges(void)
     WHY(order, flags = MSG_ORDER_TASK, an_order);
     is_str(why, "ORDER: task is 0, expected 1 to 4294967295",
            "task 0 is not named");
+    WHY(order, flags = MSG_ORDER_NEXT, an_order);
+    is_str(why, "ORDER: count of a step is 0, expected 1 to 4294967295",
+           "the next mini-batch has samples");
     WHY(order, flags = MSG_ORDER_STAGE | MSG_ORDER_PARAMS, an_order);
     is_str(why, "ORDER: a stage is ordered one pass or its sum, and no more",
            "a stage has no other parameters");

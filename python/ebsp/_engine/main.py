@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import contextlib
+import re
 import sys
+import textwrap
 import traceback
 from typing import TYPE_CHECKING, Any
 
@@ -18,8 +20,9 @@ class _Unfit(Exception):
     """The user has to change something, and the text says what."""
 
 
-def _first_line(error: Exception) -> str:
-    return str(error).strip().partition("\n")[0][:200]
+def _shorten(error: Exception) -> str:
+    first = re.split(r"\n|\. ", str(error).strip())[0]
+    return textwrap.shorten(first, 200)
 
 
 def _import_pytorch() -> Any:
@@ -27,9 +30,9 @@ def _import_pytorch() -> Any:
         import torch
     except (ImportError, OSError) as error:
         raise _Unfit(
-            f"{sys.executable} has no PyTorch ({_first_line(error)}): install "
+            f"{sys.executable} has no PyTorch ({_shorten(error)}): install "
             "it with \"python3 -m pip install torch\", activate an "
-            "environment that has it, or name one by python= behind the host"
+            "environment that has it, or for another host name one by python="
         ) from None
     return torch
 
@@ -37,13 +40,17 @@ def _import_pytorch() -> Any:
 def _open_device(description: Description) -> torch.device:
     pytorch = _import_pytorch()
     pytorch.set_num_threads(description.threads)
+    kind, _, index = description.device.partition(":")
+    if kind == "cuda" and 0 < (n := pytorch.cuda.device_count()) <= int(
+            index or 0):
+        raise _Unfit(f"the last GPU of this machine is cuda:{n - 1}")
     try:
         probe = pytorch.ones(1, device=description.device)
         probe.add(1).item()
     except Exception as error:  # each backend has its own class for that
         raise _Unfit(
             f"PyTorch {pytorch.__version__} cannot use it "
-            f"({_first_line(error)}): install the driver and a PyTorch for "
+            f"({_shorten(error)}): install the driver and a PyTorch for "
             "this GPU (pytorch.org), or choose another device, such as native"
         ) from None
     device: torch.device = probe.device
@@ -64,9 +71,9 @@ def _serve(channel: Channel, regions: list[Region]) -> None:
     except RuntimeError as error:
         if "out of memory" not in str(error):
             raise
-        raise _Unfit("it is out of memory: lower --batch, start one worker "
-                     "for each GPU, or try --bfloat16 or --eval-device native"
-                     ) from None
+        raise _Unfit(
+            "it is out of memory: lower the mini-batch (--set batch=N), start "
+            "only one worker for each GPU, or try --bfloat16") from None
 
 
 def main(socket: int, *regions: int) -> None:
@@ -81,4 +88,4 @@ def main(socket: int, *regions: int) -> None:
         except Exception as error:
             traceback.print_exc()
             channel.send(Packet(Kind.FAILED),
-                         f"{type(error).__name__}: {_first_line(error)}")
+                         f"{type(error).__name__}: {_shorten(error)}")

@@ -14,7 +14,7 @@ device_check_word(const char *word, struct err *err)
     char shown[80];
 
     if (end > word && !end[n_digits + (n_digits > 0)] &&
-        strlen(word) < DEVICE_CAP)
+        strlen(word) < DEVICE_CAP && strncmp(word, "gpu", strlen("gpu")) != 0)
         return 0;
     return err_set(err, ERR_CONFIG,
                    "expected " DEVICE_NATIVE " or a device of PyTorch, such as "

@@ -469,7 +469,7 @@ gpus_describe(struct buf *line, const char *host, size_t n, unsigned rank,
 
 void
 gpus_describe_idle(struct buf *line, size_t n, const char *groups,
-                   size_t workers)
+                   size_t workers, bool can_group)
 {
     size_t n_idle = gpu_groups_count_idle(groups, n, workers);
 
@@ -477,6 +477,8 @@ gpus_describe_idle(struct buf *line, size_t n, const char *groups,
         return;
     buf_addf(line, "; %zu stay%s idle", n_idle, n_idle == 1 ? "s" : "");
     if (!groups)
-        buf_adds(line, ", because each worker gets one (see -n, --gpu-groups, "
-                       "or Slurm's --ntasks-per-gpu)");
+        buf_addf(line,
+                 ", because each worker gets one (see -n, %sor Slurm's "
+                 "--ntasks-per-gpu)",
+                 can_group ? "--gpu-groups, " : "");
 }

@@ -45,6 +45,6 @@ void gpus_describe(struct buf *line, const char *host, size_t n, unsigned rank,
                    const char *name);
 /* Ends such a line if the host has GPUs that none of its workers gets. */
 void gpus_describe_idle(struct buf *line, size_t n, const char *groups,
-                        size_t workers);
+                        size_t workers, bool can_group);
 
 #endif

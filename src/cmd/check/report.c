@@ -204,7 +204,7 @@ print_gpus(FILE *to, const struct check *c)
         n_workers = check_list_gpus(c, &c->node[i], add_gpu, &line);
         if (n_workers > 0)
             gpus_describe_idle(&line, (size_t)c->node[i].facts.gpus, groups,
-                               n_workers);
+                               n_workers, true);
         if (line.len > 0)
             fprintf(to, "%s\n", line.data);
         any |= line.len > 0;

@@ -25,7 +25,7 @@ check_devices(const struct hosts *h, const struct job *j, struct err *err)
     bool takes_all = job_is_program(j) && !j->program.is_ddp;
 
     for (const struct host *host = h->v; host && host < h->v + h->n; host++) {
-        bool has_device = device_get_name(get_device(h, host->name, j));
+        bool has_device = host->device || *j->devices.of_workers;
 
         if (host->device && job_is_program(j))
             return err_set(err, ERR_CONFIG,
@@ -196,6 +196,13 @@ store_hosts(struct hosts *h, struct job *j, struct err *err)
     return r;
 }
 
+static bool
+is_native_by_option(const struct job *j)
+{
+    return json_doc_origin(&j->doc, "device") &&
+           !strcmp(j->devices.of_workers, DEVICE_NATIVE);
+}
+
 /* Evaluations take the accelerator of the workers on this machine. */
 static int
 settle_devices(const struct cluster *c, struct job *j, struct err *err)
@@ -213,6 +220,8 @@ settle_devices(const struct cluster *c, struct job *j, struct err *err)
         d->are_used |= has;
         d->are_exclusive &= has && h->v[i].cpu_workers == 0;
     }
+    if (is_native_by_option(j) && !json_doc_origin(&j->doc, "eval_device"))
+        *d->of_evaluations = '\0';
     if (!*d->of_evaluations && device_is_accelerator(here))
         (void)str_printf(d->of_evaluations, DEVICE_CAP, "%s", here);
     if (d->has_bfloat16 && !d->are_used && json_doc_origin(&j->doc, "bfloat16"))

@@ -304,7 +304,9 @@ hosts_get_device(const struct hosts *h, const char *name, uint32_t k,
     const char *own =
         json_object_get(h->index, name) ? get_added(h, name)->device : NULL;
 
-    return hosts_is_cpu_worker(h, name, k) ? DEVICE_NATIVE : own ? own : of_job;
+    if (hosts_is_cpu_worker(h, name, k) || !strcmp(of_job, DEVICE_NATIVE))
+        return DEVICE_NATIVE;
+    return own ? own : of_job;
 }
 
 char *

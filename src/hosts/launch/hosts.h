@@ -71,8 +71,8 @@ char *hosts_get_gpu_groups(const struct hosts *h, const char *name,
 /* Gives hosts that were added a device, like hosts_group_gpus. */
 int hosts_set_device(struct hosts *h, const char *names, const char *word,
                      struct err *err);
-/* Returns the word for the device of worker k on a host.  The job's holds if
- * the host has none, or is not among them. */
+/* Returns the word for the device of worker k on a host.  The job's holds if it
+ * is DEVICE_NATIVE, or if the host has none. */
 const char *hosts_get_device(const struct hosts *h, const char *name,
                              uint32_t k, const char *of_job);
 /* Returns the interpreter of a host, or NULL. */

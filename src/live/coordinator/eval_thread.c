@@ -86,6 +86,8 @@ run(void *ctx, struct task *t, const atomic_bool *is_closing)
                                      w->device, &r->err);
     if (w->evaluator)
         (void)(r->params ? evaluate : test_best)(w, r, is_closing);
+    if (r->err.code != ERR_OK && device_get_name(w->device))
+        err_wrap(&r->err, "evaluation (--eval-device native needs no device)");
     r->cost_ns = clock_now_ns() - start;
 }
 

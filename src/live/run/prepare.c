@@ -214,6 +214,25 @@ prepare_servers(struct train *t, struct err *err)
     return 0;
 }
 
+/* The first evaluation may be hours away.  A device that the user has not named
+ * for it is that of a worker, which tries it at once. */
+static int
+try_eval_device(const struct job *j, struct err *err)
+{
+    const struct net_options o = {
+        .threads = 1,
+        .device.name = device_get_name(j->devices.of_evaluations)};
+    struct net *net;
+
+    if (!o.device.name || !json_object_get(j->doc.root, "eval_device"))
+        return 0;
+    net = net_new(j->graph, &o, err);
+    if (!net)
+        return err_wrap(err, "--eval-device");
+    net_free(net);
+    return 0;
+}
+
 /* A thread measures the convolutions while this one reads the data. */
 int
 prepare_run(struct train *t, const struct prepare_options *o, struct err *err)
@@ -225,7 +244,8 @@ prepare_run(struct train *t, const struct prepare_options *o, struct err *err)
 
     if (tuning && open_data(t, o, err) == 0 &&
         check_start(t, o->log, err) == 0 &&
-        check_teacher(t, o->log, err) == 0) {
+        check_teacher(t, o->log, err) == 0 &&
+        try_eval_device(&t->job, err) == 0) {
         if (handlers->on_announce)
             handlers->on_announce(t->options->ctx, t);
         r = tuning_end(tuning, &source, err);

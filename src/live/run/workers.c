@@ -268,7 +268,8 @@ workers_note_gpu(struct workers *w, uint32_t rank, size_t n, const char *name,
         }
         n_workers += is_same(p->host, own->host) && !is_same(p->gpu, GPUS_NONE);
     }
-    gpus_describe_idle(line, n, get_gpu_groups(w, rank), n_workers);
+    gpus_describe_idle(line, n, get_gpu_groups(w, rank), n_workers,
+                       job_is_program(w->c.job));
 }
 
 static int

@@ -131,10 +131,10 @@ static int
 explain_end(int status, struct err *err)
 {
     if (WIFEXITED(status) && WEXITSTATUS(status) == NO_PYTHON)
-        return err_set(err, ERR_CONFIG,
-                       "no Python was found: activate an environment with "
-                       "PyTorch, or name its interpreter by python= behind the "
-                       "host");
+        return err_set(
+            err, ERR_CONFIG,
+            "no Python was found: activate an environment with "
+            "PyTorch, or for another host name its interpreter by python=");
     if (WIFSIGNALED(status))
         return err_set(err, ERR_SYS, "Python was killed by signal %d",
                        WTERMSIG(status));
