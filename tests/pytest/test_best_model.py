@@ -134,7 +134,7 @@ def test_a_restart_keeps_a_file_of_safetensors(start, monkeypatch, is_dealt,
     if is_imported_late:
         monkeypatch.delitem(sys.modules, "safetensors.numpy")
     if is_dealt:
-        EarlierModels(True, Mock(), "")
+        EarlierModels(True, Mock(), "").watch_saves()
     else:
         start(is_founder=False)
     save(2)

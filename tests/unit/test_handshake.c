@@ -30,8 +30,8 @@ test_proofs(void)
     }
     is_int(auth_prove_hello(key, &talk, proof, NULL), 0, "a proof for HELLO");
     is_str(hex(proof),
-           "e31dc446d849a1aa30bbfaed1099786d"
-           "fc0b503236dc7b2c03068b63e23348cd",
+           "6c395655c0eba74eacce33f206402813"
+           "491e33dccb63200ee97fb9a2dbfc20e6",
            "is the value in the manual");
     is_int(auth_prove_welcome(key, &talk, proof, NULL), 0, "one for WELCOME");
     is_str(hex(proof),
@@ -465,7 +465,7 @@ test_impostors(void)
            "frame: bulk of 4 bytes, expected at most 0", "bulk for a stranger");
     frame[4] = 99;
     is_str(impostor(frame, sizeof frame, false, false),
-           "peer speaks protocol 99, this is 14", "another version");
+           "peer speaks protocol 99, this is 16", "another version");
 }
 
 static void
@@ -499,7 +499,7 @@ test_busy_worker(void)
     WAIT(&f.w, f.w.client.n_ready);
     uv_close((uv_handle_t *)&timer, NULL);
     bare_close(&other);
-    is_str(fake_end(&f), "peer speaks protocol 99, this is 14",
+    is_str(fake_end(&f), "peer speaks protocol 99, this is 16",
            "what came in time is read before it is late");
 
     fake_init(&f, 200);
