@@ -115,6 +115,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_dealt/run.py \
 	python/ebsp/_dealt/sources.py \
 	python/ebsp/_dealt/steps/__init__.py \
+	python/ebsp/_dealt/steps/copies.py \
 	python/ebsp/_dealt/steps/exchange.py \
 	python/ebsp/_dealt/steps/loop.py \
 	python/ebsp/_dealt/steps/optimizers.py \

@@ -165,6 +165,28 @@ def two_optimizers():
     return model
 
 
+def master_weights():
+    """Its optimizer steps a copy, from which it sets the parameters."""
+    class Master(torch.optim.Optimizer):
+        @torch.no_grad()
+        def step(self):
+            for x in self.param_groups[0]["params"]:
+                copy = self.state[x].setdefault("copy", x.double())
+                x.copy_(copy.sub_(x.grad))
+                first = self.state[x].setdefault("first", x.clone())
+                assert first.sum() <= 2, "it has moved after the first round"
+
+    model, loader = Tally(), load()
+    opt = Master(model.parameters(), {"lr": 1})
+    for _ in range(EPOCHS):
+        for x in loader:
+            opt.zero_grad()
+            model(x).backward()
+            opt.step()
+        end_epoch(model)
+    return model
+
+
 def between_steps():
     """It changes a parameter itself after each step."""
     model, opt = make()

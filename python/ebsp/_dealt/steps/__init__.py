@@ -9,6 +9,7 @@ own optimizer, and pushes how far that has moved the parameters.
     loop.py        which step the program is in, and what it computes of it
     exchange.py    the numbers of the own steps, their pushes, and the waits
     optimizers.py  lets a run leave out the step of an optimizer
+    copies.py      moves an optimizer's copy of the weights with the model
     samples.py     the loader that trains, and the ends of its epochs
     table.py       which tensors travel
     rates.py       gives all workers the learning rates of the lead

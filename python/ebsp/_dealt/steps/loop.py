@@ -25,6 +25,7 @@ from ..._error import warn
 from ..._skip.calls import FIRST_SKIPPED, RENEWAL, Calls
 from ..._skip.template import give_zeros
 from ..._sync.torch.table import list_parameters
+from .copies import ReplicaWithCopies
 from .exchange import Exchange
 from .rates import Rates
 from .samples import Samples
@@ -34,9 +35,10 @@ from .table import StepTable
 class Loop:
     """See calls.Owner, optimizers.Owner and samples.Steps."""
 
-    def __init__(self, exchange: Exchange, table: StepTable, rates: Rates,
+    def __init__(self, exchange: Exchange, table: StepTable,
+                 replica: ReplicaWithCopies, rates: Rates,
                  on_growth: Callable[[], None]) -> None:
-        self._exchange, self._table = exchange, table
+        self._exchange, self._table, self._replica = exchange, table, replica
         self._rates, self._on_growth = rates, on_growth
         self.calls, self.samples = Calls(self), Samples(self, exchange)
         self._generators = TorchGenerators(devices=table.devices)
@@ -156,17 +158,22 @@ class Loop:
             return True
         if not self._updated:
             self._rates.begin_update(exchange.position)
-        if exchange.is_own and not self._updated:
+        if not exchange.is_own:
+            return False
+        if not self._updated:
             exchange.begin_update()
-        if exchange.is_own and exchange.forgets_state():
+        if exchange.forgets_state():
             opt.state.clear()
-        return exchange.is_own
+        self._replica.begin_update(opt)
+        return True
 
     def end_update(self, opt: Optimizer) -> None:
         """Without a loader only a second update shows that the rest of the
         parameters get none."""
         if not (self.n_passes and (covered := self._find_covered(opt))):
             return
+        if self._exchange.is_own:
+            self._replica.end_update(opt)
         is_repeated = not (self.samples.has_loader
                            or self._updated.isdisjoint(covered))
         self._updated |= covered

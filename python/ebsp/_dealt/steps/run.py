@@ -16,8 +16,8 @@ from ..._integrations.accelerate import accelerate
 from ..._integrations.fabric import fabric
 from ..._patch import loops, names, pytorch
 from ..._skip import readings
-from ..torch.replica import Replica
 from . import optimizers as _optimizers
+from .copies import ReplicaWithCopies
 from .exchange import MOST_STEPS, Exchange
 from .loop import Loop
 from .rates import Rates
@@ -31,8 +31,8 @@ class StepsRun:
 
     def __init__(self, client: Client, table: StepTable, rates: Rates) -> None:
         self.tensors, self._client, self._rates = table, client, rates
-        self._exchange = Exchange(client, Replica(client, table),
-                                  self._follow_order)
+        self._replica = ReplicaWithCopies(client, table)
+        self._exchange = Exchange(client, self._replica, self._follow_order)
         self._results = Results(self._exchange)
         self._is_alone = False
 
@@ -40,8 +40,8 @@ class StepsRun:
         with readings.unwatched():
             self._exchange.enter_if_due()
         self._results.begin()
-        self._loop = loop = Loop(self._exchange, self.tensors, self._rates,
-                                 self.go_alone)
+        self._loop = loop = Loop(self._exchange, self.tensors, self._replica,
+                                 self._rates, self.go_alone)
         whereabouts.watch(self._client, lambda: self._is_alone
                           or loop.is_evaluating())
         loop.calls.watch(loop.backward)
