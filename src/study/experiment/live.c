@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "core/rundir/events.h"
 #include "core/rundir/follow.h"
+#include "core/rundir/verdict.h"
 #include "hosts/launch/slurm.h"
 #include "hosts/launch/train_process.h"
 #include "study/experiment/live_curve.h"
@@ -193,6 +194,22 @@ end_at_last_update(const struct live *l, json_t *result)
                                result_number(rate));
 }
 
+/* A whole step of a program is stale even where its push is not, as under bsp.
+ * The verdict has counted that. */
+static int
+take_staleness(json_t *v, const json_t *summary)
+{
+    const struct verdict_staleness s =
+        verdict_from_json(json_object_get(summary, "verdict")).staleness;
+
+    if (s.steps == 0)
+        return 0;
+    return json_object_set_new(v, "mean_staleness",
+                               json_real((double)s.sum / (double)s.steps)) |
+           json_object_set_new(v, "max_staleness",
+                               json_integer((json_int_t)s.max));
+}
+
 /* The result of a completed run. */
 static json_t *
 take_summary(struct live *l, const struct cell *c, const json_t *summary)
@@ -214,7 +231,8 @@ take_summary(struct live *l, const struct cell *c, const json_t *summary)
         r |= json_object_set(v, same[i],
                              json_is_number(one) ? one : json_null());
     }
-    if (!run || !v || r != 0 || end_at_last_update(l, v) != 0 ||
+    if (!run || !v || r != 0 || take_staleness(v, summary) != 0 ||
+        end_at_last_update(l, v) != 0 ||
         result_take_curve(v, json_incref(l->curve.points)) != 0) {
         json_decref(v);
         v = NULL;
