@@ -87,6 +87,17 @@ ends_as_alone() {
     stderr_has 'use it with a policy such as -p elasticbsp'
 }
 
+@test "an optimizer's copy of the weights gets the steps of the others" {
+    trains master_weights 72 72 -p bsp
+}
+
+# bats test_tags=extra
+@test "bench shows the staleness of the verdict" {
+    use plain
+    expect 0 bench -o bench -n 2 -p bsp --seeds 1 "${command[@]}"
+    json_true bench/bench.json '.cells[0] | .mean_staleness == 0.5 and .max_staleness == 1'
+}
+
 @test "a step has all mini-batches of its accumulation" {
     trains accumulating 12 198 -p elasticbsp
 }
@@ -214,6 +225,21 @@ ends_as_alone() {
     ends_as_alone
     grep 'what the lost lead had not saved' log
     [[ $(<log) != *'starts again'* ]]
+}
+
+# bats test_tags=extra
+@test "a worker that waits for the step of a lost lead is its only successor" {
+    use plain
+    hold 3
+    bg log ebsp run -r run -n 2 -p asp "${command[@]}"
+    run=$!
+    held 0 1
+    hold 99 1
+    while_running jq_true -s 'any(.event == "release" and .iteration == 22)' \
+        run/events.jsonl
+    kill -KILL "$(pid_of 0)"
+    ends_as_alone
+    [ "$(grep 'lost lead' log | grep -o 'worker [0-9]')" = 'worker 1' ]
 }
 
 # bats test_tags=extra

@@ -12,6 +12,14 @@ program_get_dealing(const struct coordinator *co)
                                                     : &dealing_of_batches;
 }
 
+bool
+program_is_lead(const struct worker_slot *w)
+{
+    return program_get_dealing(w->coordinator)->depends_on_lead
+               ? w->program->place.leads
+               : w->rank == w->coordinator->lead;
+}
+
 struct prefetch_queue *
 program_get_queue(const struct worker_slot *w)
 {
@@ -62,7 +70,7 @@ send_deal(struct worker_slot *w, uint32_t flags)
                          .serial = q->serial + known,
                          .n = q->n - known};
 
-    if (w->rank == co->lead)
+    if (program_is_lead(w))
         m.flags |= MSG_DEAL_EVALUATES;
     if (w->rank != co->lead || program_get_dealing(co)->depends_on_lead)
         m.notice_size = co->program->notice_size;

@@ -235,6 +235,9 @@ void program_add_need(const struct coordinator *co, struct memory_need *n);
 
 /* orders.c */
 const struct dealing *program_get_dealing(const struct coordinator *co);
+/* With whole steps a replacement has the rank of a lost lead, but leads only if
+ * it is chosen. */
+bool program_is_lead(const struct worker_slot *w);
 /* The queues exist from when the first program has described its model. */
 struct prefetch_queue *program_get_queue(const struct worker_slot *w);
 /* Does each program read its own data, instead of being dealt mini-batches? */

@@ -75,9 +75,9 @@ take_settings(const struct worker_slot *w, struct msg_used *m, struct err *err)
     struct coordinator *co = w->coordinator;
     struct msg_setting s;
 
-    if (co->program->has_settings && w->rank != co->lead)
+    if (co->program->has_settings && !program_is_lead(w))
         return 0;
-    if (w->rank == co->lead) {
+    if (program_is_lead(w)) {
         co->program->notice_size = m->notice_size;
         memcpy(co->program->notice, m->notice, m->notice_size);
     }
@@ -101,7 +101,7 @@ on_pushed(struct worker_slot *w, struct msg_used *m, struct err *err)
         return err_set(err, ERR_PROTO, "USED does not fit its model");
     memcpy(w->order.absent, m->absent, m->n_tensors);
     w->program->has_used = true;
-    if (w->rank == w->coordinator->lead) {
+    if (program_is_lead(w)) {
         w->coordinator->lacks_saver = false;
         program_dismiss_ended(w);
     }

@@ -47,31 +47,39 @@ has_lead(const struct coordinator *co)
     return co->slot[co->lead].program->place.leads;
 }
 
-/* The files of a joiner never reach the user, and a new program has not seen
- * the evaluations so far.  A program with an order may be behind its last step
- * already, and would then never learn that it leads. */
-static bool
-has_better_lead(const struct worker_slot *w)
+/* Returns who should lead now that w gets an order, or NULL if that has to
+ * wait. The files of a joiner never reach the user, and a new program has not
+ * seen the evaluations so far.  A program with an order may be behind its last
+ * step already, and would then never learn that it leads. */
+static struct worker_slot *
+find_lead(struct worker_slot *w)
 {
     const struct coordinator *co = w->coordinator;
+    struct worker_slot *best = w;
 
     EACH_SLOT (v, co) {
-        if (v == w || !slot_is(v, SLOT_TAKING_PART) || v->seat)
+        if (!slot_is(v, SLOT_TAKING_PART) || v->seat || v->program->has_ended)
             continue;
-        if (w->seat || (!w->program->has_trained && !v->program->is_working &&
-                        (v->program->has_trained || v->rank < w->rank)))
-            return true;
+        if (w->seat)
+            return NULL;
+        if (!best->program->has_trained && !v->program->is_working &&
+            (v->program->has_trained || v->rank < best->rank))
+            best = v;
     }
-    return false;
+    return best;
 }
 
 /* The lead stays until it is lost, because its program has the results. */
 static void
-choose_lead(struct worker_slot *w)
+choose_lead(struct worker_slot *ordered)
 {
-    struct coordinator *co = w->coordinator;
+    struct coordinator *co = ordered->coordinator;
+    struct worker_slot *w;
 
-    if (has_lead(co) || co->program->lead_has_ended || has_better_lead(w))
+    if (has_lead(co) || co->program->lead_has_ended)
+        return;
+    w = find_lead(ordered);
+    if (!w)
         return;
     co->lead = w->rank;
     co->first_output = FIRST_SHOWN_UNTIL_REPLACED;
