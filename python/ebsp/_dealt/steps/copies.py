@@ -55,8 +55,9 @@ class _Keys:
         self._changed: list[Hashable] = []
         self.moving: list[Hashable] = []
 
-    def begin_update(self, opt: Optimizer) -> None:
-        self._unchanged = {key: _stamp(opt, key) for key in self._unchanged}
+    def stamp_new(self, opt: Optimizer) -> None:
+        self._unchanged.update({key: _stamp(opt, key) for key in self.moving
+                                if key not in self._changed})
 
     def end_update(self, opt: Optimizer) -> None:
         for key, stamp in list(self._unchanged.items()):
@@ -67,8 +68,8 @@ class _Keys:
                   if isinstance(state, dict) for key in state} - self._seen
         new = [key for key in unseen if _is_copy(opt, key)]
         self._seen |= unseen
-        self._unchanged.update(dict.fromkeys(new))
         self.moving = self._changed + new
+        self.stamp_new(opt)
 
 
 class ReplicaWithCopies(Replica):
@@ -79,9 +80,6 @@ class ReplicaWithCopies(Replica):
         super().__init__(client, table)
         self._keys: weakref.WeakKeyDictionary[Optimizer, _Keys] = (
             weakref.WeakKeyDictionary())
-
-    def begin_update(self, opt: Optimizer) -> None:
-        self._keys.setdefault(opt, _Keys()).begin_update(opt)
 
     def end_update(self, opt: Optimizer) -> None:
         self._keys.setdefault(opt, _Keys()).end_update(opt)
@@ -96,3 +94,5 @@ class ReplicaWithCopies(Replica):
         super().read(address)
         for x, copy in pairs:
             copy.add_(x.to(copy.device))
+        for opt, keys in self._keys.items():
+            keys.stamp_new(opt)

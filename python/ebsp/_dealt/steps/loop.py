@@ -164,7 +164,6 @@ class Loop:
             exchange.begin_update()
         if exchange.forgets_state():
             opt.state.clear()
-        self._replica.begin_update(opt)
         return True
 
     def end_update(self, opt: Optimizer) -> None:
