@@ -39,15 +39,18 @@ all_layers_agree() {
 }
 
 # A relu whose input rounds to the other side of 0 changes the gradient of the
-# layers before it by a percent.  Deep networks have some of these.
+# layers before it by some percent, and so does a maximum that rounding moves.
+# Deep networks have a few of these, so here both are smooth; all-layers.json has
+# the real ones.  Jobs for photos and tables take their input from the data.
 shipped_jobs_agree() {
     local job
     for job in "$EBSP_SRCDIR"/models/*.json; do
         [[ $job != *schema* ]] || continue
-        jq '{input: (.input | if type == "array" then . else [5] end),
-            layers: (.layers | walk(if . == "classes" then 50 else . end))}' \
+        jq '{input: (.input // if .data.type == "images" then [3, 64, 64] else [5] end),
+            layers: (.layers | walk(if . == "classes" then 50 else . end) |
+                (.. | .type? | strings) |= ({relu: "gelu", maxpool: "avgpool"}[.] // .))}' \
             "$job" >"${job##*/}"
-        agree "${job##*/}" "$1" 2 5e-2
+        agree "${job##*/}" "$1" 2 1e-3
     done
 }
 
@@ -205,7 +208,7 @@ has_learned_mnist() {
     hold 5
     bg log ebsp "${command[@]}" -p bsp --on-worker-loss replace
     local train=$! worker
-    held 0 1
+    held 0
     worker=$(jq 'select(.event == "ready" and .rank == 1).pid' run/events.jsonl)
     pkill -KILL -P "$worker" -f ebsp_engine
     release
