@@ -33,7 +33,7 @@ BATS_TESTS += tests/bats/inspect-time.bats
 NN_TESTS = tests/unit/test_graph tests/unit/test_gradients tests/unit/test_net \
 	tests/unit/test_tuning tests/unit/test_tuning_time \
 	tests/unit/test_dnn tests/unit/test_wino tests/unit/test_optim \
-	tests/unit/test_igemm tests/unit/test_tensors \
+	tests/unit/test_igemm tests/unit/test_stem tests/unit/test_tensors \
 	tests/unit/test_layers tests/unit/test_reference \
 	tests/unit/test_simd tests/unit/test_sequences tests/unit/test_open
 UNIT_TESTS += $(NN_TESTS)
@@ -52,6 +52,7 @@ tests_unit_test_layers_SOURCES = tests/unit/test_layers.c \
 CONV_TRIAL = tests/unit/conv_trial.c tests/unit/conv_trial.h
 tests_unit_test_wino_SOURCES = tests/unit/test_wino.c $(CONV_TRIAL)
 tests_unit_test_igemm_SOURCES = tests/unit/test_igemm.c $(CONV_TRIAL)
+tests_unit_test_stem_SOURCES = tests/unit/test_stem.c $(CONV_TRIAL)
 tests_unit_test_sequences_SOURCES = tests/unit/test_sequences.c \
 	tests/unit/ref_sequences.c tests/unit/ref_sequences.h
 tests_unit_test_reference_SOURCES = tests/unit/test_reference.c $(REFERENCE)

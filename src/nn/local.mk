@@ -78,6 +78,8 @@ libebsp_a_SOURCES += \
 	src/nn/cpu/conv/igemm_grad.c \
 	src/nn/cpu/conv/igemm_pixels.h \
 	src/nn/cpu/conv/igemm_run.c \
+	src/nn/cpu/conv/stem.c src/nn/cpu/conv/stem.h \
+	src/nn/cpu/store_pixel.h \
 	src/nn/cpu/sizes.h \
 	src/nn/cpu/conv/wino.c src/nn/cpu/conv/wino.h \
 	src/nn/cpu/conv/wino_avx2.c \

@@ -29,6 +29,18 @@ new_floats(size_t n, struct rng *r)
     return v;
 }
 
+float *
+new_rubbish(size_t n)
+{
+    return memset(new_floats(n, NULL), 0xff, n * sizeof(float));
+}
+
+int
+between(struct rng *r, int least, int most)
+{
+    return least + (int)rng_below(r, (uint64_t)(most - least) + 1);
+}
+
 /* ---- layouts ---- */
 
 static const struct dnn_layout *

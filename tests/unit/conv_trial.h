@@ -43,9 +43,13 @@ bool results_agree(const struct results *r, const struct trial *t,
 bool results_are_equal(const struct results *a, const struct results *b,
                        const struct trial *t);
 
-/* The caller frees the results of these two.  The first has random numbers, or
- * zeros if r is NULL. */
+int between(struct rng *r, int least, int most);
+
+/* The caller frees the results of these three.  The first has random numbers,
+ * or zeros if r is NULL.  The second stands for scratch memory, which may hold
+ * anything. */
 float *new_floats(size_t n, struct rng *r);
+float *new_rubbish(size_t n);
 float *new_laid(const struct dnn_layout *l, const float *plain);
 void to_plain(const struct dnn_layout *l, const float *laid, float *plain);
 /* The offset of a pixel's channel in a layout. */

@@ -18,12 +18,6 @@
 #define TOLERANCE 1e-5
 #define TRIALS    48
 
-static int
-between(struct rng *r, int least, int most)
-{
-    return least + (int)rng_below(r, (uint64_t)(most - least) + 1);
-}
-
 /* Some trials have more channels than a block sums or keeps, and some have more
  * pixels than fit into one. */
 static void
@@ -49,13 +43,6 @@ trial_init(struct trial *t, const struct simd *simd, int number, struct dnn *d,
     }
     t->order = orders[between(r, 0, simd->panel > 16 ? 1 : 2)];
     trial_fill(t, d, r);
-}
-
-/* Scratch memory may hold anything. */
-static float *
-new_rubbish(size_t n)
-{
-    return memset(new_floats(n, NULL), 0xff, n * sizeof(float));
 }
 
 /* Runs c, which may compute the gradient of the input, into a plain result. */

@@ -439,6 +439,23 @@ real_shapes_agree(uint64_t seed)
         " \"padding\": 1}, {\"type\": \"leaky_relu\", \"slope\": 0.1},"
         "{\"type\": \"dense\", \"units\": 10},"
         "{\"type\": \"softmax_cross_entropy\"}]}",
+        /* a stem, poolings that halve, and gradients by Winograd that join
+         * those of other readers, except in the adjoint order */
+        "{\"input\": [3, 20, 12], \"ways\": \"nhwc ooo ooo ooo ooo\","
+        " \"layers\": [{\"type\": \"conv2d\", \"filters\": 20,"
+        " \"kernel\": 3, \"padding\": 1}, {\"type\": \"maxpool\","
+        " \"kernel\": 2}, {\"type\": \"relu\", \"name\": \"in\"},"
+        "{\"type\": \"conv2d\", \"filters\": 20, \"kernel\": 3,"
+        " \"padding\": 1, \"name\": \"main\"},"
+        "{\"type\": \"add\", \"input\": [\"main\", \"in\"]},"
+        "{\"type\": \"leaky_relu\", \"slope\": 0.1, \"name\": \"block\"},"
+        "{\"type\": \"conv2d\", \"filters\": 16, \"kernel\": 5,"
+        " \"name\": \"a\"}, {\"type\": \"conv2d\", \"input\": \"block\","
+        " \"filters\": 16, \"kernel\": 5, \"name\": \"b\"},"
+        "{\"type\": \"add\", \"input\": [\"a\", \"b\"]}, {\"type\": \"relu\"},"
+        "{\"type\": \"maxpool\", \"kernel\": 2},"
+        "{\"type\": \"dense\", \"units\": 10},"
+        "{\"type\": \"softmax_cross_entropy\"}]}",
         /* implicit products, whose gradients join those of other readers */
         "{\"input\": [32, 9, 8], \"ways\": \"blocked ooo ooo ooo ooo ooo ooo\","
         " \"layers\": [{\"type\": \"conv2d\", \"filters\": 64, \"kernel\": 1},"

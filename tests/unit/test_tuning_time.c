@@ -225,7 +225,7 @@ ways_are_as_taken(void)
         die(e.text);
     is_str(way[0][PASS_FORWARD], unfit, "three channels are too few");
     is_str(way[0][PASS_DATA], "none", "the input needs no gradient");
-    is_str(way[0][PASS_WEIGHTS], unfit, "nor are three enough for weights");
+    is_str(way[0][PASS_WEIGHTS], "own direct", "but not for the weights");
     is_str(way[1][PASS_FORWARD], own, "what there is is taken");
     is_str(way[1][PASS_DATA], "direct", "direct is direct");
     is_str(way[1][PASS_WEIGHTS], own, "for each pass");

@@ -17,7 +17,7 @@
 
 #define MAX_CACHE_BYTES ((size_t)1 << 20)
 /* Raise it with each new algorithm, so that machines measure again. */
-#define ALGORITHMS_REVISION 2
+#define ALGORITHMS_REVISION 3
 
 void
 tuning_describe_build(struct buf *to)

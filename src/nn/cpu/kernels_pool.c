@@ -8,7 +8,7 @@
 /* Eight lanes at a time, in the vector types of gcc and clang; on machines with
  * narrower registers they become several.  A comparison gives -1 where it is
  * true. */
-#define WIDE 8
+#define WIDE POOL_LANES
 typedef float vfloat __attribute__((vector_size(4 * WIDE)));
 typedef int32_t vint __attribute__((vector_size(4 * WIDE)));
 
@@ -107,12 +107,28 @@ max_row(const struct pool_rows *r, size_t n, const float *x,
         }
 }
 
-/* Two calls, so that the usual n is a constant in the inner loop. */
+INLINE void
+halve_row(struct pool_rows r, const float *x, bool rectified, float *y,
+          int32_t *from)
+{
+    for (size_t c = 0; c < r.lanes; c += WIDE)
+        for (size_t ow = 0; ow < r.out_width; ow++) {
+            size_t lane = group(r.lanes, c, WIDE), at = ow * r.lanes + lane;
+
+            max_lanes((struct patch){2 * ow, 2, 2}, &r, x + lane, WIDE,
+                      rectified, y + at, from ? from + at : NULL);
+        }
+}
+
+/* Several calls, so that the usual sizes are constants in the inner loop. */
 VEC_CLONES void
 kernel_maxpool(const struct pool_rows *restrict r, const float *x,
                struct pool_span rows, bool rectified, float *y, int32_t *from)
 {
-    if (r->lanes >= WIDE)
+    if (r->is_halving)
+        halve_row(*r, x + rows.first * r->in_width * r->lanes, rectified, y,
+                  from);
+    else if (r->lanes >= WIDE)
         max_row(r, WIDE, x, rows, rectified, y, from);
     else
         max_row(r, r->lanes, x, rows, rectified, y, from);
@@ -159,11 +175,33 @@ grad_row(const struct pool_rows *r, size_t n, const float *g,
         }
 }
 
+INLINE void
+double_row(struct pool_rows r, const float *g, const int32_t *from, float *dx)
+{
+    for (size_t c = 0; c < r.lanes; c += WIDE)
+        for (size_t ow = 0; ow < r.out_width; ow++) {
+            const size_t lane = group(r.lanes, c, WIDE);
+            vint bits, at;
+
+            load(&bits, g + ow * r.lanes + lane, WIDE);
+            load(&at, from + ow * r.lanes + lane, WIDE);
+#pragma GCC unroll 4
+            for (size_t i = 0; i < 4; i++) {
+                const size_t pixel = i / 2 * r.in_width + i % 2;
+                const vint own = (at == (int32_t)pixel) & bits;
+
+                store(dx + (2 * ow + pixel) * r.lanes + lane, &own, WIDE);
+            }
+        }
+}
+
 VEC_CLONES void
 kernel_maxpool_grad(const struct pool_rows *restrict r, const float *g,
                     const int32_t *from, struct pool_span rows, float *dx)
 {
-    if (r->lanes >= WIDE)
+    if (r->is_halving)
+        double_row(*r, g, from, dx + rows.first * r->in_width * r->lanes);
+    else if (r->lanes >= WIDE)
         grad_row(r, WIDE, g, from, rows, dx);
     else
         grad_row(r, r->lanes, g, from, rows, dx);

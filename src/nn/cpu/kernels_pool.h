@@ -8,6 +8,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#define POOL_LANES 8 /* that are computed at a time */
+
 /* [first, last) */
 struct pool_span {
     uint32_t first, last;
@@ -16,6 +18,9 @@ struct pool_span {
 struct pool_rows {
     size_t in_width, out_width, lanes;
     const struct pool_span *covers; /* input columns of each output column */
+    /* Windows of 2 x 2 cover each pixel once, and the lanes are at least
+     * POOL_LANES. */
+    bool is_halving;
 };
 
 /* Computes one output row y (out_width, lanes): the maximum over the input rows
@@ -29,7 +34,8 @@ void kernel_maxpool(const struct pool_rows *r, const float *x,
                     int32_t *from);
 
 /* Adds each gradient of one output row, g (out_width, lanes), to the pixel of
- * dx (height, in_width, lanes) that had the maximum. */
+ * dx (height, in_width, lanes) that had the maximum.  With is_halving it
+ * overwrites the two rows instead, so they need not be zero. */
 void kernel_maxpool_grad(const struct pool_rows *r, const float *g,
                          const int32_t *from, struct pool_span rows, float *dx);
 

@@ -53,6 +53,7 @@ typedef int32_t lane_mask __attribute__((vector_size(4 * LANES)));
 
 /* For a long loop whose counting would take slots from its arithmetic. */
 #define LANES_UNROLL_FOUR _Pragma("GCC unroll 4")
+#define LANES_NO_UNROLL   _Pragma("GCC unroll 1")
 
 /* a * b + c, rounded once where the processor can.  Explicit, because the
  * compiler may not contract anything in this program. */

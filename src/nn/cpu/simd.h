@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The inner loops of the layers for sequences and of igemm.h, compiled once for
- * each width of vector registers (lanes.h).  All numbers are float32, and each
- * function runs in the calling thread.  Private to nn/. */
+/* The inner loops of the layers for sequences, of igemm.h and of stem.h,
+ * compiled once for each width of vector registers (lanes.h).  All numbers are
+ * float32, and each function runs in the calling thread.  Private to nn/. */
 #ifndef EBSP_NN_CPU_SIMD_H
 #define EBSP_NN_CPU_SIMD_H
 
@@ -90,6 +90,17 @@ struct panel_product {
     struct panel ahead;
 };
 
+/* c (rows, `wide` registers) += a' b, summed over height x width pixels.  Pixel
+ * (y, x) has `rows` numbers at a[y * a_down + x * a_right], and its register j
+ * at b[j][(y * width + x) * b_right].  The first `skipped` lanes of a register
+ * are not added. */
+struct band_product {
+    const float *a, *b[2];
+    float *c;
+    size_t rows, wide, skipped, height, width;
+    size_t a_down, a_right, b_right, ldc;
+};
+
 #define SIMD_QUERIES 32 /* that attention handles at a time */
 
 /* Mean and 1 / sqrt(variance + epsilon) of a row. */
@@ -111,6 +122,7 @@ struct simd {
     void (*copy_pixels)(float *to, size_t ld, const struct panel *from);
     void (*multiply_pixels)(const struct pixel_product *p);
     void (*multiply_panels)(const struct panel_product *p);
+    void (*multiply_band)(const struct band_product *p);
 
     /* x (keys, SIMD_QUERIES) has a column of scores for each query.  Column i
      * becomes softmax(scale * x) over the keys up to first + i, and 0 below. */

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The loops of simd.h for the convolutions of igemm.h, in the tiles of
- * tile.h. */
+/* The loops of simd.h for the convolutions of igemm.h and stem.h, in the tiles
+ * of tile.h. */
 #ifndef EBSP_NN_CPU_SIMD_PIXELS_H
 #define EBSP_NN_CPU_SIMD_PIXELS_H
 
 #include "nn/cpu/cache.h"
 #include "nn/cpu/simd.h"
 #include "nn/cpu/sizes.h"
+#include "nn/cpu/store_pixel.h"
 #include "nn/cpu/tile.h"
 
 /* ---- copies ---- */
@@ -51,19 +52,6 @@ fetch_pixels(const struct panel *p, size_t first, size_t end)
 
 /* ---- products whose rows are pixels ---- */
 
-LANES_INLINE void
-store_pixel(const struct pixel_output *o, size_t at, lanes v)
-{
-    const lanes zero = {0};
-
-    if (o->is_added)
-        v += lanes_load(o->y + at);
-    if (o->slope)
-        v = lanes_pick(o->mask ? lanes_load(o->mask + at) <= zero : v < zero,
-                       lanes_all(*o->slope) * v, v);
-    lanes_store(o->y + at, v);
-}
-
 /* `rows` is a constant after inlining. */
 LANES_INLINE void
 pixel_tile(const struct pixel_product *p, size_t first, size_t rows)
@@ -85,8 +73,8 @@ pixel_tile(const struct pixel_product *p, size_t first, size_t rows)
     for (size_t r = 0; r < rows; r++) {
         const size_t at = pixel[r];
 
-        store_pixel(&out, at, sum[r][0]);
-        store_pixel(&out, at + second, sum[r][1]);
+        store_pixel(&out, at, LANES, sum[r][0]);
+        store_pixel(&out, at + second, LANES, sum[r][1]);
     }
 }
 
@@ -137,8 +125,8 @@ panel_tile(const struct panel_product *p, size_t first, size_t rows)
                   rows, 2, sum);
     LANES_UNROLL
     for (size_t r = 0; r < rows; r++) {
-        store_pixel(&out, r * ldc, sum[r][0]);
-        store_pixel(&out, r * ldc + LANES, sum[r][1]);
+        store_pixel(&out, r * ldc, LANES, sum[r][0]);
+        store_pixel(&out, r * ldc + LANES, LANES, sum[r][1]);
     }
 }
 
@@ -152,6 +140,42 @@ multiply_panels(const struct panel_product *p)
         fetch_pixels(&p->ahead, p->ahead.n * i / TILES_PER_PANEL,
                      p->ahead.n * (i + 1) / TILES_PER_PANEL);
         panel_tile(p, first, PANEL * (i + 1) / TILES_PER_PANEL - first);
+    }
+}
+
+/* `wide` and `rows` are constants after inlining. */
+LANES_INLINE void
+band_tile(struct band_product p, size_t first, size_t wide, size_t rows)
+{
+    lanes sum[ROWS][2] = {{{0}}};
+
+    for (size_t y = 0, at = 0; y < p.height; y++) {
+        const float *a = p.a + y * p.a_down + first;
+
+        for (size_t x = 0; x < p.width; x++, at += p.b_right)
+            tile_add_term(a + x * p.a_right, 1, lanes_load(p.b[0] + at),
+                          lanes_load(p.b[wide - 1] + at), rows, wide, sum);
+    }
+    LANES_UNROLL
+    for (size_t i = 0; i < rows * wide; i++) {
+        float *c = p.c + (first + i / wide) * p.ldc + i % wide * LANES;
+        const lanes old = lanes_load(c);
+
+        lanes_store(c, lanes_pick(lanes_first(p.skipped), old,
+                                  old + sum[i / wide][i % wide]));
+    }
+}
+
+LANES_CODE static inline void
+multiply_band(const struct band_product *p)
+{
+    for (size_t r = 0, n; r < p->rows; r += n) {
+        n = tile_rows(p->rows, r);
+        if (p->wide == 2) {
+            TILE_SWITCH(n, band_tile, *p, r, 2)
+        } else {
+            TILE_SWITCH(n, band_tile, *p, r, 1)
+        }
     }
 }
 

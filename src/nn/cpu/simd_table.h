@@ -11,8 +11,8 @@
 #define SIMD_TABLE(name)                                                       \
     {                                                                          \
         name, gemm, PANEL, copy_b, gather_panel, copy_pixels, multiply_pixels, \
-            multiply_panels, attend, attend_grad, largest, softmax, sum_rows,  \
-            norm, norm_grad, gelu, gelu_grad                                   \
+            multiply_panels, multiply_band, attend, attend_grad, largest,      \
+            softmax, sum_rows, norm, norm_grad, gelu, gelu_grad                \
     }
 
 #endif

@@ -35,8 +35,23 @@ tile_rows(size_t n, size_t at)
     return (left + tiles - 1) / tiles;
 }
 
-/* Computes a tile into `sum`, not into t.c.  rows and wide (registers per row,
- * 1 or 2) are constants after inlining. */
+/* Adds the product of a column of a and a row of b.  rows and wide (registers
+ * per row, 1 or 2) are constants after inlining. */
+LANES_INLINE void
+tile_add_term(const float *a, size_t row, lanes b0, lanes b1, size_t rows,
+              size_t wide, lanes sum[ROWS][2])
+{
+    LANES_UNROLL
+    for (size_t r = 0; r < rows; r++) {
+        lanes x = lanes_all(a[r * row]);
+
+        sum[r][0] = lanes_fma(x, b0, sum[r][0]);
+        if (wide == 2)
+            sum[r][1] = lanes_fma(x, b1, sum[r][1]);
+    }
+}
+
+/* Computes a tile into `sum`, not into t.c. */
 LANES_INLINE void
 tile_multiply(struct tile t, size_t rows, size_t wide, lanes sum[ROWS][2])
 {
@@ -47,20 +62,10 @@ tile_multiply(struct tile t, size_t rows, size_t wide, lanes sum[ROWS][2])
         sum[r][j] = t.start ? lanes_load(t.start + r * t.ld_start + j * LANES)
                             : (lanes){0};
     LANES_UNROLL_FOUR
-    for (size_t k = 0; k < t.depth; k++) {
-        lanes b0 = lanes_load(t.b + k * t.ldb), b1 = b0;
-
-        if (wide == 2)
-            b1 = lanes_load(t.b + k * t.ldb + LANES);
-        LANES_UNROLL
-        for (size_t r = 0; r < rows; r++) {
-            lanes x = lanes_all(t.a[r * t.row + k * t.deep]);
-
-            sum[r][0] = lanes_fma(x, b0, sum[r][0]);
-            if (wide == 2)
-                sum[r][1] = lanes_fma(x, b1, sum[r][1]);
-        }
-    }
+    for (size_t k = 0; k < t.depth; k++)
+        tile_add_term(t.a + k * t.deep, t.row, lanes_load(t.b + k * t.ldb),
+                      lanes_load(t.b + k * t.ldb + (wide - 1) * LANES), rows,
+                      wide, sum);
 }
 
 LANES_INLINE void

@@ -30,7 +30,7 @@ enum images {
 enum way {
     WAY_DIRECT,   /* d */
     WAY_WINOGRAD, /* w: oneDNN's */
-    WAY_OWN,      /* o: ours, wino.h or else igemm.h */
+    WAY_OWN,      /* o: ours, one of conv/ */
     N_WAYS
 };
 enum pass { PASS_FORWARD, PASS_DATA, PASS_WEIGHTS, N_PASSES };
@@ -51,8 +51,8 @@ void graph_get_ways(const struct graph *g, struct buf *to);
 /* "rule", "blocked" or "nhwc". */
 const char *graph_get_images(const struct graph *g);
 /* Describes what training with mini-batches of this size uses on this machine:
- * "direct", "winograd", "own winograd" or "own implicit gemm" for each pass,
- * "own (not for this shape: direct)" if that is not what the ways
+ * "direct", "winograd", "own winograd", "own implicit gemm" or "own direct" for
+ * each pass, "own (not for this shape: direct)" if that is not what the ways
  * specify, and "none" for a pass that is not needed.  `way` has one row per
  * layer, with NULL for layers that are not convolutions. */
 int graph_find_ways(const struct graph *g, size_t batch, int threads,

@@ -23,6 +23,8 @@ name_way(enum way asked, struct taken taken)
         return "none";
     if (taken.method == BY_IGEMM)
         return "own implicit gemm";
+    if (taken.method == BY_STEM)
+        return "own direct";
     if (taken.method == BY_WINOGRAD)
         return asked == WAY_OWN ? "own winograd" : "winograd";
     if (asked == WAY_WINOGRAD)

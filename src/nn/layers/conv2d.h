@@ -14,7 +14,7 @@ struct conv_options {
 enum { SEG_WEIGHT, SEG_BIAS };
 
 /* By oneDNN's direct algorithm, by its Winograd or ours, or by igemm.h. */
-enum conv_method { BY_DIRECT, BY_WINOGRAD, BY_IGEMM };
+enum conv_method { BY_DIRECT, BY_WINOGRAD, BY_IGEMM, BY_STEM };
 
 /* Operations that are no convolution count as BY_DIRECT. */
 enum conv_method conv_get_method(const struct op *o);

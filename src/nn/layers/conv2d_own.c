@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "nn/cpu/conv/igemm.h"
+#include "nn/cpu/conv/stem.h"
 #include "nn/cpu/conv/wino.h"
 #include "nn/cpu/par.h"
 #include "nn/layers/conv2d.h"
@@ -20,12 +21,15 @@ struct shapes {
 union prepared {
     struct wino wino;
     struct igemm igemm;
+    struct stem stem;
 };
 
 struct conv_algorithm {
     const char *how;
-    bool can_add; /* it follows is_added and mask of its output */
+    enum conv_method method;
     bool (*fits)(const struct shapes *s);
+    /* Does `run` follow is_added and mask of its output?  NULL: always. */
+    bool (*can_add)(const union prepared *c);
     /* Returns the floats of scratch memory that the pass needs. */
     size_t (*prepare)(union prepared *c, const struct shapes *s);
     void (*run)(const union prepared *c, const float *x, const float *filters,
@@ -56,6 +60,12 @@ prepare_wino(union prepared *c, const struct shapes *s)
         wino_init_data(&c->wino, &w);
     return s->pass == PASS_WEIGHTS ? wino_grad_floats(&c->wino)
                                    : wino_run_floats(&c->wino);
+}
+
+static bool
+can_add_wino(const union prepared *c)
+{
+    return wino_can_add(&c->wino);
 }
 
 static void
@@ -103,18 +113,43 @@ grad_igemm(const union prepared *c, const float *x, const float *g,
     igemm_filter_grad(&c->igemm, x, g, to_filters, to_bias, scratch);
 }
 
+static bool
+fits_stem(const struct shapes *s)
+{
+    return s->pass == PASS_WEIGHTS &&
+           stem_fits(s->simd, s->src, s->dst, s->window);
+}
+
+static size_t
+prepare_stem(union prepared *c, const struct shapes *s)
+{
+    stem_init(&c->stem, s->simd, s->src, s->dst, s->window, par_get_threads());
+    return stem_grad_floats(&c->stem);
+}
+
+static void
+grad_stem(const union prepared *c, const float *x, const float *g,
+          float *to_filters, float *to_bias, float *scratch)
+{
+    stem_filter_grad(&c->stem, x, g, to_filters, to_bias, scratch);
+}
+
 /* The first one that fits is used. */
 static const struct conv_algorithm algorithms[] = {
-    {"own:winograd", false, fits_wino, prepare_wino, run_wino, grad_wino},
-    {"own:igemm", true, fits_igemm, prepare_igemm, run_igemm, grad_igemm},
+    {"own:winograd", BY_WINOGRAD, fits_wino, can_add_wino, prepare_wino,
+     run_wino, grad_wino},
+    {"own:igemm", BY_IGEMM, fits_igemm, NULL, prepare_igemm, run_igemm,
+     grad_igemm},
+    {"own:stem", BY_STEM, fits_stem, NULL, prepare_stem, NULL, grad_stem},
 };
 
 enum conv_method
 conv_get_method(const struct op *o)
 {
-    if (strstr(o->how, "wino"))
-        return BY_WINOGRAD;
-    return strcmp(o->how, "own:igemm") == 0 ? BY_IGEMM : BY_DIRECT;
+    for (size_t i = 0; i < ARRAY_LEN(algorithms); i++)
+        if (strcmp(o->how, algorithms[i].how) == 0)
+            return algorithms[i].method;
+    return strstr(o->how, "wino") ? BY_WINOGRAD : BY_DIRECT;
 }
 
 static struct shapes
@@ -184,6 +219,16 @@ run_weights(const struct plan *p, const struct op *o)
         plan_at(p, o->place[AT_SCRATCH]));
 }
 
+/* Returns the floats of scratch memory for the current pass of the plan. */
+static size_t
+prepare(struct plan *p, const struct layer *l, struct own *own)
+{
+    const struct shapes s = find_shapes(p, l, plan_state(p, l)->src.layout,
+                                        plan_out(p, l)->data.layout);
+
+    return own->algorithm->prepare(&own->prepared, &s);
+}
+
 /* Appends the current pass of the plan; `more` may be NULL. */
 static int
 append(struct plan *p, const struct layer *l, struct own *own,
@@ -191,14 +236,11 @@ append(struct plan *p, const struct layer *l, struct own *own,
        const struct tensor *result, const struct tensor *more, struct err *err)
 {
     static const char *const names[] = {"forward", "data", "weights"};
-    const struct shapes s = find_shapes(p, l, plan_state(p, l)->src.layout,
-                                        plan_out(p, l)->data.layout);
     struct tensor scratch;
     const struct tensor *const t[] = {first, second, result, &scratch, more};
     struct op *o;
 
-    if (plan_new_scratch(p, own->algorithm->prepare(&own->prepared, &s),
-                         &scratch, err) != 0)
+    if (plan_new_scratch(p, prepare(p, l, own), &scratch, err) != 0)
         return -1;
     o = plan_kernel(p, l, names[p->pass], own->algorithm->how,
                     p->pass == PASS_WEIGHTS ? run_weights : run_conv, t,
@@ -233,7 +275,9 @@ conv_own_data(struct plan *p, const struct layer *l,
     struct own own = {.algorithm = a, .slope = in->slope};
     struct tensor term;
 
-    if (a->can_add && plan_grad_join(p, in, layout, &own.has_mask)) {
+    (void)prepare(p, l, &own);
+    if ((!a->can_add || a->can_add(&own.prepared)) &&
+        plan_grad_join(p, in, layout, &own.has_mask)) {
         own.is_added = true;
         own.is_rectified = own.has_mask;
         return append(p, l, &own, g, weights, &in->grad,

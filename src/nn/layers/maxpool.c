@@ -74,7 +74,8 @@ backward_images(void *ctx, size_t begin, size_t end)
     for (size_t u = begin; u < end; u++) {
         float *dx = j->dx + u * image_size(&m->in);
 
-        memset(dx, 0, image_size(&m->in) * sizeof *dx);
+        if (!m->rows.is_halving)
+            memset(dx, 0, image_size(&m->in) * sizeof *dx);
         for (size_t h = 0; h < m->out.height; h++) {
             size_t at = u * image_size(&m->out) + h * row;
 
@@ -109,6 +110,13 @@ fill_spans(const struct window *w, int axis, size_t in, size_t out,
     }
 }
 
+static bool
+halves(const struct window *w, int axis, size_t in, size_t out)
+{
+    return w->kernel[axis] == 2 && w->stride[axis] == 2 && w->pad[axis] == 0 &&
+           in == 2 * out;
+}
+
 static int
 append(struct plan *p, const struct layer *l, const char *what,
        void (*run)(const struct plan *, const struct op *),
@@ -138,6 +146,9 @@ append(struct plan *p, const struct layer *l, const char *what,
                                  .out_width = b.width,
                                  .lanes = a.lanes,
                                  .covers = m->spans + b.height};
+    m->rows.is_halving = a.lanes >= POOL_LANES &&
+                         halves(&o->window, 0, a.height, b.height) &&
+                         halves(&o->window, 1, a.width, b.width);
     fill_spans(&o->window, 0, a.height, b.height, m->spans);
     fill_spans(&o->window, 1, a.width, b.width, m->spans + b.height);
     return 0;

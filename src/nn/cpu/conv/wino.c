@@ -155,6 +155,12 @@ wino_grad_floats(const struct wino *w)
     return w->grad_order->grad_floats(w);
 }
 
+bool
+wino_can_add(const struct wino *w)
+{
+    return !wino_is_adjoint(w);
+}
+
 void
 wino_run(const struct wino *w, const float *x, const float *filters,
          const struct pixel_output *out, float *scratch)

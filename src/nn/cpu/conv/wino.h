@@ -61,9 +61,12 @@ void wino_init_data(struct wino *d, const struct wino *w);
 size_t wino_run_floats(const struct wino *w);
 size_t wino_grad_floats(const struct wino *w);
 
+/* May the output of wino_run be added to, and have a mask? */
+bool wino_can_add(const struct wino *w);
+
 /* Convolves x (N, I, H, W) with the filters (O, I, k, k).  After wino_init_data
- * these are the filters of the forward pass, as they are.  The output
- * (N, O, H', W') has no mask, and is not added to. */
+ * these are the filters of the forward pass, as they are.  The output is
+ * (N, O, H', W'). */
 void wino_run(const struct wino *w, const float *x, const float *filters,
               const struct pixel_output *out, float *scratch);
 /* Computes the gradients of the filters (O, I, k, k) and, if not NULL, of the

@@ -17,6 +17,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+struct pixel_output;
+
 #define WINO_EDGE      6  /* points along an axis */
 #define WINO_SPOTS     36 /* matrices */
 #define WINO_MAX_LANES 16
@@ -40,11 +42,11 @@ struct wino_kernels {
      * they were a filter, for the gradient of the filter. */
     void (*from_grad)(const struct wino_window *w, const float *at, int edge,
                       float *to, size_t stride);
-    /* Writes edge x edge outputs (2 or 4) plus `bias` (`lanes` floats), then
-     * negative ones times *slope, if slope is not NULL. */
-    void (*to_output)(const struct wino_window *w, float *at, int edge,
-                      const float *from, size_t stride, const float *bias,
-                      const float *slope);
+    /* Writes edge x edge outputs (2 or 4).  The images of `out` begin like
+     * `at`, and its bias has `lanes` floats. */
+    void (*to_output)(const struct wino_window *w,
+                      const struct pixel_output *out, int edge,
+                      const float *from, size_t stride);
     /* The transpose of from_input: adds to 6 x 6 pixels.  It also divides by
      * the factors of from_grad, since from_filter has applied them, too. */
     void (*add_to_input)(const struct wino_window *w, float *at,

@@ -147,16 +147,24 @@ wino_to_output(const struct wino *w, const struct pixel_output *out,
                size_t pair, struct tiles t, struct spots from)
 {
     struct walk k = walk_from(w, &w->out, t.first, pair, NULL);
+    struct pixel_output group = *out;
     float bias[2][WINO_MAX_LANES] = {{0}};
 
     for (size_t j = 0; out->bias && j < k.groups; j++)
         for (size_t i = 0; i < count_outputs(w, 2 * pair + j); i++)
             bias[j][i] = out->bias[(2 * pair + j) * w->lanes + i];
-    for (size_t i = 0; i < t.n; i++, walk_on(&k, w, &w->out, out->y))
-        for (size_t j = 0; j < k.groups; j++)
-            w->kernels->to_output(&k.window[j], out->y + k.at[j], w->edge,
+    for (size_t i = 0; i < t.n; i++, walk_on(&k, w, &w->out, out->y)) {
+        for (size_t j = 0; j < k.groups; j++) {
+            group.y = out->y + k.at[j];
+            group.mask = out->mask ? out->mask + k.at[j] : NULL;
+            group.bias = bias[j];
+            w->kernels->to_output(&k.window[j], &group, w->edge,
                                   spots_from(from, i, j * w->lanes).at,
-                                  from.stride, bias[j], out->slope);
+                                  from.stride);
+        }
+        if (out->mask)
+            walk_prefetch(&k, w, &w->out, out->mask);
+    }
 }
 
 void

@@ -5,6 +5,7 @@
 
 #include "nn/cpu/conv/wino_kernels.h"
 #include "nn/cpu/lanes.h"
+#include "nn/cpu/store_pixel.h"
 
 /* Transforms along one axis, with the matrices of the paper written out.  `s`
  * and `t` are the distances of elements, so that rows and columns use the same
@@ -14,17 +15,17 @@
 LANES_INLINE void
 axis_input(const lanes *d, size_t s, lanes *o, size_t t)
 {
-    const lanes two = lanes_all(2), four = lanes_all(4), five = lanes_all(5);
+    const lanes two = lanes_all(2), four = lanes_all(4);
     lanes a = lanes_fma(-four, d[2 * s], d[4 * s]);
     lanes b = lanes_fma(-four, d[s], d[3 * s]);
     lanes c = d[4 * s] - d[2 * s], e = d[3 * s] - d[s];
 
-    o[0] = lanes_fma(four, d[0], d[4 * s] - five * d[2 * s]);
+    o[0] = lanes_fma(four, d[0] - d[2 * s], c);
     o[t] = a + b;
     o[2 * t] = a - b;
     o[3 * t] = lanes_fma(two, e, c);
     o[4 * t] = lanes_fma(-two, e, c);
-    o[5 * t] = lanes_fma(four, d[s], d[5 * s] - five * d[3 * s]);
+    o[5 * t] = lanes_fma(-four, e, d[5 * s] - d[3 * s]);
 }
 
 /* B m, with each element of m divided by the factor that axis_taps gives it. */
@@ -118,15 +119,46 @@ load_pixel(const struct wino_window *w, const float *at, long y, long x)
                            lanes_first(w->n));
 }
 
+/* Transforms the columns of a window at an edge.  A row outside of the image is
+ * read from row 0 with an empty mask, which spares each pixel its own test. */
+LANES_INLINE void
+from_edge_columns(const struct wino_window *w, const float *at, lanes *e)
+{
+    const float *row[WINO_EDGE];
+    lane_mask mask[WINO_EDGE];
+
+    LANES_UNROLL
+    for (long y = 0; y < WINO_EDGE; y++) {
+        const bool exists = (size_t)(w->top + y) < (size_t)w->height;
+
+        row[y] = exists ? at + (size_t)(w->top + y) * row_floats(w) : at;
+        mask[y] = exists ? lanes_first(w->n) : (lane_mask){0};
+    }
+    LANES_UNROLL
+    for (long x = 0; x < WINO_EDGE; x++) {
+        const size_t column = (size_t)(w->left + x);
+        lanes d[WINO_EDGE] = {{0}};
+
+        if (column < (size_t)w->width) {
+            LANES_UNROLL
+            for (size_t y = 0; y < WINO_EDGE; y++)
+                d[y] = lanes_load_some(row[y] + column * w->pixel, mask[y]);
+        }
+        axis_input(d, 1, e + x, WINO_EDGE);
+    }
+}
+
 LANES_CODE static inline void
-from_input(const struct wino_window *w, const float *at, float *to,
+from_input(const struct wino_window *window, const float *at, float *to,
            size_t stride)
 {
+    const struct wino_window copy = *window, *w = &copy;
     lanes e[WINO_SPOTS], o[WINO_EDGE];
 
     if (is_inside(w, WINO_EDGE)) {
         const float *p = at + (size_t)(w->top * w->width + w->left) * w->pixel;
 
+        LANES_UNROLL
         for (size_t x = 0; x < WINO_EDGE; x++, p += w->pixel) {
             LANES_UNROLL
             for (size_t y = 0; y < WINO_EDGE; y++)
@@ -134,13 +166,9 @@ from_input(const struct wino_window *w, const float *at, float *to,
             axis_input(o, 1, e + x, WINO_EDGE);
         }
     } else {
-        for (long x = 0; x < WINO_EDGE; x++) {
-            LANES_UNROLL
-            for (long y = 0; y < WINO_EDGE; y++)
-                o[y] = load_pixel(w, at, y, x);
-            axis_input(o, 1, e + x, WINO_EDGE);
-        }
+        from_edge_columns(w, at, e);
     }
+    LANES_UNROLL
     for (size_t y = 0; y < WINO_EDGE; y++, to += WINO_EDGE * stride) {
         axis_input(e + y * WINO_EDGE, 1, o, 1);
         LANES_UNROLL
@@ -198,71 +226,67 @@ from_grad(const struct wino_window *w, const float *at, int edge, float *to,
         from_grad_of(w, at, 2, to, stride);
 }
 
-/* Computes n x n outputs, row by row. */
+/* Transforms each column into n outputs; e gets n rows.  If this loop were
+ * unrolled, gcc would load all 36 registers first, and spill them. */
 LANES_INLINE void
-gather_outputs(const float *from, size_t stride, int n, lanes *o)
+gather_columns(const float *from, size_t stride, int n, lanes *e)
 {
-    lanes m[WINO_EDGE], e[WINO_EDGE * 5];
+    LANES_NO_UNROLL
+    for (size_t x = 0; x < WINO_EDGE; x++, from += stride) {
+        lanes m[WINO_EDGE];
 
-    LANES_UNROLL
-    for (size_t y = 0; y < WINO_EDGE; y++) {
         LANES_UNROLL
-        for (size_t x = 0; x < WINO_EDGE; x++)
-            m[x] = lanes_load(from + (y * WINO_EDGE + x) * stride);
-        axis_output(m, 1, n, e + y * (size_t)n, 1);
-    }
-    LANES_UNROLL
-    for (int x = 0; x < n; x++)
-        axis_output(e + x, (size_t)n, n, o + x, (size_t)n);
-}
-
-LANES_INLINE void
-store_outputs(const struct wino_window *w, float *at, int n, const lanes *o)
-{
-    float *p = at + (size_t)(w->top * w->width + w->left) * w->pixel;
-    const lane_mask mask = lanes_first(w->n);
-    bool inside = is_inside(w, n);
-
-    LANES_UNROLL
-    for (int i = 0; i < n * n; i++) {
-        float *q =
-            p + (size_t)(i / n) * row_floats(w) + (size_t)(i % n) * w->pixel;
-
-        if (inside)
-            lanes_store(q, o[i]);
-        else if (w->top + i / n < w->height && w->left + i % n < w->width)
-            lanes_store_some(q, mask, o[i]);
+        for (size_t y = 0; y < WINO_EDGE; y++)
+            m[y] = lanes_load(from + y * WINO_EDGE * stride);
+        axis_output(m, 1, n, e + x, WINO_EDGE);
     }
 }
 
+/* n, and whether the tile is inside, are constants after inlining. */
 LANES_INLINE void
-output_tile(const struct wino_window *w, float *at, int n, const float *from,
-            size_t stride, const float *bias, const float *slope)
+store_rows(struct wino_window w, struct pixel_output out, int n, bool inside,
+           const lanes *e)
 {
-    const lanes b = lanes_load(bias), zero = {0};
-    lanes o[16];
+    const lanes bias = lanes_load(out.bias);
+    const size_t n_lanes = inside ? LANES : w.n;
+    const long rows = inside || w.top + n <= w.height ? n : w.height - w.top;
+    size_t at = (size_t)(w.top * w.width + w.left) * w.pixel;
 
-    gather_outputs(from, stride, n, o);
-    LANES_UNROLL
-    for (int i = 0; i < n * n; i++) {
-        o[i] += b;
-        if (slope) {
-            lanes low = lanes_all(*slope) * o[i];
+    LANES_NO_UNROLL
+    for (long y = 0; y < rows; y++) {
+        lanes o[4];
 
-            o[i] = lanes_pick(o[i] < zero, low, o[i]);
-        }
+        axis_output(e + y * WINO_EDGE, 1, n, o, 1);
+        LANES_UNROLL
+        for (long x = 0; x < n; x++)
+            if (inside || w.left + x < w.width)
+                store_pixel(&out, at + (size_t)x * w.pixel, n_lanes,
+                            o[x] + bias);
+        at += row_floats(&w);
     }
-    store_outputs(w, at, n, o);
+}
+
+LANES_INLINE void
+output_tile(const struct wino_window *w, const struct pixel_output *out, int n,
+            const float *from, size_t stride)
+{
+    lanes e[4 * WINO_EDGE];
+
+    gather_columns(from, stride, n, e);
+    if (is_inside(w, n))
+        store_rows(*w, *out, n, true, e);
+    else
+        store_rows(*w, *out, n, false, e);
 }
 
 LANES_CODE static inline void
-to_output(const struct wino_window *w, float *at, int edge, const float *from,
-          size_t stride, const float *bias, const float *slope)
+to_output(const struct wino_window *w, const struct pixel_output *out, int edge,
+          const float *from, size_t stride)
 {
     if (edge == 4)
-        output_tile(w, at, 4, from, stride, bias, slope);
+        output_tile(w, out, 4, from, stride);
     else
-        output_tile(w, at, 2, from, stride, bias, slope);
+        output_tile(w, out, 2, from, stride);
 }
 
 LANES_INLINE void
@@ -335,9 +359,12 @@ LANES_INLINE void
 to_filter_of(float *at, size_t apart, size_t n, int taps, const float *from,
              size_t stride)
 {
-    lanes o[25];
+    lanes e[5 * WINO_EDGE], o[25];
 
-    gather_outputs(from, stride, taps, o);
+    gather_columns(from, stride, taps, e);
+    LANES_UNROLL
+    for (long y = 0; y < taps; y++)
+        axis_output(e + y * WINO_EDGE, 1, taps, o + y * taps, 1);
     for (size_t j = 0; j < n; j++)
         LANES_UNROLL
     for (int i = 0; i < taps * taps; i++)
