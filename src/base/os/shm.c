@@ -12,7 +12,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define PAGE      ((size_t)4096)
+#define PAGE      ((size_t)1 << 16) /* the largest, which some Arm kernels have */
 #define HUGE_PAGE ((size_t)1 << 21)
 #define MAX_AHEAD ((size_t)1 << 30)
 
