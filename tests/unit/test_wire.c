@@ -186,7 +186,7 @@ static const struct msg_push a_push = {.iteration = 7,
                                        .norm = 0.25,
                                        .times = {10, 20, 30, 40, 50, 60, 70},
                                        .factor = 1500};
-static const struct msg_ready a_ready = {1, 1000, 3, 4};
+static const struct msg_ready a_ready = {1, 1000, 3, 4, 5};
 static const struct msg_bye a_bye = {12, 100, {10, 20, 30, 25, 15, 18, 14}};
 static const struct msg_hello a_hello = {.rank = 5,
                                          .life = 2,

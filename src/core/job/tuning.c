@@ -62,6 +62,18 @@ hash(const char *s)
     return h;
 }
 
+uint64_t
+tuning_hash_build(void)
+{
+    struct buf text = BUF_INIT(512);
+    uint64_t h;
+
+    tuning_describe_build(&text);
+    h = text.bad ? 0 : hash(text.data);
+    buf_release(&text);
+    return h;
+}
+
 /* False when the file is absent, damaged or of another key. */
 static bool
 read_cache(struct graph *g, const char *path, const char *key)

@@ -51,5 +51,7 @@ int tuning_remove(struct job *j, struct err *err);
 /* "ebsp 1.2.0, AMD EPYC, isa 0xe7, oneDNN 2.6.3": what the bits of a run depend
  * on, besides its job. */
 void tuning_describe_build(struct buf *to);
+/* A hash of that text; 0 if memory is short. */
+uint64_t tuning_hash_build(void);
 
 #endif

@@ -81,6 +81,7 @@ read_hello(struct event *e, struct err *err)
     if (!*e->hello.alias)
         e->hello.alias = e->hello.host;
     e->hello.pid = (int32_t)pid;
+    e->hello.has_other_build = jcur_has(&e->at, "other_build");
     return 0;
 }
 

@@ -89,6 +89,7 @@ struct event_hello {   /* also for "ready" */
     const char *host;  /* what the machine calls itself */
     const char *alias; /* what the user calls it, which may be the same */
     int32_t pid;
+    bool has_other_build; /* or processor than the coordinator */
 };
 
 struct event_policy { /* all are required */

@@ -90,8 +90,9 @@ struct worker_slot {
     enum rank_request request;
 
     bool has_link; /* it emulates a link: everything goes over its connection */
-    unsigned n_fetches;  /* requests for the data set or the teacher */
-    bool has_sent_ready; /* over this connection */
+    unsigned n_fetches;   /* requests for the data set or the teacher */
+    bool has_sent_ready;  /* over this connection */
+    bool has_other_build; /* or processor, so it may round differently */
     bool
         may_finish; /* the run has ended, but it gets time to finish its work */
     uint32_t n_emulations; /* setting changes that it has got */

@@ -81,6 +81,8 @@ coordinator_worker_ready(struct coordinator *co, struct worker_slot *w)
     events_begin(co->c.events, co->clock.now_ns, "ready");
     slot_describe_process(w);
     events_seconds(co->c.events, "setup", w->sums.setup_ns);
+    if (w->has_other_build)
+        events_json(co->c.events, "other_build", "true");
     events_end(co->c.events);
     log_info(co->c.log, "run",
              "ready rank=%u life=%u host=%s pid=%llu setup=%.3fs", w->rank,

@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/str.h"
+#include "core/job/tuning.h"
 #include "live/coordinator/coordinator_impl.h"
 #include "live/coordinator/waits/waits.h"
 
@@ -130,6 +131,7 @@ void
 slot_take_ready(struct worker_slot *w, const struct msg_ready *m)
 {
     w->has_sent_ready = true;
+    w->has_other_build = m->build_hash && m->build_hash != tuning_hash_build();
     w->sums.setup_ns = m->setup_ns;
     slot_limit_time(&w->sums.setup_ns, w->coordinator->clock.made_ns);
     link_meter_begin(w);

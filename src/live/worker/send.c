@@ -4,6 +4,7 @@
 
 #include "base/buf.h"
 #include "base/clock.h"
+#include "core/job/tuning.h"
 
 /* A failed send closes the connection; on_closed follows. */
 static void
@@ -42,6 +43,7 @@ worker_send_ready(struct worker *w)
         .n_floats = worker_vector_floats(w),
         .data_hash = w->data_hash,
         .setup_ns = w->ready_ns - w->start_ns,
+        .build_hash = tuning_hash_build(),
     };
     conn_set_limits(w->up.conn, FRAME_MAX_BODY, worker_max_bulk(w));
     msg_put_ready(&body, &m);

@@ -123,6 +123,7 @@ msg_put_ready(struct buf *b, const struct msg_ready *m)
     buf_u64(b, m->n_floats);
     buf_u64(b, m->data_hash);
     buf_i64(b, m->setup_ns);
+    buf_u64(b, m->build_hash);
 }
 
 static void
@@ -288,6 +289,7 @@ msg_get_ready(struct msg_ready *m, const void *p, size_t n, struct err *err)
     m->n_floats = in_u64(&in, "n_floats", 1, FRAME_MAX_BULK / sizeof(float));
     m->data_hash = rd_u64(&in.r);
     m->setup_ns = in_time(&in, "setup_ns");
+    m->build_hash = rd_u64(&in.r);
     return in_end(&in);
 }
 

@@ -136,7 +136,8 @@ struct msg_ready {
     uint64_t segments_hash; /* segtab_fingerprint */
     uint64_t n_floats;
     uint64_t data_hash;
-    int64_t setup_ns; /* from the start of the process */
+    int64_t setup_ns;    /* from the start of the process */
+    uint64_t build_hash; /* tuning_hash_build; 0: not known */
 };
 
 struct msg_cursor {

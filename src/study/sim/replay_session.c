@@ -28,6 +28,14 @@ add_session(struct replay *p, uint32_t n, struct err *err)
 }
 
 static void
+note_build(struct replay_result *r, const struct event_hello *worker)
+{
+    if (worker->has_other_build)
+        str_printf(r->other_build, sizeof r->other_build, "that of %.100s",
+                   worker->alias);
+}
+
+static void
 take_start(struct session *s, const struct event_start *v, bool has_models)
 {
     s->is_trained = true;
@@ -50,12 +58,14 @@ replay_find_sessions(struct replay *p, const char *path, struct err *err)
     if (events_reader_open(&r, path, err) != 0)
         return -1;
     r.wanted = EVENT_SET(EVENT_RUN) | EVENT_SET(EVENT_START) |
-               EVENT_SET(EVENT_MODEL_START);
+               EVENT_SET(EVENT_MODEL_START) | EVENT_SET(EVENT_READY);
     x = add_session(p, 0, err);
     while (x == 0 && (x = events_reader_next(&r, &e, err)) == 1) {
         x = 0;
         if (e.kind == EVENT_RUN) {
             x = add_session(p, ++p->n_runs, err);
+        } else if (e.kind == EVENT_READY) {
+            note_build(p->result, &e.hello);
         } else if (e.kind == EVENT_MODEL_START) {
             p->session[p->n_runs].version[e.task] = e.start.version;
         } else if (!p->session[p->n_runs].is_trained) {
