@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 EXTRA_DIST += experiments/README.md experiments/reproduce experiments/run \
-	experiments/results \
+	experiments/results experiments/report-figure \
 	$(srcdir)/experiments/*.py $(srcdir)/experiments/reproduction/*.py \
 	$(srcdir)/experiments/comparison/*.py \
 	$(srcdir)/experiments/suites/*.py $(srcdir)/experiments/suites/papers/*.py

@@ -220,12 +220,15 @@ tutorial_runs() {
 readme=$EBSP_SRCDIR/README.md
 
 # The leg "readme" of check-all types all its commands as they are printed.
-@test "the job of the README trains, and its simulation runs" {
+@test "the job of the README trains, and its benchmark and its simulation run" {
     sed -n '/^```json/,/^```$/{/^```/!p}' "$readme" >job.json
-    grep -E '^ebsp (train|simulate) ' "$readme" | sed 's/,gpu-box/:2/' >commands
-    [ "$(wc -l <commands)" -ge 2 ]
+    grep -E '^ebsp (train|bench|report|simulate) ' "$readme" |
+        sed 's/,gpu-box/:2/; s/--virtual/& --seeds 1 --epochs 2/' >commands
+    [ "$(wc -l <commands)" -ge 4 ]
     bash -euo pipefail commands
     json_true runs/*/summary.json '.policy == "elasticbsp" and .status == "done"'
+    json_true bench-digits/bench.json '.cells | map(.seconds) | 2 * .[2] < (.[:2] | min)'
+    grep -q 'Test accuracy against time' bench-digits/report.html
 }
 
 @test "the README has at most 150 lines" {
