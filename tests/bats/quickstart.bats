@@ -449,16 +449,16 @@ END
 # bats test_tags=extra
 @test "the last line of check-all counts the results on another system, too" {
     fake_project
-    # It is asked six times: for the source, thrice for the wheel, twice for the README.
+    # It is asked seven times: twice for the source, thrice for the wheel, twice for the README.
     instead_of distro 'echo "$1: fine"; echo "3 passed, 0 failed, 1 skipped"'
     run -0 tree/quickstart check-all
     [[ $output == *"trixie: fine"* ]]
-    [ "${lines[-1]}" = "50 passed, 0 failed, 6 skipped" ]
+    [ "${lines[-1]}" = "53 passed, 0 failed, 7 skipped" ]
     # one that cannot be tried
     local end='echo "0 passed, 0 failed, 1 skipped"; exit 77'
     instead_of distro "echo 'distro: skipped: no right to mount here (?)'; $end"
     run -0 tree/quickstart check-all
-    [ "${lines[-1]}" = "32 passed, 0 failed, 6 skipped" ]
+    [ "${lines[-1]}" = "32 passed, 0 failed, 7 skipped" ]
     instead_of distro "echo 'distro: skipped: no mirror answers'; $end"
     run -1 tree/quickstart check-all trixie
     [ "${lines[-1]}" = "0 passed, 1 failed" ]
@@ -469,13 +469,13 @@ END
     fake_project
     instead_of distro 'echo "7 passed, 2 failed"; exit 1'
     run -1 tree/quickstart check-all
-    [ "${lines[-1]}" = "74 passed, 12 failed" ]
+    [ "${lines[-1]}" = "81 passed, 14 failed" ]
     instead_of distro 'echo "no end"; kill -KILL $$'
     run -1 tree/quickstart check-all
-    [ "${lines[-1]}" = "32 passed, 6 failed" ]
+    [ "${lines[-1]}" = "32 passed, 7 failed" ]
     instead_of distro 'echo "7 passed, 0 failed"; exit 5'
     run -1 tree/quickstart check-all
-    [ "${lines[-1]}" = "74 passed, 6 failed" ]
+    [ "${lines[-1]}" = "81 passed, 7 failed" ]
 }
 
 @test "tagged names the files in which bats finds a case with these tags" {
