@@ -16,13 +16,15 @@
 #include <string.h>
 
 #define MAX_CACHE_BYTES ((size_t)1 << 20)
-/* Raise it with each new algorithm, so that machines measure again. */
+/* Raise it with each new algorithm, and when one rounds differently.  Machines
+ * then measure again, and a replay expects other bits of older runs. */
 #define ALGORITHMS_REVISION 3
 
 void
 tuning_describe_build(struct buf *to)
 {
-    buf_adds(to, "ebsp " PACKAGE_VERSION ", ");
+    buf_addf(to, "ebsp " PACKAGE_VERSION ", algorithms %d, ",
+             ALGORITHMS_REVISION);
     tune_machine(to);
 }
 
@@ -34,8 +36,8 @@ make_key(const struct job *j, const struct tuning *t, struct buf *key,
     json_t *root = j->doc.root;
 
     tuning_describe_build(key);
-    buf_addf(key, ", algorithms %d, %s%s, batch %u, threads %d, input ",
-             ALGORITHMS_REVISION, t->effort == TUNING_FULL ? "full" : "quick",
+    buf_addf(key, ", %s%s, batch %u, threads %d, input ",
+             t->effort == TUNING_FULL ? "full" : "quick",
              t->exact ? " exact" : "", j->batch,
              net_limit_threads((int)j->threads));
     if (json_dump(json_object_get(root, "input"), 0, key, err) != 0)

@@ -48,8 +48,8 @@ void tuning_free(struct tuning_task *k);
 /* Removes the ways of a job. */
 int tuning_remove(struct job *j, struct err *err);
 
-/* "ebsp 1.2.0, AMD EPYC, isa 0xe7, oneDNN 2.6.3": what the bits of a run depend
- * on, besides its job. */
+/* "ebsp 1.2.0, algorithms 3, AMD EPYC, isa 0xe7, oneDNN 2.6.3": what the bits
+ * of a run depend on, besides its job. */
 void tuning_describe_build(struct buf *to);
 /* A hash of that text; 0 if memory is short. */
 uint64_t tuning_hash_build(void);

@@ -13,7 +13,8 @@ struct conv_options {
 
 enum { SEG_WEIGHT, SEG_BIAS };
 
-/* By oneDNN's direct algorithm, by its Winograd or ours, or by igemm.h. */
+/* By oneDNN's direct algorithm, by its Winograd or ours, by igemm.h or stem.h.
+ */
 enum conv_method { BY_DIRECT, BY_WINOGRAD, BY_IGEMM, BY_STEM };
 
 /* Operations that are no convolution count as BY_DIRECT. */

@@ -48,7 +48,7 @@ has_lead(const struct coordinator *co)
 }
 
 /* Returns who should lead now that w gets an order, or NULL if that has to
- * wait. The files of a joiner never reach the user, and a new program has not
+ * wait.  The files of a joiner never reach the user, and a new program has not
  * seen the evaluations so far.  A program with an order may be behind its last
  * step already, and would then never learn that it leads. */
 static struct worker_slot *
