@@ -27,7 +27,7 @@ def _list_pairs(opt: Optimizer, key: Hashable) -> list[tuple[Tensor, Tensor]]:
     shape."""
     return [(x, entry) for x, state in opt.state.items()
             if isinstance(x, Tensor) and isinstance(state, dict)
-            and type(entry := state.get(key)) is Tensor
+            and key in state and type(entry := state[key]) is Tensor
             and entry.shape == x.shape and entry.layout == x.layout
             and entry.is_floating_point()]
 
