@@ -219,11 +219,12 @@ tutorial_runs() {
 
 readme=$EBSP_SRCDIR/README.md
 
-# The leg "readme" of check-all types all its commands as they are printed.
+# The leg "readme" of check-all types all its commands as they are printed.  The
+# benchmark needs its whole data here, because ssp gains in its first steps.
 @test "the job of the README trains, and its benchmark and its simulation run" {
     sed -n '/^```json/,/^```$/{/^```/!p}' "$readme" >job.json
     grep -E '^ebsp (train|bench|report|simulate) ' "$readme" |
-        sed 's/,gpu-box/:2/; s/--virtual/& --seeds 1 --epochs 2/' >commands
+        sed "s/,gpu-box/:2/; s/^ebsp bench/\"\$EBSP\" bench --seeds 1 --epochs 2/" >commands
     [ "$(wc -l <commands)" -ge 4 ]
     bash -euo pipefail commands
     json_true runs/*/summary.json '.policy == "elasticbsp" and .status == "done"'

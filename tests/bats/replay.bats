@@ -4,6 +4,7 @@
 # Replays: the policy gets the recorded events and must repeat its actions.
 load ebsp
 load jobs
+load ../tools/stand-in-ssh
 use_quick_kernels
 
 # driven ARG...: a replay in which the policy took part and all was the same.
@@ -90,6 +91,19 @@ alone() {
     expect 0 replay run --json
     stderr_has "by another build or processor (ebsp 7, another processor)"
     json_true <(echo "$output") '.identical == false and .actions > 20'
+}
+
+@test "nor are they where a worker has had another processor" {
+    requires grep -qw avx2 /proc/cpuinfo
+    unset DNNL_MAX_CPU_ISA
+    blobs_job j.json '.epochs = 1'
+    make_ssh
+    expect 0 train j.json -r run -q --hosts local,127.0.0.1 \
+        --ssh 'env DNNL_MAX_CPU_ISA=SSE41 ./ssh'
+    jq_true -s 'map(select(.other_build).rank) == [1]' run/events.jsonl
+    sed -i -E 's/"loss":[0-9.]+/"loss":7/' run/events.jsonl
+    expect 0 replay run
+    stderr_has "by another build or processor (that of 127.0.0.1)"
 }
 
 @test "a replay reaches the bits of local steps with momentum and short batches" {

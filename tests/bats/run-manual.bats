@@ -106,7 +106,7 @@ told() {
     [ -z "$(comm -13 page seen)" ] || { comm -13 page seen && return 1; }
     # and all but these have happened here
     comm -23 page seen | grep -vxE -e 'note name|checkpoint_failed .*' \
-        -e 'mix (blank|cut|generation|replaced)|end undone' \
+        -e 'mix (blank|cut|generation|replaced)|end undone|ready other_build' \
         -e 'push (most|may_lead|stays|trial|unsettled|waited|whole|planned|work)' \
         -e 'start (name|devices)|push spread|(commit|push|release) task' \
         -e '(lost|leave|retry|emulate|recover|joiner|plan) .*' \
