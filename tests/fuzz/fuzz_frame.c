@@ -26,24 +26,22 @@ check(const struct frame_head *h, const uint8_t *head, const uint8_t *body)
         abort();
 }
 
-int
-LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+/* n bytes follow the header, from `body` on. */
+static void
+receive(const uint8_t *sent, const uint8_t *body, size_t n)
 {
     uint8_t head[FRAME_HEAD_BYTES];
-    const uint8_t *body = data + FRAME_HEAD_BYTES;
     struct frame_head h;
     struct err err = ERR_INIT;
 
-    if (size < FRAME_HEAD_BYTES)
-        return 0;
-    memcpy(head, data, sizeof head);
+    memcpy(head, sent, sizeof head);
     if (frame_decode(&h, head, MAX_BODY, MAX_BULK, &err) < 0) {
         if (err.code != ERR_PROTO || !err.text[0])
             abort();
-        return 0;
+        return;
     }
-    if (h.body_len > size - FRAME_HEAD_BYTES)
-        return 0;
+    if (h.body_len > n)
+        return;
     if (frame_check_body(&h, head, body, &err) == 0)
         check(&h, head, body);
     /* Try again with the right sum, which no fuzzer guesses. */
@@ -52,5 +50,20 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         frame_check_body(&h, head, body, &err) < 0)
         abort();
     check(&h, head, body);
+}
+
+int
+LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    uint8_t head[FRAME_HEAD_BYTES];
+
+    if (size < sizeof head)
+        return 0;
+    memcpy(head, data, sizeof head);
+    receive(head, data + sizeof head, size - sizeof head);
+    /* With today's version, older inputs get past the check of the version. */
+    head[4] = WIRE_VERSION & 0xff;
+    head[5] = WIRE_VERSION >> 8;
+    receive(head, data + sizeof head, size - sizeof head);
     return 0;
 }
