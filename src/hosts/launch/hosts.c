@@ -124,14 +124,21 @@ add_up_to_max(uint32_t a, uint32_t b)
     return b < HOSTS_MAX_SLOTS - a ? a + b : HOSTS_MAX_SLOTS;
 }
 
+static struct host *
+find_host(const struct hosts *h, const char *name)
+{
+    const json_t *at = json_object_get(h->index, name);
+
+    return at ? &h->v[json_integer_value(at)] : NULL;
+}
+
 static int
 add_one(struct hosts *h, const char *name, uint32_t slots, uint32_t max_slots,
         struct err *err)
 {
-    const json_t *at = json_object_get(h->index, name);
-    struct host *host;
+    struct host *host = find_host(h, name);
 
-    if (!at && hosts_check_name(name, err) != 0)
+    if (!host && hosts_check_name(name, err) != 0)
         return -1;
     if (slots < 1 || slots > HOSTS_MAX_SLOTS ||
         h->n_slots + slots > HOSTS_MAX_SLOTS)
@@ -144,7 +151,8 @@ add_one(struct hosts *h, const char *name, uint32_t slots, uint32_t max_slots,
                        "%s: max_slots=%u is less than its %u "
                        "slot%s",
                        name, max_slots, slots, slots == 1 ? "" : "s");
-    host = at ? &h->v[json_integer_value(at)] : add_host(h, name);
+    if (!host)
+        host = add_host(h, name);
     if (!host)
         return err_nomem(err);
     host->is_bare = false;
@@ -201,9 +209,9 @@ hosts_limit_batch(struct hosts *h, const char *names, uint32_t max_batch,
 uint32_t
 hosts_get_max_batch(const struct hosts *h, const char *name)
 {
-    const json_t *at = json_object_get(h->index, name);
+    const struct host *host = find_host(h, name);
 
-    return at ? h->v[json_integer_value(at)].max_batch : 0;
+    return host ? host->max_batch : 0;
 }
 
 int
@@ -229,8 +237,7 @@ hosts_add_cpu_workers(struct hosts *h, const char *names, uint32_t n,
 bool
 hosts_is_cpu_worker(const struct hosts *h, const char *name, uint32_t k)
 {
-    const struct host *host =
-        json_object_get(h->index, name) ? get_added(h, name) : NULL;
+    const struct host *host = find_host(h, name);
 
     return host && k < host->slots && k >= host->slots - host->cpu_workers;
 }
@@ -271,10 +278,9 @@ hosts_group_gpus(struct hosts *h, const char *names, const char *groups,
 char *
 hosts_get_gpu_groups(const struct hosts *h, const char *name, char *of_job)
 {
-    char *own =
-        json_object_get(h->index, name) ? get_added(h, name)->gpu_groups : NULL;
+    const struct host *host = find_host(h, name);
 
-    return own ? own : of_job;
+    return host && host->gpu_groups ? host->gpu_groups : of_job;
 }
 
 int
@@ -301,18 +307,19 @@ const char *
 hosts_get_device(const struct hosts *h, const char *name, uint32_t k,
                  const char *of_job)
 {
-    const char *own =
-        json_object_get(h->index, name) ? get_added(h, name)->device : NULL;
+    const struct host *host = find_host(h, name);
 
     if (hosts_is_cpu_worker(h, name, k) || !strcmp(of_job, DEVICE_NATIVE))
         return DEVICE_NATIVE;
-    return own ? own : of_job;
+    return host && host->device ? host->device : of_job;
 }
 
 char *
 hosts_get_python(const struct hosts *h, const char *name)
 {
-    return json_object_get(h->index, name) ? get_added(h, name)->python : NULL;
+    const struct host *host = find_host(h, name);
+
+    return host ? host->python : NULL;
 }
 
 static int

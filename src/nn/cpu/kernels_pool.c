@@ -8,17 +8,16 @@
 /* Eight lanes at a time, in the vector types of gcc and clang; on machines with
  * narrower registers they become several.  A comparison gives -1 where it is
  * true. */
-#define WIDE POOL_LANES
-typedef float vfloat __attribute__((vector_size(4 * WIDE)));
-typedef int32_t vint __attribute__((vector_size(4 * WIDE)));
+typedef float vfloat __attribute__((vector_size(4 * POOL_LANES)));
+typedef int32_t vint __attribute__((vector_size(4 * POOL_LANES)));
 
 #define INLINE static inline __attribute__((always_inline))
 
-/* n lanes; nearly always WIDE. */
+/* n lanes; nearly always POOL_LANES. */
 INLINE void
 load(void *v, const void *p, size_t n)
 {
-    if (n == WIDE)
+    if (n == POOL_LANES)
         memcpy(v, p, sizeof(vfloat));
     else
         memcpy(v, p, n * 4);
@@ -27,7 +26,7 @@ load(void *v, const void *p, size_t n)
 INLINE void
 store(void *p, const void *v, size_t n)
 {
-    if (n == WIDE)
+    if (n == POOL_LANES)
         memcpy(p, v, sizeof(vfloat));
     else
         memcpy(p, v, n * 4);
@@ -111,11 +110,12 @@ INLINE void
 halve_row(struct pool_rows r, const float *x, bool rectified, float *y,
           int32_t *from)
 {
-    for (size_t c = 0; c < r.lanes; c += WIDE)
+    for (size_t c = 0; c < r.lanes; c += POOL_LANES)
         for (size_t ow = 0; ow < r.out_width; ow++) {
-            size_t lane = group(r.lanes, c, WIDE), at = ow * r.lanes + lane;
+            size_t lane = group(r.lanes, c, POOL_LANES),
+                   at = ow * r.lanes + lane;
 
-            max_lanes((struct patch){2 * ow, 2, 2}, &r, x + lane, WIDE,
+            max_lanes((struct patch){2 * ow, 2, 2}, &r, x + lane, POOL_LANES,
                       rectified, y + at, from ? from + at : NULL);
         }
 }
@@ -128,8 +128,8 @@ kernel_maxpool(const struct pool_rows *restrict r, const float *x,
     if (r->is_halving)
         halve_row(*r, x + rows.first * r->in_width * r->lanes, rectified, y,
                   from);
-    else if (r->lanes >= WIDE)
-        max_row(r, WIDE, x, rows, rectified, y, from);
+    else if (r->lanes >= POOL_LANES)
+        max_row(r, POOL_LANES, x, rows, rectified, y, from);
     else
         max_row(r, r->lanes, x, rows, rectified, y, from);
 }
@@ -178,19 +178,19 @@ grad_row(const struct pool_rows *r, size_t n, const float *g,
 INLINE void
 double_row(struct pool_rows r, const float *g, const int32_t *from, float *dx)
 {
-    for (size_t c = 0; c < r.lanes; c += WIDE)
+    for (size_t c = 0; c < r.lanes; c += POOL_LANES)
         for (size_t ow = 0; ow < r.out_width; ow++) {
-            const size_t lane = group(r.lanes, c, WIDE);
+            const size_t lane = group(r.lanes, c, POOL_LANES);
             vint bits, at;
 
-            load(&bits, g + ow * r.lanes + lane, WIDE);
-            load(&at, from + ow * r.lanes + lane, WIDE);
+            load(&bits, g + ow * r.lanes + lane, POOL_LANES);
+            load(&at, from + ow * r.lanes + lane, POOL_LANES);
 #pragma GCC unroll 4
             for (size_t i = 0; i < 4; i++) {
                 const size_t pixel = i / 2 * r.in_width + i % 2;
                 const vint own = (at == (int32_t)pixel) & bits;
 
-                store(dx + (2 * ow + pixel) * r.lanes + lane, &own, WIDE);
+                store(dx + (2 * ow + pixel) * r.lanes + lane, &own, POOL_LANES);
             }
         }
 }
@@ -201,8 +201,8 @@ kernel_maxpool_grad(const struct pool_rows *restrict r, const float *g,
 {
     if (r->is_halving)
         double_row(*r, g, from, dx + rows.first * r->in_width * r->lanes);
-    else if (r->lanes >= WIDE)
-        grad_row(r, WIDE, g, from, rows, dx);
+    else if (r->lanes >= POOL_LANES)
+        grad_row(r, POOL_LANES, g, from, rows, dx);
     else
         grad_row(r, r->lanes, g, from, rows, dx);
 }
