@@ -17,7 +17,6 @@ libebsp_a_SOURCES += \
 	src/nn/graph_append.c src/nn/graph_read.c \
 	src/nn/init.c src/nn/init.h \
 	src/nn/cpu/kernels.c src/nn/cpu/kernels.h \
-	src/nn/cpu/kernels_pool.c src/nn/cpu/kernels_pool.h \
 	src/nn/layer.c src/nn/layer.h \
 	src/nn/layers/activation.c \
 	src/nn/layers/add.c \
@@ -98,6 +97,7 @@ libebsp_a_SOURCES += \
 	src/nn/cpu/simd_gemm.h \
 	src/nn/cpu/simd_pixels.h \
 	src/nn/cpu/simd_plain.c \
+	src/nn/cpu/simd_pool.h \
 	src/nn/cpu/simd_rows.h \
 	src/nn/cpu/simd_table.h \
 	src/nn/cpu/tile.h \

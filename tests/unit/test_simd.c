@@ -99,6 +99,74 @@ test_products(struct rng *rng)
     }
 }
 
+/* Returns the place of the maximum of the square window that begins at
+ * `corner`.  An image has at most one NaN. */
+static size_t
+find_maximum(const struct pool_rows *r, const float *x, size_t corner,
+             size_t edge)
+{
+    size_t best = corner;
+
+    for (size_t i = 0; i < edge * edge; i++) {
+        const size_t at =
+            corner + (i / edge * r->in_width + i % edge) * r->channels;
+
+        if (x[at] > x[best] || isnan(x[at]))
+            best = at;
+    }
+    return best;
+}
+
+/* Pools one row of two windows, which are two pixels apart. */
+static bool
+pooling_is_right(size_t channels, uint32_t edge, bool is_rectified,
+                 struct rng *rng)
+{
+    const struct pool_span covers[] = {{0, edge}, {2, 2 + edge}};
+    const struct pool_rows r = {edge + 2, 2,         channels,
+                                covers,   edge == 2, is_rectified};
+    const size_t n_in = edge * r.in_width * channels, n_out = 2 * channels;
+    float *x = draw(n_in, rng), *dx = draw(n_in, rng), *want = draw(n_in, rng);
+    float *y = draw(n_out, rng), *g = draw(n_out, rng), *at = draw(n_out, rng);
+    bool is_right = true;
+
+    x[rng_below(rng, n_in)] = NAN;
+    for (size_t i = 0; i < n_in; i++)
+        want[i] = r.is_halving ? 0 : dx[i];
+    simd_choose()->maxpool(&r, x, covers[0], y, at);
+    simd_choose()->maxpool_grad(&r, g, at, covers[0], dx);
+    for (size_t i = 0; i < n_out; i++) {
+        const size_t best =
+            find_maximum(&r, x, i + i / channels * channels, edge);
+
+        is_right &= isnan(x[best]) ? isnan(y[i]) != 0 : y[i] == x[best];
+        want[best] += is_rectified && x[best] <= 0 ? 0 : g[i];
+    }
+    for (size_t i = 0; i < n_in; i++)
+        is_right &= dx[i] == want[i];
+    mem_free(at);
+    mem_free(g);
+    mem_free(y);
+    mem_free(want);
+    mem_free(dx);
+    mem_free(x);
+    return is_right;
+}
+
+static void
+test_pooling(struct rng *rng)
+{
+    for (uint32_t edge = 1; edge <= 4; edge++) {
+        bool is_right = true;
+
+        for (size_t channels = 1; channels <= 35; channels++)
+            is_right &= pooling_is_right(channels, edge, false, rng) &&
+                        pooling_is_right(channels, edge, true, rng);
+        ok(is_right, "maxima of %u x %u pixels, with 1 to 35 channels", edge,
+           edge);
+    }
+}
+
 static void
 test_extremes(void)
 {
@@ -134,6 +202,7 @@ main(void)
     printf("# %s\n", simd_choose()->name);
     rng_init(&rng, tap_seed(1));
     test_products(&rng);
+    test_pooling(&rng);
     test_extremes();
     return done();
 }

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The inner loops of the layers for sequences, of igemm.h and of stem.h,
- * compiled once for each width of vector registers (lanes.h).  All numbers are
- * float32, and each function runs in the calling thread.  Private to nn/. */
+/* The inner loops of maxpool, of the layers for sequences, of igemm.h and of
+ * stem.h, compiled once for each width of vector registers (lanes.h).  All
+ * numbers are float32, and each function runs in the calling thread.  Private
+ * to nn/. */
 #ifndef EBSP_NN_CPU_SIMD_H
 #define EBSP_NN_CPU_SIMD_H
 
@@ -101,6 +102,19 @@ struct band_product {
     size_t a_down, a_right, b_right, ldc;
 };
 
+/* [first, last) */
+struct pool_span {
+    uint32_t first, last;
+};
+
+/* The windows along the rows of an image (height, in_width, channels). */
+struct pool_rows {
+    size_t in_width, out_width, channels;
+    const struct pool_span *covers; /* input columns of each output column */
+    bool is_halving;                /* windows of 2 x 2 cover each pixel once */
+    bool is_rectified;              /* the image comes from a relu of slope 0 */
+};
+
 #define SIMD_QUERIES 32 /* that attention handles at a time */
 
 /* Mean and 1 / sqrt(variance + epsilon) of a row. */
@@ -123,6 +137,18 @@ struct simd {
     void (*multiply_pixels)(const struct pixel_product *p);
     void (*multiply_panels)(const struct panel_product *p);
     void (*multiply_band)(const struct band_product *p);
+
+    /* Computes one output row y (out_width, channels): the maximum of each
+     * window over the input rows `rows`; NaN wins.  `from`, which is like y or
+     * NULL, gets the bits of an int32: the number of the maximum's pixel,
+     * counted from the window's corner; the first of equal ones.  It gets -1
+     * where the relu before the pooling passes no gradient. */
+    void (*maxpool)(const struct pool_rows *r, const float *x,
+                    struct pool_span rows, float *y, float *from);
+    /* Adds each gradient of that row to the pixel of the image dx that had the
+     * maximum.  With is_halving it overwrites the two rows instead. */
+    void (*maxpool_grad)(const struct pool_rows *r, const float *g,
+                         const float *from, struct pool_span rows, float *dx);
 
     /* x (keys, SIMD_QUERIES) has a column of scores for each query.  Column i
      * becomes softmax(scale * x) over the keys up to first + i, and 0 below. */

@@ -6,13 +6,15 @@
 #include "nn/cpu/simd_attention.h"
 #include "nn/cpu/simd_gemm.h"
 #include "nn/cpu/simd_pixels.h"
+#include "nn/cpu/simd_pool.h"
 #include "nn/cpu/simd_rows.h"
 
 #define SIMD_TABLE(name)                                                       \
     {                                                                          \
         name, gemm, PANEL, copy_b, gather_panel, copy_pixels, multiply_pixels, \
-            multiply_panels, multiply_band, attend, attend_grad, largest,      \
-            softmax, sum_rows, norm, norm_grad, gelu, gelu_grad                \
+            multiply_panels, multiply_band, maxpool, maxpool_grad, attend,     \
+            attend_grad, largest, softmax, sum_rows, norm, norm_grad, gelu,    \
+            gelu_grad                                                          \
     }
 
 #endif

@@ -4,8 +4,8 @@
  * of a training step of LeNet on a machine with AVX2. */
 #include "base/err.h"
 #include "base/mem.h"
-#include "nn/cpu/kernels_pool.h"
 #include "nn/cpu/par.h"
+#include "nn/cpu/simd.h"
 #include "nn/layers/pool.h"
 #include "nn/plan.h"
 
@@ -13,8 +13,8 @@
 
 /* The constants of an operation. */
 struct maxpool {
+    const struct simd *simd;
     struct dnn_pixels in, out;
-    bool rectified; /* the input comes from a relu of slope 0 */
     struct pool_rows rows;
     struct pool_span *covers; /* input rows of each output row */
     struct pool_span spans[];
@@ -26,7 +26,7 @@ struct maxpool_job {
     const struct maxpool *m;
     const float *x, *g;
     float *y, *dx;
-    int32_t *from; /* NULL in evaluation */
+    float *from; /* NULL in evaluation */
 };
 
 static size_t
@@ -46,9 +46,9 @@ forward_images(void *ctx, size_t begin, size_t end)
         for (size_t h = 0; h < m->out.height; h++) {
             size_t at = u * image_size(&m->out) + h * row;
 
-            kernel_maxpool(&m->rows, j->x + u * image_size(&m->in),
-                           m->covers[h], m->rectified, j->y + at,
-                           j->from ? j->from + at : NULL);
+            m->simd->maxpool(&m->rows, j->x + u * image_size(&m->in),
+                             m->covers[h], j->y + at,
+                             j->from ? j->from + at : NULL);
         }
 }
 
@@ -70,17 +70,24 @@ backward_images(void *ctx, size_t begin, size_t end)
     const struct maxpool_job *j = ctx;
     const struct maxpool *m = j->m;
     const size_t row = m->out.width * m->out.lanes;
+    const size_t in_row = m->in.width * m->in.lanes;
 
     for (size_t u = begin; u < end; u++) {
         float *dx = j->dx + u * image_size(&m->in);
+        size_t cleared = 0;
 
-        if (!m->rows.is_halving)
-            memset(dx, 0, image_size(&m->in) * sizeof *dx);
         for (size_t h = 0; h < m->out.height; h++) {
-            size_t at = u * image_size(&m->out) + h * row;
+            const size_t at = u * image_size(&m->out) + h * row;
+            const size_t due =
+                h + 1 < m->out.height ? m->covers[h].last : m->in.height;
 
-            kernel_maxpool_grad(&m->rows, j->g + at, j->from + at, m->covers[h],
-                                dx);
+            /* Rows are cleared just before their use, to be in the cache. */
+            if (!m->rows.is_halving)
+                memset(dx + cleared * in_row, 0,
+                       (due - cleared) * in_row * sizeof *dx);
+            cleared = due;
+            m->simd->maxpool_grad(&m->rows, j->g + at, j->from + at,
+                                  m->covers[h], dx);
         }
     }
 }
@@ -137,18 +144,19 @@ append(struct plan *p, const struct layer *l, const char *what,
     if (!op)
         return -1;
     m = op->ctx;
+    m->simd = p->simd;
     m->in = a;
     m->out = b;
-    m->rectified =
-        plan_in(p, l, 0)->rectified && plan_in(p, l, 0)->slope == 0.0f;
     m->covers = m->spans;
-    m->rows = (struct pool_rows){.in_width = a.width,
-                                 .out_width = b.width,
-                                 .lanes = a.lanes,
-                                 .covers = m->spans + b.height};
-    m->rows.is_halving = a.lanes >= POOL_LANES &&
-                         halves(&o->window, 0, a.height, b.height) &&
-                         halves(&o->window, 1, a.width, b.width);
+    m->rows = (struct pool_rows){
+        .in_width = a.width,
+        .out_width = b.width,
+        .channels = a.lanes,
+        .covers = m->spans + b.height,
+        .is_halving = halves(&o->window, 0, a.height, b.height) &&
+                      halves(&o->window, 1, a.width, b.width),
+        .is_rectified =
+            plan_in(p, l, 0)->rectified && plan_in(p, l, 0)->slope == 0.0f};
     fill_spans(&o->window, 0, a.height, b.height, m->spans);
     fill_spans(&o->window, 1, a.width, b.width, m->spans + b.height);
     return 0;
