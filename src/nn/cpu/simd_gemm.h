@@ -20,6 +20,10 @@
 #define STREAMS 8
 /* a is read in place if its columns are at most so many floats apart. */
 #define NEAR 32
+/* Tiles of more rows read a copy whose rows are a constant distance apart, as
+ * struct tile asks.  It is no power of two, for the cache. */
+#define ROWS_IN_PLACE 6
+#define ROW_OF_COPY   (GEMM_DEPTH + CACHE_LINE)
 
 typedef float quad __attribute__((vector_size(16)));
 
@@ -109,6 +113,18 @@ copy_a(float *to, struct matrix a, size_t rows, size_t depth)
     }
 }
 
+/* Copies the rows of a tile, which are contiguous, and prefetches the next. */
+LANES_INLINE void
+copy_rows(float *to, const struct tile *t, size_t rows)
+{
+    for (size_t r = 0; r < rows; r++)
+        for (size_t k = 0; k < t->depth; k += LANES) {
+            prefetch_far(t->a, (r + rows) * t->row + k);
+            lanes_store(to + r * ROW_OF_COPY + k,
+                        lanes_get(t->a + r * t->row, k, t->depth));
+        }
+}
+
 /* ---- several rows ---- */
 
 /* A tile with fewer columns than a panel is computed in a copy. */
@@ -130,12 +146,11 @@ run_edge(const struct tile *edge, size_t rows, size_t width)
         memcpy(edge->c + r * edge->ldc, copy[r], width * sizeof(float));
 }
 
-/* Computes the tiles of up to ROWS rows, with all panels of t.b. */
+/* Computes the tiles of up to ROWS rows, with all panels of t.b.  Each of them
+ * prefetches `part` more floats of the next rows of a. */
 LANES_INLINE void
-run_tiles(struct tile t, size_t rows, size_t width)
+run_tiles(struct tile t, size_t rows, size_t width, size_t part)
 {
-    /* Each tile fetches a part of the next rows of a. */
-    const size_t part = t.row > 1 && width > 0 ? t.depth * PANEL / width : 0;
     size_t fetched = 0;
 
     for (size_t due = part; width >= PANEL; width -= PANEL, due += part) {
@@ -173,20 +188,41 @@ tile_at(const struct gemm *g, size_t i, const float *scratch)
                          .depth = g->k};
 }
 
-/* A product whose b fits into one block.  */
-LANES_CODE static inline void
-run_block(const struct gemm *g, float *scratch)
+LANES_INLINE void
+run_in_place(const struct gemm *g, const float *panels)
 {
-    const bool is_in_place = g->a.column <= NEAR;
-    float *band = scratch + GEMM_BLOCK_B;
+    const size_t part = g->a.row > 1 ? g->k * PANEL / g->n : 0;
 
-    copy_b(scratch, g->b, g->k, g->n);
-    for (size_t i = 0, n; is_in_place && i < g->m; i += n) {
+    for (size_t i = 0, n; i < g->m; i += n) {
+        struct tile t = tile_at(g, i, panels);
+
+        if (ROWS > ROWS_IN_PLACE)
+            t.row = 1; /* as it is, but now a constant */
         n = tile_rows(g->m, i);
-        run_tiles(tile_at(g, i, scratch), n, g->n);
+        run_tiles(t, n, g->n, part);
     }
-    for (size_t i = 0; !is_in_place && i < g->m; i += ROWS) {
-        struct tile t = tile_at(g, i, scratch);
+}
+
+LANES_INLINE void
+run_by_rows(const struct gemm *g, const float *panels, float *copy)
+{
+    for (size_t i = 0, n; i < g->m; i += n) {
+        struct tile t = tile_at(g, i, panels);
+
+        n = tile_rows(g->m, i);
+        copy_rows(copy, &t, n);
+        t.a = copy;
+        t.row = ROW_OF_COPY;
+        t.deep = 1;
+        run_tiles(t, n, g->n, 0);
+    }
+}
+
+LANES_INLINE void
+run_by_bands(const struct gemm *g, const float *panels, float *band)
+{
+    for (size_t i = 0; i < g->m; i += ROWS) {
+        struct tile t = tile_at(g, i, panels);
 
         if (i % BAND == 0)
             copy_a(band, (struct matrix){t.a, 1, g->a.column},
@@ -194,8 +230,21 @@ run_block(const struct gemm *g, float *scratch)
         t.a = band + i % BAND * g->k;
         t.row = 1;
         t.deep = ROWS;
-        run_tiles(t, min_size(ROWS, g->m - i), g->n);
+        run_tiles(t, min_size(ROWS, g->m - i), g->n, 0);
     }
+}
+
+/* A product whose b fits into one block.  */
+LANES_CODE static inline void
+run_block(const struct gemm *g, float *scratch)
+{
+    copy_b(scratch, g->b, g->k, g->n);
+    if (g->a.column > NEAR)
+        run_by_bands(g, scratch, scratch + GEMM_BLOCK_B);
+    else if (ROWS > ROWS_IN_PLACE && g->a.column == 1)
+        run_by_rows(g, scratch, scratch + GEMM_BLOCK_B);
+    else
+        run_in_place(g, scratch);
 }
 
 /* ---- a single row ---- */

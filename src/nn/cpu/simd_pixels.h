@@ -88,7 +88,7 @@ multiply_pixels(const struct pixel_product *p)
     size_t fetched = 0;
 
     for (size_t r = 0, due = part, n; r < p->n; r += n, due += part) {
-        n = p->n - r >= 3 * ROWS ? ROWS : tile_rows(p->n, r);
+        n = tile_rows(p->n, r);
         fetch_pixels(&y, r, r + n);
         if (mask.at)
             fetch_pixels(&mask, r, r + n);

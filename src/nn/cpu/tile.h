@@ -17,7 +17,9 @@
 #define TILES_PER_PANEL ((PANEL + ROWS - 1) / ROWS) /* if it is a square */
 
 /* c = start + a b.  Element (r, k) of a is a[r * row + k * deep]; the rows of
- * b, c and start are ldb, ldc and ld_start floats apart. */
+ * b, c and start are ldb, ldc and ld_start floats apart.  `row` should be a
+ * constant after inlining: otherwise each row needs a register for its address,
+ * and x86 has too few for the tiles of AVX-512. */
 struct tile {
     const float *a, *b;
     const float *start; /* NULL: zeros; it may be c */
@@ -25,14 +27,17 @@ struct tile {
     size_t row, deep, ldb, ldc, ld_start, depth;
 };
 
-/* The number of rows of the tile at row `at` when n rows are divided evenly
- * into tiles: 16 are 6 + 5 + 5, not 6 + 6 + 4. */
+/* The number of rows of the tile at row `at` of n.  The last three tiles are
+ * even: 16 rows are 6 + 5 + 5, not 6 + 6 + 4.  The divisors are constants,
+ * because a division can take half as long as a small tile. */
 static inline size_t
 tile_rows(size_t n, size_t at)
 {
-    size_t left = n - at, tiles = (left + ROWS - 1) / ROWS;
+    const size_t left = n - at;
 
-    return (left + tiles - 1) / tiles;
+    if (left > 2 * ROWS)
+        return left > 3 * ROWS ? ROWS : (left + 2) / 3;
+    return left > ROWS ? (left + 1) / 2 : left;
 }
 
 /* Adds the product of a column of a and a row of b.  rows and wide (registers

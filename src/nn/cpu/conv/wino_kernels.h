@@ -22,6 +22,7 @@ struct pixel_output;
 #define WINO_EDGE      6  /* points along an axis */
 #define WINO_SPOTS     36 /* matrices */
 #define WINO_MAX_LANES 16
+#define SLICE          ((size_t)64) /* most input channels of a product */
 
 /* A square of an image that may reach beyond it: pixels outside are zero and
  * are not written.  `top` and `left` are the position of the square.  `height`

@@ -59,15 +59,13 @@ pair_groups(const struct wino_image *m, size_t pair)
 }
 
 /* Transformed tiles are cut into strips of channels, each with 36 matrices of
- * its own, so that a product reads memory that is contiguous. */
+ * its own, so that a product reads memory that is contiguous.  The strips of
+ * the input have SLICE channels, and those of the output a pair. */
 struct strips {
     float *at;
     size_t tiles;
     size_t width, channels; /* of a full strip, and of all */
 };
-
-/* The strips of the input have SLICE channels, those of the output a pair. */
-#define SLICE ((size_t)64)
 
 static inline struct strips
 strips_of_input(const struct wino *w, float *at, size_t tiles)
@@ -92,11 +90,11 @@ strips_floats(struct strips s)
 static inline struct spots
 strips_find(struct strips s, size_t c)
 {
-    const size_t strip = c / s.width;
+    /* The width is a power of two, and each small product comes here. */
+    const size_t strip = c >> __builtin_ctzl(s.width), first = strip * s.width;
 
-    return spots_new(s.at + strip * spots_floats(s.tiles, s.width) +
-                         c % s.width,
-                     s.tiles, min_size(s.width, s.channels - strip * s.width));
+    return spots_new(s.at + strip * spots_floats(s.tiles, s.width) + c - first,
+                     s.tiles, min_size(s.width, s.channels - first));
 }
 
 /* These transform a pair of the input, of a gradient with the layout m, and of
