@@ -412,7 +412,7 @@ for _ in range(3):
     opt.step()
     print(own.gather(loss.detach()).sum() / own.num_processes)
 END
-    expect 0 run -r run -n 2 -p balance -- "$python" burst.py
+    expect 0 run -r run -n 2 -p balance --mini-batches cut -- "$python" burst.py
     stderr_has 'the number of processes is 1 after the step'
     [[ $output != *'to compare the gradients'* ]]
     json_true run/summary.json .verdict.beyond_check
