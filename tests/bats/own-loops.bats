@@ -240,7 +240,7 @@ resumes() {
     alone single
     expect 0 run -r run -n 2 "${command[@]}"
     equals_alone
-    stderr_has "too few samples to be cut: the others help when the program accumulates"
+    stderr_has "too few samples to be cut: let the program accumulate gradients"
     alone own_updates
     expect 1 run -n 2 "${command[@]}"
     stderr_has "the script trains without an optimizer of PyTorch"
