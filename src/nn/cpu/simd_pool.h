@@ -50,11 +50,12 @@ group_of(const struct pool_rows *r, size_t c, size_t n)
 LANES_INLINE void
 fetch_input(const struct pool_rows *r, const float *x, size_t row, size_t ow)
 {
-    const size_t first = (row + INPUT_AHEAD) * r->in_width + 4 * ow;
-
+    if (LANES != CACHE_LINE)
+        return;
     LANES_UNROLL
-    for (size_t i = 0; LANES == CACHE_LINE && i < 4; i++)
-        prefetch_far(x, (first + i) * r->channels);
+    for (size_t i = 0; i < 4; i++)
+        prefetch_far(x, ((row + INPUT_AHEAD) * r->in_width + 4 * ow + i) *
+                            r->channels);
 }
 
 /* ---- the maximum ---- */
