@@ -48,7 +48,7 @@ while not (os.path.exists("end") or ebsp.over()):
         ebsp.step()
 assert w[0] == ebsp.steps()
 END
-    for length in 2 100; do # it comes at the start of an epoch, or into one
+    for length in 1 100; do # it comes at the start of an epoch, or into one
         rm -rf run end
         hold $((length + 1))
         LENGTH=$length bg log ebsp run -r run -n 1 -p balance -- "$python" ranks.py
