@@ -124,7 +124,7 @@ class Race:
 
 def main() -> None:
     parser = argparse.ArgumentParser(
-        description=__doc__,
+        prog="bench/device.py", description=__doc__,
         formatter_class=argparse.RawDescriptionHelpFormatter)
     add = parser.add_argument
     add("scenes", nargs="+", choices=["resnet20", "card", "cards"])
@@ -134,6 +134,9 @@ def main() -> None:
     add("--step", type=float, default=0.2,
         help="seconds of a step on the fast card")
     add("--shrink", type=float, default=8)
+    add("--quick", action="store_true", help="only one round")
+    if parser.parse_args().quick:
+        parser.set_defaults(rounds=1)
     options = parser.parse_args()
     for scene in options.scenes:
         print(scene, end=": ", flush=True)
