@@ -8,6 +8,7 @@
 #include "base/str.h"
 #include "hosts/launch/expand.h"
 
+#include <assert.h>
 #include <ctype.h>
 #include <string.h>
 
@@ -185,7 +186,10 @@ hosts_add(struct hosts *h, const char *names, uint32_t slots,
 static struct host *
 get_added(const struct hosts *h, const char *name)
 {
-    return &h->v[json_integer_value(json_object_get(h->index, name))];
+    struct host *host = find_host(h, name);
+
+    assert(host);
+    return host;
 }
 
 int
