@@ -8,6 +8,9 @@
 #include <stdint.h>
 
 #define CACHE_LINE ((size_t)16) /* floats */
+/* The distance of rows of n floats in a copy.  A power of two would put them
+ * all into the same few sets of the cache. */
+#define CACHE_ROW(n) ((n) + CACHE_LINE)
 
 /* The sum is one of integers, because the address may lie behind the array. */
 static inline const void *

@@ -6,6 +6,8 @@
 #ifndef EBSP_NN_CPU_SIMD_H
 #define EBSP_NN_CPU_SIMD_H
 
+#include "nn/cpu/cache.h"
+
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -65,8 +67,8 @@ struct pixel_output {
     bool is_added;
 };
 
-#define PIXEL_DEPTH ((size_t)256)      /* most terms of a pixel_product */
-#define PIXEL_ROW   (PIXEL_DEPTH + 16) /* not a power of two, for the cache */
+#define PIXEL_DEPTH ((size_t)256) /* most terms of a pixel_product */
+#define PIXEL_ROW   CACHE_ROW(PIXEL_DEPTH)
 
 /* a (n, depth) b (depth, panel) goes to n pixels of the output, which lie as in
  * struct panel.  The rows of a are PIXEL_ROW floats apart.  The product

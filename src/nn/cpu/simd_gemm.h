@@ -14,6 +14,8 @@
 #include "nn/cpu/sizes.h"
 #include "nn/cpu/tile.h"
 
+#include <assert.h>
+
 /* The rows of a that are copied at a time. */
 #define BAND (GEMM_BLOCK_A / GEMM_DEPTH / ROWS * ROWS)
 /* The lines of b that a single row reads at a time. */
@@ -21,9 +23,9 @@
 /* a is read in place if its columns are at most so many floats apart. */
 #define NEAR 32
 /* Tiles of more rows read a copy whose rows are a constant distance apart, as
- * struct tile asks.  It is no power of two, for the cache. */
+ * struct tile asks. */
 #define ROWS_IN_PLACE 6
-#define ROW_OF_COPY   (GEMM_DEPTH + CACHE_LINE)
+#define ROW_OF_COPY   CACHE_ROW(GEMM_DEPTH)
 
 typedef float quad __attribute__((vector_size(16)));
 
@@ -196,8 +198,10 @@ run_in_place(const struct gemm *g, const float *panels)
     for (size_t i = 0, n; i < g->m; i += n) {
         struct tile t = tile_at(g, i, panels);
 
-        if (ROWS > ROWS_IN_PLACE)
-            t.row = 1; /* as it is, but now a constant */
+        if (ROWS > ROWS_IN_PLACE) {
+            assert(t.row == 1); /* contiguous rows go to run_by_rows */
+            t.row = 1;          /* a constant also under NDEBUG */
+        }
         n = tile_rows(g->m, i);
         run_tiles(t, n, g->n, part);
     }

@@ -44,18 +44,24 @@ group_of(const struct pool_rows *r, size_t c, size_t n)
     return c + n <= r->channels ? c : r->channels - n;
 }
 
-/* A Xeon reads too little ahead for these loops.  So window ow prefetches its
- * part of two later rows of the input, which is four pixels at a stride of 2.
- * Registers that are shorter than a cache line would fetch it several times. */
+/* A Xeon reads too little ahead for these loops.  Registers that are shorter
+ * than a cache line would fetch it several times, so they do not prefetch. */
+LANES_INLINE void
+fetch_line(const float *p, size_t offset)
+{
+    if (LANES == CACHE_LINE)
+        prefetch_far(p, offset);
+}
+
+/* Window ow prefetches its part of two later rows of the input, which is four
+ * pixels at a stride of 2. */
 LANES_INLINE void
 fetch_input(const struct pool_rows *r, const float *x, size_t row, size_t ow)
 {
-    if (LANES != CACHE_LINE)
-        return;
     LANES_UNROLL
     for (size_t i = 0; i < 4; i++)
-        prefetch_far(x, ((row + INPUT_AHEAD) * r->in_width + 4 * ow + i) *
-                            r->channels);
+        fetch_line(x, ((row + INPUT_AHEAD) * r->in_width + 4 * ow + i) *
+                          r->channels);
 }
 
 /* ---- the maximum ---- */
@@ -102,10 +108,9 @@ max_row(struct pool_rows r, bool is_halving, size_t n, const float *x,
             const size_t at = ow * r.channels + first;
 
             fetch_input(&r, x + first, rows.first, ow);
-            if (LANES == CACHE_LINE) {
-                prefetch_far(y, at + OUTPUT_AHEAD);
-                prefetch_far(from ? from : y, at + OUTPUT_AHEAD);
-            }
+            fetch_line(y, at + OUTPUT_AHEAD);
+            if (from)
+                fetch_line(from, at + OUTPUT_AHEAD);
             WITH_PATCH(max_lanes, p, &r, x + first, n, y + at,
                        from ? from + at : NULL);
         }
