@@ -71,8 +71,11 @@ def compare(alone: Trial, shared: Trial) -> Result:
     verdicts = re.findall(r"(?m)^ *result: (.*)", "\n".join(lines))
     expected, got = Counter(alone.list_files()), Counter(shared.list_files())
     if shared.was_interrupted():
-        # TensorBoard begins a further file when a program is resumed.
+        # When a program is resumed, TensorBoard begins a further file, and a
+        # logger of Lightning a further folder.
         got -= Counter(x for x in got if "tfevents" in x and got[x] > 1)
+        got -= Counter(x.replace("/version_0", "/version_1")
+                       for x in expected if "/version_0" in x)
     if shared.folder.name in ("resume", "kill-lead"):
         got -= Counter(x for x in got if ".earlier-" in x)
     pushes, early = shared.read_events("push"), find_first_shared_step(shared)
