@@ -69,6 +69,8 @@ in_root() {
     chroot "$root" env -i HOME=/root LANG=C.UTF-8 CI="${CI:-}" \
         PATH=/usr/lib/ccache:/usr/sbin:/usr/bin:/sbin:/bin \
         CCACHE_DIR=/var/cache/ccache \
+        ${EBSP_TEST_LIMIT:+EBSP_TEST_LIMIT="$EBSP_TEST_LIMIT"} \
+        ${EBSP_TEST_PATIENCE:+EBSP_TEST_PATIENCE="$EBSP_TEST_PATIENCE"} \
         ${http_proxy:+http_proxy="$http_proxy"} \
         ${https_proxy:+https_proxy="$https_proxy"} \
         ${no_proxy:+no_proxy="$no_proxy"} \
