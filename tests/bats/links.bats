@@ -77,7 +77,10 @@ servers_are() { # N: of run/
     json_true run/summary.json '(.servers | length) == 2'
     in_netns c "$EBSP" train --resume run --ssh "$sshd_client" --max-seconds 1
     json_true run/summary.json '(.servers | length) == 2'
+    # The worker that was cut off waits for its coordinator, until a resume ends it.
     netns_up 1
+    in_netns c "$EBSP" train --resume run --ssh "$sshd_client" --max-seconds 1
+    grep 'an earlier worker of this run was still waiting on its host' run/log
     within 180 no_leftovers
 }
 
