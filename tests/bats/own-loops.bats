@@ -256,7 +256,8 @@ resumes() {
     equals_alone
     json_true <(quick_jq -s . run/events.jsonl) \
         'map(select(.event == "push").samples) | max == 4'
-    expect 0 check -n 2 -p balance "${command[@]}"
+    expect 0 check -n 2 -p balance --max-batch all:4 "${command[@]}"
+    stdout_has 'which is rounding'
 }
 
 # bats test_tags=extra

@@ -5,9 +5,11 @@
 load ebsp
 load python
 
-# finds STATUS CAUSE PROGRAM ARG...: and the script saves nothing.
+# finds STATUS CAUSE PROGRAM ARG...: and the script saves nothing.  $way is the
+# argument of --mini-batches.
 finds() {
-    expect "$1" check -n 1 -p balance --json -- "$python" "$programs/$3" "${@:4}"
+    expect "$1" check -n 1 -p balance --json ${way:+--mini-batches "$way"} -- \
+        "$python" "$programs/$3" "${@:4}"
     [ "$(jq -r .proof.cause <<<"$output")" = "$2" ]
     [ "$(jq .exit_status <<<"$output")" = "$1" ]
     [ ! -e saved ]
@@ -86,6 +88,8 @@ finds() {
     echo 'import torch; torch.ones(1, requires_grad=True).backward()
 open("saved", "w")' >loop.py
     finds 0 not_compared loop.py
+    stdout_has 'give --mini-batches cut'
+    way='cut' finds 0 not_compared loop.py
     stdout_has 'ebsp.join(model, opt, loader)'
 }
 
@@ -93,12 +97,12 @@ open("saved", "w")' >loop.py
 @test "tools without a line are tested, and get advice that works for them" {
     need_newest_python
     unset PYTHONPATH EBSP_LIBRARY
-    finds 0 null unchanged.py fabric
+    way='cut' finds 0 null unchanged.py fabric
     # This loss adds two means with different divisors, so no weights fit.
-    finds 0 coupled_samples unchanged.py counts
+    way='cut' finds 0 coupled_samples unchanged.py counts
     stdout_has 'which may make up for that'
     export COUPLED=1
-    finds 3 coupled_samples unchanged.py accelerate
+    way='cut' finds 3 coupled_samples unchanged.py accelerate
     stdout_has 'import ebsp.torch as ebsp'
     finds 3 coupled_samples unchanged.py hugging_face
     stdout_has gradient_accumulation_steps

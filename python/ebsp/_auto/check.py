@@ -22,6 +22,10 @@ def _end_training(losses: Any) -> None:
     if finding.is_for_ddp():
         finding.give_up("the script does not train a model in DDP on a "
                         "DataLoader")
+    if not loaders.must_cut():
+        finding.give_up("the script has a loop of its own, whose mini-batches "
+                        "a run cuts only after it has tested that itself",
+                        "to test the cut here, give --mini-batches cut")
     finding.give_up("ebsp has not found the DataLoader of the training",
                     "add `import ebsp.torch as ebsp` and "
                     "`loader = ebsp.join(model, opt, loader)`")

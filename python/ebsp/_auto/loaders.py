@@ -137,7 +137,7 @@ def may_join() -> bool:
         or _process.has_had_trainer()))
 
 
-def _must_cut() -> bool:
+def must_cut() -> bool:
     """L-BFGS decides by each loss, so no pass of it can be skipped."""
     return _process.is_lockstep() and (
         _process.get_mini_batches() == "cut" or _process.has_limits()
@@ -146,7 +146,7 @@ def _must_cut() -> bool:
 
 def choose_prepared(loader: Any, resumes: bool = False) -> Any:
     """See Parts.choose."""
-    is_early = _must_cut() or _process.get_mini_batches() == "whole"
+    is_early = must_cut() or _process.get_mini_batches() == "whole"
     return prepared.choose(loader, resumes) if is_early else loader
 
 
@@ -157,7 +157,7 @@ class _Plain(Parts):
 
     def iterate(self, own: Any, loader: Any) -> Any:
         if (self._is_choosing or loader not in self._loaders
-                or not (_must_cut() and torch.is_grad_enabled())
+                or not (must_cut() and torch.is_grad_enabled())
                 or prepared.list_trained() or not may_join()):
             return own(loader)
         try:

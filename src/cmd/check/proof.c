@@ -128,6 +128,7 @@ set_environment(const struct check *c, const char *path, struct err *err)
          program_mini_batches_names[c->job.program.mini_batches]},
         {"EBSP_BATCH_NORM",
          program_batch_norm_names[c->job.program.batch_norm]},
+        {"EBSP_LIMITED", program_has_limits(&c->job.program) ? "1" : "0"},
         {"EBSP_RANK", "0"},
         {"EBSP_WORKERS", "1"}};
     struct program own = c->job.program; /* this machine has no python= */
