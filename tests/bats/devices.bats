@@ -110,9 +110,14 @@ plans() {
 }
 
 # bats test_tags=heavy,slow
-@test "every shipped job has the native gradient on the processor and on a GPU" {
-    need_card
+@test "every shipped job has the native gradient on the processor" {
+    need_pytorch
     shipped_jobs_agree cpu
+}
+
+# bats test_tags=heavy,slow
+@test "every shipped job has the native gradient on a GPU" {
+    need_card
     shipped_jobs_agree cuda
 }
 
