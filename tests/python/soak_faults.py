@@ -227,7 +227,7 @@ KINDS = {
              stop_workers: [*ONE, ALL], suspend: ONE},
     "outage": {unplug_briefly: LINKS, unplug: LINKS, unplug_and_kill: [ALL]},
     "ssh": {kill_ssh: ["desktop", "host"]},
-    "address": {change_address: ["desktop"]},
+    "address": {change_address: ["desktop host"]},
     "sum": {kill_amid_sum: ["host"], unplug_amid_sum: ["host"],
             separate_amid_sum: ["host laptop"]},
     "signal": {shut_down: ["desktop", ALL], hang_up: ["desktop"]},
