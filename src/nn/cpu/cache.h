@@ -34,4 +34,18 @@ prefetch_far(const float *p, size_t offset)
     __builtin_prefetch(cache_address(p, offset), 0, 2);
 }
 
+/* Fetches a line that a transform of Winograd reads later.  On a Zen 5 these
+ * loops wait long for lines that prefetch_far has fetched. */
+static inline __attribute__((always_inline)) void
+prefetch_for_transform(const float *p, size_t offset)
+{
+#if defined(__x86_64__)
+    if (__builtin_cpu_is("amd")) {
+        prefetch(p, offset);
+        return;
+    }
+#endif
+    prefetch_far(p, offset);
+}
+
 #endif

@@ -80,7 +80,7 @@ walk_prefetch(const struct walk *k, const struct wino *w,
     ahead += (row * m->px.width + k->column * edge) * edge * pixel;
     for (size_t j = 0; j < k->groups; j++)
         for (size_t i = 0; i < edge * edge * pixel; i += step)
-            prefetch_far(images, k->at[j] + ahead + i);
+            prefetch_for_transform(images, k->at[j] + ahead + i);
 }
 
 static inline void
