@@ -27,6 +27,7 @@ VERDICTS = (COMPARED, WATCHED, "not checked", "different")
 REMEDIES = (
     r"(what came before:|that the run has had, or) start a new run",
     r"add up to \d+: add a worker",
+    r"accumulate more and smaller mini-batches",
     r"join the DataLoader itself",
     r"range\(ebsp\.epoch\(\)(?!.*append to a log)",
 )
