@@ -57,3 +57,11 @@ generate() {
     generate loading=persistent epochs=reshuffle fault=resumed
     [[ $output == *"changes data that its loader has copied"* ]]
 }
+
+@test "a resumed Lightning script goes on with its metrics.csv" {
+    local seed=153 # whose fault comes after the first epoch has been logged
+    local log=lightning_logs/version_0/metrics.csv
+    generate loop=lightning line=no_line fault=resumed
+    [[ $output == *"seed 153: right, and"* ]]
+    [ "$(cut -d, -f1,2 "seed-153/live/$log")" = "$(cut -d, -f1,2 "seed-153/alone/$log")" ]
+}

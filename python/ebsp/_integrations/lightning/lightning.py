@@ -107,7 +107,8 @@ def keep_columns(trainer: Any) -> None:
     """A CSVLogger fails on a file that has columns which it has not logged
     yet. That of another worker, or from before a resume, may have them."""
     def add_columns(logger: Any) -> None:
-        with contextlib.suppress(OSError, AttributeError):
+        # In a worker that does not log, the writer is a dummy without a path.
+        with contextlib.suppress(OSError, AttributeError, TypeError):
             writer = logger.experiment
             with open(writer.metrics_file_path, newline="") as file:
                 writer.metrics_keys += [x for x in next(csv.reader(file), ())

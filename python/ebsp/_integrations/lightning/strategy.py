@@ -308,6 +308,7 @@ class Strategy(_Base):  # type: ignore[misc]
                 functools.partial(self._find_position, self._run),
                 functools.partial(self._train_epoch, self._run))
             evaluation.leave_to_one(trainer, self._run.evaluation)
+            lightning.keep_columns(trainer)
         else:  # the proof
             lightning.make_epoch_endless(trainer)
 
