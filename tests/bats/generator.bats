@@ -65,3 +65,16 @@ generate() {
     [[ $output == *"seed 153: right, and"* ]]
     [ "$(cut -d, -f1,2 "seed-153/live/$log")" = "$(cut -d, -f1,2 "seed-153/alone/$log")" ]
 }
+
+# bats test_tags=extra
+@test "with whole mini-batches the verdict names spectral normalization" {
+    generate loop=lightning line=no_line step=accumulated model=spectral_norm
+    [[ $output == *"seed 1: different, and"*"apart from the power iterations"* ]]
+}
+
+# bats test_tags=extra
+@test "a step that is repeated for a lost lead changes the running statistics" {
+    local seed=258 # whose fault comes while only the lead computes
+    generate line=no_line step=accumulated model=batch_norm fault=lead_lost
+    [[ $output == *"seed 258: different, and"*"apart from the running statistics"* ]]
+}

@@ -691,6 +691,13 @@ def would_be_compiled() -> bool:
                for frame, _ in traceback.walk_stack(sys._getframe()))
 
 
+def list_spectral_norms(whole: Module) -> list[Any]:
+    """PyTorch has them as modules, and in an older form as hooks."""
+    return [x for module in whole.modules()
+            for x in (module, *module._forward_pre_hooks.values())
+            if "n_power_iterations" in getattr(x, "__dict__", ())]
+
+
 @contextlib.contextmanager
 def holding_noise(whole: Module, on_noise: Callable[[Hashable, Tensor], None]
                   ) -> Iterator[None]:
@@ -727,9 +734,8 @@ def holding_noise(whole: Module, on_noise: Callable[[Hashable, Tensor], None]
             for module in whole.modules():
                 for name in find_dropout_rates(module):
                     names.assign(module, name, 0.0)
-                for x in (module, *module._forward_pre_hooks.values()):
-                    if "n_power_iterations" in getattr(x, "__dict__", ()):
-                        names.assign(x, "n_power_iterations", 0)
+            for norm in list_spectral_norms(whole):
+                names.assign(norm, "n_power_iterations", 0)
         yield
 
 

@@ -156,9 +156,12 @@ class SkippingRun(TorchRun):
 
     def _lose_samples(self, n: int) -> None:
         """All members have skipped what a lost one had to compute. A script
-        cannot go back, so they start again from the beginning of the step."""
+        cannot go back, so they start again from the beginning of the step.
+        The running statistics keep what its passes have added to them."""
         if (self._step_start.get("steps") == self.skipping.replay.steps
                 and not _process.has_left_training()):
+            if self._replica.has_statistics():
+                self.group.note_other_statistics()
             self.membership.give_step_back({"skipping": self._step_start})
             self.group.start_again()
         self.group.cutter.count_dropped(n)

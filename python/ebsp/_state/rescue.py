@@ -178,6 +178,5 @@ class Rescue:
         if mark.kept is None:
             self._doubt("in a step that may have changed the kept objects")
         if replica.has_statistics():
-            self._group.judge(_abi.REPORT_SAME,
-                              "the running statistics of BatchNorm")
+            self._group.note_other_statistics()
         return {**state, "findings": self.list_findings()}

@@ -402,6 +402,10 @@ class Group:
             self.client.report(_abi.REPORT_DIFFERENT, reason,
                                _abi.FINDING_AFFECTED)
 
+    def note_other_statistics(self) -> None:
+        """The verdict then leaves out the running statistics."""
+        self.judge(_abi.REPORT_SAME, "the running statistics of BatchNorm")
+
     def judge(self, kind: int, reason: str = "",
               can_check: bool = True) -> None:
         """Adds a finding to the verdict in the summary, without a warning.

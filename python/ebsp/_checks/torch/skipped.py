@@ -12,7 +12,6 @@ from ..._sync.cuts import Cut
 from ..._sync.passes import Pass
 from ..comparison import Cause
 from .noise import OF_STEPS
-from .norms import has_batch_norm
 from .verdict import Verdict
 
 # These say nothing about the loss, but only hide it.
@@ -60,9 +59,7 @@ class SkippingVerdict(Verdict):
                 self._group.judge(_abi.REPORT_SAME, OF_STEPS)
         if self._loop.has_shared_window and not self._has_shared_window:
             self._has_shared_window = True
-            if has_batch_norm(self._model):
-                self._group.judge(_abi.REPORT_SAME,
-                                  "the running statistics of BatchNorm")
+            self._name_norms()
 
     def _name_exceptions(self) -> None:
         """Only the first passes draw from the script's own generators."""

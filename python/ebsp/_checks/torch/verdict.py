@@ -13,7 +13,7 @@ from typing import Any
 from torch import Tensor
 
 from ... import _abi, _advice
-from ..._patch import names
+from ..._patch import names, pytorch
 from ..._sync.cuts import Cut
 from ..._sync.events import Listener
 from ..._sync.passes import Pass
@@ -153,11 +153,18 @@ class Verdict(Listener):
 
     def _name_exceptions(self) -> None:
         """What is as with another seed draws no warning."""
-        is_cut = self._run.passes.current.cut and self.is_divided()
-        if not is_cut and has_batch_norm(self._model):
-            self._group.judge(_abi.REPORT_SAME,
-                              "the running statistics of BatchNorm")
+        if not (self._run.passes.current.cut and self.is_divided()):
+            self._name_norms()
         self._name_noise()
+
+    def _name_norms(self) -> None:
+        """These layers change their buffers in each forward pass, but a worker
+        makes only the passes of its own mini-batches."""
+        if has_batch_norm(self._model):
+            self._group.note_other_statistics()
+        if pytorch.list_spectral_norms(self._model):
+            self._group.judge(_abi.REPORT_SAME,
+                              "the power iterations of spectral normalization")
 
     def _name_noise(self) -> None:
         self._noise.look([self._model], self._loader, self._run.epochs.current)

@@ -103,8 +103,7 @@ class NormCalls:
             self._check_input(x, number, samples, notes)
         else:
             self._group.judge(_abi.REPORT_WATCHED)
-            self._group.judge(_abi.REPORT_SAME,
-                              "the running statistics of BatchNorm")
+            self._group.note_other_statistics()
         y, handle = normalization.normalize(call, shares, add_up,
                                             self._note_inexact)
         if told and handle.requires_grad and self._get_factor() is None:

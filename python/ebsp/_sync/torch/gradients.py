@@ -395,8 +395,7 @@ class Gradients:
     def _judge_repeated(self, buffer: Buffer) -> None:
         """Passes that are made again have changed this buffer."""
         if buffer.is_statistic:
-            self._group.judge(_abi.REPORT_SAME,
-                              "the running statistics of BatchNorm")
+            self._group.note_other_statistics()
         else:
             self._group.judge(
                 _abi.REPORT_UNCHECKED, "a pass that changes the buffer "
