@@ -28,8 +28,9 @@ def measure_gap(alone: list[Any], other: list[Any], step: int = -1,
         if key == "parameters":  # a recorded number stands for a whole stride
             weights = [stride ** 0.5 for size, stride in other[step]["strides"]
                        for _ in range(0, size, stride)]
-            vectors = [[a * b for a, b in zip(x, weights, strict=True)]
-                       for x in vectors]
+            if any(len(x) != len(weights) for x in vectors):
+                return None
+            vectors = [[a * b for a, b in zip(x, weights)] for x in vectors]
         start, expected, got = vectors
         gap = math.dist(expected, got) / math.dist(expected, start)
     except (LookupError, ValueError, ZeroDivisionError):
