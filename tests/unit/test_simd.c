@@ -130,9 +130,11 @@ pooling_is_right(size_t channels, uint32_t edge, bool is_rectified,
     float *y = draw(n_out, rng), *g = draw(n_out, rng), *at = draw(n_out, rng);
     bool is_right = true;
 
-    x[rng_below(rng, n_in)] = NAN;
-    for (size_t i = 0; i < n_in; i++)
+    for (size_t i = 0; i < n_in; i++) {
+        x[i] = roundf(8 * x[i]); /* so that some windows have a tie */
         want[i] = r.is_halving ? 0 : dx[i];
+    }
+    x[rng_below(rng, n_in)] = NAN;
     simd_choose()->maxpool(&r, x, covers[0], y, at);
     simd_choose()->maxpool_grad(&r, g, at, covers[0], dx);
     for (size_t i = 0; i < n_out; i++) {

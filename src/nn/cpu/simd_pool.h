@@ -66,30 +66,63 @@ fetch_input(const struct pool_rows *r, const float *x, size_t row, size_t ow)
 
 /* ---- the maximum ---- */
 
+/* Each lane has the greatest value of some pixels, and the distance of that
+ * pixel from the corner of the window. */
+struct maximum {
+    lanes value, at;
+};
+
+LANES_INLINE struct maximum
+max_of_pixel(const float *corner, size_t channels, size_t pixel, size_t n)
+{
+    return (struct maximum){lanes_get(corner + pixel * channels, 0, n),
+                            (lanes)((lane_mask){0} + (int32_t)pixel)};
+}
+
+/* Of equal numbers the earlier one wins, and NaN wins over all before it. */
+LANES_INLINE struct maximum
+max_of_two(struct maximum earlier, struct maximum later)
+{
+    const lanes v = later.value;
+    /* NOLINTNEXTLINE(misc-redundant-expression) */
+    const lane_mask take = (v > earlier.value) | (v != v);
+
+    return (struct maximum){lanes_pick(take, v, earlier.value),
+                            lanes_pick(take, later.at, earlier.at)};
+}
+
+/* Compares `width` pixels that lie side by side. */
+LANES_INLINE struct maximum
+max_of_run(const float *corner, size_t channels, size_t first, size_t width,
+           size_t n)
+{
+    struct maximum best = max_of_pixel(corner, channels, first, n);
+
+#pragma GCC unroll 3
+    for (size_t w = 1; w < width; w++)
+        best = max_of_two(best, max_of_pixel(corner, channels, first + w, n));
+    return best;
+}
+
+/* Each row of the window gets its own maximum first, because in one long chain
+ * every comparison would wait for the one before. */
 LANES_INLINE void
 max_lanes(struct patch p, const struct pool_rows *r, const float *x, size_t n,
           float *y, float *from)
 {
     const float *corner = x + p.first * r->channels;
-    lanes best = lanes_get(corner, 0, n), at = {0};
+    struct maximum best = max_of_run(corner, r->channels, 0, p.width, n);
 
 #pragma GCC unroll 3
-    for (size_t h = 0; h < p.height; h++)
-#pragma GCC unroll 3
-        for (size_t w = h == 0; w < p.width; w++) {
-            const size_t pixel = h * r->in_width + w;
-            const lanes v = lanes_get(corner + pixel * r->channels, 0, n);
-            /* NaN wins.  NOLINTNEXTLINE(misc-redundant-expression) */
-            const lane_mask take = (v > best) | (v != v);
-
-            best = lanes_pick(take, v, best);
-            at = lanes_pick(take, (lanes)((lane_mask){0} + (int32_t)pixel), at);
-        }
-    lanes_put(y, 0, n, best);
+    for (size_t h = 1; h < p.height; h++)
+        best = max_of_two(
+            best, max_of_run(corner, r->channels, h * r->in_width, p.width, n));
+    lanes_put(y, 0, n, best.value);
     if (from)
         lanes_put(from, 0, n,
-                  r->is_rectified ? (lanes)((lane_mask)at | (best <= 0.0f))
-                                  : at);
+                  r->is_rectified
+                      ? (lanes)((lane_mask)best.at | (best.value <= 0.0f))
+                      : best.at);
 }
 
 /* is_halving is that of r, and a constant after inlining. */
