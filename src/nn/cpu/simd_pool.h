@@ -79,7 +79,7 @@ max_of_pixel(const float *corner, size_t channels, size_t pixel, size_t n)
                             (lanes)((lane_mask){0} + (int32_t)pixel)};
 }
 
-/* Of equal numbers the earlier one wins, and NaN wins over all before it. */
+/* The earlier pixel wins a tie, and NaN wins over all pixels before it. */
 LANES_INLINE struct maximum
 max_of_two(struct maximum earlier, struct maximum later)
 {
