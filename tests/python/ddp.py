@@ -4,6 +4,7 @@
 Rank 0 saves the parameters as OUT. With "same=FILE" it prints whether they are
 those of FILE. With "memory=N" rank 1 has no memory for more than N samples."""
 import contextlib
+import gc
 import os
 import signal
 import subprocess
@@ -114,4 +115,11 @@ if rank == 0:
     if "same" in features:
         difference = (values - torch.load(features["same"])).abs().max()
         print("same:", bool(difference < 1e-5), float(difference))
+# A thread of gloo may still hold the callback of `halve`, and PyTorch 1.13
+# aborts if the thread drops it while Python exits. So the script frees the
+# model and then the group, which waits for its threads.
+group = dist.group.WORLD
+del model
+gc.collect()
 dist.destroy_process_group()
+del group
