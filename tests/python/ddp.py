@@ -119,7 +119,7 @@ if rank == 0:
 # aborts if the thread drops it while Python exits. So the script frees the
 # model and then the group, which waits for its threads.
 group = dist.group.WORLD
-del model
+model = None
 gc.collect()
 dist.destroy_process_group()
 del group
