@@ -423,7 +423,7 @@ BATS_TESTS += tests/bats/quickstart.bats tests/bats/first-run.bats \
 	tests/bats/bundle.bats tests/bats/deb.bats
 EXTRA_DIST += tests/legs.bash tests/skips tests/distro tests/roots \
 	tests/newest-python tests/python.lock tests/tools/startup.py tests/README.md \
-	tests/conda-python tests/bats/arm.bats
+	tests/conda-python tests/tools/bytecode.pth tests/bats/arm.bats
 
 # docs
 BATS_TESTS += tests/bats/job-manual.bats tests/bats/run-manual.bats \
