@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The check of the names that ebsp uses in other libraries."""
+import functools
 import gc
 import importlib
 import sys
@@ -157,3 +158,15 @@ def test_lightning_logs_the_whole_mini_batch_without_windows(reduction,
                         SimpleNamespace(count=6, size=8), log, "x", value,
                         reduce_fx=reduction)
     assert log.call_args.args == ("x", expected)
+
+
+def test_the_compiler_drops_no_wrapper():
+    """It looks for the innermost function below those that it has made."""
+    torch = need("torch")
+    uncompiled = importlib.import_module("ebsp._patch.pytorch").uncompiled
+    disable = getattr(getattr(torch, "compiler", None), "disable", uncompiled)
+    library = SimpleNamespace(list=disable(lambda: ["library"]))
+    names.wrap(library, "list", lambda own: [*own(), "ebsp"])
+    own = uncompiled(library.list)
+    of_script = functools.wraps(own)(lambda: [*own(), "script"])
+    assert disable(of_script)() == ["library", "ebsp", "script"]

@@ -90,7 +90,7 @@ def wrap_calls(observer: Observer) -> None:
     leave = uncompiled(lambda x: observer.leave(x))
 
     def patch(own: _Function, is_method: bool) -> _Function:
-        @functools.wraps(own)
+        @names.wraps(own)
         def call(*args: Any, **options: Any) -> Any:
             if observer.is_inside or losses.is_compiling():
                 return own(*args, **options)

@@ -166,6 +166,7 @@ def _describe(owner: object) -> str:
 _training = contextlib.ExitStack()
 _scope: contextlib.ExitStack | None = None  # undoes the patches made now
 _ABSENT = object()
+_SHORT_CUTS = "_torchdynamo_orig_callable", "_torchdynamo_inline"
 undo = _training.close
 
 
@@ -214,6 +215,20 @@ def guard(wrapper: Callable[..., Any]) -> list[Callable[..., Any]]:
     return held
 
 
+def hide_inner(function: Any) -> Any:
+    """Removes the attributes by which torch.compile goes straight to an inner
+    function. functools.wraps copies them to each wrapper, and the compiler
+    would then drop that."""
+    for name in _SHORT_CUTS:
+        vars(function).pop(name, None)
+    return function
+
+
+def wraps(own: Any) -> Callable[[Any], Any]:
+    """As functools.wraps, for a function that may come from torch.compile."""
+    return lambda wrapper: hide_inner(functools.wraps(own)(wrapper))
+
+
 def wrap(owner: Any, name: str, wrapper: Callable[..., Any]) -> None:
     """Replaces a function of a module or class, or a method of one object. The
     wrapper gets the old one before its arguments, and need not know them all.
@@ -221,7 +236,7 @@ def wrap(owner: Any, name: str, wrapper: Callable[..., Any]) -> None:
     own = getattr(owner, name)
     held = guard(signatures.pass_on_unknown(wrapper))
 
-    @functools.wraps(own)
+    @wraps(own)
     def call(*args: Any, **options: Any) -> Any:
         return held[0](own, *args, **options)
 

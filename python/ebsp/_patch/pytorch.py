@@ -101,7 +101,8 @@ def keep_backward_in_thread() -> None:
 def uncompiled(function: _Function) -> Any:
     """Keeps torch.compile out of a function."""
     compiler = getattr(torch, "compiler", None)
-    return compiler.disable(function) if compiler else function
+    return (names.hide_inner(compiler.disable(function)) if compiler
+            else function)
 
 
 # ---- tensors, modules and loaders ----
@@ -335,7 +336,7 @@ def watch_differentiation(
     """Reports the caller, outputs and inputs of torch.autograd.grad."""
     own, before = torch.autograd.grad, uncompiled(before)
 
-    @functools.wraps(own)
+    @names.wraps(own)
     def grad(outputs: Any, inputs: Any, *args: Any, **options: Any) -> Any:
         outputs, inputs = (tuple(x) if isinstance(x, Iterator) else x
                            for x in (outputs, inputs))
@@ -401,7 +402,7 @@ def wrap_step(opt: Any, wrapper: _Function) -> None:
     own, held = opt.step, names.guard(wrapper)
 
     # GradScaler reads the signature, and schedulers look for their marks.
-    @functools.wraps(getattr(own, "__func__", own))
+    @names.wraps(getattr(own, "__func__", own))
     def step(_: Optimizer, *args: Any, **options: Any) -> Any:
         return held[0](own, *args, **options)
 

@@ -2,7 +2,6 @@
 """Makes `opt.step()` the exchange."""
 from __future__ import annotations
 
-import functools
 from typing import Any, Callable, Iterable, NoReturn
 
 import torch
@@ -10,7 +9,7 @@ from torch.optim import SGD, Adam, AdamW, Optimizer
 
 from ... import _abi
 from ..._error import Error, warn
-from ..._patch import pytorch
+from ..._patch import names, pytorch
 from ..worker import Worker
 from .rates import Rates
 from .replica import Replica
@@ -76,7 +75,7 @@ def share_rates(found: Iterable[Optimizer], trained: list[torch.Tensor],
     def wrap(opt: Optimizer) -> None:
         own_step = opt.step
 
-        @functools.wraps(own_step)
+        @names.wraps(own_step)
         def step(_: Optimizer, *args: Any, **kwargs: Any) -> Any:
             with rates.applied():
                 return own_step(*args, **kwargs)

@@ -124,7 +124,7 @@ def share_attributes(loader: Any, joined: Any) -> None:
 
 def _in_lead(run: Run, function: Any) -> Any:
     """A function that does nothing in the other workers."""
-    @functools.wraps(function)
+    @names.wraps(function)
     def guarded(*args: Any, **options: Any) -> Any:
         return function(*args, **options) if run.evaluates() else None
 
