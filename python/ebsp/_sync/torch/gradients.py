@@ -162,14 +162,17 @@ class Gradients:
 
     def combine(self) -> None:
         """All-reduces at the end of a window, also without any pass. All older
-        gradients are set aside, so that Result.factor spares them."""
-        self._tell_accumulation(None)
-        self._follow_model()
-        keeps = self._steps.keeps_gradients()
-        self._set_aside(_NO_PASS, keeps)
-        if not self._new:
-            self._scalers.skip_pass()
-        (self._keep if keeps else self._reduce)()
+        gradients are set aside, so that Result.factor spares them. A window
+        may end in an evaluation, and no later pass could add to a gradient
+        that was made in its inference mode."""
+        with torch.inference_mode(False):
+            self._tell_accumulation(None)
+            self._follow_model()
+            keeps = self._steps.keeps_gradients()
+            self._set_aside(_NO_PASS, keeps)
+            if not self._new:
+                self._scalers.skip_pass()
+            (self._keep if keeps else self._reduce)()
 
     def abort_pass(self, discards: bool) -> None:
         """See grants.Accumulator, as for the next three."""
