@@ -168,6 +168,14 @@ plans() {
 }
 
 # bats test_tags=heavy,live,extra
+@test "a card that only emulates bfloat16 is refused for it" {
+    need_card
+    make_job '.workers = 1'
+    STANDIN_CAPABILITY=7 expect 3 train job.json -r run --device cuda:0 --bfloat16
+    stderr_has 'it has no bfloat16: leave out --bfloat16'
+}
+
+# bats test_tags=heavy,live,extra
 @test "the run says when loading holds a device back" {
     need_pytorch
     jq -n '{input: [3, 512, 512], batch: 8, epochs: 40, eval_every: 0,

@@ -95,10 +95,14 @@ def _find_index(device: Any) -> int:
     return index
 
 
+def _get_major(index: int) -> int:
+    return int(_get_setting("CAPABILITY", "8", index))
+
+
 def _describe(index: int) -> SimpleNamespace:
     number = _visible[index]
     return SimpleNamespace(
-        name=f"stand-in {number}", major=8, minor=6,
+        name=f"stand-in {number}", major=_get_major(index), minor=6,
         uuid=uuid.uuid5(uuid.NAMESPACE_OID, str(number)),
         total_memory=int(cards[index].memory))
 
@@ -195,7 +199,8 @@ def _replace_functions() -> None:
         memory_reserved=lambda device=None: _get_used(device),
         max_memory_allocated=lambda device=None: int(
             cards[_find_index(device)].peak),
-        is_bf16_supported=lambda including_emulation=True: True,
+        is_bf16_supported=lambda including_emulation=True: (
+            including_emulation or _get_major(_find_index(None)) >= 8),
         default_generators=_generators,
         empty_cache=lambda: None,
         cudart=lambda: SimpleNamespace(cudaHostRegister=_register,

@@ -37,6 +37,17 @@ def _import_pytorch() -> Any:
     return torch
 
 
+def has_bfloat16(pytorch: Any) -> bool:
+    """Whether the current GPU computes in that type. By default PyTorch also
+    counts a slow emulation."""
+    cuda = pytorch.cuda
+    try:
+        return bool(cuda.is_bf16_supported(including_emulation=False))
+    except TypeError:  # NVIDIA's cards have it from compute capability 8.0 on
+        return bool(pytorch.version.hip
+                    or cuda.get_device_capability()[0] >= 8)
+
+
 def _open_device(description: Description) -> torch.device:
     pytorch = _import_pytorch()
     pytorch.set_num_threads(description.threads)
@@ -56,7 +67,7 @@ def _open_device(description: Description) -> torch.device:
     device: torch.device = probe.device
     if device.type == "cuda":
         pytorch.cuda.set_device(device)
-        if description.has_bfloat16 and not pytorch.cuda.is_bf16_supported():
+        if description.has_bfloat16 and not has_bfloat16(pytorch):
             raise _Unfit("it has no bfloat16: leave out --bfloat16")
     return device
 
