@@ -250,6 +250,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_skip/calls.py \
 	python/ebsp/_skip/cutting.py \
 	python/ebsp/_skip/loop.py \
+	python/ebsp/_skip/losses.py \
 	python/ebsp/_skip/readings.py \
 	python/ebsp/_skip/replay.py \
 	python/ebsp/_skip/run.py \

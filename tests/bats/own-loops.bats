@@ -75,7 +75,8 @@ resumes() {
 @test "loops share whole or cut mini-batches, one training after the other" {
     shares 2 accumulating processes stream ready stored ahead zipped changing \
         no_loader clipped_early two_optimizers scaled counted cut cut_processes \
-        two_phases cut_ahead cut_counted kept_losses ignored_labels
+        two_phases cut_ahead cut_counted kept_losses ignored_labels inferred late
+    stdout_has "any effect of skipped passes on later losses (none were compared)"
     grep -E '^accumulating loaded (.*) computed \1$' <<<"$output"
 }
 

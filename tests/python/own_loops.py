@@ -233,6 +233,19 @@ def evaluated():
     return train(Loader(), wrap=lambda x: models.append(x) or x)
 
 
+def inferred():
+    """It evaluates in the middle of a step, as ultralytics does."""
+    class Loader:
+        def __iter__(self):
+            yield from itertools.islice(loader, 21)
+            with torch.inference_mode():
+                models[0].eval()(X)
+            models[0].train()
+
+    loader, models = itertools.cycle(load()), []
+    return train(Loader(), 10, wrap=lambda x: models.append(x) or x)
+
+
 def compiled():
     return train(load(), wrap=partial(torch.compile, backend="aot_eager"))
 
@@ -286,6 +299,17 @@ def prepared(size=2, n=4):
 
 def cut():
     return train(load(12), 1, norm=nn.BatchNorm1d)
+
+
+def late():
+    """It begins to accumulate after its mini-batches were cut."""
+    model, opt = make()
+    for i, (x, y) in enumerate(load(4)):
+        F.cross_entropy(model(x), y).backward()
+        if i < 8 or i % 4 == 3:
+            opt.step()
+            opt.zero_grad()
+    return model.parameters()
 
 
 def cut_processes():

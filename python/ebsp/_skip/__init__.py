@@ -15,6 +15,7 @@ modules return what they have returned before, and backward() does nothing.
     template.py   a mini-batch or an output that is kept for skipped passes
     cutting.py    whether a loop without gradient accumulation is cut
     agreement.py  notices a script that a skipped pass misleads
+    losses.py     compares the first losses for that
     replay.py     brings a new or resumed worker to the step of the run
     averages.py   finds the moving averages of the model
 """

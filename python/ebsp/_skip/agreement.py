@@ -11,12 +11,16 @@ import math
 from typing import Any, NoReturn
 
 import torch
+from torch import Tensor
 from torch.optim import Optimizer
 
 from .. import _abi
-from .._patch.pytorch import measure_all
+from .._digest import digest
+from .._patch.pytorch import cut, measure_all
+from .._state.torch.replica import Replica
 from .._sync.group import Group
 from .._sync.torch.table import fingerprint, list_parameters
+from .losses import Finding, Loss, compare
 
 ACCUMULATE = "let the program accumulate gradients"
 OWN_COUNTS = ("if it counts tokens or losses, loop over `ebsp.windows(loader, "
@@ -24,8 +28,8 @@ OWN_COUNTS = ("if it counts tokens or losses, loop over `ebsp.windows(loader, "
 
 _FIRST_STEPS = 8
 _ROUNDING = 1e-4
-_OTHER_DATA = 0.05
-_MARGIN = 30  # times the difference between two workers that skip nothing
+_PIECE = 1 << 18  # numbers that are added up at a time
+_MARGIN = 4  # times the error of a norm
 
 
 def _measure_gap(a: float, b: float) -> float:
@@ -37,17 +41,45 @@ def _find_rounding(tensors: list[Any]) -> float:
     return max([_ROUNDING, *(torch.finfo(x.dtype).eps for x in tensors)])
 
 
+def _measure_gradients(gradients: list[Tensor]) -> tuple[float, float]:
+    """Returns the sum of their magnitudes, and how much of it may be rounding.
+
+    Before PyTorch 2.16 the norm of a large tensor on the processor can be off
+    by a tenth. So this adds up pieces there. The script may have clipped by
+    such a norm, whose error therefore counts as rounding."""
+    on_cpu = [x.detach() for x in gradients if x.device.type == "cpu"]
+    on_gpus = [x for x in gradients if x.device.type != "cpu"]
+    size = float(measure_all(on_gpus).sum()) if on_gpus else 0.0
+    squares = 0.0
+    for piece in (y.abs().float() for x in on_cpu for y in cut(x, _PIECE)):
+        size += float(piece.sum())
+        squares += float(piece.square_().sum())
+    norm = math.hypot(*(float(torch.linalg.vector_norm(x)) for x in on_cpu))
+    error = _MARGIN * _measure_gap(norm, math.sqrt(squares))
+    return size if gradients else math.nan, _find_rounding(gradients) + error
+
+
 class Agreement:
-    def __init__(self, group: Group) -> None:
-        self._group = group
+    def __init__(self, group: Group, replica: Replica) -> None:
+        self._group, self._replica = group, replica
         self._is_shared = False  # the lead has left samples to another worker
-        # The first losses, each with its rounding and the state of the noise.
-        self._losses: dict[int, tuple[float, float, int]] = {}
+        self._losses: dict[int, Loss] = {}  # the first ones, by mini-batch
+        self._noise = 0  # of the calls since the last of these
+        self.has_compared_losses = self._has_other_losses = False
         self._has_other_order = False
         group.digests.call_on_comparing(self._note_order)
 
     def note_sharing(self) -> None:
         self._is_shared = True
+
+    def note_skipping(self) -> None:
+        """A pass that counts may now follow a skipped one."""
+        if self._has_other_losses:
+            self._group.judge(_abi.REPORT_UNCHECKED, "the workers' first "
+                              "losses could not be compared", can_check=False)
+        elif not self.has_compared_losses:
+            self._group.judge(_abi.REPORT_SAME, "any effect of skipped passes "
+                              "on later losses (none were compared)")
 
     def leave(self, cause: str, advice: str) -> NoReturn:
         if self._is_shared:
@@ -67,27 +99,43 @@ class Agreement:
                        "give the sampler a seed, or run with --mini-batches "
                        "cut")
 
-    def note_loss(self, batch: int, loss: Any, generators: Any) -> None:
-        noise = sum(fingerprint(x.get_state()) for x in generators.objects)
-        self._losses[batch] = float(loss.sum()), _find_rounding([loss]), noise
+    # ---- losses ----
+
+    def note_draws(self) -> None:
+        """A call has drawn from a seed that all workers share. Unlike cards
+        get other numbers from it."""
+        self._noise = digest([self._noise, self._replica.machine,
+                              self._describe_generators()])
+
+    def _describe_generators(self) -> int:
+        return sum(fingerprint(x.get_state())
+                   for x in self._replica.generators.objects)
+
+    def note_loss(self, batch: int, loss: Tensor, types: set[Any]) -> None:
+        """`types` are those of the outputs of the pass."""
+        self._losses[batch] = Loss(
+            float(loss.sum()), _find_rounding([loss]),
+            digest([self._noise, self._describe_generators()]),
+            " ".join([self._replica.machine, *sorted(map(str, types))]))
+        self._noise = 0
 
     def compare_losses(self, last: int, accumulates: bool) -> None:
-        """Only the last mini-batch has come after a skipped one. The others
-        show how much the devices differ anyway. A stand-in of another shape
-        changes the noise that the script draws, which does no harm."""
-        group, own = self._group, self._losses
-        of_lead = group.try_gather("the first losses", own).get(group.lead, {})
-        gaps = {batch: _measure_gap(own[batch][0], x[0])
-                for batch, x in of_lead.items()
-                if batch in own and own[batch][2] == x[2]}
-        if any(x > _OTHER_DATA for batch, x in gaps.items() if batch < last):
-            group.judge(_abi.REPORT_UNCHECKED, "the workers get other losses "
-                        "from the first mini-batches", can_check=False)
-        elif last in gaps and gaps.pop(last) > max(
-                [own[last][1], *(_MARGIN * x for x in gaps.values())]):
+        group = self._group
+        told = {rank: {batch: Loss(*x) for batch, x in losses.items()}
+                for rank, losses
+                in group.try_gather("the first losses", self._losses).items()}
+        of_lead = told.pop(group.lead, {})
+        found = {rank: compare(losses, of_lead, last)
+                 for rank, losses in told.items()
+                 if last in losses and last in of_lead}
+        self._has_other_losses = Finding.IS_UNKNOWN in found.values()
+        self.has_compared_losses = bool(found) and not self._has_other_losses
+        if found.get(group.rank) is Finding.IS_MISLED:
             self.leave("the script's loss depends on earlier mini-batches",
                        OWN_COUNTS if accumulates else "reset its hidden state "
                        "for each one, and accumulate gradients")
+
+    # ---- gradients ----
 
     def compare_gradients(self, opt: Optimizer, step: int) -> None:
         """Comes before an update. The script may have divided the gradients by
@@ -98,10 +146,10 @@ class Agreement:
             return
         dense = [x.grad for x in list_parameters(opt)
                  if x.grad is not None and not x.grad.is_sparse]
-        is_known = dense and getattr(opt, "grad_scale", None) is None
-        own = float(measure_all(dense).sum()) if is_known else math.nan
-        of_lead, rounding = group.gather("a step of the optimizer", [
-            own, _find_rounding(dense)]).get(group.lead, (own, 0))
-        if _measure_gap(own, of_lead) > max(rounding, _find_rounding(dense)):
+        size, rounding = _measure_gradients(dense)
+        size /= float(getattr(opt, "grad_scale", None) or 1)
+        of_lead = group.gather("a step of the optimizer", [size, rounding]
+                               ).get(group.lead, (size, 0))
+        if _measure_gap(size, of_lead[0]) > max(rounding, of_lead[1]):
             self.leave("the script changes its gradients by a number of its "
                        "own", OWN_COUNTS)

@@ -73,6 +73,7 @@ class Calls:
         self._has_seen_model = False
         self._has_new_call = False  # of a model, since the last backward pass
         self.has_missed = False  # an output, since the last ones were kept
+        self.types: set[torch.dtype] = set()  # of the outputs that were kept
         self.begin_batch()
 
     def begin_batch(self, skips: bool = False, keeps: bool = False,
@@ -171,6 +172,7 @@ class Calls:
                             or place in self._earlier):
             found = self._new.setdefault(place, {})
             found[shapes] = found.get(shapes) or keep(outputs[0], True)
+            self.types.update(x.dtype for x in _find_tensors(outputs))
 
     def _give_up_call(self) -> None:
         """A module that makes a backward pass itself is never skipped."""
@@ -184,16 +186,17 @@ class Calls:
         self._note_losses(output := template.make())
         return output
 
-    def _note_losses(self, output: Any) -> None:
-        """In a skipped pass they get their true values, if these are known."""
+    def _note_losses(self, output: Any, scale: float = 1.0) -> None:
+        """In a skipped pass they get their true values, if these are known.
+        They are noted without the scale, which differs between workers."""
         for x in _find_tensors(output):
             if not (x.is_floating_point() and (x.dim() == 0 or x.dim() == 1
                     and self._rows != len(x) <= _FEW)):
                 continue
             if not self._skips:
-                self.losses.append(x.detach().flatten().clone())
+                self.losses.append(x.detach().flatten() / scale)
             elif len(true := next(self._true_losses, ())) == x.numel():
-                x.data = x.new_tensor(true).view(x.shape)
+                x.data = x.new_tensor([scale * y for y in true]).view(x.shape)
 
     # ---- the backward pass ----
 
@@ -202,9 +205,10 @@ class Calls:
         """Otherwise a pass without a forward pass uses an earlier graph."""
         return self._has_new_call or not self._has_seen_model
 
-    def end_forward(self, losses: Any) -> None:
+    def end_forward(self, losses: Any, scale: float) -> None:
+        """A gradient scaler has multiplied the losses by `scale`."""
         self._has_new_call = False
-        self._note_losses(losses)
+        self._note_losses(losses, scale)
         self._used |= self._pending
         self._of_passes |= self._pending & self._earlier
         self._pending.clear()

@@ -56,7 +56,7 @@ class Loop:
         self._membership, self._replica = run.membership, replica
         self._note_forward, self._lose_samples = note_forward, lose_samples
         self.calls, self.cutting = Calls(self), Cutting(run.group)
-        self.agreement = Agreement(run.group)
+        self.agreement = Agreement(run.group, replica)
         self.replay = Replay(run, replica)
         self._blocks: Blocks | None = None
         self._gradient_watch = contextlib.ExitStack()
@@ -71,6 +71,7 @@ class Loop:
         self._own_noise = contextlib.ExitStack()  # of a share
 
         self._kept = 0  # the mini-batch that stands in for others
+        self._scales: dict[Any, float] = {}  # of this step, by scaler
         self._first_size = 0
         self._usual_passes = 1  # of the mini-batch before
         self._step_began = 0  # the first mini-batch since the last step
@@ -171,14 +172,17 @@ class Loop:
             return
         generators = self._run.generators
         first = self.cut.own.start if self.cut and not is_common else 0
-        looks = not self.has_drawn and (self.batch < _LOOKS_APART
-                                        or self.batch % _LOOKS_APART == 0)
+        is_compared = self.batch == _COMPARED and number > 0
+        looks = is_compared or not self.has_drawn and (
+            self.batch < _LOOKS_APART or self.batch % _LOOKS_APART == 0)
         with generators.seeded(
                 derive_seed(self._replica.seed, self.batch, first, number)):
             before = looks and generators.save()
             yield
-            self.has_drawn |= looks and not are_equal(before,
-                                                      generators.save())
+            if looks and not are_equal(before, generators.save()):
+                self.has_drawn = True
+                if is_compared:
+                    self.agreement.note_draws()
 
     def may_skip(self, n_ahead: int = 0) -> bool:
         """The only worker of a run draws and loads as the script does alone.
@@ -217,6 +221,7 @@ class Loop:
             self.has_shared_window = True
             group.judge(_abi.REPORT_WATCHED, can_check=False)
             self._note_sharing()
+            self.agreement.note_skipping()
         self._run.metadata.hold_rates(True)
         return Blocks(group, self._passes, self._run.all_reduce, self._combine,
                       self.batch, ranks, self.size,
@@ -293,14 +298,14 @@ class Loop:
                  retains_graph: bool) -> None:
         self._was_training = self._run.tensors.is_training()
         self.n_passes += 1
-        self.calls.end_forward(losses)
+        scaler = take_scaler()
+        self.calls.end_forward(losses, self._read_scale(scaler))
         if self.calls.losses and self._blocks and 0 < self.batch <= _COMPARED:
             self.agreement.note_loss(self.batch, self.calls.losses[-1],
-                                     self._run.generators)
+                                     self.calls.types)
         counts = self.role is Role.COMPUTES and self._membership.is_live
         if self._blocks:
             self._blocks.count_pass(self.calls.losses if counts else None)
-        scaler = take_scaler()
         if counts:
             self._unwatch_gradients()
             with self.calls.unwatched():
@@ -318,6 +323,12 @@ class Loop:
         if self._blocks:
             self._passes.set_unstepped(max(self._passes.n_unstepped, 1))
             self._watch_gradients(self._blocks)
+
+    def _read_scale(self, scaler: Any) -> float:
+        """That waits for the device, and a scale changes only after a step."""
+        if scaler and scaler not in self._scales:
+            self._scales[scaler] = float(scaler.get_scale())
+        return self._scales.get(scaler) or 1.0
 
     def _watch_gradients(self, blocks: Blocks) -> None:
         if not (self._is_watching or blocks.is_complete):
@@ -357,6 +368,7 @@ class Loop:
 
     def end_step(self) -> None:
         self.replay.count_step()
+        self._scales.clear()
         if self.is_in_step:
             self._lengths.append(self.batch + 1 - self._step_began)
             self._step_began = self.batch + 1

@@ -110,7 +110,8 @@ class SkippingRun(TorchRun):
     def describe_place(self) -> dict[str, Any]:
         loop = self.skipping
         return {**loop.replay.save(loop.batch), "cutting": loop.cutting.save(),
-                "samples": self.samples.last_digest}
+                "samples": self.samples.last_digest,
+                "compared": loop.agreement.has_compared_losses}
 
     def _advance(self, may_give_state: bool, is_in_loader: bool) -> None:
         loop = self.skipping
@@ -131,6 +132,8 @@ class SkippingRun(TorchRun):
             return
         if saved := state.get("skipping"):
             self.skipping.cutting.load(saved["cutting"])
+        self.skipping.agreement.has_compared_losses = (saved or {}).get(
+            "compared", True)
         self.skipping.replay.load_averages(state)
         if not (saved and (state["final"]
                            or saved["samples"] == self.samples.last_digest)):

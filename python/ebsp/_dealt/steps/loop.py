@@ -131,13 +131,13 @@ class Loop:
         self.n_passes += 1
         self._n_rows += self._rows
         self.samples.note_backward()
-        self.calls.end_forward(losses)
         scaler = take_scaler()
+        scale = scaler.get_scale() if scaler else 1.0
+        self.calls.end_forward(losses, scale)
         if not self._exchange.is_own:
             self.calls.skip_backward(losses, retains_graph)
             give_zeros(self._table.trained, self._zeros)
             return
-        scale = scaler.get_scale() if scaler else 1.0
         self._losses += [x.detach().float() / scale
                          for x in _nested.find(losses, torch.is_tensor)
                          if x.numel() == 1]

@@ -111,12 +111,14 @@ class Optimizers:
 
     def _step_scaled(self, optimizer: Any, step: Callable[[], Any]) -> Any:
         """A step that a gradient scaler leaves out counts all the same, so
-        that the workers stay together: a fused optimizer is called for it, and
-        between two means the others may have had no overflow."""
+        that the workers stay together: a fused optimizer is called for it, so
+        is that of a worker without a scaler, and between two means the others
+        may have had no overflow."""
         replica, before = self._replica, self._n_steps
         loss = step()
         opt = fabric.unwrap_optimizer(optimizer)
         if opt in replica.optimizers and before == self._n_steps:
+            self._begin_step(opt)
             self._steps.count_step(replica.optimizers.index(opt))
         return loss
 
