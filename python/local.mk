@@ -276,6 +276,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_state/states.py \
 	python/ebsp/_state/torch/__init__.py \
 	python/ebsp/_state/torch/anatomy.py \
+	python/ebsp/_state/torch/checksums.py \
 	python/ebsp/_state/torch/choices.py \
 	python/ebsp/_state/torch/constants.py \
 	python/ebsp/_state/torch/dense.py \

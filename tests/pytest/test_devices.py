@@ -6,6 +6,7 @@ from unittest import mock
 import pytest
 
 from ebsp import Error
+from ebsp._engine.main import has_bfloat16
 from ebsp._error import is_out_of_memory
 from ebsp._state import membership
 from ebsp._state.replica import COMPILED
@@ -16,6 +17,7 @@ from ebsp._data.torch import loader  # noqa: E402
 from ebsp._device import memory  # noqa: E402
 from ebsp._device.scalers import Scalers  # noqa: E402
 from ebsp._patch import pytorch  # noqa: E402
+from ebsp._state.torch.checksums import checksum  # noqa: E402
 from ebsp._state.torch.constants import Constants  # noqa: E402
 from ebsp._state.torch.replica import Replica  # noqa: E402
 from ebsp._sync.torch.table import fingerprint  # noqa: E402
@@ -80,8 +82,30 @@ def test_many_constants_are_compared_in_several_calls(monkeypatch):
     assert sizes == [2, 1, 0] and list(own.describe()) == ["mask"]
 
 
+@pytest.mark.parametrize("dtype", [torch.float32, torch.bfloat16])
+@pytest.mark.parametrize("change", [
+    torch.neg, torch.t, lambda x: x[[0, 2, 1, *range(3, 40)]]])
+def test_frozen_weights_with_other_signs_or_in_another_order_differ(dtype,
+                                                                    change):
+    (given, lead), (model, _) = make_constants(dtype), make_constants(dtype)
+    model.weight.copy_(change(given.weight))
+    assert join(lead, Constants(Tensors(model, []))) == ["weight"]
+    assert model.weight.equal(given.weight)
+
+
+@pytest.mark.parametrize("dtype", [torch.bool, torch.int8, torch.float16,
+                                   torch.float32, torch.int64])
+def test_a_checksum_depends_on_the_values_and_not_on_the_layout(dtype):
+    x = (torch.arange(2_100_003) % 101).view(3, -1).to(dtype)
+    assert checksum(x) == checksum(x.t().contiguous().t())
+    assert checksum(x[:1, 1]) == checksum(x[0, 1].clone())
+    others = x, x.flip(0), x[:, 1:], x[:0], x[:1, 0]
+    assert len(set(map(checksum, others))) == len(others)
+
+
 def test_a_checkpoint_without_types_is_compared_by_its_fingerprints():
-    state = {"constants": make_constants(torch.float32)[1].save()["constants"]}
+    model = make_constants(torch.float32)[0]
+    state = {"constants": {"weight": fingerprint(model.weight)}}
     make_constants(torch.float32)[1].load(state)
     with pytest.raises(Error, match="has other values"):
         make_constants(torch.float32, 1)[1].load(state)
@@ -93,6 +117,16 @@ def test_a_fingerprint_in_pieces_is_the_sum_that_checkpoints_have():
         bits = tensor.reshape(-1).view(kind)
         assert fingerprint(tensor) == bits.sum(dtype=torch.int32)
     assert fingerprint(torch.tensor(True)) == 1
+
+
+@pytest.mark.parametrize("major", [7, 8])
+def test_an_emulation_of_bfloat16_counts_in_no_release(major):
+    for ask in (lambda: True, lambda including_emulation=True: (
+            including_emulation or major >= 8)):
+        gpus = SimpleNamespace(is_bf16_supported=ask,
+                               get_device_capability=lambda: (major, 5))
+        release = SimpleNamespace(cuda=gpus, version=SimpleNamespace(hip=None))
+        assert has_bfloat16(release) == (major >= 8)
 
 
 def make_pass(scalers, parameter, scale):

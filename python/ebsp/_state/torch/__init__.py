@@ -4,6 +4,7 @@
     replica.py    the state for newcomers and checkpoints
     objects.py    the part of it that optimizers and objects give
     constants.py  the part of it that every worker loads itself
+    checksums.py  tells whether these have changed, or differ
     wrappers.py   optimizers that have others inside
     settings.py   those of the script that a checkpoint overrides
     choices.py    the settings that the workers compare

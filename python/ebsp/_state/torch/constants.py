@@ -24,6 +24,7 @@ from .. import classes
 from . import dense
 from .anatomy import (Inner, is_dense, is_encoded, is_subclass, is_wrapper,
                       list_inner, strip)
+from .checksums import checksum
 from .values import put_together, take_apart
 
 _SAMPLES = 16  # numbers by which tensors of different types are compared
@@ -36,13 +37,13 @@ _LARGEST = 65504.0
 class _Outline(NamedTuple):
     """What workers compare in place of a tensor."""
 
-    fingerprint: int
+    checksum: int
     dtype: str
     samples: list[float]  # none for whole numbers, as in a quantized model
 
     def matches(self, other: _Outline) -> bool:
         if self.dtype == other.dtype:
-            return self.fingerprint == other.fingerprint
+            return self.checksum == other.checksum
         return all(math.isclose(a, b, rel_tol=_RELATIVE, abs_tol=_ABSOLUTE)
                    for a, b in zip(self.samples, other.samples))
 
@@ -55,7 +56,7 @@ def _outline(tensor: Tensor) -> _Outline:
         stride = (len(flat) // _SAMPLES) | 1  # odd, to vary the column
         samples = [max(-_LARGEST, min(x, _LARGEST))
                    for x in flat[::stride][:_SAMPLES].tolist()]
-    return _Outline(fingerprint(tensor), str(tensor.dtype), samples)
+    return _Outline(checksum(tensor), str(tensor.dtype), samples)
 
 
 class _Constant(NamedTuple):
@@ -80,8 +81,6 @@ class Constants:
         # A constant belongs to the state once it is no longer in here.
         self._outlines = {name: _outline(x.tensor)
                           for name, x in constants.items() if x.root in roots}
-        # Further zeros do not change a fingerprint.
-        self._sizes = {name: x.tensor.numel() for name, x in constants.items()}
 
     def _list(self) -> dict[str, _Constant]:
         """Of the tensors in the vector it has what their values lack."""
@@ -119,9 +118,8 @@ class Constants:
         self._outlines = outlines = {
             name: own for name, own in self._outlines.items()
             if name in constants
-            and constants[name].numel() == self._sizes[name]
-            and own.fingerprint == fingerprint(constants[name])}
-        return {"constants": {name: outlines[name].fingerprint
+            and own.checksum == checksum(constants[name])}
+        return {"constants": {name: outlines[name].checksum
                               if name in outlines else _take_apart(tensor)
                               for name, tensor in constants.items()},
                 "types": {name: own[1:] for name, own in outlines.items()}}
@@ -137,12 +135,16 @@ class Constants:
                 self._replace(name, constants[name], stored)
                 self._outlines.pop(name, None)
             elif constants[name].root in self._tensors.frozen:
-                self._check(name, stored, state.get("types", {}).get(name))
+                self._check(name, constants[name].tensor, stored,
+                            state.get("types", {}).get(name))
 
-    def _check(self, name: str, stored: int, rest: Any) -> None:
-        """Older checkpoints have only the fingerprint."""
+    def _check(self, name: str, tensor: Tensor, stored: int,
+               rest: Any) -> None:
+        """Older checkpoints have a fingerprint in place of the checksum, and
+        the oldest ones nothing else."""
         own = self._outlines.get(name)
-        if not (own and own.matches(_Outline(stored, *(rest or own[1:])))):
+        if not (own and (own.matches(_Outline(stored, *(rest or own[1:])))
+                         or stored == fingerprint(tensor))):
             raise Error(f'the frozen "{name}" has other values than in the '
                         "run: load it from the same file, or seed the "
                         "generator that draws it")
