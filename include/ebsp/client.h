@@ -28,7 +28,7 @@ extern "C" {
 #endif
 
 #define EBSP_CLIENT_ABI_MAJOR 1
-#define EBSP_CLIENT_ABI_MINOR 13
+#define EBSP_CLIENT_ABI_MINOR 14
 
 /* Results.  After a negative one ebsp_client_error has the reason. */
 enum {
@@ -87,8 +87,8 @@ enum {
  * place of mini-batches, so `batches` is their limit, and `epochs` is 0. */
 #define EBSP_START_WHOLE_STEPS 4u
 
-/* All workers of a run tell the same, except for `ahead`, `precision` and
- * `flags`. */
+/* All workers of a run tell the same, except for `ahead`, `precision`, `flags`
+ * and the types of their constants. */
 struct ebsp_start {
     uint32_t struct_size, tensor_stride;
     const struct ebsp_tensor *tensor;
@@ -121,6 +121,11 @@ struct ebsp_start {
      * EBSP_COLLECT_MOVES, or to a state. */
     const uint8_t *precision;
     uint64_t flags; /* since 1.12: EBSP_START_* */
+    /* Since 1.14.  A program may choose the types of its constants by its
+     * device.  Workers with other types need not have the same `constants`, if
+     * the sketches of these differ by at most 0.01.  0 is unknown. */
+    uint64_t constant_types; /* a hash */
+    double constant_sketch[2];
 };
 
 /* Valid until ebsp_close.  Tensor i begins at offset[i] of `push` and of the

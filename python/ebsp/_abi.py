@@ -72,7 +72,9 @@ class Start(Structure):
                 ("lockstep", c_uint32), ("least", c_uint32),
                 ("batch", c_uint64), ("code", c_uint64),
                 ("sketch", c_double * SKETCH_SIZE),
-                ("precision", POINTER(c_uint8)), ("flags", c_uint64)]
+                ("precision", POINTER(c_uint8)), ("flags", c_uint64),
+                ("constant_types", c_uint64),
+                ("constant_sketch", c_double * 2)]
 
 
 class Memory(Structure):

@@ -133,6 +133,11 @@ send_start(struct ebsp_run *run, const struct ebsp_start *s)
     }
     if (s->struct_size >= SIZE_UP_TO(ebsp_start, flags))
         run->start.flags = s->flags;
+    if (s->struct_size >= SIZE_UP_TO(ebsp_start, constant_sketch)) {
+        run->start.constant_types = s->constant_types;
+        memcpy(run->start.constant_sketch, s->constant_sketch,
+               sizeof s->constant_sketch);
+    }
     run->narrow_offset = calloc(s->n_tensors + 1, sizeof *run->narrow_offset);
     run->offset = calloc(s->n_tensors, sizeof *run->offset);
     if (!run->offset || !run->narrow_offset)

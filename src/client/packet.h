@@ -108,7 +108,9 @@ struct packet_open {
     uint64_t batch;
     uint64_t code;
     double sketch[PACKET_SKETCH_SIZE];
-    uint64_t flags; /* since 1.12 */
+    uint64_t flags;          /* since 1.12 */
+    uint64_t constant_types; /* since 1.14, as is the next */
+    double constant_sketch[2];
 };
 
 struct packet_tensor {

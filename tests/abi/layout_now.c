@@ -61,3 +61,6 @@
 
 #define CLIENT_ADDED_1_12 client_added_1_12_now
 #include "client_added_1_12.inc"
+
+#define CLIENT_ADDED_1_13 client_added_1_13_now
+#include "client_added_1_13.inc"

@@ -45,5 +45,6 @@ main(void)
     compare("1.10", client_added_1_10, client_added_1_10_now);
     compare("1.11", client_added_1_11, client_added_1_11_now);
     compare("1.12", client_added_1_12, client_added_1_12_now);
+    compare("1.13", client_added_1_13, client_added_1_13_now);
     return done();
 }

@@ -97,7 +97,7 @@ plateau = lr_scheduler.ReduceLROnPlateau(opt)
 with warned("ReduceLROnPlateau begins again at its first rate"):
     watch.check_schedulers(watch.find_objects(), has_jumped=False)
 table = DealtTable(model, opt)
-before = table.digest_constants()
+before = table.describe_constants()
 model.register_buffer("permutation", torch.arange(3))
-assert table.digest_constants() != before
+assert table.describe_constants() != before
 passed()

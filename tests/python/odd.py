@@ -97,7 +97,7 @@ def odd_modules_have_a_table():
         assert (DealtTable(scripted, None).entries
                 == DealtTable(model, None).entries)
     model[0].weight = nn.Parameter(Wrapper(torch.ones(1, 1)), False)
-    DealtTable(model, None).digest_constants()
+    DealtTable(model, None).describe_constants()
     model.append(nn.LazyBatchNorm1d(affine=False))
     with refused('buffer "2.running_mean" has no shape yet'):
         DealtTable(model, None)

@@ -58,6 +58,8 @@ struct program_model {
     uint64_t samples; /* of an epoch; 0: unknown */
     uint64_t constants, data, code;     /* hashes */
     double sketch[PROGRAM_SKETCH_SIZE]; /* of some samples */
+    uint64_t constant_types;            /* a hash; 0: unknown */
+    double constant_sketch[2];
     enum program_optimizer optimizer;
     uint32_t n_groups;
     uint32_t batch,

@@ -32,14 +32,15 @@ read_hash(const struct jcur *loop, const char *key, uint64_t *to,
 }
 
 static int
-read_sketch(double *to, const struct jcur *loop, struct err *err)
+read_sketch(const struct jcur *loop, const char *key, double *to, size_t cap,
+            struct err *err)
 {
-    struct jcur list = jcur_key(loop, "sketch");
+    struct jcur list = jcur_key(loop, key);
     size_t n = 0;
 
     if (list.v && jcur_array(&list, 0, &n, err) != 0)
         return -1;
-    for (size_t i = 0; i < n && i < PROGRAM_SKETCH_SIZE; i++)
+    for (size_t i = 0; i < n && i < cap; i++)
         to[i] = json_number_value(json_array_get(list.v, i));
     return 0;
 }
@@ -48,9 +49,11 @@ static int
 read_loop(struct program_model *m, const struct jcur *loop, struct err *err)
 {
     static const char *const known[] = {
-        "batches",   "samples",     "epochs", "optimizer", "groups",
-        "constants", "data",        "batch",  "least",     "code",
-        "sketch",    "whole_steps", NULL};
+        "batches",        "samples",         "epochs",
+        "optimizer",      "groups",          "constants",
+        "data",           "batch",           "least",
+        "code",           "sketch",          "whole_steps",
+        "constant_types", "constant_sketch", NULL};
     int64_t batches = 0, samples = 0, epochs = 0, groups = 0;
     int64_t batch = 0, least = 1;
     int kind = PROGRAM_OWN;
@@ -70,7 +73,11 @@ read_loop(struct program_model *m, const struct jcur *loop, struct err *err)
         jcur_bool_or(loop, "whole_steps", &m->has_whole_steps, err) != 0 ||
         read_hash(loop, "constants", &m->constants, err) != 0 ||
         read_hash(loop, "code", &m->code, err) != 0 ||
-        read_sketch(m->sketch, loop, err) != 0 ||
+        read_sketch(loop, "sketch", m->sketch, ARRAY_LEN(m->sketch), err) !=
+            0 ||
+        read_hash(loop, "constant_types", &m->constant_types, err) != 0 ||
+        read_sketch(loop, "constant_sketch", m->constant_sketch,
+                    ARRAY_LEN(m->constant_sketch), err) != 0 ||
         read_hash(loop, "data", &m->data, err) != 0)
         return -1;
     if (m->has_whole_steps &&
@@ -214,6 +221,32 @@ describe(const struct segtab *t, size_t i, char to[DESCRIBED])
                group);
 }
 
+static bool
+is_other(uint64_t a, uint64_t b)
+{
+    return a != 0 && b != 0 && a != b;
+}
+
+static bool
+is_other_sketch(const double *a, const double *b, size_t n)
+{
+    for (size_t i = 0; i < n; i++)
+        if (a[i] != 0 && b[i] != 0 && fabs(a[i] - b[i]) > SKETCH_TOLERANCE)
+            return true;
+    return false;
+}
+
+/* Two types round the same numbers differently. */
+static bool
+has_other_constants(const struct program_model *m,
+                    const struct program_model *known)
+{
+    if (!is_other(m->constant_types, known->constant_types))
+        return m->constants != known->constants;
+    return is_other_sketch(m->constant_sketch, known->constant_sketch,
+                           ARRAY_LEN(m->constant_sketch));
+}
+
 int
 program_model_compare(const struct program_model *m,
                       const struct program_model *known, const char *owner,
@@ -251,13 +284,13 @@ program_model_compare(const struct program_model *m,
             return err_set(
                 err, ERR_CONFIG, "it has %" PRIu32 " %s, but %s has %" PRIu32,
                 counts[i].here, counts[i].what, owner, counts[i].there);
-    if (m->constants != known->constants && m->has_whole_steps)
+    if (has_other_constants(m, known) && m->has_whole_steps)
         return err_set(
             err, ERR_CONFIG,
             "its frozen tensors or its optimizer differ from those of %s: if "
             "the program resumes by itself, start a new run for that",
             owner);
-    if (m->constants != known->constants)
+    if (has_other_constants(m, known))
         return err_set(
             err, ERR_CONFIG,
             "its frozen tensors have other values than those of %s: load them "
@@ -266,20 +299,12 @@ program_model_compare(const struct program_model *m,
     return 0;
 }
 
-static bool
-is_other(uint64_t a, uint64_t b)
-{
-    return a != 0 && b != 0 && a != b;
-}
-
 bool
 program_model_has_other_samples(const struct program_model *m,
                                 const struct program_model *known)
 {
-    for (size_t i = 0; i < PROGRAM_SKETCH_SIZE; i++)
-        if (m->sketch[i] != 0 && known->sketch[i] != 0 &&
-            fabs(m->sketch[i] - known->sketch[i]) > SKETCH_TOLERANCE)
-            return true;
+    if (is_other_sketch(m->sketch, known->sketch, ARRAY_LEN(m->sketch)))
+        return true;
     /* A Python package that tells its code may leave `data` to the sketch. */
     if ((m->code != 0) == (known->code != 0) && m->data != known->data)
         return true;

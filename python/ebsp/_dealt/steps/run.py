@@ -120,7 +120,7 @@ def start(models: list[Any], optimizers: list[Any]) -> None:
     inner = list(map(fabric.unwrap_optimizer, optimizers))
     table = StepTable(models, inner)
     client = _process.connect(
-        table.entries, None, constants=table.digest_constants(),
+        table.entries, None, **table.describe_constants(),
         batches=MOST_STEPS, samples=_count_samples(),
         flags=_abi.START_WHOLE_STEPS)
     cards.report(client, table.devices)

@@ -2,16 +2,15 @@
 """The tensors that travel where whole steps are dealt."""
 from __future__ import annotations
 
-from typing import Sequence
+from typing import Any, Sequence
 
 import torch
 from torch import Tensor, nn
 from torch.optim import Optimizer
 
 from ... import _nested
-from ..._digest import digest
 from ..._sync.torch.table import Table, list_parameters
-from ..torch.table import digest_tensor
+from ..torch.table import describe_constants
 
 
 def _list_trained(opt: Optimizer) -> list[Tensor]:
@@ -31,13 +30,13 @@ class StepTable(Table):
         self._held_back = [x for x in self._list_optimized()
                            if x not in self._stepped]
 
-    def digest_constants(self) -> int:
+    def describe_constants(self) -> dict[str, Any]:
         """A script that has loaded another checkpoint of its own counts its
         steps from there. The state of one parameter shows that."""
         states = [opt.state.get(x, {}) for opt in self._optimizers
                   for x in _list_trained(opt)[:1]]
-        return digest(map(digest_tensor, [
-            *self.frozen.values(), *_nested.find(states, torch.is_tensor)]))
+        return describe_constants(list(self.frozen.values()),
+                                  list(_nested.find(states, torch.is_tensor)))
 
     def is_training(self) -> bool:
         return any(model.training for model in self._models)

@@ -58,7 +58,7 @@ def join(model: Module | Sequence[Module],
                                     for x in keep])
     sampling = _loader.sample(loader)
     client = _process.connect(
-        table.entries, epochs, constants=table.digest_constants(),
+        table.entries, epochs, **table.describe_constants(),
         **optimizer, **_loader.describe(loader, sampling))
     cards.report(client, table.devices)
     needs.tell(client, table, optimizers=[])

@@ -9,13 +9,16 @@ from typing import Any, Iterable, Iterator, Mapping
 import torch
 from torch import Tensor, nn
 
+from ..._data.sketches import Field
 from ..._digest import digest
 from ..._error import Error, warn
 from ..._patch import pytorch
 from ..._state.model_file import KEPT
+from ..._state.torch.anatomy import is_dense, strip
 from ..._sync.torch.table import Place, Table, can_travel
 
 _MAX_DENSE = 2 ** 31  # elements of a sparse tensor that is hashed as dense
+_PIECE = 1 << 22  # signs that a device has to hold at once
 
 
 def digest_tensor(tensor: Tensor) -> int:
@@ -38,6 +41,27 @@ def _copy_values(tensor: Tensor) -> Tensor:
     plain = torch.zeros(tensor.shape, dtype=tensor.dtype, device="cpu")
     plain.copy_(tensor)
     return plain
+
+
+def _is_rounded(x: Tensor) -> bool:
+    return (is_dense(x) and x.is_floating_point() and x.element_size() > 1
+            and x.numel() > 0)
+
+
+def describe_constants(frozen: list[Tensor],
+                       exact: list[Tensor]) -> dict[str, Any]:
+    """The fields of struct ebsp_start for the tensors that do not travel. A
+    script may choose the types of the frozen ones by its device. No rounding
+    changes a sign, so the sketch has all signs, and a sample of the values."""
+    digests = list(map(digest_tensor, [*frozen, *exact]))
+    rounded = [strip(x) for x in frozen if _is_rounded(x)]
+    sketch = Field(rounded)
+    sketch.exact += [digest_tensor(piece.signbit()) for x in rounded
+                     for piece in pytorch.cut(x, _PIECE)]
+    sketch.exact += [own for own, x in zip(digests, frozen)
+                     if not _is_rounded(x)] + digests[len(frozen):]
+    return {"constants": digest(digests), "constant_sketch": sketch.sum_up(),
+            "constant_types": digest(x.dtype for x in rounded)}
 
 
 def _find_kept(prefix: str, holder: Any) -> Iterator[Place]:
@@ -80,9 +104,9 @@ class DealtTable(Table):
                 if tensor.numel() > 1 and not tensor.is_floating_point()
                 and tensor not in self._kept]
 
-    def digest_constants(self) -> int:
-        return digest(map(digest_tensor, [*self.frozen.values(), *self._idle,
-                                          *self.find_tables()]))
+    def describe_constants(self) -> dict[str, Any]:
+        return describe_constants([*self.frozen.values(), *self._idle],
+                                  self.find_tables())
 
     def check_model(self) -> None:
         """Fails if a parameter is new; too slow for every step."""

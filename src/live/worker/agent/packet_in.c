@@ -48,26 +48,46 @@ add_lockstep(struct model_in *m, const struct packet_open *p, struct err *err)
     return 0;
 }
 
-/* Adds what the program has told about its source files and samples. */
+/* These two leave out what is unknown. */
+static int
+add_hash(json_t *loop, const char *key, uint64_t hash)
+{
+    return hash ? json_object_set_new(loop, key,
+                                      json_sprintf("%016" PRIx64, hash))
+                : 0;
+}
+
+static int
+add_sketch(json_t *loop, const char *key, const double *v, size_t n)
+{
+    json_t *sketch = json_array();
+    int r = 0;
+
+    while (n > 0 && v[n - 1] == 0)
+        n--;
+    for (size_t i = 0; i < n; i++)
+        r |=
+            json_array_append_new(sketch, json_real(isfinite(v[i]) ? v[i] : 0));
+    if (n > 0)
+        r |= json_object_set(loop, key, sketch);
+    json_decref(sketch);
+    return r;
+}
+
+/* Adds what the program has told about its source files, its samples and the
+ * types of its constants. */
 static int
 add_inputs(struct model_in *m, const struct packet_open *p, struct err *err)
 {
-    json_t *loop = json_object_get(m->v, "loop"), *sketch = json_array();
-    size_t n = PACKET_SKETCH_SIZE;
-    int r = 0;
+    json_t *loop = json_object_get(m->v, "loop");
 
-    while (n > 0 && p->sketch[n - 1] == 0)
-        n--;
-    for (size_t i = 0; i < n; i++)
-        r |= json_array_append_new(
-            sketch, json_real(isfinite(p->sketch[i]) ? p->sketch[i] : 0));
-    if (n > 0)
-        r |= json_object_set(loop, "sketch", sketch);
-    if (p->code)
-        r |= json_object_set_new(loop, "code",
-                                 json_sprintf("%016" PRIx64, p->code));
-    json_decref(sketch);
-    return r == 0 ? 0 : err_nomem(err);
+    if (add_sketch(loop, "sketch", p->sketch, ARRAY_LEN(p->sketch)) != 0 ||
+        add_hash(loop, "code", p->code) != 0 ||
+        add_hash(loop, "constant_types", p->constant_types) != 0 ||
+        add_sketch(loop, "constant_sketch", p->constant_sketch,
+                   ARRAY_LEN(p->constant_sketch)) != 0)
+        return err_nomem(err);
+    return 0;
 }
 
 static int
