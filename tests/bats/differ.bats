@@ -52,8 +52,30 @@ from_far() {
         grep -q 'worker 1 (joiner1.*its samples differ from those of worker 0' log
         grep -q 'has .--rate 2. where the run has .--rate private.' log
         grep -q "a module in the script's folder, differs from that of worker 0" log
-        grep -q '^result: different.* a worker has had other samples' log
+        grep '^result: ' log >"$policy"
     done
+    grep 'result: different.* a worker has had other samples' bsp
+    # In lockstep it has got no samples, and so has changed nothing.
+    run -1 grep different balance
+}
+
+@test "where a joiner has its Python and its data is no difference" {
+    scripts
+    sed -i '1i #!/usr/bin/python3' line.py
+    sed -i '1i #!/opt/python3' far/line.py
+    invite run -n 2 --hosts local -p balance -- "$python" line.py --data=sets /runs/a
+    from_far 0 line.py --data=/mnt/sets ../b
+    ends_with 0
+    run ! grep differ log
+}
+
+@test "a worker with another module that computes makes the result differ" {
+    scripts
+    echo '# more' >>far/sizes.py
+    invite run -n 2 --hosts local -p balance -- "$python" line.py
+    from_far 0 line.py
+    ends_with 0
+    grep '^result: different.* a worker has run another script or module' log
 }
 
 @test "a joiner that does not fit is sent away although it is first, and one that fits draws no warning" {

@@ -186,7 +186,6 @@ program_on_ready(struct worker_slot *w, const struct frame_head *h,
         return -1;
     program_get_queue(w)->takes_part = true;
     judge_dealing(w);
-    program_judge_differences(w);
     slot_take_ready(w, &m);
     return 0;
 }

@@ -212,7 +212,7 @@ int program_on_script(struct worker_slot *w, const struct frame_head *h,
 int program_compare_model(struct worker_slot *w, const struct jcur *root,
                           struct err *err);
 /* Enters what these comparisons have found into the verdict.  That waits until
- * the worker is ready, because one that is sent away changes nothing. */
+ * the worker has computed or led a step, before which it changes nothing. */
 void program_judge_differences(const struct worker_slot *w);
 /* Returns true if the model has to wait for the one that it is compared with.
  * program_retry_model passes it to `handle` once that has come. */

@@ -101,6 +101,7 @@ on_pushed(struct worker_slot *w, struct msg_used *m, struct err *err)
         return err_set(err, ERR_PROTO, "USED does not fit its model");
     memcpy(w->order.absent, m->absent, m->n_tensors);
     w->program->has_used = true;
+    program_judge_differences(w);
     if (program_is_lead(w)) {
         w->coordinator->lacks_saver = false;
         program_dismiss_ended(w);

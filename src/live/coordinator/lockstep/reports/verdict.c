@@ -84,6 +84,9 @@ lockstep_judge_step(struct coordinator *co)
 {
     const struct msg_collect *lead = &co->slot[co->lead].lockstep->call;
 
+    EACH_MEMBER (w, co)
+        if (w->rank == co->lead || w->lockstep->call.samples > 0)
+            program_judge_differences(w);
     co->verdict.steps.cut += is_cut(co);
     co->lockstep->next_step.is_compared = false;
     co->lockstep->next_step.is_watched = false;
