@@ -188,6 +188,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_integrations/lightning/strategy.py \
 	python/ebsp/_integrations/lightning/windows.py \
 	python/ebsp/_integrations/trainers.py \
+	python/ebsp/_locations.py \
 	python/ebsp/_nested.py \
 	python/ebsp/_objects.py \
 	python/ebsp/_output/__init__.py \

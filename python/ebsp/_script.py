@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import ast
 import contextlib
+import filecmp
 import functools
 import linecache
 import os
@@ -14,6 +15,7 @@ from pathlib import Path
 from types import CodeType, FrameType, ModuleType
 from typing import Iterable, Iterator, NamedTuple, Tuple
 
+from . import _locations
 from ._digest import digest
 from ._error import PACKAGE
 
@@ -219,20 +221,35 @@ def list_files() -> Iterator[str]:
     # Under `python -m` the script's folder is the current one.
     roots = os.getcwd(), os.path.dirname(os.path.realpath(script))
     # Most modules are far from these folders, and need no closer look.
-    near = {name: file for name, file in files.items()
-            if file and str(file).startswith(roots)}
-    for name, file in sorted(near.items()):
-        stem = name.replace(".", os.sep)
-        if name.partition(".")[0] not in LIBRARIES and any(
-                file == os.path.join(root, stem + end) for root in roots
-                for end in (".py", os.sep + "__init__.py")):
+    near = {x.partition(".")[0] for root in roots for x in _list_folder(root)}
+    near.difference_update(LIBRARIES)
+    for name in sorted(x for x in files if x.partition(".")[0] in near):
+        file, stem = files[name], name.replace(".", os.sep)
+        if file and any(_is_copy(str(file), os.path.join(root, stem + end))
+                        for root in roots
+                        for end in (".py", os.sep + "__init__.py")):
             yield file
+
+
+def _list_folder(folder: str) -> list[str]:
+    with contextlib.suppress(OSError):
+        return os.listdir(folder)
+    return []
+
+
+def _is_copy(file: str, original: str) -> bool:
+    """One machine may have installed what another imports from the folder."""
+    with contextlib.suppress(OSError):
+        return file == original or not _locations.are_compared() and (
+            filecmp.cmp(file, original, shallow=False))
+    return False
 
 
 def digest_code() -> int:
     """A hash of the script's own source files; 0 if it is unknown."""
     try:
-        texts = [Path(file).read_bytes() for file in list_files()]
+        texts = [_locations.strip_source(file, Path(file).read_bytes())
+                 for file in list_files()]
     except OSError:
         return 0
     return digest(texts) if texts else 0

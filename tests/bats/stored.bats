@@ -106,6 +106,20 @@ recorded() {
     jq_true -s "$rates == 1" <new/events.jsonl
 }
 
+# Its script has a line "#!" and a frozen layer, and its samples hold paths.
+@test "a run whose hashes include where files lie resumes without a difference" {
+    local run
+    use_python
+    requires "$python" -c 'import importlib.util as u; assert u.find_spec("torch")'
+    python_in_path
+    tar -xf "$BATS_TEST_DIRNAME/../stored/paths.tar.xz"
+    for run in balance elasticbsp; do
+        EPOCHS=2 expect 0 run --resume "$run" --chdir "$PWD"
+        [[ $stderr != *differ* ]]
+        json_true "$run/summary.json" '.samples == 16 and .verdict.result != "different"'
+    done
+}
+
 @test "events that were packed in the first format are read, also behind later ones" {
     tar -xf "$BATS_TEST_DIRNAME/../stored/pack-1.tar.xz"
     ebsp trace --events pack-1/run | cmp - pack-1/events

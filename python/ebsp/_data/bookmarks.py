@@ -12,7 +12,7 @@ from collections import deque
 from time import monotonic
 from typing import Any, Iterator, NamedTuple
 
-from .. import _tree
+from .. import _locations, _tree
 from .._digest import digest
 from .._generators import States
 from .._objects import has_state
@@ -38,7 +38,8 @@ class Bookmark(NamedTuple):
 
 
 def digest_batch(batch: Any) -> int:
-    return digest(part.read() for part in _tree.pack(batch))
+    return digest(part.read()
+                  for part in _tree.pack(_locations.strip(batch)))
 
 
 def find_dataset(stream: Any) -> Any:

@@ -9,7 +9,7 @@ import math
 from numbers import Integral, Real
 from typing import Any, Iterable, Mapping, Sequence, Tuple
 
-from .. import _nested
+from .. import _locations, _nested
 from .._abi import SKETCH_SIZE
 from .._digest import digest
 
@@ -43,7 +43,7 @@ class Field:
 
     def _add(self, x: Any) -> None:
         if isinstance(x, (str, bytes)):
-            self.exact.append(digest([x]))
+            self.exact.append(digest([_locations.strip(x)]))
         elif isinstance(x, Integral):
             self.exact.append(int(x))
         elif isinstance(x, Real):

@@ -27,6 +27,7 @@ const struct job_key job_keys[] = {
     {"ddp", KEY_PROGRAM},
     {"tensors", KEY_PROGRAM | KEY_JOINER},
     {"loop", KEY_PROGRAM | KEY_JOINER},
+    {"compares_folders", KEY_PROGRAM | KEY_JOINER},
     {"input", KEY_NETWORK | KEY_JOINER},
     {"layers", KEY_NETWORK | KEY_JOINER},
     {"models", KEY_NETWORK | KEY_MODELS | KEY_JOINER},

@@ -307,6 +307,7 @@ program_read(struct job *j, const struct jcur *root, struct err *err)
     p->dir = ".";
     p->join_limit = 600;
     p->joins_trainers = p->has_checks = p->protects_files = true;
+    p->compares_folders = jcur_has(root, "tensors");
     if (read_words(root, "command", 1, &p->argv, err) != 0 ||
         read_words(root, "env", 0, &p->env, err) != 0 ||
         jcur_str_or(root, "chdir", &p->dir, err) != 0 ||
@@ -316,6 +317,8 @@ program_read(struct job *j, const struct jcur *root, struct err *err)
         jcur_bool_or(root, "checks", &p->has_checks, err) != 0 ||
         jcur_bool_or(root, "protect_files", &p->protects_files, err) != 0 ||
         jcur_bool_or(root, "same_seeds", &p->has_same_seeds, err) != 0 ||
+        jcur_bool_or(root, "compares_folders", &p->compares_folders, err) !=
+            0 ||
         read_max_batch(p, root, err) != 0 ||
         read_movements(p, root, err) != 0 ||
         read_batch_norm(p, root, err) != 0 ||
@@ -351,6 +354,10 @@ program_take_model(struct job *j, const struct jcur *object, struct err *err)
         if (json_object_set(j->doc.root, keys[i],
                             json_object_get(object->v, keys[i])) != 0)
             r = err_nomem(err);
+    if (r == 0 &&
+        json_object_set_new(j->doc.root, "compares_folders",
+                            json_boolean(j->program.compares_folders)) != 0)
+        r = err_nomem(err);
     if (r != 0) {
         program_model_release(&m);
         return -1;

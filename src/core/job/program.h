@@ -87,6 +87,9 @@ struct program {
     bool has_same_seeds; /* although it is not in lockstep */
     bool is_ddp;         /* in lockstep, with gradients that PyTorch carries */
     bool has_checks, protects_files; /* the optional parts of the package */
+    /* An earlier release has begun the run.  Its hashes of samples and scripts
+     * include where their files lie. */
+    bool compares_folders;
     struct program_model model;
 };
 

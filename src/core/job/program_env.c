@@ -29,8 +29,19 @@
 #define HOOK            "ebsp/_site"
 #define MAX_FILE        ((size_t)16 << 20) /* larger ones are data, not compared */
 
-int64_t
-program_env_hash_file(const char *dir, const char *name)
+static int64_t
+hash_text(const struct buf *b, bool skips_interpreter)
+{
+    const char *end = skips_interpreter && !strncmp(b->data, "#!", 2)
+                          ? memchr(b->data, '\n', b->len)
+                          : NULL;
+    size_t first = end ? (size_t)(end - b->data) : 0;
+
+    return (int64_t)(wire_hash(b->data + first, b->len - first) >> 1 | 1);
+}
+
+static int64_t
+hash_file(const char *dir, const char *name, bool skips_interpreter)
 {
     struct buf b = BUF_INIT(MAX_FILE);
     char *path = fs_join(dir, name);
@@ -38,10 +49,22 @@ program_env_hash_file(const char *dir, const char *name)
 
     if (path && fs_read_regular(path, &b, NULL) == 0 && b.len > 0 &&
         strncmp(b.data, "\177ELF", 4) != 0)
-        hash = (int64_t)(wire_hash(b.data, b.len) >> 1 | 1);
+        hash = hash_text(&b, skips_interpreter);
     buf_release(&b);
     mem_free(path);
     return hash;
+}
+
+int64_t
+program_env_hash_file(const char *dir, const char *name)
+{
+    return hash_file(dir, name, false);
+}
+
+int64_t
+program_env_hash_for_hosts(const char *dir, const char *name)
+{
+    return hash_file(dir, name, true);
 }
 
 /* ---- describing ---------------------------------------------------------- */
@@ -80,7 +103,7 @@ program_env_describe(const struct program *p, struct buf *to, struct err *err)
     for (size_t i = 0; r == 0 && p->env[i]; i++)
         r = add_variable(env, p->env[i], err);
     for (size_t i = 0; r == 0 && p->argv[i]; i++) {
-        json_int_t hash = program_env_hash_file(dir, p->argv[i]);
+        json_int_t hash = program_env_hash_for_hosts(dir, p->argv[i]);
 
         if (hash && json_object_set_new(files, p->argv[i], json_integer(hash)))
             r = err_nomem(err);
@@ -570,7 +593,7 @@ compare_file(const char *name, json_int_t expected, const char *advice,
     const char *how =
         fs_exists(name) ? "another one than the coordinator's" : "missing";
 
-    if (program_env_hash_file("", name) == expected)
+    if (program_env_hash_for_hosts("", name) == expected)
         return 0;
     if (program_is_script(name))
         return err_set(err, ERR_CONFIG, "%s on this host is %s: %s", name, how,

@@ -12,7 +12,7 @@ import torch
 from torch.utils.data import (BatchSampler, DistributedSampler, RandomSampler,
                               SequentialSampler)
 
-from ... import _nested
+from ... import _locations, _nested
 from ..._data.torch.generators import TorchGenerators
 from ..._data.torch.loaders import list_layers
 from ..._digest import digest
@@ -154,7 +154,7 @@ def _is_standard(sampler: Any) -> bool:
 
 def _exact_parts(value: Any) -> Iterator[object]:
     """Integers and strings; floats may differ from processor to processor."""
-    for x in _nested.walk(value):
+    for x in _nested.walk(_locations.strip(value)):
         if isinstance(x, (int, str, bytes, Integral)):
             yield x
         elif isinstance(x, range):

@@ -29,19 +29,28 @@ hash_module(const char *dir, const char *module)
         for (size_t k = 0; module[k]; k++)
             if (path[k] == '.')
                 path[k] = '/';
-        hash = program_env_hash_file(dir, path);
+        hash = program_env_hash_for_hosts(dir, path);
     }
     return hash;
+}
+
+/* The length of "--data=" in "--data=PATH"; 0 for a word without a name. */
+static size_t
+measure_name(const char *word)
+{
+    const char *equals = strchr(word, '=');
+
+    return equals ? (size_t)(equals - word) + 1 : 0;
 }
 
 static struct command_word
 describe_word(const char *text, bool is_module, const char *dir)
 {
-    const char *value = strchr(text, '='); /* as in --config=FILE */
     struct command_word w = {.text = text};
 
-    w.hash = is_module ? hash_module(dir, text)
-                       : program_env_hash_file(dir, value ? value + 1 : text);
+    w.hash = is_module
+                 ? hash_module(dir, text)
+                 : program_env_hash_for_hosts(dir, text + measure_name(text));
     w.is_script = w.hash && (is_module || program_is_script(text));
     return w;
 }
@@ -225,9 +234,25 @@ quote_from(const struct command *c, size_t first, struct buf *to)
 }
 
 static bool
+is_path(const char *value)
+{
+    return *value == '/' || !strncmp(value, "~/", 2) ||
+           !strncmp(value, "./", 2) || !strncmp(value, "../", 3);
+}
+
+/* Each machine has its own places for folders and for files of data.  The
+ * comparison of the samples shows whether those hold the same. */
+static bool
 is_equal(const struct command_word *a, const struct command_word *b)
 {
-    return !strcmp(a->text, b->text) || (a->hash && a->hash == b->hash);
+    size_t n = measure_name(a->text);
+
+    if (!strcmp(a->text, b->text))
+        return true;
+    if (a->hash || b->hash)
+        return a->hash == b->hash;
+    return n == measure_name(b->text) && !strncmp(a->text, b->text, n) &&
+           (is_path(a->text + n) || is_path(b->text + n));
 }
 
 bool

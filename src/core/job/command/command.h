@@ -45,8 +45,9 @@ const struct command_word *command_find_other_file(const struct command *c,
                                                    size_t *i);
 /* Compares the words behind the script, or else behind the first word, because
  * each machine has its own interpreter.  Two names of the same content are
- * equal.  If the words differ, `own` and `other` get those of either command,
- * from the first difference on. */
+ * equal, and so are two paths that name no file with a hash.  If the words
+ * differ, `own` and `other` get those of either command, from the first
+ * difference on. */
 bool command_has_other_arguments(const struct command *c,
                                  const struct command *known, struct buf *own,
                                  struct buf *other);

@@ -127,6 +127,8 @@ agent_set_environment(struct job *job, const struct join *j, struct err *err)
         set_count("EBSP_CHECKS", job->program.has_checks, true) != 0 ||
         set_count("EBSP_PROTECT_FILES", job->program.protects_files, true) !=
             0 ||
+        set_count("EBSP_COMPARES_FOLDERS", job->program.compares_folders,
+                  true) != 0 ||
         set_count("EBSP_RANK", j->rank, true) != 0 ||
         set_count("EBSP_WORKERS", job->workers, true) != 0 ||
         set_count("EBSP_RESTARTS", j->life, true) != 0 ||
