@@ -98,7 +98,7 @@ tally() {
 
 # leg NAME FOLDER COMMAND...: runs the command's tests.  A command that has
 # none is one check itself; one that fails without a failed test is a broken
-# build: one failed check, with the end of its log.
+# build: one failed check, with the end of its log.  It may be skipped as in legs_of.
 leg() {
     local name=$1 folder=$2 log start=$SECONDS status=0 leg_failed=0
     shift 2
@@ -112,6 +112,9 @@ leg() {
     elif ((status == 0)); then
         passed=$((passed + 1))
         printf 'passed'
+    elif ((status == 77)) && grep -m 1 ': skipped: ' "$log" && ! unlisted_skips "$log" | grep .; then
+        skipped=$((skipped + 1)) status=0
+        printf 'skipped'
     else
         printf 'failed'
     fi

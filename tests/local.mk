@@ -616,6 +616,12 @@ check-python:
 		grep -lE '^load python|use_python|python_in_path' $(BATS_IN_ORDER) | xargs`"
 check-version:
 	+tags=versions && also=tests/pytest/run.sh && $(CHECK_TAGGED)
+check-scripts:
+	+tags=torches && $(CHECK_TAGGED)
+# The tests of test_releases.py that are marked alter the methods of the locked trainers.
+check-older-torch:
+	+export PYTEST_ADDOPTS='-k "$(NO_SOURCE_TESTS) and not (test_releases.py and newest)"' && \
+	tags=torches && also=tests/pytest/run.sh && $(CHECK_TAGGED)
 check-system:
 	status=0; \
 	$(MAKE) check-together || status=$$?; \
@@ -690,12 +696,12 @@ print-prefix:
 	check-debian-torch check-python check-system check-live check-clang check-asan \
 	check-large check-version check-sse41 check-asan-live check-asan-system check-asan-heavy \
 	check-tsan check-valgrind check-fuzz lint lint-deep print-dist print-prefix \
-	check-programs
+	check-programs check-scripts check-older-torch
 
 CLEANFILES += check-unit.log check-quick.log check-together.log \
 	check-alone.log check-slow.log check-debian-torch.log check-valgrind.log \
 	check-valgrind-generated.log check-large.log check-version.log \
-	check-sse41.log \
+	check-sse41.log check-scripts.log check-older-torch.log \
 	lint.log $(LINT_TESTS:.sh=.log) $(LINT_TESTS:.sh=.trs)
 distclean-local:
 	rm -rf variants findings generated programs tests/standin/built

@@ -60,6 +60,7 @@ ends_as_alone() {
     takes_steps 72
 }
 
+# bats test_tags=torches
 @test "workers skip each other's steps, and the schedule counts all" {
     trains plain 72 2556 -p bsp
     stdout_has 'loaded 37 computed 37'
@@ -98,6 +99,7 @@ ends_as_alone() {
     json_true bench/bench.json '.cells[0] | .mean_staleness == 0.5 and .max_staleness == 1'
 }
 
+# bats test_tags=torches
 @test "a step has all mini-batches of its accumulation" {
     trains accumulating 12 198 -p elasticbsp
 }

@@ -93,7 +93,7 @@ plans() {
     [[ $output =~ workers\ +$1[\ ,] ]]
 }
 
-# bats test_tags=sanitized
+# bats test_tags=sanitized,torches
 @test "every layer and loss gives the native results on the processor" {
     need_pytorch
     all_layers_agree cpu
@@ -121,7 +121,7 @@ plans() {
     shipped_jobs_agree cuda
 }
 
-# bats test_tags=live,sanitized
+# bats test_tags=live,sanitized,torches
 @test "a worker with PyTorch trains the native model, and either kind resumes it" {
     need_pytorch
     make_job

@@ -72,10 +72,11 @@ resumes() {
     stat -c '%i %y' out/step-5 | diff before -
 }
 
+# bats test_tags=torches
 @test "loops share whole or cut mini-batches, one training after the other" {
     shares 2 accumulating processes stream ready stored ahead zipped changing \
         no_loader clipped_early two_optimizers scaled counted cut cut_processes \
-        two_phases cut_ahead cut_counted kept_losses ignored_labels inferred late
+        two_phases cut_ahead cut_counted kept_losses ignored_labels autocast inferred late
     stdout_has "any effect of skipped passes on later losses (none were compared)"
     grep -E '^accumulating loaded (.*) computed \1$' <<<"$output"
 }
@@ -169,7 +170,7 @@ resumes() {
     ends_as_alone
 }
 
-# bats test_tags=extra
+# bats test_tags=extra,torches
 @test "after the loss of the lead the step is made again" {
     begin 2 counted
     kill -KILL "$(pid_of 0)"
