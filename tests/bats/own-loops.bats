@@ -228,13 +228,22 @@ resumes() {
 # bats test_tags=extra
 @test "a worker that a skipped pass misleads leaves before it does harm" {
     local case
-    for case in carried own_tokens; do
+    for case in carried own_tokens positioned; do
         rm -rf run out alone
         alone "$case"
         expect 0 run -r run -n 2 -p "$restless" "${command[@]}"
         equals_alone
         stderr_has "add them up with \`ebsp.sum\`"
     done
+}
+
+@test "a loop shares its work if its augmentation uses earlier samples" {
+    alone mosaic
+    script_shares 1:1
+    expect 0 run -r run -n 2 -p "$restless" "${command[@]}"
+    [[ $stderr != *@(removed|one worker computes all)* ]]
+    [ "$(samples_of 1)" -gt 0 ]
+    stdout_has "not checked, because the workers' first losses could not be compared"
 }
 
 # bats test_tags=extra

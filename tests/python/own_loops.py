@@ -335,6 +335,24 @@ def late():
     return model.parameters()
 
 
+def mosaic():
+    """Its data set mixes each sample with a random one that it has loaded."""
+    class Mixed(Samples):
+        def __getitem__(self, i):
+            x, y = super().__getitem__(i)
+            loaded.append(x)
+            return x + loaded[torch.randint(len(loaded), ())], y
+
+    loaded = []
+    model, opt = make()
+    for i, (x, y) in enumerate(DataLoader(Mixed(), 4, shuffle=True)):
+        F.cross_entropy(model(x), y, reduction="sum").backward()
+        if i < 4 or i % 4 == 3:
+            opt.step()
+            opt.zero_grad()
+    return model.parameters()
+
+
 def cut_processes():
     return train(load(6, num_workers=1), 1)
 
@@ -399,6 +417,16 @@ def own_tokens():
             opt.zero_grad()
             total = 0
     return model.parameters()
+
+
+def positioned():
+    """Its data set ignores the numbers of the samples."""
+    class Next(Samples):
+        def __getitem__(self, _):
+            return super().__getitem__(next(position))
+
+    position = itertools.cycle(range(len(X)))
+    return train(DataLoader(Next(), 2))
 
 
 def carried():

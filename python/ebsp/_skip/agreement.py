@@ -14,7 +14,7 @@ import torch
 from torch import Tensor
 from torch.optim import Optimizer
 
-from .. import _abi
+from .. import _abi, _nested
 from .._digest import digest
 from .._patch.pytorch import cut, measure_all
 from .._state.torch.replica import Replica
@@ -106,6 +106,13 @@ class Agreement:
         get other numbers from it."""
         self._noise = digest([self._noise, self._replica.machine,
                               self._describe_generators()])
+
+    def note_augmented(self, batch: Any) -> None:
+        """The data set has drawn random numbers for this mini-batch. They may
+        choose among the samples that it has loaded before, as for a mosaic,
+        and those differ in a worker that has skipped some."""
+        self._noise = digest([self._noise, *map(
+            fingerprint, _nested.find(batch, torch.is_tensor))])
 
     def _describe_generators(self) -> int:
         return sum(fingerprint(x.get_state())

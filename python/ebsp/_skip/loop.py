@@ -68,6 +68,7 @@ class Loop:
         self.cut: Cut | None = None
         self.keeps = False  # it will stand in for later ones
         self.n_passes = 0
+        self._is_augmented = False  # is known only for the compared one
         self._own_noise = contextlib.ExitStack()  # of a share
 
         self._kept = 0  # the mini-batch that stands in for others
@@ -172,7 +173,7 @@ class Loop:
             return
         generators = self._run.generators
         first = self.cut.own.start if self.cut and not is_common else 0
-        is_compared = self.batch == _COMPARED and number > 0
+        is_compared = self.batch == _COMPARED and number >= 0
         looks = is_compared or not self.has_drawn and (
             self.batch < _LOOKS_APART or self.batch % _LOOKS_APART == 0)
         with generators.seeded(
@@ -181,8 +182,19 @@ class Loop:
             yield
             if looks and not are_equal(before, generators.save()):
                 self.has_drawn = True
-                if is_compared:
+                if is_compared and number:
                     self.agreement.note_draws()
+                elif is_compared:
+                    self._is_augmented = True
+
+    def load_whole(self, load: Callable[[], Any]) -> Any:
+        """Any worker loads a mini-batch with the same random numbers."""
+        self._is_augmented = False
+        with self.seeded(0, is_common=True):
+            batch = load()
+        if self._is_augmented:
+            self.agreement.note_augmented(batch)
+        return batch
 
     def may_skip(self, n_ahead: int = 0) -> bool:
         """The only worker of a run draws and loads as the script does alone.

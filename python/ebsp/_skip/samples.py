@@ -33,7 +33,9 @@ from .readings import Drawn, Reading
 from .storing import Storing
 from .template import Template, keep
 
-_TOLD_AT = 7  # the mini-batch at which a loop learns that it gains nothing
+# At this mini-batch a loop learns that it gains nothing. Until then it may
+# begin to accumulate.
+_TOLD_AT = 7
 
 
 def _digest(drawn: Drawn) -> int:
@@ -195,8 +197,10 @@ class Samples:
                may_keep: bool = True) -> None:
         self._is_begun, self.is_exhausted = True, False
         self._loop.begin(size, cut, n_left, may_keep)
-        if self._run.membership.is_live and (self._loop.batch == _TOLD_AT
-                                             or self._loop.cutting.reason):
+        batch = self._loop.batch
+        if self._run.membership.is_live and (
+                batch == _TOLD_AT
+                or batch > _TOLD_AT and self._loop.cutting.reason):
             self._tell_if_idle()
 
     def _tell_if_idle(self) -> None:
@@ -294,8 +298,8 @@ class Samples:
         return batch
 
     def _load_whole(self, drawn: Drawn) -> Any:
-        with self._loop.seeded(0, is_common=True):
-            batch = drawn.reading.load(drawn, drawn.rows)
+        batch = self._loop.load_whole(
+            partial(drawn.reading.load, drawn, drawn.rows))
         if not _has_rows(drawn):
             try:
                 self._ready_size = count_rows(batch) or 1
