@@ -124,6 +124,20 @@ figure() {
     [ "$(grep -o '<circle' page.html | wc -l)" -ge 8 ]
 }
 
+@test "a stored verdict claims no gain or loss that the page shows as none" {
+    blobs_job job.json '.epochs = 1'
+    expect 0 bench job.json -p bsp,asp,ssp --seeds 2 --virtual -q -o bench
+    jq '.groups[1].against.samples_per_second += {mean: 1.002, low: 1.001, high: 1.003, verdict: "better"} |
+        .groups[2].against.samples_per_second += {mean: 0.998, low: 0.997, high: 0.999, verdict: "worse"} |
+        .groups[1].against.final_accuracy += {mean: 2e-5, low: 1e-5, high: 3e-5, verdict: "better"} |
+        .groups[2].against.final_accuracy += {mean: -0.02, low: -0.03, high: -0.01, verdict: "worse"}' \
+        bench/bench.json >stored.json
+    mv stored.json bench/bench.json
+    expect 0 report bench -o page.html
+    [ "$(grep -oE '>(better|worse|within noise)<' page.html | tr -d '\n')" = \
+        '>within noise<>within noise<>worse<>within noise<' ]
+}
+
 @test "a run of one superstep shows it" {
     requires command -v gnuplot
     blobs_job job.json '.epochs = 1 | .data.train = 40'

@@ -217,6 +217,19 @@ cells_are_compared(void)
        "best and final accuracy");
     json_decref(bench);
     for (size_t i = 0; i < 9; i++) {
+        static const double rates[] = {1000, 1004, 996};
+
+        json_decref(s.cell[i].result);
+        s.cell[i].result = result("done", i < 3 ? 10.1 : 10, rates[i / 3]);
+    }
+    bench = experiment_tabulate(&s, &e);
+    is_str(verdict(bench, 1, "samples_per_second"), "within noise",
+           "1.004 with every seed is shown as 1.00, and is no gain");
+    is_str(verdict(bench, 2, "samples_per_second"), "within noise",
+           "nor is 0.996 a loss");
+    is_str(verdict(bench, 1, "speedup"), "better", "1.01 is a gain");
+    json_decref(bench);
+    for (size_t i = 0; i < 9; i++) {
         mem_free(s.cell[i].id);
         mem_free(s.cell[i].settings);
         json_decref(s.cell[i].result);

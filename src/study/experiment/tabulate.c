@@ -156,16 +156,22 @@ compare(const struct experiment *s, const struct cell *base,
     return how->is_less_better ? other / own : own / other;
 }
 
+/* Half of the last digit that the tables show.  An interval that they show as
+ * reaching 1.00 or 0 gets no better verdict than one that contains it. */
+#define RATIO_ROUNDING      0.005
+#define DIFFERENCE_ROUNDING 0.00005
+
 static const char *
 get_verdict(const struct interval *i, const struct comparison *how,
             size_t left_out)
 {
     double equal = how->is_ratio ? 1 : 0;
+    double rounding = how->is_ratio ? RATIO_ROUNDING : DIFFERENCE_ROUNDING;
     bool is_above_better = how->is_ratio || !how->is_less_better;
 
     if (left_out > 0 || isnan(i->low))
         return "unknown";
-    if (i->low <= equal && i->high >= equal)
+    if (i->low <= equal + rounding && i->high >= equal - rounding)
         return "within noise";
     return (i->low > equal) == is_above_better ? "better" : "worse";
 }

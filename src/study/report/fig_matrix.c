@@ -5,6 +5,7 @@
 #include "base/mem.h"
 
 #include <math.h>
+#include <stdlib.h>
 #include <string.h>
 
 #define MAX_LABEL  28
@@ -100,6 +101,23 @@ get_measure(const struct matrix *m, const struct matrix_setting *s)
     return find_measure(matrix_get_figure(m, s));
 }
 
+/* The benchmarks of earlier releases call a policy better or worse even where
+ * an end of the interval is shown as no difference at all. */
+static const char *
+get_verdict(const json_t *v, const char *(*show)(char *to, double v))
+{
+    const char *stored = json_get_text(v, "verdict");
+    double equal = show == show_ratio ? 1 : 0;
+    char text[HTML_NUMBER];
+
+    if (strcmp(stored, "better") != 0 && strcmp(stored, "worse") != 0)
+        return stored;
+    return strtod(show(text, json_get_number(v, "low")), NULL) > equal ||
+                   strtod(show(text, json_get_number(v, "high")), NULL) < equal
+               ? stored
+               : "within noise";
+}
+
 /* Writes a ratio or difference to the baseline, with its interval and
  * verdict. */
 static void
@@ -121,7 +139,7 @@ against(struct page *p, const json_t *group, const char *key,
         fprintf(p->f, " to %s</span>", show(text, high));
     }
     fputs(" <span class=\"range\">", p->f);
-    html_text(p, json_get_text(v, "verdict"));
+    html_text(p, get_verdict(v, show));
     fputs("</span></td>", p->f);
 }
 
