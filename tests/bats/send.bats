@@ -55,6 +55,16 @@ listing() { (cd "$1" && find . ! -type d -printf '%p %y %m %s %l\n' | sort); }
     [ -s "$there/model.pt" ]
 }
 
+@test "ebsp's own runs and benchmarks stay here, whatever their names, and other runs do not" {
+    mkdir -p project/runs/{detect,early}
+    touch project/runs/detect/{events.jsonl,log,settings.json}
+    listing project >expected
+    touch project/runs/early/{events.jsonl,log,coordinator.json}
+    send 0 -r project/runs/first
+    expect 0 bench "${hosts[@]}" --seeds 2 -o project/compared --send project -- sh train.sh
+    listing "$there" | grep -av '^./.ebsp-sent ' | diff -a expected -
+}
+
 @test "in a repository git's own rules hold, and the current folder is kept" {
     hosts=(--ssh "$sshd_client" --hosts 127.0.0.1)
     cd project

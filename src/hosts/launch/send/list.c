@@ -42,13 +42,28 @@ has_file(const char *dir, size_t len, const char *name)
            fs_exists(path);
 }
 
-/* Runs leave their checkpoints and secrets beside the script. */
+/* Runs leave their checkpoints and secrets beside the script.  The name of a
+ * folder says nothing, because other tools write to "runs", too. */
 bool
 send_is_private_folder(const char *path, size_t n)
 {
-    return (has_file(path, n, "events.jsonl") &&
-            has_file(path, n, "job.json")) ||
-           has_file(path, n, "pyvenv.cfg") || has_file(path, n, "conda-meta");
+    static const char *const marks[][4] = {
+        {"events.jsonl", "job.json"},
+        {"events.jsonl", "coordinator.json"}, /* a run that has not begun */
+        {"settings.json", "cells", "lock"},   /* a benchmark */
+        {"pyvenv.cfg"},
+        {"conda-meta"},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(marks); i++) {
+        const char *const *name = marks[i];
+
+        while (*name && has_file(path, n, *name))
+            name++;
+        if (!*name)
+            return true;
+    }
+    return false;
 }
 
 static bool

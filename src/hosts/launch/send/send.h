@@ -91,7 +91,8 @@ int send_ask_ignored(const char *dir, struct buf *names, struct err *err);
 int send_list(const char *dir, struct send_limit limit, struct buf *to,
               struct send_names *left_out, struct err *err);
 /* Is the folder, the first n bytes of `path`, made by a tool for this machine
- * only?  Such are run directories and environments of Python. */
+ * only?  Such are run directories, the folders of benchmarks, and environments
+ * of Python. */
 bool send_is_private_folder(const char *path, size_t n);
 
 /* ---- block.c ------------------------------------------------------------- */
