@@ -109,6 +109,22 @@ setup() {
     [[ $stderr != *'\x0a'* ]]
 }
 
+@test "a host without ebsp fails one cell, and the folder then takes a corrected command" {
+    make_ssh
+    mv home/bin/ebsp home/bin/other
+    set -- bench -p bsp,asp --seeds 1 -o out --hosts 127.0.0.2 --ssh "$PWD/ssh"
+    expect 1 "$@" -- ./client epoch=1
+    stderr_has '1 of 2 cells failed (1 more not tried'
+    json_true out/bench.json '[.cells[].status] == ["failed", "missing"]'
+    expect 0 "$@" --remote-path other -- ./client epochs=1
+    expect 2 "$@" --remote-path other -- ./client epochs=2
+}
+
+@test "a cell that fails by itself keeps no other from being tried" {
+    expect 1 bench -n 1 --seeds 2 -o out -- ./client fail=1
+    stderr_has '2 of 2 cells failed, '
+}
+
 @test "a program that stops early by itself is done" {
     expect 0 bench -n 1 --seeds 1 -o out -- ./client epochs=9 break=1
     json_true out/runs/*/summary.json '.status == "stopped"'

@@ -136,25 +136,32 @@ report_start(const struct reporter *t)
 }
 
 static int
-count_failures(const struct experiment *s, struct err *err)
+count_failures(const struct bench *b, struct err *err)
 {
+    const struct experiment *s = &b->experiment;
     const struct cell *first = NULL;
-    size_t n = 0;
-    char what[300];
+    size_t n = 0, n_left = 0;
+    char what[300], left[80] = "";
 
-    for (size_t i = 0; i < s->n_cells; i++)
+    for (size_t i = 0; i < s->n_cells; i++) {
+        n_left += !s->cell[i].result;
         if (s->cell[i].result && result_is(s->cell[i].result, "failed")) {
             first = first ? first : &s->cell[i];
             n++;
         }
+    }
     if (n == 0)
         return 0;
+    if (b->cannot_start && n_left > 0)
+        snprintf(left, sizeof left,
+                 " (%zu more not tried, because workers cannot be started)",
+                 n_left);
     experiment_describe_cell(s, first, what, sizeof what);
     return err_set(
         err, ERR_FAIL,
-        "%zu of %zu cells failed, the first one is %s: %s; the same command "
+        "%zu of %zu cells failed%s, the first one is %s: %s; the same command "
         "tries again",
-        n, s->n_cells, what,
+        n, s->n_cells, left, what,
         json_string_value(json_object_get(first->result, "failure")));
 }
 
@@ -177,7 +184,7 @@ bench_report(struct bench *b, const struct bench_options *o, struct err *err)
         else
             bench_print(stdout, bench);
         if (r == 0)
-            r = count_failures(&b->experiment, err);
+            r = count_failures(b, err);
     }
     json_decref(bench);
     return r;

@@ -60,6 +60,8 @@ run_live(struct bench *b, json_t **bench, struct err *err)
         if (!c->result) /* interrupted */
             break;
         r = end_cell(b, c, bench, err);
+        if (b->cannot_start)
+            break;
     }
     return r;
 }

@@ -26,6 +26,8 @@ struct bench {
     struct tuning tuning; /* of the convolutions, before the first cell */
     bool stopped;         /* a signal interrupted the benchmark */
     int signal;           /* the one that did, or 0 */
+    bool
+        cannot_start; /* a cell has failed in a way in which all others would */
 
     const struct bench_handlers *handlers; /* set by bench_run */
     void *ctx;

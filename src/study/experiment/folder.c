@@ -116,6 +116,20 @@ lock(struct folder *f, struct err *err)
     return r;
 }
 
+/* Only finished cells are stored, so a folder without one has nothing that
+ * other settings could be mixed with. */
+static bool
+has_cells(const struct folder *f)
+{
+    char *path = fs_join(f->path, "cells"), **names = NULL;
+    size_t n = 0;
+    bool is_empty = path && fs_list(path, &names, &n, NULL) == 0 && n == 0;
+
+    fs_names_free(names, n);
+    mem_free(path);
+    return !is_empty;
+}
+
 static int
 check_settings(const struct folder *f, const struct experiment *s,
                struct err *err)
@@ -125,7 +139,7 @@ check_settings(const struct folder *f, const struct experiment *s,
     struct json_doc before = {0};
     int r = path && now ? 0 : err_nomem(err);
 
-    if (r == 0 && !fs_exists(path))
+    if (r == 0 && (!fs_exists(path) || !has_cells(f)))
         r = write_json(path, now, err);
     else if (r == 0) {
         r = json_doc_load(&before, path, err);

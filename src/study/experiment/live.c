@@ -38,7 +38,9 @@ struct live {
     double updated_s; /* time of the last commit event */
     pid_t *pid;       /* [n], of the workers; 0: unknown */
     uint32_t n;
-    bool *killed; /* [scenario->n_kills] */
+    bool has_events;    /* the run has come as far as to write some */
+    bool has_unstarted; /* a worker was lost before it had ever connected */
+    bool *killed;       /* [scenario->n_kills] */
 };
 
 /* ---- the command line ---------------------------------------------------- */
@@ -150,6 +152,9 @@ read_events(struct live *l, struct err *err)
 
     while ((r = follow_next(&l->follow, &e, err)) == 1) {
         l->samples = event_undo(&e, l->samples);
+        l->has_events = true;
+        if (e.kind == EVENT_LOST && e.rank < l->n && l->pid[e.rank] == 0)
+            l->has_unstarted = true;
         if (e.kind == EVENT_HELLO)
             on_hello(l, &e);
         else if (e.kind == EVENT_COMMIT)
@@ -305,6 +310,16 @@ find_message(const char *output)
     return last;
 }
 
+/* Policy and seed play no part until the workers have connected.  Each further
+ * cell would fail, too, and a host may ban this machine for the logins. */
+static bool
+has_failed_to_start(const struct live *l)
+{
+    if (l->has_events)
+        return l->has_unstarted && l->samples == 0;
+    return l->child.status == ERR_PROTO || l->child.status == ERR_SYS;
+}
+
 static int
 take_result(struct live *l, const struct cell *c, json_t **result,
             struct err *err)
@@ -319,6 +334,7 @@ take_result(struct live *l, const struct cell *c, json_t **result,
     }
     if (l->child.status == 0)
         return read_summary(l, c, result, err);
+    l->b->cannot_start = has_failed_to_start(l);
     train_process_get_output(&l->child, text, sizeof text);
     err_set(&why, l->child.status == ERR_DIVERGED ? ERR_DIVERGED : ERR_FAIL,
             "exit status %d: %s", l->child.status, find_message(text));
