@@ -191,10 +191,12 @@ BATS_TESTS += tests/bats/ssh.bats tests/bats/hosts.bats tests/bats/slurm.bats \
 	tests/bats/jump.bats tests/bats/links.bats tests/bats/send.bats \
 	tests/bats/outage.bats tests/bats/files.bats tests/bats/tunnel.bats
 BATS_TESTS += tests/bats/guards.bats
+BATS_TESTS += tests/bats/refusals.bats
 BATS_TESTS += tests/bats/results.bats
 BATS_TESTS += tests/bats/lead-files.bats tests/bats/reconnect.bats \
 	tests/bats/copies.bats tests/bats/rescue.bats
-EXTRA_DIST += tests/tools/nat.bash tests/tools/stand-in-ssh.bash
+EXTRA_DIST += tests/tools/nat.bash tests/tools/stand-in-ssh.bash \
+	tests/conda-sshd
 EXTRA_DIST += tests/tools/slurm.bash tests/tools/slurm.conf.in
 
 # policy

@@ -33,6 +33,17 @@ need_sshd() {
         mkdir -m 0755 /run/sshd 2>/dev/null || [ -d /run/sshd ]
 }
 
+# need_penalties: from here on an sshd bans an address for failed logins, as
+# OpenSSH 9.8 and later do by default.  It may have to be downloaded.
+need_penalties() {
+    # shellcheck disable=SC2154 # set by ebsp.bash
+    sshd_program=$(XDG_CACHE_HOME=$users_cache "$EBSP_SRCDIR/tests/conda-sshd") ||
+        skip "needs: OpenSSH 9.8, or conda-forge"
+    sshd_has_penalties=1
+    # The folder that the sshd of conda-forge wants to be locked up in.
+    [ "$(id -u)" -ne 0 ] || mkdir -p /var/empty
+}
+
 # sshd_init: keys and the client's side, once for each test.
 sshd_init() {
     sshd_dir=$BATS_TEST_TMPDIR/sshd
@@ -72,7 +83,7 @@ MaxStartups ${sshd_max_startups:-200}
 LogLevel VERBOSE
 EOF2
     # Newer ones punish an address whose clients were killed.
-    ! "$sshd_program" -t -f /dev/null -h "$sshd_dir/host_key" \
+    [ -n "${sshd_has_penalties:-}" ] || ! "$sshd_program" -t -f /dev/null -h "$sshd_dir/host_key" \
         -o PerSourcePenalties=no 2>/dev/null || echo "PerSourcePenalties no"
     # Only the first SetEnv counts.
     printf 'SetEnv "BATS_TEST_TMPDIR=%s" "HOME=%s" "PATH=%s"' \

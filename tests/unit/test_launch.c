@@ -325,6 +325,14 @@ test_advice(void)
     ok(has(fate("echo \"ada@b: Permission denied (publickey).\"; exit 255"),
            "0.0 6 b: ", "authorized_keys"),
        "no permission");
+    ok(has(fate("echo 2: Too many authentication failures; "
+                "echo Disconnected from b port 22; exit 255"),
+           "0.0 6 b: ", "IdentitiesOnly"),
+       "too many keys");
+    ok(has(fate("echo Load key k: Permission denied; "
+                "echo ssh: connect to host b: No route to host; exit 255"),
+           "0.0 5 b: ", "is the host up"),
+       "an outage is no refusal, whatever else ssh says");
     ok(has(fate("echo something new; exit 255"),
            "0.0 5 b: ", "ssh cannot connect"),
        "what nobody knows");

@@ -74,7 +74,9 @@ process_describe(const struct process *p)
     switch (p->state) {
     case QUEUED:
         return p->wait ? "its sshd refuses connections, it is tried again"
-                       : "others are being started first, see --fanout";
+               : turn_is_taken(p)
+                   ? "another login is tried first: is the host down"
+                   : "others are being started first, see --fanout";
     case ASKING:
         return "\"ssh -G\" has not reported the address yet: does ssh's "
                "configuration wait for a name server or for \"Match exec\"";

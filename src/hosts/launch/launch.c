@@ -116,13 +116,14 @@ static bool
 must_wait(const struct process *p)
 {
     return (p->ssh_path && gateway_is_busy(p->ssh_path->gateway)) ||
-           (p->remote && p->remote->is_busy);
+           (p->remote && p->remote->is_busy) || turn_is_taken(p);
 }
 
 static bool
 can_begin(const struct process *p)
 {
-    return p->state == QUEUED && !p->wait && (p->cancelled || !must_wait(p));
+    return p->state == QUEUED && !p->wait &&
+           (p->cancelled || p->refused.code != ERR_OK || !must_wait(p));
 }
 
 /* Returns the next process to start. */
@@ -201,6 +202,28 @@ on_waited(uv_timer_t *timer)
     start_queued(p->launcher);
 }
 
+/* Keeps a queued process from beginning for so long.  False: out of memory. */
+static bool
+delay(struct process *p, int64_t ms)
+{
+    p->wait = mem_alloc(1, sizeof *p->wait);
+    if (!p->wait)
+        return false;
+    uv_timer_init(p->launcher->loop, p->wait);
+    p->wait->data = p;
+    loop_start_timer(p->wait, on_waited, ms);
+    return true;
+}
+
+void
+launcher_wake(struct launcher *l)
+{
+    struct process *p = next_queued(l);
+
+    if (p)
+        (void)delay(p, 0);
+}
+
 /* Queues the process again after a delay.  False: out of memory. */
 static bool
 retry_later(struct process *p, const char *why)
@@ -208,17 +231,13 @@ retry_later(struct process *p, const char *why)
     int64_t ms = FIRST_WAIT_MS;
     char line[80];
 
-    p->wait = mem_alloc(1, sizeof *p->wait);
-    if (!p->wait)
-        return false;
     for (int i = 0; i < p->n_retries && ms < LAST_WAIT_MS; i++)
         ms *= 2;
+    if (!delay(p, ms))
+        return false;
     p->n_retries++;
     set_state(p, QUEUED);
     p->child = NULL; /* frees itself afterwards */
-    uv_timer_init(p->launcher->loop, p->wait);
-    p->wait->data = p;
-    loop_start_timer(p->wait, on_waited, ms);
     (void)str_printf(line, sizeof line, "%s, next try in %.1f s", why,
                      (double)ms / 1e3);
     p->launcher->h.on_line(p->launcher->ctx, p->join.rank, line);
@@ -256,11 +275,61 @@ note_answer(struct process *p, bool has_answer)
         p->remote->is_unreachable = !has_answer;
 }
 
+/* The host has answered, but no worker can be started there. */
+static void
+note_refusal(struct process *p)
+{
+    note_answer(p, false);
+    p->has_answer = true;
+}
+
+/* The child has ended.  Returns the gate at which its login has failed, or
+ * NULL. */
+static const struct gate *
+judge_login(struct process *p, int status, int signal)
+{
+    struct ssh_words said = ssh_words_of(p->child);
+    bool has_failed = signal == 0 && status == SSH_FAILED;
+
+    if (p->state != STARTING || !p->has_turn) {
+        turn_end(p);
+        return NULL;
+    }
+    if (has_failed && ssh_judge(&said) == SSH_REFUSED)
+        note_refusal(p);
+    if (has_failed || p->refused.code != ERR_OK)
+        return turn_note_failure(p, &said);
+    if (signal == 0)
+        turn_note_success(p);
+    turn_end(p);
+    return NULL;
+}
+
+/* The processes that have waited for this login end as it has, because each of
+ * them would take as long to find out the same.  A refusal bars their gate. */
+static void
+share_failure(const struct process *p, const struct gate *g, enum err_code code,
+              const char *how)
+{
+    size_t n = strlen(p->host);
+
+    if (!strncmp(how, p->host, n) && !strncmp(how + n, ": ", 2))
+        how += n + 2;
+    for (struct process *q = p->launcher->first; q; q = q->next) {
+        if (code == ERR_PROTO || q->state != QUEUED || q->has_broken_off ||
+            (q->gate[GATE_OF_HOST] != g && q->gate[GATE_OF_JUMP] != g))
+            continue;
+        err_set(&q->refused, code, "%s: %s", q->host, how);
+        note_answer(q, false);
+    }
+}
+
 static void
 on_exit_of(void *ctx, int64_t status, int signal)
 {
     struct process *p = ctx;
     struct buf how = BUF_INIT(4096);
+    const struct gate *failed_at;
     const char *why;
     enum err_code code;
 
@@ -271,7 +340,9 @@ on_exit_of(void *ctx, int64_t status, int signal)
         p->remote->is_busy = false;
     if (p->remote && !is_step(p) && p->state != JOINED && signal == 0)
         note_answer(p, !ssh_was_unreachable(p->child, (int)status));
+    failed_at = judge_login(p, (int)status, signal);
     if (signal == 0 && take_result(p, (int)status)) {
+        turn_ask(p);
         set_state(p, QUEUED);
         p->child = NULL; /* frees itself afterwards */
         start_queued(p->launcher);
@@ -283,6 +354,8 @@ on_exit_of(void *ctx, int64_t status, int signal)
         return;
     }
     code = process_explain_end(p, status, signal, &how);
+    if (failed_at && how.data)
+        share_failure(p, failed_at, code, how.data);
     p->child = NULL; /* frees itself afterwards */
     report(p, code, how.data ? how.data : "ended");
     buf_release(&how);
@@ -361,6 +434,7 @@ on_greeting(struct process *p, uint32_t protocol, const char *version)
 
     child_set_alarm(p->child, 0);
     note_answer(p, true);
+    turn_note_success(p);
     if (p->is_ping) {
         kill_child(p, SIGKILL);
         return;
@@ -525,6 +599,7 @@ spawn(struct process *p, struct err *err)
     if (p->remote)
         p->remote->is_busy = p->step != REMOTE_WORK;
     set_state(p, STARTING);
+    turn_begin(p);
     process_set_limit(p);
     return 0;
 }
@@ -542,6 +617,32 @@ on_path(void *ctx, const struct ssh_path_found *found)
                                     *found->gateway ? found->gateway : p->host,
                                     found->way);
     start_queued(p->launcher);
+}
+
+/* While a refusal bars its host, a process fails without a login, and its owner
+ * decides when to try again.  Only a fetch waits, because nobody repeats it. */
+static int
+spawn_or_wait(struct process *p, struct err *err)
+{
+    const struct err *refusal = turn_find_refusal(p);
+    int64_t wait_ns = turn_get_wait(p);
+    char wait[32];
+
+    if (wait_ns == 0)
+        return spawn(p, err);
+    if (refusal && p->remote->step == REMOTE_FETCH) {
+        remotes_note(p->launcher->options.remotes, true,
+                     "%s has refused the last login, so its files are fetched "
+                     "in %s",
+                     p->host, str_duration(wait, clock_seconds(wait_ns)));
+    } else if (refusal) {
+        err_set(&p->refused, refusal->code, "%s: %s", p->host, refusal->text);
+        note_refusal(p);
+        wait_ns = 0;
+    }
+    return delay(p, wait_ns > 0 ? wait_ns / (NS_PER_S / 1000) + 2 : 0)
+               ? 0
+               : err_nomem(err);
 }
 
 /* Starts the process, or first asks ssh for the path to its host. */
@@ -563,9 +664,9 @@ begin(struct process *p, struct err *err)
     }
     if (!p->ssh_path)
         p->ssh_path = ssh_paths_add(&l->ssh_paths, p->host, p->host, 0);
-    if (!p->ssh_path)
+    if (!p->ssh_path || !turn_find_gates(p))
         return err_nomem(err);
-    return must_wait(p) ? 0 : spawn(p, err);
+    return must_wait(p) ? 0 : spawn_or_wait(p, err);
 }
 
 /* Starts as many processes as `fanout` allows.  Only called from the loop,
@@ -583,6 +684,8 @@ start_queued(struct launcher *l)
 
         if (p->cancelled)
             report(p, ERR_WORKERS, "was cancelled before its start");
+        else if (p->refused.code != ERR_OK)
+            report(p, p->refused.code, p->refused.text);
         else if (begin(p, &err) != 0)
             report(p, err.code, err.text);
     }

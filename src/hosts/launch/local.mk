@@ -5,6 +5,7 @@ libebsp_a_SOURCES += \
 	src/hosts/launch/delays.c \
 	src/hosts/launch/explain.c \
 	src/hosts/launch/expand.c src/hosts/launch/expand.h \
+	src/hosts/launch/gate.c src/hosts/launch/gate.h \
 	src/hosts/launch/guard.c src/hosts/launch/guard.h \
 	src/hosts/launch/hosts.c src/hosts/launch/hosts.h \
 	src/hosts/launch/hosts_read.c \
@@ -62,4 +63,5 @@ libebsp_a_SOURCES += \
 	src/hosts/launch/srun.c src/hosts/launch/srun.h \
 	src/hosts/launch/ssh.c src/hosts/launch/ssh.h \
 	src/hosts/launch/ssh_path.c src/hosts/launch/ssh_path.h \
-	src/hosts/launch/train_process.c src/hosts/launch/train_process.h
+	src/hosts/launch/train_process.c src/hosts/launch/train_process.h \
+	src/hosts/launch/turns.c

@@ -4,10 +4,12 @@
 #define EBSP_HOSTS_LAUNCH_PROCESS_H
 
 #include "base/os/machine.h"
+#include "hosts/launch/gate.h"
 #include "hosts/launch/hosts.h"
 #include "hosts/launch/launch.h"
 #include "hosts/launch/remote.h"
 #include "hosts/launch/session/watch.h"
+#include "hosts/launch/ssh.h"
 #include "hosts/launch/ssh_path.h"
 #include "net/io/child.h"
 
@@ -32,6 +34,8 @@ struct process_session {
     char why[SESSION_CAP_REPORT]; /* it is silent, or has ended */
 };
 
+enum { GATE_OF_HOST, GATE_OF_JUMP, N_GATES };
+
 struct process {
     struct launcher *launcher;
     struct process *prev, *next; /* in order of launch_start */
@@ -49,9 +53,13 @@ struct process {
     int n_retries;                   /* after failures of ssh (retries.c) */
     bool has_broken_off;             /* ssh has died in one of its transfers */
     int n_lines;                     /* while STARTING */
-    struct err refused;              /* why it was killed before it joined */
-    struct remote *remote;           /* of a host that ssh reaches; or NULL */
-    enum remote_step step;           /* what `child` does */
+    struct err
+        refused; /* why it was killed before it joined, or never starts */
+    struct remote *remote;      /* of a host that ssh reaches; or NULL */
+    enum remote_step step;      /* what `child` does */
+    struct gate *gate[N_GATES]; /* NULL: it has none, or not yet */
+    bool has_turn;              /* one of its logins is being tried */
+    bool logs_in_alone;         /* no other was, when that began */
     struct process_session session;
     char host[];
 };
@@ -93,6 +101,8 @@ has_session(const struct process *p)
            (p->join.task != JOIN_PROBE || p->remote->is_tunneled);
 }
 
+/* Has the loop start the queued processes that can begin by now. */
+void launcher_wake(struct launcher *l);
 /* A session_report_fn for a process (reports.c). */
 void process_take_report(void *ctx, enum session_report kind, const char *text);
 /* Starts the child for p->step: here, by srun or by ssh (command.c). */
@@ -106,6 +116,27 @@ const char *process_judge_retry(struct process *p, int status, int signal);
  * ends because of it (explain.c). */
 enum err_code process_explain_end(const struct process *p, int64_t status,
                                   int signal, struct buf *how);
+
+/* ---- turns.c ------------------------------------------------------------- */
+
+/* Gives a process whose path is known its gates, and asks for its first login.
+ * False: out of memory. */
+bool turn_find_gates(struct process *p);
+/* The process needs a login, which may fail although earlier ones have not. */
+void turn_ask(const struct process *p);
+/* Returns whether it has to wait for the result of another login. */
+bool turn_is_taken(const struct process *p);
+/* Returns the refusal that bars one of its gates at present, or NULL. */
+const struct err *turn_find_refusal(const struct process *p);
+/* Returns the nanoseconds until its gates are neither barred nor paused. */
+int64_t turn_get_wait(const struct process *p);
+void turn_begin(struct process *p);
+/* Each of these ends the turn, if there is one; the first without a result. */
+void turn_end(struct process *p);
+void turn_note_success(struct process *p);
+/* Returns the gate at which the login has failed; NULL: it has none. */
+const struct gate *turn_note_failure(struct process *p,
+                                     const struct ssh_words *said);
 
 /* ---- delays.c ------------------------------------------------------------ */
 

@@ -6,6 +6,7 @@
 #include "base/fs.h"
 #include "base/mem.h"
 #include "base/str.h"
+#include "hosts/launch/gate.h"
 #include "hosts/launch/piped.h"
 #include "hosts/launch/send/copy.h"
 #include "net/io/child.h"
@@ -250,6 +251,7 @@ remotes_release(struct remotes *all)
         mem_free(all->first->copy);
         mem_free(all->first);
     }
+    gates_free(all->gates);
     mem_free(all->folder);
     mem_free(all->there);
     mem_free(all->inside);

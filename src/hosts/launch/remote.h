@@ -15,6 +15,7 @@
 #include <stdbool.h>
 
 struct child;
+struct gate;
 
 enum remote_tunnel { TUNNEL_AUTO, TUNNEL_ALWAYS, TUNNEL_NEVER };
 
@@ -29,7 +30,7 @@ struct remote {
     unsigned n_progress;   /* such lines so far, one for each second */
     bool is_tunneled;
     char reached[64];    /* its address, as its end of a tunnel says; or "" */
-    bool is_unreachable; /* the last ssh that has ended did not get there */
+    bool is_unreachable; /* the last ssh that has ended did not log in */
     bool is_known;       /* an earlier session has trained with this name */
     struct err failure;  /* of a probe; see cluster_take_failure */
     bool has_worked;     /* a program was started there */
@@ -45,6 +46,7 @@ struct remote {
 
 struct remotes {
     struct remote *first;
+    struct gate *gates; /* of the hosts and of their jump hosts */
     enum remote_tunnel tunnel;
     /* What needs connections between the hosts, so that no further host may
      * get a tunnel: "--ddp"; or NULL. */

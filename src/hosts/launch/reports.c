@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Takes the reports of a session's near end, and tells the user of an ssh
- * connection that has died. */
+/* Takes the reports of a session's near end, gives it its turn to log in again,
+ * and tells the user of an ssh connection that has died. */
 #include "hosts/launch/process.h"
 
 #include "base/str.h"
@@ -39,12 +39,54 @@ on_silent(struct process *p, const char *text)
     p->session.is_silent = true;
     p->session.has_failed = false;
     (void)str_printf(p->session.why, sizeof p->session.why, "%s", text);
+    turn_ask(p);
+}
+
+/* The master of a shared connection (ControlMaster) may hang when its network
+ * is gone, but a login without it may need a password.  So the first try avoids
+ * it only after a silence, the further ones alternate, and one that follows a
+ * refusal uses it. */
+static void
+choose_way(const struct process *p, bool may_share)
+{
+    struct gate *g = p->gate[GATE_OF_HOST];
+
+    g->may_share = may_share || turn_find_refusal(p);
+}
+
+static void
+on_stalled(struct process *p, const char *text)
+{
+    on_silent(p, text);
+    choose_way(p, p->gate[GATE_OF_HOST]->n_refusals > 0);
+}
+
+static void
+on_died(struct process *p, const char *text)
+{
+    on_silent(p, text);
+    choose_way(p, true);
+}
+
+static void
+on_asks(struct process *p, const char *text)
+{
+    enum session_answer answer = SESSION_WAIT;
+
+    (void)text;
+    if (!turn_is_taken(p) && turn_get_wait(p) == 0)
+        answer = p->gate[GATE_OF_HOST]->may_share ? SESSION_TRY
+                                                  : SESSION_TRY_UNSHARED;
+    if (session_watch_answer(p->session.watch, answer) &&
+        answer != SESSION_WAIT && !p->has_turn)
+        turn_begin(p);
 }
 
 /* The coordinator tells the user of a host that does not answer. */
 static void
-on_failed(struct process *p, const char *text)
+note_failure(struct process *p, const char *text, bool was_cut)
 {
+    struct ssh_words said = {.was_cut = was_cut};
     char line[2 * SESSION_CAP_REPORT];
 
     (void)str_printf(line, sizeof line, "a new ssh connection fails: %s", text);
@@ -52,6 +94,22 @@ on_failed(struct process *p, const char *text)
     if (!p->session.has_failed && !p->cancelled)
         tell(p, "the process is left running, and ssh is tried again");
     p->session.has_failed = true;
+    (void)str_printf(said.line, sizeof said.line, "%s", text);
+    (void)turn_note_failure(p, &said);
+    choose_way(p, !p->gate[GATE_OF_HOST]->may_share);
+    launcher_wake(p->launcher);
+}
+
+static void
+on_failed(struct process *p, const char *text)
+{
+    note_failure(p, text, false);
+}
+
+static void
+on_cut(struct process *p, const char *text)
+{
+    note_failure(p, text, true);
 }
 
 static void
@@ -59,6 +117,8 @@ on_audible(struct process *p, const char *text)
 {
     (void)text;
     p->session.is_silent = false;
+    turn_end(p);
+    launcher_wake(p->launcher);
 }
 
 /* If this machine has lost its address, the worker's own connection has died,
@@ -67,6 +127,7 @@ on_audible(struct process *p, const char *text)
 static void
 on_replaced(struct process *p, const char *text)
 {
+    turn_note_success(p);
     on_audible(p, text);
     if (p->join.tunnel == JOIN_SPARE_TUNNEL &&
         route_try_listen(p->join.host, 0, NULL) != 0)
@@ -87,9 +148,11 @@ process_take_report(void *ctx, enum session_report kind, const char *text)
 {
     static void (*const take[SESSION_N_REPORTS])(struct process *,
                                                  const char *) = {
-        [SESSION_BEGUN] = on_begun,       [SESSION_SILENT] = on_silent,
-        [SESSION_FAILED] = on_failed,     [SESSION_AUDIBLE] = on_audible,
-        [SESSION_REPLACED] = on_replaced, [SESSION_ENDED] = on_ended};
+        [SESSION_BEGUN] = on_begun,     [SESSION_SILENT] = on_stalled,
+        [SESSION_DIED] = on_died,       [SESSION_ASKS] = on_asks,
+        [SESSION_CUT] = on_cut,         [SESSION_FAILED] = on_failed,
+        [SESSION_AUDIBLE] = on_audible, [SESSION_REPLACED] = on_replaced,
+        [SESSION_ENDED] = on_ended};
 
     if ((unsigned)kind < SESSION_N_REPORTS)
         take[kind](ctx, text);

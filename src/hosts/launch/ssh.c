@@ -4,6 +4,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/str.h"
 #include "net/io/child.h"
 
 #include <assert.h>
@@ -260,12 +261,14 @@ ssh_config_argv(const struct ssh *s, const char *host)
 
 /* ---- errors of ssh ------------------------------------------------------- */
 
-static const char refused[] =
+static const char dropped[] =
     "its sshd, or that of a jump host, closes the connection before the login: "
-    "is it busy (MaxStartups in its sshd_config), or does it ban this machine";
+    "is it busy (MaxStartups in its sshd_config), or does it ban this machine "
+    "for failed logins (PerSourcePenalties, for up to 10 minutes)";
 
 /* A text in the last lines of ssh, and its meaning. %s: the host, %c: the
- * command of --ssh. */
+ * command of --ssh.  An earlier text says more than a later one, and ERR_PROTO
+ * marks a refusal. */
 static const struct meaning {
     const char *text;
     enum err_code code;
@@ -277,9 +280,15 @@ static const struct meaning {
     {"Host key verification failed", ERR_PROTO,
      "its host key is not known: run \"%c %s true\" once by hand and compare "
      "the fingerprint"},
-    {"Permission denied", ERR_PROTO,
-     "\"%c -oBatchMode=yes %s true\" must work without a password: put your "
-     "public key into ~/.ssh/authorized_keys there, or load it into ssh-agent"},
+    {"Permission denied (", ERR_PROTO,
+     "the login is refused; \"%c -oBatchMode=yes %s true\" must work without a "
+     "password: put your public key into ~/.ssh/authorized_keys there, load it "
+     "into ssh-agent, or open your shared connection (ControlMaster) again"},
+    {"Too many authentication failures", ERR_PROTO,
+     "the login is refused after too many keys: name the right one in "
+     "~/.ssh/config by IdentityFile, with \"IdentitiesOnly yes\""},
+    {"Unable to negotiate", ERR_PROTO,
+     "ssh and its sshd have no algorithm in common: \"%c %s true\" must work"},
     {"Could not resolve hostname", ERR_CONFIG,
      "no such host: is the network down, the name wrong, an alias missing in "
      "~/.ssh/config, or is it a host file that is not there"},
@@ -292,8 +301,8 @@ static const struct meaning {
     {"administratively prohibited", ERR_SYS,
      "the jump host lets no connection through: see AllowTcpForwarding in its "
      "sshd_config"},
-    {"closed by", ERR_SYS, refused},
-    {"reset by", ERR_SYS, refused},
+    {"closed by", ERR_SYS, dropped},
+    {"reset by", ERR_SYS, dropped},
     {"", ERR_SYS, ""}, /* matches everything */
 };
 
@@ -305,17 +314,60 @@ has_printed(const struct child *c, const char *text)
     for (int i = 0; (line = child_get_last_line(c, i)); i++)
         if (strstr(line, text))
             return true;
-    return *text == '\0';
+    return false;
 }
 
 static const struct meaning *
-find_meaning(const struct child *c)
+find_meaning(const char *line)
 {
     const struct meaning *m = meanings;
 
-    while (!has_printed(c, m->text))
+    while (!strstr(line, m->text))
         m++;
     return m;
+}
+
+void
+ssh_words_add(struct ssh_words *w, const char *line)
+{
+    const struct meaning *m = find_meaning(line);
+
+    if (*line && m <= find_meaning(w->line)) {
+        (void)str_printf(w->line, sizeof w->line, "%s", line);
+        w->was_cut = false;
+    } else if (m->advice == dropped) {
+        w->was_cut = true;
+    }
+}
+
+struct ssh_words
+ssh_words_of(const struct child *c)
+{
+    struct ssh_words w = {0};
+    const char *line;
+
+    for (int i = 0; (line = child_get_last_line(c, i)); i++)
+        ssh_words_add(&w, line);
+    return w;
+}
+
+enum ssh_failure
+ssh_judge(const struct ssh_words *w)
+{
+    const struct meaning *m = find_meaning(w->line);
+
+    return m->code == ERR_PROTO   ? SSH_REFUSED
+           : m->advice == dropped ? SSH_DROPPED
+                                  : SSH_OUTAGE;
+}
+
+/* The ssh for the jump host gives its reason and ends, and the other one then
+ * finds its connection closed.  "open failed" comes after a login there. */
+bool
+ssh_blames_jump_host(const struct ssh_words *w)
+{
+    return w->was_cut && ssh_judge(w) != SSH_DROPPED &&
+           !strstr(w->line, "open failed");
 }
 
 bool
@@ -326,22 +378,18 @@ ssh_has_died(int status)
 }
 
 bool
-ssh_was_refused(const struct child *c, int status)
-{
-    return status == SSH_FAILED && find_meaning(c)->advice == refused;
-}
-
-bool
 ssh_was_unreachable(const struct child *c, int status)
 {
-    return status == SSH_FAILED && find_meaning(c)->code != ERR_PROTO;
+    struct ssh_words w = ssh_words_of(c);
+
+    return status == SSH_FAILED && ssh_judge(&w) != SSH_REFUSED;
 }
 
 static enum err_code
-explain_ssh(const struct ssh *s, const char *host, const struct child *c,
+explain_ssh(const struct ssh *s, const char *host, const struct ssh_words *w,
             struct buf *to)
 {
-    const struct meaning *m = find_meaning(c);
+    const struct meaning *m = find_meaning(w->line);
 
     buf_addf(to, "ssh cannot connect%s", *m->advice ? ": " : "");
     for (const char *p = m->advice; *p; p++)
@@ -352,6 +400,17 @@ explain_ssh(const struct ssh *s, const char *host, const struct child *c,
         else
             buf_adds(to, host);
     return m->code;
+}
+
+void
+ssh_explain_words(const struct ssh *s, const char *host,
+                  const struct ssh_words *w, struct err *why)
+{
+    struct buf text = BUF_INIT(4096);
+    enum err_code code = explain_ssh(s, host, w, &text);
+
+    err_set(why, code, "%s\n  | %s", text.data ? text.data : "", w->line);
+    buf_release(&text);
 }
 
 /* No ebsp ends well without its greeting, so something else has answered. */
@@ -366,6 +425,8 @@ enum err_code
 ssh_explain(const struct ssh *s, const char *host, int status, bool greeted,
             bool sends_ebsp, const struct child *c, struct buf *to)
 {
+    struct ssh_words words = ssh_words_of(c);
+
     if (greeted && status != SSH_FAILED)
         return ERR_OK;
     if (greeted) {
@@ -386,7 +447,7 @@ ssh_explain(const struct ssh *s, const char *host, int status, bool greeted,
         return ERR_CONFIG;
     }
     if (status == SSH_FAILED)
-        return explain_ssh(s, host, c, to);
+        return explain_ssh(s, host, &words, to);
     if (sends_ebsp)
         buf_addf(to,
                  "the session ended with exit status %d before ebsp ran: "

@@ -68,11 +68,29 @@ enum err_code ssh_explain(const struct ssh *s, const char *host, int status,
 bool ssh_has_died(int status);
 
 /* ssh has ended with this status before the greeting of ebsp: returns whether
- * an sshd has closed the connection before the login, as it does when too many
- * begin at the same time.  The next try may succeed. */
-bool ssh_was_refused(const struct child *c, int status);
-/* Likewise: returns whether the network or the host is down, as far as ssh can
- * tell.  A name cannot be resolved then, either. */
+ * the network or the host is down, as far as ssh can tell.  A name cannot be
+ * resolved then, either. */
 bool ssh_was_unreachable(const struct child *c, int status);
+
+/* What an ssh has printed that could not log in.  All zeros: nothing. */
+struct ssh_words {
+    char line[160]; /* the one that says most about the reason */
+    bool was_cut;   /* another line says that the connection was closed */
+};
+void ssh_words_add(struct ssh_words *w, const char *line);
+struct ssh_words ssh_words_of(const struct child *c);
+
+enum ssh_failure {
+    SSH_OUTAGE,  /* no sshd has answered, or the reason is unknown */
+    SSH_DROPPED, /* an sshd has closed the connection before the login */
+    SSH_REFUSED  /* the user's key, or that of the host, was not accepted */
+};
+enum ssh_failure ssh_judge(const struct ssh_words *w);
+/* For a host behind a jump host: returns whether the login to that has failed.
+ */
+bool ssh_blames_jump_host(const struct ssh_words *w);
+/* Sets the code and the text of ssh_explain, and quotes the line. */
+void ssh_explain_words(const struct ssh *s, const char *host,
+                       const struct ssh_words *w, struct err *why);
 
 #endif

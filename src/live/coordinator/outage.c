@@ -46,6 +46,7 @@ outage_can_spare(const struct worker_slot *w)
            coordinator_faults(co)->min_workers;
 }
 
+/* A host that has begun to refuse the login (ERR_PROTO) is waited for, too. */
 bool
 outage_explains(const struct worker_slot *w, enum err_code code)
 {
@@ -57,6 +58,8 @@ outage_explains(const struct worker_slot *w, enum err_code code)
         return false;
     if (!c->starter->is_unreachable(c->starter_ctx, w->rank))
         return has_fallen_silent(w);
+    if (code == ERR_PROTO) /* a user who starts a run learns of it at once */
+        return *w->host != '\0' || c->is_restarted;
     return has_connected(w) || (code == ERR_SYS && outage_can_spare(w) &&
                                 w->tries >= f->max_restarts);
 }

@@ -96,6 +96,8 @@ read_errors(struct login *l)
         piped_close(&l->ssh.errors);
     for (ssize_t i = 0; i < n; i++) {
         if (bytes[i] == '\n' || bytes[i] == '\r') {
+            if (l->n_said > 0)
+                ssh_words_add(&l->words, l->said);
             l->n_said = 0;
         } else if (l->n_said + 1 < sizeof l->said) {
             l->said[l->n_said++] = bytes[i];

@@ -4,6 +4,7 @@
 #define EBSP_HOSTS_LAUNCH_SESSION_LOGIN_H
 
 #include "hosts/launch/piped.h"
+#include "hosts/launch/ssh.h"
 
 #include <poll.h>
 
@@ -15,8 +16,9 @@ struct login {
     struct piped ssh;
     char line[512]; /* of its output, so far; a longer one is cut */
     size_t n_line;
-    char said[160]; /* the last line of its errors */
-    size_t n_said;  /* of the line that follows that one */
+    char said[160];         /* the last line of its errors */
+    size_t n_said;          /* of the line that follows that one */
+    struct ssh_words words; /* of the complete lines of its errors */
 };
 
 /* Makes a login that does not run. */

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The near end of a session.  It tries to reach the far end for as long as the
- * launcher keeps it, so only the coordinator decides that a worker is lost. */
+ * launcher keeps it, so only the coordinator decides that a worker is lost.  It
+ * asks the launcher before each try, because all logins to a host take turns.
+ */
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/fs.h"
@@ -27,6 +29,7 @@
 #define PAUSES_PER_SILENCE 30
 #define LEAST_PAUSE_NS     NS_PER_S
 #define MOST_PAUSE_NS      (30 * NS_PER_S)
+#define ASK_AGAIN_NS       (NS_PER_S / 4)
 
 enum {
     LAUNCHER = RELAY_FDS,
@@ -42,8 +45,10 @@ struct near {
     struct login used; /* it carries the stream */
     struct login next; /* it is being tried */
     bool is_silent;    /* the launcher has been told so */
-    unsigned n_tries;  /* since then */
-    int64_t try_ns;    /* when the next one is due, or this one has failed */
+    bool has_asked;    /* for its turn, and has no answer yet */
+    bool is_held_back; /* it was told to wait, or its last try was refused */
+    bool may_share;    /* as in login_attach */
+    int64_t try_ns;    /* when the next try is due, or this one has failed */
     bool has_replaced; /* a login that was not over */
     int64_t leave_ns;  /* when this process ends at the latest; 0: not known */
     bool is_over;
@@ -128,14 +133,16 @@ take_name(struct near *n, const char *ready, struct err *err)
 /* ---- further logins ------------------------------------------------------ */
 
 static void
-fall_silent(struct near *n, const char *why, int64_t now)
+fall_silent(struct near *n, enum session_report how, const char *why,
+            int64_t now)
 {
     if (n->is_silent)
         return;
     n->is_silent = true;
-    n->n_tries = 0;
+    n->is_held_back = false;
+    n->may_share = how == SESSION_DIED;
     n->try_ns = now;
-    report(SESSION_SILENT, why);
+    report(how, why);
 }
 
 static void
@@ -148,7 +155,7 @@ end_silence(struct near *n, enum session_report how)
 
 /* The process id spreads the tries of many workers behind one sshd. */
 static void
-try_later(struct near *n, const char *why, int64_t now)
+try_later(struct near *n, const struct ssh_words *said, int64_t now)
 {
     int64_t pause =
         stream_get_silence(n->relay.stream, now) / PAUSES_PER_SILENCE;
@@ -158,20 +165,55 @@ try_later(struct near *n, const char *why, int64_t now)
                                     : pause;
     n->try_ns = now + pause + getpid() % 10 * pause / 10;
     n->is_over = n->leave_ns != 0 && !stream_is_connected(n->relay.stream);
-    report(SESSION_FAILED, why);
+    n->is_held_back |= ssh_judge(said) != SSH_OUTAGE;
+    report(said->was_cut ? SESSION_CUT : SESSION_FAILED,
+           *said->line ? said->line : "no answer");
 }
 
-/* The master of a shared connection may have died with it.  But a login of its
- * own may need a password, so the tries alternate. */
 static void
 try_login(struct near *n, int64_t now)
 {
     struct err err = ERR_INIT;
 
     n->try_ns = now + LOGIN_LIMIT_NS;
-    if (login_attach(&n->next, n->ssh, n->name, n->n_tries++ % 2 != 0, &err) !=
-        0)
-        try_later(n, err.text, now);
+    if (login_attach(&n->next, n->ssh, n->name, n->may_share, &err) != 0) {
+        ssh_words_add(&n->next.words, err.text);
+        try_later(n, &n->next.words, now);
+    }
+}
+
+/* Once the launcher has left, nobody gives turns.  The far end is then told of
+ * the end only if nothing has spoken against a login. */
+static void
+ask_for_turn(struct near *n, int64_t now)
+{
+    if (n->leave_ns && !n->is_held_back) {
+        try_login(n, now);
+    } else if (n->leave_ns) {
+        n->is_over = !stream_is_connected(n->relay.stream);
+    } else if (!n->has_asked) {
+        n->has_asked = true;
+        report(SESSION_ASKS, "");
+    }
+}
+
+/* False: the launcher has closed its socket. */
+static bool
+take_answer(struct near *n, int64_t now)
+{
+    char answer;
+
+    if (recv(SESSION_FD, &answer, 1, 0) != 1)
+        return false;
+    n->has_asked = false;
+    n->is_held_back = answer == SESSION_WAIT;
+    if (n->is_held_back) {
+        n->try_ns = now + ASK_AGAIN_NS;
+    } else if (n->is_silent) {
+        n->may_share = answer == SESSION_TRY;
+        try_login(n, now);
+    }
+    return true;
 }
 
 /* Any status but that of ssh comes from the host, which cannot find the worker.
@@ -182,7 +224,7 @@ judge_failure(struct near *n, int64_t now)
     int status = login_end(&n->next, n->next.ssh.from < 0);
 
     if (!WIFEXITED(status) || WEXITSTATUS(status) == SSH_FAILED) {
-        try_later(n, *n->next.said ? n->next.said : "no answer", now);
+        try_later(n, &n->next.words, now);
         return;
     }
     report(SESSION_ENDED,
@@ -196,7 +238,7 @@ seek(struct near *n, const struct pollfd *p, int64_t now)
 {
     if (!login_runs(&n->next)) {
         if (now >= n->try_ns)
-            try_login(n, now);
+            ask_for_turn(n, now);
     } else if (login_advance(&n->next, p)) {
         n->has_replaced |= login_runs(&n->used);
         (void)login_end(&n->used, false);
@@ -218,10 +260,11 @@ watch_connection(struct near *n, const struct pollfd *p, int64_t now)
     if (!stream_is_connected(s)) {
         if (login_runs(&n->used)) {
             (void)login_end(&n->used, true);
-            fall_silent(n, *n->used.said ? n->used.said : "ssh has ended", now);
+            fall_silent(n, SESSION_DIED,
+                        *n->used.said ? n->used.said : "ssh has ended", now);
         }
     } else if (stream_get_silence(s, now) > SILENT_NS) {
-        fall_silent(n, "nothing has arrived for 4 s", now);
+        fall_silent(n, SESSION_SILENT, "nothing has arrived for 4 s", now);
     } else if (n->is_silent) {
         end_silence(n, SESSION_AUDIBLE);
     }
@@ -288,7 +331,7 @@ step(struct near *n, struct err *err)
         stream_close(r->stream, 0);
     if (!had_left && stream_was_closed(r->stream, &status)) {
         take_status(n, (int)status, now);
-    } else if (p[LAUNCHER].revents) {
+    } else if (p[LAUNCHER].revents && !take_answer(n, now)) {
         note_kill(n, SIGKILL);
         leave(n, now);
     }

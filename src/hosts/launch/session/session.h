@@ -31,14 +31,25 @@ struct join;
 /* A report is one of these in a byte, and a text. */
 enum session_report {
     SESSION_BEGUN,    /* "PORT ADDRESS" of the far end's line */
-    SESSION_SILENT,   /* ssh carries nothing, or has died; the reason */
-    SESSION_FAILED,   /* a new ssh has not reached the host; the reason */
+    SESSION_SILENT,   /* ssh carries nothing; the reason */
+    SESSION_DIED,     /* ssh has ended; the reason */
+    SESSION_ASKS,     /* for its turn to log in again */
+    SESSION_FAILED,   /* a new ssh has not logged in; the line of ssh_words */
+    SESSION_CUT,      /* likewise, and those words have was_cut */
     SESSION_AUDIBLE,  /* the same ssh carries the session again */
     SESSION_REPLACED, /* a new ssh does */
     SESSION_ENDED,    /* how the worker has ended, if not with an exit status */
     SESSION_N_REPORTS
 };
 #define SESSION_CAP_REPORT 256
+
+/* The launcher answers SESSION_ASKS at once, with one of these in a byte.  A
+ * turn lasts until the next report. */
+enum session_answer {
+    SESSION_WAIT,
+    SESSION_TRY,
+    SESSION_TRY_UNSHARED /* without a master of the user's (ControlPath) */
+};
 
 /* Runs until the worker has ended; *status is like that of waitpid.  Tunnels
  * lead to `port` on the loopback.  The command ends with the worker's option.

@@ -6,6 +6,7 @@
 #include "base/str.h"
 #include "hosts/launch/piped.h"
 
+#include <errno.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -16,13 +17,25 @@ struct session_watch {
     void *ctx;
 };
 
+/* A near end that has ended without reading an answer leaves one error in front
+ * of its last reports. */
+static ssize_t
+receive(const struct session_watch *w, char bytes[SESSION_CAP_REPORT])
+{
+    ssize_t n = recv(w->fd, bytes, SESSION_CAP_REPORT, MSG_DONTWAIT);
+
+    return n < 0 && errno == ECONNRESET
+               ? recv(w->fd, bytes, SESSION_CAP_REPORT, MSG_DONTWAIT)
+               : n;
+}
+
 void
 session_watch_read(struct session_watch *w)
 {
     char bytes[SESSION_CAP_REPORT], text[SESSION_CAP_REPORT];
     ssize_t n = -1;
 
-    while (w && (n = recv(w->fd, bytes, sizeof bytes, MSG_DONTWAIT)) > 0)
+    while (w && (n = receive(w, bytes)) > 0)
         w->on_report(w->ctx, (enum session_report)bytes[0],
                      str_escape(text, sizeof text, bytes + 1, (size_t)n - 1));
     if (n == 0)
@@ -63,6 +76,14 @@ session_watch_new(uv_loop_t *loop, session_report_fn *on_report, void *ctx,
     (void)uv_poll_start(&w->poll, UV_READABLE, on_readable);
     *theirs = fd[1];
     return w;
+}
+
+bool
+session_watch_answer(struct session_watch *w, enum session_answer answer)
+{
+    const char byte = (char)answer;
+
+    return send(w->fd, &byte, 1, MSG_DONTWAIT | MSG_NOSIGNAL) == 1;
 }
 
 void

@@ -7,6 +7,8 @@
 #include "hosts/launch/session/session.h"
 #include "net/io/loop.h"
 
+#include <stdbool.h>
+
 struct session_watch;
 
 /* The text is safe for a terminal. */
@@ -19,6 +21,8 @@ struct session_watch *session_watch_new(uv_loop_t *loop,
                                         int *theirs, struct err *err);
 /* Takes the reports that the loop has not come to yet.  NULL is fine. */
 void session_watch_read(struct session_watch *w);
+/* False: the near end no longer takes answers. */
+bool session_watch_answer(struct session_watch *w, enum session_answer answer);
 /* Makes the near end kill its worker, and end.  Reports still arrive. */
 void session_watch_kill(struct session_watch *w);
 /* Calls no handler afterwards; frees itself on the loop.  NULL is fine. */
