@@ -92,7 +92,7 @@ on_end(void *ctx, const struct cell *c)
     else
         print_score(c->result);
     fprintf(stderr, ", took %s", str_duration(seconds, took));
-    if (t->n_done < t->n_missing)
+    if (t->n_done < t->n_missing && !t->bench->cannot_start)
         fprintf(stderr, ", ETA %s",
                 str_duration(eta, spent / (double)t->n_done *
                                       (double)(t->n_missing - t->n_done)));

@@ -281,9 +281,10 @@ static const struct meaning {
      "its host key is not known: run \"%c %s true\" once by hand and compare "
      "the fingerprint"},
     {"Permission denied (", ERR_PROTO,
-     "the login is refused; \"%c -oBatchMode=yes %s true\" must work without a "
-     "password: put your public key into ~/.ssh/authorized_keys there, load it "
-     "into ssh-agent, or open your shared connection (ControlMaster) again"},
+     "\"%c -oBatchMode=yes %s true\" must work without a password, but the "
+     "login is refused: put your public key into ~/.ssh/authorized_keys there, "
+     "load it into ssh-agent, or open your shared connection (ControlMaster) "
+     "again"},
     {"Too many authentication failures", ERR_PROTO,
      "the login is refused after too many keys: name the right one in "
      "~/.ssh/config by IdentityFile, with \"IdentitiesOnly yes\""},
