@@ -111,8 +111,12 @@ def _build_jagged(values: Tensor, offsets: Tensor, lengths: Tensor | None,
     if not all(0 <= first <= first + n <= values.shape[ragged - 1]
                for first, n in zip(offsets.tolist(), sizes.tolist())):
         raise damaged("a nested tensor has rows outside of its values")
-    return _torch.nested.nested_tensor_from_jagged(values, offsets, lengths,
-                                                   ragged)
+    if build := getattr(_torch.nested, "nested_tensor_from_jagged", None):
+        return build(values, offsets, lengths, ragged)
+    rows = [values.narrow(ragged - 1, first, n).transpose(0, ragged - 1)
+            for first, n in zip(offsets.tolist(), sizes.tolist())]
+    joined = _torch.nested.nested_tensor(rows, layout=_JAGGED)  # before 2.4
+    return joined if ragged == 1 else joined.transpose(1, ragged)
 
 
 def _find_constant(name: str) -> Any:
