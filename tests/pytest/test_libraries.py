@@ -170,3 +170,14 @@ def test_the_compiler_drops_no_wrapper():
     own = uncompiled(library.list)
     of_script = functools.wraps(own)(lambda: [*own(), "script"])
     assert disable(of_script)() == ["library", "ebsp", "script"]
+
+
+@pytest.mark.newest
+def test_the_compiler_is_noticed_and_kept_out():
+    torch = need("torch")
+    is_compiling = importlib.import_module("ebsp._patch.losses").is_compiling
+    uncompiled = importlib.import_module("ebsp._patch.pytorch").uncompiled
+    inside = torch.compile(lambda x: x + int(is_compiling()), backend="eager")
+    kept_out = uncompiled(lambda x: x + int(is_compiling()))
+    outside = torch.compile(lambda x: kept_out(x.abs()), backend="eager")
+    assert (inside(torch.zeros(())), outside(torch.zeros(()))) == (1, 0)

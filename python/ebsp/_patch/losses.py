@@ -19,14 +19,16 @@ Observer = Callable[[Callable[[Tensor], Tensor], Tensor, Labels], Tensor]
 Follower = Callable[[Tensor, Labels], Tensor]
 
 _MEAN = 1  # the number of that reduction
-is_compiling = getattr(getattr(torch, "compiler", None), "is_compiling", bool)
+# It is public from PyTorch 2.3 on.
+is_compiling = getattr(getattr(torch, "compiler", None), "is_compiling",
+                       getattr(torch._utils, "is_compiling", bool))
 _is_wrapped = getattr(getattr(torch._C, "_functorch", None),
                       "is_functorch_wrapped_tensor", None)
 
 
 def list_names() -> list[Names]:
     return [present(torch, "_C._nn.cross_entropy_loss _C._nn.nll_loss_nd"),
-            optional("_register_builtin _functorch")]
+            optional("_register_builtin _functorch _utils")]
 
 
 def keep_scriptable(module: Any, name: str) -> None:

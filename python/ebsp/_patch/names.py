@@ -166,7 +166,8 @@ def _describe(owner: object) -> str:
 _training = contextlib.ExitStack()
 _scope: contextlib.ExitStack | None = None  # undoes the patches made now
 _ABSENT = object()
-_SHORT_CUTS = "_torchdynamo_orig_callable", "_torchdynamo_inline"
+_SHORT_CUTS = ("_torchdynamo_orig_callable", "_torchdynamo_inline",
+               "get_compiler_config")
 undo = _training.close
 
 

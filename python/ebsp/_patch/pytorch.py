@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import functools
+import importlib
 import inspect
 import numbers
 import operator
@@ -100,9 +101,11 @@ def keep_backward_in_thread() -> None:
 
 def uncompiled(function: _Function) -> Any:
     """Keeps torch.compile out of a function."""
-    compiler = getattr(torch, "compiler", None)
-    return (names.hide_inner(compiler.disable(function)) if compiler
-            else function)
+    if not hasattr(torch, "compile"):
+        return function
+    compiler: Any = (getattr(torch, "compiler", None)  # from 2.1 on
+                     or importlib.import_module("torch._dynamo"))
+    return names.hide_inner(compiler.disable(function))
 
 
 # ---- tensors, modules and loaders ----
