@@ -40,6 +40,16 @@ print(sitecustomize.mark, os.environ["EBSP_HOOK"],
     stderr_has "A training with PyTorch needs none"
 }
 
+# Older compilers import transformers, which may be the one that is importing PyTorch.
+# bats test_tags=torches
+@test "the import of PyTorch does not bring in its compiler" {
+    EBSP_TEST_STARTUP='' need_newest_python
+    expect 3 run -r run -n 1 -p balance -- "$python" -c '
+import sys, torch
+print("compiler:", "torch._dynamo" in sys.modules)'
+    stdout_has "compiler: False"
+}
+
 # shellcheck disable=SC2016 # for the inner shell
 @test "--no-auto-join leaves Python as it is, apart from the seeds of lockstep" {
     local show=(--no-auto-join -- sh -c 'echo "<$PYTHONPATH $EBSP_HOOK>"')

@@ -28,6 +28,7 @@ _ALONE = ("ebsp: warning: this loop trains without the run, which is left to "
 class _Joiner:
     def __init__(self) -> None:
         self._look: Any = self._join_if_due
+        self._note_scaler: Any = parts.note_scaler
         self._refusals = Refusals()
 
     def follows_loaders(self) -> bool:
@@ -44,6 +45,10 @@ class _Joiner:
                 from .._dealt.steps import optimizers
                 optimizers.watch(optimizer)
             self._look = pytorch.uncompiled(self._join_if_due)
+            self._note_scaler = pytorch.uncompiled(parts.note_scaler)
+
+    def note_scaler(self, scaler: Any, losses: Any) -> None:
+        self._note_scaler(scaler, losses)
 
     def backward(self, own: Any, *args: Any, **options: Any) -> Any:
         """A pass that has joined begins again, with the run's wrappers."""
@@ -109,7 +114,7 @@ def watch() -> None:
     if not finding.is_asked():
         joiner = _Joiner()
         pytorch.watch_new_optimizers(joiner.note_optimizer)
-        pytorch.watch_scaling(parts.note_scaler)
+        pytorch.watch_scaling(joiner.note_scaler, may_compile=True)
         pytorch.wrap_backward(joiner.backward, may_compile=True)
         readings.watch(joiner.follows_loaders)
         loaders.watch_plain()

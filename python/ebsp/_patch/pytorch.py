@@ -100,7 +100,8 @@ def keep_backward_in_thread() -> None:
 
 
 def uncompiled(function: _Function) -> Any:
-    """Keeps torch.compile out of a function."""
+    """Keeps torch.compile out of a function. This imports the compiler, and
+    that may import transformers, so it must not come within `import torch`."""
     if not hasattr(torch, "compile"):
         return function
     compiler: Any = (getattr(torch, "compiler", None)  # from 2.1 on
@@ -524,9 +525,10 @@ def _get_scaler() -> Any:
     return vars(torch.amp).get("GradScaler") or torch.cuda.amp.GradScaler
 
 
-def watch_scaling(on_scaled: Callable[[Any, Any], None]) -> None:
+def watch_scaling(on_scaled: Callable[[Any, Any], None],
+                  may_compile: bool = False) -> None:
     """Reports each GradScaler that is on, with the losses that it returns."""
-    on_scaled = uncompiled(on_scaled)
+    on_scaled = on_scaled if may_compile else uncompiled(on_scaled)
 
     def after(scaler: Any, outputs: Any) -> None:
         if scaler.is_enabled():
