@@ -89,7 +89,7 @@ def wrap_calls(observer: Observer) -> None:
     enter = uncompiled(lambda *x: observer.enter(*x))
     leave = uncompiled(lambda x: observer.leave(x))
 
-    def patch(own: _Function, is_method: bool) -> _Function:
+    def patch(own: _Function, is_method: bool) -> Any:
         @names.wraps(own)
         def call(*args: Any, **options: Any) -> Any:
             if observer.is_inside or losses.is_compiling():
