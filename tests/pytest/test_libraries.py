@@ -57,7 +57,7 @@ def test_join_checks_pytorch_before_it_connects(monkeypatch, lockstep):
     monkeypatch.setenv("EBSP_LOCKSTEP", lockstep)
     monkeypatch.delattr(torch.nn.modules.batchnorm, "_NormBase")
     with pytest.raises(Error, match=r"needs torch\.\S+\._NormBase, which "
-                       "PyTorch [12].* tested with PyTorch 1.13 and"):
+                       "PyTorch [12].* tested with PyTorch 1.13 to"):
         join(model, None, [])
 
 

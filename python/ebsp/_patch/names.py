@@ -17,7 +17,7 @@ from . import signatures
 
 # The name of each library and its tested versions, by its module. The newest
 # version comes last.
-TESTED = {"torch": ("PyTorch", "1.13 and 2.16"),
+TESTED = {"torch": ("PyTorch", "1.13 to 2.16"),
           "transformers": ("transformers", "4.57 and 5.27"),
           "lightning": ("Lightning", "2.6"),
           "accelerate": ("accelerate", "1.16")}
