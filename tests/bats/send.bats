@@ -65,6 +65,19 @@ listing() { (cd "$1" && find . ! -type d -printf '%p %y %m %s %l\n' | sort); }
     listing "$there" | grep -av '^./.ebsp-sent ' | diff -a expected -
 }
 
+@test "what an earlier run's program has written to runs/ stays here, unless the command names it" {
+    cd project
+    mkdir runs
+    touch -d '1 hour ago' runs/start.sh
+    (($(stat -c %W runs) > 0)) || skip "the file system does not know when a file was made"
+    expect 0 run -n 1 -- sh -c 'touch runs/best.pt && exec sh train.sh'
+    expect 0 run "${hosts[@]}" --send . -- sh train.sh
+    stderr_has "the outputs of earlier runs in runs/"
+    [ "$(ls "$there/runs")" = start.sh ]
+    expect 0 run "${hosts[@]}" --send . -- sh train.sh model=runs/best.pt
+    [ -e "$there/runs/best.pt" ]
+}
+
 @test "in a repository git's own rules hold, and the current folder is kept" {
     hosts=(--ssh "$sshd_client" --hosts 127.0.0.1)
     cd project

@@ -34,7 +34,7 @@ libebsp_a_SOURCES += \
 	src/hosts/launch/send/git.c \
 	src/hosts/launch/send/install.c \
 	src/hosts/launch/send/limit.c \
-	src/hosts/launch/send/list.c \
+	src/hosts/launch/send/list.c src/hosts/launch/send/outputs.c \
 	src/hosts/launch/send/manifest.c src/hosts/launch/send/manifest.h \
 	src/hosts/launch/send/names.c \
 	src/hosts/launch/send/offer.c \

@@ -29,6 +29,8 @@ struct listing {
     struct send_limit limit;
     struct send_manifest m; /* has room for one file above the limit */
     uint64_t n_bytes;
+    struct send_outputs outputs;
+    bool has_outputs;      /* that were left out */
     char folder[PATH_MAX]; /* that was looked at last */
     bool is_private;       /* that folder is a private one, or in one */
 };
@@ -137,7 +139,10 @@ add_name(struct listing *l, const char *dir, const char *name, struct err *err)
     if ((!S_ISREG(st.st_mode) && !S_ISLNK(st.st_mode)) ||
         is_invitation(path, &st))
         return 0;
-    return add_file(l, path, &st, err);
+    if (!send_outputs_have(&l->outputs, path, &st))
+        return add_file(l, path, &st, err);
+    l->has_outputs = true;
+    return 0;
 }
 
 /* git names a file with a conflict several times in a row. */
@@ -296,8 +301,8 @@ fill(struct listing *l, struct err *err)
 }
 
 int
-send_list(const char *dir, struct send_limit limit, struct buf *to,
-          struct send_names *left_out, struct err *err)
+send_list(const char *dir, const char *runs, struct send_limit limit,
+          struct buf *to, struct send_names *left_out, struct err *err)
 {
     struct buf bytes = BUF_INIT(SEND_MAX_MANIFEST);
     struct listing l = {.dir = dir, .limit = limit};
@@ -306,9 +311,13 @@ send_list(const char *dir, struct send_limit limit, struct buf *to,
     int r;
 
     l.m.v = mem_alloc(limit.files + 1, sizeof *l.m.v);
-    r = l.m.v ? fill(&l, err) : err_nomem(err);
+    r = l.m.v ? send_outputs_init(&l.outputs, runs, err) : err_nomem(err);
+    if (r == 0)
+        r = fill(&l, err);
     ticker_stop(ticker);
     if (r == 0) {
+        if (l.has_outputs)
+            send_names_add(left_out, "the outputs of earlier runs in runs/");
         name_outer_targets(&l, left_out);
         name_ignored(&l, left_out);
         send_manifest_encode(&l.m, &bytes);
@@ -317,6 +326,7 @@ send_list(const char *dir, struct send_limit limit, struct buf *to,
         r = buf_ok(&bytes, err) == 0 ? buf_ok(to, err) : -1;
     }
     buf_release(&bytes);
+    send_outputs_release(&l.outputs);
     send_manifest_release(&l.m);
     return r;
 }

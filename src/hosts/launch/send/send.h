@@ -83,13 +83,35 @@ int send_ask_git(const char *dir, struct buf *names, struct err *err);
 /* Likewise the names that it ignores; that of a folder ends in a slash. */
 int send_ask_ignored(const char *dir, struct buf *names, struct err *err);
 
+/* ---- outputs.c ----------------------------------------------------------- */
+
+struct stat;
+
+struct send_span {
+    int64_t first_ns, last_ns; /* of clock_real_ns */
+};
+
+/* The files in a folder that were written while one of its runs lasted. */
+struct send_outputs {
+    const char *folder;
+    struct send_span *run; /* [n_runs] */
+    size_t n_runs;
+};
+
+/* `folder` is a real path, or NULL for no files.  It must outlive `o`. */
+int send_outputs_init(struct send_outputs *o, const char *folder,
+                      struct err *err);
+bool send_outputs_have(const struct send_outputs *o, const char *path,
+                       const struct stat *st);
+void send_outputs_release(struct send_outputs *o);
+
 /* ---- list.c -------------------------------------------------------------- */
 
 /* Appends the manifest of a folder, as a block.  ERR_CONFIG, before any file is
- * read, if the folder exceeds the limit.  Adds to
- * `left_out` what a program may miss on a host. */
-int send_list(const char *dir, struct send_limit limit, struct buf *to,
-              struct send_names *left_out, struct err *err);
+ * read, if the folder exceeds the limit.  The outputs in `runs` stay here. Adds
+ * to `left_out` what a program may miss on a host. */
+int send_list(const char *dir, const char *runs, struct send_limit limit,
+              struct buf *to, struct send_names *left_out, struct err *err);
 /* Is the folder, the first n bytes of `path`, made by a tool for this machine
  * only?  Such are run directories, the folders of benchmarks, and environments
  * of Python. */
