@@ -360,6 +360,7 @@ BATS_TESTS += $(PYTHON_TESTS) tests/bats/lockstep.bats \
 	tests/bats/lost-share.bats tests/bats/streams.bats tests/bats/ordinary.bats
 EXTRA_DIST += tests/bats/python.bash tests/python tests/pytest tests/torch/tools \
 	tests/programs
+BATS_TESTS += tests/bats/readme-yolo.bats
 
 # generated scripts
 BATS_TESTS += tests/bats/generator.bats
@@ -594,7 +595,7 @@ check-alone: $(TIMED_UNIT_TESTS)
 	+export EBSP_TEST_ALONE=1 && tags=alone && also='$(TIMED_UNIT_TESTS)' && \
 	$(CHECK_TAGGED) -j1
 check-slow:
-	+export EBSP_TEST_LIMIT=$${EBSP_TEST_LIMIT:-900} && tags='slow,!large' && $(CHECK_TAGGED)
+	+export EBSP_TEST_LIMIT=$${EBSP_TEST_LIMIT:-900} && tags='slow,!large,!programs' && $(CHECK_TAGGED)
 check-large:
 	+export EBSP_TEST_LIMIT=$${EBSP_TEST_LIMIT:-1800} && tags=large && $(CHECK_TAGGED) -j1
 check-generated: all tests/tools/restless.so
@@ -605,6 +606,7 @@ check-programs: all
 	rm -rf programs
 	$(PROGRAMS_MEASURE) $(PROGRAMS_FLAGS)
 	$(PROGRAMS_MEASURE) --kill --resume litgpt swift yolo-detect
+	+tags=programs && $(CHECK_TAGGED)
 # These tests only read sources, so another PyTorch cannot change their results.
 NO_SOURCE_TESTS = not (test_structure.py or test_troubleshooting.py or test_generator.py)
 # The tests write no bytecode, so each process would compile the package again.
@@ -703,7 +705,7 @@ print-prefix:
 CLEANFILES += check-unit.log check-quick.log check-together.log \
 	check-alone.log check-slow.log check-debian-torch.log check-valgrind.log \
 	check-valgrind-generated.log check-large.log check-version.log \
-	check-sse41.log check-scripts.log check-older-torch.log \
+	check-sse41.log check-scripts.log check-older-torch.log check-programs.log \
 	lint.log $(LINT_TESTS:.sh=.log) $(LINT_TESTS:.sh=.trs)
 distclean-local:
 	rm -rf variants findings generated programs tests/standin/built

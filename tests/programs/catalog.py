@@ -24,6 +24,12 @@ class Row(NamedTuple):
     is_cut: bool = False  # a step has one mini-batch
     # What the run has to say if it cannot share the work or give the model.
     says: str = ""
+    torch: str = ""  # a release of tests/conda-python, or the locked one
+    # The program keeps its augmentation, so its model cannot be compared.
+    is_noisy: bool = False
+    # Both workers have to compute in each step of so many samples that no
+    # validation interrupts, and no worker may be lost or said to differ.
+    full_step: int = 0
     # These are for a program that runs from its source.
     source: Path | None = None
     folder: str = "."  # of the source, in which the command runs
@@ -37,7 +43,7 @@ class Row(NamedTuple):
 
     def fingerprint(self) -> str:
         return repr([self.packages, self.words(), self.inputs, self.variables,
-                     *(x.read_text() for x in self.find_files())])
+                     self.torch, *(x.read_text() for x in self.find_files())])
 
 
 _YOLO = ("epochs=4 warmup_epochs=1 imgsz=64 hsv_h=0 hsv_s=0 hsv_v=0 scale=0 "
@@ -73,6 +79,11 @@ ROWS = [
         "yolo classify train data=photos model=yolo26n-cls.yaml",
         f"{_YOLO} batch=8 nbs=32 erasing=0 auto_augment=None",
         "photos font", 4),
+    Row("yolo-readme", "", "ultralytics==8.4.190",
+        "yolo detect train data=boxes.yaml model=yolo26n.pt",
+        "epochs=15 imgsz=64", "many_boxes yolo_weights font", 4,
+        variables={"EBSP_TEST_LOCKSTEP_TIMES": "0+50"}, torch="2.6",
+        is_noisy=True, full_step=64),
     *(Row(name.replace("_", "-"), "", "", f"{launcher} imitations.py {name}",
           "", "", parts, "imitations.py", is_cut=is_cut)
       for launcher, name, parts, is_cut in (

@@ -38,14 +38,24 @@ def draw(name: str, kind: int) -> str:
     return f"{kind} {x / 64} {y / 64} {half / 32} {half / 32}\n"
 
 
-def boxes() -> None:
-    for part, count in ("train", 64), ("val", 8):
+def boxes(n_pictures: int = 64) -> None:
+    for part, count in ("train", n_pictures), ("val", 8):
         for i in range(count):
             place(f"boxes/labels/{part}/{i}.txt").write_text(
                 draw(f"boxes/images/{part}/{i}.png", i % 3))
     place("boxes.yaml").write_text(json.dumps({
         "train": "boxes/images/train", "val": "boxes/images/val",
         "names": _COLOURS}))
+
+
+def many_boxes() -> None:
+    """There are as many as in coco128."""
+    boxes(128)
+
+
+def yolo_weights() -> None:
+    """ultralytics would download this file."""
+    import_module("ultralytics").YOLO("yolo26n.yaml").save("yolo26n.pt")
 
 
 def photos() -> None:

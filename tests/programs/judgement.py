@@ -18,6 +18,7 @@ ROUNDING_MARGIN = 3
 AGREEING = ("as the script alone", "no difference found",
             "not checked, because the lead's script has repeated its "
             "evaluations")  # which says nothing against the weights
+UNCOMPARED = "not checked, because the workers' first losses could not be"
 
 
 def measure_gap(alone: list[Any], other: list[Any], step: int = -1,
@@ -104,12 +105,42 @@ def find_faults(row: Row, result: Result) -> list[str]:
     words = "\n".join([*result["said"], result["verdict"]])
     if row.says and not re.search(row.says, words):
         return [f'the run does not say "{row.says}"']
+    is_excused, verdict = row.says or row.is_noisy, result["verdict"]
+    agreeing = (*AGREEING, *[UNCOMPARED] * row.is_noisy)
     faults = {
         "the run fails": result["status"],
         "a worker computes nothing":
             row.parts > 1 and not all(result["samples"]),
-        "the model differs": not (has_same_model(result) or row.says),
+        "the model differs": not (has_same_model(result) or is_excused),
         "the verdict doubts the model":
-            not (result["verdict"].startswith(AGREEING) or row.says),
+            not (verdict.startswith(agreeing) or row.says),
         "the files differ": result["missing_files"] + result["further_files"]}
+    return [name for name, found in faults.items() if found]
+
+
+def list_shares(shared: Trial) -> list[list[int]]:
+    """The samples of both workers in each all-reduce."""
+    shares: dict[int, list[int]] = {}
+    for x in shared.read_events("push"):
+        shares.setdefault(x["version"], [0, 0])[x["rank"]] += x["samples"]
+    return [x for x in shares.values() if any(x)]
+
+
+def find_sharing_faults(row: Row, shared: Trial, result: Result) -> list[str]:
+    """A validation in the middle of a step divides its all-reduce in two. The
+    program may end in the middle of a step, too."""
+    shares = list_shares(shared)
+    full = [i for i, x in enumerate(shares) if sum(x) == row.full_step]
+    if not full:
+        return ["no step has all of its mini-batches"]
+    said = "\n".join(result["said"])
+    faults = {
+        "a worker is lost": shared.read_events("lost") or "removed" in said,
+        "something is said to differ": "differ" in said,
+        "one worker is said to compute all": "one worker computes" in said,
+        "one worker computes a whole step":
+            not all(all(shares[i]) for i in full),
+        "no validation interrupts a step": full[-1] - full[0] < len(full),
+        "the last steps are not full":
+            sum(a + b for a, b in shares[full[-1] + 1:]) >= row.full_step}
     return [name for name, found in faults.items() if found]

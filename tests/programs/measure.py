@@ -3,7 +3,8 @@
 """Runs the programs of catalog.py alone and on two workers, and compares them.
 
 The exit status is 1 if a run does not share its work, or does not give the
-model and the files of the program alone. Without names all rows are run.
+model and the files of the program alone. Without names it runs all rows that
+have the locked PyTorch.
 """
 from __future__ import annotations
 
@@ -26,7 +27,8 @@ SCENES = {"plain": "run undisturbed, which is the default",
           "speed": "time the steps with the emulated speeds 1 and 0.5",
           "kill": f"kill worker 1 after step {trial.FAULTY_STEP}",
           "kill-lead": "kill worker 0 there",
-          "resume": "interrupt the run there, and resume it"}
+          "resume": "interrupt the run there, and resume it",
+          "hosts": "run the second worker where `ssh gpu-box` leads"}
 
 
 def measure(row: Row, folder: Path, scene: str,
@@ -38,7 +40,7 @@ def measure(row: Row, folder: Path, scene: str,
     result = judgement.compare(alone, shared)
     if shared.status:
         print(*shared.read_output()[-20:], sep="\n")
-    elif not judgement.has_same_model(result):
+    elif not (row.is_noisy or judgement.has_same_model(result)):
         result["rounding"] = judgement.measure_gaps(alone, trial.run_alone(
             row, folder, "rounding", trial.OTHER_ROUNDING),
             result["early_step"])
@@ -51,7 +53,12 @@ def measure(row: Row, folder: Path, scene: str,
     steps, others = alone.read_steps(), shared.read_steps(0)
     print("  gap after each step:", *(judgement.measure_gap(steps, others, i)
                                       for i in range(1, len(others))))
-    return {**result, "faults": judgement.find_faults(row, result)}
+    faults = judgement.find_faults(row, result)
+    if row.full_step and scene in ("plain", "hosts"):
+        print("  samples of each all-reduce:", *(
+            f"{a}+{b}" for a, b in judgement.list_shares(shared)))
+        faults += judgement.find_sharing_faults(row, shared, result)
+    return {**result, "faults": faults}
 
 
 def holds(row: Row, folder: Path, scene: str,
@@ -91,6 +98,8 @@ def make_parser() -> argparse.ArgumentParser:
     parser.add_argument("--folder", type=resolve, help="keep all runs there, "
                         "and reuse the inputs and the runs alone")
     parser.add_argument("--rows", help="a Python file with further ROWS")
+    parser.add_argument("--python", action="store_true",
+                        help="only install the rows, and print their Pythons")
     for scene, what in SCENES.items():
         parser.add_argument(f"--{scene}", action="append_const", const=scene,
                             dest="scenes", help=what)
@@ -104,11 +113,15 @@ def main() -> None:
     rows = {row.name: row for row in ROWS + more}
     if unknown := set(options.names) - set(rows):
         parser.error(f"no row {min(unknown)}; there are {', '.join(rows)}")
+    names = options.names or [x for x in rows if not rows[x].torch]
+    if options.python:
+        for name in names:
+            print(trial.find_python(rows[name]))
+        return
     scenes = (options.scenes or ["plain"]) if options.ebsp else ["alone"]
     with tempfile.TemporaryDirectory() as scratch:
         top = options.folder or Path(scratch)
-        failed = [f"{name} ({scene})" for name in options.names or rows
-                  for scene in scenes
+        failed = [f"{name} ({scene})" for name in names for scene in scenes
                   if not holds(rows[name], top / name, scene, options)]
     sys.exit(f"these rows fail: {', '.join(failed)}" if failed else 0)
 

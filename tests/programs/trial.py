@@ -18,6 +18,7 @@ from catalog import DAY, HERE, Row
 
 FAULTY_STEP = 8
 SECONDS = 900
+TWO_HOSTS = "--hosts local,gpu-box --send-ebsp --send ."
 # A timed step also waits so long for an emulated device. Otherwise its time
 # would mostly show how busy the machine's processors are.
 DEVICE_SECONDS = 1
@@ -39,6 +40,10 @@ def read_lines(path: Path) -> list[Any]:
     return [json.loads(x) for x in path.read_text().splitlines()]
 
 
+def find_python(row: Row) -> Path:
+    return Path(environment.find_python(row.packages.split(), DAY, row.torch))
+
+
 class Trial:
     """A folder with the program's files in work/, what it has printed in
     output, the records of the probe, and the directory run/ of ebsp."""
@@ -58,7 +63,7 @@ class Trial:
 
     def execute(self, command: Sequence[str],
                 more: dict[str, str] | None = None, **probe: Any) -> None:
-        python = Path(environment.find_python(self.row.packages.split(), DAY))
+        python = find_python(self.row)
         probe["records"] = str(self.folder / "records")
         variables = {
             **environment.OFFLINE, **environment.ONE_PROCESSOR, **NO_TELEMETRY,
@@ -156,8 +161,10 @@ def run_shared(row: Row, folder: Path, ebsp: Path, scene: str,
     probe = faults.get(scene, {})
     if scene == "speed":
         options, probe = ["--slow=1:2", *options], emulate_device(row)
-    trial.execute([str(ebsp), "run", "-n", "2", f"--run-dir={trial.run}",
-                   *options, "--", *row.words()], **probe)
+    workers = TWO_HOSTS if scene == "hosts" else "-n 2"
+    trial.execute([str(ebsp), "run", *workers.split(),
+                   f"--run-dir={trial.run}", *options, "--", *row.words()],
+                  **probe)
     if scene == "resume":
         trial.execute([str(ebsp), "run", f"--resume={trial.run}"])
     was_hit = trial.read_events("lost") or trial.was_interrupted()

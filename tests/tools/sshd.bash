@@ -94,13 +94,17 @@ EOF2
     printf '\n%s\n' "${sshd_extra:-}"
 }
 
-# start_sshd [--netns PID] ADDRESS...: one sshd that listens on all of them, at
-# a free port, in the network namespace of a process.  May be called several
+# start_sshd [--netns PID | --inside PID] ADDRESS...: one sshd that listens on
+# all of them, at a free port, in the network namespace of a process.  With
+# --inside it also has that one's mounts and host name.  May be called several
 # times.
 start_sshd() {
     local netns=() n=${#sshd_pids[@]} log address
     if [ "$1" = --netns ]; then
         netns=(nsenter --net="/proc/$2/ns/net" --)
+        shift 2
+    elif [ "$1" = --inside ]; then
+        netns=(nsenter --target "$2" --net --mount --uts --)
         shift 2
     fi
     [ -n "$sshd_dir" ] || sshd_init

@@ -41,43 +41,48 @@ def install(python: str, folder: Path, *arguments: str) -> None:
         mark.write_text(wanted)
 
 
-def make_layer(newest: str, folder: Path, packages: Sequence[str],
+def make_layer(newest: str, base: str, folder: Path, packages: Sequence[str],
                day: str) -> None:
-    """Makes an environment with only what the locked one lacks."""
+    """Makes an environment with only what the base lacks. The newest Python
+    has the installer."""
     python, uv = folder / "bin" / "python", (newest, "-m", "uv", "-q", "pip")
-    ask(newest, "-m", "venv", "--clear", "--without-pip", folder)
+    ask(base, "-m", "venv", "--clear", "--without-pip", folder)
     Path(ask(python, "-c", SITE), "newest.pth").write_text(
-        f"import site; site.addsitedir({ask(newest, '-c', SITE)!r})\n")
-    (folder / "compiled").symlink_to(Path(newest).parents[1] / "compiled")
-    locked = ask(newest, "-m", "uv", "pip", "freeze",
-                 stderr=subprocess.DEVNULL)
+        f"import site; site.addsitedir({ask(base, '-c', SITE)!r})\n")
+    (folder / "compiled").symlink_to(Path(base).parents[1] / "compiled")
+    locked = ask(newest, "-m", "uv", "pip", "list", "--format=freeze",
+                 f"--python={base}", stderr=subprocess.DEVNULL)
     # uv prefers the versions that its output file already has.
     (folder / "versions").write_text(locked)
     (folder / "excluded").write_text("\n".join(NEVER_INSTALLED))
     ask(*uv, "compile", "--no-header", "--no-annotate", "--excludes=excluded",
-        *[f"--exclude-newer={day}"] * bool(day), "--output-file=versions", "-",
-        input="\n".join(packages), cwd=folder)
+        *[f"--exclude-newer={day}"] * bool(day), "--output-file=versions",
+        f"--python={base}", "-", input="\n".join(packages), cwd=folder)
     if lacking := {*(folder / "versions").read_text().split()} - {
             *locked.split()}:
         ask(*uv, "install", "--no-deps", f"--python={python}", *lacking)
     for name in "accelerate", "torchrun":  # they start their own Python
-        script = Path(newest).with_name(name).read_text()
-        python.with_name(name).write_text(script.replace(newest, str(python)))
+        script = Path(base).with_name(name).read_text()
+        python.with_name(name).write_text(script.replace(base, str(python)))
         python.with_name(name).chmod(0o755)
 
 
-def find_python(packages: Sequence[str], day: str = "") -> str:
-    """With a day, no later release of any package is installed."""
+def find_python(packages: Sequence[str], day: str = "",
+                torch: str = "") -> str:
+    """With a day, no later release of any package is installed. With a release
+    of PyTorch, the packages lie over that one of tests/conda-python."""
     if python := os.getenv("EBSP_TOOLS_PYTHON"):
         return python
     newest = ask(ROOT / "tests" / "newest-python")
+    base = (ask(ROOT / "tests" / "conda-python", f"torch-{torch}") if torch
+            else newest)
     name = "+".join(filter(None, [*packages, day])).replace("==", "-")
-    folder = CACHE / "tools" / Path(newest).parents[1].name / name
+    folder = CACHE / "tools" / Path(base).parents[1].name / name
     folder.parent.mkdir(parents=True, exist_ok=True)
     with open(f"{folder}.lock", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not (folder / "complete").exists():
-            make_layer(newest, folder, packages, day)
+            make_layer(newest, base, folder, packages, day)
             (folder / "complete").touch()
     return str(folder / "bin" / "python")
 
