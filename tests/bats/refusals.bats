@@ -181,5 +181,5 @@ open_master() {
     kill "$master"
     keeps_waits 30 90 300
     grep -q 'deferred penalty' "$sshd_dir/0.log"
-    run -1 grep 'activating .* penalty' "$sshd_dir/0.log"
+    run -1 grep 'activating .* penalty' "$sshd_dir/0.log" # another program's text
 }
