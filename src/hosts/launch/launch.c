@@ -265,65 +265,6 @@ take_result(struct process *p, int status)
     return true;
 }
 
-/* A ping leaves no mark on its host, because no further one would remove that
- * when the worker has come back by itself. */
-static void
-note_answer(struct process *p, bool has_answer)
-{
-    p->has_answer = has_answer;
-    if (p->remote && !p->is_ping)
-        p->remote->is_unreachable = !has_answer;
-}
-
-/* The host has answered, but no worker can be started there. */
-static void
-note_refusal(struct process *p)
-{
-    note_answer(p, false);
-    p->has_answer = true;
-}
-
-/* The child has ended.  Returns the gate at which its login has failed, or
- * NULL. */
-static const struct gate *
-judge_login(struct process *p, int status, int signal)
-{
-    struct ssh_words said = ssh_words_of(p->child);
-    bool has_failed = signal == 0 && status == SSH_FAILED;
-
-    if (p->state != STARTING || !p->has_turn) {
-        turn_end(p);
-        return NULL;
-    }
-    if (has_failed && ssh_judge(&said) == SSH_REFUSED)
-        note_refusal(p);
-    if (has_failed || p->refused.code != ERR_OK)
-        return turn_note_failure(p, &said);
-    if (signal == 0)
-        turn_note_success(p);
-    turn_end(p);
-    return NULL;
-}
-
-/* The processes that have waited for this login end as it has, because each of
- * them would take as long to find out the same.  A refusal bars their gate. */
-static void
-share_failure(const struct process *p, const struct gate *g, enum err_code code,
-              const char *how)
-{
-    size_t n = strlen(p->host);
-
-    if (!strncmp(how, p->host, n) && !strncmp(how + n, ": ", 2))
-        how += n + 2;
-    for (struct process *q = p->launcher->first; q; q = q->next) {
-        if (code == ERR_PROTO || q->state != QUEUED || q->has_broken_off ||
-            (q->gate[GATE_OF_HOST] != g && q->gate[GATE_OF_JUMP] != g))
-            continue;
-        err_set(&q->refused, code, "%s: %s", q->host, how);
-        note_answer(q, false);
-    }
-}
-
 static void
 on_exit_of(void *ctx, int64_t status, int signal)
 {
@@ -339,8 +280,8 @@ on_exit_of(void *ctx, int64_t status, int signal)
     if (p->step != REMOTE_WORK)
         p->remote->is_busy = false;
     if (p->remote && !is_step(p) && p->state != JOINED && signal == 0)
-        note_answer(p, !ssh_was_unreachable(p->child, (int)status));
-    failed_at = judge_login(p, (int)status, signal);
+        process_note_answer(p, !ssh_was_unreachable(p->child, (int)status));
+    failed_at = process_judge_login(p, (int)status, signal);
     if (signal == 0 && take_result(p, (int)status)) {
         turn_ask(p);
         set_state(p, QUEUED);
@@ -355,7 +296,7 @@ on_exit_of(void *ctx, int64_t status, int signal)
     }
     code = process_explain_end(p, status, signal, &how);
     if (failed_at && how.data)
-        share_failure(p, failed_at, code, how.data);
+        process_share_failure(p, failed_at, code, how.data);
     p->child = NULL; /* frees itself afterwards */
     report(p, code, how.data ? how.data : "ended");
     buf_release(&how);
@@ -433,7 +374,7 @@ on_greeting(struct process *p, uint32_t protocol, const char *version)
     struct err why = ERR_INIT;
 
     child_set_alarm(p->child, 0);
-    note_answer(p, true);
+    process_note_answer(p, true);
     turn_note_success(p);
     if (p->is_ping) {
         kill_child(p, SIGKILL);
@@ -562,7 +503,7 @@ on_alarm(void *ctx)
     struct err why = ERR_INIT;
 
     process_explain_delay(p, &why);
-    note_answer(p, false);
+    process_note_answer(p, false);
     refuse(p, &why);
 }
 
@@ -619,30 +560,14 @@ on_path(void *ctx, const struct ssh_path_found *found)
     start_queued(p->launcher);
 }
 
-/* While a refusal bars its host, a process fails without a login, and its owner
- * decides when to try again.  Only a fetch waits, because nobody repeats it. */
 static int
 spawn_or_wait(struct process *p, struct err *err)
 {
-    const struct err *refusal = turn_find_refusal(p);
-    int64_t wait_ns = turn_get_wait(p);
-    char wait[32];
+    int64_t ms;
 
-    if (wait_ns == 0)
+    if (process_may_log_in(p, &ms))
         return spawn(p, err);
-    if (refusal && p->remote->step == REMOTE_FETCH) {
-        remotes_note(p->launcher->options.remotes, true,
-                     "%s has refused the last login, so its files are fetched "
-                     "in %s",
-                     p->host, str_duration(wait, clock_seconds(wait_ns)));
-    } else if (refusal) {
-        err_set(&p->refused, refusal->code, "%s: %s", p->host, refusal->text);
-        note_refusal(p);
-        wait_ns = 0;
-    }
-    return delay(p, wait_ns > 0 ? wait_ns / (NS_PER_S / 1000) + 2 : 0)
-               ? 0
-               : err_nomem(err);
+    return delay(p, ms) ? 0 : err_nomem(err);
 }
 
 /* Starts the process, or first asks ssh for the path to its host. */

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 libebsp_a_SOURCES += \
 	src/hosts/launch/activity.c src/hosts/launch/activity.h \
+	src/hosts/launch/answers.c \
 	src/hosts/launch/command.c \
 	src/hosts/launch/delays.c \
 	src/hosts/launch/explain.c \

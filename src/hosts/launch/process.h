@@ -117,6 +117,20 @@ const char *process_judge_retry(struct process *p, int status, int signal);
 enum err_code process_explain_end(const struct process *p, int64_t status,
                                   int signal, struct buf *how);
 
+/* ---- answers.c ----------------------------------------------------------- */
+
+/* Records whether its host has answered. */
+void process_note_answer(struct process *p, bool has_answer);
+/* Its child has ended.  Returns the gate at which its login has failed, or
+ * NULL. */
+const struct gate *process_judge_login(struct process *p, int status,
+                                       int signal);
+/* Makes the queued processes behind that gate end with this code and text. */
+void process_share_failure(const struct process *p, const struct gate *g,
+                           enum err_code code, const char *how);
+/* False: it stays queued for *delay_ms, and ends then if `refused` is set. */
+bool process_may_log_in(struct process *p, int64_t *delay_ms);
+
 /* ---- turns.c ------------------------------------------------------------- */
 
 /* Gives a process whose path is known its gates, and asks for its first login.
