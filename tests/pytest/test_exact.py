@@ -266,7 +266,8 @@ def test_state_that_cannot_be_restored_is_noticed():
 
 @pytest.mark.newest
 def test_nothing_is_compiled_and_a_compiled_loss_is_not_corrected():
-    pytest.importorskip("torch", "2.6", "needs: PyTorch 2.6")
+    if torch.__version__ < "2.6":
+        pytest.skip("needs: PyTorch 2.6")
     backend = mock.Mock()
     for loss, cause in (plain, None), (weighted, Cause.TOKEN_MEAN):
         assert find_outcome(torch.compile(
