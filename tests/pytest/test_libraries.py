@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The check of the names that ebsp uses in other libraries."""
+import contextlib
 import functools
 import gc
 import importlib
@@ -181,3 +182,20 @@ def test_the_compiler_is_noticed_and_kept_out():
     kept_out = uncompiled(lambda x: x + int(is_compiling()))
     outside = torch.compile(lambda x: kept_out(x.abs()), backend="eager")
     assert (inside(torch.zeros(())), outside(torch.zeros(()))) == (1, 0)
+
+
+@pytest.mark.newest
+def test_no_tensor_that_the_compiler_traces_reaches_a_run():
+    torch = need("torch")
+    norms = importlib.import_module("ebsp._patch.batch_norm")
+    losses = importlib.import_module("ebsp._patch.losses")
+    norm, run = torch.nn.BatchNorm1d(2), Mock()
+    compute = torch.compile(
+        lambda x, y: torch.nn.functional.cross_entropy(norm(x), y),
+        backend="aot_eager")
+    with contextlib.ExitStack() as scope:
+        with names.until(scope):
+            norms.replace(run.normalize, breaks_graphs=False)
+            losses.watch_means(run.observe)
+        compute(torch.eye(2), torch.arange(2)).backward()
+    assert not run.mock_calls

@@ -10,7 +10,7 @@ import torch.nn.functional as functional
 from torch import Tensor
 
 from . import names
-from .losses import is_compiling, keep_scriptable
+from .losses import is_compiling, is_functional, keep_scriptable
 from .names import Names, optional, present, wrap
 from .pytorch import uncompiled
 
@@ -42,7 +42,7 @@ def differentiate(*args: Any) -> Any:
 
 def _is_traced(x: Any) -> bool:
     return (is_compiling() or _is_transforming() or torch.jit.is_tracing()
-            or not isinstance(x, Tensor) or x.is_meta
+            or not isinstance(x, Tensor) or x.is_meta or is_functional(x)
             or type(x).__torch_dispatch__ is not Tensor.__torch_dispatch__)
 
 

@@ -24,11 +24,14 @@ is_compiling = getattr(getattr(torch, "compiler", None), "is_compiling",
                        getattr(torch._utils, "is_compiling", bool))
 _is_wrapped = getattr(getattr(torch._C, "_functorch", None),
                       "is_functorch_wrapped_tensor", None)
+# The compiler of PyTorch 2.0 and 2.1 traces with such tensors. They have no
+# memory, and no class of their own.
+is_functional = getattr(torch, "_is_functional_tensor", lambda x: False)
 
 
 def list_names() -> list[Names]:
     return [present(torch, "_C._nn.cross_entropy_loss _C._nn.nll_loss_nd"),
-            optional("_register_builtin _functorch _utils")]
+            optional("_register_builtin _functorch _utils _is_functional_tensor")]
 
 
 def keep_scriptable(module: Any, name: str) -> None:
@@ -40,7 +43,8 @@ def keep_scriptable(module: Any, name: str) -> None:
 
 def _is_plain(x: Any) -> bool:
     """Not a tensor that is being traced, or transformed as by vmap."""
-    return type(x) is Tensor and not (_is_wrapped and _is_wrapped(x))
+    return type(x) is Tensor and not (
+        is_functional(x) or _is_wrapped and _is_wrapped(x))
 
 
 def watch_means(observe: Observer,
