@@ -189,7 +189,9 @@ def test_no_tensor_that_the_compiler_traces_reaches_a_run():
     torch = need("torch")
     norms = importlib.import_module("ebsp._patch.batch_norm")
     losses = importlib.import_module("ebsp._patch.losses")
+    loops = importlib.import_module("ebsp._patch.loops")
     norm, run = torch.nn.BatchNorm1d(2), Mock()
+    observer = Mock(is_inside=False, enter=Mock(return_value=None))
     compute = torch.compile(
         lambda x, y: torch.nn.functional.cross_entropy(norm(x), y),
         backend="aot_eager")
@@ -197,5 +199,9 @@ def test_no_tensor_that_the_compiler_traces_reaches_a_run():
         with names.until(scope):
             norms.replace(run.normalize, breaks_graphs=False)
             losses.watch_means(run.observe)
+            loops.wrap_calls(observer)
         compute(torch.eye(2), torch.arange(2)).backward()
     assert not run.mock_calls
+    for (_, (args, _)), _ in observer.enter.call_args_list:
+        assert all(type(x) is torch.nn.Parameter or losses._is_plain(x)
+                   for x in args if torch.is_tensor(x))

@@ -13,7 +13,7 @@ from torch.utils.data import dataloader
 
 from . import losses, names
 from .names import Names, optional, present, wrap
-from .pytorch import uncompiled
+from .pytorch import is_in_compiler, uncompiled
 
 _Function = Callable[..., Any]
 
@@ -88,11 +88,12 @@ def wrap_calls(observer: Observer) -> None:
     each module that has a graph break."""
     enter = uncompiled(lambda *x: observer.enter(*x))
     leave = uncompiled(lambda x: observer.leave(x))
+    is_tried = uncompiled(is_in_compiler)
 
     def patch(own: _Function, is_method: bool) -> Any:
         @names.wraps(own)
         def call(*args: Any, **options: Any) -> Any:
-            if observer.is_inside or losses.is_compiling():
+            if observer.is_inside or losses.is_compiling() or is_tried():
                 return own(*args, **options)
             if kept := enter(args[0] if is_method else own, (args, options)):
                 return kept[0]

@@ -35,6 +35,7 @@ _HAS_STEP_HOOKS = hasattr(Optimizer, "register_step_post_hook")  # from 2.0 on
 # In the first versions of PyTorch 2, torch.compile switches these hooks off.
 _KEEPS_STEP_HOOKS = _VERSION >= (2, 5)
 _HAS_WIDE_NORMS = _VERSION >= (2, 4)
+_COMPILER = "torch._dynamo.convert_frame"
 _PIECE = 1 << 18  # numbers that are converted at a time
 _NARROW = torch.float16, torch.bfloat16, torch.float32
 _DRAWS = {torch: ("rand", "randn", "randint", "rand_like", "randn_like",
@@ -695,6 +696,15 @@ def would_be_compiled() -> bool:
     return any(frame.f_globals.get("__name__") == "torch._dynamo.eval_frame"
                and "callback" in frame.f_code.co_freevars
                for frame, _ in traceback.walk_stack(sys._getframe()))
+
+
+def is_in_compiler() -> bool:
+    """Whether the compiler itself makes this call, to try it on tensors
+    without memory. In older releases `is_compiling` does not tell that."""
+    frame: FrameType | None = sys._getframe()
+    while frame and frame.f_globals.get("__name__") != _COMPILER:
+        frame = frame.f_back
+    return bool(frame)
 
 
 def list_spectral_norms(whole: Module) -> list[Any]:
