@@ -31,7 +31,8 @@ is_functional = getattr(torch, "_is_functional_tensor", lambda x: False)
 
 def list_names() -> list[Names]:
     return [present(torch, "_C._nn.cross_entropy_loss _C._nn.nll_loss_nd"),
-            optional("_register_builtin _functorch _utils _is_functional_tensor")]
+            optional("_register_builtin _functorch _utils "
+                     "_is_functional_tensor")]
 
 
 def keep_scriptable(module: Any, name: str) -> None:
