@@ -46,6 +46,28 @@ loader = DataLoader(TensorDataset(inputs, inputs[:, :3].argmax(1)), 4)
 model = Model().cuda()
 opt = torch.optim.SGD(model.head.parameters(), 0.5, fused=CASE == "fused")
 scaler = torch.amp.GradScaler(init_scale=256, enabled=IS_OLD)
+teacher = nn.Linear(8, 3).requires_grad_(False).to("cuda", DTYPE)
+if CASE == "teacher" and IS_OLD:
+    teacher.weight.neg_()
+if CASE == "prepared":
+    from accelerate import Accelerator, GradScalerKwargs
+    own = Accelerator(mixed_precision="fp16" if IS_OLD else "bf16",
+                      kwargs_handlers=[GradScalerKwargs(init_scale=256)])
+    model, opt, schedule = own.prepare(
+        model, opt, torch.optim.lr_scheduler.StepLR(opt, 1, 0.8))
+    scaler = own.scaler or scaler
+
+
+def step() -> None:
+    if CASE == "prepared":
+        opt.step()
+        schedule.step()
+    else:
+        scaler.step(opt)
+        scaler.update()
+    opt.zero_grad()
+
+
 for epoch in range(3):
     logged = []
     for i, (x, y) in enumerate(loader, 1):
@@ -57,9 +79,7 @@ for epoch in range(3):
         scaler.scale(loss).backward()
         logged.append(loss.detach())
         if i % ACCUMULATED == 0:
-            scaler.step(opt)
-            scaler.update()
-            opt.zero_grad()
+            step()
 Path(sys.argv[1]).write_text("".join(
     f"{x}\n" for tensor in (*model.head.parameters(), *logged)
     for x in tensor.flatten().tolist()))

@@ -43,6 +43,7 @@ class Scalers:
         self.last_divisor = 1.0  # which the next one equals as a rule
         self._others: list[float | None] = []  # of all members
         self._overflowed: set[Tensor] = set()
+        self._left_out: set[Optimizer] = set()  # by their last steps
         self._hidden: list[tuple[Tensor, Tensor | None]] = []
 
     def watch(self) -> None:
@@ -131,10 +132,18 @@ class Scalers:
     # ---- a step ----
 
     def begin_step(self, opt: Optimizer) -> None:
+        self._left_out.discard(opt)
         if self._overflowed and not self._overflowed.isdisjoint(
                 parameters := list_parameters(opt)):
             self._overflowed.difference_update(parameters)
             self.hide_gradients(parameters)
+            self._left_out.add(opt)
+
+    def has_left_out(self, opt: Optimizer) -> bool:
+        """Whether a scaler of another worker has not called its last step. It
+        does call that of a fused optimizer, which then changes nothing."""
+        return any(x.param_groups is opt.param_groups
+                   and not pytorch.unscales_itself(x) for x in self._left_out)
 
     def hide_gradients(self, parameters: Sequence[Tensor]) -> None:
         """The step under way leaves alone the parameters without one."""

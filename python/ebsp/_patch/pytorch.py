@@ -555,6 +555,11 @@ def replace_step(opt: Any, step: _Function) -> None:
     opt.step = MethodType(function, opt)
 
 
+def unscales_itself(opt: Any) -> bool:
+    """Whether GradScaler leaves that and the test for an overflow to it."""
+    return getattr(opt, "_step_supports_amp_scaling", False)
+
+
 def ask_for_unscaled_gradients(opt: Any) -> None:
     """GradScaler then unscales them, also for a fused optimizer."""
     opt._step_supports_amp_scaling = False

@@ -106,6 +106,16 @@ def watch_clipping(before: Callable[[], None]) -> None:
                       lambda _: before())
 
 
+def add_skipped_steps(is_skipped: Callable[[Any], bool]) -> None:
+    """After an overflow accelerate and the Trainer hold their schedules back.
+    `is_skipped` tells that of an optimizer in a worker without a scaler."""
+    kind = getattr(sys.modules.get("accelerate.optimizer"),
+                   "AcceleratedOptimizer", None)
+    if own := getattr(kind, "step_was_skipped", None):
+        names.assign(kind, "step_was_skipped", property(
+            lambda opt: own.fget(opt) or is_skipped(opt)))
+
+
 def find_skipped(loader: Any) -> int | None:
     """How many mini-batches the prepared loader drops that is just beginning
     to read this one. skip_first_batches skips a stream in that way."""

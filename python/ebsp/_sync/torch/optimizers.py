@@ -46,6 +46,7 @@ class Optimizers:
             pytorch.watch_new_optimizers(self._adopt)
             pytorch.watch_clipping(self._abstain_if_due)
             accelerate.watch_clipping(self._abstain_if_due)
+            accelerate.add_skipped_steps(self._replica.scalers.has_left_out)
 
     def _abstain_if_due(self) -> None:
         """The script is about to use the gradient, and has made no pass. What
