@@ -46,6 +46,19 @@ shares() {
 }
 
 # bats test_tags=extra
+@test "skipped passes: accelerate holds its schedule back in both workers" {
+    shares prepared 8,7
+    stdout_has "result: no difference found"
+}
+
+# bats test_tags=extra
+@test "skipped passes: a teacher may have another type, but no other weights" {
+    use teacher 8,7
+    both_compute -p "$EBSP_BUILDDIR/tests/tools/restless.so"
+    stdout_has "not checked, because a Linear beside the trained model has other weights"
+}
+
+# bats test_tags=extra
 @test "skipped passes: rounding removes no worker, although the first losses show none" {
     shares zeros 8,7
 }

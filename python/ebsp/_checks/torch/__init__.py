@@ -9,6 +9,7 @@
     carried.py     notices state that the script carries from step to step
     skipped.py     the verdict of a loop that skips passes
     strangers.py   notices optimizers that were not joined
+    bystanders.py  compares the modules beside the trained model
     norms.py       BatchNorm layers that pass ebsp by
     noise.py       the random numbers that differ from those of the script
                    alone

@@ -6,6 +6,7 @@ from ..._skip.run import SkippingRun
 from ..._sync.events import Listener
 from ..._sync.torch.run import TorchRun
 from ..datasets import Datasets
+from .bystanders import Bystanders
 from .cut_tests import CutTests
 from .partial import PartialGradients
 from .skipped import SkippingVerdict
@@ -18,5 +19,5 @@ def make_listeners(run: TorchRun) -> list[Listener]:
     verdict = (SkippingVerdict(run) if isinstance(run, SkippingRun)
                else Verdict(run))
     return [datasets, Strangers(run.group, run.tensors.trained), verdict,
-            CutTests(run, verdict, datasets),
+            CutTests(run, verdict, datasets), Bystanders(run),
             PartialGradients(run.group, run.stepping)]

@@ -44,19 +44,28 @@ class _Outline(NamedTuple):
     def matches(self, other: _Outline) -> bool:
         if self.dtype == other.dtype:
             return self.checksum == other.checksum
-        return all(math.isclose(a, b, rel_tol=_RELATIVE, abs_tol=_ABSOLUTE)
-                   for a, b in zip(self.samples, other.samples))
+        return are_close(self.samples, other.samples)
+
+
+def sample(tensor: Tensor) -> list[float]:
+    """A few of its numbers, if they are floats of at least 16 bits."""
+    if not (is_dense(tensor) and tensor.is_floating_point()
+            and tensor.element_size() > 1):
+        return []
+    flat = strip(tensor).reshape(-1)
+    stride = (len(flat) // _SAMPLES) | 1  # odd, to vary the column
+    return [max(-_LARGEST, min(x, _LARGEST))
+            for x in flat[::stride][:_SAMPLES].tolist()]
+
+
+def are_close(own: list[float], other: list[float]) -> bool:
+    """Whether two samples differ only by the rounding of their types."""
+    return all(math.isclose(a, b, rel_tol=_RELATIVE, abs_tol=_ABSOLUTE)
+               for a, b in zip(own, other))
 
 
 def _outline(tensor: Tensor) -> _Outline:
-    samples = []
-    if (is_dense(tensor) and tensor.is_floating_point()
-            and tensor.element_size() > 1):
-        flat = strip(tensor).reshape(-1)
-        stride = (len(flat) // _SAMPLES) | 1  # odd, to vary the column
-        samples = [max(-_LARGEST, min(x, _LARGEST))
-                   for x in flat[::stride][:_SAMPLES].tolist()]
-    return _Outline(checksum(tensor), str(tensor.dtype), samples)
+    return _Outline(checksum(tensor), str(tensor.dtype), sample(tensor))
 
 
 class _Constant(NamedTuple):
