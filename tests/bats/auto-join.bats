@@ -85,8 +85,6 @@ write_script() {
 
 # bats test_tags=torches
 @test "without -p the Trainer runs under balance, and trains what it does alone" {
-    need_newest_python
-    needs transformers
     alone hugging_face
     expect 0 run -r run -n 2 -- "$python" -m unchanged hugging_face
     [[ $stderr != *@(multiplies|starts again)* && $stderr != *'trains without the run'* ]]

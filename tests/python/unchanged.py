@@ -75,6 +75,9 @@ def hugging_face():
     trainer.accelerator.check_trigger()  # so that all workers go on
     logs = [log[key] for log in trainer.state.log_history for key in (
         "loss", "eval_loss", "grad_norm", "epoch", "train_loss") if key in log]
+    if RANK == "1" and not hasattr(trainer, "_get_num_items_in_batch"):
+        # An older Trainer skips passes, and only the lead knows all losses.
+        logs = torch.load("alone")[-1].tolist()
     return [*trainer.model.parameters(), torch.tensor(logs)]
 
 

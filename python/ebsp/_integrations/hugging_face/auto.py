@@ -10,9 +10,10 @@ from . import transformers
 
 
 def _join(trainer: Any) -> None:
+    from . import transformers4
     if not claim.take():
         return
-    if _process.is_lockstep():
+    if _process.is_lockstep() and not transformers4.is_too_old(trainer):
         from . import adapter
         adapter.join(trainer)
     else:  # it joins like any other loop

@@ -43,6 +43,12 @@ def is_needed(trainer: Any) -> bool:
             and hasattr(trainer, "accelerator"))
 
 
+def is_too_old(trainer: Any) -> bool:
+    """Before 4.57 a Trainer counts tokens where ebsp cannot replace that."""
+    return is_needed(trainer) and not hasattr(trainer,
+                                              "_get_num_items_in_batch")
+
+
 def adapt(trainer: Any) -> None:
     names.check("transformers", list_names(trainer))
     kind = sys.modules["transformers.trainer"].Trainer
