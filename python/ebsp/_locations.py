@@ -17,6 +17,7 @@ from . import _nested
 _SUFFIX = r"\.[A-Za-z]\w*"
 _PATH = re.compile(rf"(?:[\w+-]+:|~|\.\.?)?/.*|[^\s/]+/\S*{_SUFFIX}")
 _NAME = re.compile(rf".*{_SUFFIX}")
+_FOLDER = re.compile(r"(?<![\w<])(?:/[^\s/]+)+/")  # within a longer text
 _LONGEST = 4096  # characters of a path
 
 
@@ -27,8 +28,10 @@ def are_compared() -> bool:
 
 def _strip_text(text: str) -> str:
     """Of a path only the name of a file is left, and nothing of a folder."""
-    if len(text) > _LONGEST or not _PATH.fullmatch(text):
+    if len(text) > _LONGEST or "/" not in text:
         return text
+    if not _PATH.fullmatch(text):
+        return _FOLDER.sub("", text)
     name = text.rpartition("/")[2]
     return name if _NAME.fullmatch(name) else ""
 

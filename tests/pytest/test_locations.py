@@ -23,6 +23,7 @@ def describe(value):
     ("data/train/1.jpg", "../sets/1.jpg"),
     ("file:///home/a/1.jpg", "~/1.jpg"),
     ("/home/a/coco", "/mnt/coco-2017.1/"),
+    ("image 1/9 /home/a/1.jpg: ", "image 1/9 /mnt/1.jpg: "),
     (b"/home/a/1.jpg", b"/home/b/1.jpg"),
     (np.array(["/a/1.jpg"]), np.array(["/home/b/1.jpg"])),
     ({"meta": [("/a/1.jpg", 3)]}, {"meta": [("/b/1.jpg", 3)]})])

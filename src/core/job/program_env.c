@@ -580,6 +580,9 @@ advise_on_script(const char *name, enum program_site site, bool gets_folder)
         return "get the coordinator's copy, and join again";
     if (!gets_folder)
         return "copy it there, or use --send";
+    if (*name == '/')
+        return "--send copies the folder to another place, so name the script "
+               "by a relative path";
     return fs_exists(name) ? "--send does not replace what was changed there, "
                              "so remove it there"
                            : "--send leaves out what git ignores or lies "
