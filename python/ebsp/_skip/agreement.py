@@ -44,9 +44,9 @@ def _find_rounding(tensors: list[Any]) -> float:
 def _measure_gradients(gradients: list[Tensor]) -> tuple[float, float]:
     """Returns the sum of their magnitudes, and how much of it may be rounding.
 
-    Before PyTorch 2.16 the norm of a large tensor on the processor can be off
-    by a tenth. So this adds up pieces there. The script may have clipped by
-    such a norm, whose error therefore counts as rounding."""
+    In many releases of PyTorch the norm of a large tensor on the processor can
+    be off by a tenth. So this adds up pieces there. The script may have
+    clipped by such a norm, whose error therefore counts as rounding."""
     on_cpu = [x.detach() for x in gradients if x.device.type == "cpu"]
     on_gpus = [x for x in gradients if x.device.type != "cpu"]
     size = float(measure_all(on_gpus).sum()) if on_gpus else 0.0

@@ -15,7 +15,7 @@ struct program;
 /* Returns the hash of a file, or 0 if it is not to be compared: it is missing,
  * has more than 16 MiB, or is an executable, which is built for its host. */
 int64_t program_env_hash_file(const char *dir, const char *name);
-/* The same without a line "#!", which names the interpreter of one host. */
+/* This one leaves out a line "#!", which names the interpreter of one host. */
 int64_t program_env_hash_for_hosts(const char *dir, const char *name);
 /* Describes the environment as JSON. Call it on the coordinator's machine. */
 int program_env_describe(const struct program *p, struct buf *to,

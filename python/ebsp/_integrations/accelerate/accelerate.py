@@ -111,7 +111,8 @@ def add_skipped_steps(is_skipped: Callable[[Any], bool]) -> None:
     `is_skipped` tells that of an optimizer in a worker without a scaler."""
     kind = getattr(sys.modules.get("accelerate.optimizer"),
                    "AcceleratedOptimizer", None)
-    if own := getattr(kind, "step_was_skipped", None):
+    own: Any = getattr(kind, "step_was_skipped", None)
+    if own:
         names.assign(kind, "step_was_skipped", property(
             lambda opt: own.fget(opt) or is_skipped(opt)))
 
