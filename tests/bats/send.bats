@@ -71,8 +71,8 @@ listing() { (cd "$1" && find . ! -type d -printf '%p %y %m %s %l\n' | sort); }
     touch -d '1 hour ago' runs/start.sh
     (($(stat -c %W runs) > 0)) || skip "the file system does not know when a file was made"
     expect 0 run -n 1 -- sh -c 'touch runs/best.pt && exec sh train.sh'
-    expect 0 run "${hosts[@]}" --send . -- sh train.sh
-    stderr_has "the outputs of earlier runs in runs/"
+    expect 0 run "${hosts[@]}" --send . -- sh train.sh --out runs/best
+    stderr_has "the outputs in runs/ that the command does not name"
     [ "$(ls "$there/runs")" = start.sh ]
     expect 0 run "${hosts[@]}" --send . -- sh train.sh model=runs/best.pt
     [ -e "$there/runs/best.pt" ]

@@ -62,16 +62,6 @@ place_program(const struct remotes *all, const struct remote *r,
     return placed;
 }
 
-/* A program may go on from what it has written to the folder "runs". */
-static bool
-may_read_outputs(const struct cluster *c, const struct job *j)
-{
-    for (const char *const *word = j->program.argv; *word; word++)
-        if (strstr(*word, "runs/"))
-            return true;
-    return c->options->resumed != NULL;
-}
-
 static int
 list_folder(struct cluster *c, const struct job *j, struct err *err)
 {
@@ -79,20 +69,22 @@ list_folder(struct cluster *c, const struct job *j, struct err *err)
     const struct cluster_options *o = c->options;
     char folder[PATH_MAX], runs[PATH_MAX];
     struct send_limit limit;
-    bool keeps_outputs;
+    struct send_outputs outputs = {.command = j->program.argv};
 
     if (!job_is_program(j))
         return err_set(err, ERR_USAGE, "only a program needs a folder");
     if (!resolve(o->send, folder))
         return err_set(err, ERR_CONFIG, "no such folder");
-    keeps_outputs = !may_read_outputs(c, j) && resolve("runs", runs);
+    /* A resumed program may go on from what it has written. */
+    if (!o->resumed && resolve("runs", runs))
+        outputs.folder = runs;
     all->manifest.max = SEND_MAX_MANIFEST;
     all->fetch_limit = o->fetch_limit ? o->fetch_limit : FETCH_DEFAULT_LIMIT;
     if (send_limit_parse(&limit,
                          o->send_limit ? o->send_limit : SEND_DEFAULT_LIMIT,
                          err) != 0 ||
-        send_list(folder, keeps_outputs ? runs : NULL, limit, &all->manifest,
-                  &all->left_out, err) != 0)
+        send_list(folder, &outputs, limit, &all->manifest, &all->left_out,
+                  err) != 0)
         return -1;
     all->inside = cluster_find_inside(folder, j->program.dir);
     if (!all->inside)

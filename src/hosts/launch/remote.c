@@ -110,8 +110,8 @@ note_left_out(struct remotes *all)
     if (all->left_out.n > 0 && !all->has_told_left_out)
         remotes_note(
             all, false,
-            "--send leaves out what git ignores or lies outside the folder, "
-            "and old outputs: %s; copy to the hosts what the program reads",
+            "--send leaves out old outputs, and what git ignores or lies "
+            "outside the folder: %s; copy to the hosts what the program reads",
             all->left_out.text);
     all->has_told_left_out = true;
 }

@@ -301,23 +301,26 @@ fill(struct listing *l, struct err *err)
 }
 
 int
-send_list(const char *dir, const char *runs, struct send_limit limit,
-          struct buf *to, struct send_names *left_out, struct err *err)
+send_list(const char *dir, const struct send_outputs *outputs,
+          struct send_limit limit, struct buf *to, struct send_names *left_out,
+          struct err *err)
 {
     struct buf bytes = BUF_INIT(SEND_MAX_MANIFEST);
-    struct listing l = {.dir = dir, .limit = limit};
+    struct listing l = {.dir = dir, .limit = limit, .outputs = *outputs};
     struct ticker *ticker = ticker_start(
         &(struct ticker_task){.what = "reading the files to send"});
     int r;
 
     l.m.v = mem_alloc(limit.files + 1, sizeof *l.m.v);
-    r = l.m.v ? send_outputs_init(&l.outputs, runs, err) : err_nomem(err);
+    r = l.m.v ? send_outputs_load(&l.outputs, err) : err_nomem(err);
     if (r == 0)
         r = fill(&l, err);
     ticker_stop(ticker);
     if (r == 0) {
         if (l.has_outputs)
-            send_names_add(left_out, "the outputs of earlier runs in runs/");
+            send_names_add(
+                left_out,
+                "the outputs in runs/ that the command does not name");
         name_outer_targets(&l, left_out);
         name_ignored(&l, left_out);
         send_manifest_encode(&l.m, &bytes);

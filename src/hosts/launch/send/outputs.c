@@ -36,19 +36,38 @@ add_run(struct send_outputs *o, const char *name)
 }
 
 int
-send_outputs_init(struct send_outputs *o, const char *folder, struct err *err)
+send_outputs_load(struct send_outputs *o, struct err *err)
 {
     char **names = NULL;
     size_t n = 0;
 
-    *o = (struct send_outputs){.folder = folder};
-    if (!folder || fs_list(folder, &names, &n, NULL) != 0)
+    if (!o->folder || fs_list(o->folder, &names, &n, NULL) != 0)
         return 0;
     o->run = mem_alloc(n + 1, sizeof *o->run);
     for (size_t i = 0; o->run && i < n; i++)
         add_run(o, names[i]);
     fs_names_free(names, n);
     return o->run ? 0 : err_nomem(err);
+}
+
+/* Whether a word ends in the path of this file, or of a folder that has it, as
+ * "model=runs/a/best.pt" does.  `name` is the file's path below "runs". */
+static bool
+is_named(const struct send_outputs *o, const char *name)
+{
+    for (const char *const *word = o->command; *word; word++) {
+        const char *path = strstr(*word, "runs/");
+        size_t n;
+
+        if (!path)
+            continue;
+        path += strlen("runs/");
+        n = strlen(path);
+        if (!strncmp(name, path, n) &&
+            (n == 0 || path[n - 1] == '/' || name[n] == '/' || !name[n]))
+            return true;
+    }
+    return false;
 }
 
 bool
@@ -62,7 +81,7 @@ send_outputs_have(const struct send_outputs *o, const char *path,
         return false;
     for (size_t i = 0; i < o->n_runs; i++)
         if (ns >= o->run[i].first_ns && ns <= o->run[i].last_ns)
-            return true;
+            return !is_named(o, path + n + 1);
     return false;
 }
 

@@ -91,16 +91,17 @@ struct send_span {
     int64_t first_ns, last_ns; /* of clock_real_ns */
 };
 
-/* The files in a folder that were written while one of its runs lasted. */
+/* The files in the folder "runs" that were written while one of its runs
+ * lasted, and that no word of the command names. */
 struct send_outputs {
-    const char *folder;
-    struct send_span *run; /* [n_runs] */
+    const char *folder;         /* its real path; NULL: there are no files */
+    const char *const *command; /* ended by NULL */
+    struct send_span *run;      /* [n_runs] */
     size_t n_runs;
 };
 
-/* `folder` is a real path, or NULL for no files.  It must outlive `o`. */
-int send_outputs_init(struct send_outputs *o, const char *folder,
-                      struct err *err);
+/* Finds the runs, once the first two fields are set. */
+int send_outputs_load(struct send_outputs *o, struct err *err);
 bool send_outputs_have(const struct send_outputs *o, const char *path,
                        const struct stat *st);
 void send_outputs_release(struct send_outputs *o);
@@ -108,10 +109,11 @@ void send_outputs_release(struct send_outputs *o);
 /* ---- list.c -------------------------------------------------------------- */
 
 /* Appends the manifest of a folder, as a block.  ERR_CONFIG, before any file is
- * read, if the folder exceeds the limit.  The outputs in `runs` stay here. Adds
+ * read, if the folder exceeds the limit.  The outputs stay here. Adds
  * to `left_out` what a program may miss on a host. */
-int send_list(const char *dir, const char *runs, struct send_limit limit,
-              struct buf *to, struct send_names *left_out, struct err *err);
+int send_list(const char *dir, const struct send_outputs *outputs,
+              struct send_limit limit, struct buf *to,
+              struct send_names *left_out, struct err *err);
 /* Is the folder, the first n bytes of `path`, made by a tool for this machine
  * only?  Such are run directories, the folders of benchmarks, and environments
  * of Python. */
