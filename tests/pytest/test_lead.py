@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Saved files and trackers are the lead's, and advice fits the script."""
+import os
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -123,3 +124,33 @@ def test_advice_fits_a_script_without_a_line(
     Group(client, Mock()).warn("write `ebsp.sum(total)`")
     assert client.report.call_count == 2
     assert line in client.report.call_args.args[1]
+
+
+@pytest.mark.parametrize("is_resumed", [False, True])
+def test_an_old_trainer_that_is_resumed_deletes_no_earlier_checkpoint(
+        is_resumed, tmp_path, monkeypatch):
+    pytest.importorskip("torch", reason="needs: torch")
+    from ebsp._integrations.hugging_face import transformers4
+
+    class Trainer:
+        args = SimpleNamespace(output_dir=tmp_path,
+                               load_best_model_at_end=True)
+
+        def _sorted_checkpoints(self):
+            return sorted(map(str, tmp_path.iterdir()))
+
+        def _save_checkpoint(self, step):
+            (tmp_path / f"checkpoint-{step}").touch()
+            for old in self._sorted_checkpoints()[:-1]:
+                os.remove(old)
+
+    trainer, run = Trainer(), Mock()
+    trainer._save_checkpoint(1)
+    monkeypatch.setenv("EBSP_RESUMED", str(int(is_resumed)))
+    monkeypatch.setattr(transformers4._process, "current", lambda: run)
+    transformers4.spare_earlier_checkpoints(trainer)
+    for step in 2, 3:
+        trainer._save_checkpoint(step)
+    assert sorted(os.listdir(tmp_path)) == [
+        *["checkpoint-1"] * is_resumed, "checkpoint-3"]
+    assert run.group.doubt.called == is_resumed

@@ -13,11 +13,15 @@ def _join(trainer: Any) -> None:
     from . import transformers4
     if not claim.take():
         return
-    if _process.is_lockstep() and not transformers4.is_too_old(trainer):
+    is_too_old = transformers4.is_too_old(trainer)
+    if _process.is_lockstep() and not is_too_old:
         from . import adapter
         adapter.join(trainer)
-    else:  # it joins like any other loop
-        transformers.leave_to_lead(trainer, _process.evaluates)
+        return
+    # It joins like any other loop.
+    if is_too_old:
+        transformers4.spare_earlier_checkpoints(trainer)
+    transformers.leave_to_lead(trainer, _process.evaluates)
 
 
 def install(module: Any) -> None:

@@ -12,10 +12,12 @@ import contextlib
 import os
 import sys
 import time
+from pathlib import Path
 from typing import Any
 
 import torch
 
+from ... import _process
 from ..._patch import names
 from ..._patch.names import Names, later, optional, present, wrap, wrapped
 
@@ -31,7 +33,8 @@ def list_names(trainer: Any) -> list[Names]:
                     "learning_rate=) accelerator.gradient_state."
                     "_set_sync_gradients(sync_gradients)"),
             later(trainer, "_total_loss_scalar _globalstep_last_logged"),
-            optional("_past"),
+            optional("_past _sorted_checkpoints _save_checkpoint "
+                     "_get_num_items_in_batch"),
             optional("_init_training_state _prepare_for_training _run_epoch "
                      "_finalize_training _track_num_input_tokens "
                      "_tr_loss")]  # which are added here
@@ -47,6 +50,44 @@ def is_too_old(trainer: Any) -> bool:
     """Before 4.57 a Trainer counts tokens where ebsp cannot replace that."""
     return is_needed(trainer) and not hasattr(trainer,
                                               "_get_num_items_in_batch")
+
+
+def spare_earlier_checkpoints(trainer: Any) -> None:
+    """A Trainer that has skipped the passes of earlier steps does not know its
+    best checkpoint. So it deletes only those that it has saved itself."""
+    earlier: set[str] | None = None
+
+    def save(own: Any, *args: Any, **options: Any) -> Any:
+        nonlocal earlier
+        if earlier is None:
+            earlier = set() if _is_first_lead() else {
+                x.name for x
+                in Path(trainer.args.output_dir).glob("checkpoint-*")}
+            _guard_best(trainer, bool(earlier))
+        return own(*args, **options)
+
+    def list_own(own: Any, *args: Any, **options: Any) -> list[str]:
+        return [x for x in own(*args, **options)
+                if os.path.basename(x) not in (earlier or ())]
+
+    if "_sorted_checkpoints" not in vars(trainer):
+        wrap(trainer, "_save_checkpoint", save)
+        wrap(trainer, "_sorted_checkpoints", list_own)
+
+
+def _is_first_lead() -> bool:
+    return all(os.environ.get(f"EBSP_{name}", "0") == "0"
+               for name in ("RANK", "RESTARTS", "RESUMED"))
+
+
+def _guard_best(trainer: Any, has_earlier: bool) -> None:
+    group = getattr(_process.current(), "group", None)
+    if group and trainer.args.load_best_model_at_end:
+        group.keep_lead()
+        if has_earlier:
+            group.doubt("the Trainer has forgotten its best checkpoint",
+                        "the earlier ones are kept, so compare them with the "
+                        "model that it loads at the end", can_check=False)
 
 
 def adapt(trainer: Any) -> None:
