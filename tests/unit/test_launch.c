@@ -496,6 +496,22 @@ test_ways(void)
     ssh_paths_release(&paths);
 }
 
+/* ssh may find the connection closed when it reads, or when it writes. */
+static void
+test_drops(void)
+{
+    static const char *const lines[] = {
+        "Connection closed by 127.0.0.1 port 22",
+        "banner exchange: Connection to 127.0.0.1 port 22: Broken pipe"};
+
+    for (size_t i = 0; i < ARRAY_LEN(lines); i++) {
+        struct ssh_words said = {0};
+
+        ssh_words_add(&said, lines[i]);
+        is_int(ssh_judge(&said), SSH_DROPPED, "sshd has dropped the login");
+    }
+}
+
 int
 main(int argc, char **argv)
 {
@@ -516,6 +532,7 @@ main(int argc, char **argv)
     test_fanout();
     test_ssh();
     test_ways();
+    test_drops();
     uv_run(&loop, UV_RUN_NOWAIT);
     is_int(uv_loop_close(&loop), 0, "no handle is left");
     return done();

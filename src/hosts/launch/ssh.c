@@ -304,6 +304,7 @@ static const struct meaning {
      "sshd_config"},
     {"closed by", ERR_SYS, dropped},
     {"reset by", ERR_SYS, dropped},
+    {"banner exchange: Connection to", ERR_SYS, dropped}, /* a broken pipe */
     {"", ERR_SYS, ""}, /* matches everything */
 };
 
