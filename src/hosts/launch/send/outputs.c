@@ -4,19 +4,13 @@
  * user may keep scripts there.  So the time of a file decides. */
 #include "hosts/launch/send/send.h"
 
-#include "base/clock.h"
 #include "base/err.h"
 #include "base/fs.h"
 #include "base/mem.h"
+#include "hosts/launch/send/place.h"
 
 #include <string.h>
 #include <sys/stat.h>
-
-static int64_t
-get_modified_ns(const struct stat *st)
-{
-    return st->st_mtim.tv_sec * NS_PER_S + st->st_mtim.tv_nsec;
-}
 
 /* The events of a run are written from its start to its end. */
 static void
@@ -30,7 +24,7 @@ add_run(struct send_outputs *o, const char *name)
     if (events && begun_ns != 0 && fs_has(run, "job.json") &&
         stat(events, &st) == 0)
         o->run[o->n_runs++] =
-            (struct send_span){begun_ns, get_modified_ns(&st)};
+            (struct send_span){begun_ns, send_get_ns(st.st_mtim)};
     mem_free(events);
     mem_free(run);
 }
@@ -75,7 +69,7 @@ send_outputs_have(const struct send_outputs *o, const char *path,
                   const struct stat *st)
 {
     size_t n = o->n_runs > 0 ? strlen(o->folder) : 0;
-    int64_t ns = get_modified_ns(st);
+    int64_t ns = send_get_ns(st->st_mtim);
 
     if (n == 0 || strncmp(path, o->folder, n) != 0 || path[n] != '/')
         return false;

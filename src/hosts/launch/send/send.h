@@ -109,7 +109,7 @@ void send_outputs_release(struct send_outputs *o);
 /* ---- list.c -------------------------------------------------------------- */
 
 /* Appends the manifest of a folder, as a block.  ERR_CONFIG, before any file is
- * read, if the folder exceeds the limit.  The outputs stay here. Adds
+ * read, if the folder exceeds the limit.  The outputs stay here.  Adds
  * to `left_out` what a program may miss on a host. */
 int send_list(const char *dir, const struct send_outputs *outputs,
               struct send_limit limit, struct buf *to,
