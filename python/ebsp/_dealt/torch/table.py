@@ -14,7 +14,7 @@ from ..._digest import digest
 from ..._error import Error, warn
 from ..._patch import pytorch
 from ..._state.model_file import KEPT
-from ..._state.torch.anatomy import is_dense, strip
+from ..._state.torch.anatomy import has_wide_floats, strip
 from ..._sync.torch.table import Place, Table, can_travel
 
 _MAX_DENSE = 2 ** 31  # elements of a sparse tensor that is hashed as dense
@@ -44,8 +44,7 @@ def _copy_values(tensor: Tensor) -> Tensor:
 
 
 def _is_rounded(x: Tensor) -> bool:
-    return (is_dense(x) and x.is_floating_point() and x.element_size() > 1
-            and x.numel() > 0)
+    return has_wide_floats(x) and x.numel() > 0
 
 
 def describe_constants(frozen: list[Tensor],

@@ -42,6 +42,11 @@ def is_dense(x: Tensor) -> bool:
         x.is_quantized or x.is_meta or x.is_nested or is_wrapper(x))
 
 
+def has_wide_floats(x: Tensor) -> bool:
+    """Whether it is dense, and its numbers are floats of at least 16 bits."""
+    return is_dense(x) and x.is_floating_point() and x.element_size() > 1
+
+
 def is_ordinary(x: Any) -> bool:
     """A quick test for the usual tensor, which is dense and in order."""
     return (type(x) is Tensor and x.layout is torch.strided

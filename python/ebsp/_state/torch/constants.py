@@ -22,8 +22,8 @@ from ..._sync.torch.table import fingerprint, list_buffers
 from ..._sync.torch.tensors import Tensors
 from .. import classes
 from . import dense
-from .anatomy import (Inner, is_dense, is_encoded, is_subclass, is_wrapper,
-                      list_inner, strip)
+from .anatomy import (Inner, has_wide_floats, is_dense, is_encoded,
+                      is_subclass, is_wrapper, list_inner, strip)
 from .checksums import checksum
 from .values import put_together, take_apart
 
@@ -49,8 +49,7 @@ class _Outline(NamedTuple):
 
 def sample(tensor: Tensor) -> list[float]:
     """A few of its numbers, if they are floats of at least 16 bits."""
-    if not (is_dense(tensor) and tensor.is_floating_point()
-            and tensor.element_size() > 1):
+    if not has_wide_floats(tensor):
         return []
     flat = strip(tensor).reshape(-1)
     stride = (len(flat) // _SAMPLES) | 1  # odd, to vary the column
