@@ -42,7 +42,6 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_checks/torch/noise.py \
 	python/ebsp/_checks/torch/norms.py \
 	python/ebsp/_checks/torch/partial.py \
-	python/ebsp/_checks/torch/rollback.py \
 	python/ebsp/_checks/torch/skipped.py \
 	python/ebsp/_checks/torch/strangers.py \
 	python/ebsp/_checks/torch/verdict.py \
@@ -69,6 +68,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_collectives/torch/normalization.py \
 	python/ebsp/_collectives/torch/per_share.py \
 	python/ebsp/_collectives/torch/quotients.py \
+	python/ebsp/_collectives/meetings.py \
 	python/ebsp/_collectives/totals.py \
 	python/ebsp/_data/__init__.py \
 	python/ebsp/_data/batch_loop.py \
@@ -250,7 +250,6 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_skip/averages.py \
 	python/ebsp/_skip/blocks.py \
 	python/ebsp/_skip/calls.py \
-	python/ebsp/_skip/cutting.py \
 	python/ebsp/_skip/loop.py \
 	python/ebsp/_skip/losses.py \
 	python/ebsp/_skip/readings.py \
@@ -259,6 +258,16 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_skip/samples.py \
 	python/ebsp/_skip/storing.py \
 	python/ebsp/_skip/template.py \
+	python/ebsp/_split/__init__.py \
+	python/ebsp/_split/account.py \
+	python/ebsp/_split/call.py \
+	python/ebsp/_split/calls.py \
+	python/ebsp/_split/channel.py \
+	python/ebsp/_split/forms.py \
+	python/ebsp/_split/passes.py \
+	python/ebsp/_split/plans.py \
+	python/ebsp/_split/sketches.py \
+	python/ebsp/_split/testing.py \
 	python/ebsp/_stand_in.py \
 	python/ebsp/_state/__init__.py \
 	python/ebsp/_state/choices.py \
@@ -285,6 +294,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_state/torch/kinds.py \
 	python/ebsp/_state/torch/objects.py \
 	python/ebsp/_state/torch/replica.py \
+	python/ebsp/_state/torch/rollback.py \
 	python/ebsp/_state/torch/settings.py \
 	python/ebsp/_state/torch/untrained.py \
 	python/ebsp/_state/torch/values.py \

@@ -15,7 +15,7 @@ F, nn = torch.nn.functional, torch.nn
 from torch.utils.checkpoint import checkpoint  # noqa: E402
 
 from ebsp._checks.comparison import Cause, measure_pairs  # noqa: E402
-from ebsp._checks.torch import rollback  # noqa: E402
+from ebsp._state.torch import rollback  # noqa: E402
 from ebsp._checks.torch.conditions import project  # noqa: E402
 from ebsp._checks.torch.cut_tests import choose_parts  # noqa: E402
 from ebsp._checks.torch.exact import CutTest, Outcome, Samples  # noqa: E402

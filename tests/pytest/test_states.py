@@ -20,7 +20,7 @@ from ebsp._state.unsaved import Unsaved
 torch = pytest.importorskip("torch", reason="needs: torch")
 sys.path.append(str(Path(__file__).parents[1] / "python"))
 
-from ebsp._checks.torch.rollback import rolling_back  # noqa: E402
+from ebsp._state.torch.rollback import rolling_back  # noqa: E402
 from ebsp._data.torch.generators import TorchGenerators  # noqa: E402
 from ebsp._patch.pytorch import copy_all, enclose_updates  # noqa: E402
 from ebsp._state.torch.objects import States  # noqa: E402

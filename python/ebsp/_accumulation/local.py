@@ -37,6 +37,7 @@ class LocalSteps:
         self._membership, self._all_reduce = membership, all_reduce
         self._has_loader = has_loader
         self._period = 1  # steps between two means
+        self._is_allowed = True
         self._mean = Mean(group.client, replica)
         self._base_steps = 0  # of the optimizers at the last push
         self._n_kept = 0  # gradients since then
@@ -49,6 +50,14 @@ class LocalSteps:
     @property
     def is_on(self) -> bool:
         return self._period > 1 and self._membership.is_live
+
+    def allow(self, is_allowed: bool) -> None:
+        """Otherwise the workers take single steps, whatever the policy wants.
+        """
+        self._is_allowed = is_allowed
+
+    def _find_period(self) -> int:
+        return self._group.steps if self._is_allowed else 1
 
     # ---- steps ----
 
@@ -235,7 +244,7 @@ class LocalSteps:
     def _follow_policy(self) -> None:
         """Single steps need equal optimizers, so all take those of the lead.
         """
-        was_local, self._period = self.is_on, self._group.steps
+        was_local, self._period = self.is_on, self._find_period()
         if was_local and self._period == 1:
             self._membership.take_lead_state("the end of local steps")
 
@@ -260,6 +269,6 @@ class LocalSteps:
     def go_live(self) -> None:
         """A newcomer begins the round that the members begin."""
         if not self._membership.is_live:
-            self._period = self._group.steps
+            self._period = self._find_period()
             self._membership.go_live()
             self._keep_base()

@@ -11,6 +11,7 @@ import sys
 from typing import Any
 
 import torch
+from torch.nn import ParameterList
 
 from .. import _process
 from .._patch import names, pytorch
@@ -59,8 +60,8 @@ class _Joiner:
     def _join_if_due(self, losses: Any) -> bool:
         if not claim.may_join() or _is_in_trainer():
             return False
-        self._refusals.note_pass(losses)
-        if not parts.begins_training(losses):
+        if not (self._refusals.has_own_optimizer(losses)
+                or parts.begins_training(losses)):
             return False
         if not loaders.may_join():
             parts.new.clear()
@@ -83,8 +84,14 @@ def _find_parts(losses: Any) -> tuple[list[Any], list[Any]]:
     """Returns the models and the optimizers of a new training."""
     optimizers = parts.find_optimizers(losses)
     parts.new.clear()
-    return (parts.find_models(optimizers, loaders.prepared.list_trained()),
-            optimizers)
+    if optimizers:
+        return (parts.find_models(optimizers, loaders.prepared.list_trained()),
+                optimizers)
+    reached = parts.list_reached_parameters(losses)
+    models = parts.find_holders(reached)
+    held = {x for model in models for x in model.parameters()}
+    loose = [x for x in reached if x not in held]
+    return models + [ParameterList(loose)] * bool(loose), []
 
 
 def _share_passes(losses: Any) -> None:

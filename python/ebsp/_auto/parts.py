@@ -66,6 +66,10 @@ def list_reached(losses: Any) -> list[Tensor]:
     return nodes.list_leaves(_nested.find(losses, torch.is_tensor))
 
 
+def list_reached_parameters(losses: Any) -> list[Tensor]:
+    return [x for x in list_reached(losses) if isinstance(x, Parameter)]
+
+
 def _list_stepped(some: Sequence[Optimizer]) -> list[Tensor]:
     return [x for opt in some for x in list_parameters(opt)]
 
@@ -119,9 +123,14 @@ def list_outermost(objects: list[Any]) -> list[Any]:
 
 def find_models(some: Sequence[Optimizer],
                 known: Sequence[Module] = ()) -> list[Module]:
-    """The fewest modules that have the parameters of these optimizers, in an
-    order that does not depend on the heap."""
-    left = {x: i for i, x in enumerate(_list_stepped(some))}
+    return find_holders(_list_stepped(some), known)
+
+
+def find_holders(parameters: Sequence[Tensor],
+                 known: Sequence[Module] = ()) -> list[Module]:
+    """The fewest modules that have these parameters, in an order that does not
+    depend on the heap."""
+    left = {x: i for i, x in enumerate(parameters)}
     held: list[tuple[Module, set[Tensor]]] = []
     for x in list_outermost(python.find_objects(
             lambda kind: issubclass(kind, Module))):

@@ -8,6 +8,7 @@ from typing import Any
 
 from torch.nn import Parameter
 
+from .. import _process
 from .._error import Error
 from .._patch import pytorch
 from .._sync.torch.table import list_parameters
@@ -42,24 +43,24 @@ class Refusals:
                         "backward(), and ebsp can all-reduce no others: call "
                         "`loss.backward()` in place of torch.autograd.grad")
 
-    def note_pass(self, losses: Any) -> None:
+    def has_own_optimizer(self, losses: Any) -> bool:
+        """Whether the weights have changed since an earlier pass, although the
+        script has no optimizer of PyTorch. Only lockstep can share such a
+        training."""
         self._n_passes += 1
         if (self._n_passes > _WATCHED_PASSES or parts.optimizers.get()
                 or not _would_join()):
-            return
-        reached = [x for x in parts.list_reached(losses)
-                   if isinstance(x, Parameter)]
+            return False
+        reached = parts.list_reached_parameters(losses)
         for weight in reached[:1] + reached[-1:]:
             norms = self._weights.setdefault(id(weight), set())
             norms.add(float(pytorch.measure_all([weight])))
+            if len(norms) > 1 and _process.is_lockstep():
+                return True
             if len(norms) > _FIRST_STEPS:
-                raise Error(
-                    "the script trains without an optimizer of PyTorch: add "
-                    "`import ebsp.torch as ebsp` and "
-                    "`loader = ebsp.join(model, None, loader)`, call "
-                    "`ebsp.step()` after each update, and run with -p "
-                    "balance; see ebsp.share in ebsp-python(7) if it has no "
-                    "loader, and ebsp-tools(7) for Keras and fastai")
+                raise Error("the script trains without an optimizer of "
+                            "PyTorch: run it with -p balance")
+        return False
 
 
 def check_own_memory(weights: list[Any]) -> None:

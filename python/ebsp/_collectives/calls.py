@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import contextlib
 import sys
-from typing import Any, Callable, Iterator, Mapping, NamedTuple
+from typing import Any, Callable, Iterator, Mapping, NamedTuple, Sequence
 
 from .. import _abi, _nested, _tree
 from .._accumulation.local import LocalSteps
@@ -20,8 +20,7 @@ from .._state.replica import Replica
 from .._sync.cuts import Cut
 from .._sync.group import Group
 from .._sync.passes import Passes
-
-_MOST_BYTES = 32 << 20  # in one call; the coordinator takes twice as many
+from .meetings import Notes, exchange_in_pieces
 
 
 class Share(NamedTuple):
@@ -199,24 +198,14 @@ class Collectives:
         """The values of all members by rank, wherever the script is. Large
         ones take several calls."""
         group = self._group
-        data = _tree.join(_tree.pack(value))
-        found: dict[int, bytearray] = {}
-        first, goes_on = 0, True
-        while goes_on and group.is_active and group.size > 1:
-            end = first + _MOST_BYTES
-            note = bytes([end < len(data)]) + data[first:end]
-            result = group.call(_abi.COLLECT_PLAIN, what,
-                                [_tree.Part.of(note)],
+
+        def call(note: Sequence[_tree.Part]) -> Notes:
+            if not (group.is_active and group.size > 1):
+                return {}
+            result = group.call(_abi.COLLECT_PLAIN, what, note,
                                 flags=_abi.COLLECT_BY_USER)
-            if not result.counts:
-                break
-            found = {rank: found.get(rank, bytearray())
-                     for rank in result.notes}
-            for rank, x in result.notes.items():
-                found[rank] += x[1:]
-            first = end
-            goes_on = any(bytes(x[:1]) == b"\1" for x in result.notes.values())
-        if goes_on:
-            return {group.rank: value}
-        return {rank: value if rank == group.rank
-                else _tree.unpack(memoryview(x)) for rank, x in found.items()}
+            return result.notes if result.counts else {}
+
+        found = exchange_in_pieces(call, _tree.pack(value))
+        return {rank: value if rank == group.rank else _tree.unpack(x)
+                for rank, x in found.items()} or {group.rank: value}

@@ -6,17 +6,18 @@ from __future__ import annotations
 import contextlib
 import functools
 import sys
-from typing import Any, Callable, Protocol
+from typing import Any, Callable, ContextManager, Iterator, Protocol
 
 import torch
 from torch.utils.data import dataloader
 
 from . import losses, names
 from .names import Names, optional, present, wrap
-from .pytorch import is_in_compiler, uncompiled
+from .pytorch import get_members, is_in_compiler, is_own_hook, uncompiled
 
 _Function = Callable[..., Any]
 
+_torch: Any = torch  # for the names that differ between releases
 _LOSSES = ("cross_entropy_loss nll_loss_nd binary_cross_entropy mse_loss "
            "l1_loss smooth_l1_loss huber_loss").split()
 _SAVED = "_raw_saved_"  # the prefix of a node's attributes for its activations
@@ -27,7 +28,10 @@ def list_names() -> list[Names]:
                     "_BaseDataLoaderIter._reset(self, loader, first_iter) "
                     "_SingleProcessDataLoaderIter "
                     "_MultiProcessingDataLoaderIter"),
-            optional("_C _nn")]
+            present(torch.nn.Module(), "_forward_hooks _forward_pre_hooks "
+                    "_backward_hooks"),
+            optional("_C _nn _backward_pre_hooks _post_accumulate_grad_hooks "
+                     "_orig_mod _compiled_call_impl")]
 
 
 def check() -> None:
@@ -82,7 +86,7 @@ class Observer(Protocol):
         """The call was made. The list is empty if that has failed."""
 
 
-def wrap_calls(observer: Observer) -> None:
+def wrap_calls(observer: Observer, with_losses: bool = True) -> None:
     """Hooks on modules could not leave a call out. The compiler does not take
     the wrapper for a function of its own, or it would compile it again for
     each module that has a graph break."""
@@ -93,7 +97,7 @@ def wrap_calls(observer: Observer) -> None:
     def patch(own: _Function, is_method: bool) -> Any:
         @names.wraps(own)
         def call(*args: Any, **options: Any) -> Any:
-            if observer.is_inside or losses.is_compiling() or is_tried():
+            if losses.is_compiling() or observer.is_inside or is_tried():
                 return own(*args, **options)
             if kept := enter(args[0] if is_method else own, (args, options)):
                 return kept[0]
@@ -110,10 +114,50 @@ def wrap_calls(observer: Observer) -> None:
 
     module = torch.nn.Module
     names.assign(module, "__call__", patch(module.__call__, True))
-    for name in _LOSSES:
+    for name in _LOSSES if with_losses else ():
         names.assign(torch._C._nn, name,
                      patch(getattr(torch._C._nn, name), False))
         losses.keep_scriptable(torch._C._nn, name)
+
+
+def list_forward_hooks(module: Any) -> list[Any]:
+    return [*module._forward_pre_hooks.values(),
+            *module._forward_hooks.values()]
+
+
+def has_backward_hooks(x: Any) -> bool:
+    """Whether the script has any on a module or a parameter."""
+    hooks = (y for name in ("_backward_hooks", "_backward_pre_hooks",
+                            "_post_accumulate_grad_hooks")
+             for y in (getattr(x, name, None) or {}).values())
+    return not all(map(is_own_hook, hooks))
+
+
+def is_compiled(module: Any) -> bool:
+    return ("_orig_mod" in get_members(module)[2]
+            or bool(vars(module).get("_compiled_call_impl")))
+
+
+def save_autocast() -> Callable[[], ContextManager[object]]:
+    """The result restores the present settings in a context."""
+    def read(device: str) -> tuple[bool, Any]:
+        if hasattr(torch, "get_autocast_dtype"):  # from 2.4 on
+            return (_torch.is_autocast_enabled(device),
+                    _torch.get_autocast_dtype(device))
+        if device == "cuda":
+            return _torch.is_autocast_enabled(), torch.get_autocast_gpu_dtype()
+        return torch.is_autocast_cpu_enabled(), torch.get_autocast_cpu_dtype()
+
+    @contextlib.contextmanager
+    def restoring() -> Iterator[None]:
+        with contextlib.ExitStack() as stack:
+            for device, (is_on, dtype) in saved.items():
+                if is_on or read(device)[0]:
+                    stack.enter_context(_torch.autocast(device, dtype, is_on))
+            yield
+
+    saved = {device: read(device) for device in ("cpu", "cuda")}
+    return restoring
 
 
 @functools.lru_cache(maxsize=None)

@@ -352,15 +352,19 @@ def watch_differentiation(
         names.assign(module, "grad", grad)
 
 
+def is_own_hook(hook: Any) -> bool:
+    function = hook.func if isinstance(hook, functools.partial) else hook
+    module = getattr(function, "__module__", None) or ""
+    return module.startswith(f"{PACKAGE}.")
+
+
 def wrap_hooks_once(leaf: Tensor, wrapper: _Function) -> None:
     """At the next call of each hook, the wrapper gets it and its argument.
     The hooks of this package stay as they are."""
     for hooks in (leaf._backward_hooks or {},
                   getattr(leaf, "_post_accumulate_grad_hooks", None) or {}):
         for key, own in list(hooks.items()):
-            function = own.func if isinstance(own, functools.partial) else own
-            module = getattr(function, "__module__", None) or ""
-            if not module.startswith(f"{PACKAGE}."):
+            if not is_own_hook(own):
                 hooks[key] = functools.partial(_call_once, hooks, key, own,
                                                wrapper)
 
@@ -654,12 +658,16 @@ def without_gradient(leaf: Tensor) -> Iterator[None]:
         hooks.update(saved)
 
 
+def can_do_without_compiler() -> bool:
+    return hasattr(getattr(torch, "compiler", None), "set_stance")
+
+
 def without_compiler() -> Any:
     """From PyTorch 2.6 on, compiled functions run as they are written in this
     context. Otherwise each new size would be compiled."""
-    stance = getattr(getattr(torch, "compiler", None), "set_stance", None)
-    return (stance("force_eager") if stance and "torch._dynamo" in sys.modules
-            else contextlib.nullcontext())
+    if can_do_without_compiler() and "torch._dynamo" in sys.modules:
+        return _torch.compiler.set_stance("force_eager")
+    return contextlib.nullcontext()
 
 
 def offloading_compiled() -> Any:

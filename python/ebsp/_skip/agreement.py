@@ -22,7 +22,6 @@ from .._sync.group import Group
 from .._sync.torch.table import fingerprint, list_parameters
 from .losses import Finding, Loss, compare
 
-ACCUMULATE = "let the program accumulate gradients"
 OWN_COUNTS = ("if it counts tokens or losses, loop over `ebsp.windows(loader, "
               "N)` and add them up with `ebsp.sum`")
 
@@ -97,7 +96,7 @@ class Agreement:
         if self._has_other_order and not self._group.leads:
             self.leave("its loader draws other samples than the lead worker's",
                        "give the sampler a seed, or run with --mini-batches "
-                       "cut")
+                       "split")
 
     # ---- losses ----
 
@@ -126,7 +125,7 @@ class Agreement:
             " ".join([self._replica.machine, *sorted(map(str, types))]))
         self._noise = 0
 
-    def compare_losses(self, last: int, accumulates: bool) -> None:
+    def compare_losses(self, last: int) -> None:
         group = self._group
         told = {rank: {batch: Loss(*x) for batch, x in losses.items()}
                 for rank, losses
@@ -139,8 +138,7 @@ class Agreement:
         self.has_compared_losses = bool(found) and not self._has_other_losses
         if found.get(group.rank) is Finding.IS_MISLED:
             self.leave("the script's loss depends on earlier mini-batches",
-                       OWN_COUNTS if accumulates else "reset its hidden state "
-                       "for each one, and accumulate gradients")
+                       OWN_COUNTS)
 
     # ---- gradients ----
 

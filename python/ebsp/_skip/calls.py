@@ -30,7 +30,7 @@ FIRST_SKIPPED = 3
 RENEWAL = 32
 _FEW = 16  # numbers in an output such as the terms of a loss
 
-_Backward = Callable[[Callable[[], None], Any, bool], None]
+_Backward = Callable[["partial[None]", Any, bool], None]
 
 
 class Owner(Protocol):

@@ -3,16 +3,20 @@
 
 A mini-batch begins when the loop takes it from its loader. If there is none,
 or the loop reads ahead, it begins with the forward pass. It lasts until the
-next one begins, so all of its passes belong to one worker.
+next one begins.
+
+In a loop that accumulates gradients, all passes of a mini-batch belong to one
+worker. In any other the members split the calls of each mini-batch.
 """
 from __future__ import annotations
 
 import contextlib
 import enum
 from collections import deque
+from functools import partial
 from typing import Any, Callable, Iterator
 
-from torch.optim import Optimizer
+from torch.optim import LBFGS, Optimizer
 
 from .. import _abi, _process
 from .._auto.parts import take_scaler
@@ -21,27 +25,24 @@ from .._digest import derive_seed
 from .._error import Error
 from .._generators import are_equal
 from .._patch import names, pytorch
+from .._split import calls as split_calls
 from .._state.torch.replica import Replica
-from .._sync.cuts import Cut
-from .._sync.passes import Pass
 from .._sync.torch.run import TorchRun
 from . import readings
-from .agreement import ACCUMULATE, OWN_COUNTS, Agreement
+from .agreement import OWN_COUNTS, Agreement
 from .blocks import Blocks, divide
 from .calls import FIRST_SKIPPED, RENEWAL, Calls
-from .cutting import Cutting
 from .replay import Replay
 
-# Unless it is cut, all compute this one, too, and compare its loss.
-_COMPARED = FIRST_SKIPPED + 1
 # A loop may begin to accumulate after a warm-up, so until then no worker rests
 # for lack of something to divide.
 _WARM_UP = 64
+_TOLD_AT = 7  # the mini-batch at which a loop hears of an option without use
 _LOOKS_APART = 17  # mini-batches; see Loop.has_drawn
 
 
 class Role(enum.Enum):
-    COMPUTES = enum.auto()  # the whole mini-batch, or a share
+    COMPUTES = enum.auto()  # the whole mini-batch, or its rows of each call
     LEARNS = enum.auto()  # from a forward pass that does not count
     SKIPS = enum.auto()
 
@@ -55,7 +56,15 @@ class Loop:
         self._run, self._group, self._passes = run, run.group, run.passes
         self._membership, self._replica = run.membership, replica
         self._note_forward, self._lose_samples = note_forward, lose_samples
-        self.calls, self.cutting = Calls(self), Cutting(run.group)
+        self.calls = Calls(self)
+        self.split = split_calls.Calls(run, lambda: replica.seed,
+                                       readings.is_of_loop)
+        # L-BFGS decides by each loss, and without an optimizer of PyTorch no
+        # step shows where an accumulation ends.
+        self._always_splits = (
+            _process.get_mini_batches() == "split" or not replica.optimizers
+            or any(isinstance(x, LBFGS) for x in replica.optimizers))
+        run.local.allow(False)
         self.agreement = Agreement(run.group, replica)
         self.replay = Replay(run, replica)
         self._blocks: Blocks | None = None
@@ -65,16 +74,16 @@ class Loop:
 
         # These describe the mini-batch in hand.
         self.batch, self.role, self.size = -1, Role.LEARNS, 1
-        self.cut: Cut | None = None
+        self.splits = False  # its calls
         self.keeps = False  # it will stand in for later ones
         self.n_passes = 0
         self._is_augmented = False  # is known only for the compared one
-        self._own_noise = contextlib.ExitStack()  # of a share
 
+        self._origin = 0  # the mini-batch after the last one that was split
         self._kept = 0  # the mini-batch that stands in for others
         self._scales: dict[Any, float] = {}  # of this step, by scaler
         self._first_size = 0
-        self._usual_passes = 1  # of the mini-batch before
+        self.n_live = 0  # mini-batches that were no replay
         self._step_began = 0  # the first mini-batch since the last step
         self._lengths = deque([1], 2)  # of the last steps, in mini-batches
         self.accumulates = self.has_shared_window = False
@@ -90,59 +99,87 @@ class Loop:
         self.batch += 1
         if self._blocks and (self.batch >= self._blocks.end
                              or not membership.is_live):
-            compares = self._blocks.find_rank(_COMPARED) is not None
+            compares = self._blocks.find_rank(self._compared) is not None
             self.close_window()
             if compares and membership.is_live and not self._run.local.is_on:
-                self.agreement.compare_losses(_COMPARED, self.accumulates)
+                self.agreement.compare_losses(self._compared)
         if (membership.is_live and not self._blocks and may_give_state
                 and passes.is_between_steps()):
-            self.agreement.check_order()
+            if not self.wants_split():
+                self.agreement.check_order()
             membership.rescue.mark()
             self._run.local.between_steps()
             membership.rest_if_idle(_abi.COLLECT_IF_FIRST)
+            self._tell_of_options()
+
+    def _tell_of_options(self) -> None:
+        group = self._group
+        if self.batch < _TOLD_AT or group.size < 2:
+            return
+        if self.wants_split() and group.steps > 1:
+            group.warn("workers that split calls take no local steps: for "
+                       "these, run with --mini-batches cut")
+        elif not (self.wants_split() or self.accumulates):
+            group.warn("one worker computes all mini-batches, because the run "
+                       "has --mini-batches whole: leave that out, or let the "
+                       "program accumulate gradients")
 
     def _end_batch(self) -> None:
-        self._own_noise.close()
-        if self.cut:
-            self._run.all_reduce.carry(None)
-            self.cutting.end_batch()
-            self.put_down()
         if self.n_passes and self.is_in_step:
             self.accumulates = True
-            self.cutting.stop()
+            self._run.local.allow(not self._always_splits)
         elif not self.n_passes and self._step_began == self.batch:
             self._step_began += 1
-        self._usual_passes = self.n_passes or self._usual_passes
-        self.n_passes, self.cut = 0, None
+        self.n_passes = 0
 
-    def put_down(self) -> None:
-        """From now on no call is skipped, and none spans the members."""
-        self.calls.begin_batch()
-        if self.cut:
-            self._passes.ahead.restart(self._passes.ahead.n_computed)
-            self._passes.state(Pass())
-
-    def begin(self, size: int, cut: Cut | None, n_left: int | None,
-              may_keep: bool) -> None:
+    def begin(self, size: int, n_left: int | None, may_keep: bool) -> None:
         """Follows `advance`. `n_left` counts the rest of the epoch."""
-        self.size, self.cut, is_own = size, cut, False
+        self.size, is_live = size, self._membership.is_live
         self._first_size = self._first_size or size
         self._passes.stopwatch.come_back()
-        if cut and self._membership.is_live:
-            self._begin_share(cut)
-        elif self._membership.is_live:
+        self.n_live += is_live
+        self.splits = is_live and self.wants_split()
+        self.split.begin_batch(self.batch, self.splits)
+        if self.splits:
+            self.role, self.keeps = Role.COMPUTES, False
+            self._origin = self.batch + 1
+            self.calls.begin_batch()
+            return
+        if is_live:
             self._blocks = self._blocks or self._open_window(n_left)
-            is_own = self._blocks.enter(self.batch, size)
-        learns = self.batch < FIRST_SKIPPED or self.batch == _COMPARED
-        self.role = (Role.COMPUTES if cut or is_own
+        blocks = self._blocks if is_live else None
+        is_own = bool(blocks and blocks.enter(self.batch, size))
+        learns = (self.batch < self._origin + FIRST_SKIPPED
+                  or self.batch == self._compared)
+        self.role = (Role.COMPUTES if is_own
                      else Role.LEARNS if learns else Role.SKIPS)
-        blocks = self._blocks
         is_due = self.calls.has_missed or self.batch >= self._kept + RENEWAL
-        self.keeps = may_keep and not cut and (
+        self.keeps = may_keep and (
             learns or is_own and is_due and self._group.size > 1)
         self._kept = self.batch if self.keeps else self._kept
         self.calls.begin_batch(self.role is Role.SKIPS, self.keeps,
                                blocks.losses.get(self.batch) if blocks else [])
+
+    def wants_split(self) -> bool:
+        """Only the second mini-batch shows whether a loop accumulates."""
+        if self._blocks or _process.get_mini_batches() == "whole":
+            return False
+        return self._always_splits or self.batch > 0 and not self.accumulates
+
+    @property
+    def _compared(self) -> int:
+        """All compute this mini-batch, too, and compare its loss."""
+        return self._origin + FIRST_SKIPPED + 1
+
+    def save(self) -> dict[str, Any]:
+        return {"origin": self._origin, "idle": self.split.account.is_idle,
+                "compared": self.agreement.has_compared_losses}
+
+    def load(self, state: dict[str, Any]) -> None:
+        """The state of an older release lacks some of these."""
+        self._origin = state.get("origin", 0)
+        self.split.account.load(state.get("idle", False))
+        self.agreement.has_compared_losses = state.get("compared", True)
 
     def correct_size(self, size: int) -> None:
         """Only the loaded mini-batch has shown it. The first one may have come
@@ -152,32 +189,20 @@ class Loop:
                 self.batch == 1 and self._first_size == 1))
         self.size = size
 
-    def _begin_share(self, cut: Cut) -> None:
-        self._passes.deliver(cut)
-        self._run.all_reduce.carry(self.cutting)
-        if self.cutting.is_on_trial():
-            self._passes.stopwatch.spoil()
-        elif len(cut.parts.get(self._group.lead, ())) < cut.n_rows:
-            self._note_sharing()
-
-    def draw_own_noise(self) -> None:
-        """Each share needs other random numbers, up to its last pass."""
-        self._own_noise.enter_context(self.seeded(-1))
-
     @contextlib.contextmanager
-    def seeded(self, number: int, is_common: bool = False) -> Iterator[None]:
+    def seeded(self, number: int) -> Iterator[None]:
         """What a worker may skip draws from a seed of its own. So all other
         lines of the script get the same random numbers in all workers."""
         if not self.may_skip():
             yield
             return
         generators = self._run.generators
-        first = self.cut.own.start if self.cut and not is_common else 0
-        is_compared = self.batch == _COMPARED and number >= 0
+        is_compared = self.batch == self._compared
         looks = is_compared or not self.has_drawn and (
-            self.batch < _LOOKS_APART or self.batch % _LOOKS_APART == 0)
+            self.batch < self._origin + _LOOKS_APART
+            or self.batch % _LOOKS_APART == 0)
         with generators.seeded(
-                derive_seed(self._replica.seed, self.batch, first, number)):
+                derive_seed(self._replica.seed, self.batch, 0, number)):
             before = looks and generators.save()
             yield
             if looks and not are_equal(before, generators.save()):
@@ -190,18 +215,19 @@ class Loop:
     def load_whole(self, load: Callable[[], Any]) -> Any:
         """Any worker loads a mini-batch with the same random numbers."""
         self._is_augmented = False
-        with self.seeded(0, is_common=True):
+        with self.seeded(0):
             batch = load()
         if self._is_augmented:
             self.agreement.note_augmented(batch)
         return batch
 
     def may_skip(self, n_ahead: int = 0) -> bool:
-        """The only worker of a run draws and loads as the script does alone.
-        """
-        return self.batch + n_ahead >= FIRST_SKIPPED and (
-            max(_process.workers(), self._group.size) > 1
-            or not self._membership.is_live)
+        """The only worker of a run draws and loads as the script does alone,
+        and so do members that split calls."""
+        if self.batch + n_ahead < self._origin + FIRST_SKIPPED:
+            return False
+        return not self._membership.is_live or not self.splits and (
+            max(_process.workers(), self._group.size) > 1)
 
     def _note_sharing(self) -> None:
         self.agreement.note_sharing()
@@ -223,7 +249,7 @@ class Loop:
         n_done = self.batch - self._step_began
         length = usual - n_done if n_done < usual else n_done - usual + 1
         length = min(length, n_left or length)
-        n_first = _COMPARED + 1 - self.batch  # these are the lead's
+        n_first = self._compared + 1 - self.batch  # these are the lead's
         if n_first > 0 and not (self.replay.steps or self._run.local.is_on):
             length = n_first
         is_on_trial = n_first > 0 or length == 1 and self.batch < _WARM_UP
@@ -244,8 +270,8 @@ class Loop:
         """Whether this worker will probably need a later mini-batch. That is
         true for some of each step, or a loader would draw without an end."""
         if not self._membership.is_live:
-            return not _COMPARED < batch < self.replay.goal - 1
-        if batch <= _COMPARED or not self.accumulates:
+            return not self._compared < batch < self.replay.goal - 1
+        if batch <= self._compared or self.splits or not self.accumulates:
             return True
         rank = self._blocks.find_rank(batch) if self._blocks else None
         if rank is not None:
@@ -306,13 +332,17 @@ class Loop:
             self.complete()
             self._passes.stopwatch.go_away()
 
-    def backward(self, compute: Callable[[], None], losses: Any,
+    def backward(self, compute: partial[None], losses: Any,
                  retains_graph: bool) -> None:
         self._was_training = self._run.tensors.is_training()
         self.n_passes += 1
         scaler = take_scaler()
         self.calls.end_forward(losses, self._read_scale(scaler))
-        if self.calls.losses and self._blocks and 0 < self.batch <= _COMPARED:
+        if self.splits and self._membership.is_live:
+            self._split_pass(compute, losses, retains_graph, scaler)
+            return
+        if (self.calls.losses and self._blocks
+                and self._origin < self.batch <= self._compared):
             self.agreement.note_loss(self.batch, self.calls.losses[-1],
                                      self.calls.types)
         counts = self.role is Role.COMPUTES and self._membership.is_live
@@ -330,11 +360,21 @@ class Loop:
                 self.replay.give_zeros()
         if not counts or self.batch == 0:  # which was scaled before the join
             self._run.scalers.assume_pass(scaler)
-        if self.n_passes >= self._usual_passes:
-            self._own_noise.close()
         if self._blocks:
             self._passes.set_unstepped(max(self._passes.n_unstepped, 1))
             self._watch_gradients(self._blocks)
+
+    def _split_pass(self, compute: partial[None], losses: Any,
+                    retains_graph: bool, scaler: Any) -> None:
+        cut = (self.split.account.make_cut(self.batch, self.size)
+               if self.n_passes == 1 else None)
+        with self.calls.unwatched(), self.split.computing(None):
+            has_run = self.split.passes.make(compute, cut, scaler,
+                                             self._read_scale(scaler))
+        if not has_run:
+            self.calls.skip_backward(losses, retains_graph)
+        if not self._passes.has_optimizer:
+            self._run.stepping.count_step(0)
 
     def _read_scale(self, scaler: Any) -> float:
         """That waits for the device, and a scale changes only after a step."""
@@ -355,19 +395,13 @@ class Loop:
         self._is_watching = False
 
     def blame(self, error: BaseException) -> None:
-        """The process ends with this exception in the middle of an epoch. It
-        has closed the loader on its way, and so has put down the share."""
-        if self.cut and self.is_in_step:
-            self._passes.deliver(self.cut)
-        is_misled = (self.cut.is_rehearsal if self.cut
-                     else self.role is not Role.COMPUTES)
-        if (is_misled and isinstance(error, Exception)
+        """The process ends with this exception in the middle of an epoch."""
+        if (self.role is not Role.COMPUTES and isinstance(error, Exception)
                 and self._membership.is_live and not self._group.leads
-                and self.batch <= 2 * _COMPARED):
-            what, advice = (("share", ACCUMULATE) if self.cut else
-                            ("skipped pass", "run with --mini-batches cut"))
+                and self.batch <= self._compared + FIRST_SKIPPED + 1):
             self.agreement.leave(
-                f"a {what} has ended in {name_error(error)}", advice)
+                f"a skipped pass has ended in {name_error(error)}",
+                "run with --mini-batches split")
 
     # ---- steps ----
 

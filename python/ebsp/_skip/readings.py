@@ -174,19 +174,19 @@ def unwatched() -> Iterator[None]:
         _is_loading = False
 
 
-def survey(reading: Reading) -> Any:
-    with unwatched():
-        return reading.source.survey()
-
-
 def watch(is_wanted: Callable[[], bool]) -> None:
     """An iteration is followed if it begins while the function says so."""
     global _is_wanted
     _is_wanted = is_wanted
     loops.watch_iterators(_begin, lambda loader: (
-        clone_shielded(loader) if is_of_loop() and is_wanted() else loader))
+        clone_shielded(loader) if _follows(loader) else loader))
     loops.wrap_sampling(_sample)
     pytorch.wrap_next_batch(_next)
+
+
+def _follows(loader: Any) -> bool:
+    """fastai gives PyTorch's iterators an object of its own."""
+    return isinstance(loader, DataLoader) and is_of_loop() and _is_wanted()
 
 
 def serve(server: Server | None) -> None:
@@ -216,7 +216,7 @@ def count_pass() -> None:
 def _begin(iterator: Any, loader: Any) -> None:
     if before := _readings.pop(iterator, None):
         before.close()
-    if is_of_loop() and _is_wanted():
+    if _follows(loader):
         _readings[iterator] = reading = Reading(iterator, loader)
         weakref.finalize(iterator, _forget, reading).atexit = False
         if _server:

@@ -20,12 +20,15 @@ from .. import _abi, _progress, _tree
 from .._advice import ENDED_IN_REPLAY, OWN_RESUME
 from .._error import exit_now
 from .._process import tells_workers_apart
+from .._state.states import NoState
 from .._state.torch.replica import Replica
 from .._sync.metadata import read_place
 from .._sync.torch.run import TorchRun
 from .._sync.torch.table import list_parameters
 from .averages import Averages
 from .template import give_zeros
+
+NO_OPTIMIZER = "the program has no optimizer of PyTorch"
 
 _SHORT_SECONDS = 1.0  # the members may wait for so much replay
 
@@ -74,6 +77,8 @@ class Replay:
     def save_rest(self) -> dict[str, Any]:
         """The entries of a state that no replay can rebuild."""
         group = self._group
+        if not self._replica.optimizers:
+            raise NoState(NO_OPTIMIZER)
         averages = self._averages.save() if self.steps else {}
         if averages and self._has_lead_part:
             group.keep_lead()
@@ -101,6 +106,9 @@ class Replay:
         """The script comes to this mini-batch. If the result is true, this
         worker is a member, and its state belongs here."""
         group = self._group
+        if not (self._replica.optimizers or group.is_member or group.is_over):
+            group.withdraw(f"{NO_OPTIMIZER}, so no worker can enter later",
+                           _abi.CHOICE_FORCED)
         while not (group.is_member or group.is_over or batch < self.goal):
             self._ask()
         state = self._membership.state

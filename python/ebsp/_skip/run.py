@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import contextlib
 from functools import partial
-from typing import Any
+from typing import Any, ContextManager
 
 from torch.optim import Optimizer
 
@@ -13,6 +13,7 @@ from .. import _abi, _process
 from .._client.client import Client
 from .._error import Lost
 from .._patch import loops, names, pytorch
+from .._state.states import warn_of_no_checkpoint
 from .._sync.events import Listener
 from .._sync.passes import Pass
 from .._sync.steps import Batches
@@ -21,6 +22,7 @@ from .._sync.torch.run import TorchRun
 from .._sync.torch.tensors import Tensors
 from . import readings
 from .loop import Loop
+from .replay import NO_OPTIMIZER
 from .samples import Samples
 
 _MOST_LATE_EPOCHS = 10_000
@@ -43,7 +45,8 @@ class Joined(Listener):
 
     def find_pass(self) -> Pass:
         passes = self._run.passes
-        return passes.current if passes.is_in_window else passes.guess()
+        return (passes.current if passes.is_in_window
+                else self._run.skipping.split.passes.find_pass())
 
     def end_step(self) -> None:
         self._run.skipping.end_step()
@@ -83,21 +86,28 @@ class SkippingRun(TorchRun):
         self.stepping.reduce_on_use()
         self.passes.ahead.set_lag(0, is_fixed=True)
         self.group.allow_handover()
-        if _process.get_mini_batches() == "whole":
-            self.skipping.cutting.stop("the run has --mini-batches whole")
+        self.collectives.require(lambda: False)  # the script has all rows
 
     def _make_batches(self) -> Batches:
         return self._joined_loop
 
     def watch(self) -> None:
+        self.skipping.split.watch()
         self.skipping.calls.watch(self._backward)
         pytorch.watch_clipping(self.skipping.complete)
         pytorch.watch_new_optimizers(self._note_optimizer)
         readings.serve(self.samples)
-        if _process.workers() > 1:
-            self.group.count_watched()
+        if not self._replica.optimizers:
+            self.group.keep_lead()
+            warn_of_no_checkpoint(self.group, NO_OPTIMIZER)
+        if _process.has_limits() or _process.get_mini_batches() == "cut":
+            self.group.warn(
+                "every worker gets whole mini-batches in spite of --max-batch "
+                "or --mini-batches cut, because ebsp has not found the "
+                "DataLoader of the training: see ebsp-loops(7)")
 
     def _backward(self, *described: Any) -> None:
+        self.skipping.split.check_pass()
         self.samples.note_backward()
         self.skipping.backward(*described)
 
@@ -109,9 +119,8 @@ class SkippingRun(TorchRun):
 
     def describe_place(self) -> dict[str, Any]:
         loop = self.skipping
-        return {**loop.replay.save(loop.batch), "cutting": loop.cutting.save(),
-                "samples": self.samples.last_digest,
-                "compared": loop.agreement.has_compared_losses}
+        return {**loop.replay.save(loop.batch), **loop.save(),
+                "samples": self.samples.last_digest}
 
     def _advance(self, may_give_state: bool, is_in_loader: bool) -> None:
         loop = self.skipping
@@ -130,10 +139,7 @@ class SkippingRun(TorchRun):
         self.passes.ahead.set_lag(0)
         if not state:
             return
-        if saved := state.get("skipping"):
-            self.skipping.cutting.load(saved["cutting"])
-        self.skipping.agreement.has_compared_losses = (saved or {}).get(
-            "compared", True)
+        self.skipping.load(saved := state.get("skipping", {}))
         self.skipping.replay.load_averages(state)
         if not (saved and (state["final"]
                            or saved["samples"] == self.samples.last_digest)):
@@ -142,11 +148,14 @@ class SkippingRun(TorchRun):
             self.membership.admit()
 
     def _doubt_order(self) -> None:
-        if not self.membership.is_resumed:
+        """Where calls are split, only the lead's samples count."""
+        if self.membership.is_resumed:
+            self.group.judge(_abi.REPORT_UNCHECKED, "the resumed script may "
+                             "draw its samples in another order",
+                             can_check=False)
+        elif not self.skipping.wants_split():
             self.group.withdraw("its loader draws other samples than the lead "
                                 "worker's", _abi.CHOICE_FORCED)
-        self.group.judge(_abi.REPORT_UNCHECKED, "the resumed script may draw "
-                         "its samples in another order", can_check=False)
 
     def _stop(self, is_in_loader: bool) -> None:
         if not self.group.leads:
@@ -173,6 +182,7 @@ class SkippingRun(TorchRun):
     def _close(self) -> None:
         self.skipping.close_window()
         self.skipping.replay.check_end()
+        self.skipping.split.account.report(self.skipping.n_live)
 
     def end_training(self) -> None:
         self._close()
@@ -189,6 +199,10 @@ class SkippingRun(TorchRun):
         super().leave(error)
 
     # ---- what the other parts of a run ask ----
+
+    def no_sync(self) -> ContextManager[None]:
+        """The loop decides itself when it all-reduces."""
+        return contextlib.nullcontext()
 
     def _begin_step(self, opt: Optimizer) -> None:
         self.skipping.begin_step(opt)

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Finds the loader that trains, and gives the loop what this worker needs of
-each mini-batch: all of it, a share, or a stand-in.
+each mini-batch: all of it, or a stand-in.
 
 A stand-in must never reach a pass that counts. So the loop gets one only if it
 takes one mini-batch at a time, from one loader, and does not store it. In any
@@ -16,26 +16,20 @@ from typing import Any, Protocol
 import torch
 
 from .. import _abi, _nested
-from .._data.collation import Slicer
-from .._data.feeds import count_rows, take_rows
+from .._data.feeds import count_rows
 from .._data.torch.generators import TorchGenerators
 from .._data.torch.loaders import find_generators
 from .._digest import digest
 from .._error import Error
-from .._sync.cuts import Cut
+from .._split.channel import Stage
 from .._sync.events import Epoch
 from .._sync.torch.run import TorchRun
 from .._sync.torch.table import fingerprint
 from . import readings
-from .agreement import ACCUMULATE
 from .loop import Loop, Role
 from .readings import Drawn, Reading
 from .storing import Storing
 from .template import Template, keep
-
-# At this mini-batch a loop learns that it gains nothing. Until then it may
-# begin to accumulate.
-_TOLD_AT = 7
 
 
 def _digest(drawn: Drawn) -> int:
@@ -62,7 +56,7 @@ class Samples:
         self._training: Reading | None = None
         self._other: Reading | None = None  # that has fed the last pass
         self._lag = 0  # the mini-batches that the loop takes ahead
-        self._pending: deque[tuple[int, Cut | None]] = deque()  # with sizes
+        self._pending: deque[int] = deque()  # their sizes
         self._offset = 0  # from the numbers of the reading to the loop's
         self._orders: weakref.WeakKeyDictionary[Reading, Any] = (
             weakref.WeakKeyDictionary())
@@ -93,7 +87,7 @@ class Samples:
         own: Any = [loop.replay.order.get(loop.batch), loop.is_evaluating()]
         if self._run.membership.is_live:
             own[0] = generators.save()
-            own = self._group.try_gather("the start of an epoch", own).get(
+            own = loop.split.channel.exchange(Stage.EPOCH, 0, own).get(
                 self._group.lead, own)
         states, is_evaluation = own
         if states:
@@ -126,7 +120,7 @@ class Samples:
             lag = other.n_taken - other.n_used
             if lag <= 1:
                 self._choose(other, lag, self._loop.batch + 1 - other.n_used)
-                self._pending = deque([(self._loop.size, None)] * lag)
+                self._pending = deque([self._loop.size] * lag)
                 self._enter_epoch()
 
     def _enter_epoch(self) -> None:
@@ -148,7 +142,7 @@ class Samples:
             if self._run.passes.is_between_steps() and not self._lag:
                 self._run.local.average()
         if not self._lag:
-            self._loop.put_down()
+            self._loop.calls.begin_batch()  # so that no call is skipped
             self._is_begun = False
         if self._run.epochs.is_inside:
             self._run.epochs.go_outside()
@@ -171,20 +165,16 @@ class Samples:
         if self._is_begun or self.has_loader and not self._pending:
             return
         pending = self._pending
-        fits = [rows == (len(x.own) if x else size) for size, x in pending]
-        if fits == [False, True] and not pending[0][1]:
+        if [rows == size for size in pending] == [False, True]:
             pending.popleft()  # the loop had only peeked at the first one
             self._lag = 0
-        self._advance(not (self._group.wants_state
-                           and any(cut for _, cut in pending)), False)
+        self._advance(True, False)
         self._enter_epoch()
         rows = rows or max((x.size for x in readings.list_new()), default=0)
-        size, cut = pending.popleft() if pending else (rows, None)
-        self._begin(size or self._loop.size, cut, may_keep=not self._template
+        size = pending.popleft() if pending else rows
+        self._begin(size or self._loop.size, may_keep=not self._template
                     or self._lag > 0 or not self._training)
         self._loop.correct_size(size == 1 and rows or self._loop.size)
-        if cut:
-            self._loop.draw_own_noise()
 
     def note_backward(self) -> None:
         if self._loop.calls.may_have_missed_forward:
@@ -193,27 +183,10 @@ class Samples:
         self._is_begun = False
         self._follow_readings()
 
-    def _begin(self, size: int, cut: Cut | None, n_left: int | None = None,
+    def _begin(self, size: int, n_left: int | None = None,
                may_keep: bool = True) -> None:
         self._is_begun, self.is_exhausted = True, False
-        self._loop.begin(size, cut, n_left, may_keep)
-        batch = self._loop.batch
-        if self._run.membership.is_live and (
-                batch == _TOLD_AT
-                or batch > _TOLD_AT and self._loop.cutting.reason):
-            self._tell_if_idle()
-
-    def _tell_if_idle(self) -> None:
-        loop, group = self._loop, self._group
-        if loop.accumulates or loop.cutting.has_begun or group.size < 2:
-            return
-        reason = loop.cutting.reason or (
-            "each has too few samples to be cut"
-            if loop.size < 2 * group.client.start.least else
-            "the loop does not take them one by one from one DataLoader")
-        group.warn(f"one worker computes all mini-batches, because {reason}: "
-                   "let the program accumulate gradients, which is exact, or "
-                   "use -p elasticbsp")
+        self._loop.begin(size, n_left, may_keep)
 
     # ---- mini-batches from the loader ----
 
@@ -222,16 +195,10 @@ class Samples:
             drawn.number + self._offset - self._loop.batch)
 
     def foresee(self, drawn: Drawn) -> list[Any] | None:
-        assert drawn.rows is not None
-        batch = drawn.number + self._offset
-        if not (self.defers(drawn) and self._storing.is_ruled_out):
-            return drawn.rows
-        if self._may_stand_in(drawn) and not self._loop.expects_own(batch):
-            return None
-        cut = self._loop.cutting.foresee(batch, len(drawn.rows))
-        if not cut or self._make_slicer(drawn).needs_whole(cut):
-            return drawn.rows
-        return list(cut.take(drawn.rows))
+        is_skipped = (self.defers(drawn) and self._may_stand_in(drawn)
+                      and not self._loop.expects_own(drawn.number
+                                                     + self._offset))
+        return None if is_skipped else drawn.rows
 
     def _may_stand_in(self, drawn: Drawn) -> bool:
         """A script may count the samples of a short last mini-batch."""
@@ -253,32 +220,23 @@ class Samples:
             self._enter_epoch()
             loop.calls.forget_calls()
         self._group.digests.add(drawn.number + self._offset, self.last_digest)
-        cut = self._cut(drawn)
-        size = cut.size if cut else self._count(drawn)
         if self._lag:
-            self._pending.append((size, cut))
+            self._pending.append(self._count(drawn))
         else:
             length = reading.count_batches()
-            self._begin(size, cut, length and length - drawn.number,
+            self._begin(self._count(drawn), length and length - drawn.number,
                         not (drawn.is_short and self._template))
         began_ns = self._group.read_clock()
-        batch = self._load_share(drawn, cut) if cut else self._load(drawn)
+        batch = self._load(drawn)
         self._run.stopwatch.count_loading(self._group.read_clock() - began_ns)
-        if not (cut or self._lag):
+        if not self._lag:
             loop.correct_size(self._count(drawn))
-        if cut and not self._lag:
-            loop.draw_own_noise()
         return batch
 
     def _check_used(self) -> None:
         """The script may have left out a mini-batch for its size."""
-        loop = self._loop
-        if not (self._is_begun and self._run.membership.is_live):
-            return
-        if loop.cut and loop.cut.is_rehearsal:
-            loop.agreement.leave("the script makes no pass on a share",
-                                 ACCUMULATE)
-        if loop.cut or loop.role is Role.SKIPS:
+        if (self._is_begun and self._run.membership.is_live
+                and self._loop.role is Role.SKIPS):
             self._group.judge(_abi.REPORT_UNCHECKED, "the loop makes no "
                               "backward pass on some of its mini-batches",
                               can_check=False)
@@ -293,8 +251,10 @@ class Samples:
         if loop.role is Role.SKIPS and self._may_stand_in(drawn):
             assert self._template
             return self._template.make()
-        batch = self._storing.mark(self._load_whole(drawn))
-        self._newest = keep(batch) if loop.keeps else None
+        batch = self._load_whole(drawn)
+        if not loop.splits:
+            batch = self._storing.mark(batch)
+            self._newest = keep(batch) if loop.keeps else None
         return batch
 
     def _load_whole(self, drawn: Drawn) -> Any:
@@ -306,55 +266,6 @@ class Samples:
             except Error:  # its arrays have no common first axis
                 self._ready_size = 1
         return batch
-
-    # ---- shares ----
-
-    def _cut(self, drawn: Drawn) -> Cut | None:
-        loop, cutting = self._loop, self._loop.cutting
-        if not (cutting.is_possible and self._storing.is_decided):
-            return None
-        loop.complete()
-        if not self._run.membership.is_live or (
-                self._lag and self._group.wants_state) or (
-                    self._group.size < 2 and not cutting.has_begun):
-            return None
-        if not (cutting.has_begun or all(self._group.gather(
-                "the first cut", self._storing.is_ruled_out).values())):
-            cutting.stop("the loop stores them")
-            return None
-        batch = drawn.number + self._offset
-        if not _has_rows(drawn):
-            drawn.keep(self._load_whole(drawn))
-            return cutting.cut(batch, self._ready_size)
-        collation = readings.survey(drawn.reading)
-        if not (collation.is_equal or collation.slices):
-            cutting.object("a share would be collated into other rows")
-        return cutting.cut(batch, list(drawn.rows or ()))
-
-    def _make_slicer(self, drawn: Drawn) -> Slicer:
-        def load(cut: Cut, rows: range) -> Any:
-            assert cut.rows is not None
-            with self._loop.seeded(-2 - rows.start, is_common=True):
-                return drawn.reading.load(drawn,
-                                          cut.rows[rows.start:rows.stop])
-
-        return Slicer(self._group, partial(readings.survey, drawn.reading),
-                      load)
-
-    def _load_share(self, drawn: Drawn, cut: Cut) -> Any:
-        is_divided = 0 < cut.count < cut.n_rows
-        if _has_rows(drawn):
-            slicer = self._make_slicer(drawn)
-            batch, cut.whole = slicer.load_own(cut), None
-            if is_divided:
-                slicer.judge()
-            return batch
-        if is_divided and (drawn.reading.loader.batch_size or 1) == 1:
-            self._group.judge(
-                _abi.REPORT_UNCHECKED, "the data set makes the mini-batches, "
-                "whose first axis was taken for the samples", can_check=False)
-        batch = drawn.loaded.pop()
-        return batch if len(cut.own) == cut.n_rows else take_rows(batch, cut)
 
 
 def _has_rows(drawn: Drawn) -> bool:

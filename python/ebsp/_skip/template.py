@@ -28,7 +28,7 @@ class _Skipped(torch.autograd.Function):  # type: ignore[misc]
     def backward(context: Any, *gradients: Any) -> None:
         raise Error("a backward pass needs an output for an earlier "
                     "mini-batch, which another worker has computed: run with "
-                    "--mini-batches cut")
+                    "--mini-batches split")
 
 
 class _KeptTensor:
@@ -96,7 +96,9 @@ class Template:
 def keep(value: Any, is_output: bool = False) -> Template | None:
     """None if the value cannot be copied."""
     try:
-        return Template(value, is_output)
+        template = Template(value, is_output)
+        template.make()  # pickle may write what it cannot read
+        return template
     except Exception:  # each class refuses in its own way
         return None
 

@@ -26,6 +26,10 @@ _COPYING = "it copies the bytes of its state"
 _n_collected = 0
 
 
+class NoState(Exception):
+    """The training has no state that could be given, now or later."""
+
+
 @contextlib.contextmanager
 def collecting(group: Group, task: str) -> Iterator[None]:
     """The last state that was collected tells how long the next one takes."""
@@ -224,10 +228,16 @@ def _tolerating(group: Group, kind: int, flags: int) -> Iterator[None]:
         if not _may_fail(kind, flags):
             raise
         what = "a training" if flags & _abi.COLLECT_AGAIN else "the run"
-        excuse = ("no checkpoint can be taken, so a failure loses the work"
-                  if kind != _abi.COLLECT_END or type(reason) is MemoryError
-                  else f"{what} ends without a new checkpoint, because the "
-                  "model is no longer as joined")
         lack = " is missing" if isinstance(reason, KeyError) else ""
-        group.warn(f"{excuse}: {reason}{lack}; the files that the script "
-                   "saves itself are not affected")
+        if kind != _abi.COLLECT_END or type(reason) in (MemoryError, NoState):
+            warn_of_no_checkpoint(group, f"{reason}{lack}")
+        else:
+            group.warn(f"{what} ends without a new checkpoint, because the "
+                       f"model is no longer as joined: {reason}{lack}; the "
+                       "files that the script saves itself are not affected")
+
+
+def warn_of_no_checkpoint(group: Group, reason: object) -> None:
+    group.warn("no checkpoint can be taken, so a failure loses the work: "
+               f"{reason}; the files that the script saves itself are not "
+               "affected")

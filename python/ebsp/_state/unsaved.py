@@ -13,7 +13,7 @@ from .. import _abi, _tree
 from .._error import Error
 from .._sync.group import Group
 from .replica import Replica
-from .states import collecting
+from .states import collecting, warn_of_no_checkpoint
 from .values import Gap
 
 _MOST_NAMED = 2
@@ -79,9 +79,7 @@ class Unsaved:
                 self.check(saved)
                 n_bytes += sum(part.size for part in _tree.pack(saved))
         except Exception as reason:
-            group.warn("no checkpoint can be taken, so a failure loses the "
-                       f"work: {reason}; the files that the script saves "
-                       "itself are not affected")
+            warn_of_no_checkpoint(group, reason)
         else:
             group.client.report(_abi.REPORT_STATE_SIZE, samples=n_bytes)
 

@@ -94,7 +94,6 @@ class Cut:
     whole: Any = field(default=None, compare=False)
     is_padded: bool = False  # the own rows, to the length of other ones
     avoided: int = 0  # see Cutter.avoid
-    is_rehearsal: bool = False  # the checks watch this dummy batch
 
     @property
     def n_rows(self) -> int:

@@ -21,12 +21,16 @@ class Pass:
     is_last: bool = False  # the all-reduce is expected before another pass
     n_new: int = 0  # the pending mini-batches that it has used up
     is_sum: bool = False  # its loss is a sum over its own samples
+    # The members have split the calls of a whole mini-batch. Their gradients
+    # add up, and the loss and the buffers are the lead's.
+    is_split: bool = False
 
     @property
     def scale(self) -> float:
         """What its gradient is multiplied by. With 0 that does not count,
         whatever it is."""
-        return float(self.weight > 0) if self.is_sum else self.weight
+        adds_up = self.is_sum or self.is_split
+        return float(self.weight > 0) if adds_up else self.weight
 
 
 class Passes:

@@ -138,7 +138,8 @@ class Steps:
         weight = (found.weight if is_sum or given is None
                   else self._reweigh(found, given))
         is_last = found.is_last if passes.is_in_window else self._is_syncing
-        return Pass(found.cut, weight, is_last, found.n_new, is_sum)
+        return Pass(found.cut, weight, is_last, found.n_new, is_sum,
+                    found.is_split)
 
     def _reweigh(self, found: Pass, weight: float) -> float:
         """In a window the weight matters only beside those of other members

@@ -7,7 +7,7 @@
     coupling.py    follows a term of the loss back to its samples
     partial.py     notices a script that uses gradients before their all-reduce
     carried.py     notices state that the script carries from step to step
-    skipped.py     the verdict of a loop that skips passes
+    skipped.py     the verdict of a loop that has no line for ebsp
     strangers.py   notices optimizers that were not joined
     bystanders.py  compares the modules beside the trained model
     norms.py       BatchNorm layers that pass ebsp by
@@ -16,5 +16,4 @@
     cut_tests.py   when a trainer tests the cut, and what the run then says
     exact.py       makes the passes of that test
     conditions.py  makes these passes comparable
-    rollback.py    takes back what they change in the script's objects
 """

@@ -26,10 +26,10 @@ from ..._generators import Generators, are_equal
 from ..._integrations.trainers import Task
 from ..._objects import is_own
 from ..._patch import pytorch
+from ..._state.torch import rollback
 from ..._sync.torch.tensors import as_list
 from .. import comparison
 from ..comparison import LOSS, Cause, Gradient, Kind, Measured, Trial
-from . import rollback
 from .conditions import Conditions, list_layers, multiply, project
 
 Load = Callable[[range], Any]

@@ -16,8 +16,9 @@ from .verdict import Verdict
 
 def make_listeners(run: TorchRun) -> list[Listener]:
     datasets = Datasets(run.group, run.epochs, run.membership.stream)
-    verdict = (SkippingVerdict(run) if isinstance(run, SkippingRun)
-               else Verdict(run))
-    return [datasets, Strangers(run.group, run.tensors.trained), verdict,
-            CutTests(run, verdict, datasets), Bystanders(run),
-            PartialGradients(run.group, run.stepping)]
+    strangers = Strangers(run.group, run.tensors.trained)
+    if isinstance(run, SkippingRun):
+        return [datasets, strangers, SkippingVerdict(run), Bystanders(run)]
+    verdict = Verdict(run)
+    return [datasets, strangers, verdict, CutTests(run, verdict, datasets),
+            Bystanders(run), PartialGradients(run.group, run.stepping)]

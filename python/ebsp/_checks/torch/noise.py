@@ -12,6 +12,7 @@ from ..._generators import Generators, are_equal
 from ..._patch import pytorch
 
 OF_STEPS = "the random numbers that its steps draw"
+OF_LOADER = "any random numbers that its loader draws"
 _LOOKS = 2
 
 
@@ -39,7 +40,7 @@ class Noise:
         elif self._has_drawn(epoch):
             self.sources.append(OF_STEPS)
         if getattr(loader, "num_workers", 0):
-            self.sources.append("any random numbers that its loader draws")
+            self.sources.append(OF_LOADER)
 
     def _has_drawn(self, epoch: object) -> bool:
         before = self._seeds

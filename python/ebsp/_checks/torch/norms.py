@@ -12,6 +12,7 @@ from torch.nn import Module, SyncBatchNorm
 from ... import _abi
 from ..._collectives.torch import nodes
 from ..._patch import pytorch
+from ..._sync.group import Group
 from ..._sync.torch.run import TorchRun
 from ..._sync.torch.tensors import as_list
 
@@ -27,6 +28,16 @@ def _list_norms(model: Module) -> list[Any]:
 def has_batch_norm(model: Module) -> bool:
     """A SyncBatchNorm does not count, because it always spans the workers."""
     return not all(isinstance(x, SyncBatchNorm) for x in _list_norms(model))
+
+
+def name_norms(group: Group, model: Module) -> None:
+    """These layers change their buffers in each forward pass, but a worker
+    makes only the passes of its own mini-batches."""
+    if has_batch_norm(model):
+        group.note_other_statistics()
+    if pytorch.list_spectral_norms(model):
+        group.judge(_abi.REPORT_SAME,
+                    "the power iterations of spectral normalization")
 
 
 def has_bypassed(run: TorchRun, losses: Any) -> bool:

@@ -13,7 +13,7 @@ from typing import Any
 from torch import Tensor
 
 from ... import _abi, _advice
-from ..._patch import names, pytorch
+from ..._patch import names
 from ..._sync.cuts import Cut
 from ..._sync.events import Listener
 from ..._sync.passes import Pass
@@ -24,7 +24,7 @@ from ..comparison import CERTAIN, REMEDIES, Cause
 from .carried import Carried, describe_carried
 from .graph import Schedule, Watch
 from .noise import Noise
-from .norms import has_batch_norm, has_bypassed
+from .norms import has_bypassed, name_norms
 from .partial import ShareGradients
 
 # A script that sums or weighs looks after these itself.
@@ -37,7 +37,7 @@ class Verdict(Listener):
         self._run, self._group, self._model = run, run.group, run.tensors.whole
         self._loader, self._noise = run.loader, Noise(run.generators)
         self._gathers, self._scalers = run.gathers, run.scalers
-        self._shares = ShareGradients(self.doubt, run.passes)
+        self._shares = ShareGradients(self._group.doubt, run.passes)
         # The run plans the shares and estimates its gain from that pass.
         self._schedule = Schedule(spared=UNTIMED_STEPS + 1)
         self._has_trainer = False  # which tests the cut before its passes
@@ -51,18 +51,10 @@ class Verdict(Listener):
             run.owners, not self._has_trainer))
         self._is_last = False  # the step ends an epoch or the training
 
-    def _count_rows(self, cut: Cut) -> int:
-        """Those of the own share that can be watched."""
-        return cut.count
-
-    def doubt(self, reason: str, advice: str) -> None:
-        """As `blame`, for a use of the gradient of a share."""
-        self._group.doubt(reason, advice)
-
     def _can_examine(self) -> bool:
         cut = self._run.passes.current.cut
         return (cut is not None and not self._run.is_whole()
-                and self._count_rows(cut) > self._group.cutter.unit)
+                and cut.count > self._group.cutter.unit)
 
     def _is_watched(self, cut: Cut) -> bool:
         if self._has_trainer:
@@ -154,19 +146,7 @@ class Verdict(Listener):
     def _name_exceptions(self) -> None:
         """What is as with another seed draws no warning."""
         if not (self._run.passes.current.cut and self.is_divided()):
-            self._name_norms()
-        self._name_noise()
-
-    def _name_norms(self) -> None:
-        """These layers change their buffers in each forward pass, but a worker
-        makes only the passes of its own mini-batches."""
-        if has_batch_norm(self._model):
-            self._group.note_other_statistics()
-        if pytorch.list_spectral_norms(self._model):
-            self._group.judge(_abi.REPORT_SAME,
-                              "the power iterations of spectral normalization")
-
-    def _name_noise(self) -> None:
+            name_norms(self._group, self._model)
         self._noise.look([self._model], self._loader, self._run.epochs.current)
         for source in self._noise.sources:
             self._group.judge(_abi.REPORT_SAME, source)
@@ -195,7 +175,7 @@ class Verdict(Listener):
         self._needs_watch = False
         self._shares.examine(cut, self._model.parameters())
         Watch([x for x in as_list(losses) if isinstance(x, Tensor)],
-              self._count_rows(cut), cut.n_rows,
+              cut.count, cut.n_rows,
               lambda cause: self._take(cause, gathers or self._has_trainer),
               self._gathers.list_counts(), self._group.cutter.unit,
               self._run.stepping.given_weight)

@@ -16,6 +16,7 @@ from ..._sync.passes import Passes
 from ..._sync.torch.gradients import Gradients
 from ..._sync.torch.tensors import Tensors
 from ..calls import Collectives
+from ..meetings import Meetings
 from .norm_calls import NormCalls
 from .norm_cost import NormCost
 
@@ -24,11 +25,12 @@ _BY_SHARE = "BatchNorm normalizes each share by itself"
 
 class BatchNorm(Listener):
     def __init__(self, group: Group, collectives: Collectives, passes: Passes,
-                 tensors: Tensors, gradients: Gradients) -> None:
+                 tensors: Tensors, gradients: Gradients,
+                 meetings: Meetings) -> None:
         self._group, self._collectives = group, collectives
         self._passes, self._gradients = passes, gradients
         self.calls = NormCalls(group, [tensors.whole],
-                               gradients.get_pass_factor, passes.stopwatch)
+                               gradients.get_pass_factor, meetings)
         self.cost = NormCost(group, all(x.type == "cpu"
                                         for x in tensors.devices))
         self._is_explicit = False  # the layer under way is a SyncBatchNorm
@@ -57,15 +59,24 @@ class BatchNorm(Listener):
         if self._collectives.needs_several_passes:
             self._group.differ(_BY_SHARE, "the workers have no room for a "
                                "whole mini-batch, so make that smaller")
-        y = (self.calls.normalize(call, cut.key, cut.count, self._confirm)
+        return self.normalize_share(call, cut.key, cut.count)
+
+    def normalize_share(self, call: batch_norm.Call, key: int,
+                        samples: int) -> Tensor | None:
+        """See NormCalls.normalize. None leaves the share to PyTorch."""
+        y = (self.calls.normalize(call, key, samples, self._confirm)
              if self._spans() else None)
-        if y is None and self.cost.is_chosen:
+        if y is None:
+            self.note_local()
+        return y
+
+    def note_local(self) -> None:
+        if self.cost.is_chosen:
             self._group.judge(_abi.REPORT_DIFFERENT, _BY_SHARE)
-        elif y is None:
+        else:
             self._group.differ(
                 _BY_SHARE, "its round trips would slow the run; "
                 "`--batch-norm sync` makes it exact")
-        return y
 
     def _spans(self) -> bool:
         return self._is_explicit or not self.cost.is_local

@@ -322,14 +322,14 @@ class Gathers:
 
     def abstain(self, answer: Callable[[], None]) -> None:
         """The share has no loss. But its rows may be a part of the losses of
-        others, which wait for it in their backward pass. For `answer` see
-        Gradients.abstain."""
+        others, which wait for it in their backward pass. `answer` makes the
+        calls of BatchNorm that they wait for."""
         cut = self.collectives.find_cut()
         if self._tracked and cut and cut.key == self._key:
             torch.autograd.backward(self._tracked, [torch.zeros_like(x)
                                                     for x in self._tracked])
         else:
-            self._gradients.abstain(answer)
+            self._gradients.make_pass(answer)
 
 
 def _is_one_for_each(shares: list[Share]) -> bool:

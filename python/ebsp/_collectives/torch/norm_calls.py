@@ -21,36 +21,32 @@ from ... import _abi
 from ..._patch import pytorch
 from ..._patch.batch_norm import Call
 from ..._sync.group import Group
-from ..._sync.stopwatch import Stopwatch
 from ..._tree import Part
+from ..meetings import Meetings
 from . import normalization
 
 _BACKWARD = 2  # follows the forward passes without and with gradients
-_HEAD = struct.Struct("5q")
+_SHAPE = struct.Struct("q")
 
 
 class _Note(NamedTuple):
-    place: tuple[int, ...]  # mini-batch, kind of pass, layer and channels
     shape: int  # a hash of that of one sample
     numbers: Any  # rows of 64 bits for each channel, or None
 
 
-def _read(note: memoryview) -> _Note:
-    head, data = _HEAD.unpack_from(note), bytearray(note[_HEAD.size:])
-    return _Note(head[:4], head[4], torch.frombuffer(
-        data, dtype=torch.float64).view(-1, head[3]) if data else None)
+def _read(note: memoryview, n_channels: int) -> _Note:
+    data = bytearray(note[_SHAPE.size:])
+    return _Note(_SHAPE.unpack_from(note)[0], torch.frombuffer(
+        data, dtype=torch.float64).view(-1, n_channels) if data else None)
 
 
 class NormCalls:
     def __init__(self, group: Group, models: Iterable[Module],
                  get_factor: Callable[[], float | None],
-                 stopwatch: Stopwatch | None = None) -> None:
+                 meetings: Meetings | None = None) -> None:
         """For `get_factor` see Gradients.get_pass_factor."""
         self._group, self._models, self._get_factor = group, models, get_factor
-        self._stopwatch = stopwatch
-        # Time that a worker alone would save, and that no call has told yet.
-        # It leaves out the copies that wait for a GPU to compute.
-        self._spent_ns = 0
+        self._meetings = meetings or Meetings(group)
         self._home = os.getpid(), threading.get_ident()
         self._key = -1  # of the mini-batch that the next four are about
         self.layers: list[Module] = []
@@ -75,7 +71,7 @@ class NormCalls:
         call `confirm` at the first layer, and get None if that says no."""
         own, began_ns = normalization.measure(call.x), monotonic_ns()
         y = self._normalize(call, own, key, samples, confirm)
-        self._spent_ns += monotonic_ns() - began_ns
+        self._meetings.spend(monotonic_ns() - began_ns)
         return y
 
     def _normalize(self, call: Call, own: Tensor, key: int, samples: int,
@@ -86,7 +82,7 @@ class NormCalls:
         self.n_met += bool(told)
         if told and self.n_met == 1:
             began_ns, is_confirmed = monotonic_ns(), confirm()
-            self._spent_ns -= monotonic_ns() - began_ns  # it makes other calls
+            self._meetings.spend(began_ns - monotonic_ns())  # its own calls
             if not is_confirmed:
                 return None
         notes = [note for note in told if note.numbers is not None]
@@ -154,23 +150,13 @@ class NormCalls:
 
     def _meet(self, place: tuple[int, int, int, int], numbers: Tensor | None,
               shape: int = 0) -> list[_Note]:
-        """The notes of all members, or none if some do not come to this place.
-        Members at an earlier place go on alone, and the others wait. A step
-        has hundreds of these calls, for which _tree.py would be too slow."""
-        note = [Part.of(_HEAD.pack(*place, shape))]
+        """See Meetings.meet. A step has hundreds of these calls, for which
+        _tree.py would be too slow."""
+        note = [Part.of(_SHAPE.pack(shape))]
         if numbers is not None:
             note.append(Part(numbers.data_ptr(), 8 * numbers.numel(), numbers))
-        while found := self._group.try_exchange("BatchNorm", note,
-                                                **self._take_times()):
-            told = list(map(_read, found.values()))
-            if place == min(x.place for x in told):
-                return told if place == max(x.place for x in told) else []
-        return []
-
-    def _take_times(self) -> dict[str, int]:
-        spent_ns, self._spent_ns = self._spent_ns, 0
-        return {**self._stopwatch.read(), "exchange_ns": spent_ns,
-                "flags": _abi.COLLECT_IN_PASS} if self._stopwatch else {}
+        return [_read(x, place[3]) for x in
+                self._meetings.meet("BatchNorm", place, note).values()]
 
     def _keep_own(self, own: Tensor | None) -> Tensor | None:
         self._note_inexact()
@@ -179,7 +165,7 @@ class NormCalls:
     def _add_up(self, layer: tuple[int, int], samples: int,
                 own: Tensor | None) -> Tensor | None:
         """The sums are weighed as the gradient of gathered rows is."""
-        factor = self._get_factor()
+        factor = self._get_factor() if samples else 0
         if factor is None:  # the weight of a mean is only a guess
             factor = samples
             self._group.judge(_abi.REPORT_UNCHECKED, "torch.autograd.grad "
@@ -188,7 +174,7 @@ class NormCalls:
             own is not None and factor) else None
         began_ns = monotonic_ns()
         told = self._meet((self._key, _BACKWARD, *layer), sent)
-        self._spent_ns += monotonic_ns() - began_ns
+        self._meetings.spend(monotonic_ns() - began_ns)
         sums = [x.numbers for x in told if x.numbers is not None]
         if not told or sums and samples and not factor:
             return self._keep_own(own)

@@ -23,14 +23,32 @@ def _fill_channels(x: Tensor, value: float) -> Tensor:
                       dtype=torch.promote_types(x.dtype, torch.float32))
 
 
+def find_moments(x: Tensor) -> tuple[Tensor, Tensor]:
+    """The mean and the variance of each channel, with at least 32 bits."""
+    found = _fill_channels(x, 0), _fill_channels(x, 0)
+    return (torch.batch_norm_update_stats(x.detach(), *found, 0) if x.numel()
+            else found)
+
+
 def measure(x: Tensor) -> Tensor:
     """The count, mean and variance of each channel, with 64 bits in main
     memory."""
-    found = _fill_channels(x, 0), _fill_channels(x, 0)
-    if x.numel():  # these arguments give the result at least 32 bits
-        found = torch.batch_norm_update_stats(x.detach(), *found, 0)
     count = _fill_channels(x, x.numel() // x.shape[1])
-    return torch.stack([count, *found]).cpu().double()
+    return torch.stack([count, *find_moments(x)]).cpu().double()
+
+
+def normalize_by(call: batch_norm.Call, mean: Tensor,
+                 variance: Tensor) -> Tensor:
+    """As in an evaluation, so each sample is normalized by itself."""
+    return _scale(call.x, *_get_affine(call, mean), (0, mean, variance,
+                                                     call.eps))
+
+
+def _get_affine(call: batch_norm.Call, like: Tensor) -> tuple[Tensor, Tensor]:
+    return (torch.ones_like(like) if call.weight is None
+            else call.weight.to(like),
+            torch.zeros_like(like) if call.bias is None
+            else call.bias.to(like))
 
 
 def are_copies(shares: Sequence[Tensor]) -> bool:
@@ -53,11 +71,9 @@ def normalize(call: batch_norm.Call, shares: list[Tensor], add_up: AddUp,
                          (call.running_var, variance * (n / max(n - 1, 1)))):
         if running is not None and n > 1:
             running.data.lerp_(new.to(running), call.momentum)
-    weight = ones if call.weight is None else call.weight.to(ones)
-    bias = ones * 0 if call.bias is None else call.bias.to(ones)
     return SpanningBatchNorm.apply(
-        call.x, weight, bias, (n, mean, variance, call.eps), add_up,
-        on_inexact)
+        call.x, *_get_affine(call, mean), (n, mean, variance, call.eps),
+        add_up, on_inexact)
 
 
 def _scale(x: Tensor, weight: Tensor, bias: Tensor, statistics: Any) -> Tensor:

@@ -9,6 +9,7 @@
     settings.py   those of the script that a checkpoint overrides
     choices.py    the settings that the workers compare
     untrained.py  the tensors that the script changes without a gradient
+    rollback.py   takes back what a further pass changes in the script
     kinds.py      generators and copies of the model in keep=
     values.py     tensors of every kind in a state
     anatomy.py    the dense tensors of which any other is made

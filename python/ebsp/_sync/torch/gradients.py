@@ -65,7 +65,7 @@ class Gradients:
         self._running: Pass | None = None
         # The last pass that counts. All new gradients are held in its scale.
         self._counted = _NO_PASS
-        self._abstains = False
+        self._always_reduces = False
         self._given: int | None = None  # see were_edited
         self.n_reduced = 0
 
@@ -91,14 +91,14 @@ class Gradients:
         return (self._running.scale / self._scalers.get_divisor()
                 if self._running else None)
 
-    def abstain(self, answer: Callable[[], None]) -> None:
-        """Makes a pass without a loss, with the weight of its share. In it
-        `answer` makes the calls that the passes of the others wait for."""
-        self._abstains = True
+    def make_pass(self, compute: Callable[[], None]) -> None:
+        """Makes a pass that is all-reduced even if it has no loss, and reaches
+        no parameter. `compute` takes the place of torch.autograd.backward."""
+        self._always_reduces = True
         try:
-            self._backward(answer)
+            self._backward(compute)
         finally:
-            self._abstains = False
+            self._always_reduces = False
 
     def _backward(self, own: Any, *args: Any, **options: Any) -> None:
         if self._running or not self._steps.takes_part():
@@ -130,7 +130,8 @@ class Gradients:
                 has_reached = self._note_new(earlier)
             self._versions = {} if reduces_now else {
                 i: get_version(x) for i, x in self._new.items()}
-        if has_reached or self._abstains or self._is_empty(coming, losses):
+        if (has_reached or self._always_reduces
+                or self._is_empty(coming, losses)):
             self._steps.end_pass(coming)
             if self._steps.reduces_after_pass:
                 (self._keep if keeps else self._reduce)()
@@ -306,9 +307,10 @@ class Gradients:
         n_entries = len(self._tensors.entries)
         if not self._counted.scale:
             return bytes(n_entries), self._buckets.send({}, {}, dense)
+        gives = self._group.leads or not self._counted.is_split
         buffers = {i: as_real(buffer.get()) for i, buffer
                    in enumerate(self._tensors.buffers, len(self._parameters))
-                   if buffer.has_changed()}
+                   if gives and buffer.has_changed()}
         if len(dense) < len(self._new):
             for i in self._new.keys() - dense.keys():
                 self._memory.write_sparse(self._buckets.push, i, self._new[i])
@@ -387,13 +389,17 @@ class Gradients:
                 continue
             if not torch.allclose(own.float().cpu(), views[i], equal_nan=True):
                 own.data.copy_(views[i])
-                self._group.doubt(
-                    f'the buffer "{buffer.name}" depends on a worker\'s own '
-                    "samples", "all take its mean; unless it is a running "
-                    "average, compute it from `ebsp.gather(x)`, or under "
-                    "Lightning from `self.all_gather(x)`")
+                self._doubt_mean(buffer)
             buffer.remember()
         return targets
+
+    def _doubt_mean(self, buffer: Buffer) -> None:
+        if not self._counted.is_split:
+            self._group.doubt(
+                f'the buffer "{buffer.name}" depends on a worker\'s own '
+                "samples", "all take its mean; unless it is a running "
+                "average, compute it from `ebsp.gather(x)`, or under "
+                "Lightning from `self.all_gather(x)`")
 
     def _judge_repeated(self, buffer: Buffer) -> None:
         """Passes that are made again have changed this buffer."""

@@ -89,7 +89,7 @@ class Optimizers:
             nonlocal seen
             scalers.end_step()
             n_reduced = self._gradients.n_reduced
-            if self._steps.are_reduced:
+            if self._steps.are_reduced and not self._passes.current.is_split:
                 self._check(opt, has_reduced=seen != n_reduced)
             seen = n_reduced
             self._count_step(opt, index)
@@ -130,7 +130,8 @@ class Optimizers:
             loss = closure()
             loss = float(loss.detach() if hasattr(loss, "detach") else loss)
             cut = self._passes.current.cut
-            weight = cut.fraction if cut else 1.0
+            weight = (float(self._group.leads) if self._passes.current.is_split
+                      else cut.fraction if cut else 1.0)
             if self._steps.are_local:
                 is_part = self._steps.is_sum and weight
                 return torch.tensor(loss / weight if is_part else loss)
@@ -138,8 +139,9 @@ class Optimizers:
                                        [weight, loss]).values()
             if self._steps.is_sum:
                 return torch.tensor(sum(x for w, x in found if w))
-            return torch.tensor(sum(w * x for w, x in found if w)
-                                / sum(w for w, _ in found))
+            total = sum(w for w, _ in found)  # 0 if the lead is lost
+            return torch.tensor(sum(w * x for w, x in found if w) / total
+                                if total else loss)
 
         return agreed
 

@@ -16,6 +16,7 @@ from ... import _guards, _nested, _process
 from ..._accumulation.window import Window
 from ..._client.client import Client
 from ..._client.torch import cards, needs
+from ..._collectives.meetings import Meetings
 from ..._collectives.torch.batch_norm import BatchNorm
 from ..._collectives.torch.divisors import Divisors
 from ..._collectives.torch.gathers import Gathers
@@ -81,8 +82,10 @@ class TorchRun(LockstepRun):
             self.windowing.combine_with(gradients)
         self.gathers = Gathers(self.group, self.collectives, self.stepping,
                                gradients)
+        self.meetings = Meetings(self.group, self.stopwatch)
         self.batch_norm = norm = BatchNorm(self.group, self.collectives,
-                                           self.passes, tensors, gradients)
+                                           self.passes, tensors, gradients,
+                                           self.meetings)
         self.listeners += norm, norm.cost
         norm.watch()
         Optimizers(self.group, self.passes, self.stepping, replica, tensors,

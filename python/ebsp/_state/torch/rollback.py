@@ -14,6 +14,7 @@ from __future__ import annotations
 import contextlib
 import functools
 import io
+import pickle
 import random
 import re
 import sys
@@ -21,7 +22,8 @@ import threading
 import traceback
 from collections import deque
 from types import CellType, FunctionType, ModuleType
-from typing import Any, Callable, Iterable, Iterator, Sequence
+from typing import (Any, Callable, ContextManager, Iterable, Iterator,
+                    NamedTuple, Sequence)
 
 import torch
 from torch import Tensor
@@ -32,8 +34,8 @@ from torch.utils.data import Dataset
 from ... import _nested, _objects
 from ..._patch import pytorch
 from ..._script import get_module, is_of_script
-from ..._state.torch import dense
-from ..._state.torch.anatomy import is_dense, is_subclass, strip
+from . import dense
+from .anatomy import is_dense, is_subclass, strip
 
 # Larger ones hold data or weights, and are no counter or log.
 _MOST_ITEMS, _MOST_NUMBERS = 1 << 14, 1 << 20
@@ -89,29 +91,51 @@ def _list_holders(x: Any) -> Iterable[Any]:
     return []
 
 
-def _remember(x: Any) -> Callable[[], None] | None:
-    """Returns what restores the object in place, if a pass may change it."""
+class _Saved(NamedTuple):
+    content: Any
+    restore: Callable[[Any], None]  # puts the content back into the object
+
+
+def _remember(x: Any) -> _Saved | None:
+    """None if a pass cannot change the object."""
     kind = type(x)
     numpy = sys.modules.get("numpy")
     if kind is random.Random:
-        return functools.partial(x.setstate, x.getstate())
+        return _Saved(x.getstate(), x.setstate)
     if kind is torch.Generator or numpy and kind is numpy.random.RandomState:
-        return functools.partial(x.set_state, x.get_state())
+        return _Saved(x.get_state(), x.set_state)
     if numpy and kind is numpy.random.Generator:
-        return functools.partial(setattr, x.bit_generator, "state",
-                                 x.bit_generator.state)
+        return _Saved(x.bit_generator.state,
+                      functools.partial(setattr, x.bit_generator, "state"))
     if numpy and kind is numpy.ndarray:
         if x.size <= _MOST_ITEMS and x.flags.writeable:
-            return functools.partial(numpy.copyto, x, x.copy())
+            return _Saved(x.copy(), functools.partial(numpy.copyto, x))
     elif kind is CellType:
         with contextlib.suppress(ValueError):
-            return functools.partial(setattr, x, "cell_contents",
-                                     x.cell_contents)
+            return _Saved(x.cell_contents,
+                          functools.partial(setattr, x, "cell_contents"))
     elif issubclass(kind, dict) and len(x) <= _MOST_ITEMS:
-        return functools.partial(_restore_dict, x, dict(dict.items(x)))
+        return _Saved(dict(dict.items(x)), functools.partial(_restore_dict, x))
     elif kind in (list, deque, set) and len(x) <= _MOST_ITEMS:
-        return functools.partial(_restore_items, x, list(x))
+        return _Saved(list(x), functools.partial(_restore_items, x))
     return None
+
+
+def _find_change(x: Any, before: Any) -> list[Any]:
+    """What is new in an object whose content was `before`. The list is empty
+    if nothing is."""
+    if not (saved := _remember(x)):
+        return [x]
+    now = saved.content
+    if type(x) is CellType:
+        return [now] * (now is not before)
+    if isinstance(x, dict):
+        return [*before.keys() - now.keys(), *(
+            y for key, y in now.items()
+            if key not in before or before[key] is not y)]
+    if isinstance(now, list):
+        return [now] * (list(map(id, now)) != list(map(id, before)))
+    return [now] * (pickle.dumps(now) != pickle.dumps(before))
 
 
 def _find_memory(x: Any) -> int:
@@ -131,6 +155,9 @@ class _Tensors(TorchFunctionMode):  # type: ignore[misc]
         super().__init__()
         self._data = {x: strip(x).data for x in objects if _find_memory(x)}
         self._leaves = {x for x in self._data if x.is_leaf}
+        self._in_graphs = {id(x) for x in self._data if not x.is_leaf}
+        self.has_read_graph = False
+        self.types: set[torch.dtype] = set()  # of all results
         self._copies: dict[Tensor, Tensor] = {}
         self._watched: dict[int, list[Tensor]] = {}  # by their memory
         n_left = _MOST_COPIED
@@ -156,16 +183,35 @@ class _Tensors(TorchFunctionMode):  # type: ignore[misc]
         for target in () if written is None else _nested.walk(written):
             for x in self._watched.pop(_find_memory(target), ()):
                 self._copy(x)
-        return func(*args, **kwargs)
+        result = func(*args, **kwargs)
+        if isinstance(result, Tensor):
+            self.types.add(result.dtype)
+            if self._in_graphs and result.grad_fn:
+                self.has_read_graph |= not self._in_graphs.isdisjoint(
+                    map(id, _nested.walk([args, kwargs])))
+        return result
 
-    def restore(self, x: Tensor) -> None:
-        data, saved = self._data[x], self._copies.get(x)
-        if x.data_ptr() != data.data_ptr() or x.shape != data.shape:
-            x.data = data
-        if saved is not None and not torch.equal(
-                dense.as_integers(data).cpu(), dense.as_integers(saved)):
+    def _was_moved(self, x: Tensor) -> bool:
+        data = self._data[x]
+        return x.data_ptr() != data.data_ptr() or x.shape != data.shape
+
+    def _was_written(self, x: Tensor) -> bool:
+        return x in self._copies and not torch.equal(
+            dense.as_integers(self._data[x]).cpu(),
+            dense.as_integers(self._copies[x]))
+
+    def list_changes(self) -> dict[int, list[Any]]:
+        return {id(x): [x.detach().clone()] for x in self._data
+                if self._was_moved(x) or self._was_written(x)}
+
+    def restore(self, x: Any) -> None:
+        if not (issubclass(type(x), Tensor) and x in self._data):
+            return
+        if self._was_moved(x):
+            x.data = self._data[x]
+        if self._was_written(x):
             with contextlib.suppress(RuntimeError):  # it may be expanded
-                data.copy_(saved)
+                self._data[x].copy_(self._copies[x])
         if x.grad_fn and x in self._leaves and not pytorch.is_view(x):
             x.detach_()  # as after `total += loss`
 
@@ -193,25 +239,58 @@ def _find(roots: Iterable[Any], enter: Any) -> dict[int, Any]:
     return {id(x): x for _, x in _objects.walk(parts, enter, most)}
 
 
-@contextlib.contextmanager
-def rolling_back(owners: Sequence[object]) -> Iterator[None]:
-    """In this context the script also prints nothing to standard output. What
-    a module of the script does when it is imported happens only once, and so
-    must stay."""
-    near = _find(map(vars, owners), _list_items)
-    far = {} if _has_other_thread() else _find(
-        [*owners, sys.modules["__main__"]],
-        lambda x: _list_items(x) or dict(enumerate(_list_holders(x))))
-    found = {**near, **far}
-    tensors = _Tensors(found.values())
-    restorers = {key: functools.partial(tensors.restore, x) if _find_memory(x)
-                 else _remember(x) for key, x in found.items()}
-    imported = set(sys.modules)
-    try:
-        with contextlib.redirect_stdout(io.StringIO()), tensors:
-            yield
-    finally:
-        has_imported = any(map(is_of_script, set(sys.modules) - imported))
-        for key in near if has_imported else found:
-            if restore := restorers[key]:
-                restore()
+class Snapshot:
+    """The attributes of some owners and the items of `held` containers, and
+    all that the script's code reaches from these owners and from `script`."""
+
+    def __init__(self, owners: Sequence[object],
+                 held: Iterable[object] = (),
+                 script: Iterable[object] = ()) -> None:
+        self.near = _find([*map(vars, owners), *held], _list_items)
+        far = {} if _has_other_thread() else _find(
+            [*owners, *script],
+            lambda x: _list_items(x) or dict(enumerate(_list_holders(x))))
+        self._found = {**self.near, **far}
+        self._tensors = _Tensors(self._found.values())
+        self._saved = {key: saved for key, x in self._found.items()
+                       if (saved := _remember(x))}
+
+    @property
+    def has_read_graph(self) -> bool:
+        """Whether a pass has used a tensor among them that has a graph."""
+        return self._tensors.has_read_graph
+
+    @property
+    def types(self) -> set[torch.dtype]:
+        """Those in which the passes have computed."""
+        return self._tensors.types
+
+    def list_changes(self) -> dict[int, list[Any]]:
+        """The new values in each object that the pass has changed, by its id.
+        """
+        found = {key: _find_change(self._found[key], saved.content)
+                 for key, saved in self._saved.items()}
+        return {**{key: x for key, x in found.items() if x},
+                **self._tensors.list_changes()}
+
+    @contextlib.contextmanager
+    def rolling_back(self) -> Iterator[None]:
+        """In this context the script also prints nothing to standard output.
+        What a module of the script does when it is imported happens only once,
+        and so must stay."""
+        imported = set(sys.modules)
+        try:
+            with contextlib.redirect_stdout(io.StringIO()), self._tensors:
+                yield
+        finally:
+            has_imported = any(map(is_of_script, set(sys.modules) - imported))
+            for key, x in (self.near if has_imported else self._found).items():
+                if saved := self._saved.get(key):
+                    saved.restore(saved.content)
+                else:
+                    self._tensors.restore(x)
+
+
+def rolling_back(owners: Sequence[object]) -> ContextManager[None]:
+    """Covers the variables of the main module, too."""
+    return Snapshot(owners, script=[sys.modules["__main__"]]).rolling_back()

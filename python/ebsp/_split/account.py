@@ -1,0 +1,181 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Counts how much the members have split. It tells the policy of their
+samples, and the user if that gains nothing."""
+from __future__ import annotations
+
+import contextlib
+import math
+from statistics import median
+from typing import Any, Iterator
+
+from .._device.memory import synchronize
+from .._sync.cuts import Cut
+from .._sync.group import Group
+from .._sync.torch.run import TorchRun
+from .testing import TRAFFIC
+
+_IDLE_AFTER = 3  # mini-batches in a row without a call that can be split
+_TOLD_AT = 7  # mini-batches, after which the run says that it gains nothing
+_SHORT_NS = 1e7  # a shorter time in each mini-batch is not worth a warning
+_SMALL_PART, _SMALL_GAIN = 0.25, 1.1
+_CUT = "run with --mini-batches cut"
+_OTHER_DATA = "the workers have other data, which are too large to send"
+_NO_CALL = ("the program calls no module with parameters outside of compiled "
+            "functions and checkpoints")
+
+
+def divide(group: Group, n_rows: int, least: int) -> dict[int, range]:
+    """The rows of each member, by the policy's shares."""
+    shares, parts, first = group.cutter.latest, {}, 0
+    counts = group.client.cut([x[1:] for x in shares], n_rows,
+                              max(least, group.client.start.least))
+    for (rank, _, _), count in zip(shares, counts):
+        parts[rank], first = range(first, first + count), first + count
+    return parts
+
+
+class Account:
+    def __init__(self, run: TorchRun) -> None:
+        self._run, self._group = run, run.group
+        # All members have the lead's value. Then the lead computes whole
+        # mini-batches, and the policy lets the others rest.
+        self.is_idle = False
+        self._n_unable = 0  # mini-batches in a row
+        self._has_warned = False
+        self._n_batches = self._n_in_company = 0
+        self._obstacle = -1.0, "", _NO_CALL  # seconds, module and reason
+        self._loads: list[tuple[int, int]] = []  # own and longest, in ns
+        self._savings: list[float] = []  # of the same mini-batches, in seconds
+
+        # These describe the mini-batch in hand.
+        self._n_rows, self._saved, self._is_able = 0, 0.0, False
+
+        # The times of forward passes, as this worker would need them alone.
+        self._whole_ns = self._split_ns = 0.0
+
+    # ---- calls ----
+
+    def _read_clock(self) -> int:
+        synchronize(self._run.tensors.devices[0])
+        return self._group.read_clock()
+
+    def begin_whole(self) -> None:
+        self._whole_ns -= self._read_clock()
+
+    def end_whole(self) -> None:
+        self._whole_ns += self._read_clock()
+
+    @contextlib.contextmanager
+    def leaving_out(self) -> Iterator[None]:
+        """Encloses what ebsp does within a call that stays whole."""
+        self.end_whole()
+        try:
+            yield
+        finally:
+            self.begin_whole()
+
+    def note_able(self) -> None:
+        """A call could be split, whatever the shares make of it."""
+        self._is_able = True
+
+    def note_unable(self, module: str) -> None:
+        """The last call could be split, were it not for the lead's rows."""
+        self._is_able = self._n_rows > 0
+        self.note_obstacle(math.inf, module, _OTHER_DATA)
+
+    def note_failure(self) -> None:
+        """The user has heard of it."""
+        self._has_warned = True
+
+    def note_split(self, n_rows: int, whole_ns: float, saved: float) -> None:
+        self._n_rows = self._n_rows or n_rows
+        self._split_ns += whole_ns
+        self._saved += max(saved, 0)
+
+    def note_obstacle(self, seconds: float, module: str, reason: str) -> None:
+        """The user hears of the longest call that stays whole."""
+        if seconds > self._obstacle[0]:
+            self._obstacle = seconds, module, reason
+
+    # ---- mini-batches ----
+
+    def make_cut(self, batch: int, size: int) -> Cut:
+        """Comes with the first backward pass of a mini-batch. One that the
+        loader counts as a single sample may have many rows."""
+        group = self._group
+        is_split = self._n_rows > 0 and not self.is_idle
+        if is_split and size < 2 * group.client.start.least:
+            size = self._n_rows
+        parts = (divide(group, size, 1) if is_split
+                 else {group.lead: range(size)})
+        if group.size > 1 and not (is_split or self.is_idle):
+            self._run.stopwatch.spoil()
+        count = len(parts.get(group.rank, ()))
+        group.cutter.pass_over(batch + 1, count > 0)
+        self._count_batch(size)
+        return Cut(batch, (), size, parts, range(size), count,
+                   is_whole=self.is_idle, is_redone=True)
+
+    def _count_batch(self, size: int) -> None:
+        self._n_batches += 1
+        if self._group.size > 1:
+            self._n_in_company += 1
+            self._n_unable = 0 if self._is_able else self._n_unable + 1
+            if self._n_in_company <= _TOLD_AT:
+                self._savings.append(self._saved)
+            elif self._group.leads and not self._has_warned:
+                self._has_warned = True
+                self._advise(size)
+        self._n_rows, self._saved, self._is_able = 0, 0.0, False
+
+    def tell(self) -> Any:
+        """What this member says in an all-reduce."""
+        return [self._n_unable >= _IDLE_AFTER,
+                self._run.stopwatch.read()["data_ns"]]
+
+    def hear(self, told: dict[int, Any]) -> None:
+        if len(told) > 1 and self._group.lead in told:
+            self.is_idle, own_ns = told[self._group.lead]
+            if len(self._loads) < len(self._savings):
+                self._loads.append((own_ns, max(x[1] for x in told.values())))
+
+    def load(self, is_idle: bool) -> None:
+        self.is_idle = is_idle
+
+    # ---- what the user hears ----
+
+    def _find_part(self) -> float:
+        return self._split_ns / (self._split_ns + max(self._whole_ns, 1))
+
+    def _advise(self, size: int) -> None:
+        """The run itself tells of a mini-batch that is too small to divide."""
+        _, module, reason = self._obstacle
+        cause = f"{module} stays whole, as {reason}" if module else reason
+        advice = _CUT if reason in (TRAFFIC, _OTHER_DATA) else (
+            f"let the program accumulate gradients, which is exact, or {_CUT}")
+        if self.is_idle:
+            if size >= 2 * self._group.client.start.least:
+                self._group.warn("one worker computes all mini-batches, "
+                                 f"because {cause}: {advice}")
+        elif (self._split_ns and self._find_part() < _SMALL_PART
+              and self._whole_ns > _TOLD_AT * _SHORT_NS):
+            self._group.warn("the workers split little of the computing, "
+                             f"because {cause}: {advice}")
+        elif self._loads and self._loads_too_long():
+            self._group.warn(
+                "every worker loads whole mini-batches, which leaves split "
+                f"calls no gain: give the loader more processes, or {_CUT}")
+
+    def _loads_too_long(self) -> bool:
+        """A split is expected to save a third of a call."""
+        own_ns, longest_ns = map(median, zip(*self._loads))
+        saved_ns = 1e9 * median(self._savings)
+        return bool(longest_ns > _SHORT_NS and own_ns + 3 * saved_ns
+                    < _SMALL_GAIN * (longest_ns + 2 * saved_ns))
+
+    def report(self, n_batches: int) -> None:
+        """The script ends, after so many mini-batches in this process."""
+        if self._group.leads and self._group.is_active and self._n_in_company:
+            part = self._find_part() * self._n_in_company / self._n_batches
+            if self._n_batches > n_batches / 2:  # else it has accumulated
+                self._group.client.tell({"split_part": part})

@@ -1,0 +1,380 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Decides which calls of modules are split, and makes the members agree.
+
+The lead tests each kind of call, and now and then again. It tells the plan
+before each call that is split. A call that stays whole needs no message until
+its next test, and the calls of its children are tried in its place.
+"""
+from __future__ import annotations
+
+import contextlib
+import sys
+import traceback
+import weakref
+from dataclasses import dataclass
+from typing import Any, Callable, Hashable, Iterator, Sequence
+
+import torch
+from torch import Tensor
+from torch.nn import Module
+
+from .. import _abi
+from .._digest import digest
+from .._error import Error
+from .._patch import batch_norm, loops, pytorch
+from .._script import find_caller, get_module
+from .._sync.torch.run import TorchRun
+from . import testing
+from .account import Account, divide
+from .call import Call, Gradients, Normalize, Task
+from .channel import Channel, Stage
+from .forms import Form
+from .passes import Passes
+from .plans import Plan, count_rows, take
+from .sketches import are_close, sketch_inputs, sketch_weights
+from .testing import Failure, Test, Work, count_bytes
+
+_WAITS = 32, 128, 512  # calls from one test to the next
+_RETRY = 4  # calls, after the lead has not come to one
+_MOST_KINDS = 16  # of one module
+_LEAST_TRIPS = 2
+# One timing cannot show whether a program with calls of less than so many
+# seconds gains. Its calls may each cost a little more than they save, and the
+# policy, which times whole steps, lets the other workers rest if that is so.
+_SHORT, _SLACK = 0.03, 0.005
+
+_Compute = Callable[[Sequence[Tensor]], Form]
+
+
+@dataclass
+class _Kind:
+    """The calls of a module from one line, with arguments of one form."""
+
+    code: int  # it is the same in all members
+    plan: Plan = Plan("it is not tested")
+    n_left: int = 0  # calls until its next test
+    n_tests: int = 0
+    was_split: bool = False  # since its last test
+    has_norm: bool = False
+    veto: Plan | None = None  # which no later test changes
+
+    def keep_whole(self, plan: Plan) -> None:
+        self.veto, self.n_left = plan, 0
+
+
+class Calls:
+    """See loops.Observer and call.Owner."""
+
+    def __init__(self, run: TorchRun, seed: Callable[[], int],
+                 is_of_loop: Callable[[], bool]) -> None:
+        self.run, self._group = run, run.group
+        self._seed, self._is_of_loop = seed, is_of_loop
+        self.channel = Channel(run.group, run.meetings)
+        self.account = Account(run)
+        self.passes = Passes(run, self.channel, self.account)
+        self.is_inside = True  # also while no call is split at all
+        self._is_on = self._has_failed = False
+        self._kinds: weakref.WeakKeyDictionary[Module, dict[Hashable, _Kind]]
+        self._kinds = weakref.WeakKeyDictionary(
+            {x: {} for x in run.tensors.whole.modules()})
+        self._depth = 0  # of the calls under way that stay whole
+        self._normalize: Normalize | None = None
+        self._is_testing = False
+        self._longest = 0.0  # seconds of any call that was tested
+        self._n_changes = -1  # of the members, when the link was measured
+        self._batch = self._n_split = 0
+
+    def watch(self) -> None:
+        self._call_module = Module.__call__
+        loops.wrap_calls(self, with_losses=False)
+        batch_norm.replace(lambda call: self._normalize(call)
+                           if self._normalize and self._is_of_thread()
+                           else None, breaks_graphs=False)
+
+    def _is_of_thread(self) -> bool:
+        return self.run.batch_norm.calls.can_call()
+
+    def begin_batch(self, batch: int, is_on: bool) -> None:
+        """A newcomer has no plans, and may bring a slower link."""
+        group = self._group
+        self._is_on = is_on and group.size > 1
+        self._batch, self._n_split = batch, 0
+        self.is_inside = not self._is_on or self._has_failed
+        self.channel.begin_batch()
+        if (self._is_on and self._n_changes != group.n_changes
+                and self.channel.measure()):
+            self._n_changes = group.n_changes
+            for kinds in self._kinds.values():
+                for kind in kinds.values():
+                    kind.n_left = 0
+
+    def check_pass(self) -> None:
+        """A backward pass begins."""
+        if self._is_testing:
+            raise Failure("it makes a backward pass itself")
+
+    @contextlib.contextmanager
+    def computing(self, normalize: Normalize | None) -> Iterator[None]:
+        before = self.is_inside, self._normalize
+        self.is_inside, self._normalize = True, normalize
+        try:
+            yield
+        finally:
+            self.is_inside, self._normalize = before
+
+    def differentiate(self, call: Call, gradients: Gradients) -> Gradients:
+        return self.passes.differentiate(call, gradients)
+
+    # ---- a call of the script ----
+
+    def enter(self, module: Any, inputs: Any) -> tuple[Any] | None:
+        if not self._is_of_loop():
+            return None
+        with (self.account.leaving_out() if self._depth
+              else contextlib.nullcontext()):
+            try:
+                output, is_final = self._try(module, inputs)
+            except Error:
+                raise
+            except Exception as error:
+                self._give_up(error)
+                output, is_final = None, True
+        if not output:
+            self._depth, self.is_inside = self._depth + 1, is_final
+            if self._depth == 1:
+                self.account.begin_whole()
+        return output
+
+    def leave(self, outputs: list[Any]) -> None:
+        if self._is_of_loop():
+            self._depth -= 1
+            self.is_inside = not self._is_on or self._has_failed
+            if self._depth == 0:
+                self.account.end_whole()
+
+    def _give_up(self, error: Exception) -> None:
+        self._has_failed = True
+        self.account.note_failure()
+        self._group.warn(
+            "the workers split no further call, because ebsp has failed in "
+            f"one ({type(error).__name__}: {error}); the model is not "
+            "affected")
+
+    def _try(self, module: Module,
+             inputs: Any) -> tuple[tuple[Any] | None, bool]:
+        """Returns the output if the call was split, and else whether its
+        children stay whole, too. A module that the script makes for a single
+        call, such as a slice of a Sequential, is not worth a test."""
+        if (self._group.size < 2 or not self._group.is_active
+                or next(module.parameters(), None) is None
+                or not (line := _find_line())):
+            return None, True
+        if module not in self._kinds:
+            self._kinds[module] = {}
+            return None, False
+        (_, *args), options = inputs
+        arguments = Form((args, options))
+        if not (kind := self._find_kind(module, arguments, line)):
+            return None, False
+        kind.n_left -= 1
+        if kind.plan.reason and kind.n_left >= 0:
+            return None, kind.plan.is_final
+
+        def compute(tensors: Sequence[Tensor]) -> Form:
+            args, options = arguments.fill(tensors)
+            return Form(self._call_module(module, *args, **options))
+
+        if kind.n_left < 0:
+            self.run.stopwatch.spoil()
+            if self._group.leads:
+                self._renew(kind, module, arguments, compute)
+        output = self._split(kind, module, arguments, compute)
+        return output, kind.plan.is_final or not kind.plan.reason
+
+    def _find_kind(self, module: Module, arguments: Form,
+                   line: int) -> _Kind | None:
+        kinds = self._kinds[module]
+        key = (line, module.training, torch.is_grad_enabled(),
+               tuple((x.dim(), x.shape[:1] == (1,), x.requires_grad)
+                     for x in arguments.tensors),
+               tuple(x for x in arguments.plain if type(x) is bool or x is None
+                     ), len(arguments.objects))
+        if key not in kinds and len(kinds) < _MOST_KINDS:
+            kinds[key] = _Kind(digest([
+                type(module).__name__, key,
+                *(list(x.shape) for x in module.parameters())]))
+        return kinds.get(key)
+
+    # ---- the lead's test ----
+
+    def _renew(self, kind: _Kind, module: Module, arguments: Form,
+               compute: _Compute) -> None:
+        group, name = self._group, type(module).__name__
+        cost = self.run.batch_norm.cost
+        test = Test(module, arguments, compute, self.run.generators,
+                    cost.is_local or cost.is_chosen)
+        try:
+            self._is_testing = True
+            with self.computing(test.normalize):
+                plan = kind.veto or test.make_plan(self._weigh,
+                                                   group.client.start.least)
+        finally:
+            self._is_testing = False
+        if not plan.reason:
+            group.count_compared()
+        elif kind.was_split and not kind.veto and (
+                plan.reason not in testing.HARMLESS):
+            group.doubt(f"calls of {name} were split, but it has failed a "
+                        "later test", f"it stays whole now, as {plan.reason}",
+                        can_check=False)
+        if plan.reason and loops.is_compiled(module):
+            plan = plan._replace(is_final=True)
+            group.warn(f"a compiled module stays whole, because {plan.reason}")
+        if plan.reason:
+            self.account.note_obstacle(test.seconds, name, plan.reason)
+        kind.plan, kind.was_split, kind.has_norm = plan, False, test.has_norm
+        kind.n_left = _WAITS[min(kind.n_tests, len(_WAITS) - 1)]
+        kind.n_tests += 1
+
+    def _weigh(self, work: Work) -> Plan:
+        """The other members are assumed to be half as fast as the lead."""
+        self._longest = max(self._longest, work.seconds)
+        saved = (work.seconds * (1 - 2 / (self._group.size + 1))
+                 + _SLACK * (self._longest < _SHORT))
+        cost = self.channel.estimate(work.n_trips, work.n_bytes)
+        if saved > cost:
+            return Plan(saved=saved - cost)
+        return Plan(testing.TRAFFIC,
+                    saved <= self.channel.estimate(_LEAST_TRIPS, 0))
+
+    # ---- the members agree ----
+
+    def _split(self, kind: _Kind, module: Module, arguments: Form,
+               compute: _Compute) -> tuple[Any] | None:
+        group, tensors = self._group, arguments.tensors
+        own = {} if group.leads and kind.plan.reason else self._describe(
+            module, arguments)
+        if group.leads:
+            own["order"] = self._write_order(kind, tensors)
+        told = self.channel.exchange(Stage.INPUTS, kind.code, own)
+        of_lead = told.get(group.lead, {})
+        if "order" not in of_lead:
+            if not (group.leads or kind.n_left >= 0):
+                kind.n_left = _RETRY
+            return None
+        plan, kind.n_left, number, ends = of_lead["order"]
+        kind.plan = Plan(*plan)
+        task = Task(number, kind.plan,
+                    {rank: range(*x) for rank, x in ends.items()})
+        if kind.plan.reason or not self._agrees(module, task, told):
+            return None
+        is_ready, given = self._get_rows(module, task, tensors, [
+            rank for rank, x in told.items()
+            if not are_close(x["inputs"], of_lead["inputs"])])
+        if not is_ready:
+            return None
+        call, began_ns = Call(self, module, arguments, compute, task,
+                              kind.keep_whole), group.read_clock()
+        if (output := call.make(given)) and call.is_joined:
+            self._count(kind, call, group.read_clock() - began_ns)
+        return output
+
+    def _describe(self, module: Module, arguments: Form) -> dict[str, Any]:
+        """The run itself keeps the weights equal that it trains. But only the
+        lead may have loaded its best ones for an evaluation."""
+        has_gradient, is_trained = torch.is_grad_enabled(), self._is_trained
+        parameters = list(module.parameters())
+        weights = ([x for x in parameters if not is_trained(x)] if has_gradient
+                   else [*parameters, *module.buffers()])
+        return {"form": digest([
+            *(list(x.shape) for x in arguments.tensors),
+            *(x for x in arguments.plain
+              if not isinstance(x, (torch.dtype, torch.device))),
+            sum(x.requires_grad for x in parameters)]),
+            "inputs": sketch_inputs(arguments.tensors),
+            "weights": sketch_weights(weights)}
+
+    def _is_trained(self, parameter: Tensor) -> bool:
+        return parameter.requires_grad and self.run.tensors.has(parameter)
+
+    def _write_order(self, kind: _Kind, tensors: list[Tensor]) -> Any:
+        plan, self._n_split = kind.plan, self._n_split + 1
+        n_rows = count_rows(tensors, plan.inputs)
+        parts = divide(self._group, n_rows, plan.least) if n_rows else {}
+        if sum(map(len, parts.values())) < n_rows:  # there is no room for all
+            parts = {}
+        return [plan, kind.n_left,
+                digest([self._seed(), self._batch, self._n_split]) >> 1,
+                {rank: [x.start, x.stop] for rank, x in parts.items()}]
+
+    def _agrees(self, module: Module, task: Task,
+                told: dict[int, Any]) -> bool:
+        """Every member has the same notes, and so comes to the same answer."""
+        of_lead, name = told[self._group.lead], type(module).__name__
+        if told.keys() != task.parts.keys():
+            return False
+        if any(x["form"] != of_lead["form"] for x in told.values()):
+            self.account.note_obstacle(self._longest, name, "the workers call "
+                                       "it with other shapes")
+            return False
+        if not all(are_close(x["weights"], of_lead["weights"])
+                   for x in told.values()):
+            self._note_other_weights(module)
+            return False
+        self.account.note_able()
+        return sum(map(bool, task.parts.values())) > 1
+
+    def _note_other_weights(self, module: Module) -> None:
+        """No all-reduce completes the gradients of such parameters."""
+        self.account.note_obstacle(self._longest, type(module).__name__,
+                                   "the workers have other weights in it")
+        if torch.is_grad_enabled() and any(
+                x.was_split for x in self._kinds[module].values()) and any(
+                    x.requires_grad and not self._is_trained(x)
+                    for x in module.parameters()):
+            self._group.judge(_abi.REPORT_UNCHECKED, "a split call has "
+                              "parameters that no known optimizer trains",
+                              can_check=False)
+
+    def _get_rows(self, module: Module, task: Task, tensors: list[Tensor],
+                  others: list[int]) -> tuple[bool, Any]:
+        """The `others` have other arguments than the lead, and get its rows if
+        that pays. Returns whether all have their rows now, and the own ones if
+        they have come from the lead."""
+        if not others:
+            return True, None
+        group = self._group
+        rows = {rank: [take(x.detach(), axis, task.get_rows(rank))
+                       for x, axis in zip(tensors, task.plan.inputs)]
+                for rank in others}
+        pays = group.leads and task.plan.saved > self.channel.estimate(
+            1, sum(map(count_bytes, rows.values())))
+        if group.leads and not pays:
+            self.account.note_unable(type(module).__name__)
+        told = self.channel.exchange(Stage.ROWS, task.number,
+                                     rows if pays else None)
+        found = told.keys() == task.parts.keys() and told[group.lead]
+        return bool(found), found and found.get(group.rank)
+
+    def _count(self, kind: _Kind, call: Call, own_ns: int) -> None:
+        task, rank = call.task, self._group.rank
+        kind.was_split = True
+        if kind.has_norm and self.run.batch_norm.cost.is_local:
+            self.run.batch_norm.note_local()
+        if call.is_open:
+            self.passes.add(call)
+        self.account.note_split(
+            task.n_rows, own_ns * task.n_rows / len(task.get_rows(rank)),
+            task.plan.saved)
+
+
+def _find_line() -> int:
+    """That of the script which makes the call. It is 0 where no call can be
+    split: in compiled code, and in a checkpoint, which repeats it as a whole.
+    """
+    here = sys._getframe()
+    if any(get_module(frame) == "torch.utils.checkpoint"
+           for frame, _ in traceback.walk_stack(here)) or (
+               pytorch.has_compiled() and pytorch.would_be_compiled()):
+        return 0
+    return find_caller(here).f_lineno or 1
