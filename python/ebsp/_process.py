@@ -109,7 +109,8 @@ def get_batch_norm() -> str:
 
 
 def get_mini_batches() -> str:
-    """The option --mini-batches of the run: "auto", "whole" or "cut"."""
+    """The option --mini-batches of the run: "auto", "whole", "cut" or "split".
+    Only a loop without a line tells the last from the first."""
     return os.environ.get("EBSP_MINI_BATCHES", "auto")
 
 

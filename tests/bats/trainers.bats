@@ -60,6 +60,12 @@ takes() {
 }
 
 # bats test_tags=slow
+@test "a trainer still chooses between whole and cut under --mini-batches split" {
+    equals_alone hugging_face 2 --mini-batches split
+    jq_true -s 'any(.event == "push" and .leads and .trial)' run/events.jsonl
+}
+
+# bats test_tags=slow
 @test "the trainers give the same with cut mini-batches" {
     takes hugging_face cut
     takes lightning cut

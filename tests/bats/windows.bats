@@ -91,6 +91,9 @@ all_applied() {
     stderr_has "use it with -p balance"
     expect 3 run -r run -p balance --mini-batches half -- true
     stderr_has "whole"
+    expect 3 run -r run -n 1 --mini-batches split -- printenv EBSP_MINI_BATCHES
+    stdout_has split
+    json_true run/job.json '.mini_batches == "split" and .lockstep'
 }
 
 # ---- PyTorch ----

@@ -93,7 +93,7 @@ class Planner:
         is_whole, self.needs_cut = begins_whole(size, needs_cut), needs_cut
         self.mode = mode = (
             self._modes.setdefault(size, SplitMode(run.group, size))
-            if is_whole and option == "auto" else None)
+            if is_whole and option != "whole" else None)
         self.plan = Plan(
             size, end, is_whole, mode=mode, count_tokens=count_tokens,
             may_stop_cutting=size == 1 and not needs_cut and option != "cut")

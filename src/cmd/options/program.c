@@ -56,7 +56,8 @@ static const struct argp_option options[] = {
      GROUP_PROGRAM},
     {"mini-batches", OPT_MINI_BATCHES, "WAY", 0,
      "under -p balance the mini-batches that a trainer or accelerate "
-     "accumulates go to the workers whole or cut; default auto (job: "
+     "accumulates go to the workers whole or cut; with split an unchanged "
+     "loop has its modules' calls split instead; default auto (job: "
      "mini_batches)",
      GROUP_PROGRAM},
     {"movements", OPT_MOVEMENTS, "WAY", 0,

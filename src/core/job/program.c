@@ -208,7 +208,8 @@ read_max_batch(struct program *p, const struct jcur *root, struct err *err)
     return jcur_fail(&at, err, "%s", why.text);
 }
 
-const char *const program_mini_batches_names[] = {"auto", "whole", "cut", NULL};
+const char *const program_mini_batches_names[] = {"auto", "whole", "cut",
+                                                  "split", NULL};
 
 static int
 read_mini_batches(struct program *p, const struct jcur *root, struct err *err)

@@ -31,7 +31,8 @@ extern const char *const program_optimizer_names[];
 enum program_mini_batches {
     PROGRAM_AUTO, /* the program chooses */
     PROGRAM_WHOLE,
-    PROGRAM_CUT
+    PROGRAM_CUT,
+    PROGRAM_SPLIT /* as auto, but an unchanged loop has its calls split */
 };
 extern const char *const program_mini_batches_names[];
 
