@@ -25,6 +25,7 @@ EOF
         --max-batch 0:1 --max-batch 0:13 -- "$python" train.py
     [ "$(cat largest-0 largest-1 | xargs)" = '13 3' ]
     [ "$(json run/job.json .max_batch)" = 0:13 ]
+    json_true run/summary.json '[.per_worker[].samples] == [130, 30]'
 }
 
 # bats test_tags=live

@@ -28,6 +28,7 @@ load jobs
     expect 0 train j.json -n 3 -r run -q
     json_true run/summary.json '.per_worker | length == 3 and
         (map(.rank) == [0, 1, 2]) and (map(.iterations) | add == 96)'
+    json_true run/summary.json '.samples == ([.per_worker[].samples] | add)'
     json_true run/summary.json '[.per_worker[].seconds |
         (.wall - (.compute + .data + .push + .wait + .pull + .other)) | fabs
         < 1e-6] | all'

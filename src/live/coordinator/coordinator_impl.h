@@ -148,6 +148,7 @@ struct worker_slot {
 
     struct {
         uint64_t iterations;      /* pushes received */
+        uint64_t samples;         /* of its events "push" */
         int64_t held_ns;          /* by the policy, or in lockstep in calls */
         int64_t present_ns;       /* in the training, up to present_since_ns */
         int64_t present_since_ns; /* 0: not in the training */

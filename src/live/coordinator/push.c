@@ -221,8 +221,12 @@ push_accept(struct worker_slot *w)
         return;
     }
     w->held_since_ns = co->clock.now_ns;
-    (w->order.contribution == EBSP_PUSH_PASS ? passed_event
-                                             : push_event)(co, w, &push);
+    if (w->order.contribution == EBSP_PUSH_PASS) {
+        passed_event(co, w, &push);
+    } else {
+        push_event(co, w, &push);
+        w->sums.samples += w->push_msg.samples;
+    }
     if (!w->lacks_loss)
         count_loss(w->model, push.loss);
     if (co->engine->accept(w, &err) != 0 ||

@@ -205,10 +205,11 @@ worker_json(const struct worker_slot *w)
             clock_seconds(t->push_hidden_ns), "pull_hidden",
             clock_seconds(t->pull_hidden_ns));
     return json_pack(
-        "{s:I, s:s, s:I, s:o, s:f, s:f, s:I, s:I, s:i, s:i, s:i, s:o*}", "rank",
-        (json_int_t)w->rank, "host", w->hostname, "iterations",
-        (json_int_t)w->sums.iterations, "seconds", sec ? sec : json_null(),
-        "setup_seconds", clock_seconds(w->sums.setup_ns), "present_seconds",
+        "{s:I, s:s, s:I, s:I, s:o, s:f, s:f, s:I, s:I, s:i, s:i, s:i, s:o*}",
+        "rank", (json_int_t)w->rank, "host", w->hostname, "iterations",
+        (json_int_t)w->sums.iterations, "samples", (json_int_t)w->sums.samples,
+        "seconds", sec ? sec : json_null(), "setup_seconds",
+        clock_seconds(w->sums.setup_ns), "present_seconds",
         clock_seconds(present_ns(w->coordinator, w)), "bytes_pushed",
         (json_int_t)(w->sums.bytes_pushed - w->sums.bytes_echoed),
         "bytes_pulled",
