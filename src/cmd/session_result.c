@@ -252,6 +252,7 @@ print(const struct train *t, const char *run, const struct json_doc *doc,
     const char *why = json_get_text(summary, "stopped");
     double samples = json_get_number(summary, "samples");
     double lost = json_get_number(summary, "workers_lost");
+    double split = json_get_number(summary, "split_part");
     struct gain_text gain = describe_gain(doc);
     struct buf command = BUF_INIT(1 << 16);
     char wall[32], rate[32], shown[STR_SHOWN];
@@ -283,6 +284,10 @@ print(const struct train *t, const char *run, const struct json_doc *doc,
                lost, str_show(shown, run));
     for (unsigned i = 0; i < gain.n; i++)
         printf("%s\n", gain.line[i]);
+    if (isfinite(split))
+        printf("split calls had about %.0f%% of the time that the program's "
+               "modules computed\n",
+               100 * split);
     print_bsp_cost(t, run, s);
     session_print_advice(t, run, s, json_get_number(summary, "waiting_share"));
     print_verdict(t, summary);

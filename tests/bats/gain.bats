@@ -36,6 +36,22 @@ train() {
     json_true run/summary.json 'has("gain") | not'
 }
 
+@test "the last lines and the summary say which part of the computing was split" {
+    cat >tell.py <<'END'
+import sys, numpy, ebsp
+for _ in ebsp.join({"w": numpy.zeros(3)}, 4, batch=2):
+    ebsp.step()
+for part in sys.argv[1:]:
+    ebsp.tell(split_part=float(part))
+END
+    expect 0 run -r run -n 2 -p balance -- "$python" tell.py 0.97 1.5 -1 nan
+    stdout_has "split calls had about 97% of the time"
+    json_true run/summary.json '.split_part == 0.97'
+    expect 0 run -r untold -n 2 -p balance -- "$python" tell.py 1.5
+    [[ $output != *"split calls"* ]]
+    json_true untold/summary.json 'has("split_part") | not'
+}
+
 @test "scripted times do not make a worker without samples the fastest" {
     script_times 0+2 0+6
     train 1 6 -n 2

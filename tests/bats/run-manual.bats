@@ -124,7 +124,9 @@ told() {
     expect 0 run -q -r lockstep -n 2 -p balance -- "$EBSP_BUILDDIR/tests/tools/shares"
     line_job line.json
     expect 0 train line.json -q -r worse -n 1 --set batch=320 --set optimizer.lr=1.2
-    jq -s -r '[.[] | keys[]] | unique[]' {run,bad,short,held,own,lockstep,worse}/summary.json >written
+    # gain.bats has a run with split_part.
+    jq -s -r '[.[] | keys[]] + ["split_part"] | unique[]' \
+        {run,bad,short,held,own,lockstep,worse}/summary.json >written
     perl -ne '$on = /SUMMARY/ if /^=head1/;
         if ($on && /^=item (.*)/) { print "$_\n" for split /, /, $1 }' \
         "$man/ebsp-run.5.pod" | sort | diff written -

@@ -256,8 +256,10 @@ struct coordinator {
     void *news_ctx;
     bool log_lost; /* the event stream failed, and a warning was logged */
 
-    struct gain gain;        /* the engine's latest estimate */
-    struct verdict verdict;  /* what the engine has found in this session */
+    struct gain gain;       /* the engine's latest estimate */
+    struct verdict verdict; /* what the engine has found in this session */
+    double split_part;      /* of the modules' time, as a program has told */
+    bool has_split_part;
     bool wants_other_policy; /* see coordinator_wants_other_policy */
     bool lacks_saver; /* a program's lead was lost, and no other took over */
 

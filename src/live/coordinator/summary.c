@@ -411,6 +411,8 @@ put_traffic(json_t *v, const struct summary *s)
     PUT("link_share", number(get_link_share(co)));
     if (co->gain.times > 0)
         PUT("gain", gain_to_json(&co->gain));
+    if (co->has_split_part)
+        PUT("split_part", number(co->split_part));
     if (sums->verdict.kind != VERDICT_NONE)
         PUT("verdict", verdict_to_json(&sums->verdict));
     if (sums->verdict.kind != VERDICT_NONE) /* only a program has one */

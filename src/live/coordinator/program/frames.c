@@ -67,6 +67,10 @@ program_on_tell(struct worker_slot *w, const struct frame_head *h,
             return -1;
         if (!strcmp(m.name, "evaluated_epochs"))
             co->lacks_saver = false;
+        if (!strcmp(m.name, "split_part") && m.value >= 0 && m.value <= 1) {
+            co->split_part = m.value;
+            co->has_split_part = true;
+        }
         if (is_accuracy(co, &m))
             score = &result.eval.accuracy;
         else if (!strcmp(m.name, "test_loss"))
