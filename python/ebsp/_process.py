@@ -119,6 +119,12 @@ def has_limits() -> bool:
     return os.environ.get("EBSP_LIMITED") == "1"
 
 
+def expects_local_steps() -> bool:
+    """Whether it was known at the start that the policy orders local steps in
+    lockstep. `auto` decides that only later."""
+    return os.environ.get("EBSP_LOCAL_STEPS") == "1"
+
+
 def positive(name: str, value: int) -> int:
     if operator.index(value) < 1:
         raise Error(f"{name}={value}: expected at least 1")

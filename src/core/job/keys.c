@@ -24,6 +24,7 @@ const struct job_key job_keys[] = {
     {"batch_norm", KEY_PROGRAM | KEY_JOINER},
     {"movements", KEY_PROGRAM},
     {"same_seeds", KEY_PROGRAM | KEY_JOINER},
+    {"local_steps", KEY_PROGRAM},
     {"ddp", KEY_PROGRAM},
     {"tensors", KEY_PROGRAM | KEY_JOINER},
     {"loop", KEY_PROGRAM | KEY_JOINER},

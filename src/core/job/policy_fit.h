@@ -93,9 +93,15 @@ int policy_fit_check_mix(const struct job *j, struct err *err);
 /* ERR_CONFIG if the job rules out a policy that never packs its mixes. */
 int policy_fit_check_unpacked(const struct job *j, struct err *err);
 
-/* policy_rehearsal.c: makes all these checks before any process starts.
- * *has_peers: the policy is decentralized. */
+/* What a rehearsal shows of a policy. */
+struct policy_traits {
+    bool has_peers;       /* it is decentralized */
+    bool has_local_steps; /* it orders them in lockstep, whatever the links */
+};
+
+/* policy_rehearsal.c: makes all these checks before any process starts. */
 int policy_fit_rehearse(const struct job *j, const struct policy_lib *lib,
-                        bool has_servers, bool *has_peers, struct err *err);
+                        bool has_servers, struct policy_traits *traits,
+                        struct err *err);
 
 #endif

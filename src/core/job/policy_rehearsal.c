@@ -27,6 +27,7 @@ struct rehearsal {
     uint32_t n_workers, n_events;
     int64_t now_ns, timer_ns;
     bool has_packed; /* a mix had EBSP_MIX_PACKED */
+    bool has_steps;  /* a release had several */
     struct rehearsed_worker {
         bool is_computing;
         int64_t done_ns;
@@ -55,6 +56,7 @@ on_release(void *ctx, uint32_t worker, const struct policy_host_release *how,
     double falling = 1 / (1 + (double)r->n_events / r->n_workers);
 
     *finished = false;
+    r->has_steps |= how->steps > 1;
     r->worker[worker] =
         (struct rehearsed_worker){.is_computing = true,
                                   .done_ns = r->now_ns + ns,
@@ -200,7 +202,8 @@ try_stages(const struct job *j, struct policy_host_config config,
 
 int
 policy_fit_rehearse(const struct job *j, const struct policy_lib *lib,
-                    bool has_servers, bool *has_peers, struct err *err)
+                    bool has_servers, struct policy_traits *traits,
+                    struct err *err)
 {
     static const struct policy_host_driver driver = {.release = on_release,
                                                      .mix = on_mix,
@@ -221,6 +224,7 @@ policy_fit_rehearse(const struct job *j, const struct policy_lib *lib,
         .seed = j->seed,
         .tasks = j->models ? &j->models->tasks : NULL};
 
+    *traits = (struct policy_traits){0};
     if (policy_fit_check_engine(j, r.mode, err) != 0)
         return -1;
     if (r.mode.placement == PLACEMENT_STAGES)
@@ -228,8 +232,8 @@ policy_fit_rehearse(const struct job *j, const struct policy_lib *lib,
     r.host = policy_host_new(&config, err);
     if (!r.host)
         return -1;
-    *has_peers = policy_host_has_peers(r.host);
-    if (*has_peers) {
+    traits->has_peers = policy_host_has_peers(r.host);
+    if (traits->has_peers) {
         r.mode.placement = PLACEMENT_PEERS;
         if (policy_fit_check_peers(j, &r.conflict) == 0)
             play(&r, j->workers);
@@ -243,6 +247,7 @@ policy_fit_rehearse(const struct job *j, const struct policy_lib *lib,
          */
         play(&r, j->workers < 2 ? 2 : j->workers);
     }
+    traits->has_local_steps = j->program.is_lockstep && r.has_steps;
     policy_host_free(r.host);
     return r.conflict.code == ERR_OK ? 0 : fail_with_conflict(&r, err);
 }

@@ -124,6 +124,20 @@ program_set_same_seeds(struct job *j, struct err *err)
                : err_nomem(err);
 }
 
+int
+program_expect_local_steps(struct job *j, bool are_ordered, struct err *err)
+{
+    struct program *p = &j->program;
+
+    p->expects_local_steps =
+        are_ordered && (p->model.t.n == 0 || p->expects_local_steps);
+    (void)json_object_del(j->doc.root, "local_steps");
+    if (p->expects_local_steps &&
+        json_object_set_new(j->doc.root, "local_steps", json_true()) != 0)
+        return err_nomem(err);
+    return 0;
+}
+
 bool
 program_has_limits(const struct program *p)
 {
@@ -318,6 +332,7 @@ program_read(struct job *j, const struct jcur *root, struct err *err)
         jcur_bool_or(root, "checks", &p->has_checks, err) != 0 ||
         jcur_bool_or(root, "protect_files", &p->protects_files, err) != 0 ||
         jcur_bool_or(root, "same_seeds", &p->has_same_seeds, err) != 0 ||
+        jcur_bool_or(root, "local_steps", &p->expects_local_steps, err) != 0 ||
         jcur_bool_or(root, "compares_folders", &p->compares_folders, err) !=
             0 ||
         read_max_batch(p, root, err) != 0 ||

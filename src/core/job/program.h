@@ -87,6 +87,7 @@ struct program {
     bool joins_trainers; /* also without a line in the script */
     bool has_same_seeds; /* although it is not in lockstep */
     bool is_ddp;         /* in lockstep, with gradients that PyTorch carries */
+    bool expects_local_steps;        /* see program_expect_local_steps */
     bool has_checks, protects_files; /* the optional parts of the package */
     /* An earlier release has begun the run.  Its hashes of samples and scripts
      * include where their files lie. */
@@ -134,6 +135,11 @@ const char *program_ask_about_join(const struct program *p);
 bool program_shares_seeds(const struct program *p);
 /* Lets them, in this session and after a resume. */
 int program_set_same_seeds(struct job *j, struct err *err);
+/* Notes whether the policy will order local steps, for which an unchanged loop
+ * joins at its loader.  A run that has begun without them goes on as it has
+ * begun, because such a loop could not take its state. */
+int program_expect_local_steps(struct job *j, bool are_ordered,
+                               struct err *err);
 /* Whether the user has limited the share of any worker. */
 bool program_has_limits(const struct program *p);
 /* Sets "command" of a job's document; argv ends with NULL. */

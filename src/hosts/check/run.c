@@ -111,12 +111,13 @@ static int
 check_policy(struct check *c, struct err *err)
 {
     struct policy_lib lib;
+    struct policy_traits traits;
     int r;
 
     if (job_open_policy(&c->job, &lib, err) != 0)
         return -1;
-    r = policy_fit_rehearse(&c->job, &lib, c->job.servers > 0, &c->has_peers,
-                            err);
+    r = policy_fit_rehearse(&c->job, &lib, c->job.servers > 0, &traits, err);
+    c->has_peers = traits.has_peers;
     policy_lib_close(&lib);
     return r;
 }

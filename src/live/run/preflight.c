@@ -60,6 +60,7 @@ int
 preflight_check(struct train *t, struct err *err)
 {
     static const struct watchdog_limits limits = WATCHDOG_LIMITS;
+    struct policy_traits traits;
 
     if (check_enough(&t->job, err) != 0 || invite_prepare(t, err) != 0 ||
         servers_choose(&t->cluster, &t->job, &t->servers, err) != 0 ||
@@ -71,8 +72,10 @@ preflight_check(struct train *t, struct err *err)
     if (job_open_policy(&t->job, &t->policy, err) != 0 ||
         watchdog_start(&limits, err) != 0)
         return -1;
-    if (policy_fit_rehearse(&t->job, &t->policy, t->servers > 0, &t->has_peers,
-                            err) != 0)
+    if (policy_fit_rehearse(&t->job, &t->policy, t->servers > 0, &traits,
+                            err) != 0 ||
+        program_expect_local_steps(&t->job, traits.has_local_steps, err) != 0)
         return -1;
+    t->has_peers = traits.has_peers;
     return tunnels_prepare(t, err);
 }

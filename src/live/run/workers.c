@@ -299,6 +299,8 @@ start_worker(void *ctx, uint32_t rank, uint32_t life,
                      .is_resumed = w->c.is_resumed,
                      .is_policy_open = w->c.is_policy_open,
                      .has_limits = program_has_limits(&w->c.job->program),
+                     .expects_local_steps =
+                         w->c.job->program.expects_local_steps,
                      .script_seeds = w->c.script_seeds,
                      .is_elsewhere = !is_here,
                      .package = is_here ? 0 : w->package,

@@ -167,10 +167,11 @@ struct join {
     bool hides_gpus;  /* its program is to compute on the processors */
     /* For a job with a network: as in struct device (os/device.h). */
     char *device, *python;
-    bool suggests_device; /* it tells the user if its host has a GPU */
-    bool is_resumed;      /* the run goes on from a checkpoint */
-    bool is_policy_open;  /* the user has chosen none */
-    bool has_limits;      /* see program_has_limits */
+    bool suggests_device;     /* it tells the user if its host has a GPU */
+    bool is_resumed;          /* the run goes on from a checkpoint */
+    bool is_policy_open;      /* the user has chosen none */
+    bool has_limits;          /* see program_has_limits */
+    bool expects_local_steps; /* see program_expect_local_steps */
     struct script_seeds script_seeds;
     /* The coordinator's bundle_hash_package; 0: it is not to be compared. */
     uint32_t package;

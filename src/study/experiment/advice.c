@@ -439,13 +439,14 @@ is_refused(const struct job *j, const char *spec)
 {
     struct job tried = *j;
     struct policy_lib lib;
-    bool has_peers, refused;
+    struct policy_traits traits;
+    bool refused;
 
     if (policy_lib_open(&lib, spec, NULL) != 0)
         return false;
     tried.program.is_lockstep = lib.p.offers & EBSP_OFFERS_SHARES;
     refused = (j->program.is_ddp && !tried.program.is_lockstep) ||
-              policy_fit_rehearse(&tried, &lib, false, &has_peers, NULL) != 0;
+              policy_fit_rehearse(&tried, &lib, false, &traits, NULL) != 0;
     policy_lib_close(&lib);
     return refused;
 }

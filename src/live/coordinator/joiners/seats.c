@@ -66,6 +66,7 @@ encode_join(const struct seat *s, struct buf *to, struct err *err)
                      .is_policy_open = c->is_policy_open,
                      .has_limits = c->job->program.max_batch.text ||
                                    c->job->program.host_max_batch.text,
+                     .expects_local_steps = c->job->program.expects_local_steps,
                      .script_seeds = c->script_seeds,
                      .age_ms =
                          (double)(clock_now_ns() - c->log->start_ns) / 1e6};

@@ -123,6 +123,7 @@ agent_set_environment(struct job *job, const struct join *j, struct err *err)
         setenv("EBSP_BATCH_NORM",
                program_batch_norm_names[job->program.batch_norm], true) != 0 ||
         set_count("EBSP_LIMITED", j->has_limits, true) != 0 ||
+        set_count("EBSP_LOCAL_STEPS", j->expects_local_steps, true) != 0 ||
         set_count("EBSP_NEAR", !j->is_elsewhere && !j->net, true) != 0 ||
         set_count("EBSP_CHECKS", job->program.has_checks, true) != 0 ||
         set_count("EBSP_PROTECT_FILES", job->program.protects_files, true) !=
