@@ -14,7 +14,7 @@ from torch.optim import LBFGS
 from torch.utils.data import SequentialSampler
 
 from .. import _process
-from .._patch import names, pytorch
+from .._patch import names, pytorch, torchdata
 from .._proof import finding
 from .._skip import readings
 from . import claim, command, parts
@@ -181,3 +181,4 @@ def watch_plain() -> None:
     plain = _Plain()
     pytorch.watch_new_loaders(plain.add_loader)
     pytorch.wrap_iteration(plain.iterate)
+    torchdata.watch_loaders(plain.add_loader, plain.iterate)

@@ -12,7 +12,7 @@ of the package uses only public interfaces.
     collectives.py   the gathers and reductions of the trainers
     safetensors.py   the saving of its files
     files.py         the functions that take the name of a file
-    torchdata.py     the iterator that a StatefulDataLoader prepares
+    torchdata.py     StatefulDataLoader, and the iterator that it prepares
     trackers.py      the trackers, which only the lead opens
     turns.py         main_process_first and its like
     python.py        the heap, variables, and wrappers of built-in functions

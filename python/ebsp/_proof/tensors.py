@@ -19,7 +19,7 @@ from .._data.collation import Collation, Misfit
 from .._data.feeds import Samples
 from .._data.torch import loader as _loader
 from .._data.torch.generators import TorchGenerators
-from .._data.torch.loaders import clone, stand_in
+from .._data.torch.loaders import clone, stand_in, view
 from .._data.torch.survey import survey_samples
 from .._integrations.accelerate import accelerate
 from .._integrations.fabric import fabric
@@ -64,12 +64,16 @@ class TorchTrials(Trials):
         return super()._begin_trial()
 
     def iterate(self, loader: Any) -> Iterator[Any]:
+        """Reads a copy or a view. In a loop without a line, an iteration over
+        the script's own DataLoader would lead here again."""
+        if not isinstance(loader, DataLoader):
+            return self.repeat(loader)
         if (type(loader).__iter__ is DataLoader.__iter__
                 and loader.batch_sampler is not None):
             return self.repeat(
                 clone(loader, collate_fn=Samples, pin_memory=False),
                 loader.collate_fn)
-        return self.repeat(loader)
+        return self.repeat(view(loader))
 
     def _load(self, batch: Any, cut: Cut,
               collate: Callable[[Any], Any]) -> Any:

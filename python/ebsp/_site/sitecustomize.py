@@ -37,6 +37,7 @@ _HOOKS = {
              "tensorboardX.writer": "_output.trackers",
              "torch.utils.tensorboard.writer": "_output.trackers",
              "wandb": "_output.trackers", "mlflow": "_output.trackers",
+             "torchdata.stateful_dataloader": "_patch.torchdata",
              "torch": "_auto.plain"}}
 _HOOKS["check"] = {**_HOOKS["auto"], "torch": "_auto.check"}
 _HOOKS["seeds"] = dict.fromkeys(
