@@ -10,7 +10,6 @@ from __future__ import annotations
 from typing import Any
 
 import torch
-from torch.optim import LBFGS
 from torch.utils.data import SequentialSampler
 
 from .. import _process
@@ -138,10 +137,9 @@ def may_join() -> bool:
 
 
 def must_cut() -> bool:
-    """L-BFGS decides by each loss, so no pass of it can be skipped."""
+    """Whether an option of the run asks for the cut at the loader."""
     return _process.is_lockstep() and (
-        _process.get_mini_batches() == "cut" or _process.has_limits()
-        or any(isinstance(x, LBFGS) for x in parts.optimizers.get()))
+        _process.get_mini_batches() == "cut" or _process.has_limits())
 
 
 def choose_prepared(loader: Any, resumes: bool = False) -> Any:
