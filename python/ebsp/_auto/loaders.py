@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Joins a script's own loop at its loader, as ebsp.join would. That is for a
-run in which a worker may have no room for a whole mini-batch.
+run in which a worker may have no room for a whole mini-batch, and for local
+steps.
 
 A mini-batch is cut before the script computes anything with it, so the choice
 is made when an iteration begins, from what the script has done until then.
@@ -13,6 +14,7 @@ import torch
 from torch.utils.data import SequentialSampler
 
 from .. import _process
+from .._integrations.accelerate import accelerate
 from .._patch import names, pytorch, torchdata
 from .._proof import finding
 from .._skip import readings
@@ -29,6 +31,13 @@ def _shuffles(loader: Any) -> bool:
                                                           SequentialSampler)
 
 
+def _may_accumulate(loader: Any) -> bool:
+    """A loop with fewer than two samples for each worker usually does."""
+    size = getattr(getattr(loader, "batch_sampler", None), "batch_size", None)
+    return accelerate.accumulates(loader) or (
+        size is not None and size < 2 * _process.workers())
+
+
 class Parts:
     """The models, optimizers and loaders that a library has been given."""
 
@@ -39,6 +48,7 @@ class Parts:
         self._trained_on = Living()  # loaders
         self._first = Living()  # the first loader since each of those
         self._awaits_first = True
+        self._has_joined = False
         self._forget_training()
 
     def _forget_training(self) -> None:
@@ -59,6 +69,16 @@ class Parts:
         if self._awaits_first:
             self._first.add(loader)
         self._awaits_first = False
+
+    def wants_cut(self, loader: Any) -> bool:
+        """Whether a training on this loader joins here. With local steps the
+        first training decides that for all later ones."""
+        if must_cut():
+            return True
+        return (_process.expects_local_steps()
+                and _process.get_mini_batches() == "auto"
+                and (self._has_joined if claim.is_taken()
+                     else not _may_accumulate(loader)))
 
     def choose(self, loader: Any, resumes: bool = False) -> Any:
         """An iteration begins. Returns the loader to loop over. A new model
@@ -87,6 +107,7 @@ class Parts:
 
     def _join(self, loader: Any) -> None:
         claim.take()
+        self._has_joined = True
         from .._proof import tensors
         from .._sync.torch import run
         from .._sync.trainings import end_previous
@@ -144,7 +165,8 @@ def must_cut() -> bool:
 
 def choose_prepared(loader: Any, resumes: bool = False) -> Any:
     """See Parts.choose."""
-    is_early = must_cut() or _process.get_mini_batches() == "whole"
+    is_early = (prepared.wants_cut(loader)
+                or _process.get_mini_batches() == "whole")
     return prepared.choose(loader, resumes) if is_early else loader
 
 
@@ -155,7 +177,7 @@ class _Plain(Parts):
 
     def iterate(self, own: Any, loader: Any) -> Any:
         if (self._is_choosing or loader not in self._loaders
-                or not (must_cut() and torch.is_grad_enabled())
+                or not (self.wants_cut(loader) and torch.is_grad_enabled())
                 or prepared.list_trained() or not may_join()):
             return own(loader)
         try:
