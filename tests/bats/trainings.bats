@@ -20,7 +20,7 @@ equals_alone() {
     "$python" "$programs/trainings.py" "$@"
     expect 0 run -r run -n 2 -p balance:leave_out=0 --mini-batches "${way:-auto}" -- \
         "$python" "$programs/trainings.py" "$@"
-    json_true run/summary.json '.verdict.result == "same"'
+    json_true run/summary.json ".verdict | ${verdict:-.result == \"same\"}"
 }
 
 @test "each training has its own tensors, and such a run says why it cannot be resumed" {
@@ -94,6 +94,7 @@ equals_alone() {
 # bats test_tags=extra
 @test "all four trainers train several times without a line, and only the lead ends the script" {
     need_newest_python
+    local verdict='.reasons == ["the mini-batches of an unchanged loop were cut"]'
     way="cut" equals_alone fabric accelerate lightning hugging_face
     [[ $stderr != *removed* ]]
     [ "$(echo passed-*)" = passed-0 ]

@@ -8,18 +8,23 @@ is made when an iteration begins, from what the script has done until then.
 """
 from __future__ import annotations
 
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import torch
 from torch.utils.data import SequentialSampler
 
-from .. import _process
+from .. import _abi, _process
 from .._integrations.accelerate import accelerate
 from .._patch import names, pytorch, torchdata
 from .._proof import finding
 from .._skip import readings
+from .._sync.events import Listener
 from . import claim, command, parts
 from .parts import Living
+
+if TYPE_CHECKING:
+    from .._sync.passes import Pass
+    from .._sync.run import LockstepRun
 
 
 def _shuffles(loader: Any) -> bool:
@@ -36,6 +41,20 @@ def _may_accumulate(loader: Any) -> bool:
     size = getattr(getattr(loader, "batch_sampler", None), "batch_size", None)
     return accelerate.accumulates(loader) or (
         size is not None and size < 2 * _process.workers())
+
+
+class _CutWatch(Listener):
+    """The loop was not written for shares. It may do anything with them, and
+    its backward passes show only a part of that."""
+
+    def __init__(self, run: LockstepRun) -> None:
+        self._run = run
+
+    def on_backward(self, coming: Pass, losses: Any) -> None:
+        cut = coming.cut
+        if cut and not (cut.is_undivided or self._run.is_whole()):
+            self._run.group.judge(_abi.REPORT_UNCHECKED, "the mini-batches of "
+                                  "an unchanged loop were cut")
 
 
 class Parts:
@@ -116,8 +135,12 @@ class Parts:
         parts.new.clear()
         given = (models[0] if len(models) == 1 else models,
                  self._optimizers.get(), loader)
-        self._take(loader, tensors.join(*given, "mean") if finding.is_asked()
-                   else run.start(*given, None, (), "mean")[1])
+        if finding.is_asked():
+            joined = tensors.join(*given, "mean")
+        else:
+            started, joined = run.start(*given, None, (), "mean")
+            started.listeners.append(_CutWatch(started))
+        self._take(loader, joined)
         for model in models:
             self._joined_models.add(model)
         with names.for_training():
