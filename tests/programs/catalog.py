@@ -30,6 +30,9 @@ class Row(NamedTuple):
     # Both workers have to compute in each step of so many samples that no
     # validation interrupts, and no worker may be lost or said to differ.
     full_step: int = 0
+    # The steps of an epoch, or those between two validations. A row that is
+    # cut is timed from its second epoch on, or else in its second half.
+    epoch: int = 0
     # These are for a program that runs from its source.
     source: Path | None = None
     folder: str = "."  # of the source, in which the command runs
@@ -85,7 +88,7 @@ ROWS = [
         variables={"EBSP_TEST_LOCKSTEP_TIMES": "0+50"}, torch="2.6",
         is_noisy=True, full_step=64),
     *(Row(name.replace("_", "-"), "", "", f"{launcher} imitations.py {name}",
-          "", "", parts, "imitations.py", is_cut=is_cut)
+          "", "", parts, "imitations.py", is_cut=is_cut, epoch=6 * is_cut)
       for launcher, name, parts, is_cut in (
         ("python", "no_loader", 6, False), ("python", "epochs", 16, True),
         ("accelerate launch", "counted_steps", 4, False),

@@ -10,7 +10,7 @@ from typing import Any
 
 from catalog import Row
 from table import FOLDERS, TOLERANCE, find_messages
-from trial import Trial
+from trial import DEVICE_SECONDS, Trial
 
 Result = dict[str, Any]  # of one scene, as results.json has it
 # A gap may be so many times that between two runs alone with other rounding.
@@ -59,6 +59,26 @@ def time_step(trial: Trial) -> float:
     times = [x["time"] for x in trial.read_steps()]
     times = times[len(times) // 2:]
     return float(median(b - a for a, b in zip(times, times[1:])))
+
+
+def time_stretch(trial: Trial) -> float:
+    """The seconds from the second epoch to the end of the last validation, or
+    those of the second half of a run without epochs."""
+    steps = [x["time"] for x in trial.read_steps()]
+    times = [x["time"] for x in trial.read_records()]
+    if not trial.row.epoch:
+        return float(times[-1] - steps[len(steps) // 2])
+    # A validation after the first epoch belongs to that epoch.
+    start = max(x for x in times if x < steps[trial.row.epoch + 1])
+    return float(times[-1] - start)
+
+
+def measure_speed(alone: Trial, shared: Trial) -> Result:
+    clock = time_stretch if alone.row.is_cut else time_step
+    return {"step_seconds": round(time_step(alone), 3),
+            "device": DEVICE_SECONDS,
+            "gain": round(clock(alone) / clock(shared), 2),
+            "best_gain": round(find_best_gain(alone.row.parts), 2)}
 
 
 def find_best_gain(parts: int) -> float:

@@ -24,7 +24,7 @@ import trial  # noqa: E402
 from catalog import ROWS, Row  # noqa: E402
 
 SCENES = {"plain": "run undisturbed, which is the default",
-          "speed": "time the steps with the emulated speeds 1 and 0.5",
+          "speed": "time the run with the emulated speeds 1 and 0.5",
           "kill": f"kill worker 1 after step {trial.FAULTY_STEP}",
           "kill-lead": "kill worker 0 there",
           "resume": "interrupt the run there, and resume it",
@@ -33,7 +33,8 @@ SCENES = {"plain": "run undisturbed, which is the default",
 
 def measure(row: Row, folder: Path, scene: str,
             options: argparse.Namespace) -> judgement.Result:
-    alone = (trial.run_alone(row, folder, "timed", **trial.emulate_device(row))
+    alone = (trial.run_alone(row, folder, "timed",
+                             **trial.emulate_device(row, folder))
              if scene == "speed" else trial.run_alone(row, folder))
     shared = trial.run_shared(row, folder, options.ebsp, scene,
                               shlex.split(options.options))
@@ -45,11 +46,7 @@ def measure(row: Row, folder: Path, scene: str,
             row, folder, "rounding", trial.OTHER_ROUNDING),
             result["early_step"])
     if scene == "speed" and not shared.status:
-        seconds = judgement.time_step(alone)
-        result.update(step_seconds=round(seconds, 3),
-                      device=trial.DEVICE_SECONDS,
-                      gain=round(seconds / judgement.time_step(shared), 2),
-                      best_gain=round(judgement.find_best_gain(row.parts), 2))
+        result.update(judgement.measure_speed(alone, shared))
     steps, others = alone.read_steps(), shared.read_steps(0)
     print("  gap after each step:", *(judgement.measure_gap(steps, others, i)
                                       for i in range(1, len(others))))

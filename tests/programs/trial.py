@@ -11,6 +11,7 @@ import shutil
 import subprocess
 from array import array
 from pathlib import Path
+from statistics import median
 from typing import Any, Sequence
 
 import environment
@@ -22,6 +23,7 @@ TWO_HOSTS = "--hosts local,gpu-box --send-ebsp --send ."
 # A timed step also waits so long for an emulated device. Otherwise its time
 # would mostly show how busy the machine's processors are.
 DEVICE_SECONDS = 1
+SLOWNESS = 2  # of worker 1 in a timed run
 NO_TELEMETRY = {
     "DO_NOT_TRACK": "1", "AXOLOTL_DO_NOT_TRACK": "1", "WANDB_MODE": "disabled",
     "UNSLOTH_DISABLE_STATISTICS": "1", "YOLO_AUTOINSTALL": "false"}
@@ -103,15 +105,19 @@ class Trial:
     def was_interrupted(self) -> bool:
         return "interrupted" in (x.get("why") for x in self.read_events("end"))
 
-    def read_steps(self, which: int = -1) -> list[Any]:
-        """The records of the first lead (0), or of the last one (-1). They
-        begin with the model before its first step."""
+    def read_records(self, which: int = -1) -> list[Any]:
+        """Those of the first lead (0), or of the last one (-1)."""
         leads = [x["rank"] for x in self.read_events("push") if x.get("leads")]
         found = [x for x in read_lines(self.folder / "records")
                  if x["rank"] == (leads or [0])[which]]
+        pids = [x["pid"] for x in found if "parameters" in x]
+        return [x for x in found if pids and x["pid"] == pids[which]]
+
+    def read_steps(self, which: int = -1) -> list[Any]:
+        """A lead's records of the model, from before its first step on."""
         return [{**x, **{key: array("f", base64.b64decode(x[key]))
                          for key in ("parameters", "statistics")}}
-                for x in found if x["pid"] == found[which]["pid"]]
+                for x in self.read_records(which) if "parameters" in x]
 
     def list_files(self) -> list[str]:
         return [VARYING.sub("*", str(x.relative_to(self.work)))
@@ -133,10 +139,16 @@ def prepare(row: Row, folder: Path) -> Path:
     return trial.folder
 
 
-def emulate_device(row: Row) -> dict[str, Any]:
-    """The probe's settings: the seconds for each pass and for each sample."""
-    seconds = DEVICE_SECONDS / row.parts
-    return {"device": [0, seconds] if row.is_cut else [seconds, 0]}
+def emulate_device(row: Row, folder: Path) -> dict[str, Any]:
+    """Returns the probe's settings for a timed run."""
+    if not row.is_cut:
+        return {"each_pass": DEVICE_SECONDS / row.parts}
+    counts = [x["products"] for x in run_alone(row, folder).read_steps()]
+    # The median leaves out the validations. It is taken over pairs of steps,
+    # because the two optimizers of a GAN take turns.
+    each_step = median(b - a for a, b in zip(counts, counts[2:])) / 2
+    seconds = DEVICE_SECONDS / each_step
+    return {"each_product": [seconds, SLOWNESS * seconds]}
 
 
 def run_alone(row: Row, folder: Path, name: str = "alone",
@@ -144,6 +156,8 @@ def run_alone(row: Row, folder: Path, name: str = "alone",
     trial = Trial(row, folder / name)
     if not trial.is_cached():
         trial.begin(prepare(row, folder))
+        if row.is_cut:  # A device that takes no time still counts products.
+            probe.setdefault("each_product", [0])
         trial.execute(row.words(), variables, **probe)
         trial.cache()
     return trial
@@ -160,7 +174,11 @@ def run_shared(row: Row, folder: Path, ebsp: Path, scene: str,
                    "interrupt": str(trial.run / "coordinator.json")}}
     probe = faults.get(scene, {})
     if scene == "speed":
-        options, probe = ["--slow=1:2", *options], emulate_device(row)
+        probe = emulate_device(row, folder)
+        # This option does not slow a validation, so a row that is cut has a
+        # slower device instead.
+        if not row.is_cut:
+            options = [f"--slow=1:{SLOWNESS}", *options]
     workers = TWO_HOSTS if scene == "hosts" else "-n 2"
     trial.execute([str(ebsp), "run", *workers.split(),
                    f"--run-dir={trial.run}", *options, "--", *row.words()],

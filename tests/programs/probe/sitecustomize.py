@@ -17,11 +17,12 @@ import socket
 import sys
 import time
 from pathlib import Path
-from typing import Any
+from typing import Any, Iterable
 
 _SETTINGS = json.loads(os.environ["PROGRAMS_PROBE"])
 _RANK = int(os.getenv("EBSP_RANK") or os.getenv("RANK") or 0)
 _NUMBERS_OF_A_TENSOR = 100
+_SHORTEST_SLEEP = 0.001  # in seconds
 # It is opened now, before ebsp leaves the program's files to the lead.
 # Every worker can go on writing to a file that it has also opened for reading.
 _records = os.open(_SETTINGS["records"], os.O_APPEND | (
@@ -44,19 +45,23 @@ def _sample(tensors: list[Any]) -> str:
 
 
 class _Recorder:
-    def __init__(self, torch: Any) -> None:
-        self._norm_class = torch.nn.modules.batchnorm._BatchNorm
+    def __init__(self) -> None:
+        self.n_products = 0  # those that _LayerDevice has seen so far
         self._parameters: list[Any] = []
         self._norms: list[Any] = []
         self._step = 0
 
     def before_step(self, optimizer: Any, *_: Any) -> None:
+        self.begin(x for group in optimizer.param_groups
+                   for x in group["params"])
+
+    def begin(self, parameters: Iterable[Any]) -> None:
         if self._parameters:
             return
-        self._parameters = [x for group in optimizer.param_groups
-                            for x in group["params"] if x.requires_grad]
+        self._parameters = [x for x in parameters if x.requires_grad]
+        norm_class = sys.modules["torch.nn.modules.batchnorm"]._BatchNorm
         norms = {id(x.weight): x for x in gc.get_objects()
-                 if issubclass(type(x), self._norm_class)}
+                 if issubclass(type(x), norm_class)}
         self._norms = [norms[id(x)] for x in self._parameters
                        if id(x) in norms]
         self._record()
@@ -75,42 +80,75 @@ class _Recorder:
     def _record(self) -> None:
         _write_record(
             time=time.monotonic(), parameters=_sample(self._parameters),
+            products=self.n_products,
             strides=[(x.numel(), _find_stride(x)) for x in self._parameters],
             statistics=_sample([
                 x for norm in self._norms
                 for x in (norm.running_mean, norm.running_var)]))
 
 
-class _Device:
-    """Lets each backward pass that PyTorch really computes sleep, as if it
-    waited for a GPU. The last layer before it tells the number of samples."""
+_recorder = _Recorder()
 
-    def __init__(self, torch: Any, each_pass: float,
-                 each_sample: float) -> None:
-        self._each_pass, self._each_sample = each_pass, each_sample
-        self._n_samples = 0
+
+class _PassDevice:
+    """Lets each backward pass that PyTorch really computes sleep, as if it
+    waited for a GPU. That suits mini-batches that stay whole."""
+
+    def __init__(self, torch: Any, each_pass: float) -> None:
+        self._each_pass = each_pass
         self._is_inside = False  # an activation checkpoint makes inner passes
         self._run = torch.autograd._engine_run_backward
         torch.autograd._engine_run_backward = self._wait_and_run
-        for layer in torch.nn.Linear, torch.nn.Conv2d:
-            self._count_samples(layer)
-
-    def _count_samples(self, layer: Any) -> None:
-        def counting(module: Any, x: Any) -> Any:
-            self._n_samples = len(x)
-            return forward(module, x)
-
-        forward, layer.forward = layer.forward, counting
 
     def _wait_and_run(self, *args: Any, **options: Any) -> Any:
         was_inside, self._is_inside = self._is_inside, True
         try:
             if options["accumulate_grad"] and not was_inside:
-                time.sleep(self._each_pass
-                           + self._each_sample * self._n_samples)
+                time.sleep(self._each_pass)
             return self._run(*args, **options)
         finally:
             self._is_inside = was_inside
+
+
+class _LayerDevice:
+    """Lets each linear or convolutional layer sleep for the products that it
+    really computes, and twice as long in the backward pass. So the time is
+    right however the workers divide the rows, and in validations, too."""
+
+    def __init__(self, torch: Any, each_product: float) -> None:
+        self._each_product, self._pid = each_product, os.getpid()
+        self._seconds_owed = 0.0
+        for name in "linear", "conv2d", "conv_transpose2d":
+            self._watch(torch.nn.functional, name)
+
+    def _watch(self, functions: Any, name: str) -> None:
+        def watching(input: Any, weight: Any, *args: Any,
+                     **options: Any) -> Any:
+            output = compute(input, weight, *args, **options)
+            # The processes of a loader may blur pictures with a convolution.
+            if not output.is_meta and os.getpid() == self._pid:
+                places = input if "transpose" in name else output
+                self._charge(output, places.numel() * weight.shape[1:].numel())
+            return output
+
+        compute = getattr(functions, name)
+        setattr(functions, name, watching)
+
+    def _charge(self, output: Any, n_products: int) -> None:
+        self._wait(n_products)
+        if output.requires_grad:
+            output.register_hook(lambda _: self._wait(2 * n_products))
+        elif self._each_product:  # The last such record ends a validation.
+            _write_record(time=time.monotonic())
+
+    def _wait(self, n_products: int) -> None:
+        """A sleep lasts longer than asked, so the next one is shorter."""
+        _recorder.n_products += n_products
+        self._seconds_owed += n_products * self._each_product
+        if self._seconds_owed > _SHORTEST_SLEEP:
+            start = time.monotonic()
+            time.sleep(self._seconds_owed)
+            self._seconds_owed -= time.monotonic() - start
 
 
 class _PacedDevice:
@@ -187,11 +225,13 @@ def _patch_torch(torch: Any) -> None:
         if _RANK or len(_SETTINGS["paced"]) == 1:
             _hold_optimizers(torch.optim.Optimizer, _SETTINGS["gate"])
         return
-    recorder, hooks = _Recorder(torch), sys.modules["torch.optim.optimizer"]
-    hooks.register_optimizer_step_pre_hook(recorder.before_step)
-    hooks.register_optimizer_step_post_hook(recorder.after_step)
-    if "device" in _SETTINGS:
-        _Device(torch, *_SETTINGS["device"])
+    hooks = sys.modules["torch.optim.optimizer"]
+    hooks.register_optimizer_step_pre_hook(_recorder.before_step)
+    hooks.register_optimizer_step_post_hook(_recorder.after_step)
+    if "each_pass" in _SETTINGS:
+        _PassDevice(torch, _SETTINGS["each_pass"])
+    if "each_product" in _SETTINGS:
+        _LayerDevice(torch, _SETTINGS["each_product"][_RANK])
 
 
 def _patch_transforms(transforms: Any) -> None:
