@@ -217,7 +217,8 @@ def _patch_torch(torch: Any) -> None:
     torch.manual_seed(0)
     _never_apply(torch.nn.Dropout)
     # Some programs still use these decorators, which PyTorch has dropped.
-    for name in "script", "script_if_tracing", "_script_if_tracing":
+    for name in ("script", "script_if_tracing", "_script_if_tracing",
+                 "interface"):
         vars(torch.jit).setdefault(name, lambda function: function)
     if "paced" in _SETTINGS:
         _PacedDevice(torch, _SETTINGS["paced"][_RANK])
@@ -234,13 +235,34 @@ def _patch_torch(torch: Any) -> None:
         _LayerDevice(torch, _SETTINGS["each_product"][_RANK])
 
 
+def _patch_fastai(optimizers: Any) -> None:
+    def step(self: Any, *args: Any, **options: Any) -> None:
+        _recorder.before_step(self)
+        own(self, *args, **options)
+        _recorder.after_step()
+
+    own, optimizers.Optimizer.step = optimizers.Optimizer.step, step
+
+
+def _patch_keras(optimizers: Any) -> None:
+    def apply(self: Any, gradients: Any, variables: Any) -> None:
+        _recorder.begin(x.value for x in variables)
+        own(self, gradients, variables)
+        _recorder.after_step()
+
+    own, optimizers.BaseOptimizer.apply = optimizers.BaseOptimizer.apply, apply
+
+
 def _patch_transforms(transforms: Any) -> None:
     _never_apply(transforms.RandomHorizontalFlip)
     transforms.RandomResizedCrop.get_params = staticmethod(
         lambda picture, *_: (0, 0, picture.height, picture.width))
 
 
-_PATCHES = {"torch": _patch_torch, "torchvision.transforms": _patch_transforms}
+_PATCHES = {"torch": _patch_torch, "torchvision.transforms": _patch_transforms,
+            # These have optimizers of their own, without PyTorch's hooks.
+            "fastai.optimizer": _patch_fastai,
+            "keras.src.optimizers.base_optimizer": _patch_keras}
 
 
 class _Finder:
