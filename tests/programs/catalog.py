@@ -87,6 +87,31 @@ ROWS = [
         "epochs=15 imgsz=64", "many_boxes yolo_weights font", 4,
         variables={"EBSP_TEST_LOCKSTEP_TIMES": "0+50"}, torch="2.6",
         is_noisy=True, full_step=64),
+    Row("nnunet", "nnU-Net 2.8.1", "nnunetv2==2.8.1", "nnUNetv2_train 1 2d 0",
+        "-tr ShortTrainer -device cpu", "scans", 8, "nnunet_trainer.py",
+        {"nnUNet_raw": "raw", "nnUNet_preprocessed": "preprocessed",
+         "nnUNet_results": "results", "nnUNet_extTrainer": ".",
+         "nnUNet_def_n_proc": "1"}, is_cut=True, is_noisy=True, epoch=6),
+    Row("lerobot", "LeRobot 0.4.4", "lerobot==0.4.4 transformers",
+        "lerobot-train --policy.type=act --dataset.repo_id=local/episodes",
+        "--dataset.root=episodes --output_dir=out --steps=24 --save_freq=12 "
+        "--log_freq=4 --policy.device=cpu --policy.push_to_hub=false "
+        "--policy.pretrained_backbone_weights=null --policy.dropout=0 "
+        "--policy.chunk_size=10 --policy.n_action_steps=10 "
+        "--policy.dim_model=64 --policy.dim_feedforward=128 "
+        "--policy.n_encoder_layers=2 --policy.n_vae_encoder_layers=2",
+        "episodes", 8, is_cut=True, epoch=8),
+    Row("open-clip", "open_clip 4.3.0", "open_clip_torch[training]==4.3.0",
+        "python -m open_clip_train.main --train-data train.csv "
+        "--val-data val.csv",
+        "--model local-dir:model --batch-size 16 --epochs 4 --warmup 2 "
+        "--precision fp32 --device cpu", "clip validated_photos captions", 16,
+        is_cut=True, epoch=6),
+    Row("fastai", "fastai 2.8.12", "fastai==2.8.12", "python fastai_vision.py",
+        "", "validated_photos", 16, "fastai_vision.py", is_cut=True, epoch=6),
+    Row("keras", "Keras 3.16.0", "keras==3.16.0", "python keras_convnet.py",
+        "", "", 16, "keras_convnet.py", {"KERAS_BACKEND": "torch"},
+        is_cut=True, epoch=6),
     *(Row(name.replace("_", "-"), "", "", f"{launcher} imitations.py {name}",
           "", "", parts, "imitations.py", is_cut=is_cut, epoch=6 * is_cut)
       for launcher, name, parts, is_cut in (

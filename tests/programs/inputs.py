@@ -6,6 +6,7 @@ from __future__ import annotations
 import json
 import random
 import shutil
+import subprocess
 import sys
 from importlib import import_module
 from pathlib import Path
@@ -58,10 +59,68 @@ def yolo_weights() -> None:
     import_module("ultralytics").YOLO("yolo26n.yaml").save("yolo26n.pt")
 
 
-def photos() -> None:
-    for part, count in ("train", 128), ("val", 9):
+def photos(n_trained: int = 128, n_validated: int = 9) -> None:
+    for part, count in ("train", n_trained), ("val", n_validated):
         for i in range(count):
             draw(f"photos/{part}/{_COLOURS[i % 3]}/{i}.png", i % 3)
+
+
+def validated_photos() -> None:
+    """In mini-batches of 16, an epoch has six and a validation has two."""
+    photos(96, 32)
+
+
+def captions() -> None:
+    """These are open_clip's lists of the photos."""
+    for part in "train", "val":
+        place(f"{part}.csv").write_text("filepath\ttitle\n" + "".join(
+            f"{x}\t{x.parent.name} {text()}\n"
+            for x in sorted(Path("photos", part).rglob("*.png"))))
+
+
+def scans() -> None:
+    """Writes a data set for nnU-Net, and lets it plan and preprocess. Its
+    documentation changes the size of a mini-batch in the plans, too."""
+    name, numpy = "Dataset001_Squares", import_module("numpy")
+    pictures = import_module("PIL.Image")
+    for i in range(10):
+        mask = numpy.zeros((32, 32), "uint8")
+        mask[i:i + 12, 2 * i:2 * i + 12] = 1
+        noise = numpy.frombuffer(_draws.randbytes(mask.size), "uint8")
+        pictures.fromarray(noise.reshape(mask.shape) // 2 + 127 * mask).save(
+            place(f"raw/{name}/imagesTr/{i}_0000.png"))
+        pictures.fromarray(mask).save(place(f"raw/{name}/labelsTr/{i}.png"))
+    place(f"raw/{name}/dataset.json").write_text(json.dumps({
+        "channel_names": {"0": "grey"}, "numTraining": 10,
+        "labels": {"background": 0, "square": 1}, "file_ending": ".png"}))
+    subprocess.run("nnUNetv2_plan_and_preprocess -d 1 -c 2d -np 1 -npfp 1"
+                   .split(), check=True)
+    path = Path("preprocessed", name, "nnUNetPlans.json")
+    plans = json.loads(path.read_text())
+    plans["configurations"]["2d"]["batch_size"] = 8
+    path.write_text(json.dumps(plans))
+
+
+def episodes() -> None:
+    """Records a robot with one camera and two joints for LeRobot."""
+    draws = import_module("numpy.random").default_rng(1)
+    joints = {"dtype": "float32", "shape": (2,), "names": ["x", "y"]}
+    camera = {"dtype": "image", "shape": (32, 32, 3),
+              "names": ["height", "width", "channels"]}
+    datasets = import_module("lerobot.datasets.lerobot_dataset")
+    made = datasets.LeRobotDataset.create(
+        "local/episodes", 10, root="episodes", use_videos=False, features={
+            "observation.images.top": camera, "observation.state": joints,
+            "action": joints})
+    for _ in range(4):
+        for _ in range(16):
+            made.add_frame({
+                "observation.images.top":
+                    draws.integers(256, size=(32, 32, 3), dtype="uint8"),
+                "observation.state": draws.random(2, "float32"),
+                "action": draws.random(2, "float32"), "task": "push"})
+        made.save_episode()
+    made.finalize()
 
 
 def font() -> None:
@@ -122,6 +181,16 @@ def lit_llama() -> None:
     byte_tokenizer().save("model/tokenizer.json")
     place("model/tokenizer_config.json").write_text(json.dumps({
         "tokenizer_class": "GPT2Tokenizer", "eos_token": _SPECIAL[0]}))
+
+
+def clip() -> None:
+    """Without weights in this folder, open_clip begins with random ones."""
+    place("model/open_clip_config.json").write_text(json.dumps({"model_cfg": {
+        "embed_dim": 32,
+        "vision_cfg": {"image_size": 32, "patch_size": 8, "layers": 2,
+                       "width": 64, "head_width": 32},
+        "text_cfg": {"context_length": 24, "layers": 2, "width": 32,
+                     "heads": 2}}}))
 
 
 if __name__ == "__main__":

@@ -31,7 +31,8 @@ OTHER_ROUNDING = {"ATEN_CPU_CAPABILITY": "default", "MKL_CBWR": "COMPATIBLE",
                   "ONEDNN_MAX_CPU_ISA": "SSE41"}
 # The parts of a file's name that come from the clock or from a hash.
 VARYING = re.compile(r"(?<=tfevents).*|\d{8}-\d{6}|[0-9a-f]{16,}|\d{10}\.\d+"
-                     r"|\d{4}-\d\d-\d\d|(\w{3}\d\d_)?\d\d-\d\d-\d\d")
+                     r"|\d{4}-\d\d-\d\d|(\w{3}\d\d_)?\d\d-\d\d-\d\d"
+                     r"|\d{4}(_\d+){2}[-_]\d+(_\d+){2}")
 
 
 class Failure(Exception):
