@@ -407,6 +407,12 @@ def _is_of_pytorch(opt: Any) -> bool:
     return type(opt).__module__.startswith("torch.optim")
 
 
+def is_in_step() -> bool:
+    """Whether the step of an optimizer has led to this call."""
+    return any(frame.f_globals is vars(_OPTIMIZERS)
+               for frame, _ in traceback.walk_stack(sys._getframe()))
+
+
 def wrap_step(opt: Any, wrapper: _Function) -> None:
     own, held = opt.step, names.guard(wrapper)
 

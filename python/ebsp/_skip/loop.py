@@ -65,6 +65,8 @@ class Loop:
             _process.get_mini_batches() == "split" or not replica.optimizers
             or any(isinstance(x, LBFGS) for x in replica.optimizers))
         run.local.allow(False)
+        # A closure has made the first pass, before its step could be watched.
+        self._has_unseen_step = pytorch.is_in_step()
         self.agreement = Agreement(run.group, replica)
         self.replay = Replay(run, replica)
         self._blocks: Blocks | None = None
@@ -125,6 +127,10 @@ class Loop:
                        "program accumulate gradients")
 
     def _end_batch(self) -> None:
+        if self._has_unseen_step and self.n_passes:
+            self._has_unseen_step = False
+            self.complete()
+            self._run.stepping.count_step(0)
         if self.n_passes and self.is_in_step:
             self.accumulates = True
             self._run.local.allow(not self._always_splits)
@@ -184,9 +190,12 @@ class Loop:
     def correct_size(self, size: int) -> None:
         """Only the loaded mini-batch has shown it. The first one may have come
         and gone before the join, and is taken to be like the second."""
+        n_unseen = size - 1 if self.batch == self._first_size == 1 else 0
         if self._blocks:
-            self._blocks.add_samples(size - self.size + (size - 1) * (
-                self.batch == 1 and self._first_size == 1))
+            self._blocks.add_samples(size - self.size + n_unseen)
+        elif self.splits:
+            self._run.epochs.count_drawn(n_unseen)
+            self._passes.add_samples(n_unseen if self._group.leads else 0)
         self.size = size
 
     @contextlib.contextmanager

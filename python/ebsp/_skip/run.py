@@ -99,7 +99,8 @@ class SkippingRun(TorchRun):
         readings.serve(self.samples)
         if not self._replica.optimizers:
             self.group.keep_lead()
-            warn_of_no_checkpoint(self.group, NO_OPTIMIZER)
+            if self.group.leads:
+                warn_of_no_checkpoint(self.group, NO_OPTIMIZER)
         if _process.has_limits() or _process.get_mini_batches() == "cut":
             self.group.warn(
                 "every worker gets whole mini-batches in spite of --max-batch "

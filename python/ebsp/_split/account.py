@@ -20,8 +20,8 @@ _SHORT_NS = 1e7  # a shorter time in each mini-batch is not worth a warning
 _SMALL_PART, _SMALL_GAIN = 0.25, 1.1
 _CUT = "run with --mini-batches cut"
 _OTHER_DATA = "the workers have other data, which are too large to send"
-_NO_CALL = ("the program calls no module with parameters outside of compiled "
-            "functions and checkpoints")
+_NO_CALL = ("the program computes in compiled functions, in checkpoints, or "
+            "outside of modules with parameters")
 
 
 def divide(group: Group, n_rows: int, least: int) -> dict[int, range]:
