@@ -216,9 +216,15 @@ class Group:
              **fields: Any) -> Result:
         """`fields` are those of struct ebsp_collective. The shares of a result
         to ENTER are left to the caller, who first takes the state."""
-        steps, (first, last, _) = self._locate().steps, self.streak
+        steps, (first, last, _) = self.count_steps(), self.streak
         self.streak = Streak(first if 0 <= steps - last <= 1 else steps, steps,
                              what)
+        return self._call(kind, what, note, fields)
+
+    def _call(self, kind: int, what: str, note: Sequence[_tree.Part],
+              fields: dict[str, Any]) -> Result:
+        """An optional call is no part of the streak, which has to stay equal
+        in all members."""
         is_early = fields.get("flags", 0) & _abi.COLLECT_EARLY
         try:
             self._send(kind, what, note, 0, fields)
@@ -327,20 +333,16 @@ class Group:
             return {}
         if self.size == 1:
             return {self.rank: memoryview(_tree.join(note))}
-        streak = self.streak  # which has to stay equal in all members
-        result = self.call(_abi.COLLECT_PLAIN, what, note,
-                           flags=_abi.COLLECT_OPTIONAL | flags, **times)
-        self.streak = streak
+        result = self._call(_abi.COLLECT_PLAIN, what, note,
+                            {"flags": _abi.COLLECT_OPTIONAL | flags, **times})
         return result.notes if self.is_active else {}
 
     def await_lead(self) -> bool:
         """Waits until the lead has made its next call, or this worker has
         become the lead. Returns whether the lead's script is at its end."""
         while self.is_active and not self.leads:
-            streak = self.streak
-            result = self.call(_abi.COLLECT_PLAIN, "a wait for the lead",
-                               flags=_abi.COLLECT_OPTIONAL)
-            self.streak = streak
+            result = self._call(_abi.COLLECT_PLAIN, "a wait for the lead", (),
+                                {"flags": _abi.COLLECT_OPTIONAL})
             if not result.shares:  # else another member has become the lead
                 return bool(result.flags & (_abi.RESULT_LEAD_ENDS
                                             | _abi.RESULT_OVER))

@@ -24,20 +24,24 @@ from ..._sync.group import Group
 from ..._tree import Part
 from ..meetings import Meetings
 from . import normalization
+from .normalization import Moments
 
 _BACKWARD = 2  # follows the forward passes without and with gradients
-_SHAPE = struct.Struct("q")
+_SHAPE, _HEAD = struct.Struct("q"), struct.Struct("qd")
 
 
 class _Note(NamedTuple):
     shape: int  # a hash of that of one sample
+    first: float  # of the numbers
     numbers: Any  # rows of 64 bits for each channel, or None
 
 
 def _read(note: memoryview, n_channels: int) -> _Note:
-    data = bytearray(note[_SHAPE.size:])
-    return _Note(_SHAPE.unpack_from(note)[0], torch.frombuffer(
-        data, dtype=torch.float64).view(-1, n_channels) if data else None)
+    if not (data := bytearray(note[_SHAPE.size:])):
+        return _Note(_SHAPE.unpack(note)[0], 0, None)
+    shape, first = _HEAD.unpack_from(note)
+    return _Note(shape, first, torch.frombuffer(
+        data, dtype=torch.float64).view(-1, n_channels))
 
 
 class NormCalls:
@@ -74,11 +78,11 @@ class NormCalls:
         self._meetings.spend(monotonic_ns() - began_ns)
         return y
 
-    def _normalize(self, call: Call, own: Tensor, key: int, samples: int,
+    def _normalize(self, call: Call, own: Moments, key: int, samples: int,
                    confirm: Callable[[], bool]) -> Tensor | None:
         x, number = call.x, self._identify(call, key)
         told = self._meet((key, torch.is_grad_enabled(), number, x.shape[1]),
-                          own if samples else None, hash(tuple(x.shape[2:])))
+                          own.rows if samples else None, hash(x.shape[2:]))
         self.n_met += bool(told)
         if told and self.n_met == 1:
             began_ns, is_confirmed = monotonic_ns(), confirm()
@@ -86,7 +90,7 @@ class NormCalls:
             if not is_confirmed:
                 return None
         notes = [note for note in told if note.numbers is not None]
-        shares = [note.numbers for note in notes] or [own]
+        shares = [Moments(note.first, note.numbers) for note in notes] or [own]
         y: Tensor
         if normalization.are_copies(shares):
             y, _ = normalization.normalize(call, [shares[0]],
@@ -170,15 +174,20 @@ class NormCalls:
             factor = samples
             self._group.judge(_abi.REPORT_UNCHECKED, "torch.autograd.grad "
                               "goes through a BatchNorm", can_check=False)
-        sent = own.cpu().double() * factor if (
-            own is not None and factor) else None
+        sent = None
+        if own is not None and factor:
+            sent = own.to("cpu", torch.float64)
+            sent = sent if factor == 1 else sent * factor
         began_ns = monotonic_ns()
         told = self._meet((self._key, _BACKWARD, *layer), sent)
         self._meetings.spend(monotonic_ns() - began_ns)
         sums = [x.numbers for x in told if x.numbers is not None]
         if not told or sums and samples and not factor:
             return self._keep_own(own)
-        return torch.stack(sums).sum(0) / factor if sums and factor else None
+        if not (sums and factor):
+            return None
+        total: Tensor = functools.reduce(Tensor.add_, sums)
+        return total if factor == 1 else total.div_(factor)
 
 
 def _list_ids(layer: Any) -> list[int]:

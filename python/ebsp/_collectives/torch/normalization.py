@@ -6,7 +6,8 @@ in the backward pass. As PyTorch does, a layer saves only its input.
 """
 from __future__ import annotations
 
-from typing import Any, Callable, Sequence
+from functools import lru_cache, reduce
+from typing import Any, Callable, NamedTuple, Sequence
 
 import torch
 from torch import Tensor
@@ -18,23 +19,36 @@ from ..._patch import batch_norm
 AddUp = Callable[["Tensor | None"], "Tensor | None"]
 
 
-def _fill_channels(x: Tensor, value: float) -> Tensor:
-    return x.new_full(x.shape[1:2], value,
-                      dtype=torch.promote_types(x.dtype, torch.float32))
+class Moments(NamedTuple):
+    """Those of one share. A step has hundreds of layers, so this module makes
+    as few calls of PyTorch as it can."""
+
+    count: float  # of the numbers in a channel
+    rows: Tensor  # count, mean and variance of each channel, with 64 bits
+
+
+@lru_cache(maxsize=256)
+def _fill_channels(n: int, dtype: torch.dtype, device: torch.device,
+                   value: float) -> Tensor:
+    with torch.inference_mode(False):
+        return torch.full([n], value, device=device,
+                          dtype=torch.promote_types(dtype, torch.float32))
 
 
 def find_moments(x: Tensor) -> tuple[Tensor, Tensor]:
-    """The mean and the variance of each channel, with at least 32 bits."""
-    found = _fill_channels(x, 0), _fill_channels(x, 0)
-    return (torch.batch_norm_update_stats(x.detach(), *found, 0) if x.numel()
-            else found)
+    """The mean and the variance of each channel. The running statistics that
+    PyTorch gets give them at least 32 bits, and are never read."""
+    if not x.numel():
+        return (_fill_channels(x.shape[1], x.dtype, x.device, 0),) * 2
+    unused = _fill_channels(x.shape[1], x.dtype, x.device, -1)
+    return torch.batch_norm_update_stats(x.detach(), unused, unused, 0)
 
 
-def measure(x: Tensor) -> Tensor:
-    """The count, mean and variance of each channel, with 64 bits in main
-    memory."""
-    count = _fill_channels(x, x.numel() // x.shape[1])
-    return torch.stack([count, *find_moments(x)]).cpu().double()
+def measure(x: Tensor) -> Moments:
+    n = x.numel() // x.shape[1]
+    rows = torch.stack([_fill_channels(x.shape[1], x.dtype, x.device, n),
+                        *find_moments(x)])
+    return Moments(n, rows.to("cpu", torch.float64))
 
 
 def normalize_by(call: batch_norm.Call, mean: Tensor,
@@ -45,32 +59,41 @@ def normalize_by(call: batch_norm.Call, mean: Tensor,
 
 
 def _get_affine(call: batch_norm.Call, like: Tensor) -> tuple[Tensor, Tensor]:
-    return (torch.ones_like(like) if call.weight is None
-            else call.weight.to(like),
-            torch.zeros_like(like) if call.bias is None
-            else call.bias.to(like))
+    weight, bias = (
+        _fill_channels(len(like), like.dtype, like.device, default)
+        if x is None else x if x.dtype == like.dtype else x.to(like)
+        for x, default in ((call.weight, 1), (call.bias, 0)))
+    return weight, bias
 
 
-def are_copies(shares: Sequence[Tensor]) -> bool:
+def are_copies(shares: Sequence[Moments]) -> bool:
     """Whether all have the same rows, such as the fixed noise of a GAN."""
-    return (len(shares) > 1 and all(map(shares[0].equal, shares[1:]))
-            and bool(shares[0][2].any()))
+    first = shares[0].rows
+    return (len(shares) > 1 and all(first.equal(x.rows) for x in shares[1:])
+            and bool(first[2].any()))
 
 
-def normalize(call: batch_norm.Call, shares: list[Tensor], add_up: AddUp,
+def _merge(a: Moments, b: Moments) -> Moments:
+    """The counts in its rows are of no use."""
+    part, change = b.count / (a.count + b.count or 1), b.rows - a.rows
+    rows, shift = a.rows.add(change, alpha=part), change[1]
+    rows[2].addcmul_(shift, shift, value=part * (1 - part))
+    return Moments(a.count + b.count, rows)
+
+
+def normalize(call: batch_norm.Call, shares: list[Moments], add_up: AddUp,
               on_inexact: Callable[[], None]) -> Any:
-    """`shares` has what `measure` has given for each. Returns the output, and
-    a handle: a backward pass from that only answers the other members."""
-    counts, means, variances = torch.stack(shares).unbind(1)
-    n = max(float(counts[:, 0].sum()), 1)
-    mean = (counts * means).sum(0) / n
-    variance = (counts * (variances + (means - mean).square())).sum(0) / n
-    ones = _fill_channels(call.x, 1)
-    mean, variance = torch.stack([mean, variance]).to(ones)
+    """Returns the output, and a handle: a backward pass from that only answers
+    the other members."""
+    n, rows = reduce(_merge, shares)
+    n, x = max(n, 1), call.x
+    _, mean, variance = rows.to(
+        x.device, torch.promote_types(x.dtype, torch.float32)).unbind()
     for running, new in ((call.running_mean, mean),
                          (call.running_var, variance * (n / max(n - 1, 1)))):
         if running is not None and n > 1:
-            running.data.lerp_(new.to(running), call.momentum)
+            running.data.lerp_(new if new.dtype == running.dtype
+                               else new.to(running), call.momentum)
     return SpanningBatchNorm.apply(
         call.x, *_get_affine(call, mean), (n, mean, variance, call.eps),
         add_up, on_inexact)
@@ -103,12 +126,17 @@ class SpanningBatchNorm(torch.autograd.Function):  # type: ignore[misc]
         if gradient is not None and x.numel():
             of_x, of_weight, of_bias = batch_norm.differentiate(
                 gradient, x, weight, mean, variance, mean, inverse, is_local,
-                eps, [needs_x, True, True])
+                eps, [needs_x and is_local, True, True])
             own = torch.stack([of_weight, of_bias])
         if is_local:
             context.on_inexact()
-        elif needs_x and (sums := context.add_up(own)) is not None:
-            slope, shift = sums.to(weight) * (weight * inverse / -n)
-            rest = _scale(x, slope, shift, context.statistics)
-            of_x = rest if of_x is None else of_x.add_(rest)
+        elif needs_x:
+            gain = weight * inverse
+            if (sums := context.add_up(own)) is not None:
+                slope, shift = sums.to(weight).mul(gain).div_(-n).unbind()
+                of_x = _scale(x, slope, shift, context.statistics)
+            if gradient is not None:
+                gain = gain.view(-1, *[1] * (x.dim() - 2))
+                of_x = (gradient * gain).to(x.dtype) if of_x is None else (
+                    of_x.addcmul_(gradient, gain))
         return of_x, of_weight, of_bias, None, None, None
