@@ -335,7 +335,7 @@ FUZZERS += tests/fuzz/fuzz_program
 BATS_TESTS += tests/bats/waits.bats
 BATS_TESTS += tests/bats/program.bats tests/bats/program-faults.bats \
 	tests/bats/program-commands.bats tests/bats/program-models.bats
-EXTRA_DIST += tests/bats/program.bash
+EXTRA_DIST += tests/bats/program.bash tests/bats/loops.bash
 
 # the Python package, and the examples for "ebsp run"
 PYTHON_TESTS = tests/bats/ddp.bats \
@@ -346,6 +346,7 @@ BATS_TESTS += $(PYTHON_TESTS) tests/bats/lockstep.bats \
 	tests/bats/dealt-steps.bats \
 	tests/bats/own-loops.bats \
 	tests/bats/own-loops-cut.bats \
+	tests/bats/split-calls.bats \
 	tests/bats/auto-join.bats tests/bats/trainers.bats \
 	tests/bats/batch-norm.bats tests/bats/launchers.bats \
 	tests/bats/gathers.bats tests/bats/trainings.bats \

@@ -5,89 +5,22 @@
 load ebsp
 load python
 load jobs
+load loops
 
-restless=$EBSP_BUILDDIR/tests/tools/restless.so
-
-# alone CASE...: makes the reference, and puts the same command into $command.
-alone() {
-    need_newest_python
-    unset EBSP_LIBRARY PYTHONPATH
-    "$python" "$programs/own_loops.py" alone "$@"
-    command=(-- "$python" "$programs/own_loops.py" out "$@")
-}
-
-# The run has made the same files, with the same numbers apart from rounding.
-equals_alone() {
-    local file
-    diff <(ls alone) <(ls out)
-    for file in alone/*; do
-        paste "$file" "out/${file#*/}" |
-            awk 'NF != 2 || !(($1 - $2) ^ 2 < 1e-10) { exit 1 }' ||
-            { echo "$file differs" && return 1; }
-    done
-}
-
-samples_of() {
-    quick_jq -n "[inputs | select(.event == \"push\" and .rank == $1).samples] | add" \
-        run/events.jsonl
-}
-
-# shares WORKERS CASE...: in each case the lead computes less than alone.
-shares() {
-    alone "${@:2}" >counts
-    expect 0 run -r run -n "$1" -p "$restless" --on-worker-loss abort "${command[@]}"
-    equals_alone
-    stdout_has "result: no difference found"
-    paste counts <(grep ' loaded ' <<<"$output") | awk 'NF != 10 || $10 >= $5 { exit 1 }'
-}
-
-# begin WORKERS CASE: the run is held in its eighth step.
-begin() {
-    alone "$2"
-    script_shares 1:1
-    hold 8
-    bg log ebsp run -r run -n "$1" -p "$restless" "${@:3}" "${command[@]}"
-    run=$!
-    held 0 1
-}
-
-ends_as_alone() {
-    finish "$run"
-    cat log
-    [ "$status" -eq 0 ]
-    equals_alone
-    grep "result: no difference found" log
-}
-
-resumes() {
-    begin 2 "$1"
-    kill -TERM "$run"
-    finish "$run"
-    [ ! -e "out/$1" ]
-    stat -c '%i %y' out/step-5 >before
-    release
-    bg log ebsp run --resume run
-    run=$!
-    ends_as_alone
-    stat -c '%i %y' out/step-5 | diff before -
-}
+loops=own_loops.py
+verdict="no difference found"
 
 # bats test_tags=torches
-@test "loops share whole or cut mini-batches, one training after the other" {
+@test "loops share whole mini-batches, one training after the other" {
     shares 2 accumulating processes stream ready stored ahead zipped changing \
-        no_loader clipped_early two_optimizers scaled counted cut cut_processes \
-        two_phases cut_ahead cut_counted kept_losses ignored_labels autocast inferred late
-    stdout_has "any effect of skipped passes on later losses (none were compared)"
+        no_loader clipped_early two_optimizers scaled counted \
+        two_phases autocast inferred late
+    [[ $output != *"none were compared"* ]]
     grep -E '^accumulating loaded (.*) computed \1$' <<<"$output"
 }
 
 @test "a resumed loop ends at its own count, and keeps its earlier checkpoints" {
     resumes counted
-}
-
-# bats test_tags=extra
-@test "so does a loop whose mini-batches are cut" {
-    resumes cut_counted
 }
 
 # bats test_tags=extra
@@ -124,7 +57,7 @@ resumes() {
 
 # bats test_tags=extra
 @test "with local steps a loop shares its work, and the verdict says that it differs" {
-    alone counted cut_counted
+    alone counted
     expect 0 run -r run -n 2 -p "$restless:steps=2" --on-worker-loss abort "${command[@]}"
     stdout_has "result: different"
     [[ $stderr != *removed* ]]
@@ -141,7 +74,7 @@ resumes() {
 
 # bats test_tags=extra
 @test "three workers share loops, also under accelerate and torch.compile" {
-    shares 3 changing clipped_early two_optimizers processes prepared cut_prepared compiled
+    shares 3 changing clipped_early two_optimizers processes prepared compiled
 }
 
 # bats test_tags=extra
@@ -207,25 +140,6 @@ resumes() {
 }
 
 # bats test_tags=extra
-@test "a loop is not cut if a rehearsal speaks against that" {
-    alone coupled fixed_size
-    expect 0 run -r run -n 2 -p "$restless" "${command[@]}"
-    equals_alone
-    stderr_has "one worker computes all mini-batches, because the loss depends"
-    stderr_has "a share has ended in RuntimeError"
-    stdout_has "result: no difference found"
-}
-
-# bats test_tags=extra
-@test "a loop that fails on a single sample begins again with larger shares" {
-    alone squeezed
-    script_shares 5:1
-    expect 0 run -r run -n 2 -p "$restless" "${command[@]}"
-    equals_alone
-    stderr_has "no share has a single sample"
-}
-
-# bats test_tags=extra
 @test "a worker that a skipped pass misleads leaves before it does harm" {
     local case
     for case in carried own_tokens positioned; do
@@ -247,33 +161,15 @@ resumes() {
 }
 
 # bats test_tags=extra
-@test "a loop with nothing to divide, or that cannot join, is told so" {
-    alone single
-    expect 0 run -r run -n 2 "${command[@]}"
-    equals_alone
-    stderr_has "too few samples to be cut: let the program accumulate gradients"
-    alone own_updates
-    expect 1 run -n 2 "${command[@]}"
-    stderr_has "the script trains without an optimizer of PyTorch"
+@test "a loop without a backward pass is refused" {
     alone own_gradients
     expect 1 run -n 1 "${command[@]}"
     stderr_has "in place of torch.autograd.grad"
 }
 
 # bats test_tags=extra
-@test "with a limit a loop is cut from its start, and ebsp check tests it" {
-    alone cut_counted
-    expect 0 run -r run -n 2 --max-batch all:4 "${command[@]}"
-    equals_alone
-    json_true <(quick_jq -s . run/events.jsonl) \
-        'map(select(.event == "push").samples) | max == 4'
-    expect 0 check -n 2 -p balance --max-batch all:4 "${command[@]}"
-    stdout_has 'which is rounding'
-}
-
-# bats test_tags=extra
 @test "a loop leaves the run to a later part of the command that has a trainer" {
-    alone cut
+    alone stream
     cp "$programs/own_loops.py" second.py
     expect 0 run -r run -n 1 -- sh -c \
         "${command[*]:1} && $python second.py out prepared"

@@ -1,17 +1,17 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: Apache-2.0
 # bats file_tags=heavy,live
-# Skipped passes and dealt steps on a new card beside an old one, on the stand-in.
+# Skipped passes, split calls and dealt steps on a new card beside an old one, on the stand-in.
 # shellcheck disable=SC2154 # variables of the loaded files
 load ebsp
 load python
 
-# use CASE CAPABILITIES: puts the command into $command.  The lead has the first card.
+# use CASE CAPABILITIES [ACCUMULATED]: puts the command into $command.  The lead has the first card.
 use() {
     need_standin
     script_shares 1:1
     export STANDIN_CAPABILITY=$2
-    command=(-- "$python" "$programs/unlike_loops.py" out "$1")
+    command=(-- "$python" "$programs/unlike_loops.py" out "$1" "${@:3}")
 }
 
 # both_compute OPTION...: no worker is lost or removed.
@@ -26,7 +26,7 @@ both_compute() {
 # alone, which leaves out a step after an overflow.
 shares() {
     use "$@"
-    STANDIN_CAPABILITY=7 "$python" "$programs/unlike_loops.py" alone "$1"
+    STANDIN_CAPABILITY=7 "$python" "$programs/unlike_loops.py" alone "$1" "${@:3}"
     both_compute -p "$EBSP_BUILDDIR/tests/tools/restless.so"
     paste alone out | awk 'NF != 2 || !(($1 - $2) ^ 2 < 1e-4) { exit 1 }'
 }
@@ -68,6 +68,24 @@ shares() {
     use dropout 8,7
     both_compute -p "$EBSP_BUILDDIR/tests/tools/restless.so"
     stdout_has "not checked, because the workers' first losses could not be compared"
+}
+
+@test "split calls: the lead's noise and its overflow count, on a card with a scaler" {
+    shares noise 7,8 1
+    stdout_has "result: as the script alone"
+}
+
+# bats test_tags=extra
+@test "split calls: only the second worker scales its losses" {
+    use plain 8,7 1
+    STANDIN_CAPABILITY=8 "$python" "$programs/unlike_loops.py" alone plain 1
+    both_compute -p "$EBSP_BUILDDIR/tests/tools/restless.so"
+    paste alone out | awk 'NF != 2 || !(($1 - $2) ^ 2 < 1e-3) { exit 1 }'
+}
+
+# bats test_tags=extra
+@test "split calls: accelerate has its autocast inside of the call" {
+    shares prepared 7,8 1
 }
 
 @test "dealt steps: a frozen layer has the type of its card" {

@@ -10,7 +10,6 @@ import copy
 import itertools
 import os
 import sys
-from collections import Counter
 from functools import partial
 from pathlib import Path
 
@@ -22,7 +21,10 @@ from torch.utils.data import DataLoader, Dataset, IterableDataset
 EPOCHS = int(os.getenv("EPOCHS", "3"))
 torch.manual_seed(0)
 X, Y = torch.randn(62, 4), torch.randint(3, (62,))
-counts = Counter()
+# The samples that were loaded and computed. A count that ebsp can see would
+# keep it from splitting a call.
+counts = bytearray(16)
+n_samples = memoryview(counts).cast("q")
 
 
 class Samples(Dataset):
@@ -30,7 +32,7 @@ class Samples(Dataset):
         return len(X)
 
     def __getitem__(self, i):
-        counts["loaded"] += 1
+        n_samples[0] += 1
         return X[i], Y[i]
 
 
@@ -41,7 +43,7 @@ class Stream(IterableDataset):
 
 class Network(nn.Sequential):
     def forward(self, x):
-        counts["computed"] += len(x) * torch.is_grad_enabled()
+        n_samples[1] += len(x) * torch.is_grad_enabled()
         return super().forward(x)
 
 
@@ -166,7 +168,7 @@ def two_phases():
 
     model, opt = make()
     fit()
-    counts.clear()
+    counts[:] = bytes(16)
     fit()
     return model.parameters()
 
@@ -318,14 +320,10 @@ def prepared(size=2, n=4):
     return model.parameters()
 
 
-# ---- loops that do not ----
-
-def cut():
-    return train(load(12), 1, norm=nn.BatchNorm1d)
-
+# ---- loops that begin to accumulate later ----
 
 def late():
-    """It begins to accumulate after its mini-batches were cut."""
+    """It begins to accumulate after its calls were split."""
     model, opt = make()
     for i, (x, y) in enumerate(load(4)):
         F.cross_entropy(model(x), y).backward()
@@ -351,55 +349,6 @@ def mosaic():
             opt.step()
             opt.zero_grad()
     return model.parameters()
-
-
-def cut_processes():
-    return train(load(6, num_workers=1), 1)
-
-
-def cut_ahead():
-    return ahead(6, 1)
-
-
-def cut_counted():
-    return counted(8, 1)
-
-
-def cut_prepared():
-    return prepared(8, 1)
-
-
-def kept_losses():
-    """Their graphs must not keep the mini-batches alive."""
-    def loss(scores, y):
-        losses.append(F.cross_entropy(scores, y))
-        return losses[-1]
-
-    losses = []
-    return train(load(8), 1, loss)
-
-
-def ignored_labels():
-    return train(load(12, drop_last=True), 1,
-                 nn.CrossEntropyLoss(ignore_index=0))
-
-
-def coupled():
-    return train(load(8), 1, coupled_loss)
-
-
-def fixed_size():
-    return train(load(8, drop_last=True), 1,
-                 lambda x, y: F.cross_entropy(x.view(8, 3), y))
-
-
-def squeezed():
-    return train(load(6, drop_last=True), 1,
-                 lambda x, y: F.cross_entropy(x.squeeze(), y))
-
-
-def single():
-    return train(load(1), 1)
 
 
 # ---- loops that a skipped pass misleads ----
@@ -440,15 +389,7 @@ def carried():
     return train(load(), loss=loss)
 
 
-# ---- loops that cannot join ----
-
-def own_updates():
-    model = nn.Linear(4, 3)
-    for x, y in load():
-        F.cross_entropy(model(x), y).backward()
-        model.weight.data -= 0.1 * model.weight.grad
-    return model.parameters()
-
+# ---- a loop that cannot join ----
 
 def own_gradients():
     model, opt = make()
@@ -465,8 +406,13 @@ def save(name, tensors):
         f"{x}\n" for tensor in tensors for x in tensor.flatten().tolist()))
 
 
-for case in sys.argv[2:]:
-    torch.manual_seed(1)
-    counts.clear()
-    save(case, globals()[case]())
-    print(case, "loaded", counts["loaded"], "computed", counts["computed"])
+def run(cases):
+    for case in sys.argv[2:]:
+        torch.manual_seed(1)
+        counts[:] = bytes(16)
+        save(case, cases[case]())
+        print(case, "loaded", n_samples[0], "computed", n_samples[1])
+
+
+if __name__ == "__main__":
+    run(globals())

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Unchanged loops that choose their precision by their card, on the stand-in.
 
-    unlike_loops.py FILE CASE
+    unlike_loops.py FILE CASE [ACCUMULATED]
 
 A new card gets bfloat16, and an old one float16 with a gradient scaler. FILE
 gets the trained parameters, and the losses of the last epoch.
@@ -18,7 +18,7 @@ from torch.utils.data import DataLoader, TensorDataset
 IS_OLD = not torch.cuda.is_bf16_supported(including_emulation=False)
 DTYPE = torch.float16 if IS_OLD else torch.bfloat16
 CASE = sys.argv[2]
-ACCUMULATED = 4
+ACCUMULATED = int(sys.argv[3]) if sys.argv[3:] else 4
 
 
 class Model(nn.Module):
@@ -71,6 +71,8 @@ def step() -> None:
 for epoch in range(3):
     logged = []
     for i, (x, y) in enumerate(loader, 1):
+        if CASE == "noise":  # the cards draw other numbers from one seed
+            x = x + torch.randn_like(x) * (1 if IS_OLD else -1)
         with torch.autocast("cuda", DTYPE):
             scores = model(x.cuda())
         if IS_OLD and epoch == 1 and i <= ACCUMULATED:

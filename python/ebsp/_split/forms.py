@@ -7,6 +7,7 @@ import dataclasses
 import enum
 import numbers
 from collections.abc import MutableMapping
+from types import SimpleNamespace
 from typing import Any, Callable, Iterable, Iterator
 
 import torch
@@ -80,7 +81,9 @@ class Form:
 
 
 def can_put_off(x: Any) -> bool:
-    return bool(get_attributes(x)) and not isinstance(x, (Tensor, type))
+    """Whether the attributes are all that the object has."""
+    return bool(get_attributes(x)) and type(x).__new__ in (
+        object.__new__, SimpleNamespace.__new__)
 
 
 def put_off(like: Any, compute: Callable[[], Any]) -> Any:
@@ -93,4 +96,4 @@ def put_off(like: Any, compute: Callable[[], Any]) -> Any:
         return vars(self)[name]
 
     kind, names = type(like), set(vars(like))
-    return object.__new__(type(kind.__name__, (kind,), {"__getattr__": get}))
+    return kind.__new__(type(kind.__name__, (kind,), {"__getattr__": get}))

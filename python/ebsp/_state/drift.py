@@ -26,6 +26,7 @@ _BLAME = ("the script changes it in a way that depends on the worker, such as "
 class Drift:
     def __init__(self, group: Group, replica: Replica) -> None:
         self._group, self._replica = group, replica
+        self.may_fail = True  # else a worker that differs leaves the run
         self.load(None)
 
     def save(self) -> list[int]:
@@ -91,6 +92,11 @@ class Drift:
         only machines that round alike can prove a fault of the script.
         Equal ones need not, if a compiler has timed their kernels."""
         group = self._group
+        if is_alike and not self.may_fail:
+            group.differ("a worker has computed with other weights than the "
+                         "lead worker")
+            group.withdraw(f'its script changes "{name}" otherwise',
+                           _abi.CHOICE_FORCED)
         if is_alike:
             group.fail(f'"{name}" differs from that of worker {group.lead} by '
                        f"more than rounding after {max(self._replica.steps)} "

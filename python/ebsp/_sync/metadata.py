@@ -43,10 +43,12 @@ def _are_close(a: float | None, b: float | None) -> bool:
 
 class Metadata:
     def __init__(self, group: Group, replica: Replica, epochs: Epochs,
-                 kept: KeptNumbers, is_newcomer: Callable[[], bool],
+                 kept: KeptNumbers, may_differ: Callable[[], bool],
                  write_place: Callable[[], Any]) -> None:
+        """`may_differ` says whether other rates than the lead's are harmless:
+        in a newcomer, and where only the lead's script counts."""
         self._group, self._replica, self._epochs = group, replica, epochs
-        self._kept, self._is_newcomer = kept, is_newcomer
+        self._kept, self._may_differ = kept, may_differ
         self._write_place = write_place
         self._has_lead_part = False
         self._rates: list[Any] = []  # after the last all-reduce
@@ -108,7 +110,7 @@ class Metadata:
     def _judge_rates(self, has_set_own: bool) -> None:
         """Workers that run the same lines get other rates only from values of
         their own samples, and then the lead's rate is wrong, too."""
-        if self._is_newcomer():
+        if self._may_differ():
             return
         if self._held:
             self._doubt_rates()

@@ -69,8 +69,9 @@ class LockstepRun:
                                                   passes, feed, self.listeners)
         self._kept = kept = KeptNumbers(replica.keep)
         group.call_on_taking_lead(kept.take_over)
-        self.metadata = Metadata(group, replica, epochs, kept, lambda: not (
-            membership.is_founder or membership.is_resumed),
+        self.metadata = Metadata(group, replica, epochs, kept, lambda: (
+            passes.current.is_split
+            or not (membership.is_founder or membership.is_resumed)),
             self._write_place)
         self.all_reduce = AllReduce(group, replica, epochs, passes,
                                     self.metadata, bool(feed))

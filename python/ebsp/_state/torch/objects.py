@@ -265,12 +265,12 @@ class States:
             types, inner = stored.pop(_AS_HELD, None), stored.pop(_INNER, {})
         loaded = self._put_together(opt, stored)
         _adapt_groups(loaded, opt.state_dict())
-        if getattr(type(opt), "load_state_dict",
-                   None) is Optimizer.load_state_dict:
-            opt.state.clear()  # for its memory; another class may need it
-            for group in loaded["param_groups"]:
-                group["params"] = _Ids(group["params"])
         with keeping_containers(opt):
+            if getattr(type(opt), "load_state_dict",
+                       None) is Optimizer.load_state_dict:
+                opt.state.clear()  # for its memory; another class may need it
+                for group in loaded["param_groups"]:
+                    group["params"] = _Ids(group["params"])
             if types:
                 _load_unchanged(opt, loaded, types)
             else:

@@ -6,6 +6,7 @@ import contextlib
 from typing import Any, Iterator
 
 from ..._objects import get_attributes
+from ..._patch.pytorch import is_in_step
 
 
 def _is_optimizer(x: Any) -> bool:
@@ -36,7 +37,9 @@ def list_states(opt: Any) -> list[dict[Any, Any]]:
 def keeping_containers(opt: Any) -> Iterator[None]:
     """load_state_dict replaces the groups and the state, which a wrapper, its
     inner optimizer and the script may share. After this context the old
-    containers are back in their places, with the new contents."""
+    containers are back in their places, with the new contents. While L-BFGS
+    calls its closure, it also holds the state of a parameter."""
+    held = dict(opt.state) if is_in_step() else {}
     before = [(x, x.get("param_groups"), x.get("state"))
               for x in map(get_attributes, list_nested(opt))]
     yield
@@ -49,3 +52,8 @@ def keeping_containers(opt: Any) -> Iterator[None]:
             state.clear()
             state.update(attributes["state"])
             attributes["state"] = state
+    for key, old in held.items():
+        new = dict(opt.state.get(key, {}))
+        old.clear()
+        old.update(new)
+        opt.state[key] = old
