@@ -72,6 +72,7 @@ EXTRA_DIST += bench/README.md bench/internals.md bench/layers.md \
 	bench/pytorch/race_sleeper.py bench/pytorch/race_sleeper_numpy.py \
 	bench/pytorch/race_timer.py bench/pytorch/race_trainer.py bench/pytorch/race_windows.py \
 	bench/pytorch/race_ddp.py bench/pytorch/race_plain.py \
+	bench/pytorch/race_loop.py \
 	bench/pytorch/race_text.py bench/pytorch/race_text_ddp.py \
 	bench/pytorch/race_text_torchft.py bench/pytorch/race_torchft.py \
 	bench/pytorch/race_text_plain.py \

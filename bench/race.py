@@ -46,6 +46,7 @@ Contenders:
   rebalance, grouped      in the scenes of texts: DDP with the Trainer's
               batch_rebalance or group_by_length
   ebsp        the plain script under `ebsp run -p balance`
+  ebsp-loop   the same without its lines for ebsp, so that its calls are split
   ebsp-ddp    the DDP script under `ebsp run --ddp -p balance`
   bsp, elasticbsp                 the plain script under these policies
 

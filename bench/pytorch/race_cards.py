@@ -48,4 +48,4 @@ class Model(nn.Module):
         x = x.to("cuda", non_blocking=True)
         for weight in self.weights:
             x = Layer.apply(x, weight, self.time_pass(len(x)) / LAYERS)
-        return x.mean()
+        return x

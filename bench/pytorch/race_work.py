@@ -169,8 +169,8 @@ def small_tensors(_: Machine) -> Task:
 
 def on_cards(n_bytes: float, machine: Machine) -> Task:
     from race_cards import Model
-    return (Model(n_bytes, machine.rank, machine.time_pass),
-            [torch.randn(DIFFERENT)])
+    net = Model(n_bytes, machine.rank, machine.time_pass)
+    return WithLoss(net, lambda x: net(x).mean()), [torch.randn(DIFFERENT)]
 
 
 def load_with_lora() -> Any:

@@ -106,7 +106,7 @@ loses() {
 # bats test_tags=extra
 @test "a run says why it gains nothing" {
     says all_coupled "one worker computes all mini-batches, because Wrapper stays whole"
-    says single "a step has one mini-batch of 1 sample, which cannot be divided"
+    says single "one worker computes all mini-batches, because they have too few samples"
     says large_output "than the split saves: run with --mini-batches cut" --net 1:rate=100mbit
     says slow_loader "leaves split calls no gain: give the loader more processes, or run with"
     says coupled "because the run has --mini-batches whole" --mini-batches whole
@@ -168,6 +168,7 @@ loses() {
 
 # bats test_tags=extra,torches
 @test "a resumed loop ends at its own count, and splits its calls again" {
+    verdict="no difference found, apart from what the script has noted in replayed steps"
     resumes counted
     grep "split calls had about" log
 }

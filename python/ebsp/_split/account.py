@@ -148,15 +148,18 @@ class Account:
         return self._split_ns / (self._split_ns + max(self._whole_ns, 1))
 
     def _advise(self, size: int) -> None:
-        """The run itself tells of a mini-batch that is too small to divide."""
         _, module, reason = self._obstacle
         cause = f"{module} stays whole, as {reason}" if module else reason
         advice = _CUT if reason in (TRAFFIC, _OTHER_DATA) else (
             f"let the program accumulate gradients, which is exact, or {_CUT}")
-        if self.is_idle:
-            if size >= 2 * self._group.client.start.least:
-                self._group.warn("one worker computes all mini-batches, "
-                                 f"because {cause}: {advice}")
+        if self.is_idle and size < 2 * self._group.client.start.least:
+            self._group.warn(
+                "one worker computes all mini-batches, because they have too "
+                "few samples to divide: let the program accumulate gradients, "
+                "which is exact, or run with -p elasticbsp")
+        elif self.is_idle:
+            self._group.warn("one worker computes all mini-batches, "
+                             f"because {cause}: {advice}")
         elif (self._split_ns and self._find_part() < _SMALL_PART
               and self._whole_ns > _TOLD_AT * _SHORT_NS):
             self._group.warn("the workers split little of the computing, "
