@@ -181,9 +181,13 @@ class Buckets:
         return remove
 
     def _add(self, i: int) -> None:
+        """Autograd also calls the hook after a node that has given this
+        parameter nothing, as that of a split call."""
         gradient = self._parameters[i].grad
         if i in self._seen:
-            self._is_on, self._is_stale, self._has_repeats = False, True, True
+            if not self._is_unchanged(i):
+                self._is_on = False
+                self._is_stale = self._has_repeats = True
         elif gradient is not None and not gradient.is_sparse:
             self._seen[i] = gradient, get_version(gradient)
             if self._fill(i, gradient):
@@ -300,13 +304,14 @@ class Buckets:
     def _measure(self) -> Tensor:
         return measure_all([gradient for gradient, _ in self._seen.values()])
 
+    def _is_unchanged(self, i: int) -> bool:
+        (gradient, version), now = self._seen[i], self._parameters[i].grad
+        return (now is None if i in self.moved
+                else now is gradient and get_version(now) == version)
+
     def _are_unchanged(self) -> bool:
-        for i, (gradient, version) in self._seen.items():
-            now = self._parameters[i].grad
-            if (now is not None if i in self.moved else
-                    now is not gradient or get_version(now) != version):
-                return False
-        return self._norms is None or self._norms.equal(self._measure())
+        return all(map(self._is_unchanged, self._seen)) and (
+            self._norms is None or self._norms.equal(self._measure()))
 
     def send(self, gradients: Mapping[int, Tensor],
              buffers: Mapping[int, Tensor],

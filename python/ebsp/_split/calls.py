@@ -69,7 +69,7 @@ class Calls:
                  is_of_loop: Callable[[], bool]) -> None:
         self.run, self._group = run, run.group
         self._seed, self._is_of_loop = seed, is_of_loop
-        self.channel = Channel(run.group, run.meetings)
+        self.channel = Channel(run)
         self.account = Account(run)
         self.passes = Passes(run, self.channel, self.account)
         self.is_inside = True  # also while no call is split at all

@@ -9,8 +9,8 @@ from time import monotonic, monotonic_ns
 from typing import Any
 
 from .. import _tree
-from .._collectives.meetings import Meetings, exchange_in_pieces
-from .._sync.group import Group
+from .._collectives.meetings import exchange_in_pieces
+from .._sync.torch.run import TorchRun
 
 # Within the coordinator's machine these hold, however busy that is.
 _NEAR_TRIP, _NEAR_BYTE = 5e-4, 1e-9  # seconds
@@ -35,8 +35,9 @@ class Channel:
     """Only the lead may evaluate, and only some members may call a module for
     their data. So every call is optional, and names its place."""
 
-    def __init__(self, group: Group, meetings: Meetings) -> None:
-        self._group, self._meetings = group, meetings
+    def __init__(self, run: TorchRun) -> None:
+        self._group, self._meetings = run.group, run.meetings
+        self._wait_for_device = run.gradients.wait_for_device
         self._n_begun = 0  # mini-batches since the last backward pass
         self._trip, self._byte = _NEAR_TRIP, _NEAR_BYTE
 
@@ -48,11 +49,13 @@ class Channel:
 
     def exchange(self, stage: Stage, code: int, value: Any) -> dict[int, Any]:
         """The values of all members by rank, or none if some are elsewhere."""
+        parts = _tree.pack(value)
+        if parts[1:]:  # their copies would wait, and that is no cost of a call
+            self._wait_for_device()
         began_ns = monotonic_ns()
         place = self._n_begun, stage, code >> 1, 0
         notes = exchange_in_pieces(
-            partial(self._meetings.meet, "a split call", place),
-            _tree.pack(value))
+            partial(self._meetings.meet, "a split call", place), parts)
         found = {rank: value if rank == self._group.rank else _tree.unpack(x)
                  for rank, x in notes.items()}
         self._meetings.spend(monotonic_ns() - began_ns)
