@@ -42,10 +42,12 @@ def list_frames() -> list[FrameType]:
 
 
 def find_loops(most: int | None = 2) -> list[Extent]:
-    """The innermost loops that the script is in."""
+    """The innermost loops that the script is in. A function may be defined
+    inside of a loop, which does not count for it."""
     return [(frame.f_code, lines) for frame in list_frames()
             for lines in _list_loops(frame.f_code.co_filename)
-            if frame.f_lineno in lines][:most]
+            if frame.f_lineno in lines
+            and lines.start >= frame.f_code.co_firstlineno][:most]
 
 
 def is_within(code: CodeType, lines: range) -> bool:

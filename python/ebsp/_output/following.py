@@ -160,6 +160,9 @@ class Following:
         if self.await_lead() and (PACKAGE != "ebsp" or self._is_beside_lead()):
             self._ending.leave_to_lead(lambda: self._discard(moved, moved))
 
+    def has_seen(self, path: str) -> bool:
+        return path in self._seen
+
     def let_lead_go_first(self, path: str, source: str = "") -> bool:
         """Comes before a change to the path. Returns False inside a step.
         Without a loader, only a repetition shows where the loop is."""

@@ -64,8 +64,11 @@ class Results(Listener, Drafting):
         return self._run.has_trainer and not self._membership.has_arrived()
 
     def await_turn(self, path: str, is_model: bool) -> None:
+        """After each epoch a script may add to its log, and then save. If a
+        worker waited there, it would begin to save when the lead is done."""
         if self._is_script():
-            if not (is_model or self._replays):
+            if not (is_model or self._replays
+                    or self._following.has_seen(path)):
                 self._following.let_lead_go_first(path)
             self._switch()
 
