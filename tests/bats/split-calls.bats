@@ -59,7 +59,7 @@ loses() {
 # bats test_tags=torches
 @test "several networks, penalties, checkpoints and unlike data give the lead's model" {
     splits 2 gan penalty weighed_by_gradient adversarial checkpoints reentrant autocast \
-        adapter other_data other_rates other_shapes lead_evaluates dropout
+        adapter outer_adapter other_data other_rates other_shapes lead_evaluates dropout
     stdout_has "apart from the random numbers of dropout"
 }
 
@@ -93,6 +93,15 @@ loses() {
     [[ $output != *"split calls"* ]]
     shares_accumulated --mini-batches split
     stdout_has "split calls had about 100%"
+}
+
+# bats test_tags=extra
+@test "with exact BatchNorm a slow worker may compute a single row" {
+    alone few_rows
+    script_shares 3:1
+    expect 0 run -r run -n 2 -p "$restless" "${command[@]}"
+    equals_alone
+    json_true <(quick_jq -s . run/events.jsonl) 'any(.event == "push" and .samples == 1)'
 }
 
 # bats test_tags=extra

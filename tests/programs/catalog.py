@@ -27,6 +27,9 @@ class Row(NamedTuple):
     torch: str = ""  # a release of tests/conda-python, or the locked one
     # The program keeps its augmentation, so its model cannot be compared.
     is_noisy: bool = False
+    # One ReLU that rounding switches puts its training on another path, in
+    # some runs. So only the gap after the first shared step is judged.
+    is_chaotic: bool = False
     # Both workers have to compute in each step of so many samples that no
     # validation interrupts, and no worker may be lost or said to differ.
     full_step: int = 0
@@ -100,7 +103,7 @@ ROWS = [
         "--policy.chunk_size=10 --policy.n_action_steps=10 "
         "--policy.dim_model=64 --policy.dim_feedforward=128 "
         "--policy.n_encoder_layers=2 --policy.n_vae_encoder_layers=2",
-        "episodes", 8, is_cut=True, epoch=8),
+        "episodes", 8, is_cut=True, is_chaotic=True, epoch=8),
     Row("open-clip", "open_clip 4.3.0", "open_clip_torch[training]==4.3.0",
         "python -m open_clip_train.main --train-data train.csv "
         "--val-data val.csv",

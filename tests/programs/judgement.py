@@ -112,13 +112,14 @@ def compare(alone: Trial, shared: Trial) -> Result:
             "further_files": sorted((got - expected).elements())}
 
 
-def has_same_model(result: Result) -> bool:
+def has_same_model(result: Result, only_early: bool = False) -> bool:
     """The verdict may leave out the running statistics of BatchNorm."""
     rounding = result.get("rounding", {})
     return all(gap is not None and gap <= max(
         TOLERANCE, ROUNDING_MARGIN * (rounding.get(key) or 0))
         for key, gap in result["gaps"].items()
-        if f"running {key}" not in result["verdict"])
+        if f"running {key}" not in result["verdict"]
+        and (key == "early" or not only_early))
 
 
 def find_faults(row: Row, result: Result) -> list[str]:
@@ -131,7 +132,8 @@ def find_faults(row: Row, result: Result) -> list[str]:
         "the run fails": result["status"],
         "a worker computes nothing":
             row.parts > 1 and not all(result["samples"]),
-        "the model differs": not (has_same_model(result) or is_excused),
+        "the model differs":
+            not (has_same_model(result, row.is_chaotic) or is_excused),
         "the verdict doubts the model":
             not (verdict.startswith(agreeing) or row.says),
         "the files differ": result["missing_files"] + result["further_files"]}

@@ -448,6 +448,22 @@ def adapter():
                opt=torch.optim.SGD(model.small.parameters(), 0.05))
 
 
+def outer_adapter():
+    """The adapter replaces the method of a frozen model, and is no part of it.
+    """
+    model, small = Wrapper(lambda self, x: self.inner(x)), nn.Linear(4, 3)
+    own = model.requires_grad_(False).forward
+    model.forward = lambda x: own(x) + small(x)
+    return [*fit(model, opt=torch.optim.SGD(small.parameters(), 0.05)),
+            *small.parameters()]
+
+
+def few_rows():
+    """A part with one row has a single number in each channel of BatchNorm."""
+    return fit(layers(nn.BatchNorm1d(8, 0.1)),
+               batches=epochs(load(4, drop_last=True)))
+
+
 def compiled():
     return fit(torch.compile(layers(), backend="aot_eager"))
 

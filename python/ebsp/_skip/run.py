@@ -222,7 +222,8 @@ def start(models: list[Any], optimizers: list[Any], ends_loader: bool) -> None:
         run, _ = _run.start(
             models[0] if len(models) == 1 else models, optimizers,
             loaders[-1] if loaders else None, None, (), "mean",
-            make_run=partial(SkippingRun, ends_loader=ends_loader))
+            make_run=partial(SkippingRun, ends_loader=ends_loader),
+            least=None if _process.get_batch_norm() == "local" else 1)
     assert isinstance(run, SkippingRun)
     with names.for_training():
         run.watch()

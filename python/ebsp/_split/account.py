@@ -12,6 +12,7 @@ from .._device.memory import synchronize
 from .._sync.cuts import Cut
 from .._sync.group import Group
 from .._sync.torch.run import TorchRun
+from .plans import Plan
 from .testing import TRAFFIC
 
 _IDLE_AFTER = 3  # mini-batches in a row without a call that can be split
@@ -49,6 +50,7 @@ class Account:
 
         # These describe the mini-batch in hand.
         self._n_rows, self._saved, self._is_able = 0, 0.0, False
+        self._least = 1  # rows in a part of its first split call
 
         # The times of forward passes, as this worker would need them alone.
         self._whole_ns = self._split_ns = 0.0
@@ -87,10 +89,11 @@ class Account:
         """The user has heard of it."""
         self._has_warned = True
 
-    def note_split(self, n_rows: int, whole_ns: float, saved: float) -> None:
-        self._n_rows = self._n_rows or n_rows
-        self._split_ns += whole_ns
-        self._saved += max(saved, 0)
+    def note_split(self, n_rows: int, plan: Plan, row_ns: float) -> None:
+        if not self._n_rows:
+            self._n_rows, self._least = n_rows, plan.least
+        self._split_ns += n_rows * row_ns
+        self._saved += max(plan.saved, 0)
 
     def note_obstacle(self, seconds: float, module: str, reason: str) -> None:
         """The user hears of the longest call that stays whole."""
@@ -104,9 +107,9 @@ class Account:
         loader counts as a single sample may have many rows."""
         group = self._group
         is_split = self._n_rows > 0 and not self.is_idle
-        if is_split and size < 2 * group.client.start.least:
+        if is_split and size < 2 * self._least:
             size = self._n_rows
-        parts = (divide(group, size, 1) if is_split
+        parts = (divide(group, size, self._least) if is_split
                  else {group.lead: range(size)})
         if group.size > 1 and not (is_split or self.is_idle):
             self._run.stopwatch.spoil()

@@ -95,7 +95,9 @@ class Call:
         self._inputs = arguments.tensors
         self._asks = [x.requires_grad and torch.is_grad_enabled()
                       for x in self._inputs]
-        self._parameters = [x for x in module.parameters() if x.requires_grad]
+        further = (self._run.tensors.trained[i] for i in task.plan.further)
+        self._parameters = [x for x in (*module.parameters(), *further)
+                            if x.requires_grad]
         self._versions = self._sum_versions()
         self._autocast = loops.save_autocast()
         self._own: _Part | None = None  # until its backward pass

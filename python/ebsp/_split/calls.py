@@ -210,9 +210,7 @@ class Calls:
     def _renew(self, kind: _Kind, module: Module, arguments: Form,
                compute: _Compute) -> None:
         group, name = self._group, type(module).__name__
-        cost = self.run.batch_norm.cost
-        test = Test(module, arguments, compute, self.run.generators,
-                    cost.is_local or cost.is_chosen)
+        test = Test(module, arguments, compute, self.run)
         try:
             self._is_testing = True
             with self.computing(test.normalize):
@@ -264,7 +262,7 @@ class Calls:
             return None
         plan, kind.n_left, number, ends = of_lead["order"]
         kind.plan = Plan(*plan)
-        task = Task(number, kind.plan,
+        task = Task(number, self._widen(kind.plan),
                     {rank: range(*x) for rank, x in ends.items()})
         if kind.plan.reason or not self._agrees(module, task, told):
             return None
@@ -297,10 +295,17 @@ class Calls:
     def _is_trained(self, parameter: Tensor) -> bool:
         return parameter.requires_grad and self.run.tensors.has(parameter)
 
+    def _widen(self, plan: Plan) -> Plan:
+        """A BatchNorm that lacks the other parts needs two rows."""
+        if not self.run.batch_norm.cost.may_be_local():
+            return plan
+        return plan._replace(least=max(plan.least, self.run.tensors.least))
+
     def _write_order(self, kind: _Kind, tensors: list[Tensor]) -> Any:
         plan, self._n_split = kind.plan, self._n_split + 1
         n_rows = count_rows(tensors, plan.inputs)
-        parts = divide(self._group, n_rows, plan.least) if n_rows else {}
+        parts = (divide(self._group, n_rows, self._widen(plan).least)
+                 if n_rows else {})
         if sum(map(len, parts.values())) < n_rows:  # there is no room for all
             parts = {}
         return [plan, kind.n_left,
@@ -363,9 +368,8 @@ class Calls:
             self.run.batch_norm.note_local()
         if call.is_open:
             self.passes.add(call)
-        self.account.note_split(
-            task.n_rows, own_ns * task.n_rows / len(task.get_rows(rank)),
-            task.plan.saved)
+        self.account.note_split(task.n_rows, task.plan,
+                                own_ns / len(task.get_rows(rank)))
 
 
 def _find_line() -> int:

@@ -20,6 +20,9 @@ class Plan(NamedTuple):
     outputs: Sequence[Axis] = ()
     least: int = 1  # rows in a part
     saved: float = 0  # seconds, after all costs
+    # The call uses these trained parameters, although its module lacks them.
+    # They are given by their numbers in the run.
+    further: Sequence[int] = ()
 
 
 def guess_axes(tensors: Sequence[Tensor]) -> Iterator[list[Axis]]:

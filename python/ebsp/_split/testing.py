@@ -20,13 +20,13 @@ from torch import Tensor
 from torch.nn import Module
 
 from .. import _objects
-from .._collectives.torch import normalization
-from .._data.torch.generators import TorchGenerators
+from .._collectives.torch import nodes, normalization
 from .._device.memory import synchronize
 from .._error import is_out_of_memory
 from .._generators import are_equal
 from .._patch import batch_norm, loops, pytorch
 from .._state.torch.rollback import Snapshot
+from .._sync.torch.run import TorchRun
 from .forms import Form, can_put_off
 from .plans import Axis, Plan, count_rows, guess_axes, resize, take, take_input
 from .sketches import find_rounding, make_finite
@@ -55,6 +55,7 @@ class _Run(NamedTuple):
     changes: dict[int, list[Any]]
     seconds: float
     has_gradient: bool
+    leaves: set[Tensor]  # of its graph, without the arguments
 
 
 def count_bytes(tensors: Sequence[Tensor]) -> int:
@@ -94,11 +95,12 @@ def are_alike(a: Any, b: Any, rounding: float) -> bool:
 class Test:
     def __init__(self, module: Module, arguments: Form,
                  compute: Callable[[Sequence[Tensor]], Form],
-                 generators: TorchGenerators, may_hide_norm: bool) -> None:
+                 run: TorchRun) -> None:
         """`compute` makes the call with other tensors."""
         self._module, self._arguments = module, arguments
-        self._compute, self._generators = compute, generators
-        self._may_hide_norm = may_hide_norm
+        self._compute, self._generators = compute, run.generators
+        self._trained, cost = run.tensors.trained, run.batch_norm.cost
+        self._may_hide_norm = cost.is_local or cost.is_chosen
         self._moments: list[tuple[Tensor, Tensor]] = []  # of the whole call
         self._coming: deque[tuple[Tensor, Tensor]] | None = None  # of a part
         self._rounding = 0.0
@@ -120,13 +122,23 @@ class Test:
                 self.seconds = whole.seconds
                 if (weighed := weigh(self._describe_work(whole))).reason:
                     return weighed
+                further = self._find_further(whole.leaves)
                 plan = self._choose(whole, guesses, least)
         except Failure as failure:
             return Plan(str(failure))
         weighed = weigh(self._describe_work(whole._replace(
             seconds=min(whole.seconds, self._parts_seconds))))
         return weighed if weighed.reason else plan._replace(
-            saved=weighed.saved)
+            saved=weighed.saved, further=further)
+
+    def _find_further(self, leaves: set[Tensor]) -> list[int]:
+        """An adapter may replace a layer's method, and keep its parameters
+        elsewhere. Only the all-reduce completes their gradients."""
+        leaves = leaves - set(self._module.parameters())
+        found = [i for i, x in enumerate(self._trained) if x in leaves]
+        if len(found) < len(leaves) or self._snapshot.has_read_graph:
+            raise Failure("it has a gradient for more than its arguments")
+        return found
 
     def _check_call(self) -> list[list[Axis]]:
         module = self._module
@@ -168,7 +180,8 @@ class Test:
         return normalization.normalize_by(call, *moments)
 
     def _run(self, tensors: Sequence[Tensor]) -> _Run:
-        copies = [x.clone() for x in tensors]
+        inputs = [x.detach().requires_grad_(x.requires_grad) for x in tensors]
+        copies = [x.clone() for x in inputs]
         seeds = self._generators.save()
         with self._snapshot.rolling_back():
             began = self._read_clock()
@@ -185,14 +198,13 @@ class Test:
             changes = self._snapshot.list_changes()
         if not are_equal(seeds, self._generators.save()):
             raise Failure("it draws other random numbers than for dropout")
-        if self._snapshot.has_read_graph:
-            raise Failure("it has a gradient for more than its arguments")
         if not are_alike(copies, list(tensors), 0):
             raise Failure("it changes its arguments")
         if not all(map(can_put_off, found.objects)):
             raise Failure("an output is no tensor")
         return _Run([x.detach() for x in found.tensors], found.plain, changes,
-                    seconds, any(x.requires_grad for x in found.tensors))
+                    seconds, any(x.requires_grad for x in found.tensors),
+                    set(nodes.list_leaves(found.tensors)) - set(inputs))
 
     def _read_clock(self) -> float:
         for device in {x.device for x in self._module.parameters()}:

@@ -33,6 +33,9 @@ class NormCost(Listener):
         self._n_looks = _LOOKS * self.is_chosen
         self._allowed_ns, self._passed_ns = _MOST_NS, 0
 
+    def may_be_local(self) -> bool:
+        return self.is_local or self._n_looks < _LOOKS
+
     def on_backward(self, coming: Pass, losses: Any) -> None:
         before, self._passed_ns = self._passed_ns, self._group.read_clock()
         if before and coming.cut and coming.cut.count and (

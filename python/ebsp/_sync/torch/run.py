@@ -176,10 +176,11 @@ def start(model: Module | Sequence[Module],
           opt: Optimizer | Sequence[Optimizer] | None, loader: Any,
           epochs: int | None, keep: Iterable[object], reduction: str,
           grain: Grain = Grain(), chosen: Choices | None = None,
-          make_run: Callable[..., TorchRun] = TorchRun
-          ) -> tuple[TorchRun, Any]:
+          make_run: Callable[..., TorchRun] = TorchRun,
+          least: int | None = None) -> tuple[TorchRun, Any]:
     """Joins the run for one training. Returns it, and the loader to loop over.
-    `chosen` takes the place of the settings that are compared by default."""
+    `chosen` takes the place of the settings that are compared by default,
+    and `least` that of the smallest share that the model allows."""
     end_previous()
     pytorch.check()
     optimizers = list(map(fabric.unwrap_optimizer, as_list(opt)))
@@ -188,8 +189,8 @@ def start(model: Module | Sequence[Module],
     loader = accelerate.unwrap(given)
     keeping.save(kept)  # fails early for what cannot be kept
     tensors = Tensors(model, optimizers)
-    client = _process.connect(tensors.entries, epochs, lockstep=1,
-                              least=round_up(tensors.least, grain.unit),
+    least = round_up(least or tensors.least, grain.unit)
+    client = _process.connect(tensors.entries, epochs, lockstep=1, least=least,
                               **_loader.describe(loader))
     needs.tell(client, tensors, optimizers)
     cards.report(client, tensors.devices)
