@@ -26,8 +26,13 @@ _BLAME = ("the script changes it in a way that depends on the worker, such as "
 class Drift:
     def __init__(self, group: Group, replica: Replica) -> None:
         self._group, self._replica = group, replica
-        self.may_fail = True  # else a worker that differs leaves the run
+        self._may_fail = True
         self.load(None)
+
+    def spare_script(self) -> None:
+        """It has no line for ebsp that could be wrong. So a worker that
+        differs leaves, and the run goes on."""
+        self._may_fail = False
 
     def save(self) -> list[int]:
         return [self._due, self._interval]
@@ -92,7 +97,7 @@ class Drift:
         only machines that round alike can prove a fault of the script.
         Equal ones need not, if a compiler has timed their kernels."""
         group = self._group
-        if is_alike and not self.may_fail:
+        if is_alike and not self._may_fail:
             group.differ("a worker has computed with other weights than the "
                          "lead worker")
             group.withdraw(f'its script changes "{name}" otherwise',

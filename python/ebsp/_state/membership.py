@@ -87,7 +87,7 @@ class Membership:
         schedulers would run past their end. `save_rest` adds to a state."""
         self._replays, self._save_rest = True, save_rest
         self.draws.stay_together()
-        self._drift.may_fail = False  # no line of ebsp can be to blame
+        self._drift.spare_script()
 
     def note_replay(self, is_on: bool) -> None:
         self._is_in_replay = is_on
