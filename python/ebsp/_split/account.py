@@ -174,7 +174,7 @@ class Account:
 
     def _loads_too_long(self) -> bool:
         """A split is expected to save a third of a call."""
-        own_ns, longest_ns = map(median, zip(*self._loads))
+        own_ns, longest_ns = (float(median(x)) for x in zip(*self._loads))
         saved_ns = 1e9 * median(self._savings)
         return bool(longest_ns > _SHORT_NS and own_ns + 3 * saved_ns
                     < _SMALL_GAIN * (longest_ns + 2 * saved_ns))

@@ -75,8 +75,9 @@ class Calls:
         self.is_inside = True  # also while no call is split at all
         self._is_on = self._has_failed = False
         self._kinds: weakref.WeakKeyDictionary[Module, dict[Hashable, _Kind]]
-        self._kinds = weakref.WeakKeyDictionary(
-            {x: {} for x in run.tensors.whole.modules()})
+        self._kinds = weakref.WeakKeyDictionary()
+        for module in run.tensors.whole.modules():
+            self._kinds[module] = {}
         self._depth = 0  # of the calls under way that stay whole
         self._normalize: Normalize | None = None
         self._is_testing = False
@@ -281,7 +282,7 @@ class Calls:
         """The run itself keeps the weights equal that it trains. But only the
         lead may have loaded its best ones for an evaluation."""
         has_gradient, is_trained = torch.is_grad_enabled(), self._is_trained
-        parameters = list(module.parameters())
+        parameters: list[Tensor] = list(module.parameters())
         weights = ([x for x in parameters if not is_trained(x)] if has_gradient
                    else [*parameters, *module.buffers()])
         return {"form": digest([

@@ -19,6 +19,7 @@ from .._objects import get_attributes
 
 _PLAIN = (type(None), numbers.Number, str, enum.Enum, slice, torch.dtype,
           torch.device)
+_PLAIN_MAKERS: tuple[Any, ...] = object.__new__, SimpleNamespace.__new__
 
 
 def _is_tensor(x: Any) -> bool:
@@ -82,8 +83,7 @@ class Form:
 
 def can_put_off(x: Any) -> bool:
     """Whether the attributes are all that the object has."""
-    return bool(get_attributes(x)) and type(x).__new__ in (
-        object.__new__, SimpleNamespace.__new__)
+    return bool(get_attributes(x)) and type(x).__new__ in _PLAIN_MAKERS
 
 
 def put_off(like: Any, compute: Callable[[], Any]) -> Any:
@@ -95,5 +95,6 @@ def put_off(like: Any, compute: Callable[[], Any]) -> Any:
         vars(self).update(vars(compute()), **vars(self))
         return vars(self)[name]
 
-    kind, names = type(like), set(vars(like))
+    kind: Any = type(like)
+    names = set(vars(like))
     return kind.__new__(type(kind.__name__, (kind,), {"__getattr__": get}))

@@ -79,8 +79,8 @@ class Passes:
         has_run = is_repair = False
         while work and group.is_active:
             lead, has_run = group.lead, has_run or group.leads
-            self._reduce(work if group.leads else partial(self._serve,
-                                                          options), scaler)
+            self._reduce(work if group.leads else lambda: self._serve(options),
+                         scaler)
             if self._told and lead not in self._told:
                 if is_repair:
                     group.count_affected("two workers were lost in one step")

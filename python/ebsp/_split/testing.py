@@ -79,7 +79,7 @@ def are_alike(a: Any, b: Any, rounding: float) -> bool:
         if a.shape != b.shape or not a.is_floating_point():
             return a.shape == b.shape and a.equal(b.to(a))
         a, b = (make_finite(x.to(a.device)) for x in (a, b))
-        return bool(torch.dist(a, b) <= rounding * b.norm())
+        return bool(torch.dist(a, b) <= rounding * torch.linalg.vector_norm(b))
     if type(a) is not type(b):
         return False
     if isinstance(a, dict):

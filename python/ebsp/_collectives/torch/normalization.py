@@ -23,7 +23,7 @@ class Moments(NamedTuple):
     """Those of one share. A step has hundreds of layers, so this module makes
     as few calls of PyTorch as it can."""
 
-    count: float  # of the numbers in a channel
+    n: float  # numbers in a channel
     rows: Tensor  # count, mean and variance of each channel, with 64 bits
 
 
@@ -75,10 +75,10 @@ def are_copies(shares: Sequence[Moments]) -> bool:
 
 def _merge(a: Moments, b: Moments) -> Moments:
     """The counts in its rows are of no use."""
-    part, change = b.count / (a.count + b.count or 1), b.rows - a.rows
+    part, change = b.n / (a.n + b.n or 1), b.rows - a.rows
     rows, shift = a.rows.add(change, alpha=part), change[1]
     rows[2].addcmul_(shift, shift, value=part * (1 - part))
-    return Moments(a.count + b.count, rows)
+    return Moments(a.n + b.n, rows)
 
 
 def normalize(call: batch_norm.Call, shares: list[Moments], add_up: AddUp,
