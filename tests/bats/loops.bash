@@ -68,3 +68,19 @@ resumes() {
     ends_as_alone
     stat -c '%i %y' out/step-5 | diff before -
 }
+
+# replaces CASE: worker 1 is killed, and the run is held until its successor is in.
+replaces() {
+    local step=20
+    export EPOCHS=24
+    begin 2 "$1"
+    kill -KILL "$(pid_of 1)"
+    hold "$step"
+    while_running grep -q 'rank=1 waits to enter' run/log
+    until has_had 1 ready 2; do
+        hold $((++step))
+        held 0
+    done
+    release
+    ends_as_alone
+}

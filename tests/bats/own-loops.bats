@@ -113,18 +113,7 @@ verdict="no difference found"
 
 # bats test_tags=extra
 @test "a replacement replays the steps that are done, and computes again" {
-    local step=20
-    export EPOCHS=24
-    begin 2 processes
-    kill -KILL "$(pid_of 1)"
-    hold "$step"
-    while_running grep -q 'rank=1 waits to enter' run/log
-    until has_had 1 ready 2; do
-        hold $((++step))
-        held 0
-    done
-    release
-    ends_as_alone
+    replaces processes
 }
 
 # bats test_tags=extra
