@@ -35,6 +35,8 @@ _HAS_STEP_HOOKS = hasattr(Optimizer, "register_step_post_hook")  # from 2.0 on
 # In the first versions of PyTorch 2, torch.compile switches these hooks off.
 _KEEPS_STEP_HOOKS = _VERSION >= (2, 5)
 _HAS_WIDE_NORMS = _VERSION >= (2, 4)
+# The options for a sparse tensor whose indices come from a file or a peer.
+CHECKED = {"check_invariants": True} if _VERSION >= (2, 0) else {}
 _COMPILER = "torch._dynamo.convert_frame"
 _PIECE = 1 << 18  # numbers that are converted at a time
 _NARROW = torch.float16, torch.bfloat16, torch.float32

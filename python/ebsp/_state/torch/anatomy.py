@@ -13,6 +13,7 @@ from torch import Tensor
 from torch.nn import Parameter
 
 from ..._patch import pytorch
+from ..._patch.pytorch import CHECKED
 from ..._tree import damaged
 from .. import classes
 from ..forms import FORMS, Form, of_type
@@ -22,9 +23,6 @@ _JAGGED = getattr(torch, "jagged", None)
 _BY_ROWS = torch.sparse_csr, torch.sparse_bsr
 _BY_COLUMNS = torch.sparse_csc, torch.sparse_bsc
 _CONSTANTS = torch.dtype, torch.layout, torch.memory_format, torch.qscheme
-# The indices come from a file or a peer.
-_CHECKED = ({"check_invariants": True}
-            if hasattr(torch.sparse, "check_sparse_tensor_invariants") else {})
 
 
 def is_subclass(x: Tensor) -> bool:
@@ -69,13 +67,13 @@ def _split_compressed(x: Any) -> list[Any]:
 
 def _build_compressed(layout: Any, *fields: Any) -> Any:
     return _torch.sparse_compressed_tensor(*fields, layout=layout,
-                                           device=fields[0].device, **_CHECKED)
+                                           device=fields[0].device, **CHECKED)
 
 
 def _build_coordinates(indices: Tensor, values: Tensor, shape: list[int],
                        is_coalesced: bool) -> Any:
     x = _torch.sparse_coo_tensor(indices, values, shape, device=values.device,
-                                 **_CHECKED)
+                                 **CHECKED)
     return x.coalesce() if is_coalesced else x
 
 
