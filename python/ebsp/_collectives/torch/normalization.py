@@ -105,6 +105,11 @@ def _scale(x: Tensor, weight: Tensor, bias: Tensor, statistics: Any) -> Tensor:
                                    eps)[0] if x.numel() else x.clone()
 
 
+def _add_product(x: Tensor, a: Tensor, b: Tensor) -> Tensor:
+    """The addcmul of PyTorch 1 cannot mix types."""
+    return x.addcmul_(a, b) if a.dtype == b.dtype else x.add_(a * b)
+
+
 class SpanningBatchNorm(torch.autograd.Function):  # type: ignore[misc]
     @staticmethod
     def forward(context: Any, *args: Any, **options: Any) -> Any:
@@ -137,6 +142,6 @@ class SpanningBatchNorm(torch.autograd.Function):  # type: ignore[misc]
                 of_x = _scale(x, slope, shift, context.statistics)
             if gradient is not None:
                 gain = gain.view(-1, *[1] * (x.dim() - 2))
-                of_x = (gradient * gain).to(x.dtype) if of_x is None else (
-                    of_x.addcmul_(gradient, gain))
+                of_x = ((gradient * gain).to(x.dtype) if of_x is None
+                        else _add_product(of_x, gradient, gain))
         return of_x, of_weight, of_bias, None, None, None
