@@ -208,8 +208,9 @@ test_withheld_keys(void)
         if (!(k->flags & KEY_INNER) && !reaches_worker(k->path))
             buf_addf(&keys, " %s", k->path);
     is_str(keys.data,
-           " description command chdir env gpu_groups movements ddp data_dir "
-           "init_from threads device eval_device bfloat16 hosts origin $schema",
+           " description command chdir env gpu_groups movements local_steps "
+           "ddp data_dir init_from threads device eval_device bfloat16 hosts "
+           "origin $schema",
            "only these keys of a job do not reach a joiner's worker");
     ok(!reaches_worker("unheard_of"), "nor does an unknown key");
     ok(!reaches_worker("emulate.lie"), "nor one that is named like a path");
