@@ -37,6 +37,9 @@ class Owner(Protocol):
     def note_forward(self, rows: int) -> None:
         """A model is about to compute a part of a pass on so many samples."""
 
+    def note_arguments(self, tensors: list[Tensor]) -> None:
+        """A model is about to compute with these, and with gradients."""
+
     def note_evaluation(self) -> None: ...
     def is_evaluating(self) -> bool: ...
 
@@ -146,6 +149,8 @@ class Calls:
             self._has_new_call, self._skips = True, False
         elif is_model and self._of_passes:
             owner.note_evaluation()
+        if is_model and has_gradient:
+            owner.note_arguments(tensors)
         self._pending.add(place)
         shapes = tuple(x.shape for x in tensors)
         if is_known:

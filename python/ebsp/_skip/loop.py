@@ -16,11 +16,13 @@ from collections import deque
 from functools import partial
 from typing import Any, Callable, Iterator
 
+from torch import Tensor
 from torch.optim import LBFGS, Optimizer
 
 from .. import _abi, _process
 from .._auto.parts import take_scaler
 from .._client.whereabouts import name_error
+from .._collectives.torch import nodes
 from .._digest import derive_seed
 from .._error import Error
 from .._generators import are_equal
@@ -52,10 +54,12 @@ class Loop:
 
     def __init__(self, run: TorchRun, replica: Replica,
                  note_forward: Callable[[int], None],
+                 has_loader: Callable[[], bool],
                  lose_samples: Callable[[int], None]) -> None:
         self._run, self._group, self._passes = run, run.group, run.passes
         self._membership, self._replica = run.membership, replica
         self._note_forward, self._lose_samples = note_forward, lose_samples
+        self._has_loader = has_loader
         self.calls = Calls(self)
         self.split = split_calls.Calls(run, lambda: replica.seed,
                                        readings.is_of_loop)
@@ -179,11 +183,13 @@ class Loop:
 
     def save(self) -> dict[str, Any]:
         return {"origin": self._origin, "idle": self.split.account.is_idle,
+                "splits": self._always_splits,
                 "compared": self.agreement.has_compared_losses}
 
     def load(self, state: dict[str, Any]) -> None:
         """The state of an older release lacks some of these."""
         self._origin = state.get("origin", 0)
+        self._always_splits |= state.get("splits", False)
         self.split.account.load(state.get("idle", False))
         self.agreement.has_compared_losses = state.get("compared", True)
 
@@ -330,6 +336,13 @@ class Loop:
 
     def note_forward(self, rows: int) -> None:
         self._note_forward(rows)
+
+    def note_arguments(self, tensors: list[Tensor]) -> None:
+        """An adversarial training makes the input of a pass from the gradient
+        of the last input. Only a loader shows which passes belong together."""
+        if not (self._always_splits or self._has_loader()
+                or self.batch > self._compared):
+            self._always_splits = nodes.has_input_gradient(tensors)
 
     def is_evaluating(self) -> bool:
         return self._was_training and not self._run.tensors.is_training()

@@ -80,6 +80,7 @@ class SkippingRun(TorchRun):
         self._n_late = 0  # mini-batches that it has asked for since a stop
         self.skipping: Loop = Loop(self, self._replica,
                                    lambda x: self.samples.note_forward(x),
+                                   lambda: self.samples.has_loader,
                                    self._lose_samples)
         self.samples: Samples = Samples(self, self.skipping, self._advance)
         self.membership.expect_replay(self.skipping.replay.save_rest)

@@ -79,6 +79,12 @@ def _is_input(node: Node) -> bool:
             and leaf.dim() > 1)
 
 
+def has_input_gradient(tensors: Sequence[Tensor]) -> bool:
+    """Whether a backward pass through them gives data a gradient."""
+    views = [x.view_as(x) for x in tensors if x.requires_grad]
+    return any(map(_is_input, sort(x.grad_fn for x in views)))
+
+
 def find_activations(order: list[Node]) -> set[Node]:
     """The nodes that depend on the samples of the share, and not only on
     parameters and on the gathered rows of all shares."""

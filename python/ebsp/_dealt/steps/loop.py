@@ -111,6 +111,9 @@ class Loop:
         self._rows = rows
         self.note_work()
 
+    def note_arguments(self, tensors: list[Tensor]) -> None:
+        """All passes of a step belong to one worker anyway."""
+
     def note_evaluation(self) -> None:
         exchange = self._exchange
         if exchange.leads and exchange.is_repeating and exchange.position:
