@@ -31,6 +31,8 @@
 #   script_lockstep_times ...   the same only for programs in lockstep
 #   script_windows 5 4          a trainer that times both ways finds whole and cut
 #                               mini-batches in this ratio
+#   script_calls 0.001          a call of a module takes so many seconds when the lead
+#                               decides whether to split it
 #   real_times                  ends all these, also those that python.bash sets
 #
 # No process waits for these times.  The policy, the choice of buckets, the estimate
@@ -128,5 +130,6 @@ are_times() { [[ "$* " =~ ^([0-9.]+\+[0-9.]+\ )+$ ]]; }
 script_times() { are_times "$@" && export EBSP_TEST_TIMES=$*; }
 script_lockstep_times() { are_times "$@" && export EBSP_TEST_LOCKSTEP_TIMES=$*; }
 script_windows() { export EBSP_TEST_WINDOW_WHOLE=$1 EBSP_TEST_WINDOW_CUT=$2; }
-real_times() { unset EBSP_TEST_{,LOCKSTEP_}TIMES EBSP_TEST_WINDOW_{WHOLE,CUT}; }
+script_calls() { export EBSP_TEST_CALL_SECONDS=$1; }
+real_times() { unset EBSP_TEST_{{,LOCKSTEP_}TIMES,WINDOW_{WHOLE,CUT},CALL_SECONDS}; }
 script_shares() { export EBSP_TEST_SHARES=$*; }

@@ -9,6 +9,8 @@ load hold
 script_lockstep_times 0+0.01 0+0.015
 # A trainer that tries to cut its mini-batches soon goes back to whole ones.
 script_windows 1 2
+# Calls are split within one machine, however busy that is.
+script_calls 0.001
 
 setup() {
     ebsp_setup

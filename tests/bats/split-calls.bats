@@ -53,13 +53,15 @@ loses() {
 # bats test_tags=torches
 @test "a call that fails its test is left to its children" {
     splits 2 running_scale centred returns_loss padded_in_model noisy with_iterator hooked \
-        conditioned inner_backward used_object structured sequence_first squeezed normed tied
+        conditioned inner_backward used_object structured sequence_first squeezed normed tied \
+        switched hooked_later
 }
 
 # bats test_tags=torches
 @test "several networks, penalties, checkpoints and unlike data give the lead's model" {
     splits 2 gan penalty weighed_by_gradient adversarial checkpoints reentrant autocast \
-        adapter outer_adapter other_data other_rates other_shapes lead_evaluates dropout
+        attacked attacked_often attacked_later adapter outer_adapter other_data other_rates \
+        other_shapes lead_evaluates dropout
     stdout_has "apart from the random numbers of dropout"
 }
 

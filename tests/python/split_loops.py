@@ -257,13 +257,32 @@ def with_iterator():
     return fit(model)
 
 
-def hooked():
+def hooked(warm_up=0):
     """The loss has a term of a hidden layer."""
+    def loss(model, x, y):
+        if next(steps) == warm_up:
+            model.last.register_forward_hook(lambda _, x, y: hidden.extend(x))
+        value = F.cross_entropy(model(x), y) + len(hidden)
+        return value + hidden.pop().square().mean() if hidden else value
+
     model, hidden = Wrapper(lambda self, x: self.last(self.inner(x))), []
-    model.last = nn.Linear(3, 3)
-    model.last.register_forward_hook(lambda _, x, y: hidden.append(x[0]))
-    return fit(model, lambda scores, y: F.cross_entropy(scores, y)
-               + hidden.pop().square().mean() + len(hidden))
+    model.last, steps = nn.Linear(3, 3), itertools.count()
+    return fit(model, loss)
+
+
+def hooked_later():
+    return hooked(6)
+
+
+def switched():
+    """After a warm-up the script lets the model mix its rows."""
+    def loss(model, x, y):
+        model.mixes = next(steps) > 8
+        return F.cross_entropy(model(x), y)
+
+    steps = itertools.count()
+    return fit(Wrapper(lambda self, x: self.inner(
+        x - x.mean(0) * self.mixes)), loss)
 
 
 def conditioned():
@@ -406,6 +425,29 @@ def adversarial():
     return fit(layers(), loss)
 
 
+def attacked(n_passes=1, warm_up=0):
+    """No loader shows that the passes of a step belong to one mini-batch."""
+    model = layers()
+    opt = torch.optim.SGD(model.parameters(), 0.05)
+    for i, (x, y) in enumerate(epochs([*zip(X.split(8), Y.split(8))])):
+        shift = torch.zeros_like(x)
+        for _ in range(n_passes * (i >= warm_up)):
+            F.cross_entropy(model(x + shift.requires_grad_()), y).backward()
+            shift = shift.detach() + 5 * shift.grad
+        opt.zero_grad()
+        F.cross_entropy(model(x + shift), y).backward()
+        opt.step()
+    return model.parameters()
+
+
+def attacked_often():
+    return attacked(7)
+
+
+def attacked_later():
+    return attacked(warm_up=9)
+
+
 def checkpoints(is_reentrant=False):
     """One lies inside of a call, and one around another."""
     def loss(model, x, y):
@@ -459,9 +501,9 @@ def outer_adapter():
 
 
 def few_rows():
-    """A part with one row has a single number in each channel of BatchNorm."""
-    return fit(layers(nn.BatchNorm1d(8, 0.1)),
-               batches=epochs(load(4, drop_last=True)))
+    """PyTorch refuses a single number in a channel, so a row has four."""
+    return fit(layers(nn.Unflatten(1, (2, 4)), nn.BatchNorm1d(2, 0.1),
+                      nn.Flatten()), batches=epochs(load(4, drop_last=True)))
 
 
 def compiled():
@@ -567,11 +609,10 @@ def slow_loader():
 
 def couples_later():
     def forward(self, x):
-        return self.inner(x - x.mean(0) * self.is_late)
+        return self.inner(x - x.mean(0) * (self.step > 8))
 
     def batches():
-        for i, batch in enumerate(epochs(load(4))):
-            model.is_late = i > 8
+        for model.step, batch in enumerate(epochs(load(4)), 1):
             yield batch
 
     model = Wrapper(forward)

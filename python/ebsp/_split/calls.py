@@ -1,17 +1,19 @@
 # SPDX-License-Identifier: Apache-2.0
 """Decides which calls of modules are split, and makes the members agree.
 
-The lead tests each kind of call, and now and then again. It tells the plan
-before each call that is split. A call that stays whole needs no message until
-its next test, and the calls of its children are tried in its place.
+The lead tests each kind of call. It repeats the test now and then, and when
+the script has switched something in the module. It tells the plan before each
+call that is split. A call that stays whole needs no message until its next
+test, and the calls of its children are tried in its place.
 """
 from __future__ import annotations
 
 import contextlib
+import os
 import sys
 import traceback
 import weakref
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, Callable, Hashable, Iterator, Sequence
 
 import torch
@@ -32,11 +34,12 @@ from .forms import Form
 from .passes import Passes
 from .plans import Plan, count_rows, take
 from .sketches import are_close, sketch_inputs, sketch_weights
-from .testing import Failure, Test, Work, count_bytes
+from .testing import Failure, Test, Work, count_bytes, read_settings
 
 _WAITS = 32, 128, 512  # calls from one test to the next
 _RETRY = 4  # calls, after the lead has not come to one
 _MOST_KINDS = 16  # of one module
+_MOST_SETTINGS = 16  # with which one kind is tested at once
 _LEAST_TRIPS = 2
 # One timing cannot show whether a program with calls of less than so many
 # seconds gains. Its calls may each cost a little more than they save, and the
@@ -56,6 +59,7 @@ class _Kind:
     n_tests: int = 0
     was_split: bool = False  # since its last test
     has_norm: bool = False
+    settings: set[int] = field(default_factory=set)  # that were tested
     veto: Plan | None = None  # which no later test changes
 
     def keep_whole(self, plan: Plan) -> None:
@@ -185,6 +189,10 @@ class Calls:
             args, options = arguments.fill(tensors)
             return Form(self._call_module(module, *args, **options))
 
+        if self._group.leads and len(kind.settings) < _MOST_SETTINGS and (
+                settings := read_settings(module)) not in kind.settings:
+            kind.settings.add(settings)
+            kind.n_left, kind.was_split = -1, False
         if kind.n_left < 0:
             self.run.stopwatch.spoil()
             if self._group.leads:
@@ -236,9 +244,11 @@ class Calls:
         kind.n_tests += 1
 
     def _weigh(self, work: Work) -> Plan:
-        """The other members are assumed to be half as fast as the lead."""
-        self._longest = max(self._longest, work.seconds)
-        saved = (work.seconds * (1 - 2 / (self._group.size + 1))
+        """The other members are assumed to be half as fast as the lead.
+        tests/bats/hold.bash may state the time of a call."""
+        seconds = float(os.getenv("EBSP_TEST_CALL_SECONDS", work.seconds))
+        self._longest = max(self._longest, seconds)
+        saved = (seconds * (1 - 2 / (self._group.size + 1))
                  + _SLACK * (self._longest < _SHORT))
         cost = self.channel.estimate(work.n_trips, work.n_bytes)
         if saved > cost:

@@ -35,6 +35,7 @@ TRAFFIC = "its traffic would take longer than the split saves"
 OTHER_ROWS = "its parts give other rows than the whole call"
 _NO_MEMORY = "its test has run out of memory"
 HARMLESS = TRAFFIC, _NO_MEMORY  # these say nothing against earlier splits
+_PLAIN = {bool, int, float, str, type(None)}
 
 
 class Failure(Exception):
@@ -60,6 +61,17 @@ class _Run(NamedTuple):
 
 def count_bytes(tensors: Sequence[Tensor]) -> int:
     return sum(x.numel() * x.element_size() for x in tensors)
+
+
+def read_settings(module: Module) -> int:
+    """A number that changes if the script adds a hook to the module, or sets a
+    flag in it. Numbers only count as zero or not, as many follow a schedule.
+    """
+    modules = list(module.modules())
+    return hash((
+        *(len(loops.list_forward_hooks(x)) for x in modules),
+        *(y if type(y) is str else bool(y) for x in modules
+          for y in vars(x).values() if type(y) in _PLAIN)))
 
 
 def take_snapshot(module: Module) -> Snapshot:
