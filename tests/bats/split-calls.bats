@@ -118,6 +118,7 @@ loses() {
 @test "a run says why it gains nothing" {
     says all_coupled "one worker computes all mini-batches, because Wrapper stays whole"
     says single "one worker computes all mini-batches, because they have too few samples"
+    says uncalled "one worker computes all mini-batches, because the program computes in"
     says large_output "than the split saves: run with --mini-batches cut" --net 1:rate=100mbit
     says slow_loader "leaves split calls no gain: give the loader more processes, or run with"
     says coupled "because the run has --mini-batches whole" --mini-batches whole
@@ -182,6 +183,14 @@ loses() {
     verdict="no difference found, apart from what the script has noted in replayed steps"
     resumes counted
     grep "split calls had about" log
+}
+
+# bats test_tags=extra
+@test "a loop that evaluates hears at an interruption what a resume forgets" {
+    begin 2 epoch_loss
+    kill -TERM "$run"
+    finish "$run"
+    grep "forgets the script's best score" log
 }
 
 # bats test_tags=extra

@@ -595,6 +595,12 @@ def all_coupled():
     return fit(model)
 
 
+def uncalled():
+    """No loader and no call of a module show the size of a mini-batch."""
+    return fit(nn.Linear(4, 3), lambda model, x, y: F.cross_entropy(
+        model.forward(x), y), [(X, Y)] * 12)
+
+
 def large_output():
     return fit(Network(nn.Linear(4, 1 << 15)))[-8:]
 

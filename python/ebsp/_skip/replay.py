@@ -19,7 +19,7 @@ from torch.optim import Optimizer
 from .. import _abi, _progress, _tree
 from .._advice import ENDED_IN_REPLAY, OWN_RESUME
 from .._error import exit_now
-from .._process import tells_workers_apart
+from .._process import tells_workers_apart, workers
 from .._state.states import NoState
 from .._state.torch.replica import Replica
 from .._sync.metadata import read_place
@@ -85,7 +85,9 @@ class Replay:
         if averages and self._has_missed_lead_part:
             group.judge(_abi.REPORT_UNCHECKED, "a moving average may lack the "
                         "updates of the lost lead worker", can_check=False)
-        if self._has_evaluated and group.wants_state:  # as at an interruption
+        # Such a state is for an interruption, unless a worker comes back.
+        if self._has_evaluated and group.wants_state and (
+                group.size >= workers()):
             group.warn("a lead that starts again, as with --resume, forgets "
                        "the script's best score and its count for an early "
                        f"stop: if these matter, {OWN_RESUME}")

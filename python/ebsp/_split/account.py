@@ -155,7 +155,8 @@ class Account:
         cause = f"{module} stays whole, as {reason}" if module else reason
         advice = _CUT if reason in (TRAFFIC, _OTHER_DATA) else (
             f"let the program accumulate gradients, which is exact, or {_CUT}")
-        if self.is_idle and size < 2 * self._group.client.start.least:
+        if self.is_idle and module and (
+                size < 2 * self._group.client.start.least):
             self._group.warn(
                 "one worker computes all mini-batches, because they have too "
                 "few samples to divide: let the program accumulate gradients, "
