@@ -89,8 +89,9 @@ class Replay:
         if self._has_evaluated and group.wants_state and (
                 group.size >= workers()):
             group.warn("a lead that starts again, as with --resume, forgets "
-                       "the script's best score and its count for an early "
-                       f"stop: if these matter, {OWN_RESUME}")
+                       "the script's best score, and what an early stop or "
+                       "a learning rate takes from it: if these matter, "
+                       f"{OWN_RESUME}")
         return {"averages": averages}
 
     # ---- a worker that is not live ----
