@@ -126,9 +126,10 @@ class Account:
             self._n_unable = 0 if self._is_able else self._n_unable + 1
             if self._n_in_company <= _TOLD_AT:
                 self._savings.append(self._saved)
-            elif self._group.leads and not self._has_warned:
+            elif not self._has_warned:  # a later lead repeats no advice
                 self._has_warned = True
-                self._advise(size)
+                if self._group.leads:
+                    self._advise(size)
         self._n_rows, self._saved, self._is_able = 0, 0.0, False
 
     def tell(self) -> Any:

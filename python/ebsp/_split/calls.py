@@ -275,6 +275,9 @@ class Calls:
         kind.plan = Plan(*plan)
         task = Task(number, self._widen(kind.plan),
                     {rank: range(*x) for rank, x in ends.items()})
+        if kind.plan.reason:  # this member may lead when the run explains it
+            self.account.note_obstacle(0, type(module).__name__,
+                                       kind.plan.reason)
         if kind.plan.reason or not self._agrees(module, task, told):
             return None
         is_ready, given = self._get_rows(module, task, tensors, [
