@@ -161,7 +161,7 @@ class Account:
             self._group.warn(
                 "one worker computes all mini-batches, because they have too "
                 "few samples to divide: let the program accumulate gradients, "
-                "which is exact, or run with -p elasticbsp")
+                "which is exact, or use -p elasticbsp")
         elif self.is_idle:
             self._group.warn("one worker computes all mini-batches, "
                              f"because {cause}: {advice}")
