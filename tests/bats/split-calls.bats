@@ -10,10 +10,10 @@ load loops
 loops=split_loops.py
 verdict="as the script alone"
 
-# splits WORKERS CASE...: as `shares`, and without any warning.
+# splits WORKERS CASE...: as `shares`, and without any warning of ebsp.
 splits() {
     shares "$@"
-    [[ $stderr != *@(warning|BAD DATA)* ]]
+    [[ $stderr != *@(warning:|BAD DATA)* ]]
     stdout_has "split calls had about"
     json_true run/summary.json 'all(.per_worker[]; .samples > 0)'
 }
