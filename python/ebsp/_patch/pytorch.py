@@ -713,11 +713,9 @@ def has_compiled() -> bool:
 
 
 def would_be_compiled() -> bool:
-    """Whether the caller is inside a function that torch.compile has made. In
-    older releases one that is kept from the compiler has the callback None."""
+    """Whether the caller is inside a function that torch.compile has made."""
     return any(frame.f_globals.get("__name__") == "torch._dynamo.eval_frame"
                and "callback" in frame.f_code.co_freevars
-               and frame.f_locals["callback"] is not None
                for frame, _ in traceback.walk_stack(sys._getframe()))
 
 

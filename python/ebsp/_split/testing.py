@@ -182,7 +182,10 @@ class Test:
     def normalize(self, call: batch_norm.Call) -> Tensor:
         """Takes the place of BatchNorm."""
         self.has_norm = True
-        if not self._may_hide_norm and pytorch.would_be_compiled():
+        # Before PyTorch 2.6 a test meets no compiled module, but functions
+        # that are kept from the compiler look like compiled ones.
+        if (not self._may_hide_norm and pytorch.can_do_without_compiler()
+                and pytorch.would_be_compiled()):
             raise Failure("compiled code hides its BatchNorm, unless the run "
                           "has --batch-norm sync or local")
         if self._coming is None:
