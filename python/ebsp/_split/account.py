@@ -54,6 +54,7 @@ class Account:
 
         # The times of forward passes, as this worker would need them alone.
         self._whole_ns = self._split_ns = 0.0
+        self._times: list[tuple[float, float]] = []  # after each mini-batch
 
     # ---- calls ----
 
@@ -126,6 +127,7 @@ class Account:
             self._n_unable = 0 if self._is_able else self._n_unable + 1
             if self._n_in_company <= _TOLD_AT:
                 self._savings.append(self._saved)
+                self._times.append((self._whole_ns, self._split_ns))
             elif not self._has_warned:  # a later lead repeats no advice
                 self._has_warned = True
                 if self._group.leads:
@@ -165,14 +167,20 @@ class Account:
         elif self.is_idle:
             self._group.warn("one worker computes all mini-batches, "
                              f"because {cause}: {advice}")
-        elif (self._split_ns and self._find_part() < _SMALL_PART
-              and self._whole_ns > _TOLD_AT * _SHORT_NS):
+        elif self._splits_little():
             self._group.warn("the workers split little of the computing, "
                              f"because {cause}: {advice}")
         elif self._loads and self._loads_too_long():
             self._group.warn(
                 "every worker loads whole mini-batches, which leaves split "
                 f"calls no gain: give the loader more processes, or {_CUT}")
+
+    def _splits_little(self) -> bool:
+        """Medians leave out a warm-up and a stall of the machine."""
+        whole_ns, split_ns = (median(b - a for a, b in zip(sums, sums[1:]))
+                              for sums in zip(*self._times))
+        return bool(whole_ns > _SHORT_NS
+                    and 0 < split_ns < _SMALL_PART * (split_ns + whole_ns))
 
     def _loads_too_long(self) -> bool:
         """A split is expected to save a third of a call."""
