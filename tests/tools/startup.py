@@ -25,6 +25,10 @@ from typing import Any, Callable
 
 Function = Callable[..., Any]
 
+# Its wrappers stand for PyTorch's own. Under another name ebsp would take them
+# for the script, and all calls of modules for those of one line.
+__name__ = "torch.startup"
+
 # These parts of PyTorch are imported at their first use, or before one of the
 # modules that count on them.
 _DEFERRED = ("export", "_meta_registrations", "_native")
