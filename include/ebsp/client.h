@@ -28,7 +28,7 @@ extern "C" {
 #endif
 
 #define EBSP_CLIENT_ABI_MAJOR 1
-#define EBSP_CLIENT_ABI_MINOR 14
+#define EBSP_CLIENT_ABI_MINOR 15
 
 /* Results.  After a negative one ebsp_client_error has the reason. */
 enum {
@@ -387,6 +387,14 @@ enum {
  * `away_ns` are those of the step so far.  `exchange_ns` is the time that the
  * last such call has cost, with its preparation and its wait. */
 #define EBSP_COLLECT_IN_PASS 268435456u
+/* Since 1.15, in a call of the lead without a sum.  The run may answer it
+ * without members that are late outside of their steps, and these get
+ * EBSP_RESULT_OUT.  The first ENTER of worker 0 lets the run begin without
+ * workers that still prepare. */
+#define EBSP_COLLECT_GOES_ON 536870912u
+/* Since 1.15, in an optional PLAIN.  The caller is within its steps until its
+ * next call that is not optional. */
+#define EBSP_COLLECT_BEGINS 1073741824u
 
 struct ebsp_bytes {
     const void *at;
@@ -704,6 +712,13 @@ enum {
     EBSP_REPORT_GRADIENT_SIZE = 28,
     /* Since 1.12, in lockstep.  The training will end after `samples` steps. */
     EBSP_REPORT_LAST_STEP = 29,
+    /* Since 1.15, with EBSP_START_WHOLE_STEPS.  It begins the step of its
+     * order.  If that is overdue, the policy may go on without the worker, so a
+     * program that comes late first pushes no samples, for a new order. */
+    EBSP_REPORT_BEGINS = 32,
+    /* Likewise.  It skips too slowly to gain anything, and should get no more
+     * steps.  The text is a clause that can follow "because". */
+    EBSP_REPORT_TOO_SLOW = 33,
     /* Since 1.12, in lockstep.  Its state, with the values, has or will have
      * `samples` bytes.  A later report corrects an earlier one. */
     EBSP_REPORT_STATE_SIZE = 17

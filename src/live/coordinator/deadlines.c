@@ -401,7 +401,7 @@ coordinator_on_tick(uv_timer_t *t)
     coordinator_show_writing(co);
     CALL_OPTIONAL(co->placement->on_tick, co, now);
     link_meter_advance(co);
-    if (link_meter_is_wanted(co))
+    if (link_meter_is_wanted(co) || co->engine->allows_start)
         coordinator_begin_if_complete(co);
     if (co->placement->servers)
         co->placement->servers->check(co, now);

@@ -32,6 +32,9 @@ struct engine_ops {
     /* Optional.  All workers are ready.  True: the engine needs more from them
      * first, and then calls coordinator_begin_if_complete. */
     bool (*delays_start)(struct coordinator *co);
+    /* Optional.  True: the training may begin without the workers that have
+     * connected and still prepare, because they can catch up. */
+    bool (*allows_start)(const struct coordinator *co);
     /* Optional.  The training begins; the event "start" follows. */
     void (*on_start)(struct coordinator *co);
     /* Optional.  Adds keys to the open event "start". */

@@ -71,6 +71,7 @@ libebsp_a_SOURCES += \
 	src/live/coordinator/lockstep/frames.c \
 	src/live/coordinator/lockstep/lockstep.h \
 	src/live/coordinator/lockstep/membership/admission.c \
+	src/live/coordinator/lockstep/membership/lateness.c \
 	src/live/coordinator/lockstep/membership/lead.c \
 	src/live/coordinator/lockstep/membership/member_state.c \
 	src/live/coordinator/lockstep/membership/member_state.h \
@@ -123,6 +124,7 @@ libebsp_a_SOURCES += \
 	src/live/coordinator/routes/survey_map.c \
 	src/live/coordinator/routes/survey_paths.c \
 	src/live/coordinator/routes/survey_rates.c \
+	src/live/coordinator/program/absence.c \
 	src/live/coordinator/program/batches.c \
 	src/live/coordinator/program/cards.c \
 	src/live/coordinator/program/compare.c \

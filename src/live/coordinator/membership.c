@@ -41,7 +41,7 @@ count_left_behind(const struct coordinator *co)
 }
 
 /* The start does not wait for hosts that are tried again.  With several of them
- * one try or another may always be under way. */
+ * one try or another may always be under way.  The engine may spare more. */
 static uint32_t
 count_spared(const struct coordinator *co)
 {
@@ -53,6 +53,8 @@ count_spared(const struct coordinator *co)
     for (uint32_t i = 0; i < co->n_slots; i++)
         n += co->slot[i].state == SLOT_EXPECTED &&
              outage_is_away(&co->slot[i].outage);
+    if (ASK_OPTIONAL(co->engine->allows_start, co))
+        n += coordinator_count_in(co, SLOT_JOINED);
     return n;
 }
 

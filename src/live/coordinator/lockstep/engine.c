@@ -151,6 +151,7 @@ lockstep_forget(struct worker_slot *w)
     lockstep_on_gone(w);
     blobs_forget(w);
     w->lockstep->held = (struct slot_state_held){0};
+    w->lockstep->rank.may_lead_late = false;
     program_forget(w);
 }
 
@@ -178,6 +179,7 @@ close_engine(struct coordinator *co)
 const struct engine_ops lockstep_engine = {
     LOCKSTEP_COMMON_OPS,
     .open = lockstep_open,
+    .allows_start = lateness_allows_start,
     .close = close_engine,
     .on_ending = lockstep_on_ending,
     .let_finish = lockstep_let_finish,

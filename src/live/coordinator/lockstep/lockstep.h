@@ -56,6 +56,7 @@ struct slot_lockstep {
     uint8_t *present;   /* [tensors] of the call */
     struct notes *note; /* of the call; NULL: none */
     int64_t called_ns;
+    int64_t ended_ns;   /* when its last call was answered */
     int64_t waited_ns;  /* in other calls since its last STEP */
     int64_t in_pass_ns; /* the part of that within passes */
     int64_t behind_ns; /* in all calls since then, until the last member came */
@@ -81,6 +82,7 @@ struct slot_lockstep {
 
     struct slot_state_held held;
     struct slot_newcomer newcomer;
+    struct slot_lateness lateness;
     struct slot_routes routes;
     struct slot_window window;
     struct hiding_member hiding;
@@ -98,6 +100,7 @@ struct slot_lockstep {
         int64_t pause_ns;     /* the length of its last rest; 0: it had none */
         int64_t rest_end_ns;  /* it does not enter before */
         int n_let_go;         /* probations that it has failed in a row */
+        bool may_lead_late;   /* it is a newcomer only because it was late */
         bool is_leaving;      /* it is removed when its state is safe */
         uint64_t n_failed_saves; /* of the run, when that was asked for */
     } rank;

@@ -183,6 +183,7 @@ const struct engine_ops program_engine = {
     .open = program_reserve_params,
     .release = program_close,
     .delays_start = program_ask_values,
+    .allows_start = absence_allows_start,
     .describe_start = program_describe_start,
     .is_proven = program_is_proven,
     .on_settled = on_settled,

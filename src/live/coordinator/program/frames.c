@@ -123,6 +123,10 @@ program_take_report(struct worker_slot *w, const struct msg_report *m)
                    strlen(m->text));
     else if (m->kind == EBSP_REPORT_CARD)
         program_note_card(w, m);
+    else if (m->kind == EBSP_REPORT_BEGINS)
+        absence_note_begin(w);
+    else if (m->kind == EBSP_REPORT_TOO_SLOW)
+        absence_rest(w, m->text);
     else if (m->kind == MSG_REPORT_SIGNAL)
         program_note_signal(w);
     program_note_need(w, m);

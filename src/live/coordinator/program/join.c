@@ -328,7 +328,7 @@ program_on_cut(struct worker_slot *w)
         p->giver = NULL;
     program_get_queue(w)->takes_part = false;
     w->program->is_working = w->program->has_used = false;
-    w->program->place.is_parked = false;
+    w->program->place.is_parked = w->program->place.is_absent = false;
     w->program->sent = 0;
 }
 

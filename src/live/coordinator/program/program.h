@@ -9,6 +9,7 @@
  *   orders.c  orders and mini-batches, to the last order
  *   batches.c how mini-batches are dealt, and who leads
  *   steps.c   the same for whole steps, if the program joins by itself
+ *   absence.c programs that are late outside of their whole steps
  *   models.c  work that stays in a worker's own model, which its agent holds
  *   pushes.c  what a push stands for; the mini-batches of a bad one
  *   totals.c  sums of the programs' numbers
@@ -52,6 +53,14 @@ struct step_place {
     int64_t last_ns;    /* and that of the last one */
     bool is_parked; /* it waits with its order, and the policy is not told */
     bool leads;
+
+    /* These are for absence.c. */
+    bool tells_begin;       /* it has reported the beginning of a step */
+    bool has_begun;         /* the step of its order */
+    bool is_absent;         /* it keeps its order outside of the policy */
+    bool rests;             /* it gets only steps that no other can take */
+    uint64_t delayed;       /* the last end of an epoch that it has held up */
+    uint64_t n_since_delay; /* its pushes */
 };
 
 /* The state of the program that has a rank. */
@@ -261,6 +270,17 @@ int program_on_ask(struct worker_slot *w, const struct frame_head *h,
 void program_on_answer(struct worker_slot *w);
 /* Programs get the final parameters as soon as they wait for an order. */
 void program_let_finish(struct coordinator *co);
+
+/* absence.c */
+/* True if worker 0 has waited for the others at the start for some seconds, and
+ * for so many more. */
+bool program_has_waited_for_start(const struct coordinator *co, double more_s);
+bool absence_allows_start(const struct coordinator *co);
+/* These handle EBSP_REPORT_BEGINS and EBSP_REPORT_TOO_SLOW. */
+void absence_note_begin(struct worker_slot *w);
+void absence_rest(struct worker_slot *w, const char *why);
+/* Returns whether a worker has left the policy. */
+bool absence_check(struct coordinator *co);
 
 /* models.c */
 /* Returns whether the order has no steps.  The agent answers such an order

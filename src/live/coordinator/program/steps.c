@@ -84,6 +84,7 @@ choose_lead(struct worker_slot *ordered)
     co->lead = w->rank;
     co->first_output = FIRST_SHOWN_UNTIL_REPLACED;
     w->program->place.leads = true;
+    w->program->place.rests = false;
 }
 
 /* ---- steps that all programs have passed --------------------------------- */
@@ -234,9 +235,13 @@ park(struct worker_slot *w)
     own->awaited = w->program->used.epoch_end;
     own->first = get_larger(own->first, own->awaited);
     all->n_reached = get_larger(all->n_reached, own->awaited);
+    w->program->is_working = own->has_begun = false;
+    if (own->is_absent) { /* it is invited like any idle worker */
+        own->is_absent = false;
+        return true;
+    }
     own->is_parked =
         w->order.contribution == EBSP_PUSH_GRADIENT && !w->program->has_model;
-    w->program->is_working = false;
     if (own->is_parked)
         w->waited_until_ns = INT64_MAX;
     return own->is_parked;
@@ -284,8 +289,13 @@ static bool
 has_work(const struct worker_slot *w)
 {
     const struct coordinator *co = w->coordinator;
+    const struct step_place *own = &w->program->place;
 
-    return count_done(co) >= w->program->place.awaited && find_restart(co) != w;
+    if (own->is_absent ||
+        (own->rests && has_lead(co) && program_get_queue(w)->n == 0 &&
+         find_next(co, 0) >= co->slot[co->lead].program->place.first))
+        return false;
+    return count_done(co) >= own->awaited && find_restart(co) != w;
 }
 
 /* A program still has the movement of its last step, unless its agent has added
@@ -326,6 +336,7 @@ begin_order(struct worker_slot *w, const struct policy_host_release *how)
 {
     choose_lead(w);
     w->program->has_trained = true;
+    w->program->place.has_begun = false;
     if (!how->keep)
         w->program->place.seen = count_done(w->coordinator);
 }
@@ -382,6 +393,7 @@ note_push(struct worker_slot *w)
     ns = (clock_now_ns() - w->ordered_ns) / s->n;
     own->step_ns = ns < own->last_ns ? ns : own->last_ns;
     own->last_ns = ns;
+    own->n_since_delay++;
     own->epoch_end = w->program->used.epoch_end;
     all->n_reached = get_larger(all->n_reached, s->cursor[s->n - 1].first + 1);
     count_staleness(w);
@@ -398,7 +410,7 @@ leave_out_bad(struct worker_slot *w)
 static void
 settle(struct coordinator *co)
 {
-    if (end_parking(co) || go_back_if_due(co))
+    if (end_parking(co) || absence_check(co) || go_back_if_due(co))
         coordinator_settle(co);
 }
 

@@ -268,6 +268,7 @@ lockstep_advance(struct coordinator *co)
         saving_dismiss_orphan(co);
         lockstep_answer_returns(co);
         probation_check(co);
+        lateness_check(co);
         lockstep_answer_entries(co);
         if (settle_differences(co) && !lockstep_awaits_resting(co) &&
             !lockstep_awaits_sum(co) && !request_awaits_state(co))
@@ -304,6 +305,7 @@ lockstep_take_call(struct worker_slot *w)
     s->called_ns = clock_now_ns();
     lockstep_note_call(w);
     windows_note_call(w);
+    lateness_note_call(w);
     lockstep_count_times(w);
     routes_count_traffic(w);
     lockstep_watch_lead(w);

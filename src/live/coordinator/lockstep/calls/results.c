@@ -215,7 +215,7 @@ lockstep_end_call(struct worker_slot *w)
 {
     struct slot_lockstep *s = w->lockstep;
 
-    w->ordered_ns = clock_now_ns();
+    w->ordered_ns = s->ended_ns = clock_now_ns();
     if (s->call.kind != EBSP_COLLECT_STEP && s->call.kind != EBSP_COLLECT_ENTER)
         s->waited_ns += w->ordered_ns - s->called_ns;
     else

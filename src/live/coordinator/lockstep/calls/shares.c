@@ -365,6 +365,8 @@ lockstep_get_share(const struct worker_slot *w, uint32_t n_members)
         return 0;
     if (w->lockstep->share > 0)
         return (uint32_t)w->lockstep->share;
+    if (w->lockstep->lateness.n_in_row > 0 && w->lockstep->lateness.share > 0)
+        return (uint32_t)w->lockstep->lateness.share;
     equal = count_shared(co) / n_members;
     return equal > 0 ? (uint32_t)equal : 1;
 }

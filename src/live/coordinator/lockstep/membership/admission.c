@@ -295,6 +295,20 @@ admission_may_let_go(const struct worker_slot *w)
              count_steps_left(co) >= 0));
 }
 
+bool
+admission_may_leave_behind(const struct worker_slot *w)
+{
+    return may_be_refused(w) && !lacks_room(w->coordinator, w) &&
+           lockstep_find_successor(w->coordinator) != w;
+}
+
+/* The others may be needed for their memory. */
+bool
+admission_may_begin_with(const struct worker_slot *w)
+{
+    return may_be_refused(w) && w->lockstep->rank.most == 0;
+}
+
 void
 admission_put_off(struct worker_slot *w)
 {

@@ -91,12 +91,15 @@ writes_as_well(const struct worker_slot *w, const struct worker_slot *lead)
 }
 
 /* A newcomer takes over only from a lead that has come late itself, or from a
- * joiner: what that remembers is of little use while its files stay there. */
+ * joiner: what that remembers is of little use while its files stay there.  Nor
+ * does a worker lose its claim because the run has not waited for it. */
 static bool
 knows_enough(const struct worker_slot *w, const struct worker_slot *lead)
 {
     return !w->lockstep->is_newcomer ||
-           ((lead->lockstep->is_newcomer || lead->seat) && has_model(w));
+           ((lead->lockstep->is_newcomer || lead->seat ||
+             w->lockstep->rank.may_lead_late) &&
+            has_model(w));
 }
 
 bool

@@ -104,6 +104,13 @@ lockstep_send_out(struct worker_slot *w, uint32_t flags, const char *why)
     lockstep_answer(w, EBSP_RESULT_OUT | flags);
 }
 
+double
+lockstep_time_state(const struct worker_slot *w)
+{
+    return fmax(admission_time_state(w),
+                (double)lockstep_get_state_bytes(w->coordinator) / USUAL_RATE);
+}
+
 /* Returns of all workers over links like this one are to cost the run little.
  */
 static int64_t
@@ -111,8 +118,7 @@ get_first_rest(const struct worker_slot *w)
 {
     const struct coordinator *co = w->coordinator;
     double s = REST_PER_STATE * (coordinator_count(co, SLOT_REMAINING) - 1) *
-               fmax(admission_time_state(w),
-                    (double)lockstep_get_state_bytes(co) / USUAL_RATE);
+               lockstep_time_state(w);
 
     return (int64_t)fmax(fmin(s * NS_PER_S, MOST_REST_NS - 1),
                          (double)FIRST_REST_NS);
@@ -247,6 +253,7 @@ is_behind(const struct worker_slot *w)
         (m->flags & EBSP_COLLECT_PREPARES) && !preparation_only_asks(w);
 
     return ((m->flags & EBSP_COLLECT_IF_FIRST) && !has_to_wait) ||
+           (w->lockstep->newcomer.has_place && preparation_only_asks(w)) ||
            ((m->flags & EBSP_COLLECT_IN_EPOCH) &&
             m->epoch < w->coordinator->lockstep->last_step.epoch);
 }
@@ -285,6 +292,9 @@ admit_first(struct coordinator *co, struct worker_slot *first)
         lockstep_admit(first);
         return;
     }
+    EACH_SLOT (w, co)
+        w->lockstep->rank.may_lead_late |=
+            w->state == SLOT_JOINED && !w->program->has_trained;
     for (struct worker_slot *w = first; w < co->slot + co->n_slots; w++)
         if (w->state == SLOT_READY && !w->lockstep->rests)
             lockstep_admit(w);

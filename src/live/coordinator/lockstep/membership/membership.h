@@ -36,6 +36,8 @@ struct slot_state_held {
 
 /* members.c */
 uint32_t lockstep_count_members(const struct coordinator *co);
+/* The seconds in which a state gets to the worker, also within one machine. */
+double lockstep_time_state(const struct worker_slot *w);
 /* True if the worker has called, is no member, and was not cut off as one. */
 bool lockstep_waits_to_enter(const struct worker_slot *w);
 /* Has the worker asked to enter, and may it now? */

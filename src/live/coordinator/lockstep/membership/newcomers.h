@@ -3,6 +3,7 @@
  *   admission.c    keeps out those whose links cannot pay
  *   preparation.c  lets them catch up with the data before they enter
  *   probation.c    lets go of those that take too long to their first step
+ *   lateness.c     leaves members behind that are late outside of their steps
  *   parting.c      ends a training without those that would hold it up */
 #ifndef EBSP_LIVE_COORDINATOR_LOCKSTEP_MEMBERSHIP_NEWCOMERS_H
 #define EBSP_LIVE_COORDINATOR_LOCKSTEP_MEMBERSHIP_NEWCOMERS_H
@@ -17,6 +18,8 @@ struct slot_newcomer {
     int64_t interval_ns;  /* between two measurements; 0: it was not refused */
     bool is_preparing;    /* it has made a call with EBSP_COLLECT_PREPARES */
     bool is_place_asked;  /* the lead has heard of its present call */
+    bool is_expected;     /* see preparation_expect */
+    bool has_place;       /* the note of the last STEP has it, for that reason */
     uint64_t asked_steps; /* of the optimizer, when it made that call */
     double seen_state_s;  /* at the rate of a transfer that was given up */
     bool is_doubted; /* while admission_judge_first runs: it may be dismissed */
@@ -26,6 +29,18 @@ struct slot_newcomer {
     double paid_bytes; /* that were sent until then */
     int64_t flow_ns; /* when its first sum was seen to travel; 0: it was not */
     double hopeless_rate; /* of that sum, if it cannot pay; or 0 */
+};
+
+/* This is for lateness.c. */
+struct slot_lateness {
+    bool has_begun; /* see EBSP_COLLECT_BEGINS */
+    int n_in_row;   /* times that it was left behind, soon after each other */
+
+    /* These are of the last of those times. */
+    uint64_t n_steps; /* that it has made since */
+    uint64_t share;   /* that it had, and gets until the policy knows better */
+    int64_t paid_ns;  /* going on has paid if it is not back by then; or 0 */
+    double telling_s; /* a longer absence of the lead foretells the same; or 0 */
 };
 
 struct run_newcomers {
@@ -57,6 +72,10 @@ double admission_time_step(const struct coordinator *co);
 double admission_time_rest(const struct coordinator *co);
 /* Can the others go on without this member, and may they? */
 bool admission_may_let_go(const struct worker_slot *w);
+/* The same for a member that will catch up at once, and for the start of a run
+ * with no other worker than this. */
+bool admission_may_leave_behind(const struct worker_slot *w);
+bool admission_may_begin_with(const struct worker_slot *w);
 /* The rate that an exchange of so many seconds shows, if no speed of this new
  * member could make up for it; otherwise 0. */
 double admission_judge_exchange(const struct worker_slot *w, double seconds);
@@ -72,7 +91,15 @@ void admission_put_off(struct worker_slot *w);
 void probation_count_step(struct coordinator *co);
 void probation_check(struct coordinator *co);
 
+/* lateness.c */
+void lateness_note_call(struct worker_slot *w);
+void lateness_check(struct coordinator *co);
+bool lateness_allows_start(const struct coordinator *co);
+
 /* preparation.c */
+/* The worker will soon ask where the members are.  The lead tells that from now
+ * on, so that the answer can come at once. */
+void preparation_expect(struct worker_slot *w);
 void preparation_note_call(struct worker_slot *w);
 /* True if the worker's ENTER is only a question. */
 bool preparation_only_asks(const struct worker_slot *w);

@@ -10,6 +10,13 @@
 #define SOON_NS        NS_PER_S
 
 void
+preparation_expect(struct worker_slot *w)
+{
+    w->lockstep->newcomer.is_expected = true;
+    w->coordinator->lockstep->newcomers.wants_place = true;
+}
+
+void
 preparation_note_call(struct worker_slot *w)
 {
     struct slot_newcomer *n = &w->lockstep->newcomer;
@@ -50,6 +57,8 @@ preparation_count_step(struct coordinator *co)
     EACH_SLOT (w, co) {
         struct slot_lockstep *s = w->lockstep;
 
+        s->newcomer.has_place = s->newcomer.is_expected;
+        co->lockstep->newcomers.wants_place |= s->newcomer.is_expected;
         if (!lockstep_waits_to_enter(w) || s->call.kind != EBSP_COLLECT_ENTER ||
             !admission_allows(w))
             continue;
