@@ -120,6 +120,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_dealt/steps/exchange.py \
 	python/ebsp/_dealt/steps/loop.py \
 	python/ebsp/_dealt/steps/optimizers.py \
+	python/ebsp/_dealt/steps/pace.py \
 	python/ebsp/_dealt/steps/rates.py \
 	python/ebsp/_dealt/steps/results.py \
 	python/ebsp/_dealt/steps/run.py \
@@ -157,6 +158,15 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_engine/tensors.py \
 	python/ebsp/_digest.py \
 	python/ebsp/_error.py \
+	python/ebsp/_follow/__init__.py \
+	python/ebsp/_follow/calls.py \
+	python/ebsp/_follow/loading.py \
+	python/ebsp/_follow/loop.py \
+	python/ebsp/_follow/readings.py \
+	python/ebsp/_follow/samples.py \
+	python/ebsp/_follow/sizes.py \
+	python/ebsp/_follow/storing.py \
+	python/ebsp/_follow/template.py \
 	python/ebsp/_generators.py \
 	python/ebsp/_guards.py \
 	python/ebsp/_integrations/__init__.py \
@@ -249,15 +259,13 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_skip/agreement.py \
 	python/ebsp/_skip/averages.py \
 	python/ebsp/_skip/blocks.py \
-	python/ebsp/_skip/calls.py \
 	python/ebsp/_skip/loop.py \
 	python/ebsp/_skip/losses.py \
-	python/ebsp/_skip/readings.py \
 	python/ebsp/_skip/replay.py \
+	python/ebsp/_skip/roll_call.py \
 	python/ebsp/_skip/run.py \
 	python/ebsp/_skip/samples.py \
-	python/ebsp/_skip/storing.py \
-	python/ebsp/_skip/template.py \
+	python/ebsp/_skip/statistics.py \
 	python/ebsp/_split/__init__.py \
 	python/ebsp/_split/account.py \
 	python/ebsp/_split/call.py \

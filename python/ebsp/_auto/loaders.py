@@ -17,7 +17,7 @@ from .. import _abi, _process
 from .._integrations.accelerate import accelerate
 from .._patch import names, pytorch, torchdata
 from .._proof import finding
-from .._skip import readings
+from .._follow import readings
 from .._sync.events import Listener
 from . import claim, command, parts
 from .parts import Living

@@ -16,7 +16,7 @@ from torch.nn import ParameterList
 from .. import _process
 from .._patch import names, pytorch
 from .._proof import finding
-from .._skip import readings
+from .._follow import readings
 from . import claim, command, loaders, parts
 from .refusals import Refusals, check_own_memory
 

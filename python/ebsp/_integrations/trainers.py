@@ -126,7 +126,7 @@ def join(model: Any, optimizers: Any, loader: Any, record: Record,
          grain: Grain = Grain()) -> tuple[TorchRun, Loop, Any]:
     """Returns the run, its loop, and the loader to loop over."""
     run, joined = start(model, optimizers, loader, None, [record], "mean",
-                        grain, chosen)
+                        grain, chosen, can_catch_up=True)
     assert run.loop
     run.loop.expect_trainer()
     run.membership.rescue.watch_trainer(record.note_counts)

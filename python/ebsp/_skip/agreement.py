@@ -1,21 +1,23 @@
 # SPDX-License-Identifier: Apache-2.0
 """Notices a script that is misled by what stands in for a mini-batch.
 
-The lead computes the first mini-batches itself, so it is right whatever the
-script does. A worker that disagrees with it there leaves the run, and has done
-no harm.
+In a *trial* the lead computes all mini-batches itself, so it is right whatever
+the script does. The others skip one, and compare the loss of the next. Later
+the lead now and then repeats a forward pass of each other member. If they
+differ, the members first cease to skip loads, and then cease to skip at all.
 """
 from __future__ import annotations
 
 import math
-from typing import Any, NoReturn
+from typing import Any, Callable, NoReturn
 
 import torch
 from torch import Tensor
 from torch.optim import Optimizer
 
-from .. import _abi, _nested
+from .. import _abi, _nested, _process
 from .._digest import digest
+from .._follow.loop import FIRST_SKIPPED
 from .._patch.pytorch import cut, measure_all
 from .._state.torch.replica import Replica
 from .._sync.group import Group
@@ -26,7 +28,8 @@ OWN_COUNTS = ("if it counts tokens or losses, loop over `ebsp.windows(loader, "
               "N)` and add them up with `ebsp.sum`")
 
 _FIRST_STEPS = 8
-_ROUNDING = 1e-4
+_FIRST_WAIT, _MOST_WAIT = 8, 256  # mini-batches between two comparisons
+_ROUNDING, _GPU_ROUNDING = 1e-4, 5e-3
 _PIECE = 1 << 18  # numbers that are added up at a time
 _MARGIN = 4  # times the error of a norm
 
@@ -36,8 +39,9 @@ def _measure_gap(a: float, b: float) -> float:
     return gap if math.isfinite(gap) else 0.0
 
 
-def _find_rounding(tensors: list[Any]) -> float:
-    return max([_ROUNDING, *(torch.finfo(x.dtype).eps for x in tensors)])
+def _find_rounding(types: list[Any]) -> float:
+    return max([_ROUNDING, *(torch.finfo(x).eps for x in types
+                             if x.is_floating_point)])
 
 
 def _measure_gradients(gradients: list[Tensor]) -> tuple[float, float]:
@@ -55,30 +59,88 @@ def _measure_gradients(gradients: list[Tensor]) -> tuple[float, float]:
         squares += float(piece.square_().sum())
     norm = math.hypot(*(float(torch.linalg.vector_norm(x)) for x in on_cpu))
     error = _MARGIN * _measure_gap(norm, math.sqrt(squares))
-    return size if gradients else math.nan, _find_rounding(gradients) + error
+    rounding = _find_rounding([x.dtype for x in gradients])
+    return size if gradients else math.nan, rounding + error
 
 
 class Agreement:
-    def __init__(self, group: Group, replica: Replica) -> None:
+    def __init__(self, group: Group, replica: Replica,
+                 enter_again: Callable[[], object]) -> None:
         self._group, self._replica = group, replica
-        self._is_shared = False  # the lead has left samples to another worker
-        self._losses: dict[int, Loss] = {}  # the first ones, by mini-batch
+        self._enter_again = enter_again
+        self._losses: dict[int, Loss] = {}  # by mini-batch
         self._noise = 0  # of the calls since the last of these
-        self.has_compared_losses = self._has_other_losses = False
+        self._is_proven = False  # this process has had a trial
+        self._has_stood_in = False  # a mini-batch, since the last gradients
         self._has_other_order = False
         group.digests.call_on_comparing(self._note_order)
 
-    def note_sharing(self) -> None:
-        self._is_shared = True
+        # All members have the same of these.
+        self.trial = range(FIRST_SKIPPED + 2)  # its mini-batches
+        self._checked: list[int] = []  # those that the lead repeats
+        self._due, self._wait = 0, _FIRST_WAIT
+        self._is_shared = False  # a step, since the last good comparison
+        self._has_compared = self._has_other_losses = self._was_misled = False
+        self.allows_stand_ins = False  # another member has shown them harmless
+        self.needs_samples = False  # nobody skips a load
+        self.has_failed = False  # nobody skips anything
 
-    def note_skipping(self) -> None:
-        """A pass that counts may now follow a skipped one."""
+    def save(self) -> dict[str, Any]:
+        return {"compared": self._has_compared, "agreement": [
+            self.trial.start, self._due, self._wait, self._is_shared,
+            self._has_other_losses, self._was_misled, self.allows_stand_ins,
+            self.needs_samples, self.has_failed]}
+
+    def load(self, state: dict[str, Any]) -> None:
+        """The state of an older release lacks some of these."""
+        self._has_compared = state.get("compared", True)
+        first = state.get("origin", 0)
+        if "agreement" in state:
+            (first, self._due, self._wait, self._is_shared,
+             self._has_other_losses, self._was_misled, self.allows_stand_ins,
+             self.needs_samples, self.has_failed) = state["agreement"]
+        if first != self.trial.start:
+            self.begin_trial(first)
+        self._checked = []
+
+    # ---- which mini-batches are compared ----
+
+    def begin_trial(self, batch: int) -> None:
+        self.trial = range(batch, batch + len(self.trial))
+        self._losses.clear()
+
+    def admit(self, batch: int) -> None:
+        """A process that has had no trial gets one."""
+        told = self._group.gather("a trial for newcomers", self._is_proven)
+        if len(told) > 1 and not all(told.values()):
+            self.begin_trial(batch)
+
+    def is_compared(self, batch: int) -> bool:
+        return batch == self.trial[-1] or batch in self._checked
+
+    def needs_forward(self, batch: int) -> bool:
+        """Whether this worker computes it even if another one has it."""
+        if batch in self.trial:
+            return batch != self.trial[-2]
+        return batch in self._checked and self._group.leads
+
+    def note_sharing(self, first: int, ranks: list[int]) -> None:
+        """Other members have mini-batches of the window that begins. A pass
+        that counts may now follow a skipped one."""
+        group, self._is_shared = self._group, True
         if self._has_other_losses:
-            self._group.judge(_abi.REPORT_UNCHECKED, "the workers' first "
-                              "losses could not be compared", can_check=False)
-        elif not self.has_compared_losses:
-            self._group.judge(_abi.REPORT_SAME, "any effect of skipped passes "
-                              "on later losses (none were compared)")
+            group.judge(_abi.REPORT_UNCHECKED, "the workers' first losses "
+                        "could not be compared", can_check=False)
+        elif not self._has_compared:
+            group.judge(_abi.REPORT_SAME, "any effect of skipped passes on "
+                        "later losses (none were compared)")
+        if self._has_compared and first >= self._due:
+            self._checked = [first + ranks.index(x) for x in sorted(set(ranks))
+                             if x != group.lead]
+            self._wait = min(4 * self._wait, _MOST_WAIT)
+            self._due = first + self._wait
+
+    # ---- what follows a difference ----
 
     def leave(self, cause: str, advice: str) -> NoReturn:
         if self._is_shared:
@@ -87,6 +149,18 @@ class Agreement:
         self._group.warn(f"it cannot share the work, because {cause}: "
                          f"{advice}")
         self._group.withdraw(cause, _abi.CHOICE_FORCED)
+
+    def _end_skipping(self, cause: str, is_own: bool) -> None:
+        """Where calls are split, only the lead's script counts."""
+        if _process.get_mini_batches() == "whole":
+            if is_own:
+                self.leave(cause, "run without --mini-batches whole")
+            return
+        self.has_failed = True
+        if self._is_shared and self._group.leads:
+            self._group.differ("skipped passes have misled the script",
+                               f"{cause}; the run goes on with split calls, "
+                               "which --mini-batches split has from the start")
 
     def _note_order(self, is_same: bool) -> None:
         self._has_other_order |= not is_same
@@ -100,61 +174,126 @@ class Agreement:
 
     # ---- losses ----
 
+    def note_stand_in(self) -> None:
+        self._has_stood_in = True
+
     def note_draws(self) -> None:
         """A call has drawn from a seed that all workers share. Unlike cards
         get other numbers from it."""
         self._noise = digest([self._noise, self._replica.machine,
                               self._describe_generators()])
 
-    def note_augmented(self, batch: Any) -> None:
-        """The data set has drawn random numbers for this mini-batch. They may
-        choose among the samples that it has loaded before, as for a mosaic,
-        and those differ in a worker that has skipped some."""
-        self._noise = digest([self._noise, *map(
-            fingerprint, _nested.find(batch, torch.is_tensor))])
+    def note_loaded(self, batch: Any, is_augmented: bool) -> None:
+        """An augmentation may choose among the samples that were loaded before,
+        as for a mosaic, and those differ in a worker that has skipped some.
+        Other data are held against a worker only until losses have agreed."""
+        if is_augmented or self._has_compared:
+            self._noise = digest([self._noise, *map(
+                fingerprint, _nested.find(batch, torch.is_tensor))])
 
     def _describe_generators(self) -> int:
         return sum(fingerprint(x.get_state())
                    for x in self._replica.generators.objects)
 
-    def note_loss(self, batch: int, loss: Tensor, types: set[Any]) -> None:
+    def note_pass(self, batch: int, loss: Tensor, types: set[Any]) -> None:
         """`types` are those of the outputs of the pass."""
+        if not (batch in self.trial[1:] or batch in self._checked):
+            return
+        before = self._losses.get(batch)
+        rounding = _find_rounding([loss.dtype])
+        if self._has_compared:  # a trained model rounds more than a new one
+            rounding = max(_find_rounding([loss.dtype, *types]),
+                           _GPU_ROUNDING * (loss.device.type != "cpu"))
         self._losses[batch] = Loss(
-            float(loss.sum()), _find_rounding([loss]),
-            digest([self._noise, self._describe_generators()]),
+            float(loss.abs().sum()) + (before.value if before else 0), rounding,
+            digest([before and before.noise, self._noise,
+                    self._describe_generators()]),
             " ".join([self._replica.machine, *sorted(map(str, types))]))
         self._noise = 0
 
-    def compare_losses(self, last: int) -> None:
+    def end_window(self, batches: range) -> None:
+        """Compares the losses of these mini-batches, if that is due."""
+        compared = [x for x in batches if self.is_compared(x)]
+        if compared:
+            told = self._group.try_gather("the losses of a pass",
+                                          [self._losses, self._has_stood_in])
+            self._compare_losses(told, compared, batches.stop)
+        for batch in self._checked:
+            self._losses.pop(batch, None)
+        self._checked = []
+
+    def _compare_losses(self, told: dict[int, Any], compared: list[int],
+                        coming: int) -> None:
         group = self._group
-        told = {rank: {batch: Loss(*x) for batch, x in losses.items()}
-                for rank, losses
-                in group.try_gather("the first losses", self._losses).items()}
-        of_lead = told.pop(group.lead, {})
-        found = {rank: compare(losses, of_lead, last)
-                 for rank, losses in told.items()
-                 if last in losses and last in of_lead}
-        self._has_other_losses = Finding.IS_UNKNOWN in found.values()
-        self.has_compared_losses = bool(found) and not self._has_other_losses
-        if found.get(group.rank) is Finding.IS_MISLED:
-            self.leave("the script's loss depends on earlier mini-batches",
-                       OWN_COUNTS)
+        losses = {rank: {batch: Loss(*x) for batch, x in own.items()}
+                  for rank, (own, _) in told.items()}
+        of_lead = losses.pop(group.lead, {})
+        found = {rank: compare(own, of_lead, batch, self._has_compared)
+                 for rank, own in losses.items() for batch in compared
+                 if batch in own and batch in of_lead}
+        if not found:
+            return
+        if self._was_misled and not self._has_compared:
+            found = {rank: x if x is Finding.AGREES else Finding.IS_MISLED
+                     for rank, x in found.items()}
+        if Finding.IS_MISLED not in found.values():
+            self._take_agreement(Finding.IS_UNKNOWN not in found.values(),
+                                 coming)
+        elif self._is_shared or self.needs_samples or not any(
+                told[rank][1] for rank in found):
+            self._end_skipping(
+                "its loss depends on earlier mini-batches",
+                found.get(group.rank) is Finding.IS_MISLED)
+        else:
+            self.needs_samples = self._was_misled = True
+            self.begin_trial(coming)
+
+    def _take_agreement(self, is_sure: bool, coming: int) -> None:
+        self._is_proven = True
+        self._is_shared &= not is_sure
+        if not self._has_compared:
+            self._has_compared, self._has_other_losses = is_sure, not is_sure
+            self._due = coming + self._wait
 
     # ---- gradients ----
 
-    def compare_gradients(self, opt: Optimizer, step: int) -> None:
-        """Comes before an update. The script may have divided the gradients by
-        a count, which an optimizer such as Adam would hide in the weights. A
-        fused one gets them with the scale of its worker."""
+    def compare_gradients(self, opt: Optimizer, step: int, first: int,
+                          splits: bool) -> None:
+        """Comes before the update of a step that has begun with the mini-batch
+        `first`. The script may have divided the gradients by a count, which an
+        optimizer such as Adam would hide in the weights. A fused one gets them
+        with the scale of its worker."""
         group = self._group
-        if group.size < 2 or step > _FIRST_STEPS and step & (step - 1):
+        is_due = step <= _FIRST_STEPS or not step & (step - 1) or (
+            first < self.trial.stop and not splits)
+        if group.size < 2 or not is_due:
             return
         dense = [x.grad for x in list_parameters(opt)
                  if x.grad is not None and not x.grad.is_sparse]
         size, rounding = _measure_gradients(dense)
         size /= float(getattr(opt, "grad_scale", None) or 1)
-        of_lead = group.gather("a step of the optimizer", [size, rounding]
-                               ).get(group.lead, (size, 0))
-        if _measure_gap(size, of_lead[0]) > max(rounding, of_lead[1]):
+        told = group.gather("a step of the optimizer",
+                            [size, rounding, self._has_stood_in])
+        of_lead = told.get(group.lead, (size, 0))
+        odd = [rank for rank, x in told.items()
+               if _measure_gap(x[0], of_lead[0]) > max(x[1], of_lead[1])]
+        if splits and group.rank in odd:
             self.leave("the script changes its gradients by a number of its "
                        "own", OWN_COUNTS)
+        elif odd and not splits:
+            self._mend_gradients(odd, all(told[rank][2] for rank in odd))
+        elif any(x[2] for x in told.values()):
+            self.allows_stand_ins = True
+
+    def _mend_gradients(self, odd: list[int], have_stood_in: bool) -> None:
+        """The lead has loaded all mini-batches until stand-ins were allowed.
+        The `odd` members are about to take a wrong step."""
+        is_own = self._group.rank in odd
+        if have_stood_in and not (self.allows_stand_ins or self.needs_samples):
+            self.needs_samples = True
+        else:
+            self._end_skipping("it changes its gradients by a number of its "
+                               "own", is_own)
+        if is_own:
+            self._is_proven = self._has_stood_in = False
+            self._enter_again()

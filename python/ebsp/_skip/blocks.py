@@ -83,7 +83,7 @@ class Blocks:
         self._all_reduce, self._is_local = all_reduce, is_local
         self._is_on_trial = is_on_trial
         self._ledger = Ledger(first, ranks)
-        self.end = first + len(ranks)
+        self.first, self.end = first, first + len(ranks)
         self._position: Position = first - 1, math.inf
         self._cuts = [group.cutter.give(_make_cut(first, size), rank)
                       for rank in ranks]
@@ -95,6 +95,7 @@ class Blocks:
         self.has_computed = False
         self.n_unforeseen = -size * len(ranks)  # samples beyond the guess
         self.losses: dict[int, list[Any]] = {}  # of all members
+        self.computers: set[int] = set()  # with passes in the last all-reduce
         self.lost: list[int] = []  # mini-batches that nobody could compute
         group.cutter.pass_over(self.end, group.rank in ranks)
         passes.begin_window(self._cuts, len(ranks))
@@ -200,6 +201,7 @@ class Blocks:
         self.lost += self._ledger.take({
             rank: (x["position"][0], x["position"][1])
             for rank, x in told.items()})
+        self.computers = {rank for rank, x in told.items() if x["weight"]}
         for x in told.values():
             self.losses.update(x["losses"])
         return (math.fsum(x["weight"] for x in told.values()) / self._multiple

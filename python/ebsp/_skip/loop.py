@@ -11,30 +11,29 @@ worker. In any other the members split the calls of each mini-batch.
 from __future__ import annotations
 
 import contextlib
-import enum
 from collections import deque
-from functools import partial
 from typing import Any, Callable, Iterator
 
 from torch import Tensor
 from torch.optim import LBFGS, Optimizer
 
 from .. import _abi, _process
-from .._auto.parts import take_scaler
 from .._client.whereabouts import name_error
 from .._collectives.torch import nodes
 from .._digest import derive_seed
 from .._error import Error
+from .._follow import loop, readings
+from .._follow.loop import FIRST_SKIPPED, Backward, Role
 from .._generators import are_equal
 from .._patch import names, pytorch
 from .._split import calls as split_calls
 from .._state.torch.replica import Replica
 from .._sync.torch.run import TorchRun
-from . import readings
 from .agreement import OWN_COUNTS, Agreement
 from .blocks import Blocks, divide
-from .calls import FIRST_SKIPPED, RENEWAL, Calls
 from .replay import Replay
+from .roll_call import RollCall
+from .statistics import Statistics
 
 # A loop may begin to accumulate after a warm-up, so until then no worker rests
 # for lack of something to divide.
@@ -43,24 +42,16 @@ _TOLD_AT = 7  # the mini-batch at which a loop hears of an option without use
 _LOOKS_APART = 17  # mini-batches; see Loop.has_drawn
 
 
-class Role(enum.Enum):
-    COMPUTES = enum.auto()  # the whole mini-batch, or its rows of each call
-    LEARNS = enum.auto()  # from a forward pass that does not count
-    SKIPS = enum.auto()
-
-
-class Loop:
-    """See calls.Owner."""
-
+class Loop(loop.Loop):
     def __init__(self, run: TorchRun, replica: Replica,
                  note_forward: Callable[[int], None],
                  has_loader: Callable[[], bool],
                  lose_samples: Callable[[int], None]) -> None:
+        super().__init__(run.tensors.is_training)
         self._run, self._group, self._passes = run, run.group, run.passes
         self._membership, self._replica = run.membership, replica
         self._note_forward, self._lose_samples = note_forward, lose_samples
         self._has_loader = has_loader
-        self.calls = Calls(self)
         self.split = split_calls.Calls(run, lambda: replica.seed,
                                        readings.is_of_loop)
         # L-BFGS decides by each loss, and without an optimizer of PyTorch no
@@ -71,23 +62,24 @@ class Loop:
         run.local.allow(False)
         # A closure has made the first pass, before its step could be watched.
         self._has_unseen_step = pytorch.is_in_step()
-        self.agreement = Agreement(run.group, replica)
+        self.agreement = Agreement(
+            run.group, replica,
+            lambda: run.membership.enter(_abi.COLLECT_IF_FIRST))
+        self._statistics = Statistics(run.group, run.tensors)
+        self.roll_call = RollCall(run.group, bool(replica.optimizers))
         self.replay = Replay(run, replica)
         self._blocks: Blocks | None = None
         self._gradient_watch = contextlib.ExitStack()
-        self._is_watching = self._was_training = False
+        self._is_watching = False
         names.on_undo(self._gradient_watch.close)
 
         # These describe the mini-batch in hand.
-        self.batch, self.role, self.size = -1, Role.LEARNS, 1
+        self.batch, self.size = -1, 1
         self.splits = False  # its calls
-        self.keeps = False  # it will stand in for later ones
-        self.n_passes = 0
+        self.has_lead_part = False  # lines behind it that only the lead runs
         self._is_augmented = False  # is known only for the compared one
 
         self._origin = 0  # the mini-batch after the last one that was split
-        self._kept = 0  # the mini-batch that stands in for others
-        self._scales: dict[Any, float] = {}  # of this step, by scaler
         self._first_size = 0
         self.n_live = 0  # mini-batches that were no replay
         self._step_began = 0  # the first mini-batch since the last step
@@ -105,10 +97,11 @@ class Loop:
         self.batch += 1
         if self._blocks and (self.batch >= self._blocks.end
                              or not membership.is_live):
-            compares = self._blocks.find_rank(self._compared) is not None
+            batches = range(self._blocks.first, self.batch)
             self.close_window()
-            if compares and membership.is_live and not self._run.local.is_on:
-                self.agreement.compare_losses(self._compared)
+            if membership.is_live and not self._run.local.is_on:
+                self.agreement.end_window(batches)
+        self._always_splits |= self.agreement.has_failed
         if (membership.is_live and not self._blocks and may_give_state
                 and passes.is_between_steps()):
             if not self.wants_split():
@@ -116,6 +109,10 @@ class Loop:
             membership.rescue.mark()
             self._run.local.between_steps()
             membership.rest_if_idle(_abi.COLLECT_IF_FIRST)
+            if self.calls.obstacle and not membership.is_live:
+                self._group.warn(
+                    f"it rests because {self.calls.explain_delay()}, or run "
+                    "with --mini-batches split")
             self._tell_of_options()
 
     def _tell_of_options(self) -> None:
@@ -140,7 +137,7 @@ class Loop:
             self._run.local.allow(not self._always_splits)
         elif not self.n_passes and self._step_began == self.batch:
             self._step_began += 1
-        self.n_passes = 0
+        self.n_passes, self.has_lead_part = 0, False
 
     def begin(self, size: int, n_left: int | None, may_keep: bool) -> None:
         """Follows `advance`. `n_left` counts the rest of the epoch."""
@@ -151,24 +148,24 @@ class Loop:
         self.splits = is_live and self.wants_split()
         self.split.begin_batch(self.batch, self.splits)
         if self.splits:
-            self.role, self.keeps = Role.COMPUTES, False
             self._origin = self.batch + 1
-            self.calls.begin_batch()
+            self.agreement.begin_trial(self._origin)
+            self._begin_turn(self.batch, Role.COMPUTES, None, False, False)
+            self.roll_call.begin_work(is_due=False)
             return
         if is_live:
             self._blocks = self._blocks or self._open_window(n_left)
-        blocks = self._blocks if is_live else None
+            self.roll_call.begin_work(is_due=not self._run.local.is_on)
+        blocks = self._blocks if self._membership.is_live else None
         is_own = bool(blocks and blocks.enter(self.batch, size))
-        learns = (self.batch < self._origin + FIRST_SKIPPED
-                  or self.batch == self._compared)
-        self.role = (Role.COMPUTES if is_own
-                     else Role.LEARNS if learns else Role.SKIPS)
-        is_due = self.calls.has_missed or self.batch >= self._kept + RENEWAL
-        self.keeps = may_keep and (
-            learns or is_own and is_due and self._group.size > 1)
-        self._kept = self.batch if self.keeps else self._kept
-        self.calls.begin_batch(self.role is Role.SKIPS, self.keeps,
-                               blocks.losses.get(self.batch) if blocks else [])
+        if blocks:
+            self._statistics.begin_batch(self.batch, is_own)
+        learns = self.agreement.needs_forward(self.batch)
+        self._begin_turn(
+            self.batch, Role.COMPUTES if is_own
+            else Role.LEARNS if learns else Role.SKIPS,
+            blocks.losses.get(self.batch) if blocks else [], learns,
+            may_keep and (learns or self._group.size > 1))
 
     def wants_split(self) -> bool:
         """Only the second mini-batch shows whether a loop accumulates."""
@@ -176,22 +173,16 @@ class Loop:
             return False
         return self._always_splits or self.batch > 0 and not self.accumulates
 
-    @property
-    def _compared(self) -> int:
-        """All compute this mini-batch, too, and compare its loss."""
-        return self._origin + FIRST_SKIPPED + 1
-
     def save(self) -> dict[str, Any]:
         return {"origin": self._origin, "idle": self.split.account.is_idle,
-                "splits": self._always_splits,
-                "compared": self.agreement.has_compared_losses}
+                "splits": self._always_splits, **self.agreement.save()}
 
     def load(self, state: dict[str, Any]) -> None:
         """The state of an older release lacks some of these."""
         self._origin = state.get("origin", 0)
         self._always_splits |= state.get("splits", False)
         self.split.account.load(state.get("idle", False))
-        self.agreement.has_compared_losses = state.get("compared", True)
+        self.agreement.load(state)
 
     def correct_size(self, size: int) -> None:
         """Only the loaded mini-batch has shown it. The first one may have come
@@ -212,7 +203,7 @@ class Loop:
             yield
             return
         generators = self._run.generators
-        is_compared = self.batch == self._compared
+        is_compared = self.agreement.is_compared(self.batch)
         looks = is_compared or not self.has_drawn and (
             self.batch < self._origin + _LOOKS_APART
             or self.batch % _LOOKS_APART == 0)
@@ -232,9 +223,18 @@ class Loop:
         self._is_augmented = False
         with self.seeded(0):
             batch = load()
-        if self._is_augmented:
-            self.agreement.note_augmented(batch)
+        if self.agreement.is_compared(self.batch):
+            self.agreement.note_loaded(batch, self._is_augmented)
         return batch
+
+    def loads_anew(self) -> bool:
+        """Whether the members compare this mini-batch, although the processes
+        of their loaders have drawn other random numbers so far."""
+        trial = self.agreement.trial
+        return self._membership.is_live and self._group.size > 1 and (
+            trial.start > self._origin if self.batch in trial
+            else self.agreement.is_compared(self.batch)
+            and self.role is not Role.SKIPS)
 
     def may_skip(self, n_ahead: int = 0) -> bool:
         """The only worker of a run draws and loads as the script does alone,
@@ -245,15 +245,16 @@ class Loop:
             max(_process.workers(), self._group.size) > 1)
 
     def _note_sharing(self) -> None:
-        self.agreement.note_sharing()
+        self.has_shared_window = True
+        self._group.judge(_abi.REPORT_WATCHED, can_check=False)
         if self._run.local.is_on:  # a member may be lost before the first mean
             self._group.judge(_abi.REPORT_UNCHECKED, "the workers have taken "
                               "steps of their own", can_check=False)
         if self._group.leads:
             self._group.warn(
                 "the training metrics that the script counts itself, such as "
-                "an accuracy or tokens, cover only the lead worker's samples; "
-                "the model and its evaluations are not affected")
+                "an accuracy, cover only the lead worker's samples; the model "
+                "and its evaluations are not affected")
 
     # ---- windows ----
 
@@ -264,17 +265,16 @@ class Loop:
         n_done = self.batch - self._step_began
         length = usual - n_done if n_done < usual else n_done - usual + 1
         length = min(length, n_left or length)
-        n_first = self._compared + 1 - self.batch  # these are the lead's
+        n_first = self.agreement.trial.stop - self.batch  # these are the lead's
         if n_first > 0 and not (self.replay.steps or self._run.local.is_on):
             length = n_first
         is_on_trial = n_first > 0 or length == 1 and self.batch < _WARM_UP
         ranks = ([group.lead] * length if is_on_trial
                  else divide(group, length, self.size))
         if set(ranks) != {group.lead}:
-            self.has_shared_window = True
-            group.judge(_abi.REPORT_WATCHED, can_check=False)
             self._note_sharing()
-            self.agreement.note_skipping()
+            self.agreement.note_sharing(self.batch, ranks)
+        self._statistics.begin_window()
         self._run.metadata.hold_rates(True)
         return Blocks(group, self._passes, self._run.all_reduce, self._combine,
                       self.batch, ranks, self.size,
@@ -284,9 +284,10 @@ class Loop:
     def expects_own(self, batch: int) -> bool:
         """Whether this worker will probably need a later mini-batch. That is
         true for some of each step, or a loader would draw without an end."""
+        trial = self.agreement.trial
         if not self._membership.is_live:
-            return not self._compared < batch < self.replay.goal - 1
-        if batch <= self._compared or self.splits or not self.accumulates:
+            return not trial.stop <= batch < self.replay.goal - 1
+        if batch < trial.stop or self.splits or not self.accumulates:
             return True
         rank = self._blocks.find_rank(batch) if self._blocks else None
         if rank is not None:
@@ -320,14 +321,18 @@ class Loop:
     def _combine(self) -> None:
         assert self._blocks
         self._unwatch_gradients()
-        n_lost = len(self._blocks.lost)
+        n_lost, is_local = len(self._blocks.lost), self._run.local.is_on
+        statistics = None if is_local else self._statistics.describe()
         try:
             self._run.gradients.combine()
         except Error as error:  # the members are at different steps
             if type(error) is not Error:
                 raise
             raise Error(f"{error}; {OWN_COUNTS}") from None
-        if self._run.local.is_on and not self._blocks.has_computed:
+        if not is_local:
+            self._statistics.compose(statistics, self._blocks.computers,
+                                     self.batch)
+        elif not self._blocks.has_computed:
             self.replay.give_zeros()
         if n_lost := len(self._blocks.lost) - n_lost:
             self._lose_samples(n_lost * self.size)
@@ -341,68 +346,66 @@ class Loop:
         """An adversarial training makes the input of a pass from the gradient
         of the last input. Only a loader shows which passes belong together."""
         if not (self._always_splits or self._has_loader()
-                or self.batch > self._compared):
+                or self.batch >= self._origin + len(self.agreement.trial)):
             self._always_splits = nodes.has_input_gradient(tensors)
-
-    def is_evaluating(self) -> bool:
-        return self._was_training and not self._run.tensors.is_training()
 
     def note_evaluation(self) -> None:
         """The members that wait for this one would evaluate only after it."""
-        if self.n_passes:
-            self.replay.note_evaluation()
-            self.complete()
-            self._passes.stopwatch.go_away()
-
-    def backward(self, compute: partial[None], losses: Any,
-                 retains_graph: bool) -> None:
-        self._was_training = self._run.tensors.is_training()
-        self.n_passes += 1
-        scaler = take_scaler()
-        self.calls.end_forward(losses, self._read_scale(scaler))
-        if self.splits and self._membership.is_live:
-            self._split_pass(compute, losses, retains_graph, scaler)
+        if not self.n_passes:
             return
-        if (self.calls.losses and self._blocks
-                and self._origin < self.batch <= self._compared):
-            self.agreement.note_loss(self.batch, self.calls.losses[-1],
+        self.replay.note_evaluation()
+        self.go_away()
+        if (self._blocks and self._membership.is_live and not (
+                self._run.local.is_on or self.has_lead_part
+                or _process.get_mini_batches() == "whole")):
+            self.split.begin_evaluation()
+
+    def go_away(self) -> None:
+        """The script leaves its steps, to evaluate or to end an epoch."""
+        self.complete()
+        self._passes.stopwatch.go_away()
+        if not self._run.local.is_on:
+            self.roll_call.end_work(is_away=True)
+
+    def _make_pass(self, backward: Backward) -> None:
+        if self.splits or self._passes.current.is_last:
+            self._group.catch_up()
+        is_live = self._membership.is_live
+        if self.splits and is_live:
+            self._split_pass(backward)
+            return
+        if self.calls.losses and self._blocks and self.role is not Role.SKIPS:
+            self.agreement.note_pass(self.batch, self.calls.losses[-1],
                                      self.calls.types)
-        counts = self.role is Role.COMPUTES and self._membership.is_live
+        counts = self.role is Role.COMPUTES and is_live
         if self._blocks:
             self._blocks.count_pass(self.calls.losses if counts else None)
         if counts:
             self._unwatch_gradients()
-            with self.calls.unwatched():
-                compute()
+            self._compute(backward)
         else:
-            self.calls.skip_backward(losses, retains_graph)
-            if self._blocks and self._membership.is_live:
+            self._skip(backward)
+            if self._blocks and is_live:
                 self._passes.count_begun()
+                self._statistics.take_back()
             else:
                 self.replay.give_zeros()
         if not counts or self.batch == 0:  # which was scaled before the join
-            self._run.scalers.assume_pass(scaler)
+            self._run.scalers.assume_pass(backward.scaler)
         if self._blocks:
             self._passes.set_unstepped(max(self._passes.n_unstepped, 1))
             self._watch_gradients(self._blocks)
 
-    def _split_pass(self, compute: partial[None], losses: Any,
-                    retains_graph: bool, scaler: Any) -> None:
+    def _split_pass(self, backward: Backward) -> None:
         cut = (self.split.account.make_cut(self.batch, self.size)
                if self.n_passes == 1 else None)
         with self.calls.unwatched(), self.split.computing(None):
-            has_run = self.split.passes.make(compute, cut, scaler,
-                                             self._read_scale(scaler))
+            has_run = self.split.passes.make(backward.compute, cut,
+                                             backward.scaler, backward.scale)
         if not has_run:
-            self.calls.skip_backward(losses, retains_graph)
+            self._skip(backward)
         if not self._passes.has_optimizer:
             self._run.stepping.count_step(0)
-
-    def _read_scale(self, scaler: Any) -> float:
-        """That waits for the device, and a scale changes only after a step."""
-        if scaler and scaler not in self._scales:
-            self._scales[scaler] = float(scaler.get_scale())
-        return self._scales.get(scaler) or 1.0
 
     def _watch_gradients(self, blocks: Blocks) -> None:
         if not (self._is_watching or blocks.is_complete):
@@ -420,7 +423,7 @@ class Loop:
         """The process ends with this exception in the middle of an epoch."""
         if (self.role is not Role.COMPUTES and isinstance(error, Exception)
                 and self._membership.is_live and not self._group.leads
-                and self.batch <= self._compared + FIRST_SKIPPED + 1):
+                and self.batch <= self.agreement.trial.stop + FIRST_SKIPPED):
             self.agreement.leave(
                 f"a skipped pass has ended in {name_error(error)}",
                 "run with --mini-batches split")
@@ -432,11 +435,14 @@ class Loop:
         if not self._membership.is_live:
             self.replay.empty_step(opt)
         elif not self._run.local.is_on:
-            self.agreement.compare_gradients(opt, self.replay.steps)
+            self.agreement.compare_gradients(opt, self.replay.steps,
+                                             self._step_began, self.splits)
 
     def end_step(self) -> None:
         self.replay.count_step()
-        self._scales.clear()
+        self._forget_scales()
+        if not self._run.local.is_on:
+            self.roll_call.end_work(is_away=False)
         if self.is_in_step:
             self._lengths.append(self.batch + 1 - self._step_began)
             self._step_began = self.batch + 1

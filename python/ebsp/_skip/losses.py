@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Compares a worker's first losses with those of the lead.
+"""Compares a worker's losses with those of the lead.
 
 Only the last of these mini-batches has come after a skipped one. The others
 show how much the two workers differ anyway, by rounding and by noise.
@@ -29,8 +29,9 @@ class Finding(enum.Enum):
 
 
 def compare(own: Mapping[int, Loss], of_lead: Mapping[int, Loss],
-            last: int) -> Finding:
-    """Both have the losses by the numbers of their mini-batches."""
+            last: int, has_agreed: bool = False) -> Finding:
+    """Both have the losses by the numbers of their mini-batches. Once losses
+    have agreed, other noise excuses any difference."""
     pairs = {batch: (x, of_lead[batch]) for batch, x in own.items()
              if batch in of_lead
              and math.isfinite(x.value - of_lead[batch].value)}
@@ -52,6 +53,7 @@ def compare(own: Mapping[int, Loss], of_lead: Mapping[int, Loss],
     # begin with an output of zeros.
     if is_noisy or a.arithmetic != b.arithmetic:
         was_noisy = any(x.noise != y.noise for x, y in pairs.values())
-        if gap <= _FOREIGN_ROUNDING or is_noisy and not was_noisy:
+        if gap <= _FOREIGN_ROUNDING or is_noisy and (has_agreed
+                                                    or not was_noisy):
             return Finding.IS_UNKNOWN
     return Finding.IS_MISLED

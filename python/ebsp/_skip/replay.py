@@ -19,6 +19,7 @@ from torch.optim import Optimizer
 from .. import _abi, _progress, _tree
 from .._advice import ENDED_IN_REPLAY, OWN_RESUME
 from .._error import exit_now
+from .._follow.template import give_zeros
 from .._process import tells_workers_apart, workers
 from .._state.states import NoState
 from .._state.torch.replica import Replica
@@ -26,7 +27,6 @@ from .._sync.metadata import read_place
 from .._sync.torch.run import TorchRun
 from .._sync.torch.table import list_parameters
 from .averages import Averages
-from .template import give_zeros
 
 NO_OPTIMIZER = "the program has no optimizer of PyTorch"
 
@@ -41,7 +41,7 @@ class Replay:
         self._averages = Averages(run.tensors)
         self._last_step = 0  # of the state
         self.steps = 0  # of all optimizers of this script
-        self._has_evaluated = False
+        self._has_evaluated = self._has_repeated_evaluation = False
         # The lead's generators before its loader drew the present order, under
         # the number of the mini-batch that came next.
         self.order: dict[int, Any] = {}
@@ -59,6 +59,7 @@ class Replay:
 
     def note_evaluation(self) -> None:
         self._has_evaluated = True
+        self._has_repeated_evaluation |= self._is_on
 
     def write_place(self, batch: int) -> Any:
         """For the lead's note."""
@@ -104,6 +105,15 @@ class Replay:
         self._last_step = place.get("steps", sum(state["replica"]["steps"]))
         self.goal = 0 if state["final"] else place.get("batch", 0)
         self.order = place.get("order", {})
+
+    def find_order(self, batch: int, is_evaluation: bool) -> Any:
+        """The lead's generators for the iteration that begins after this
+        mini-batch. A worker that was left behind has to ask for them."""
+        group = self._group
+        while not (self._is_on or is_evaluation or group.is_member
+                   or group.is_over or batch < self.goal):
+            self._ask()
+        return self.order.get(batch)
 
     def has_arrived(self, batch: int) -> bool:
         """The script comes to this mini-batch. If the result is true, this
@@ -175,7 +185,7 @@ class Replay:
             listener.on_replay(is_on)
 
     def _judge_lead(self) -> None:
-        if self._has_missed_steps and self._has_evaluated:
+        if self._has_repeated_evaluation:
             self._group.judge(
                 _abi.REPORT_UNCHECKED, "the lead's script has repeated its "
                 "evaluations with another model", can_check=False)

@@ -12,6 +12,7 @@ from torch.optim import Optimizer
 from .. import _abi, _process
 from .._client.client import Client
 from .._error import Lost
+from .._follow import readings
 from .._patch import loops, names, pytorch
 from .._state.states import warn_of_no_checkpoint
 from .._sync.events import Listener
@@ -20,7 +21,6 @@ from .._sync.steps import Batches
 from .._sync.torch import run as _run
 from .._sync.torch.run import TorchRun
 from .._sync.torch.tensors import Tensors
-from . import readings
 from .loop import Loop
 from .replay import NO_OPTIMIZER
 from .samples import Samples
@@ -60,7 +60,11 @@ class Joined(Listener):
         state["skipping"] = self._run.describe_place()
 
     def on_lead_part(self, is_run: bool) -> None:
+        self._run.skipping.has_lead_part = True
         self._run.skipping.replay.note_lead_part(is_run)
+
+    def on_admission(self) -> None:
+        self._run.skipping.agreement.admit(self._run.skipping.batch)
 
     def on_load(self, state: dict[str, Any], has_members: bool) -> None:
         self._run.skipping.replay.load(state)
@@ -136,6 +140,10 @@ class SkippingRun(TorchRun):
 
     def _go_live(self) -> None:
         state = self.membership.state
+        self.samples.loading.reset()
+        self.stopwatch.come_back()  # from before the replay
+        self.stopwatch.reset()
+        self.stopwatch.spoil()
         self.epochs.jump()
         self.local.go_live()
         self.passes.ahead.set_lag(0)
@@ -224,7 +232,8 @@ def start(models: list[Any], optimizers: list[Any], ends_loader: bool) -> None:
             models[0] if len(models) == 1 else models, optimizers,
             loaders[-1] if loaders else None, None, (), "mean",
             make_run=partial(SkippingRun, ends_loader=ends_loader),
-            least=None if _process.get_batch_norm() == "local" else 1)
+            least=None if _process.get_batch_norm() == "local" else 1,
+            can_catch_up=bool(optimizers))
     assert isinstance(run, SkippingRun)
     with names.for_training():
         run.watch()

@@ -1,16 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Finds the loader that trains, and gives the loop what this worker needs of
-each mini-batch: all of it, or a stand-in.
-
-A stand-in must never reach a pass that counts. So the loop gets one only if it
-takes one mini-batch at a time, from one loader, and does not store it. In any
-other loop every worker loads everything.
-"""
+"""Finds the loader that trains, and how far the loop reads ahead. Tells the
+loop where each mini-batch begins, and the run where each epoch does."""
 from __future__ import annotations
 
 import weakref
 from collections import deque
-from functools import partial
 from typing import Any, Protocol
 
 import torch
@@ -21,15 +15,14 @@ from .._data.torch.generators import TorchGenerators
 from .._data.torch.loaders import find_generators
 from .._digest import digest
 from .._error import Error
+from .._follow import readings, samples
+from .._follow.loop import Role
+from .._follow.readings import Drawn, Reading
 from .._split.channel import Stage
 from .._sync.events import Epoch
 from .._sync.torch.run import TorchRun
 from .._sync.torch.table import fingerprint
-from . import readings
-from .loop import Loop, Role
-from .readings import Drawn, Reading
-from .storing import Storing
-from .template import Template, keep
+from .loop import Loop
 
 
 def _digest(drawn: Drawn) -> int:
@@ -46,23 +39,19 @@ class Advance(Protocol):
         """As Loop.advance, but it also lets this worker enter or stop."""
 
 
-class Samples:
-    """See readings.Server."""
-
+class Samples(samples.Samples):
     def __init__(self, run: TorchRun, loop: Loop,
                  advance: Advance) -> None:
+        super().__init__(loop)
         self._run, self._group, self._loop = run, run.group, loop
         self._advance = advance
-        self._training: Reading | None = None
         self._other: Reading | None = None  # that has fed the last pass
         self._lag = 0  # the mini-batches that the loop takes ahead
         self._pending: deque[int] = deque()  # their sizes
         self._offset = 0  # from the numbers of the reading to the loop's
         self._orders: weakref.WeakKeyDictionary[Reading, Any] = (
             weakref.WeakKeyDictionary())
-        self._storing = Storing()
-        self._template: Template | None = None
-        self._newest: Template | None = None  # until its backward pass
+        self._tries_stand_ins = False  # to show whether they are harmless
         self._ready_size = 1  # of the mini-batches that the data set makes
         self._is_begun = False  # a mini-batch that has had no pass yet
         self.is_exhausted = False  # the loader, since the last mini-batch
@@ -70,32 +59,27 @@ class Samples:
 
     # ---- the loader that trains ----
 
-    @property
-    def has_loader(self) -> bool:
-        return bool(self._training and self._training.is_open)
-
-    def begin(self, reading: Reading) -> None:
-        """Only the lead may have evaluated, which draws random numbers."""
-        last, loop = self._training, self._loop
-        if not (last and torch.is_grad_enabled() and (
-                reading.site == last.site
-                or reading.loader.dataset is last.loader.dataset)):
-            return
-        loop.complete()
+    def _begin_epoch(self, reading: Reading) -> bool:
+        loop, membership = self._loop, self._run.membership
+        if not torch.is_grad_enabled():
+            return False
+        loop.go_away()
         generators = TorchGenerators(find_generators(reading.loader),
                                      self._run.tensors.devices)
-        own: Any = [loop.replay.order.get(loop.batch), loop.is_evaluating()]
-        if self._run.membership.is_live:
-            own[0] = generators.save()
-            own = loop.split.channel.exchange(Stage.EPOCH, 0, own).get(
-                self._group.lead, own)
-        states, is_evaluation = own
+        states, is_evaluation = None, loop.is_evaluating()
+        if membership.is_live:
+            own = [generators.save(), is_evaluation]
+            states, is_evaluation = loop.split.channel.exchange(
+                Stage.EPOCH, 0, own).get(self._group.lead, own)
+        if not membership.is_live:
+            states = loop.replay.find_order(loop.batch, is_evaluation)
         if states:
             generators.load(states)
             self._orders[reading] = {loop.batch: states}
-        if not is_evaluation and reading.site == last.site and (
-                reading.loader.dataset is last.loader.dataset):
-            self._choose(reading, self._lag, loop.batch + 1)
+        return not is_evaluation
+
+    def _go_on_with(self, reading: Reading) -> None:
+        self._choose(reading, self._lag, self._loop.batch + 1)
 
     def forget(self) -> None:
         """Another training may begin, whose first pass must be a real one."""
@@ -138,7 +122,7 @@ class Samples:
             return
         if is_exhausted:
             self.is_exhausted = True
-            self._loop.complete()
+            self._loop.go_away()
             if self._run.passes.is_between_steps() and not self._lag:
                 self._run.local.average()
         if not self._lag:
@@ -179,7 +163,7 @@ class Samples:
     def note_backward(self) -> None:
         if self._loop.calls.may_have_missed_forward:
             self.note_forward(0)
-        self._template, self._newest = self._newest or self._template, None
+        super().note_backward()
         self._is_begun = False
         self._follow_readings()
 
@@ -194,23 +178,24 @@ class Samples:
         return drawn.reading is self._training and self._loop.may_skip(
             drawn.number + self._offset - self._loop.batch)
 
-    def foresee(self, drawn: Drawn) -> list[Any] | None:
-        is_skipped = (self.defers(drawn) and self._may_stand_in(drawn)
-                      and not self._loop.expects_own(drawn.number
-                                                     + self._offset))
-        return None if is_skipped else drawn.rows
+    def _expects_skip(self, drawn: Drawn) -> bool:
+        return not self._loop.expects_own(drawn.number + self._offset)
 
-    def _may_stand_in(self, drawn: Drawn) -> bool:
-        """A script may count the samples of a short last mini-batch."""
-        is_replayed = drawn.number + self._offset < self._loop.replay.goal - 1
-        return bool(self._template and self._storing.is_ruled_out
-                    and (is_replayed or not self._lag)
-                    and not drawn.is_short)
+    def _wants_stand_in(self, drawn: Drawn) -> bool:
+        """The lead uses none before another member has shown them harmless.
+        How long processes take to load is not known in time for that trial."""
+        loop, agreement = self._loop, self._loop.agreement
+        is_replayed = drawn.number + self._offset < loop.replay.goal - 1
+        if agreement.needs_samples or self._lag and not is_replayed:
+            return False
+        if agreement.allows_stand_ins or not self._run.membership.is_live:
+            return not self.loading.is_free
+        self._tries_stand_ins |= loop.batch in agreement.trial and bool(
+            drawn.reading.loader.num_workers or not self.loading.is_free)
+        return self._tries_stand_ins and not self._group.leads
 
-    def deliver(self, drawn: Drawn) -> Any:
+    def _enter(self, drawn: Drawn) -> None:
         reading, loop = drawn.reading, self._loop
-        if reading is not self._training:
-            return reading.load(drawn, drawn.rows)
         self._offset = loop.batch + 1 + len(self._pending) - drawn.number
         self._storing.look(self._lag)
         self.last_digest = _digest(drawn)
@@ -226,8 +211,12 @@ class Samples:
             length = reading.count_batches()
             self._begin(self._count(drawn), length and length - drawn.number,
                         not (drawn.is_short and self._template))
-        began_ns = self._group.read_clock()
-        batch = self._load(drawn)
+
+    def _give(self, drawn: Drawn) -> Any:
+        loop, began_ns = self._loop, self._group.read_clock()
+        if self._has_stand_in and self._run.membership.is_live:
+            loop.agreement.note_stand_in()
+        batch = super()._give(drawn)
         self._run.stopwatch.count_loading(self._group.read_clock() - began_ns)
         if not self._lag:
             loop.correct_size(self._count(drawn))
@@ -247,19 +236,10 @@ class Samples:
         return self._ready_size
 
     def _load(self, drawn: Drawn) -> Any:
-        loop = self._loop
-        if loop.role is Role.SKIPS and self._may_stand_in(drawn):
-            assert self._template
-            return self._template.make()
-        batch = self._load_whole(drawn)
-        if not loop.splits:
-            batch = self._storing.mark(batch)
-            self._newest = keep(batch) if loop.keeps else None
-        return batch
-
-    def _load_whole(self, drawn: Drawn) -> Any:
-        batch = self._loop.load_whole(
-            partial(drawn.reading.load, drawn, drawn.rows))
+        is_anew = (drawn.rows is not None and drawn.reading.loader.num_workers
+                   and self._loop.loads_anew())
+        batch = self._loop.load_whole(drawn.load_anew if is_anew
+                                      else drawn.load)
         if not _has_rows(drawn):
             try:
                 self._ready_size = count_rows(batch) or 1

@@ -156,14 +156,15 @@ class Account:
     def _advise(self, size: int) -> None:
         _, module, reason = self._obstacle
         cause = f"{module} stays whole, as {reason}" if module else reason
-        advice = _CUT if reason in (TRAFFIC, _OTHER_DATA) else (
-            f"let the program accumulate gradients, which is exact, or {_CUT}")
+        exact = ("give its mini-batches more samples" if self._accumulates()
+                 else "let the program accumulate gradients, which is exact")
+        advice = _CUT if reason in (TRAFFIC, _OTHER_DATA) or (
+            self._accumulates()) else f"{exact}, or {_CUT}"
         if self.is_idle and module and (
                 size < 2 * self._group.client.start.least):
             self._group.warn(
                 "one worker computes all mini-batches, because they have too "
-                "few samples to divide: let the program accumulate gradients, "
-                "which is exact, or use -p elasticbsp")
+                f"few samples to divide: {exact}, or use -p elasticbsp")
         elif self.is_idle:
             self._group.warn("one worker computes all mini-batches, "
                              f"because {cause}: {advice}")
@@ -174,6 +175,9 @@ class Account:
             self._group.warn(
                 "every worker loads whole mini-batches, which leaves split "
                 f"calls no gain: give the loader more processes, or {_CUT}")
+
+    def _accumulates(self) -> bool:
+        return self._run.passes.n_begun > 2 * (self._group.count_steps() + 1)
 
     def _splits_little(self) -> bool:
         """Medians leave out a warm-up and a stall of the machine."""

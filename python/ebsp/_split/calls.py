@@ -14,6 +14,7 @@ import sys
 import traceback
 import weakref
 from dataclasses import dataclass, field
+from time import monotonic
 from typing import Any, Callable, Hashable, Iterator, Sequence
 
 import torch
@@ -41,6 +42,7 @@ _RETRY = 4  # calls, after the lead has not come to one
 _MOST_KINDS = 16  # of one module
 _MOST_SETTINGS = 16  # with which one kind is tested at once
 _LEAST_TRIPS = 2
+_CREDIT = 1.0  # seconds
 # One timing cannot show whether a program with calls of less than so many
 # seconds gains. Its calls may each cost a little more than they save, and the
 # policy, which times whole steps, lets the other workers rest if that is so.
@@ -59,11 +61,20 @@ class _Kind:
     n_tests: int = 0
     was_split: bool = False  # since its last test
     has_norm: bool = False
+    credit: float = 0  # seconds that its splits have saved lately
     settings: set[int] = field(default_factory=set)  # that were tested
     veto: Plan | None = None  # which no later test changes
 
     def keep_whole(self, plan: Plan) -> None:
         self.veto, self.n_left = plan, 0
+
+    def count_wait(self, seconds: float) -> None:
+        """In an evaluation the lead need not wait for members that load or
+        measure more slowly, because it can go on without them."""
+        if self.was_split and not os.getenv("EBSP_TEST_CALL_SECONDS"):
+            self.credit = min(self.credit + self.plan.saved - seconds, _CREDIT)
+            if self.credit < -_CREDIT:
+                self.keep_whole(Plan("the other workers come late", True))
 
 
 class Calls:
@@ -77,7 +88,7 @@ class Calls:
         self.account = Account(run)
         self.passes = Passes(run, self.channel, self.account)
         self.is_inside = True  # also while no call is split at all
-        self._is_on = self._has_failed = False
+        self._is_on = self._only_evaluates = self._has_failed = False
         self._kinds: weakref.WeakKeyDictionary[Module, dict[Hashable, _Kind]]
         self._kinds = weakref.WeakKeyDictionary()
         for module in run.tensors.whole.modules():
@@ -100,12 +111,22 @@ class Calls:
         return self.run.batch_norm.calls.can_call()
 
     def begin_batch(self, batch: int, is_on: bool) -> None:
+        self._batch, self._n_split, self._only_evaluates = batch, 0, False
+        self.channel.begin_batch()
+        self._switch(is_on)
+
+    def begin_evaluation(self) -> None:
+        """Calls without gradients are split until the next mini-batch."""
+        if not self._is_on:
+            self._only_evaluates = True
+            self.channel.begin_pass()
+            self._switch(True)
+
+    def _switch(self, is_on: bool) -> None:
         """A newcomer has no plans, and may bring a slower link."""
         group = self._group
         self._is_on = is_on and group.size > 1
-        self._batch, self._n_split = batch, 0
         self.is_inside = not self._is_on or self._has_failed
-        self.channel.begin_batch()
         if (self._is_on and self._n_changes != group.n_changes
                 and self.channel.measure()):
             self._n_changes = group.n_changes
@@ -171,6 +192,7 @@ class Calls:
         children stay whole, too. A module that the script makes for a single
         call, such as a slice of a Sequential, is not worth a test."""
         if (self._group.size < 2 or not self._group.is_active
+                or self._only_evaluates and torch.is_grad_enabled()
                 or next(module.parameters(), None) is None
                 or not (line := _find_line())):
             return None, True
@@ -265,7 +287,10 @@ class Calls:
             module, arguments)
         if group.leads:
             own["order"] = self._write_order(kind, tensors)
+        began = monotonic()
         told = self.channel.exchange(Stage.INPUTS, kind.code, own)
+        if group.leads and not torch.is_grad_enabled():
+            kind.count_wait(monotonic() - began)
         of_lead = told.get(group.lead, {})
         if "order" not in of_lead:
             if not (group.leads or kind.n_left >= 0):

@@ -116,11 +116,15 @@ class LockstepRun:
         for listener in self.listeners:
             listener.on_data(data)
 
-    def begin(self, chosen: Choices | None = None) -> None:
+    def begin(self, chosen: Choices | None = None,
+              can_catch_up: bool = False) -> None:
         """A newcomer with a loader enters only when its loop needs it to, so
-        that the others do not wait while it gets ready."""
-        self.membership.enter(0 if self.rows else _abi.COLLECT_IF_FIRST,
-                              chosen)
+        that the others do not wait while it gets ready. If a late worker
+        `can_catch_up` without any loss, the run need not begin with all."""
+        flags = 0 if self.rows else _abi.COLLECT_IF_FIRST
+        if can_catch_up and not _process.tells_workers_apart():
+            flags |= _abi.COLLECT_GOES_ON
+        self.membership.enter(flags, chosen)
         for listener in self.listeners:
             listener.on_join()
         whereabouts.watch(self.group.client, self.stopwatch.is_away)

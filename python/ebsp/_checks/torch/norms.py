@@ -30,10 +30,12 @@ def has_batch_norm(model: Module) -> bool:
     return not all(isinstance(x, SyncBatchNorm) for x in _list_norms(model))
 
 
-def name_norms(group: Group, model: Module) -> None:
+def name_norms(group: Group, model: Module, composes: bool = False) -> None:
     """These layers change their buffers in each forward pass, but a worker
-    makes only the passes of its own mini-batches."""
-    if has_batch_norm(model):
+    makes only the passes of its own mini-batches. A run that `composes` the
+    running statistics misses only those of scripted layers."""
+    if (not all(map(pytorch.is_batch_norm, _list_norms(model))) if composes
+            else has_batch_norm(model)):
         group.note_other_statistics()
     if pytorch.list_spectral_norms(model):
         group.judge(_abi.REPORT_SAME,

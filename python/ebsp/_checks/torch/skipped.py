@@ -31,7 +31,7 @@ class SkippingVerdict(Listener):
                         if pytorch.has_dropout(model) else OF_STEPS)
         if loop.has_shared_window and not self._has_shared_window:
             self._has_shared_window = True
-            name_norms(group, model)
+            name_norms(group, model, composes=True)
         if getattr(self._run.loader, "num_workers", 0) and (
                 loop.has_shared_window
                 or group.leads and loop.n_live <= loop.batch):

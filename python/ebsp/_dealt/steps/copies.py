@@ -84,14 +84,14 @@ class ReplicaWithCopies(Replica):
     def end_update(self, opt: Optimizer) -> None:
         self._keys.setdefault(opt, _Keys()).end_update(opt)
 
-    def read(self, address: int) -> None:
+    def read(self, address: int, is_in_pass: bool = False) -> None:
         pairs = [(x.detach(), copy.detach())
                  for opt, keys in self._keys.items() for key in keys.moving
                  for x, copy in _list_pairs(opt, key)
                  if copy.data_ptr() != x.data_ptr()]
         for x, copy in pairs:
             copy.sub_(x.to(copy.device))
-        super().read(address)
+        super().read(address, is_in_pass)
         for x, copy in pairs:
             copy.add_(x.to(copy.device))
         for opt, keys in self._keys.items():

@@ -6,13 +6,16 @@ from __future__ import annotations
 import ctypes
 import json
 import math
+from time import monotonic
 from typing import Any, Callable
 
 from ... import _abi
 from ..._client.client import Client
-from ..worker import Replica, Worker
+from ..worker import Worker
+from .copies import ReplicaWithCopies as Replica
 
 MOST_STEPS = 2 ** 31 - 1
+_SHORT_SECONDS = 0.1  # the policy goes on without no worker that is back by then
 
 
 class Exchange:
@@ -30,6 +33,7 @@ class Exchange:
         self._n_before = 0
         self._notice: dict[str, Any] = {}
         self._is_fresh = False
+        self._ordered_at = 0.0
 
     @property
     def goal(self) -> int:
@@ -83,6 +87,19 @@ class Exchange:
                                is_in_pass=self.position == 0)
         self._n_before = min(self.goal, self.client.order.steps_done)
         self._end_wait()
+
+    def begin_step(self, usual_seconds: float) -> None:
+        """The script is about to compute an own step. After a long time outside
+        of its steps it first gets the newest model."""
+        worker = self._worker
+        if not worker or self.leads or worker.local_steps or worker.is_over:
+            return
+        if monotonic() - self._ordered_at > _SHORT_SECONDS + usual_seconds and (
+                self.position > 0):
+            self.client.done.epoch_end = 0
+            worker.renew_order()
+            self._end_wait()
+        self.client.report(_abi.REPORT_BEGINS)
 
     def begin_update(self) -> None:
         """An optimizer is about to make the first change of an own step."""
@@ -145,6 +162,7 @@ class Exchange:
         return self._number is not None
 
     def _end_wait(self) -> None:
+        self._ordered_at = monotonic()
         self._is_fresh |= bool(self.client.order.flags & _abi.ORDER_FRESH)
         self._on_order()
 
@@ -155,10 +173,18 @@ class _Worker(Worker):
         """Autograd refuses a pass whose parameters have changed. So the first
         step starts from the script's own values."""
         self._take, self._is_in_pass = take, is_in_pass
+        self._read, self._is_renewing = replica.read, False
         super().__init__(client, replica)
 
     def read_late(self) -> None:
         self._follow_order()
+
+    def renew_order(self) -> None:
+        """The script may have begun its forward pass."""
+        self.push_rest()
+        self._is_renewing = True
+        self.wait()
+        self._is_renewing = False
 
     def push_no_step(self) -> None:
         """For a policy that holds the others' steps until this worker pushes.
@@ -176,5 +202,5 @@ class _Worker(Worker):
 
     def _read_parameters(self) -> None:
         if not self._is_in_pass:
-            super()._read_parameters()
+            self._read(self.client.order.params, self._is_renewing)
         self._is_in_pass = False

@@ -7,10 +7,9 @@ else with the next mini-batch.
 """
 from __future__ import annotations
 
-import contextlib
 import math
 import weakref
-from typing import Any, Callable, ContextManager
+from typing import Any, Callable
 
 import torch
 from torch import Tensor
@@ -18,58 +17,60 @@ from torch.optim import Optimizer
 
 from ... import _nested
 from ..._advice import OWN_RESUME
-from ..._auto.parts import take_scaler
 from ..._data.torch.generators import TorchGenerators
 from ..._digest import derive_seed
 from ..._error import warn
-from ..._skip.calls import FIRST_SKIPPED, RENEWAL, Calls
-from ..._skip.template import give_zeros
+from ..._follow import loop
+from ..._follow.loop import FIRST_SKIPPED, Backward, Role
+from ..._follow.template import give_zeros
 from ..._sync.torch.table import list_parameters
 from .copies import ReplicaWithCopies
 from .exchange import Exchange
+from .pace import Pace
 from .rates import Rates
 from .samples import Samples
 from .table import StepTable
 
 
-class Loop:
-    """See calls.Owner, optimizers.Owner and samples.Steps."""
+class Loop(loop.Loop):
+    """See optimizers.Owner."""
 
     def __init__(self, exchange: Exchange, table: StepTable,
                  replica: ReplicaWithCopies, rates: Rates,
                  on_growth: Callable[[], None]) -> None:
+        super().__init__(table.is_training)
         self._exchange, self._table, self._replica = exchange, table, replica
         self._rates, self._on_growth = rates, on_growth
-        self.calls, self.samples = Calls(self), Samples(self, exchange)
+        self.samples = Samples(self, exchange)
         self._generators = TorchGenerators(devices=table.devices)
         self._seed = torch.initial_seed()
         self._covered: weakref.WeakKeyDictionary[Optimizer, set[int]] = (
             weakref.WeakKeyDictionary())
         self._zeros: dict[Tensor, Tensor] = {}  # gradients, by parameter
         self._own_outputs: list[Any] = []  # small ones, of the last own step
-        self._kept = 0  # the step that stands in for others
         self._rows = 0  # of the last forward pass
-        self._was_training = False
+        self._pace = Pace(exchange)
         self._begin_step()
 
     # ---- from one step to the next ----
 
     def _begin_step(self) -> None:
         position, is_own = self._exchange.position, self._exchange.is_own
-        self.keeps = position < FIRST_SKIPPED or is_own and (
-            self.calls.has_missed or position >= self._kept + RENEWAL)
-        self.skips = position >= FIRST_SKIPPED and not is_own
-        self._kept = position if self.keeps else self._kept
-        self.calls.begin_batch(self.skips, self.keeps, self._own_outputs)
+        learns = position < FIRST_SKIPPED
+        role = (Role.COMPUTES if is_own
+                else Role.LEARNS if learns else Role.SKIPS)
+        self._begin_turn(position, role, self._own_outputs, learns, True)
+        self._forget_scales()
         self.n_passes = self._n_rows = 0
         self._losses: list[Tensor] = []
         self._updated: set[int] = set()  # the ids of parameters
-        self._has_begun = False
+        self._has_begun = self._has_computed = False
         if is_own:
             self._zeros.clear()
 
     def _end_step(self) -> None:
         exchange, samples = self._exchange, self.samples
+        self._pace.end_step(self.role, self.calls.explain_delay)
         if exchange.is_own:
             self._own_outputs = [x.tolist() for x in self.calls.losses]
         if exchange.is_own and exchange.leads:
@@ -99,20 +100,25 @@ class Loop:
         """The script is about to load or compute for a step."""
         if not self._has_begun and self._table.has_grown():
             self._on_growth()
+        if not self._has_begun:
+            self._pace.begin_step()
         self._has_begun = True
 
     def stop_skipping(self) -> None:
-        self.skips = False
+        self.role = Role.LEARNS
         self.calls.begin_batch()
 
     # ---- passes ----
 
     def note_forward(self, rows: int) -> None:
         self._rows = rows
-        self.note_work()
+        self._begin_pass()
 
-    def note_arguments(self, tensors: list[Tensor]) -> None:
-        """All passes of a step belong to one worker anyway."""
+    def _begin_pass(self) -> None:
+        self.note_work()
+        if self.role is Role.COMPUTES and not self._has_computed:
+            self._exchange.begin_step(self._pace.own_seconds)
+        self._has_computed = True
 
     def note_evaluation(self) -> None:
         exchange = self._exchange
@@ -121,31 +127,19 @@ class Loop:
                  "misleads its best score and its count for an early stop: "
                  f"if these matter, {OWN_RESUME}")
 
-    def is_evaluating(self) -> bool:
-        return self._was_training and not self._table.is_training()
-
-    def seeded(self, number: int) -> ContextManager[None]:
-        """The seed of the step serves for all its calls."""
-        return contextlib.nullcontext()
-
-    def backward(self, compute: Callable[[], None], losses: Any,
-                 retains_graph: bool) -> None:
-        self._was_training = self._table.is_training()
-        self.n_passes += 1
+    def _make_pass(self, backward: Backward) -> None:
+        self._begin_pass()
         self._n_rows += self._rows
         self.samples.note_backward()
-        scaler = take_scaler()
-        scale = scaler.get_scale() if scaler else 1.0
-        self.calls.end_forward(losses, scale)
-        if not self._exchange.is_own:
-            self.calls.skip_backward(losses, retains_graph)
+        if self.role is not Role.COMPUTES:
+            self._skip(backward)
             give_zeros(self._table.trained, self._zeros)
             return
-        self._losses += [x.detach().float() / scale
-                         for x in _nested.find(losses, torch.is_tensor)
+        self._losses += [x.detach().float() / backward.scale
+                         for x in _nested.find(backward.losses,
+                                               torch.is_tensor)
                          if x.numel() == 1]
-        with self.calls.unwatched():
-            compute()
+        self._compute(backward)
 
     # ---- updates ----
 

@@ -15,7 +15,7 @@ from ..._error import Error, Lost, exit_now
 from ..._integrations.accelerate import accelerate
 from ..._integrations.fabric import fabric
 from ..._patch import loops, names, pytorch
-from ..._skip import readings
+from ..._follow import readings
 from . import optimizers as _optimizers
 from .copies import ReplicaWithCopies
 from .exchange import MOST_STEPS, Exchange

@@ -39,8 +39,10 @@ class Replica:
                            if len(types) == 1 and torch.float64 not in types
                            else None)
 
-    def read(self, address: int) -> None:
+    def read(self, address: int, is_in_pass: bool = False) -> None:
+        """Autograd refuses a pass if it sees that its parameters change."""
         tensors = self._table.trained + self._table.levels()
+        tensors = [x.data for x in tensors] if is_in_pass else tensors
         values = list(self._memory.receive(address))
         for i in range(len(self._trained), len(tensors)):
             values[i] = keep_digits(tensors[i], values[i])

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from ..._auto import claim, loaders, loops
-from ..._skip import readings
+from ..._follow import readings
 from . import accelerate
 
 

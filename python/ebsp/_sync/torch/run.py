@@ -177,10 +177,12 @@ def start(model: Module | Sequence[Module],
           epochs: int | None, keep: Iterable[object], reduction: str,
           grain: Grain = Grain(), chosen: Choices | None = None,
           make_run: Callable[..., TorchRun] = TorchRun,
-          least: int | None = None) -> tuple[TorchRun, Any]:
+          least: int | None = None,
+          can_catch_up: bool = False) -> tuple[TorchRun, Any]:
     """Joins the run for one training. Returns it, and the loader to loop over.
     `chosen` takes the place of the settings that are compared by default,
-    and `least` that of the smallest share that the model allows."""
+    and `least` that of the smallest share that the model allows. See
+    LockstepRun.begin for `can_catch_up`."""
     end_previous()
     pytorch.check()
     optimizers = list(map(fabric.unwrap_optimizer, as_list(opt)))
@@ -203,13 +205,13 @@ def start(model: Module | Sequence[Module],
     _process.enter(run)
     accelerate.adapt(run, as_list(opt), given)
     fabric.adapt(run)
-    # The imports have left a full collection due. Each worker would make it in
-    # another step, while all the others wait.
-    if (client.memory.workers > 1 and gc.isenabled()
+    # The imports have left a full collection due, unless one has just been
+    # made. Each worker would make it in another step, while the others wait.
+    if (client.memory.workers > 1 and gc.isenabled() and gc.get_count()[2] > 1
             and not _process.has_left_training()):
         gc.collect()
     run.begin(choices.read(tensors.whole, optimizers) if chosen is None
-              else chosen)
+              else chosen, can_catch_up)
     if warning := tensors.explain_offloading():
         run.group.warn(warning)
     joined = _join_loader(run, given)

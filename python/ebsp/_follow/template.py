@@ -8,15 +8,28 @@ from __future__ import annotations
 
 import io
 import pickle
-from typing import Any
+from typing import Any, Mapping, Sequence
 
 import torch
 from torch import Tensor
 
+from .. import _nested
 from .._error import Error
 from .._patch.pytorch import get_version
 
 _LARGE = 1 << 16  # numbers in an output
+
+
+def find_tensors(x: Any) -> list[Tensor]:
+    return [y for y in _nested.find(x, torch.is_tensor) if not y.is_nested]
+
+
+def _resize(x: Tensor, shape: Sequence[int]) -> Tensor:
+    """Each axis is cut, or repeated."""
+    for axis, (old, new) in enumerate(zip(x.shape, shape)):
+        if old != new:
+            x = x.index_select(axis, torch.arange(new, device=x.device) % old)
+    return x
 
 
 class _Skipped(torch.autograd.Function):  # type: ignore[misc]
@@ -37,6 +50,7 @@ class _KeptTensor:
 
     def __init__(self, x: Tensor, is_output: bool) -> None:
         self._requires_grad, self._shape = x.requires_grad, x.shape
+        self._id = id(x)
         self._is_reduced = (is_output and x.is_floating_point()
                             and x.numel() > _LARGE and not x.is_inference())
         x = x.detach()
@@ -45,15 +59,17 @@ class _KeptTensor:
             x.data = x.new_empty(0)
             self._counter, self._version = x, get_version(x)
 
-    def make(self) -> Tensor:
+    def make(self, shapes: Mapping[int, Sequence[int]]) -> Tensor:
+        """`shapes` may have a new one under the id of the original."""
+        shape = shapes.get(self._id, self._shape)
         skipped: Any = _Skipped
-        x: Tensor = (
-            skipped.apply(self._values, torch.empty(0, requires_grad=True))
-            if self._requires_grad else self._values.clone())
+        values = _resize(self._values, shape)
+        x: Tensor = (skipped.apply(values, torch.empty(0, requires_grad=True))
+                     if self._requires_grad else values.clone())
         if not self._is_reduced:
             return x
         is_written = get_version(self._counter) != self._version
-        return x.repeat(self._shape) if is_written else x.expand(self._shape)
+        return x.repeat(*shape) if is_written else x.expand(*shape)
 
 
 class _Writer(pickle.Pickler):
@@ -72,13 +88,14 @@ class _Writer(pickle.Pickler):
 
 
 class _Reader(pickle.Unpickler):
-    def __init__(self, data: bytes, parts: list[Any]) -> None:
+    def __init__(self, data: bytes, parts: list[Any],
+                 shapes: Mapping[int, Sequence[int]]) -> None:
         super().__init__(io.BytesIO(data))
-        self._parts = parts
+        self._parts, self._shapes = parts, shapes
 
     def persistent_load(self, number: Any) -> Any:
         x = self._parts[number]
-        return x.make() if isinstance(x, _KeptTensor) else x
+        return x.make(self._shapes) if isinstance(x, _KeptTensor) else x
 
 
 class Template:
@@ -87,10 +104,18 @@ class Template:
         writer = _Writer(file, is_output)
         writer.dump(value)
         self._data, self._parts = file.getvalue(), writer.parts
+        tensors = find_tensors(value)
+        self._ids = list(map(id, tensors))
+        # Whole numbers may be lengths or indices, which fit only these shapes.
+        self.can_resize = all(
+            x.is_floating_point() and x.numel() and x.layout == torch.strided
+            for x in tensors)
 
-    def make(self) -> Any:
-        """Returns a new copy, which the script may change."""
-        return _Reader(self._data, self._parts).load()
+    def make(self, shapes: Sequence[Sequence[int]] = ()) -> Any:
+        """Returns a new copy, which the script may change. Its tensors may get
+        other shapes, in the order of `find_tensors`."""
+        return _Reader(self._data, self._parts,
+                       dict(zip(self._ids, shapes))).load()
 
 
 def keep(value: Any, is_output: bool = False) -> Template | None:

@@ -13,6 +13,7 @@ import weakref
 from collections import deque
 from dataclasses import dataclass, field
 from functools import cached_property
+from time import monotonic
 from typing import Any, Callable, Iterator, Protocol
 
 import torch
@@ -33,6 +34,7 @@ class Drawn:
     rows: list[Any] | None  # None if the samples have no numbers
     sent: list[Any] | None = None  # those that a process loads ahead
     loaded: list[Any] = field(default_factory=list)  # the result, or nothing
+    seconds: float = 0  # that the loop has waited for it
 
     @property
     def is_short(self) -> bool:
@@ -41,8 +43,24 @@ class Drawn:
         return self.rows is not None and len(self.rows) < (
             loader.batch_size or usual or 0)
 
-    def keep(self, whole: Any) -> None:
-        self.loaded, self.sent = [whole], self.rows
+    @property
+    def is_usual(self) -> bool:
+        """Whether it is loaded as most mini-batches of the script alone."""
+        return self.number > 0 and (self.sent is not None
+                                    or not self.reading.loader.num_workers)
+
+    def load(self) -> Any:
+        return self.loaded.pop() if self.loaded else self.reading.load(self)
+
+    def load_anew(self) -> Any:
+        """In a new process, whose random numbers follow the present seed."""
+        assert self.rows is not None
+        self.loaded, self.sent = [], None
+        with unwatched():
+            return self.reading.make_source().load_one(self.rows)
+
+    def keep(self) -> None:
+        self.loaded, self.sent = [self.load()], self.rows
 
 
 class Server(Protocol):
@@ -84,6 +102,9 @@ class Reading:
 
     @cached_property
     def source(self) -> Source:
+        return self.make_source()
+
+    def make_source(self) -> Source:
         seed = torch.Generator().manual_seed(torch.initial_seed())
         return Source(clone(self.loader, generator=seed))
 
@@ -121,21 +142,18 @@ class Reading:
         drawn = (self._ahead.popleft() if self._ahead
                  else self._make_drawn(None))
         if drawn.rows is None or drawn.sent is not None:
-            with unwatched():
+            with _loading(drawn):
                 drawn.loaded.append(load_next(iterator))
         return drawn
 
-    def load(self, drawn: Drawn, rows: list[Any] | None) -> Any:
-        """Returns a mini-batch of these samples."""
-        if drawn.loaded and (rows is drawn.sent
-                             or list(rows or ()) == list(drawn.sent or ())):
-            return drawn.loaded.pop()
-        assert rows is not None
-        with unwatched():
+    def load(self, drawn: Drawn) -> Any:
+        """Loads a mini-batch that no process has loaded ahead."""
+        assert drawn.rows is not None
+        with _loading(drawn):
             if self.loader.num_workers:
-                return self.source.load_aside(rows)
+                return self.source.load_aside(drawn.rows)
             try:
-                self._wanted = rows
+                self._wanted = drawn.rows
                 return self._load_next(self._iterator())
             finally:
                 self._wanted = None
@@ -172,6 +190,14 @@ def unwatched() -> Iterator[None]:
         yield
     finally:
         _is_loading = False
+
+
+@contextlib.contextmanager
+def _loading(drawn: Drawn) -> Iterator[None]:
+    began = monotonic()
+    with unwatched():
+        yield
+    drawn.seconds += monotonic() - began
 
 
 def watch(is_wanted: Callable[[], bool]) -> None:
@@ -246,19 +272,18 @@ def _next(own: Any, iterator: Any) -> Any:
     if not is_deferred:
         return _deliver(drawn)
     if not (_server and _server.defers(drawn)):
-        drawn.keep(reading.load(drawn, drawn.rows))
+        drawn.keep()
     return drawn
 
 
 def _deliver(drawn: Drawn) -> Any:
     reading = drawn.reading
     if not (is_of_loop() and torch.is_grad_enabled()):
-        return reading.load(drawn, drawn.rows)
+        return drawn.load()
     reading.n_taken += 1
     reading.size = len(drawn.rows or ())
     _new[reading] = None
-    return (_server.deliver(drawn) if _server
-            else reading.load(drawn, drawn.rows))
+    return _server.deliver(drawn) if _server else drawn.load()
 
 
 def defer(batches: Iterator[Any],

@@ -8,6 +8,7 @@ passes of two mini-batches in a row. A call that cannot be skipped is computed.
 from __future__ import annotations
 
 import contextlib
+from collections import defaultdict
 from functools import partial
 from typing import Any, Callable, ContextManager, Hashable, Iterator, Protocol
 
@@ -15,19 +16,14 @@ import torch
 from torch import Tensor
 from torch.nn import Module, Parameter
 
-from .. import _nested
 from .._collectives.torch.nodes import list_leaves, sort
 from .._patch import loops, pytorch
 from .._script import find_site
 from .._sync.torch.tensors import as_list
 from . import readings
-from .template import Template, keep
+from .sizes import Shapes, Sizes
+from .template import Template, find_tensors, keep
 
-# Every worker computes the mini-batches before this one, to learn their calls.
-FIRST_SKIPPED = 3
-# After so many mini-batches a new one is kept, so that the metrics which the
-# script counts from it follow the training.
-RENEWAL = 32
 _FEW = 16  # numbers in an output such as the terms of a loss
 
 _Backward = Callable[["partial[None]", Any, bool], None]
@@ -47,8 +43,12 @@ class Owner(Protocol):
         """Encloses a call that other workers skip."""
 
 
-def _find_tensors(x: Any) -> list[Tensor]:
-    return [y for y in _nested.find(x, torch.is_tensor) if not y.is_nested]
+def _list_shapes(tensors: list[Tensor]) -> Shapes:
+    return tuple(tuple(x.shape) for x in tensors)
+
+
+def _count_axes(shapes: Shapes) -> tuple[int, ...]:
+    return tuple(map(len, shapes))
 
 
 def _has_weights(callee: Any) -> bool:
@@ -69,13 +69,16 @@ class Calls:
         self._used: set[Hashable] = set()
         self._pending: set[Hashable] = set()
         # By place and by the shapes of the inputs.
-        self._templates: dict[Hashable, dict[Hashable, Template | None]] = {}
-        self._running: tuple[Hashable, Hashable] | None = None
+        self._templates: dict[Hashable, dict[Shapes, Template | None]] = {}
+        # By place and by the axes of the inputs.
+        self._sizes: dict[Hashable, Sizes] = defaultdict(Sizes)
+        self._running: tuple[Hashable, Shapes] | None = None
         self._scope = contextlib.ExitStack()
         self._rows = 0
         self._has_seen_model = False
         self._has_new_call = False  # of a model, since the last backward pass
         self.has_missed = False  # an output, since the last ones were kept
+        self.obstacle = ""  # the class of a model that the last skip computed
         self.types: set[torch.dtype] = set()  # of the outputs that were kept
         self.begin_batch()
 
@@ -85,9 +88,10 @@ class Calls:
         those that another worker has got from it."""
         self._skips, self._keeps = skips, keeps
         self.has_missed &= not keeps
+        self.obstacle = "" if skips else self.obstacle
         self._true_losses = iter(losses or ())
         self.losses: list[Tensor] = []  # and what else has only a few numbers
-        self._new: dict[Hashable, dict[Hashable, Template | None]] = {}
+        self._new: dict[Hashable, dict[Shapes, Template | None]] = {}
         self._inputs: list[Tensor] = []  # skipped, and asking for a gradient
         self._n_calls = 0
         self.has_skipped = False
@@ -97,6 +101,16 @@ class Calls:
     def forget_calls(self) -> None:
         """Those since the last backward pass belong to no further one."""
         self._pending.clear()
+
+    def explain_delay(self) -> str:
+        """Why a skipped turn takes long, in words that can follow "because".
+        """
+        if self.obstacle:
+            return (f"it cannot skip the calls of {self.obstacle}, whose "
+                    "outputs have shapes that ebsp cannot foresee: pad the "
+                    "inputs to a few lengths")
+        return ("it has to load, or to run code outside of modules, also in "
+                "the steps that it skips")
 
     def forget_outputs(self) -> None:
         self._templates.clear()
@@ -132,7 +146,7 @@ class Calls:
     def enter(self, callee: Any, inputs: Any) -> tuple[Any] | None:
         if not readings.is_of_loop():
             return None
-        is_model, tensors = _has_weights(callee), _find_tensors(inputs)
+        is_model, tensors = _has_weights(callee), find_tensors(inputs)
         has_gradient = torch.is_grad_enabled()
         place = (find_site(), id(callee) if is_model else type(callee),
                  getattr(callee, "training", None), has_gradient)
@@ -152,15 +166,29 @@ class Calls:
         if is_model and has_gradient:
             owner.note_arguments(tensors)
         self._pending.add(place)
-        shapes = tuple(x.shape for x in tensors)
+        shapes = _list_shapes(tensors)
         if is_known:
             self._n_calls += 1
-            kept = self._skips and self._templates.get(place, {}).get(shapes)
-            if kept:
-                return (self._stand_in(kept, tensors),)
+            if self._skips and (make := self._find_output(place, shapes)):
+                return (self._stand_in(make(), tensors),)
             self.has_missed |= self._skips
+            if self._skips and is_model:
+                self.obstacle = type(callee).__name__
             self._scope.enter_context(owner.seeded(self._n_calls))
         self._running, self.is_inside = (place, shapes), True
+        return None
+
+    def _find_output(self, place: Hashable,
+                     shapes: Shapes) -> Callable[[], Any] | None:
+        """Returns what makes one for inputs of these shapes."""
+        templates, axes = self._templates.get(place, {}), _count_axes(shapes)
+        if template := templates.get(shapes):
+            return template.make
+        foreseen = self._sizes[place, axes].foresee(shapes)
+        for other, template in templates.items():
+            if (foreseen is not None and template and template.can_resize
+                    and _count_axes(other) == axes):
+                return partial(template.make, foreseen)
         return None
 
     def leave(self, outputs: list[Any]) -> None:
@@ -173,11 +201,15 @@ class Calls:
         place, shapes = running
         if place in self._of_passes:
             self._note_losses(outputs)
-        if self._keeps and (place in self._of_passes
-                            or place in self._earlier):
+        if place not in self._of_passes and place not in self._earlier:
+            return
+        tensors = find_tensors(outputs)
+        self._sizes[place, _count_axes(shapes)].add(shapes,
+                                                    _list_shapes(tensors))
+        if self._keeps:
             found = self._new.setdefault(place, {})
             found[shapes] = found.get(shapes) or keep(outputs[0], True)
-            self.types.update(x.dtype for x in _find_tensors(outputs))
+            self.types.update(x.dtype for x in tensors)
 
     def _give_up_call(self) -> None:
         """A module that makes a backward pass itself is never skipped."""
@@ -185,16 +217,16 @@ class Calls:
             self._pending.discard(self._running[0])
             self.leave([])
 
-    def _stand_in(self, template: Template, inputs: list[Tensor]) -> Any:
+    def _stand_in(self, output: Any, inputs: list[Tensor]) -> Any:
         self.has_skipped = True
         self._inputs += [x for x in inputs if x.requires_grad]
-        self._note_losses(output := template.make())
+        self._note_losses(output)
         return output
 
     def _note_losses(self, output: Any, scale: float = 1.0) -> None:
         """In a skipped pass they get their true values, if these are known.
         They are noted without the scale, which differs between workers."""
-        for x in _find_tensors(output):
+        for x in find_tensors(output):
             if not (x.is_floating_point() and (x.dim() == 0 or x.dim() == 1
                     and self._rows != len(x) <= _FEW)):
                 continue
@@ -221,19 +253,19 @@ class Calls:
 
     def skip_backward(self, losses: Any, retains_graph: bool) -> None:
         """An adversarial training reads the gradient of its input."""
-        ends = [*self._inputs, *_find_tensors(losses)]
+        ends = [*self._inputs, *find_tensors(losses)]
         for x in *ends, *list_leaves(ends):
             if x.is_leaf and not isinstance(x, Parameter) and x.grad is None:
                 x.grad = torch.zeros_like(x)
         if not retains_graph:
-            for node in sort(x.grad_fn for x in _find_tensors(losses)):
+            for node in sort(x.grad_fn for x in find_tensors(losses)):
                 loops.free_saved(node)
 
     def _differentiate(self, own: Any, outputs: Any, inputs: Any, *args: Any,
                        **options: Any) -> Any:
         """Wraps torch.autograd.grad. Scripts divide by its result."""
         if self.has_skipped and not self.is_inside and any(
-                x.numel() == 0 for x in list_leaves(_find_tensors(outputs))):
+                x.numel() == 0 for x in list_leaves(find_tensors(outputs))):
             return tuple(map(torch.ones_like, inputs if isinstance(
                 inputs, Iterator) else as_list(inputs)))
         with self.unwatched():
