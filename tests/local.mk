@@ -345,6 +345,7 @@ PYTHON_TESTS = tests/bats/ddp.bats \
 BATS_TESTS += $(PYTHON_TESTS) tests/bats/lockstep.bats \
 	tests/bats/dealt-steps.bats \
 	tests/bats/own-loops.bats \
+	tests/bats/catching-up.bats \
 	tests/bats/own-loops-cut.bats \
 	tests/bats/split-calls.bats \
 	tests/bats/auto-join.bats tests/bats/trainers.bats \

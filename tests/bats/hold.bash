@@ -33,6 +33,8 @@
 #                               mini-batches in this ratio
 #   script_calls 0.001          a call of a module takes so many seconds when the lead
 #                               decides whether to split it
+#   script_loading costly       a worker has no time to load what it skips, or with
+#                               `free` it has
 #   real_times                  ends all these, also those that python.bash sets
 #
 # No process waits for these times.  The policy, the choice of buckets, the estimate
@@ -131,5 +133,6 @@ script_times() { are_times "$@" && export EBSP_TEST_TIMES=$*; }
 script_lockstep_times() { are_times "$@" && export EBSP_TEST_LOCKSTEP_TIMES=$*; }
 script_windows() { export EBSP_TEST_WINDOW_WHOLE=$1 EBSP_TEST_WINDOW_CUT=$2; }
 script_calls() { export EBSP_TEST_CALL_SECONDS=$1; }
-real_times() { unset EBSP_TEST_{{,LOCKSTEP_}TIMES,WINDOW_{WHOLE,CUT},CALL_SECONDS}; }
+script_loading() { export EBSP_TEST_LOADING=$1; }
+real_times() { unset EBSP_TEST_{{,LOCKSTEP_}TIMES,WINDOW_{WHOLE,CUT},CALL_SECONDS,LOADING}; }
 script_shares() { export EBSP_TEST_SHARES=$*; }

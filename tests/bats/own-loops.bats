@@ -14,7 +14,7 @@ verdict="no difference found"
 @test "loops share whole mini-batches, one training after the other" {
     shares 2 accumulating processes stream ready stored ahead zipped changing \
         no_loader clipped_early two_optimizers scaled counted \
-        two_phases autocast inferred late
+        two_phases autocast inferred late normalized lengths
     [[ $output != *"none were compared"* ]]
     grep -E '^accumulating loaded (.*) computed \1$' <<<"$output"
 }
@@ -74,7 +74,7 @@ verdict="no difference found"
 
 # bats test_tags=extra
 @test "three workers share loops, also under accelerate and torch.compile" {
-    shares 3 changing clipped_early two_optimizers processes prepared compiled
+    shares 3 normalized changing clipped_early two_optimizers processes prepared compiled
 }
 
 # bats test_tags=extra
@@ -128,16 +128,49 @@ verdict="no difference found"
     done
 }
 
+@test "a loop that a skipped pass misleads goes on with split calls before harm is done" {
+    verdict="as the script alone" shares 2 carried positioned
+}
+
+@test "a later comparison finds a history, and the verdict says so" {
+    alone remembering
+    expect 0 run -r run -n 2 -p "$restless" "${command[@]}"
+    stdout_has "result: different from the script alone, because skipped passes have misled"
+    stdout_has "split calls had"
+    [ "$(samples_of 1)" -gt 0 ]
+}
+
+@test "workers load what they skip if that is free, so a count of tokens is right" {
+    script_loading free
+    shares 2 own_tokens
+    stdout_has "own_tokens loaded 186"
+}
+
 # bats test_tags=extra
-@test "a worker that a skipped pass misleads leaves before it does harm" {
-    local case
-    for case in carried own_tokens positioned; do
-        rm -rf run out alone
-        alone "$case"
-        expect 0 run -r run -n 2 -p "$restless" "${command[@]}"
-        equals_alone
-        stderr_has "add them up with \`ebsp.sum\`"
+@test "they also do so before a worker would be removed for its count" {
+    local step=4
+    export EPOCHS=12
+    alone own_tokens
+    hold "$step"
+    bg log ebsp run -r run -n 2 -p "$restless" --on-worker-loss abort "${command[@]}"
+    run=$!
+    while_running grep -q 'rank=1 waits to enter' run/log
+    until has_had 1 ready 2; do
+        hold $((++step))
+        held 0
     done
+    release
+    ends_as_alone
+    [ "$(samples_of 1)" -gt 0 ]
+    [[ $(<log) != *@(removed|split calls)* ]]
+}
+
+# bats test_tags=extra
+@test "with --mini-batches whole a worker that is misled leaves instead" {
+    alone carried
+    expect 0 run -r run -n 2 -p "$restless" --mini-batches whole "${command[@]}"
+    equals_alone
+    stderr_has "it cannot share the work, because its loss depends on earlier mini-batches"
 }
 
 @test "a loop shares its work if its augmentation uses earlier samples" {

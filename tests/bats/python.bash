@@ -11,6 +11,8 @@ script_lockstep_times 0+0.01 0+0.015
 script_windows 1 2
 # Calls are split within one machine, however busy that is.
 script_calls 0.001
+# A worker loads only what it needs, however fast that is.
+script_loading costly
 
 setup() {
     ebsp_setup

@@ -89,6 +89,36 @@ def accumulating():
     return train(load(4), loss=coupled_loss, norm=nn.BatchNorm1d)
 
 
+def normalized():
+    """Its result has the running statistics of each kind."""
+    def make_norms(n):
+        return nn.Sequential(
+            nn.BatchNorm1d(n), nn.BatchNorm1d(n, momentum=None),
+            nn.Unflatten(1, (2, 4)),
+            nn.InstanceNorm1d(2, track_running_stats=True), nn.Flatten())
+
+    models = []
+    parameters = train(load(4), 5, norm=make_norms,
+                       wrap=lambda x: models.append(x) or x)
+    return [*parameters, *models[0].buffers()]
+
+
+def lengths():
+    """No two mini-batches have the same shape."""
+    class Halving(Network):
+        def forward(self, x):
+            return super().forward(x)[:, ::2].flatten(0, 1)
+
+    model = Halving(nn.Linear(4, 3))
+    opt = torch.optim.SGD(model.parameters(), 0.1)
+    for i, n in enumerate([1, 62, *(2 + torch.randperm(60)).tolist()]):
+        F.cross_entropy(model(X[None, :n]), Y[:n:2]).backward()
+        if i % 4 == 3:
+            opt.step()
+            opt.zero_grad()
+    return model.parameters()
+
+
 def processes():
     return train(load(num_workers=1, persistent_workers=True))
 
@@ -355,8 +385,8 @@ def mosaic():
 
 def own_tokens():
     model, opt = make()
-    total = 0
-    for i, (x, y) in enumerate(load()):
+    total, logged = 0, []
+    for i, (x, y) in enumerate(x for _ in range(EPOCHS) for x in load()):
         total += x.abs().sum()
         F.cross_entropy(model(x), y).backward()
         if i % 4 == 3:
@@ -364,8 +394,9 @@ def own_tokens():
                 parameter.grad /= total
             opt.step()
             opt.zero_grad()
+            logged.append(total)
             total = 0
-    return model.parameters()
+    return [*model.parameters(), *logged]
 
 
 def positioned():
@@ -386,6 +417,17 @@ def carried():
         return result
 
     before = 0
+    return train(load(), loss=loss)
+
+
+def remembering():
+    """Only from its twelfth mini-batch on does it use an earlier output."""
+    def loss(scores, y):
+        history.append(scores.detach())
+        return F.cross_entropy(scores + sum(history[-4:-1]) * (
+            len(history) > 11), y)
+
+    history = []
     return train(load(), loss=loss)
 
 

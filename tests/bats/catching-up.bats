@@ -1,0 +1,92 @@
+#!/usr/bin/env bats
+# SPDX-License-Identifier: Apache-2.0
+# Nobody waits for a worker that is late outside of its steps, and it catches up.
+# shellcheck disable=SC2154,SC2034 # variables of the loaded files
+load ebsp
+load python
+load jobs
+load program
+load loops
+
+loops=lingering.py
+verdict="no difference found, apart from the random numbers of dropout$"
+# Scripted times keep a run from judging its workers, unless they have links.
+linked=(--net all:rate=10gbit)
+
+# prepare CASE: the reference is a run in which no worker is late.
+prepare() {
+    export EPOCHS=12 GATE=$BATS_TEST_TMPDIR/go
+    alone "$1"
+    rm -r alone
+    expect 0 run -r first -n 2 -p "$restless" "${command[@]}"
+    mv out alone
+}
+
+has_pushed_since() {
+    jq_true -s "any(.event == \"push\" and .rank == 1 and .samples > 0 and .t > $1)" \
+        run/events.jsonl
+}
+
+# goes_on PLACE STEP OPTION...: the lead comes to that step while worker 1 lingers.
+# Then it goes on step by step, until worker 1 has computed again.
+goes_on() {
+    local step=$2 since
+    rm -rf run out "$GATE"
+    hold "$step"
+    PLACE=$1 bg log ebsp run -r run -n 2 --on-worker-loss abort "${@:3}" "${command[@]}"
+    run=$!
+    held 0
+    since=$(quick_jq -s 'map(.t) | max' run/events.jsonl)
+    touch "$GATE"
+    hold 999 1
+    while_running is_back
+    until has_pushed_since "$since"; do
+        hold $((++step)) 0
+        held 0
+    done
+    release
+}
+
+@test "the lead trains on while another worker evaluates, and the model is the same" {
+    is_back() { grep -q 'rank=1 waits to enter' run/log; }
+    prepare accumulating
+    goes_on evaluation 12 "${linked[@]}"
+    ends_as_alone
+    grep 'the others go on without worker 1' run/log
+    ebsp replay run >replayed
+}
+
+# bats test_tags=extra
+@test "it also does so while that worker saves, or prepares for its first step" {
+    local place
+    is_back() { grep -q 'rank=1 waits to enter' run/log; }
+    prepare accumulating
+    for place in saving start; do
+        goes_on "$place" 12 "${linked[@]}"
+        ends_as_alone
+    done
+}
+
+# bats test_tags=extra
+@test "the run ends without a worker that is late in the last lines" {
+    prepare accumulating
+    PLACE=end expect 0 run -r run -n 2 "${linked[@]}" "${command[@]}"
+    equals_alone
+    [[ $stderr != *"worker 1"* ]]
+}
+
+@test "a policy that deals steps holds nobody for a worker outside of its steps" {
+    local place
+    is_back() { true; }
+    export EPOCHS=4 GATE=$BATS_TEST_TMPDIR/go
+    alone single
+    for place in start evaluation; do
+        goes_on "$place" 29 -p ssp:staleness=1
+        finish "$run"
+        cat log
+        [ "$status" -eq 0 ]
+        each_batch_once 1 124
+        ebsp replay run >replayed
+        json_true run/summary.json '.per_worker[1].rejoins == 0'
+    done
+}
