@@ -6,7 +6,7 @@ import contextlib
 import sys
 from typing import Any, ContextManager, Iterable, NoReturn, TypeVar, cast
 
-from .. import _abi
+from .. import _abi, _guards
 from .._accumulation.grouped import Grouped
 from .._client import whereabouts
 from .._error import Error, Lost, warn
@@ -31,7 +31,8 @@ class DealtRun:
         self._means = Means(loop)
         self.earlier = EarlierModels(loop.worker.is_late, warn, "let it save "
                                      "and load its best result, too")
-        self.earlier.watch_events()
+        if _guards.is_on("_output"):
+            self.earlier.watch_events()
         whereabouts.watch(loop.worker.client, loop.is_between_epochs)
 
     def over(self) -> bool:

@@ -73,8 +73,8 @@ static const struct argp_option options[] = {
      "alone (job: checks)",
      GROUP_PROGRAM},
     {"no-protect-files", OPT_NO_PROTECT_FILES, NULL, 0,
-     "under -p balance every worker writes the script's files and opens its "
-     "trackers (job: protect_files)",
+     "every worker writes the script's files and opens its trackers "
+     "(job: protect_files)",
      GROUP_PROGRAM},
     {"send", OPT_SEND, "DIR", 0,
      "copy this folder to the hosts, without what git ignores, and run it "

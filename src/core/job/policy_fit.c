@@ -117,6 +117,7 @@ policy_fit_check_program(const struct job *j, bool divides, struct err *err)
         [CHOSEN_MINI_BATCHES] = p->mini_batches != PROGRAM_AUTO,
         [CHOSEN_MOVEMENTS] = p->movements != PROGRAM_MOVEMENTS_AUTO,
         [CHOSEN_SYNC_NORM] = p->batch_norm == PROGRAM_NORM_SYNC,
+        [CHOSEN_NO_CHECKS] = !p->has_checks,
         [CHOSEN_NO_GUARD] = !p->has_checks || !p->protects_files,
         [RESUMES_DEALT] = is_resumed && !p->is_lockstep,
         [RESUMES_LOCKSTEP] = is_resumed && p->is_lockstep,

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from ... import _abi, _process
+from ... import _abi, _guards, _process
 from ..._error import warn
 from ..._output.earlier import EarlierModels
 from ..._output.results.drafting import Drafting
@@ -15,22 +15,42 @@ from .exchange import Exchange
 _MOST_NAMES = 20  # the shortest ones, which are those of the folders
 
 
-class Results(Drafting):
+class Unprotected:
+    """Only knows from which step on this worker saves for the run."""
+
     def __init__(self, exchange: Exchange) -> None:
-        super().__init__()
         self._exchange = exchange
         self._first_real: int | None = None  # a step, once this worker leads
+
+    def begin(self) -> None:
+        """The files stay as the script writes them."""
+
+    def is_draft(self, path: str = "") -> bool:
+        """The lead's script repeats the changes of the steps that are done."""
+        return (self._first_real is None
+                or self._exchange.position < self._first_real)
+
+    def follow_order(self, home: dict[str, Any] | None) -> None:
+        if self._exchange.leads and self._first_real is None:
+            self._take_lead()
+
+    def _take_lead(self) -> None:
+        self._first_real = min(self._exchange.goal, self._count_done())
+
+    def _count_done(self) -> int:
+        return self._exchange.position - self._exchange.n_missing
+
+
+class Results(Unprotected, Drafting):
+    def __init__(self, exchange: Exchange) -> None:
+        Unprotected.__init__(self, exchange)
+        Drafting.__init__(self)
         self._has_followed = False  # an order
         self._earlier: EarlierModels | None = None
 
     def begin(self) -> None:
         view.drafts.reveal()
         self._begin_following()
-
-    def is_draft(self, path: str = "") -> bool:
-        """The lead's script repeats the changes of the steps that are done."""
-        return (self._first_real is None
-                or self._exchange.position < self._first_real)
 
     def await_turn(self, path: str, is_model: bool) -> None:
         if self._is_script():
@@ -44,15 +64,13 @@ class Results(Drafting):
     def follow_order(self, home: dict[str, Any] | None) -> None:
         if home and not self._home:
             self._adopt(home)
-        if self._exchange.leads and self._first_real is None:
-            self._take_lead()
+        super().follow_order(home)
         self._has_followed = True
         self._switch()
 
     def _take_lead(self) -> None:
-        exchange = self._exchange
-        n_done = exchange.position - exchange.n_missing
-        self._first_real = min(exchange.goal, n_done)
+        super()._take_lead()
+        exchange, n_done = self._exchange, self._count_done()
         is_after_loss = self._has_followed or _process.is_replacement()
         if self._home and is_after_loss:
             self._tell_gap("what the lost lead had not saved by step "
@@ -73,3 +91,7 @@ class Results(Drafting):
 
     def _warn(self, text: str) -> None:
         self._exchange.client.report(_abi.REPORT_WARNING, text)
+
+
+def make_results(exchange: Exchange) -> Unprotected:
+    return (Results if _guards.is_on("_output") else Unprotected)(exchange)

@@ -21,7 +21,7 @@ from .copies import ReplicaWithCopies
 from .exchange import MOST_STEPS, Exchange
 from .loop import Loop
 from .rates import Rates
-from .results import Results
+from .results import make_results
 from .table import StepTable
 
 
@@ -33,7 +33,7 @@ class StepsRun:
         self.tensors, self._client, self._rates = table, client, rates
         self._replica = ReplicaWithCopies(client, table)
         self._exchange = Exchange(client, self._replica, self._follow_order)
-        self._results = Results(self._exchange)
+        self._results = make_results(self._exchange)
         self._is_alone = False
 
     def begin(self) -> None:

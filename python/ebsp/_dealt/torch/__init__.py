@@ -21,7 +21,7 @@ import torch
 from torch.nn import Module
 from torch.optim import Optimizer
 
-from ... import _process
+from ... import _guards, _process
 from ..._client.torch import cards, needs
 from ..._digest import derive_seed
 from ..._output.earlier import EarlierModels, find_watched_path
@@ -76,7 +76,8 @@ def join(model: Module | Sequence[Module],
         torch.manual_seed(derive_seed(torch.initial_seed(), rank()))
     loop = Loop(worker, _loader.make_source(loader, sampling, client))
     run = DealtRun(loop)
-    _watch_saves(run.earlier)
+    if _guards.is_on("_output"):
+        _watch_saves(run.earlier)
     _process.enter(run)
     return _loader.join(
         loader, loop, _Iterations(loop, table, opt, rates, watch).iterate)

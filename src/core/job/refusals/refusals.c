@@ -64,9 +64,11 @@ static const struct refusal refusals[] = {
     {RUN_DEALT, {CHOSEN_SYNC_NORM}, ERR_CONFIG, NULL,
      "--batch-norm sync spans the shares of a mini-batch, but policy "
      "\"{policy}\" deals whole ones: use -p balance"},
-    {RUN_DEALT | RUN_DDP, {CHOSEN_NO_GUARD}, ERR_CONFIG, NULL,
+    {RUN_DEALT, {CHOSEN_NO_CHECKS}, ERR_CONFIG, NULL,
+     "the checks are for workers in lockstep: use --no-checks with -p balance"},
+    {RUN_DDP, {CHOSEN_NO_GUARD}, ERR_CONFIG, NULL,
      "--no-checks and --no-protect-files are for workers in lockstep: use "
-     "them with -p balance, and without --ddp"},
+     "them without --ddp"},
     {RUN_DEALT, {ORDERS_BATCH_SIZE}, ERR_POLICY, NULL,
      "policy \"{policy}\" chooses the size of mini-batches, but they are the "
      "program's; for unequal machines try -p balance"},

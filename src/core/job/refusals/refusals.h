@@ -66,6 +66,7 @@ enum fact {
     CHOSEN_MINI_BATCHES,
     CHOSEN_MOVEMENTS,
     CHOSEN_SYNC_NORM,
+    CHOSEN_NO_CHECKS,
     CHOSEN_NO_GUARD, /* --no-checks or --no-protect-files */
     RESUMES_DEALT,
     RESUMES_LOCKSTEP,
