@@ -127,7 +127,8 @@ class LockstepRun:
         self.membership.enter(flags, chosen)
         for listener in self.listeners:
             listener.on_join()
-        whereabouts.watch(self.group.client, self.stopwatch.is_away)
+        whereabouts.watch(self.group.client, lambda: self.stopwatch.is_away()
+                          or self._replica.is_evaluating())
 
     def end_training(self) -> None:
         """The script begins another one. Any but the first may stay empty, as

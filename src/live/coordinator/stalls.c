@@ -156,14 +156,40 @@ add_ctl(const struct coordinator *co, const char *before, struct buf *to)
     shell_add_word(to, co->c.run);
 }
 
+/* Does another worker wait, or has it just begun a step? */
+static bool
+has_prompt_other(const struct worker_slot *late)
+{
+    const struct coordinator *co = late->coordinator;
+
+    for (const struct worker_slot *w = co->slot; w < co->slot + co->n_slots;
+         w++)
+        if (w != late && w->state == SLOT_READY && w->stall.delay_ns < NS_PER_S)
+            return true;
+    return false;
+}
+
+/* A script may work outside of its loop for as long as it likes.  And if all
+ * workers are late, none of them holds up the others. */
+static bool
+may_be_healthy(const struct worker_slot *w)
+{
+    return stalls_is_away(w) ||
+           (coordinator_count(w->coordinator, SLOT_TAKING_PART) > 1 &&
+            !has_prompt_other(w));
+}
+
 /* A run that takes no checkpoints (--ddp) cannot add a worker either. */
 static void
 add_remedy(const struct worker_slot *w, struct buf *to)
 {
     const struct coordinator *co = w->coordinator;
 
-    if (coordinator_count(co, SLOT_REMAINING) >
-        coordinator_faults(co)->min_workers) {
+    if (may_be_healthy(w)) {
+        buf_adds(to, "that is as it should be in a long test or export; if the "
+                     "script hangs, see ebsp-troubleshooting(7)");
+    } else if (coordinator_count(co, SLOT_REMAINING) >
+               coordinator_faults(co)->min_workers) {
         add_ctl(co, "to go on without it: ", to);
         buf_addf(to, " remove-worker %u", w->rank);
     } else if (co->placement->save) {
@@ -232,19 +258,6 @@ stalls_check_finishing(struct worker_slot *w, int64_t now)
 }
 
 /* ---- an end that waits for its checkpoint -------------------------------- */
-
-/* Does another worker wait, or has it just begun a step? */
-static bool
-has_prompt_other(const struct worker_slot *late)
-{
-    const struct coordinator *co = late->coordinator;
-
-    for (const struct worker_slot *w = co->slot; w < co->slot + co->n_slots;
-         w++)
-        if (w != late && w->state == SLOT_READY && w->stall.delay_ns < NS_PER_S)
-            return true;
-    return false;
-}
 
 static void
 name_for_stop(struct worker_slot *w)
