@@ -91,6 +91,12 @@ def is_resumed() -> bool:
     return os.getenv("EBSP_RESUMED") == "1"
 
 
+def count_run_tensors() -> int:
+    """Those of the training that this process joins late, or else 0."""
+    return 0 if has_left_training() else int(
+        os.getenv("EBSP_HOOK_TENSORS", "0"))
+
+
 def await_lead() -> None:
     """Lets the lead of a run in lockstep go first, outside of the loop."""
     if threading.current_thread() is threading.main_thread():

@@ -6,17 +6,20 @@ to be cut from its first mini-batch on joins earlier; see loaders.py.
 """
 from __future__ import annotations
 
+import contextlib
 import functools
 import sys
-from typing import Any
+from typing import Any, Iterator
 
 import torch
+from torch import Tensor
 from torch.nn import ParameterList
 
 from .. import _process
+from .._follow import readings
 from .._patch import names, pytorch
 from .._proof import finding
-from .._follow import readings
+from .._sync.torch.table import can_travel, list_parameters
 from . import claim, command, loaders, parts
 from .refusals import Refusals, check_own_memory
 
@@ -98,8 +101,36 @@ def _share_passes(losses: Any) -> None:
     from .._skip import run
     from .._sync.trainings import end_previous
     end_previous()
-    run.start(*_find_parts(losses),
-              ends_loader=bool(loaders.prepared.list_trained()))
+    models, optimizers = _find_parts(losses)
+    with _thawed(_list_paused(models, optimizers)):
+        run.start(models, optimizers,
+                  ends_loader=bool(loaders.prepared.list_trained()))
+
+
+def _list_paused(models: list[Any], optimizers: list[Any]) -> list[Tensor]:
+    """The parameters of the optimizers that have only frozen ones. A GAN
+    freezes each model during the other's pass, and a run that takes in further
+    parameters cannot be resumed. An earlier release has left them out of its
+    runs, which the number of their tensors shows."""
+    from .._sync.torch.tensors import Tensors
+    paused = [x for group in map(list_parameters, optimizers)
+              if not any(x.requires_grad for x in group)
+              for x in group if x.is_floating_point() and can_travel(x)]
+    if paused and _process.count_run_tensors() == len(
+            Tensors(models, optimizers).entries):
+        return []
+    return paused
+
+
+@contextlib.contextmanager
+def _thawed(parameters: list[Tensor]) -> Iterator[None]:
+    for x in parameters:
+        x.requires_grad_(True)
+    try:
+        yield
+    finally:
+        for x in parameters:
+            x.requires_grad_(False)
 
 
 def _share_steps(losses: Any) -> None:

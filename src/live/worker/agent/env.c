@@ -136,6 +136,7 @@ agent_set_environment(struct job *job, const struct join *j, struct err *err)
         set_count("EBSP_HOOK_GUESSED", j->is_policy_open, true) != 0 ||
         set_count("EBSP_HOOK_LOCAL_RANK", j->local_rank, true) != 0 ||
         set_count("EBSP_HOOK_LOCAL_WORKERS", j->local_workers, true) != 0 ||
+        set_count("EBSP_HOOK_TENSORS", job->program.model.t.n, true) != 0 ||
         set_count("EBSP_RESUMED", j->is_resumed, true) != 0 ||
         set_count("EBSP_SCRIPT_SEED", j->script_seeds.generators, true) != 0 ||
         set_count("EBSP_TURNS", j->script_seeds.generators, true) != 0 ||
