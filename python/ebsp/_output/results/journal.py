@@ -61,6 +61,11 @@ class Journal:
         return [x for x, mode in self.made.items() if x not in self._read and (
             x in open_files or "a" in mode and _has_number(x))]
 
+    def list_numbered_texts(self) -> list[str]:
+        """Such as settings that are named by the clock."""
+        return [x for x, mode in self.made.items() if x not in self._read
+                and mode != "d" and "b" not in mode and _has_number(x)]
+
     def _list_if_results(self, top: str) -> list[str]:
         """Binary files count only if a counter or the clock may have named
         their folder, so that the script makes it again."""

@@ -110,10 +110,15 @@ class Start(Rule):
         self._is_second = False
 
     def list_named(self) -> list[str]:
-        """The folders and logs that the script has chosen."""
+        """The folders, logs and texts whose names the script has chosen."""
         return sorted(filter(os.path.exists, {
             *self._borrowed, *self._journal.list_logs(self._list_open()),
+            *self._journal.list_numbered_texts(),
             *(x for x, mode in self._journal.made.items() if mode == "d")}))
+
+    def note_real_change(self, path: str) -> None:
+        """Comes after the join, and before the change."""
+        self._found.note_change(path, path in self._journal.made)
 
     def tell_results(self) -> None:
         with view.plain():
