@@ -216,6 +216,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_output/results/caches.py \
 	python/ebsp/_output/results/drafting.py \
 	python/ebsp/_output/results/drafts.py \
+	python/ebsp/_output/results/found.py \
 	python/ebsp/_output/results/journal.py \
 	python/ebsp/_output/results/scratch.py \
 	python/ebsp/_output/results/start.py \

@@ -36,16 +36,6 @@ verdict="no difference found"
 }
 
 # bats test_tags=extra
-@test "so is one that refuses its own results when it starts again" {
-    begin 2 refusing
-    kill -TERM "$run"
-    finish "$run"
-    release
-    expect 1 run --resume run
-    stderr_has "refuses the files of this run: let it accept them, or start a new run"
-}
-
-# bats test_tags=extra
 @test "a run that has joined at its loader is resumed with skipped passes" {
     begin 2 prepared --mini-batches cut
     kill -TERM "$run"

@@ -329,12 +329,6 @@ def counted(size=2, n=4):
     return [*model.parameters(), *mean.parameters()]
 
 
-def refusing():
-    if Path(sys.argv[1], "step-5").exists():
-        raise ValueError("checkpoints are already present")
-    return counted()
-
-
 def prepared(size=2, n=4):
     from accelerate import Accelerator
     own = Accelerator(gradient_accumulation_steps=n, cpu=True)

@@ -22,7 +22,7 @@ from . import audit
 _SIGNATURE = re.compile(rb"PK\x03\x04|\x80|\x93NUM|.{4}\0{4}\{", re.DOTALL)
 _SIGNATURE_BYTES = 9
 CACHES = ("/.cache/", "/.triton/", "/torchinductor_", "/__pycache__/",
-          "/ebsp-scratch-")  # these hold no results
+          "/ebsp-scratch-", "/ebsp-found/")  # these hold no results
 _TICK_NS = 20_000_000  # by this the time of a file may lag behind the clock
 
 

@@ -114,6 +114,28 @@ program_env_describe(const struct program *p, struct buf *to, struct err *err)
     return r;
 }
 
+/* The inode tells it from a folder with the same path on another host.  JSON
+ * has no place for a path that is not UTF-8, so that is left out. */
+int
+program_env_add_run(struct buf *text, const char *run, struct err *err)
+{
+    char path[PATH_MAX];
+    struct stat folder;
+    json_t *v;
+    int r;
+
+    if (!realpath(run, path) || stat(path, &folder) != 0)
+        return err_errno(err, "%s", run);
+    v = json_loads(text->data, 0, NULL);
+    (void)json_object_set_new(
+        json_object_get(v, "env"), "EBSP_HOOK_RUN",
+        json_sprintf("%llu %s", (unsigned long long)folder.st_ino, path));
+    buf_clear(text);
+    r = v ? json_dump(v, 0, text, err) : err_nomem(err);
+    json_decref(v);
+    return r;
+}
+
 /* Two machines get the same number only if they share the file system that has
  * both the folder and the witness.  0: it lacks one of them. */
 static json_int_t

@@ -20,6 +20,8 @@ int64_t program_env_hash_for_hosts(const char *dir, const char *name);
 /* Describes the environment as JSON. Call it on the coordinator's machine. */
 int program_env_describe(const struct program *p, struct buf *to,
                          struct err *err);
+/* Adds the run directory to that description, in place. */
+int program_env_add_run(struct buf *text, const char *run, struct err *err);
 
 /* How another host differs. */
 struct program_host {

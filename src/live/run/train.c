@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/rng.h"
+#include "core/job/program_env.h"
 #include "core/ledger/teacher_source.h"
 #include "core/rundir/events.h"
 #include "core/rundir/rundir.h"
@@ -337,6 +338,8 @@ run_session(struct train *t, struct recovery *recovery, struct err *err)
             running_find_checkpoint(r, err) == 0 &&
             rescue_draw_name(r->rescue, r->run, err) == 0 &&
             script_seeds_choose(&r->script_seeds, &t->job, r->run, err) == 0 &&
+            (!t->program_env.data ||
+             program_env_add_run(&t->program_env, r->run, err) == 0) &&
             teacher_source_keep(&t->job, r->run, err) == 0)
             x = run_all(r, err);
         close_all(r);

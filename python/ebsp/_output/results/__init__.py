@@ -12,6 +12,7 @@ a copy that only this worker sees, and that ends with it.
     drafts.py    the drafts of one process
     caches.py    the files that are no results, and so are always real
     journal.py   what a process has made before its join
+    found.py     the files as the run has found them, for a resumed script
     twins.py     folders that a counter or the clock has named otherwise
     scratch.py   the worker's temporary folder, and what is removed with it
 """

@@ -98,6 +98,8 @@ class Drafting(Rule):
             self._begin_step()
             if "w" not in self._fresh.setdefault(path, "") and mode:
                 self._fresh[path] = mode
+        elif mode != "d" or not os.path.lexists(path):
+            start.note_real_change(path)
 
     def _begin_step(self) -> None:
         """Drafts that are open or appended to are never dropped."""
@@ -131,6 +133,8 @@ class Drafting(Rule):
         with view.plain(), self._unwatched():
             view.drafts.flush()
             for path in dict.fromkeys(paths):
+                if not os.path.isdir(path):
+                    start.note_real_change(path)
                 view.drafts.publish(path)
 
     # ---- one folder for all ----

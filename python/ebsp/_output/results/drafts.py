@@ -45,7 +45,8 @@ class Drafts:
     def __init__(self) -> None:
         self._root = f"{scratch.FOLDER}/{os.getpid()}"
         self._names: set[str] = set()  # all parts of the paths that differ
-        self._removed: dict[str, tuple[int, ...]] = {}  # until they change
+        # Until they change, or with None until they are revealed.
+        self._removed: dict[str, tuple[int, ...] | None] = {}
         self.aliases: dict[str, str] = {}
         self.logs: set[str] = set()  # files that the script may keep open
         self.files: weakref.WeakSet[IO[Any]] = weakref.WeakSet()  # of these
@@ -75,7 +76,8 @@ class Drafts:
         return path
 
     def is_removed(self, path: str) -> bool:
-        return path in self._removed and self._removed[path] == identify(path)
+        return path in self._removed and self._removed[path] in (
+            None, identify(path))
 
     def find(self, path: str) -> str:
         """Where the script reads this path."""
@@ -119,9 +121,10 @@ class Drafts:
         os.makedirs(self.prepare(path), exist_ok=True)
         self._removed.pop(path, None)
 
-    def hide(self, path: str) -> None:
+    def hide(self, path: str, is_lasting: bool = False) -> None:
         self._note(path)
-        self._removed[path] = identify(path)
+        is_lasting |= self._removed.get(path, ()) is None
+        self._removed[path] = None if is_lasting else identify(path)
 
     def reveal(self) -> None:
         self._removed.clear()

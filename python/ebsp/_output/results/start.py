@@ -18,6 +18,7 @@ from ..._auto import claim, command
 from ..._patch import names
 from ..claims import Claims
 from . import caches, scratch
+from .found import Found
 from .journal import Journal
 from .view import Rule, View
 
@@ -26,7 +27,7 @@ _MOST_CLAIMS = 1000
 
 class Start(Rule):
     def __init__(self) -> None:
-        self._journal = Journal()
+        self._journal, self._found = Journal(), Found()
         self._borrowed: set[str] = set()  # folders of other workers
         self._claims = Claims()
         self._has_waited = False
@@ -55,12 +56,21 @@ class Start(Rule):
                 or caches.has_path(os.path.abspath(name))):
             self._wait()
         self._journal.note_look(name, reads)
+        self._restore()
+        if reads:
+            self._found.note_reading(name)
+
+    def _restore(self) -> None:
+        if _process.is_resumed():
+            self._found.restore(view.drafts)
 
     def await_turn(self, path: str, is_model: bool) -> None:
         if not (claim.is_taken() or _turns.is_before_join()):
             _withdraw()  # another process of the command has joined
-        elif not self._has_waited:
+            return
+        if not self._has_waited:
             self._wait()
+        self._restore()
 
     def is_draft(self, path: str) -> bool:
         return self._repeats and path not in self._journal.made and (
@@ -124,7 +134,8 @@ class Start(Rule):
         with view.plain():
             view.drafts.flush()
             if _process.leads():
-                scratch.tell_results(self.list_results())
+                scratch.tell_results(results := self.list_results())
+                self._found.add(results)
 
 
 view, start = View(), Start()
