@@ -27,10 +27,11 @@ def linger(place):
 
 def accumulating(n=4):
     """Only the lead draws a random number after an epoch, and thus changes the
-    order of the next. A step may span two epochs."""
+    order of the next. A step may span two epochs. With a small eps, BatchNorm
+    on two samples would amplify rounding."""
     linger("start")
-    model = nn.Sequential(nn.Linear(4, 8), nn.BatchNorm1d(8), nn.Dropout(0.2),
-                          nn.Tanh(), nn.Linear(8, 3))
+    model = nn.Sequential(nn.Linear(4, 8), nn.BatchNorm1d(8, eps=0.5),
+                          nn.Dropout(0.2), nn.Tanh(), nn.Linear(8, 3))
     opt = torch.optim.SGD(model.parameters(), 0.05, 0.5)
     loader, seen, scores = load(), 0, []
     for _ in range(EPOCHS):
