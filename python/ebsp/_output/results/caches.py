@@ -21,7 +21,7 @@ _MAKERS = re.compile(
     r"torch\.(utils\.(data|cpp_extension)|_inductor|_dynamo\.(?!eval_frame))"
     r"|(triton|numba|filelock|wandb\.sdk|mlflow\.store|datasets\.builder)\b"
     r"|datasets\..*:map$|.*:.*(download|extract|urlretrieve)")
-_SEEKERS = "importlib.metadata", "inspect", "gettext"
+_SEEKERS = "importlib.metadata", "inspect", "linecache", "gettext"
 
 
 def is_below(path: str, folder: str) -> bool:
