@@ -31,6 +31,12 @@ def _find_folder() -> str | None:
     return None
 
 
+def _find_inode(name: str) -> int | None:
+    with contextlib.suppress(OSError, ValueError):
+        return os.stat(name).st_ino
+    return None
+
+
 class Found:
     """All methods need the functions of os as they are without view.py."""
 
@@ -38,7 +44,7 @@ class Found:
         self._folder = _find_folder()
         self._listed: set[str] = set()
         self._n_bytes = 0  # of the list, as far as it is read
-        self._sources: set[int] = set()  # the hashes of the paths that it read
+        self._sources: set[int | None] = set()  # the inodes that it has read
         self._old: set[str] = set()  # what it has changed, but not made
 
     def _place_copy(self, path: str) -> str:
@@ -62,7 +68,7 @@ class Found:
 
     def note_reading(self, name: str) -> None:
         if self._folder:
-            self._sources.add(hash(os.path.realpath(name)))
+            self._sources.add(_find_inode(name))
 
     def restore(self, drafts: Drafts) -> None:
         """Comes before each look, because the lead may be training already."""
@@ -99,7 +105,7 @@ class Found:
         for old in [x for x in walk(path)
                     if x not in self._listed and x not in self._old]:
             self._old.add(old)
-            if os.path.islink(old) or (hash(old) in self._sources
+            if os.path.islink(old) or (_find_inode(old) in self._sources
                                        and not is_folder(old)):
                 self._keep(old)
 
