@@ -11,6 +11,11 @@ Scenes with a tiny model, on devices that are emulated by sleeping:
   kills       the same as unequal, with a kill -9 of the last every 30 seconds
   trainer-1, trainer-4    the Hugging Face Trainer with 14 mini-batches of 1 or
               of 4 in a step; a pass takes 0.1 and 0.25 s whatever its size
+  whole-skipped   a loop without a line of ebsp on the speeds 1 and 0.4; it
+              accumulates 7 mini-batches, and validates after each of 5 epochs
+  whole-split     the same with one mini-batch of 28 in a step
+  whole-dealt     the same with one of 4, under elasticbsp
+  whole-prepared  whole-skipped after a preparation as long as an epoch
   useless-1   a mini-batch of 2; worker 1 takes 2.7 times as long for a sample
   useless-0   a pass has a fixed cost, which is 2.7 times as high for worker 0
 

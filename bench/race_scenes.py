@@ -11,6 +11,7 @@ FIRST_KILL, KILL_SECONDS = 2, 30
 ENDLESS = 1000  # epochs of a scene that race.py ends
 PLAIN, WINDOWS, DDP = "race_plain.py", "race_windows.py", "race_ddp.py"
 TRAINER, COST, APART = "race_trainer.py", "race_cost.py", "race_apart.py"
+LOOP = "race_loop.py"
 LENGTHS = "race_lengths.py"  # is also its own DDP script, and starts its ranks
 
 
@@ -24,6 +25,7 @@ class Scene(NamedTuple):
     window: int = 1            # mini-batches in a step
     epochs: int = 1
     evaluated: int = 0         # mini-batches after each epoch
+    prepared: int = 0          # such mini-batches before the first, in LOOP
     # An emulated device of speed 1 takes so long for a pass and for a sample.
     pass_seconds: float = 0
     sample_seconds: float = 0
@@ -64,6 +66,11 @@ _TRAINER = Scene("tiny", [[1, 0.4]], 1, 20, script=TRAINER, window=14,
                  epochs=2, evaluated=14, pass_seconds=0.1, heat="slow")
 _USELESS = Scene("tiny", [[1, 1 / 2.7]], 2, 125, "alone,ebsp", epochs=2,
                  evaluated=8, heat="slow", is_indivisible=True)
+# The workers count their steps in files of their own.
+_WHOLE = Scene("tiny", [[1, 0.4]], 4, 16, script=LOOP, window=7, epochs=5,
+               evaluated=56, sample_seconds=0.015, heat="whole",
+               options="--no-protect-files")
+_WHOLE_MORE = _WHOLE._replace(contenders="alone,ebsp", heat="whole-more")
 _CARDS = Scene("", [[1, 1 / 2.7]], 0, 100, "alone,apart,ebsp",
                needs_newest=True)
 _EQUAL = Scene("", [[1, 1]], 128, 30, "ddp,ebsp", needs_newest=True)
@@ -82,6 +89,11 @@ SCENES = {
                             seconds=30, needs_newest=True, has_kills=True),
     "trainer-1": _TRAINER,
     "trainer-4": _TRAINER._replace(batch=4),
+    "whole-skipped": _WHOLE,
+    "whole-split": _WHOLE._replace(batch=28, window=1, evaluated=8),
+    "whole-dealt": _WHOLE_MORE._replace(steps=112, window=1,
+                                        policy="elasticbsp"),
+    "whole-prepared": _WHOLE_MORE._replace(prepared=336),
     "useless-1": _USELESS._replace(sample_seconds=0.1),
     "useless-0": _USELESS._replace(speeds=[[1 / 2.7, 1]], pass_seconds=0.2),
     "cards-resnet50": _CARDS._replace(net="cards-resnet50", batch=256,
@@ -162,7 +174,7 @@ CONTENDERS = {
     "apart": Contender("ranks", by_speed, APART),
     "ebsp": Contender("-p {policy}", whole),
     "ebsp-loop": Contender("-p {policy} --batch-norm local --no-protect-files",
-                           whole, "race_loop.py"),
+                           whole, LOOP),
     "ebsp-ddp": Contender("--ddp -p balance", equal, DDP),
     "bsp": Contender("-p bsp", equal, PLAIN),
     "elasticbsp": Contender("-p elasticbsp", equal, PLAIN),

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""race_plain.py without its lines for ebsp, for bench/race.py."""
+"""A loop without a line for ebsp, for bench/race.py."""
 import os
 
 from torch.utils.data import DataLoader
@@ -8,17 +8,21 @@ from race_work import PLAN, Work
 
 
 def main() -> None:
-    work = Work(int(os.environ.get("EBSP_RANK", 0)))
-    loader = DataLoader(work.make_data(PLAN["batch"]), PLAN["batch"],
-                        shuffle=True)
+    # Only the emulation needs the rank. ebsp would wait for all workers of a
+    # script that visibly asks for it.
+    work = Work(int(os.environ.get("EBSP_" + "RANK", 0)))
+    n, size = PLAN["window"], PLAN["batch"]
+    loader = DataLoader(work.make_data(n * size), size, shuffle=True)
     work.wait_for_start()
     work.begin()
+    work.evaluate(PLAN["prepared"])
     for _ in range(PLAN["epochs"]):
-        for batch in loader:
-            work.opt.zero_grad()
+        for i, batch in enumerate(loader, 1):
             work.model(*batch).backward()
-            work.opt.step()
-            work.machine.count(len(batch[0]))
+            if i % n == 0:
+                work.opt.step()
+                work.opt.zero_grad()
+                work.machine.count(n * size)
         work.evaluate()
     if work.machine.rank == PLAN["fastest"]:
         work.end()

@@ -114,7 +114,7 @@ def classifier(make: Callable[[], Any], shape: list[int], _: Machine) -> Task:
 
 def emulated(machine: Machine) -> Task:
     model, columns = classifier(partial(nn.Linear, 100, 10), [100], machine)
-    model.register_forward_pre_hook(
+    model.net.register_forward_pre_hook(
         lambda _, batch: machine.compute(len(batch[0])))
     return model, columns
 
@@ -239,10 +239,10 @@ class Work:
         return Subset(data,
                       [i % len(data) for i in range(PLAN["steps"] * samples)])
 
-    def evaluate(self) -> None:
+    def evaluate(self, n_batches: int = PLAN.get("evaluated", 0)) -> None:
         self.model.eval()
         with torch.no_grad():
-            for _ in range(PLAN["evaluated"]):
+            for _ in range(n_batches):
                 self.model(*(x[:PLAN["batch"]] for x in self._columns))
         self.model.train()
 
