@@ -68,6 +68,19 @@ goes_on() {
 }
 
 # bats test_tags=extra
+@test "so does a trainer while that worker is in a callback after an epoch" {
+    local trainer
+    is_back() { grep -q 'rank=1 waits to enter' run/log; }
+    export EPOCHS=12 GATE=$BATS_TEST_TMPDIR/go
+    for trainer in hugging_face lightning; do
+        rm -rf alone
+        alone "$trainer"
+        goes_on evaluation 12 "${linked[@]}"
+        verdict="as the script alone" ends_as_alone
+    done
+}
+
+# bats test_tags=extra
 @test "the run ends without a worker that is late in the last lines" {
     prepare accumulating
     PLACE=end expect 0 run -r run -n 2 "${linked[@]}" "${command[@]}"

@@ -10,9 +10,10 @@ import time
 from pathlib import Path
 
 import torch
-from own_loops import EPOCHS, X, load, run
+from own_loops import EPOCHS, X, Y, load, run
 from torch import nn
 from torch.nn import functional as F
+from torch.utils.data import DataLoader
 
 # ebsp would wait for a worker of a script that visibly asks for its rank.
 IS_SLOW = os.getenv("EBSP_" + "RANK") == "1"
@@ -54,6 +55,57 @@ def accumulating(n=4):
 
 def single():
     return accumulating(1)
+
+
+def make_samples():
+    return [{"x": x, "labels": y} for x, y in zip(X[:48], Y)]
+
+
+class Model(nn.Linear):
+    def forward(self, x, labels):
+        return {"loss": F.cross_entropy(super().forward(x), labels)}
+
+
+def hugging_face():
+    import transformers
+
+    class Lingers(transformers.TrainerCallback):
+        def on_epoch_end(self, *args, **options):
+            linger("evaluation")
+
+    trainer = transformers.Trainer(
+        model := Model(4, 3), transformers.TrainingArguments(
+            "trainer", num_train_epochs=EPOCHS, per_device_train_batch_size=2,
+            gradient_accumulation_steps=4, optim="sgd", learning_rate=0.1,
+            eval_strategy="epoch", save_strategy="no", logging_steps=5,
+            report_to=[], disable_tqdm=True, use_cpu=True),
+        train_dataset=make_samples(), eval_dataset=make_samples(),
+        callbacks=[Lingers])
+    trainer.train()
+    return [*model.parameters(), torch.tensor([
+        x.get("loss") or x.get("eval_loss") or x["train_loss"]
+        for x in trainer.state.log_history])]
+
+
+def lightning():
+    from lightning import LightningModule, Trainer
+
+    class Lingers(LightningModule):
+        def training_step(self, batch):
+            return self.model(**batch)
+
+        def on_train_epoch_end(self):
+            linger("evaluation")
+
+        def configure_optimizers(self):
+            return torch.optim.SGD(self.parameters(), 0.1, 0.5)
+
+    module = Lingers()
+    module.model = Model(4, 3)
+    Trainer(max_epochs=EPOCHS, accumulate_grad_batches=4, logger=False,
+            enable_checkpointing=False, enable_progress_bar=False
+            ).fit(module, DataLoader(make_samples(), 2, shuffle=True))
+    return module.parameters()
 
 
 run(globals())

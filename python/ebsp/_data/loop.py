@@ -80,6 +80,7 @@ class Loop:
         self._is_entered_late = False  # this iteration, after its start
         self._has_asked_position = False
         self.has_trainer = False
+        self.spares_late = False  # members, from one epoch to the next
         self.is_closed = False  # the script has begun another training
         self._n_late = 0  # iterations since the run has ended
 
@@ -258,6 +259,7 @@ class Loop:
         began_ns = clock()
         if not (membership.is_live and self._reader.has_next()):
             return None
+        self._group.let_go_on(False)
         if passes.is_between_steps():
             membership.rescue.mark()
         self._n_taken_before -= 1
@@ -334,6 +336,7 @@ class Loop:
             self._has_stepped_last = True
             self._feed.close()
             self._unite(compares=True)
+            self._group.let_go_on(self.spares_late and not self._local.is_on)
         else:
             self._draws.part()
 

@@ -75,7 +75,8 @@ class Evaluation:
             if chosen == group.rank:
                 self._evaluate_for_all(evaluate, notes[group.lead][1])
                 return None
-            found = group.gather(_END, None)
+            with group.awaiting_all():
+                found = group.gather(_END, None)
             if chosen not in found:
                 continue
             if found[chosen] is None:

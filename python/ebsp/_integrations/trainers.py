@@ -14,6 +14,7 @@ from torch.nn import Module
 from .. import _abi, _process
 from .._accumulation.split_mode import SplitMode
 from .._accumulation.window import Window
+from .._auto import claim
 from .._client import policy
 from .._data.loop import Loop
 from .._error import Error
@@ -129,6 +130,9 @@ def join(model: Any, optimizers: Any, loader: Any, record: Record,
                         grain, chosen, can_catch_up=True)
     assert run.loop
     run.loop.expect_trainer()
+    # A script with lines may add up what each worker has counted.
+    run.loop.spares_late = claim.is_taken() and not (
+        _process.tells_workers_apart())
     run.membership.rescue.watch_trainer(record.note_counts)
     for lost, reason in names.lacking.items():
         run.group.warn(f"the training goes on without {lost.value}, because "

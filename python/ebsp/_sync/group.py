@@ -2,11 +2,13 @@
 """The collective calls of the members, and what their results say."""
 from __future__ import annotations
 
+import contextlib
 import ctypes
 import math
 from functools import lru_cache
 from time import monotonic_ns
-from typing import Any, Callable, Mapping, NamedTuple, NoReturn, Sequence
+from typing import (Any, Callable, Iterator, Mapping, NamedTuple, NoReturn,
+                    Sequence)
 
 from .. import _abi, _advice, _process, _tree
 from .._client.client import TIMEOUT_MS, Client, State
@@ -193,6 +195,15 @@ class Group:
         """Whether the run may answer the following calls without members that
         are late outside of their steps."""
         self._goes_on = is_allowed
+
+    @contextlib.contextmanager
+    def awaiting_all(self) -> Iterator[None]:
+        """A member that works for the others is not late."""
+        goes_on, self._goes_on = self._goes_on, False
+        try:
+            yield
+        finally:
+            self._goes_on = goes_on
 
     def note_unsaved(self) -> None:
         """The lead was lost in lines that this successor has left out. Unless

@@ -272,6 +272,9 @@ class _Methods:
         if control.should_evaluate:
             evaluation.announce(self._trainer,
                                 self._run.evaluation)
+            group = self._run.group
+            if self._windows and not (group.is_member or group.is_over):
+                raise Left  # the state will have the lead's metrics
         return own(*args, **options)
 
     def log(self, own: Any, logs: dict[str, float], *args: Any,
