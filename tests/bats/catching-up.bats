@@ -33,6 +33,7 @@ goes_on() {
     local step=$2 since
     rm -rf run out "$GATE"
     hold "$step"
+    [ "$1" != start ] || unset EBSP_TEST_START_WITH_ALL
     PLACE=$1 bg log ebsp run -r run -n 2 --on-worker-loss abort "${@:3}" "${command[@]}"
     run=$!
     held 0
@@ -93,7 +94,7 @@ goes_on() {
     is_back() { true; }
     export EPOCHS=4 GATE=$BATS_TEST_TMPDIR/go
     alone single
-    for place in start evaluation; do
+    for place in evaluation start; do
         goes_on "$place" 29 -p ssp:staleness=1
         finish "$run"
         cat log

@@ -20,6 +20,8 @@ EBSP_SHARED=${EBSP_SHARED:-$EBSP_SRCDIR/../shared}
 export EBSP_SRCDIR EBSP_BUILDDIR EBSP EBSP_SHARED
 # A run fails after a change of a rank's state that slot_state.c does not allow.
 export EBSP_TEST_STRICT=1
+# A run begins with all of its workers, however busy the machine is.
+export EBSP_TEST_START_WITH_ALL=1
 # A busy machine makes workers late at random.  Only a run of so many seconds
 # says that in its last lines.
 export EBSP_TEST_ADVICE=inf

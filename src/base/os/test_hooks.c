@@ -123,3 +123,9 @@ test_times_get_us(bool is_lockstep, uint32_t rank, uint64_t steps,
     return fmax(1,
                 1000 * (step_ms * (double)steps + sample_ms * (double)samples));
 }
+
+bool
+test_start_needs_all(void)
+{
+    return getenv("EBSP_TEST_START_WITH_ALL") != NULL;
+}

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Lets a test hold workers in a step, state how long steps take, and hasten the
  * limits of a worker that fails on purpose.  Nothing happens without the
- * variables EBSP_TEST_* that tests/bats/hold.bash sets and describes. */
+ * variables EBSP_TEST_* that tests/bats/hold.bash and ebsp.bash describe. */
 #ifndef EBSP_BASE_OS_TEST_HOOKS_H
 #define EBSP_BASE_OS_TEST_HOOKS_H
 
@@ -15,6 +15,10 @@
 bool test_hold_ask(uint32_t rank, uint64_t step);
 bool test_hold_is_held(uint32_t rank);
 void test_hold_end_all(void);
+
+/* Returns whether a run has to begin with all workers, however late they are.
+ */
+bool test_start_needs_all(void);
 
 enum test_lapse {
     TEST_SILENT, /* it sends nothing */

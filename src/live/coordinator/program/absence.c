@@ -7,6 +7,7 @@
  * step, which the others have skipped.  When it is back, it asks for the newest
  * parameters with an empty push, and so joins the policy again. */
 #include "base/clock.h"
+#include "base/os/test_hooks.h"
 #include "base/str.h"
 #include "live/coordinator/program/program.h"
 
@@ -16,16 +17,20 @@
 
 #define LEAST_NS    (NS_PER_S / 5)
 #define USUAL_STEPS 2
-#define START_S     3.0
+#define START_S     1.0
+#define BRIEF_RUN_S 6.0
 
+/* A program that starts in a moment may well end in one, so all of its workers
+ * get the time to start. */
 bool
 program_has_waited_for_start(const struct coordinator *co, double more_s)
 {
     const struct worker_slot *first = &co->slot[0];
+    double waited_s = clock_seconds(clock_now_ns() - first->held_since_ns);
 
-    return first->state == SLOT_READY &&
-           clock_seconds(clock_now_ns() - first->held_since_ns) >
-               START_S + more_s;
+    return first->state == SLOT_READY && waited_s > START_S + more_s &&
+           clock_seconds(first->sums.setup_ns) + waited_s > BRIEF_RUN_S &&
+           !test_start_needs_all();
 }
 
 /* Rounds do not depend on any time, so that their runs can be repeated. */

@@ -272,7 +272,7 @@ void program_on_answer(struct worker_slot *w);
 void program_let_finish(struct coordinator *co);
 
 /* absence.c */
-/* True if worker 0 has waited for the others at the start for some seconds, and
+/* True if worker 0 has waited for the others at the start for a second, and
  * for so many more. */
 bool program_has_waited_for_start(const struct coordinator *co, double more_s);
 bool absence_allows_start(const struct coordinator *co);
