@@ -104,3 +104,26 @@ goes_on() {
         json_true run/summary.json '.per_worker[1].rejoins == 0'
     done
 }
+
+# bats test_tags=extra
+@test "a worker that cannot skip and gains nothing leaves, and says why" {
+    alone irregular
+    script_lockstep_times 0+1 0+100
+    expect 0 run -r run -n 2 "${command[@]}"
+    equals_alone
+    stderr_has "it gains nothing, because it cannot skip the calls of Irregular"
+    stdout_has "result: no difference found"
+}
+
+# bats test_tags=extra
+@test "where steps are dealt, it rests" {
+    alone irregular_single
+    hold 100 0
+    bg log ebsp run -r run -n 2 -p asp "${command[@]}"
+    run=$!
+    while_running grep -q "rests, because it cannot skip the calls of Irregular" log
+    release 0
+    finish "$run"
+    [ "$status" -eq 0 ]
+    each_batch_once 1 160
+}

@@ -57,6 +57,29 @@ def single():
     return accumulating(1)
 
 
+class Irregular(nn.Linear):
+    """No rule gives the size of its second output. It is slow in worker 1."""
+
+    def forward(self, x):
+        time.sleep(0.05 * IS_SLOW)
+        return super().forward(x), x.new_zeros(x.shape[1] * 7919 % 101)
+
+
+def irregular(n=4):
+    model = Irregular(4, 1)
+    opt = torch.optim.SGD(model.parameters(), 0.01)
+    for i, length in enumerate(torch.randperm(160).tolist(), 1):
+        model(X[0].expand(1, length + 1, 4))[0].square().mean().backward()
+        if i % n == 0:
+            opt.step()
+            opt.zero_grad()
+    return model.parameters()
+
+
+def irregular_single():
+    return irregular(1)
+
+
 def make_samples():
     return [{"x": x, "labels": y} for x, y in zip(X[:48], Y)]
 

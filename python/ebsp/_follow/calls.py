@@ -78,7 +78,11 @@ class Calls:
         self._has_seen_model = False
         self._has_new_call = False  # of a model, since the last backward pass
         self.has_missed = False  # an output, since the last ones were kept
-        self.obstacle = ""  # the class of a model that the last skip computed
+        # Each skipped turn that had to compute a model counts one up, and each
+        # other counts one down.
+        self.n_obstructed = 0
+        self._obstacle = ""  # the class of that model
+        self._is_obstructed = self._skips = False  # the turn in hand
         self.types: set[torch.dtype] = set()  # of the outputs that were kept
         self.begin_batch()
 
@@ -86,9 +90,11 @@ class Calls:
                     losses: list[Any] | None = None) -> None:
         """With `keeps` its outputs will stand in for later ones. `losses` are
         those that another worker has got from it."""
-        self._skips, self._keeps = skips, keeps
+        if self._skips:
+            change = 1 if self._is_obstructed else -1
+            self.n_obstructed = max(self.n_obstructed + change, 0)
+        self._skips, self._keeps, self._is_obstructed = skips, keeps, False
         self.has_missed &= not keeps
-        self.obstacle = "" if skips else self.obstacle
         self._true_losses = iter(losses or ())
         self.losses: list[Tensor] = []  # and what else has only a few numbers
         self._new: dict[Hashable, dict[Shapes, Template | None]] = {}
@@ -105,8 +111,8 @@ class Calls:
     def explain_delay(self) -> str:
         """Why a skipped turn takes long, in words that can follow "because".
         """
-        if self.obstacle:
-            return (f"it cannot skip the calls of {self.obstacle}, whose "
+        if self.n_obstructed:
+            return (f"it cannot skip the calls of {self._obstacle}, whose "
                     "outputs have shapes that ebsp cannot foresee: pad the "
                     "inputs to a few lengths")
         return ("it has to load, or to run code outside of modules, also in "
@@ -173,7 +179,8 @@ class Calls:
                 return (self._stand_in(make(), tensors),)
             self.has_missed |= self._skips
             if self._skips and is_model:
-                self.obstacle = type(callee).__name__
+                self._obstacle = type(callee).__name__
+                self._is_obstructed = True
             self._scope.enter_context(owner.seeded(self._n_calls))
         self._running, self.is_inside = (place, shapes), True
         return None

@@ -39,6 +39,7 @@ from .statistics import Statistics
 # for lack of something to divide.
 _WARM_UP = 64
 _TOLD_AT = 7  # the mini-batch at which a loop hears of an option without use
+_MOST_OBSTRUCTED = 4  # see Calls.n_obstructed
 _LOOKS_APART = 17  # mini-batches; see Loop.has_drawn
 
 
@@ -108,12 +109,18 @@ class Loop(loop.Loop):
                 self.agreement.check_order()
             membership.rescue.mark()
             self._run.local.between_steps()
-            membership.rest_if_idle(_abi.COLLECT_IF_FIRST)
-            if self.calls.obstacle and not membership.is_live:
-                self._group.warn(
-                    f"it rests because {self.calls.explain_delay()}, or run "
-                    "with --mini-batches split")
+            self._rest_if_idle()
             self._tell_of_options()
+
+    def _rest_if_idle(self) -> None:
+        """A worker that cannot skip could not replay either, so each try to
+        take it back would hold up the run."""
+        group = self._group
+        if (self.calls.n_obstructed >= _MOST_OBSTRUCTED and not group.leads
+                and group.cutter.is_idle()):
+            group.withdraw("it gains nothing, because "
+                           f"{self.calls.explain_delay()}", _abi.CHOICE_FORCED)
+        self._membership.rest_if_idle(_abi.COLLECT_IF_FIRST)
 
     def _tell_of_options(self) -> None:
         group = self._group
