@@ -209,7 +209,8 @@ tests_abi_test_layout_SOURCES = tests/abi/test_layout.c \
 	tests/abi/layout_1_3.c tests/abi/layout_1_4.c tests/abi/layout_1_5.c \
 	tests/abi/layout_1_6.c tests/abi/layout_1_7.c tests/abi/layout_1_9.c \
 	tests/abi/layout_1_10.c tests/abi/layout_1_11.c \
-	tests/abi/layout_1_12.c tests/abi/layout_1_13.c tests/abi/layout_now.c
+	tests/abi/layout_1_12.c tests/abi/layout_1_13.c tests/abi/layout_1_14.c \
+	tests/abi/layout_now.c
 FUZZERS += tests/fuzz/fuzz_policy_spec tests/fuzz/fuzz_policy_events
 BATS_TESTS += tests/bats/policy.bats tests/bats/policy-wild.bats \
 	tests/abi/abi.bats
@@ -235,7 +236,8 @@ EXTRA_DIST += tests/abi/client_layout.inc tests/abi/client-1.0.h \
 	tests/abi/client_added_1_10.inc tests/abi/client-1.10.h tests/abi/packet-1.10.h \
 	tests/abi/client_added_1_11.inc tests/abi/client-1.11.h tests/abi/packet-1.11.h \
 	tests/abi/client_added_1_12.inc tests/abi/client-1.12.h tests/abi/packet-1.12.h \
-	tests/abi/client_added_1_13.inc tests/abi/client-1.13.h tests/abi/packet-1.13.h
+	tests/abi/client_added_1_13.inc tests/abi/client-1.13.h tests/abi/packet-1.13.h \
+	tests/abi/client_added_1_14.inc tests/abi/client-1.14.h tests/abi/packet-1.14.h
 UNIT_TESTS += tests/unit/test_elasticbsp
 EXTRA_DIST += tests/unit/plugins.h tests/unit/script.h tests/unit/lockstep_rig.h
 

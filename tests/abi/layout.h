@@ -47,5 +47,6 @@ extern const struct layout client_added_1_10[], client_added_1_10_now[];
 extern const struct layout client_added_1_11[], client_added_1_11_now[];
 extern const struct layout client_added_1_12[], client_added_1_12_now[];
 extern const struct layout client_added_1_13[], client_added_1_13_now[];
+extern const struct layout client_added_1_14[], client_added_1_14_now[];
 
 #endif

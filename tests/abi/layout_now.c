@@ -64,3 +64,6 @@
 
 #define CLIENT_ADDED_1_13 client_added_1_13_now
 #include "client_added_1_13.inc"
+
+#define CLIENT_ADDED_1_14 client_added_1_14_now
+#include "client_added_1_14.inc"

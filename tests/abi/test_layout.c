@@ -46,5 +46,6 @@ main(void)
     compare("1.11", client_added_1_11, client_added_1_11_now);
     compare("1.12", client_added_1_12, client_added_1_12_now);
     compare("1.13", client_added_1_13, client_added_1_13_now);
+    compare("1.14", client_added_1_14, client_added_1_14_now);
     return done();
 }
