@@ -79,8 +79,7 @@ class Loop:
         self._steps_before: list[int] = []  # likewise, of each optimizer
         self._is_entered_late = False  # this iteration, after its start
         self._has_asked_position = False
-        self.has_trainer = False
-        self.spares_late = False  # members, from one epoch to the next
+        self.has_trainer = self._spares_late = False
         self.is_closed = False  # the script has begun another training
         self._n_late = 0  # iterations since the run has ended
 
@@ -336,7 +335,7 @@ class Loop:
             self._has_stepped_last = True
             self._feed.close()
             self._unite(compares=True)
-            self._group.let_go_on(self.spares_late and not self._local.is_on)
+            self._group.let_go_on(self._spares_late and not self._local.is_on)
         else:
             self._draws.part()
 
@@ -349,10 +348,12 @@ class Loop:
 
     # ---- a worker that is not live ----
 
-    def expect_trainer(self) -> None:
+    def expect_trainer(self, spares_late: bool) -> None:
         """A trainer can begin its loop again. So a worker that is no member
-        raises Left in place of waiting inside its loader; see `arrive`."""
-        self.has_trainer = True
+        raises Left in place of waiting inside its loader; see `arrive`.
+        With `spares_late` the members go on after an epoch without one that is
+        late there."""
+        self.has_trainer, self._spares_late = True, spares_late
         self._batch_loop.expect_trainer()
         self._membership.expect_trainer()
 

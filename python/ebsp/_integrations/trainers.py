@@ -129,10 +129,9 @@ def join(model: Any, optimizers: Any, loader: Any, record: Record,
     run, joined = start(model, optimizers, loader, None, [record], "mean",
                         grain, chosen, can_catch_up=True)
     assert run.loop
-    run.loop.expect_trainer()
     # A script with lines may add up what each worker has counted.
-    run.loop.spares_late = claim.is_taken() and not (
-        _process.tells_workers_apart())
+    run.loop.expect_trainer(
+        spares_late=claim.is_taken() and not _process.tells_workers_apart())
     run.membership.rescue.watch_trainer(record.note_counts)
     for lost, reason in names.lacking.items():
         run.group.warn(f"the training goes on without {lost.value}, because "
