@@ -266,7 +266,6 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_skip/roll_call.py \
 	python/ebsp/_skip/run.py \
 	python/ebsp/_skip/samples.py \
-	python/ebsp/_skip/statistics.py \
 	python/ebsp/_split/__init__.py \
 	python/ebsp/_split/account.py \
 	python/ebsp/_split/call.py \
@@ -330,6 +329,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_sync/torch/gradients.py \
 	python/ebsp/_sync/torch/optimizers.py \
 	python/ebsp/_sync/torch/run.py \
+	python/ebsp/_sync/torch/statistics.py \
 	python/ebsp/_sync/torch/table.py \
 	python/ebsp/_sync/torch/tensors.py \
 	python/ebsp/_sync/torch/updates.py \

@@ -77,7 +77,19 @@ goes_on() {
         rm -rf alone
         alone "$trainer"
         goes_on evaluation 12 "${linked[@]}"
-        verdict="as the script alone" ends_as_alone
+        verdict="as the script alone$" ends_as_alone
+    done
+}
+
+# bats test_tags=extra
+@test "a trainer has the running statistics of the script alone, with any shares" {
+    local trainer
+    for trainer in hugging_face lightning; do
+        rm -rf alone out run
+        alone "$trainer"
+        expect 0 run -r run -n 3 -p "$restless" "${command[@]}"
+        equals_alone
+        grep "result: as the script alone$" <<<"$output"
     done
 }
 

@@ -84,7 +84,10 @@ def make_samples():
     return [{"x": x, "labels": y} for x, y in zip(X[:48], Y)]
 
 
-class Model(nn.Linear):
+class Model(nn.Sequential):
+    def __init__(self):
+        super().__init__(nn.Linear(4, 3), nn.BatchNorm1d(3, eps=0.5))
+
     def forward(self, x, labels):
         return {"loss": F.cross_entropy(super().forward(x), labels)}
 
@@ -97,7 +100,7 @@ def hugging_face():
             linger("evaluation")
 
     trainer = transformers.Trainer(
-        model := Model(4, 3), transformers.TrainingArguments(
+        model := Model(), transformers.TrainingArguments(
             "trainer", num_train_epochs=EPOCHS, per_device_train_batch_size=2,
             gradient_accumulation_steps=4, optim="sgd", learning_rate=0.1,
             eval_strategy="epoch", save_strategy="no", logging_steps=5,
@@ -105,7 +108,7 @@ def hugging_face():
         train_dataset=make_samples(), eval_dataset=make_samples(),
         callbacks=[Lingers])
     trainer.train()
-    return [*model.parameters(), torch.tensor([
+    return [*model.state_dict().values(), torch.tensor([
         x.get("loss") or x.get("eval_loss") or x["train_loss"]
         for x in trainer.state.log_history])]
 
@@ -124,11 +127,11 @@ def lightning():
             return torch.optim.SGD(self.parameters(), 0.1, 0.5)
 
     module = Lingers()
-    module.model = Model(4, 3)
+    module.model = Model()
     Trainer(max_epochs=EPOCHS, accumulate_grad_batches=4, logger=False,
             enable_checkpointing=False, enable_progress_bar=False
             ).fit(module, DataLoader(make_samples(), 2, shuffle=True))
-    return module.parameters()
+    return module.state_dict().values()
 
 
 run(globals())

@@ -15,7 +15,7 @@ import gc
 import math
 from collections import deque
 from dataclasses import replace
-from typing import Any, Callable, Collection, Iterator, NamedTuple
+from typing import Any, Callable, Collection, Iterator, NamedTuple, Protocol
 
 from .. import _abi
 from .._collectives.totals import Totals
@@ -41,6 +41,16 @@ class Context(NamedTuple):
     metrics: Metrics
     supply: Supply
     grants: Grants
+
+
+class Statistics(Protocol):
+    """See _sync/torch/statistics.py."""
+
+    def begin_window(self) -> None: ...
+    def begin_batch(self, batch: int, is_own: bool) -> None: ...
+    def note_repetition(self) -> None: ...
+    def describe(self) -> Any: ...
+    def compose(self, own: Any, ranks: Collection[int | None]) -> None: ...
 
 
 class _Piece(NamedTuple):
@@ -71,6 +81,7 @@ class Window:
                           for i, cut in enumerate(cuts) if cut.own)
         self._grants: Grants | None = None  # while the run plans these passes
         self._accumulator: Accumulator | None = None
+        self._statistics: Statistics | None = None
         self._ahead: Window | None = None
         self._is_local = False
         self.is_due = False  # the all-reduce
@@ -91,6 +102,10 @@ class Window:
         return self._length
 
     @property
+    def composes_statistics(self) -> bool:
+        return self._statistics is not None
+
+    @property
     def n_left(self) -> int:
         """The passes that this worker is sure to make before the all-reduce.
         """
@@ -98,11 +113,15 @@ class Window:
 
     # ---- the start ----
 
-    def begin(self, accumulator: Accumulator | None, is_local: bool) -> None:
+    def begin(self, accumulator: Accumulator | None, is_local: bool,
+              statistics: Statistics | None = None) -> None:
         """Without an accumulator the script all-reduces the gradients, after
         its passes. What a lost member has left then goes into later windows,
         as it does in local steps."""
         self._accumulator, self._is_local = accumulator, is_local
+        if statistics and self.is_whole and not is_local:
+            self._statistics = statistics
+            statistics.begin_window()
         self.is_due = True
         self._passes.begin_window(self._cuts, len(self))
         for cut in self._cuts:
@@ -198,6 +217,8 @@ class Window:
         self._before_pass = (self._passes.n_begun,
                              self._context.metrics.n_unsent)
         self._state_pass(own.cut)
+        if self._statistics:
+            self._statistics.begin_batch(own.batch, own.cut.count > 0)
         self._context.totals.count(own.cut.count)
         return self._context.supply.take(own)
 
@@ -238,6 +259,8 @@ class Window:
         if not (undone and self._accumulator):
             return False
         self._accumulator.abort_pass(is_spoiled)
+        if self._statistics:
+            self._statistics.note_repetition()
         self._context.metrics.forget(0 if is_spoiled else n_metrics)
         self._context.totals.count(-sum(x.cut.count for x in undone))
         self._passes.state(Pass(self._passes.current.cut))
@@ -290,9 +313,7 @@ class Window:
             if self._ahead and not self._is_local:
                 self._ahead.count_own_tokens()
             if self._group.is_active:
-                all_reduce.carry(self)
-                self._accumulator.combine()
-                all_reduce.carry(None)
+                self._combine(self._accumulator)
             else:  # the members compute and log these passes again
                 self._context.metrics.forget(0)
             self.is_due = self._pieces is not pieces
@@ -301,6 +322,15 @@ class Window:
             self._announce_weights()
             if not self.is_due or self.has_pass():
                 return
+
+    def _combine(self, accumulator: Accumulator) -> None:
+        pieces, statistics = self._pieces, self._statistics
+        described = statistics and statistics.describe()
+        self._context.all_reduce.carry(self)
+        accumulator.combine()
+        self._context.all_reduce.carry(None)
+        if statistics:
+            statistics.compose(described, {x.rank for x in pieces})
 
     def is_on_trial(self) -> bool:
         """See all_reduce.Cargo."""

@@ -11,7 +11,7 @@ from .._sync.passes import Pass
 from .grants import Accumulator
 from .grouped import Grouped
 from .local import LocalSteps
-from .window import Context, Window
+from .window import Context, Statistics, Window
 
 
 class Windows:
@@ -23,14 +23,16 @@ class Windows:
         self._context, self._feed = context, context.feed
         self._loop, self._local = loop, local
         self._accumulator: Accumulator | None = None
+        self._statistics: Statistics | None = None
         self._plan = Plan(1)
         self.current: Window | None = None
         self._ahead: Window | None = None  # taken from the feed already
         self._has_lacked_passes = False  # the window that has just ended
 
-    def combine_with(self, accumulator: Accumulator) -> None:
+    def combine_with(self, accumulator: Accumulator,
+                     statistics: Statistics) -> None:
         """ebsp can all-reduce the gradients itself."""
-        self._accumulator = accumulator
+        self._accumulator, self._statistics = accumulator, statistics
 
     def blame(self, error: BaseException) -> None:
         """The process ends with this exception. If that is for the size of a
@@ -99,7 +101,7 @@ class Windows:
         if window is None or not self._await_room(window.largest):
             return None
         self.current, self._has_lacked_passes = window, False
-        window.begin(self._accumulator, self._local.is_on)
+        window.begin(self._accumulator, self._local.is_on, self._statistics)
         if self._plan.mode:
             if self._context.grants.holds_only_short:
                 self._plan.mode.forbid_cutting()

@@ -7,7 +7,6 @@ _follow/ describes. Otherwise _split/ divides the calls of a pass.
     run.py         joins at the first backward pass
     loop.py        what a worker does with each mini-batch
     blocks.py      who computes which mini-batches of a step, and the all-reduce
-    statistics.py  puts the running statistics of the blocks together
     samples.py     where mini-batches and epochs begin
     agreement.py   notices a script that a skipped pass misleads
     losses.py      compares the losses for that

@@ -33,7 +33,6 @@ from .agreement import OWN_COUNTS, Agreement
 from .blocks import Blocks, divide
 from .replay import Replay
 from .roll_call import RollCall
-from .statistics import Statistics
 
 # A loop may begin to accumulate after a warm-up, so until then no worker rests
 # for lack of something to divide.
@@ -66,7 +65,7 @@ class Loop(loop.Loop):
         self.agreement = Agreement(
             run.group, replica,
             lambda: run.membership.enter(_abi.COLLECT_IF_FIRST))
-        self._statistics = Statistics(run.group, run.tensors)
+        self._statistics = run.statistics
         self.roll_call = RollCall(run.group, bool(replica.optimizers))
         self.replay = Replay(run, replica)
         self._blocks: Blocks | None = None
@@ -337,8 +336,7 @@ class Loop(loop.Loop):
                 raise
             raise Error(f"{error}; {OWN_COUNTS}") from None
         if not is_local:
-            self._statistics.compose(statistics, self._blocks.computers,
-                                     self.batch)
+            self._statistics.compose(statistics, self._blocks.computers)
         elif not self._blocks.has_computed:
             self.replay.give_zeros()
         if n_lost := len(self._blocks.lost) - n_lost:

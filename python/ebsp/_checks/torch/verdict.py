@@ -146,7 +146,9 @@ class Verdict(Listener):
     def _name_exceptions(self) -> None:
         """What is as with another seed draws no warning."""
         if not (self._run.passes.current.cut and self.is_divided()):
-            name_norms(self._group, self._model)
+            window = self._run.windowing and self._run.windowing.current
+            name_norms(self._group, self._model,
+                       bool(window and window.composes_statistics))
         self._noise.look([self._model], self._loader, self._run.epochs.current)
         for source in self._noise.sources:
             self._group.judge(_abi.REPORT_SAME, source)

@@ -41,6 +41,7 @@ from ..trainings import end_previous
 from .forward import ForwardWatch
 from .gradients import Gradients
 from .optimizers import Optimizers
+from .statistics import Statistics
 from .tensors import Tensors, as_list
 
 
@@ -78,8 +79,9 @@ class TorchRun(LockstepRun):
         self.divisors.watch()
         self.gradients = gradients
         gradients.watch(self._follow_model)
+        self.statistics = Statistics(self.group, self.tensors)
         if self.windowing:
-            self.windowing.combine_with(gradients)
+            self.windowing.combine_with(gradients, self.statistics)
         self.gathers = Gathers(self.group, self.collectives, self.stepping,
                                gradients)
         self.meetings = Meetings(self.group, self.stopwatch)

@@ -2,25 +2,36 @@
 """Gives BatchNorm the running statistics of the script alone.
 
 Each call multiplies them by a factor, and adds what its mini-batch gives. So
-does a whole block of mini-batches. The lead has the first block, and the others
-tell what theirs would add to any statistics. A forward pass that does not count
-is taken back.
+does a whole *block* of neighbouring mini-batches. Each member tells what its
+blocks would add to any statistics, and all apply them in their order. A forward
+pass that does not count is taken back.
 """
 from __future__ import annotations
 
-from typing import Any, NamedTuple
+from dataclasses import dataclass
+from typing import Any, Collection, NamedTuple
 
 import torch
 from torch import Tensor
 
-from .._patch import pytorch
-from .._sync.group import Group
-from .._sync.torch.tensors import Tensors
+from ..._patch import pytorch
+from ..group import Group
+from .tensors import Tensors
 
 
 class _Values(NamedTuple):
     numbers: Tensor  # the means and variances of all layers
     counts: Tensor  # the calls of each layer so far
+
+    def on_cpu(self) -> _Values:
+        return _Values(self.numbers.cpu().double(), self.counts.cpu())
+
+
+@dataclass
+class _Block:
+    batches: range
+    start: _Values
+    end: _Values
 
 
 def _join(tensors: list[Tensor]) -> Tensor:
@@ -32,10 +43,9 @@ class Statistics:
     def __init__(self, group: Group, tensors: Tensors) -> None:
         self._group, self._tensors = group, tensors
         self._layers: list[Any] = []  # that change their statistics now
-        self._start: _Values | None = None  # before the own block
+        self._blocks: list[_Block] = []  # own ones, since the last all-reduce
+        self._is_open = False  # the last of these has the mini-batch in hand
         self._held: _Values | None = None  # before a pass that does not count
-        self._first = self._n_own = 0  # mini-batches of the own block
-        self._is_own = False  # the mini-batch in hand
 
     def _list_buffers(self) -> tuple[list[Tensor], list[Tensor]]:
         return ([y.data for x in self._layers
@@ -60,58 +70,74 @@ class Statistics:
         self._layers = [x for x in modules
                         if pytorch.has_running_statistics(x)
                         and getattr(x, "num_batches_tracked", None) is not None]
-        self._start, self._held, self._n_own = None, None, 0
+        self._blocks, self._held, self._is_open = [], None, False
 
     def begin_batch(self, batch: int, is_own: bool) -> None:
-        self._is_own, self._held = is_own, None if is_own else self._read()
-        if not self._n_own:
-            self._start, self._first = self._read() if is_own else None, batch
-        self._n_own += is_own
+        last = self._blocks[-1] if self._is_open else None
+        if is_own and last and batch == last.batches.stop:
+            last.batches = range(last.batches.start, batch + 1)
+        elif now := self._end_block():
+            self._held = None if is_own else now
+            self._is_open = is_own
+            self._blocks += [_Block(range(batch, batch + 1), now, now)] * is_own
+
+    def _end_block(self) -> _Values | None:
+        if (now := self._read()) and self._is_open:
+            self._blocks[-1].end = now
+        return now
 
     def take_back(self) -> None:
         """A forward pass that does not count has ended."""
         if self._held:
             self._write(self._held)
 
+    def note_repetition(self) -> None:
+        """Another member will repeat a pass that has changed them here."""
+        if self._layers:
+            self._group.note_other_statistics()
+
     # ---- the all-reduce ----
 
     def describe(self) -> Any:
         """Comes before an all-reduce, and the result goes to `compose`."""
-        start, now = self._start, self._read()
-        if not now or self._group.size < 2:
+        if self._group.size < 2 or not (now := self._end_block()):
             return None
-        end = _Values(now.numbers.cpu().double(), now.counts.cpu())
-        if self._group.leads:
-            return list(end)
-        if not start:
-            return None
-        start = _Values(start.numbers.cpu().double(), start.counts.cpu())
+        first = (self._blocks[0].start if self._blocks else now).on_cpu()
+        return [list(first) if self._group.leads else None,
+                list(map(self._describe_block, self._blocks))]
+
+    def _describe_block(self, block: _Block) -> list[Any]:
+        start, end = block.start.on_cpu(), block.end.on_cpu()
         counts = end.counts - start.counts
         # InstanceNorm does not count its calls.
-        calls = counts + self._n_own * (counts == 0) * torch.tensor(
+        calls = counts + len(block.batches) * (counts == 0) * torch.tensor(
             [x.training and not pytorch.is_batch_norm(x) for x in self._layers])
         kept, scale = self._find_factors(start.counts, calls)
         added = (end.numbers - kept * start.numbers) / scale
-        return [self._first, added.float(), calls, counts]
+        return [block.batches.start, added.float(), calls, counts]
 
-    def compose(self, own: Any, ranks: set[int], batch: int) -> None:
-        """Comes after an all-reduce that has the passes of these ranks."""
+    def compose(self, own: Any, ranks: Collection[int | None]) -> None:
+        """Comes after an all-reduce that has the passes of these ranks. The
+        mini-batch in hand may have further passes."""
         group = self._group
-        if self._layers and ranks - {group.lead} and group.size > 1:
-            told = group.gather("the running statistics", own)
-            of_lead = told.pop(group.lead, None) or ()
-            if len(of_lead) == 2 and ranks <= {group.lead, *told}:
-                self._write(self._add(_Values(*of_lead), told))
+        if self._layers and {*ranks} - {group.lead} and group.size > 1:
+            told = {rank: x for rank, x in group.gather(
+                "the running statistics", own).items() if x}
+            first, _ = told.get(group.lead, (None, None))
+            if first and told.keys() >= {*ranks}:
+                self._write(self._add(_Values(*first), [
+                    x for _, blocks in told.values() for x in blocks]))
             elif group.is_active:
                 group.note_other_statistics()
-        self._n_own = 0
-        self.begin_batch(batch, self._is_own)  # which may have further passes
-        self._n_own = 0
+        if now := self._read():
+            self._held = self._held and now
+            self._blocks = [_Block(range(x.batches.stop, x.batches.stop), now,
+                                   now) for x in self._blocks[-1:]
+                            if self._is_open]
 
-    def _add(self, of_lead: _Values, told: dict[int, Any]) -> _Values:
-        numbers, counts = of_lead
-        for _, added, calls, n in sorted(filter(None, told.values()),
-                                         key=lambda x: x[0]):
+    def _add(self, first: _Values, blocks: list[Any]) -> _Values:
+        numbers, counts = first
+        for _, added, calls, n in sorted(blocks, key=lambda x: x[0]):
             kept, scale = self._find_factors(counts, calls)
             numbers, counts = kept * numbers + scale * added, counts + n
         return _Values(numbers, counts)
