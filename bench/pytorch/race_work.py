@@ -12,9 +12,9 @@ import json
 import os
 import random
 import time
-from functools import partial
+from functools import cache, partial
 from pathlib import Path
-from typing import Any, Callable
+from typing import Any, Callable, TextIO
 
 import torch
 from torch import Tensor, nn
@@ -55,6 +55,12 @@ def calculate(costs: list[float]) -> dict[str, Any]:
             "alone_seconds": None if PLAN["processors"] else sum(costs)}
 
 
+@cache
+def _open_log(rank: int) -> TextIO:
+    """ebsp splits no call of a model that refers to an open file."""
+    return open(f"steps-{rank}", "a", buffering=1)
+
+
 class Machine:
     """The machine of one rank, as the plan describes it."""
 
@@ -62,7 +68,7 @@ class Machine:
         self.rank = rank
         self.untimed = 0.0  # seconds that its clock leaves out
         self.figures: dict[str, Any] = {}  # for the file "ended"
-        self.log = open(f"steps-{rank}", "a", buffering=1)
+        _open_log(rank)
         if PLAN["processors"]:
             os.sched_setaffinity(0, [PLAN["processors"][rank]])
 
@@ -89,7 +95,7 @@ class Machine:
         return time.monotonic() - self.untimed
 
     def count(self, samples: int) -> None:
-        self.log.write(f"{self.clock()} {samples} {os.getpid()}\n")
+        _open_log(self.rank).write(f"{self.clock()} {samples} {os.getpid()}\n")
 
 
 class WithLoss(nn.Module):
@@ -114,7 +120,7 @@ def classifier(make: Callable[[], Any], shape: list[int], _: Machine) -> Task:
 
 def emulated(machine: Machine) -> Task:
     model, columns = classifier(partial(nn.Linear, 100, 10), [100], machine)
-    model.net.register_forward_pre_hook(
+    model.get_submodule("net").register_forward_pre_hook(
         lambda _, batch: machine.compute(len(batch[0])))
     return model, columns
 

@@ -40,7 +40,7 @@ goes_on() {
     since=$(quick_jq -s 'map(.t) | max' run/events.jsonl)
     touch "$GATE"
     hold 999 1
-    while_running is_back
+    [[ ${*:3} == -p* ]] || while_running grep -q 'rank=1 waits to enter' run/log
     until has_pushed_since "$since"; do
         hold $((++step)) 0
         held 0
@@ -49,7 +49,6 @@ goes_on() {
 }
 
 @test "the lead trains on while another worker evaluates, and the model is the same" {
-    is_back() { grep -q 'rank=1 waits to enter' run/log; }
     prepare accumulating
     goes_on evaluation 12 "${linked[@]}"
     ends_as_alone
@@ -60,7 +59,6 @@ goes_on() {
 # bats test_tags=extra
 @test "it also does so while that worker saves, or prepares for its first step" {
     local place
-    is_back() { grep -q 'rank=1 waits to enter' run/log; }
     prepare accumulating
     for place in saving start; do
         goes_on "$place" 12 "${linked[@]}"
@@ -71,7 +69,6 @@ goes_on() {
 # bats test_tags=extra
 @test "so does a trainer while that worker is in a callback after an epoch" {
     local trainer
-    is_back() { grep -q 'rank=1 waits to enter' run/log; }
     export EPOCHS=12 GATE=$BATS_TEST_TMPDIR/go
     for trainer in hugging_face lightning; do
         rm -rf alone
@@ -103,7 +100,6 @@ goes_on() {
 
 @test "a policy that deals steps holds nobody for a worker outside of its steps" {
     local place
-    is_back() { true; }
     export EPOCHS=4 GATE=$BATS_TEST_TMPDIR/go
     alone single
     for place in evaluation start; do

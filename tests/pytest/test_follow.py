@@ -49,7 +49,8 @@ def test_other_shapes_are_not_foreseen_wrongly(name):
 
 @pytest.mark.parametrize("waits, batch_seconds, is_free", [
     ([0.0005] * 40, 0.001, True), ([0.005] * 40, 1, True),
-    ([0.005] * 40, 0.05, False), ([0.0005] * 9 + [3] + [0.0005] * 30, 0.1, True),
+    ([0.005] * 40, 0.05, False),
+    ([0.0005] * 9 + [3] + [0.0005] * 30, 0.1, True),
     ([0.0005] * 18 + [0.1] * 16 + [0.0005] * 32, 0.1, False)])
 def test_loading_is_free_until_it_has_cost_time(monkeypatch, waits,
                                                 batch_seconds, is_free):

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Loops in which worker 1 stays outside of its steps until the file "go" exists.
+"""Loops in which worker 1 stays outside of its steps until $GATE exists.
 
     lingering.py FOLDER CASE
 
@@ -7,7 +7,6 @@ $PLACE says where: "start", "evaluation", "saving" or "end".
 """
 import os
 import time
-from pathlib import Path
 
 import torch
 from own_loops import EPOCHS, X, Y, load, run
@@ -21,7 +20,6 @@ IS_SLOW = os.getenv("EBSP_" + "RANK") == "1"
 
 def linger(place):
     if IS_SLOW and os.getenv("PLACE") == place:
-        Path(os.environ["GATE"] + ".reached").touch()
         while not os.path.exists(os.environ["GATE"]):
             time.sleep(0.01)
 

@@ -6,7 +6,7 @@ _follow/ describes. Otherwise _split/ divides the calls of a pass.
 
     run.py         joins at the first backward pass
     loop.py        what a worker does with each mini-batch
-    blocks.py      who computes which mini-batches of a step, and the all-reduce
+    blocks.py      who computes which mini-batches, and the all-reduce
     samples.py     where mini-batches and epochs begin
     agreement.py   notices a script that a skipped pass misleads
     losses.py      compares the losses for that

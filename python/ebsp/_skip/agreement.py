@@ -184,9 +184,9 @@ class Agreement:
                               self._describe_generators()])
 
     def note_loaded(self, batch: Any, is_augmented: bool) -> None:
-        """An augmentation may choose among the samples that were loaded before,
-        as for a mosaic, and those differ in a worker that has skipped some.
-        Other data are held against a worker only until losses have agreed."""
+        """An augmentation may choose among the samples that were loaded
+        before, as for a mosaic, and those differ in a worker that has skipped
+        some. Other data count against a worker only until losses agree."""
         if is_augmented or self._has_compared:
             self._noise = digest([self._noise, *map(
                 fingerprint, _nested.find(batch, torch.is_tensor))])
@@ -205,7 +205,8 @@ class Agreement:
             rounding = max(_find_rounding([loss.dtype, *types]),
                            _GPU_ROUNDING * (loss.device.type != "cpu"))
         self._losses[batch] = Loss(
-            float(loss.abs().sum()) + (before.value if before else 0), rounding,
+            float(loss.abs().sum()) + (before.value if before else 0),
+            rounding,
             digest([before and before.noise, self._noise,
                     self._describe_generators()]),
             " ".join([self._replica.machine, *sorted(map(str, types))]))

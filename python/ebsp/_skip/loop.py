@@ -271,7 +271,7 @@ class Loop(loop.Loop):
         n_done = self.batch - self._step_began
         length = usual - n_done if n_done < usual else n_done - usual + 1
         length = min(length, n_left or length)
-        n_first = self.agreement.trial.stop - self.batch  # these are the lead's
+        n_first = self.agreement.trial.stop - self.batch  # the lead's
         if n_first > 0 and not (self.replay.steps or self._run.local.is_on):
             length = n_first
         is_on_trial = n_first > 0 or length == 1 and self.batch < _WARM_UP

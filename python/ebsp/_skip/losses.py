@@ -53,7 +53,7 @@ def compare(own: Mapping[int, Loss], of_lead: Mapping[int, Loss],
     # begin with an output of zeros.
     if is_noisy or a.arithmetic != b.arithmetic:
         was_noisy = any(x.noise != y.noise for x, y in pairs.values())
-        if gap <= _FOREIGN_ROUNDING or is_noisy and (has_agreed
-                                                    or not was_noisy):
+        if gap <= _FOREIGN_ROUNDING or is_noisy and (
+                has_agreed or not was_noisy):
             return Finding.IS_UNKNOWN
     return Finding.IS_MISLED

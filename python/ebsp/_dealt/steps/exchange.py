@@ -15,7 +15,7 @@ from ..worker import Worker
 from .copies import ReplicaWithCopies as Replica
 
 MOST_STEPS = 2 ** 31 - 1
-_SHORT_SECONDS = 0.1  # the policy goes on without no worker that is back by then
+_SHORT_SECONDS = 0.1  # the policy waits for a worker that is back by then
 
 
 class Exchange:
@@ -89,13 +89,13 @@ class Exchange:
         self._end_wait()
 
     def begin_step(self, usual_seconds: float) -> None:
-        """The script is about to compute an own step. After a long time outside
-        of its steps it first gets the newest model."""
+        """The script is about to compute an own step. After a long time
+        outside of its steps it first gets the newest model."""
         worker = self._worker
         if not worker or self.leads or worker.local_steps or worker.is_over:
             return
-        if monotonic() - self._ordered_at > _SHORT_SECONDS + usual_seconds and (
-                self.position > 0):
+        if self.position > 0 and (monotonic() - self._ordered_at
+                                  > _SHORT_SECONDS + usual_seconds):
             self.client.done.epoch_end = 0
             worker.renew_order()
             self._end_wait()

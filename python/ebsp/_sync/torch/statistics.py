@@ -3,12 +3,13 @@
 
 Each call multiplies them by a factor, and adds what its mini-batch gives. So
 does a whole *block* of neighbouring mini-batches. Each member tells what its
-blocks would add to any statistics, and all apply them in their order. A forward
-pass that does not count is taken back.
+blocks would add to any statistics, and all apply them in their order. A
+forward pass that does not count is taken back.
 """
 from __future__ import annotations
 
 from dataclasses import dataclass
+from operator import itemgetter
 from typing import Any, Collection, NamedTuple
 
 import torch
@@ -58,8 +59,8 @@ class Statistics:
 
     def _write(self, values: _Values) -> None:
         for buffers, joined in zip(self._list_buffers(), values):
-            parts = joined.to(buffers[0].device).split(
-                [x.numel() for x in buffers])
+            parts = torch.split(joined.to(buffers[0].device),
+                                [x.numel() for x in buffers])
             pytorch.copy_all(buffers, [x.view(y.shape)
                                        for x, y in zip(parts, buffers)])
 
@@ -67,9 +68,9 @@ class Statistics:
 
     def begin_window(self) -> None:
         modules = dict.fromkeys(x.module for x in self._tensors.places)
-        self._layers = [x for x in modules
-                        if pytorch.has_running_statistics(x)
-                        and getattr(x, "num_batches_tracked", None) is not None]
+        self._layers = [
+            x for x in modules if pytorch.has_running_statistics(x)
+            and getattr(x, "num_batches_tracked", None) is not None]
         self._blocks, self._held, self._is_open = [], None, False
 
     def begin_batch(self, batch: int, is_own: bool) -> None:
@@ -79,7 +80,8 @@ class Statistics:
         elif now := self._end_block():
             self._held = None if is_own else now
             self._is_open = is_own
-            self._blocks += [_Block(range(batch, batch + 1), now, now)] * is_own
+            if is_own:
+                self._blocks.append(_Block(range(batch, batch + 1), now, now))
 
     def _end_block(self) -> _Values | None:
         if (now := self._read()) and self._is_open:
@@ -110,8 +112,8 @@ class Statistics:
         start, end = block.start.on_cpu(), block.end.on_cpu()
         counts = end.counts - start.counts
         # InstanceNorm does not count its calls.
-        calls = counts + len(block.batches) * (counts == 0) * torch.tensor(
-            [x.training and not pytorch.is_batch_norm(x) for x in self._layers])
+        calls = counts + len(block.batches) * (counts == 0) * torch.tensor([
+            x.training and not pytorch.is_batch_norm(x) for x in self._layers])
         kept, scale = self._find_factors(start.counts, calls)
         added = (end.numbers - kept * start.numbers) / scale
         return [block.batches.start, added.float(), calls, counts]
@@ -137,7 +139,7 @@ class Statistics:
 
     def _add(self, first: _Values, blocks: list[Any]) -> _Values:
         numbers, counts = first
-        for _, added, calls, n in sorted(blocks, key=lambda x: x[0]):
+        for _, added, calls, n in sorted(blocks, key=itemgetter(0)):
             kept, scale = self._find_factors(counts, calls)
             numbers, counts = kept * numbers + scale * added, counts + n
         return _Values(numbers, counts)
@@ -153,7 +155,7 @@ class Statistics:
                 factors.append((n_old / (n_old + n), 1 / (n_old + n)))
             else:
                 factors.append(((1 - (layer.momentum or 0)) ** n, 1))
-        sizes = torch.tensor([2 * x.running_mean.numel() for x in self._layers])
+        sizes = torch.tensor([2 * len(x.running_mean) for x in self._layers])
         kept, scale = torch.tensor(factors, dtype=torch.float64
                                    ).repeat_interleave(sizes, 0).unbind(1)
         return kept, scale

@@ -107,7 +107,8 @@ may_leave(const struct worker_slot *w)
 static void
 count_delay(struct worker_slot *w)
 {
-    const struct worker_slot *lead = &w->coordinator->slot[w->coordinator->lead];
+    const struct worker_slot *lead =
+        &w->coordinator->slot[w->coordinator->lead];
     const struct prefetch_queue *q = program_get_queue(w);
     struct step_place *own = &w->program->place;
     uint64_t awaited = lead->program->place.awaited;

@@ -13,13 +13,13 @@
 
 /* This is cleared when the worker becomes a member. */
 struct slot_newcomer {
-    uint64_t judged_at;   /* 1 + n_calls of the run at that time; 0: never */
-    int64_t measured_ns;  /* when its link began to be measured; 0: not yet */
-    int64_t interval_ns;  /* between two measurements; 0: it was not refused */
-    bool is_preparing;    /* it has made a call with EBSP_COLLECT_PREPARES */
-    bool is_place_asked;  /* the lead has heard of its present call */
-    bool is_expected;     /* see preparation_expect */
-    bool has_place;       /* the note of the last STEP has it, for that reason */
+    uint64_t judged_at;  /* 1 + n_calls of the run at that time; 0: never */
+    int64_t measured_ns; /* when its link began to be measured; 0: not yet */
+    int64_t interval_ns; /* between two measurements; 0: it was not refused */
+    bool is_preparing;   /* it has made a call with EBSP_COLLECT_PREPARES */
+    bool is_place_asked; /* the lead has heard of its present call */
+    bool is_expected;    /* see preparation_expect */
+    bool has_place;      /* the note of the last STEP has it, for that reason */
     uint64_t asked_steps; /* of the optimizer, when it made that call */
     double seen_state_s;  /* at the rate of a transfer that was given up */
     bool is_doubted; /* while admission_judge_first runs: it may be dismissed */
@@ -40,7 +40,8 @@ struct slot_lateness {
     uint64_t n_steps; /* that it has made since */
     uint64_t share;   /* that it had, and gets until the policy knows better */
     int64_t paid_ns;  /* going on has paid if it is not back by then; or 0 */
-    double telling_s; /* a longer absence of the lead foretells the same; or 0 */
+    double
+        telling_s; /* a longer absence of the lead foretells the same; or 0 */
 };
 
 struct run_newcomers {
@@ -72,8 +73,8 @@ double admission_time_step(const struct coordinator *co);
 double admission_time_rest(const struct coordinator *co);
 /* Can the others go on without this member, and may they? */
 bool admission_may_let_go(const struct worker_slot *w);
-/* The same for a member that will catch up at once, and for the start of a run
- * with no other worker than this. */
+/* These ask that for a member that will catch up at once, and for the start of
+ * a run with no other worker than this. */
 bool admission_may_leave_behind(const struct worker_slot *w);
 bool admission_may_begin_with(const struct worker_slot *w);
 /* The rate that an exchange of so many seconds shows, if no speed of this new
