@@ -181,12 +181,14 @@ class Loop(loop.Loop):
 
     def save(self) -> dict[str, Any]:
         return {"origin": self._origin, "idle": self.split.account.is_idle,
+                "evaluations": self.split.splits_evaluations,
                 "splits": self._always_splits, **self.agreement.save()}
 
     def load(self, state: dict[str, Any]) -> None:
         """The state of an older release lacks some of these."""
         self._origin = state.get("origin", 0)
         self._always_splits |= state.get("splits", False)
+        self.split.splits_evaluations = state.get("evaluations", True)
         self.split.account.load(state.get("idle", False))
         self.agreement.load(state)
 
@@ -360,9 +362,10 @@ class Loop(loop.Loop):
             return
         self.replay.note_evaluation()
         self.go_away()
-        if (self._blocks and self._membership.is_live and not (
-                self._run.local.is_on or self.has_lead_part
-                or _process.get_mini_batches() == "whole")):
+        if (self._blocks and self._membership.is_live
+                and self.split.splits_evaluations and not (
+                    self._run.local.is_on or self.has_lead_part
+                    or _process.get_mini_batches() == "whole")):
             self.split.begin_evaluation()
 
     def go_away(self) -> None:

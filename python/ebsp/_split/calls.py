@@ -42,7 +42,7 @@ _RETRY = 4  # calls, after the lead has not come to one
 _MOST_KINDS = 16  # of one module
 _MOST_SETTINGS = 16  # with which one kind is tested at once
 _LEAST_TRIPS = 2
-_CREDIT = 1.0  # seconds
+_MOST_CREDIT, _MOST_DEBT = 1.0, 0.3  # seconds; see Calls._count_evaluation
 # One timing cannot show whether a program with calls of less than so many
 # seconds gains. Its calls may each cost a little more than they save, and the
 # policy, which times whole steps, lets the other workers rest if that is so.
@@ -61,20 +61,12 @@ class _Kind:
     n_tests: int = 0
     was_split: bool = False  # since its last test
     has_norm: bool = False
-    credit: float = 0  # seconds that its splits have saved lately
+    seconds: float = 0  # of the whole call, in the last test
     settings: set[int] = field(default_factory=set)  # that were tested
     veto: Plan | None = None  # which no later test changes
 
     def keep_whole(self, plan: Plan) -> None:
         self.veto, self.n_left = plan, 0
-
-    def count_wait(self, seconds: float) -> None:
-        """In an evaluation the lead need not wait for members that load or
-        measure more slowly, because it can go on without them."""
-        if self.was_split and not os.getenv("EBSP_TEST_CALL_SECONDS"):
-            self.credit = min(self.credit + self.plan.saved - seconds, _CREDIT)
-            if self.credit < -_CREDIT:
-                self.keep_whole(Plan("the other workers come late", True))
 
 
 class Calls:
@@ -99,6 +91,9 @@ class Calls:
         self._longest = 0.0  # seconds of any call that was tested
         self._n_changes = -1  # of the members, when the link was measured
         self._batch = self._n_split = 0
+        self._credit = 0.0  # seconds that splits have saved evaluations lately
+        self._began = 0.0  # the call in hand, once its arguments were ready
+        self.splits_evaluations = True
 
     def watch(self) -> None:
         self._call_module = Module.__call__
@@ -193,6 +188,7 @@ class Calls:
         call, such as a slice of a Sequential, is not worth a test."""
         if (self._group.size < 2 or not self._group.is_active
                 or self._only_evaluates and torch.is_grad_enabled()
+                or not self.splits_evaluations and self._is_evaluating()
                 or next(module.parameters(), None) is None
                 or not (line := _find_line())):
             return None, True
@@ -220,7 +216,20 @@ class Calls:
             if self._group.leads:
                 self._renew(kind, module, arguments, compute)
         output = self._split(kind, module, arguments, compute)
+        if self._group.leads and self._is_evaluating():
+            self._count_evaluation(kind.seconds if output else 0)
         return output, kind.plan.is_final or not kind.plan.reason
+
+    def _is_evaluating(self) -> bool:
+        return not torch.is_grad_enabled() and self.run.stopwatch.is_away()
+
+    def _count_evaluation(self, whole_seconds: float) -> None:
+        """The lead could evaluate without waiting for anybody, and then go on.
+        So the splits must make up for all that slower members do between them.
+        """
+        if self._group.spares_late and not os.getenv("EBSP_TEST_CALL_SECONDS"):
+            saved = whole_seconds - (monotonic() - self._began)
+            self._credit = min(self._credit + saved, _MOST_CREDIT)
 
     def _find_kind(self, module: Module, arguments: Form,
                    line: int) -> _Kind | None:
@@ -262,6 +271,7 @@ class Calls:
         if plan.reason:
             self.account.note_obstacle(test.seconds, name, plan.reason)
         kind.plan, kind.was_split, kind.has_norm = plan, False, test.has_norm
+        kind.seconds = test.seconds
         kind.n_left = _WAITS[min(kind.n_tests, len(_WAITS) - 1)]
         kind.n_tests += 1
 
@@ -287,11 +297,11 @@ class Calls:
             module, arguments)
         if group.leads:
             own["order"] = self._write_order(kind, tensors)
-        began = monotonic()
+            own["pays"] = self._credit > -_MOST_DEBT
+        self._began = monotonic()
         told = self.channel.exchange(Stage.INPUTS, kind.code, own)
-        if group.leads and not torch.is_grad_enabled():
-            kind.count_wait(monotonic() - began)
         of_lead = told.get(group.lead, {})
+        self.splits_evaluations &= of_lead.get("pays", True)
         if "order" not in of_lead:
             if not (group.leads or kind.n_left >= 0):
                 kind.n_left = _RETRY

@@ -127,7 +127,7 @@ class Group:
         self.wants_state_later = False  # at the start of an iteration
         self._was_astray = self._has_failed = False
         self._allows_handover = self._keeps_lead = self._has_saved = False
-        self._goes_on = False  # see let_go_on
+        self.spares_late = False  # see let_go_on
         self.steps = 1  # between two all-reduces, as the policy wants
         self.overlap = 0  # of these, the steps during an all-reduce
         self.lead = -1
@@ -194,16 +194,16 @@ class Group:
     def let_go_on(self, is_allowed: bool) -> None:
         """Whether the run may answer the following calls without members that
         are late outside of their steps."""
-        self._goes_on = is_allowed
+        self.spares_late = is_allowed
 
     @contextlib.contextmanager
     def awaiting_all(self) -> Iterator[None]:
         """A member that works for the others is not late."""
-        goes_on, self._goes_on = self._goes_on, False
+        spares, self.spares_late = self.spares_late, False
         try:
             yield
         finally:
-            self._goes_on = goes_on
+            self.spares_late = spares
 
     def note_unsaved(self) -> None:
         """The lead was lost in lines that this successor has left out. Unless
@@ -278,7 +278,7 @@ class Group:
         steps, mark, iteration = self._locate()
         self._has_pushed = kind < _abi.COLLECT_STATE and "present" in fields
         fields["flags"] = fields.get("flags", 0) | self._get_lead_flags(kind)
-        if self._goes_on and "weight" not in fields:
+        if self.spares_late and "weight" not in fields:
             fields["flags"] |= _abi.COLLECT_GOES_ON
         if self.client.can_map_states:
             fields["flags"] |= _abi.COLLECT_MAPS

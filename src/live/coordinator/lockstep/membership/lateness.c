@@ -8,24 +8,57 @@
 
 #include <math.h>
 
-#define LEAST_S       0.1
-#define REPLAY_S      1.0 /* that a newcomer may need for the last steps */
-#define STATE_COSTS   3   /* a state is made, sent and loaded */
-#define PART_OF_STEP  0.5
-#define LIKE_ABSENCE  0.75
-#define SHORT_STAY    8 /* all-reduces, which have not paid for a return */
-#define MAX_DOUBLINGS 10
+#define LEAST_S         0.1
+#define REPLAY_S        1.0 /* that a newcomer may need for the last steps */
+#define STATE_COSTS     3   /* a state is made, sent and loaded */
+#define PART_OF_STEP    0.5
+#define LIKE_ABSENCE    0.75
+#define LATENESS_MARGIN 1.5
+#define SHORT_STAY      8 /* all-reduces, which have not paid for a return */
+#define MAX_DOUBLINGS   10
 
-/* It doubles for a worker that is late again and again. */
 static double
-get_patience(const struct worker_slot *w)
+time_return(const struct worker_slot *w)
 {
     const struct slot_lockstep *s = w->lockstep;
 
-    return ldexp(LEAST_S + STATE_COSTS * lockstep_time_state(w) +
-                     PART_OF_STEP * admission_time_step(w->coordinator) +
-                     (s->membership == MEMBER_ON_PROBATION ? REPLAY_S : 0),
-                 s->lateness.n_in_row);
+    return LEAST_S +
+           fmax(s->lateness.return_s,
+                STATE_COSTS * lockstep_time_state(w) +
+                    PART_OF_STEP * admission_time_step(w->coordinator)) +
+           (s->membership == MEMBER_ON_PROBATION ? REPLAY_S : 0);
+}
+
+/* It doubles for a worker that is late again and again.  If the wait and the
+ * return have cost more than its lateness, the members wait that out. */
+static double
+get_patience(const struct worker_slot *w)
+{
+    const struct slot_lateness *l = &w->lockstep->lateness;
+    double s = ldexp(time_return(w), l->n_in_row);
+
+    return l->late_s < 2 * s ? fmax(s, LATENESS_MARGIN * l->late_s) : s;
+}
+
+/* The members stand still from its admission to its first all-reduce, apart
+ * from the time of a usual step. */
+static void
+time_absence(struct worker_slot *w)
+{
+    const struct slot_lockstep *s = w->lockstep;
+    struct slot_lateness *l = &w->lockstep->lateness;
+
+    if (l->missed_ns > 0)
+        l->late_s = clock_seconds(s->called_ns - l->missed_ns);
+    l->missed_ns = 0;
+    if (s->call.kind == EBSP_COLLECT_ENTER)
+        l->entered_ns = -1;
+    else if (l->entered_ns < 0)
+        l->entered_ns = s->ended_ns;
+    if (s->call.kind == EBSP_COLLECT_STEP && l->entered_ns > 0 &&
+        l->n_steps == 0 && l->late_s > 0)
+        l->return_s = clock_seconds(s->called_ns - l->entered_ns) -
+                      admission_time_step(w->coordinator);
 }
 
 void
@@ -34,6 +67,7 @@ lateness_note_call(struct worker_slot *w)
     struct slot_lateness *l = &w->lockstep->lateness;
     const struct msg_collect *m = &w->lockstep->call;
 
+    time_absence(w);
     if (m->flags & EBSP_COLLECT_BEGINS)
         l->has_begun = true;
     else if (!(m->flags & EBSP_COLLECT_OPTIONAL))
@@ -41,9 +75,6 @@ lateness_note_call(struct worker_slot *w)
     l->n_steps += m->kind == EBSP_COLLECT_STEP;
     if (l->n_steps > SHORT_STAY)
         l->n_in_row = 0;
-    if (l->paid_ns > 0 && w->lockstep->called_ns < l->paid_ns)
-        l->telling_s = 0;
-    l->paid_ns = 0;
 }
 
 static double
@@ -61,7 +92,8 @@ is_foreseen(const struct worker_slot *w)
 {
     const struct slot_lateness *l = &w->lockstep->lateness;
 
-    return l->n_in_row == 0 && l->telling_s > get_patience(w) &&
+    return l->n_in_row == 0 && l->telling_s > time_return(w) &&
+           l->late_s > 2 * time_return(w) &&
            time_lead_absence(w->coordinator) > l->telling_s;
 }
 
@@ -94,7 +126,8 @@ leave_behind(struct worker_slot *w)
              "of its steps",
              w->rank, w->host);
     l->telling_s = LIKE_ABSENCE * time_lead_absence(w->coordinator);
-    l->paid_ns = clock_now_ns() + llround(get_patience(w) * NS_PER_S);
+    l->missed_ns =
+        w->coordinator->slot[w->coordinator->lead].lockstep->called_ns;
     l->n_in_row += l->n_in_row < MAX_DOUBLINGS;
     l->n_steps = 0;
     l->share = s->share;

@@ -37,11 +37,13 @@ struct slot_lateness {
     int n_in_row;   /* times that it was left behind, soon after each other */
 
     /* These are of the last of those times. */
-    uint64_t n_steps; /* that it has made since */
-    uint64_t share;   /* that it had, and gets until the policy knows better */
-    int64_t paid_ns;  /* going on has paid if it is not back by then; or 0 */
-    double
-        telling_s; /* a longer absence of the lead foretells the same; or 0 */
+    uint64_t n_steps;   /* that it has made since */
+    uint64_t share;     /* that it had, and gets when it returns */
+    int64_t missed_ns;  /* when the lead made that call; 0 once it is back */
+    int64_t entered_ns; /* when it got its state; -1 while it waits for that */
+    double late_s;      /* how long the members would have waited */
+    double return_s;    /* how long its return has held them up */
+    double telling_s;   /* a longer absence of the lead foretells the same */
 };
 
 struct run_newcomers {
