@@ -67,7 +67,16 @@ goes_on() {
 }
 
 # bats test_tags=extra
-@test "so does a trainer while that worker is in a callback after an epoch" {
+@test "no pass counts of a worker that has kept a teacher from its old model" {
+    export EPOCHS=12 GATE=$BATS_TEST_TMPDIR/go
+    alone distilling
+    goes_on evaluation 14 "${linked[@]}"
+    verdict="" ends_as_alone
+    grep "split calls had" log
+}
+
+# bats test_tags=extra
+@test "a trainer goes on while another worker is in a callback after an epoch" {
     local trainer
     export EPOCHS=12 GATE=$BATS_TEST_TMPDIR/go
     for trainer in hugging_face lightning; do

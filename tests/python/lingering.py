@@ -51,6 +51,21 @@ def accumulating(n=4):
     return [*model.state_dict().values(), *scores]
 
 
+def distilling():
+    """Each epoch has the model of the last one as its teacher."""
+    model = nn.Linear(4, 3)
+    opt = torch.optim.SGD(model.parameters(), 0.1)
+    for _ in range(EPOCHS):
+        teacher = model.weight.detach().clone()
+        for i, (x, y) in enumerate(zip(X[:48].split(2), Y.split(2)), 1):
+            F.cross_entropy(model(x) + x @ teacher.T, y).backward()
+            if i % 4 == 0:
+                opt.step()
+                opt.zero_grad()
+        linger("evaluation")
+    return model.parameters()
+
+
 def single():
     return accumulating(1)
 

@@ -26,8 +26,10 @@ from .losses import Finding, Loss, compare
 
 OWN_COUNTS = ("if it counts tokens or losses, loop over `ebsp.windows(loader, "
               "N)` and add them up with `ebsp.sum`")
+_STALE = "its loss depends on the steps that it has missed"
 
 _FIRST_STEPS = 8
+_TRIAL, _SHORT_TRIAL = FIRST_SKIPPED + 2, 2  # mini-batches
 _FIRST_WAIT, _MOST_WAIT = 8, 256  # mini-batches between two comparisons
 _ROUNDING, _GPU_ROUNDING = 1e-4, 5e-3
 _PIECE = 1 << 18  # numbers that are added up at a time
@@ -76,7 +78,7 @@ class Agreement:
         group.digests.call_on_comparing(self._note_order)
 
         # All members have the same of these.
-        self.trial = range(FIRST_SKIPPED + 2)  # its mini-batches
+        self.trial = range(_TRIAL)  # its mini-batches
         self._checked: list[int] = []  # those that the lead repeats
         self._due, self._wait = 0, _FIRST_WAIT
         self._is_shared = False  # a step, since the last good comparison
@@ -105,15 +107,17 @@ class Agreement:
 
     # ---- which mini-batches are compared ----
 
-    def begin_trial(self, batch: int) -> None:
-        self.trial = range(batch, batch + len(self.trial))
+    def begin_trial(self, batch: int, length: int = _TRIAL) -> None:
+        self.trial = range(batch, batch + length)
         self._losses.clear()
 
     def admit(self, batch: int) -> None:
-        """A process that has had no trial gets one."""
+        """A worker that has replayed steps may have kept something of its old
+        model, such as a teacher. So even one that has had a trial gets one."""
         told = self._group.gather("a trial for newcomers", self._is_proven)
-        if len(told) > 1 and not all(told.values()):
-            self.begin_trial(batch)
+        if len(told) > 1:
+            self.begin_trial(batch,
+                             _SHORT_TRIAL if all(told.values()) else _TRIAL)
 
     def is_compared(self, batch: int) -> bool:
         return batch == self.trial[-1] or batch in self._checked
@@ -157,7 +161,10 @@ class Agreement:
                 self.leave(cause, "run without --mini-batches whole")
             return
         self.has_failed = True
-        if self._is_shared and self._group.leads:
+        if self._is_shared and cause == _STALE:  # which may not be the cause
+            self._group.judge(_abi.REPORT_UNCHECKED, "a worker that has "
+                              "caught up had other losses", can_check=False)
+        elif self._is_shared and self._group.leads:
             self._group.differ("skipped passes have misled the script",
                                f"{cause}; the run goes on with split calls, "
                                "which --mini-batches split has from the start")
@@ -240,6 +247,9 @@ class Agreement:
         if Finding.IS_MISLED not in found.values():
             self._take_agreement(Finding.IS_UNKNOWN not in found.values(),
                                  coming)
+        elif self._has_compared and self.trial[-1] in compared:
+            self._end_skipping(_STALE,
+                               found.get(group.rank) is Finding.IS_MISLED)
         elif self._is_shared or self.needs_samples or not any(
                 told[rank][1] for rank in found):
             self._end_skipping(

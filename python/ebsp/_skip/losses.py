@@ -31,7 +31,7 @@ class Finding(enum.Enum):
 def compare(own: Mapping[int, Loss], of_lead: Mapping[int, Loss],
             last: int, has_agreed: bool = False) -> Finding:
     """Both have the losses by the numbers of their mini-batches. Once losses
-    have agreed, other noise excuses any difference."""
+    have agreed, other noise excuses any difference, and nothing else does."""
     pairs = {batch: (x, of_lead[batch]) for batch, x in own.items()
              if batch in of_lead
              and math.isfinite(x.value - of_lead[batch].value)}
@@ -42,6 +42,7 @@ def compare(own: Mapping[int, Loss], of_lead: Mapping[int, Loss],
     gaps = {batch: abs(a.value - b.value) / size
             for batch, (a, b) in pairs.items()}
     gap, usual = gaps.pop(last), max(gaps.values(), default=0)
+    usual *= not has_agreed
     a, b = pairs.pop(last)
     if gap <= max(a.rounding, b.rounding) and usual <= _FOREIGN_ROUNDING:
         return Finding.AGREES
