@@ -2,6 +2,7 @@
 """Warns where a link costs time that the user can save."""
 from __future__ import annotations
 
+import os
 from statistics import median
 from time import monotonic_ns
 
@@ -49,7 +50,8 @@ class LinkWatch:
         usual_ns = median(self._round_trips)  # which an outage does not move
         interval_ns = (monotonic_ns() - self._first_trip_ns) / _LONE_CALLS
         self._round_trips.clear()
-        if usual_ns > max(_LONE_SHARE * interval_ns, _LINK_NS):
+        if os.getenv("EBSP_NEAR") != "1" and usual_ns > max(
+                _LONE_SHARE * interval_ns, _LINK_NS):
             self._group.warn(
                 "the only worker that trains waits for its link, so it is "
                 "slower than the script alone: start `ebsp run` on that "

@@ -92,6 +92,9 @@ time_passes(struct gain_worker *w, const struct gain_step *s,
         alone_add(&w->cut, &x);
         return;
     }
+    /* In a trial it computes forward passes of any number. */
+    if (p->samples == 0 && !p->is_timed)
+        return;
     alone_compare(&w->cut, &x);
     x.size = passes;
     x.whole = s->work > 0 ? s->work : s->batches;
