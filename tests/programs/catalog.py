@@ -21,7 +21,6 @@ class Row(NamedTuple):
     parts: int  # the mini-batches of a step, or its samples if it is cut
     files: str = ""  # those of files/ that the program gets
     variables: dict[str, str] = {}
-    is_cut: bool = False  # a step has one mini-batch
     # What the run has to say if it cannot share the work or give the model.
     says: str = ""
     torch: str = ""  # a release of tests/conda-python, or the locked one
@@ -33,9 +32,6 @@ class Row(NamedTuple):
     # Both workers have to compute in each step of so many samples that no
     # validation interrupts, and no worker may be lost or said to differ.
     full_step: int = 0
-    # The steps of an epoch, or those between two validations. A row that is
-    # cut is timed from its second epoch on, or else in its second half.
-    epoch: int = 0
     # These are for a program that runs from its source.
     source: Path | None = None
     folder: str = "."  # of the source, in which the command runs
@@ -94,7 +90,7 @@ ROWS = [
         "-tr ShortTrainer -device cpu", "scans", 8, "nnunet_trainer.py",
         {"nnUNet_raw": "raw", "nnUNet_preprocessed": "preprocessed",
          "nnUNet_results": "results", "nnUNet_extTrainer": ".",
-         "nnUNet_def_n_proc": "1"}, is_cut=True, is_noisy=True, epoch=6),
+         "nnUNet_def_n_proc": "1"}, is_noisy=True),
     Row("lerobot", "LeRobot 0.4.4", "lerobot==0.4.4 transformers",
         "lerobot-train --policy.type=act --dataset.repo_id=local/episodes",
         "--dataset.root=episodes --output_dir=out --steps=24 --save_freq=12 "
@@ -103,23 +99,20 @@ ROWS = [
         "--policy.chunk_size=10 --policy.n_action_steps=10 "
         "--policy.dim_model=64 --policy.dim_feedforward=128 "
         "--policy.n_encoder_layers=2 --policy.n_vae_encoder_layers=2",
-        "episodes", 8, is_cut=True, is_chaotic=True, epoch=8),
+        "episodes", 8, is_chaotic=True),
     Row("open-clip", "open_clip 4.3.0", "open_clip_torch[training]==4.3.0",
         "python -m open_clip_train.main --train-data train.csv "
         "--val-data val.csv",
         "--model local-dir:model --batch-size 16 --epochs 4 --warmup 2 "
-        "--precision fp32 --device cpu", "clip validated_photos captions", 16,
-        is_cut=True, epoch=6),
+        "--precision fp32 --device cpu", "clip validated_photos captions", 16),
     Row("fastai", "fastai 2.8.12", "fastai==2.8.12", "python fastai_vision.py",
-        "", "validated_photos", 16, "fastai_vision.py", is_cut=True, epoch=6),
+        "", "validated_photos", 16, "fastai_vision.py"),
     Row("keras", "Keras 3.16.0", "keras==3.16.0", "python keras_convnet.py",
-        "", "", 16, "keras_convnet.py", {"KERAS_BACKEND": "torch"},
-        is_cut=True, epoch=6),
+        "", "", 16, "keras_convnet.py", {"KERAS_BACKEND": "torch"}),
     *(Row(name.replace("_", "-"), "", "", f"{launcher} imitations.py {name}",
-          "", "", parts, "imitations.py", is_cut=is_cut, epoch=6 * is_cut)
-      for launcher, name, parts, is_cut in (
-        ("python", "no_loader", 6, False), ("python", "epochs", 16, True),
-        ("accelerate launch", "counted_steps", 4, False),
-        ("python", "ready_batches", 3, False),
-        ("python", "dated_lightning", 16, True))),
+          "", "", parts, "imitations.py")
+      for launcher, name, parts in (
+        ("python", "no_loader", 6), ("python", "epochs", 16),
+        ("accelerate launch", "counted_steps", 4),
+        ("python", "ready_batches", 3), ("python", "dated_lightning", 16))),
 ]

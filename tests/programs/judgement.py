@@ -5,12 +5,11 @@ from __future__ import annotations
 import math
 import re
 from collections import Counter
-from statistics import median
 from typing import Any
 
 from catalog import Row
 from table import FOLDERS, TOLERANCE, find_messages
-from trial import DEVICE_SECONDS, Trial
+from trial import Trial
 
 Result = dict[str, Any]  # of one scene, as results.json has it
 # A gap may be so many times that between two runs alone with other rounding.
@@ -53,31 +52,18 @@ def find_first_shared_step(shared: Trial) -> int:
                      if x["rank"] and x["samples"]), 0)) + 1
 
 
-def time_step(trial: Trial) -> float:
-    """In the first half of a run ebsp learns the speeds. The median leaves out
-    the steps after an evaluation."""
-    times = [x["time"] for x in trial.read_steps()]
-    times = times[len(times) // 2:]
-    return float(median(b - a for a, b in zip(times, times[1:])))
-
-
-def time_stretch(trial: Trial) -> float:
-    """The seconds from the second epoch to the end of the last validation, or
-    those of the second half of a run without epochs."""
-    steps = [x["time"] for x in trial.read_steps()]
-    times = [x["time"] for x in trial.read_records()]
-    if not trial.row.epoch:
-        return float(times[-1] - steps[len(steps) // 2])
-    # A validation after the first epoch belongs to that epoch.
-    start = max(x for x in times if x < steps[trial.row.epoch + 1])
-    return float(times[-1] - start)
+def time_run(trial: Trial) -> float:
+    """The seconds from the optimizer's first step, which comes after the
+    imports, until the program's last layer, step or file."""
+    ends = [x["time"] for x in trial.read_records()]
+    ends += [x.stat().st_mtime for x in trial.work.rglob("*") if x.is_file()]
+    return float(max(ends) - trial.read_steps(0)[0]["time"])
 
 
 def measure_speed(alone: Trial, shared: Trial) -> Result:
-    clock = time_stretch if alone.row.is_cut else time_step
-    return {"step_seconds": round(time_step(alone), 3),
-            "device": DEVICE_SECONDS,
-            "gain": round(clock(alone) / clock(shared), 2),
+    seconds = time_run(alone), time_run(shared)
+    return {"seconds": [round(x, 1) for x in seconds],
+            "gain": round(seconds[0] / seconds[1], 2),
             "best_gain": round(find_best_gain(alone.row.parts), 2)}
 
 

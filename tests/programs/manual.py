@@ -24,7 +24,7 @@ def list_notes(result: Result, timed: Result) -> list[str]:
     rounding = result.get("rounding", {}).get("end") or 0
     notes = {f"other rounding alone: {rounding:g}": rounding > TOLERANCE,
              "one worker computes all": not all(result["samples"]),
-             "timed without the device": timed and not timed.get("device"),
+             "timed from the second epoch on": timed.get("from_second_epoch"),
              "other files": result["missing_files"] + result["further_files"]}
     return [note for note, applies in notes.items() if applies]
 

@@ -33,9 +33,8 @@ SCENES = {"plain": "run undisturbed, which is the default",
 
 def measure(row: Row, folder: Path, scene: str,
             options: argparse.Namespace) -> judgement.Result:
-    alone = (trial.run_alone(row, folder, "timed",
-                             **trial.emulate_device(row, folder))
-             if scene == "speed" else trial.run_alone(row, folder))
+    alone = (trial.run_timed(row, folder) if scene == "speed"
+             else trial.run_alone(row, folder))
     shared = trial.run_shared(row, folder, options.ebsp, scene,
                               shlex.split(options.options))
     result = judgement.compare(alone, shared)
@@ -65,7 +64,7 @@ def holds(row: Row, folder: Path, scene: str,
         if scene == "alone":
             alone = trial.run_alone(row, folder)
             print(f"  {len(alone.read_steps()) - 1} steps of "
-                  f"{judgement.time_step(alone):.2f} s")
+                  f"{alone.time_step():.2f} s")
             return True
         result = measure(row, folder, scene, options)
     except trial.Failure as failure:

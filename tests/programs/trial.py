@@ -120,6 +120,11 @@ class Trial:
                          for key in ("parameters", "statistics")}}
                 for x in self.read_records(which) if "parameters" in x]
 
+    def time_step(self) -> float:
+        """The median leaves out the steps after a validation."""
+        times = [x["time"] for x in self.read_steps()]
+        return float(median(b - a for a, b in zip(times, times[1:])))
+
     def list_files(self) -> list[str]:
         return [VARYING.sub("*", str(x.relative_to(self.work)))
                 for x in self.work.rglob("*")]
@@ -140,16 +145,26 @@ def prepare(row: Row, folder: Path) -> Path:
     return trial.folder
 
 
-def emulate_device(row: Row, folder: Path) -> dict[str, Any]:
-    """Returns the probe's settings for a timed run."""
-    if not row.is_cut:
-        return {"each_pass": DEVICE_SECONDS / row.parts}
+def time_product(row: Row, folder: Path) -> float:
+    """Returns the seconds of a product on the fast device."""
     counts = [x["products"] for x in run_alone(row, folder).read_steps()]
     # The median leaves out the validations. It is taken over pairs of steps,
     # because the two optimizers of a GAN take turns.
     each_step = median(b - a for a, b in zip(counts, counts[2:])) / 2
-    seconds = DEVICE_SECONDS / each_step
-    return {"each_product": [seconds, SLOWNESS * seconds]}
+    return float(DEVICE_SECONDS / each_step)
+
+
+def run_timed(row: Row, folder: Path) -> Trial:
+    return run_alone(row, folder, "timed",
+                     each_product=[time_product(row, folder)])
+
+
+def emulate_devices(row: Row, folder: Path) -> dict[str, Any]:
+    """Returns the probe's settings for a timed run. The processors are equally
+    fast, so the slow device also makes up for their part of a step."""
+    fast, step = time_product(row, folder), run_timed(row, folder).time_step()
+    return {"each_product": [
+        fast, fast * (1 + (SLOWNESS - 1) * step / DEVICE_SECONDS)]}
 
 
 def run_alone(row: Row, folder: Path, name: str = "alone",
@@ -157,8 +172,8 @@ def run_alone(row: Row, folder: Path, name: str = "alone",
     trial = Trial(row, folder / name)
     if not trial.is_cached():
         trial.begin(prepare(row, folder))
-        if row.is_cut:  # A device that takes no time still counts products.
-            probe.setdefault("each_product", [0])
+        # A device that takes no time still counts products.
+        probe.setdefault("each_product", [0])
         trial.execute(row.words(), variables, **probe)
         trial.cache()
     return trial
@@ -173,13 +188,8 @@ def run_shared(row: Row, folder: Path, ebsp: Path, scene: str,
         "kill-lead": {"fault_at": [0, FAULTY_STEP]},
         "resume": {"fault_at": [0, FAULTY_STEP],
                    "interrupt": str(trial.run / "coordinator.json")}}
-    probe = faults.get(scene, {})
-    if scene == "speed":
-        probe = emulate_device(row, folder)
-        # This option does not slow a validation, so a row that is cut has a
-        # slower device instead.
-        if not row.is_cut:
-            options = [f"--slow=1:{SLOWNESS}", *options]
+    probe = (emulate_devices(row, folder) if scene == "speed"
+             else faults.get(scene, {}))
     workers = TWO_HOSTS if scene == "hosts" else "-n 2"
     trial.execute([str(ebsp), "run", *workers.split(),
                    f"--run-dir={trial.run}", *options, "--", *row.words()],

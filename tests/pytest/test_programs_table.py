@@ -3,6 +3,7 @@
 import importlib
 import json
 import math
+import os
 from pathlib import Path
 
 import pytest
@@ -43,6 +44,22 @@ def test_a_gap_is_a_fraction_of_the_movement(load, end, gap):
 def test_the_best_division_keeps_parts_whole(load):
     gains = map(load("judgement").find_best_gain, (1, 2, 3, 4))
     assert [*gains] == [1, 1, 1.5, 4 / 3]
+
+
+@pytest.mark.parametrize("validated, saved, seconds", [
+    (103, 50, 5), (108, 106, 8), (108, 109, 9)])
+def test_the_clock_ends_with_the_last_step_validation_or_file(
+        load, tmp_path, validated, saved, seconds):
+    trial = load("trial").Trial(load("catalog").ROWS[0], tmp_path / "trial")
+    trial.begin()
+    step = {"parameters": "", "statistics": ""}
+    (trial.folder / "records").write_text("".join(
+        json.dumps({"rank": 0, "pid": 1, **x}) + "\n"
+        for x in ({"time": 90}, {"time": 100, **step}, {"time": 105, **step},
+                  {"time": validated})))
+    (trial.work / "model").touch()
+    os.utime(trial.work / "model", (saved, saved))
+    assert load("judgement").time_run(trial) == seconds
 
 
 def test_the_manual_has_the_stored_results(load):

@@ -79,7 +79,7 @@ class _Recorder:
 
     def _record(self) -> None:
         _write_record(
-            time=time.monotonic(), parameters=_sample(self._parameters),
+            time=time.time(), parameters=_sample(self._parameters),
             products=self.n_products,
             strides=[(x.numel(), _find_stride(x)) for x in self._parameters],
             statistics=_sample([
@@ -88,26 +88,6 @@ class _Recorder:
 
 
 _recorder = _Recorder()
-
-
-class _PassDevice:
-    """Lets each backward pass that PyTorch really computes sleep, as if it
-    waited for a GPU. That suits mini-batches that stay whole."""
-
-    def __init__(self, torch: Any, each_pass: float) -> None:
-        self._each_pass = each_pass
-        self._is_inside = False  # an activation checkpoint makes inner passes
-        self._run = torch.autograd._engine_run_backward
-        torch.autograd._engine_run_backward = self._wait_and_run
-
-    def _wait_and_run(self, *args: Any, **options: Any) -> Any:
-        was_inside, self._is_inside = self._is_inside, True
-        try:
-            if options["accumulate_grad"] and not was_inside:
-                time.sleep(self._each_pass)
-            return self._run(*args, **options)
-        finally:
-            self._is_inside = was_inside
 
 
 class _LayerDevice:
@@ -139,7 +119,7 @@ class _LayerDevice:
         if output.requires_grad:
             output.register_hook(lambda _: self._wait(2 * n_products))
         elif self._each_product:  # The last such record ends a validation.
-            _write_record(time=time.monotonic())
+            _write_record(time=time.time())
 
     def _wait(self, n_products: int) -> None:
         """A sleep lasts longer than asked, so the next one is shorter."""
@@ -155,11 +135,14 @@ class _PacedDevice:
     """Gives each pass that PyTorch really computes a fixed time, so that the
     speed of the processor does not matter. A pass begins with the first layer
     that is trained, and ends with the backward pass. The device sleeps for
-    whatever the computation leaves of that time."""
+    whatever the computation leaves of that time. A validation sleeps for a
+    third of it. It may use a copy of the model, so only the shape of that
+    layer's weight tells it."""
 
     def __init__(self, torch: Any, each_sample: float) -> None:
         self._torch, self._each_sample = torch, each_sample
         self._first_layer: Any = None
+        self._first_shape = None
         self._start, self._n_samples = 0.0, 0
         self._run = torch.autograd._engine_run_backward
         torch.autograd._engine_run_backward = self._run_and_wait
@@ -168,11 +151,14 @@ class _PacedDevice:
 
     def _watch(self, layer: Any) -> None:
         def watching(module: Any, x: Any) -> Any:
+            if not self._torch.is_grad_enabled():
+                if module.weight.shape == self._first_shape and not x.is_meta:
+                    time.sleep(self._each_sample * len(x) / 3)
             # If the first layer comes again, its last pass had no backward.
-            if (self._first_layer in (None, module)
-                    and module.weight.requires_grad
-                    and self._torch.is_grad_enabled()):
+            elif (self._first_layer in (None, module)
+                  and module.weight.requires_grad):
                 self._first_layer = module
+                self._first_shape = module.weight.shape
                 self._start, self._n_samples = time.time(), len(x)
             return forward(module, x)
 
@@ -229,8 +215,6 @@ def _patch_torch(torch: Any) -> None:
     hooks = sys.modules["torch.optim.optimizer"]
     hooks.register_optimizer_step_pre_hook(_recorder.before_step)
     hooks.register_optimizer_step_post_hook(_recorder.after_step)
-    if "each_pass" in _SETTINGS:
-        _PassDevice(torch, _SETTINGS["each_pass"])
     if "each_product" in _SETTINGS:
         _LayerDevice(torch, _SETTINGS["each_product"][_RANK])
 
