@@ -17,6 +17,7 @@ their models and data.
 The devices are emulated. A forward and backward pass that is really computed
 takes a fixed time, and sleeps for what the processor leaves of it. That of a
 slow worker is so long that the program alone would have 0.4 of its speed.
+A validation, which only yolo has, sleeps a third as long for each sample.
 Everything else takes its real time: loading, frozen encoders, optimizers,
 saves, skipped steps, exchanges and barriers. Only what ebsp does between the
 first trained layer and the last gradient is hidden, as behind a GPU.

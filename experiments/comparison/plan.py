@@ -62,7 +62,7 @@ PROGRAMS = {x.name: x for x in (
         next(x.packages for x in ROWS if x.name == "yolo-classify"),
         "yolo classify train data=digits model=pretrained-cls.pt imgsz=32 "
         "epochs=5 batch=16 nbs={samples} seed={seed} warmup_epochs=0 "
-        "save_period=1 val=False plots=False hsv_h=0 hsv_s=0 hsv_v=0 "
+        "save_period=1 plots=False hsv_h=0 hsv_s=0 hsv_v=0 "
         "erasing=0 auto_augment=None",
         "runs/classify/train/weights/epoch[0-3].pt",
         "runs/classify/train/weights/epoch4.pt", 120, 0.4, batch=16,
