@@ -59,8 +59,8 @@ class Statistics:
 
     def _write(self, values: _Values) -> None:
         for buffers, joined in zip(self._list_buffers(), values):
-            parts = torch.split(joined.to(buffers[0].device),
-                                [x.numel() for x in buffers])
+            parts = joined.to(buffers[0].device).split_with_sizes(
+                [x.numel() for x in buffers])
             pytorch.copy_all(buffers, [x.view(y.shape)
                                        for x, y in zip(parts, buffers)])
 
