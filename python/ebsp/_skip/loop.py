@@ -38,6 +38,7 @@ from .roll_call import RollCall
 # for lack of something to divide.
 _WARM_UP = 64
 _TOLD_AT = 7  # the mini-batch at which a loop hears of an option without use
+_LONG_EVALUATION = 16  # calls; fewer do not pay for the tests of a split
 _MOST_OBSTRUCTED = 4  # see Calls.n_obstructed
 _LOOKS_APART = 17  # mini-batches; see Loop.has_drawn
 
@@ -77,6 +78,7 @@ class Loop(loop.Loop):
         self.batch, self.size = -1, 1
         self.splits = False  # its calls
         self.has_lead_part = False  # lines behind it that only the lead runs
+        self._n_evaluated = 0  # outermost calls of an evaluation behind it
         self._is_augmented = False  # is known only for the compared one
 
         self._origin = 0  # the mini-batch after the last one that was split
@@ -85,6 +87,7 @@ class Loop(loop.Loop):
         self._step_began = 0  # the first mini-batch since the last step
         self._lengths = deque([1], 2)  # of the last steps, in mini-batches
         self.accumulates = self.has_shared_window = False
+        self._evaluates_long = True  # unless the last evaluation was short
         self.has_drawn = False  # from a seed that the script alone lacks
 
     # ---- from one mini-batch to the next ----
@@ -143,7 +146,9 @@ class Loop(loop.Loop):
             self._run.local.allow(not self._always_splits)
         elif not self.n_passes and self._step_began == self.batch:
             self._step_began += 1
-        self.n_passes, self.has_lead_part = 0, False
+        if self._n_evaluated:
+            self._evaluates_long = self._n_evaluated >= _LONG_EVALUATION
+        self.n_passes, self.has_lead_part, self._n_evaluated = 0, False, 0
 
     def begin(self, size: int, n_left: int | None, may_keep: bool) -> None:
         """Follows `advance`. `n_left` counts the rest of the epoch."""
@@ -362,7 +367,8 @@ class Loop(loop.Loop):
             return
         self.replay.note_evaluation()
         self.go_away()
-        if (self._blocks and self._membership.is_live
+        self._n_evaluated += 1
+        if (self._blocks and self._membership.is_live and self._evaluates_long
                 and self.split.splits_evaluations and not (
                     self._run.local.is_on or self.has_lead_part
                     or _process.get_mini_batches() == "whole")):
