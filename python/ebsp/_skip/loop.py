@@ -388,6 +388,7 @@ class Loop(loop.Loop):
         if self.splits and is_live:
             self._split_pass(backward)
             return
+        self.split.channel.begin_pass()
         if self.calls.losses and self._blocks and self.role is not Role.SKIPS:
             self.agreement.note_pass(self.batch, self.calls.losses[-1],
                                      self.calls.types)

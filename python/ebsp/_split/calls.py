@@ -114,7 +114,6 @@ class Calls:
         """Calls without gradients are split until the next mini-batch."""
         if not self._is_on:
             self._only_evaluates = True
-            self.channel.begin_pass()
             self._switch(True)
 
     def _switch(self, is_on: bool) -> None:
