@@ -17,10 +17,10 @@ trains() {
         "$python" "$programs/cut_loop.py" $1
 }
 
-# tells VALUE POLICY
+# tells VALUE POLICY: there is one worker, because the first to end takes the others with it.
 tells() {
     rm -rf run
-    expect 3 run -r run -n 2 -p "$2" -- printenv EBSP_LOCAL_STEPS
+    expect 3 run -r run -n 1 -p "$2" -- printenv EBSP_LOCAL_STEPS
     grep -qx "$1" <<<"$output"
 }
 
