@@ -157,6 +157,15 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_engine/server.py \
 	python/ebsp/_engine/tensors.py \
 	python/ebsp/_digest.py \
+	python/ebsp/_environment/__init__.py \
+	python/ebsp/_environment/builds.py \
+	python/ebsp/_environment/giver.py \
+	python/ebsp/_environment/installers.py \
+	python/ebsp/_environment/packages.py \
+	python/ebsp/_environment/pythons.py \
+	python/ebsp/_environment/taker.py \
+	python/ebsp/_environment/user.py \
+	python/ebsp/_environment/wheels.py \
 	python/ebsp/_error.py \
 	python/ebsp/_follow/__init__.py \
 	python/ebsp/_follow/calls.py \
@@ -169,6 +178,11 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_follow/template.py \
 	python/ebsp/_generators.py \
 	python/ebsp/_guards.py \
+	python/ebsp/_host/__init__.py \
+	python/ebsp/_host/failures.py \
+	python/ebsp/_host/findings.py \
+	python/ebsp/_host/login.py \
+	python/ebsp/_host/variables.py \
 	python/ebsp/_integrations/__init__.py \
 	python/ebsp/_integrations/accelerate/__init__.py \
 	python/ebsp/_integrations/accelerate/accelerate.py \
@@ -233,6 +247,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_patch/batch_norm.py \
 	python/ebsp/_patch/collectives.py \
 	python/ebsp/_patch/ddp.py \
+	python/ebsp/_patch/environ.py \
 	python/ebsp/_patch/files.py \
 	python/ebsp/_patch/launchers.py \
 	python/ebsp/_patch/loops.py \
@@ -254,6 +269,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_proof/trials.py \
 	python/ebsp/_script.py \
 	python/ebsp/_site/ebsp_engine.py \
+	python/ebsp/_site/ebsp_env.py \
 	python/ebsp/_site/ebsp_guess.py \
 	python/ebsp/_site/sitecustomize.py \
 	python/ebsp/_skip/__init__.py \

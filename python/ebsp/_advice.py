@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 from ._client.whereabouts import name_error
 from ._error import PACKAGE, Error, is_out_of_memory
+from ._host.findings import has_own_files
 from ._script import get_module
 
 ACCUMULATE = ("raise gradient_accumulation_steps or accumulate_grad_batches "
@@ -101,14 +102,15 @@ def _quote(error: BaseException) -> str:
 
 
 def explain_clash(error: BaseException) -> str | None:
-    """None unless another worker's use of a file may explain the error."""
+    """None unless another worker's use of a file may explain the error. If
+    a host lacks a file, the run looks for that on the user's machine."""
     text = _quote(error)
     if _EXISTS.search(text):
         remedy = ("let it accept what exists, as os.makedirs does with "
                   "exist_ok=True")
     elif _IS_LOCKED.search(text):
         remedy = leave_to_lead()
-    elif _IS_MISSING.search(text):
+    elif _IS_MISSING.search(text) and not has_own_files():
         remedy = ("let every worker make the file, or use it only under "
                   f"`if {_tool.guard}:`")
     else:

@@ -16,6 +16,7 @@ from ._accumulation.grouped import Grouped
 from ._client import exits
 from ._client.client import Client, Entry
 from ._error import PACKAGE, Error, get_gpu_advice
+from ._host.findings import tell_versions
 from ._script import digest_code, mentions_rank
 
 _T = TypeVar("_T")
@@ -157,6 +158,7 @@ def connect(entries: Sequence[Entry], epochs: int | None,
         start.update(epochs=0, code=_client.start.code)
         _client.open(entries, **start)
     else:
+        tell_versions()
         _client = Client(entries, code=digest_code(), **start)
     return _client
 

@@ -38,6 +38,7 @@ libebsp_a_SOURCES += \
 	src/base/os/gpu_groups.c src/base/os/gpu_groups.h \
 	src/base/os/gpus.c src/base/os/gpus.h \
 	src/base/os/installed.c src/base/os/installed.h \
+	src/base/os/login.c src/base/os/login.h \
 	src/base/os/limits.c src/base/os/limits.h \
 	src/base/os/machine.c src/base/os/machine.h \
 	src/base/os/shell.c src/base/os/shell.h \

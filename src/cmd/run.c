@@ -152,7 +152,7 @@ lacks_folder(const struct options *o, const struct job *j)
 {
     char *dir = fs_home(j->program.dir);
     bool lacks = dir && !fs_is_dir(dir) && !o->program.dir &&
-                 (o->program.send || cluster_has_local_host(j));
+                 (*o->program.send || cluster_has_local_host(j));
 
     mem_free(dir);
     return lacks;
@@ -166,13 +166,13 @@ move_rescued(struct options *o, struct job *j, struct err *err)
 {
     const char *run = o->session.run.resume;
     char *dir = run && lacks_folder(o, j) ? rescue_read_program_dir(run) : NULL;
-    struct program_options moved = {.send = o->program.send};
+    struct program_options moved = {.send = {*o->program.send}};
     char shown[STR_SHOWN];
     int r;
 
     if (!dir)
         return 0;
-    if (fs_is_dir(dir) && !moved.send && !has_script(&j->program, "."))
+    if (fs_is_dir(dir) && !*moved.send && !has_script(&j->program, "."))
         moved.dir = dir;
     job_release(j);
     r = program_options_override_dir(&moved, &o->session.overrides, err);

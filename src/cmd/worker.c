@@ -8,6 +8,7 @@
 #include "hosts/launch/jump.h"
 #include "hosts/launch/piped.h"
 #include "hosts/launch/send/bundle.h"
+#include "hosts/launch/send/environment.h"
 #include "hosts/launch/send/fetch.h"
 #include "hosts/launch/send/send.h"
 #include "hosts/launch/session/far_socket.h"
@@ -149,6 +150,23 @@ run_installer(const char *const *arg, int *status, struct err *err)
 }
 
 static int
+give_environment(const char *const *arg, int *status, struct err *err)
+{
+    const struct environment_task t = {arg[0], arg[1], arg[2]};
+
+    return environment_run_giver(&t, arg + 3, status, err);
+}
+
+static int
+take_environment(const char *const *arg, int *status, struct err *err)
+{
+    (void)arg;
+    *status = 0;
+    greet();
+    return worker_echo(err) == 0 ? environment_become_taker(err) : -1;
+}
+
+static int
 greet_with_client(const char *const *arg, int *status, struct err *err)
 {
     (void)arg;
@@ -180,10 +198,11 @@ static const struct role {
     int n_args; /* at least; the last one begins the command of ssh */
     int (*run)(const char *const *arg, int *status, struct err *err);
 } roles[] = {
-    {"--session", 2, run_near_end},  {"--attach", 1, attach},
-    {"--send", 2, run_sender},       {"--receive", 0, run_receiver},
-    {"--fetch", 6, run_fetcher},     {"--give", 0, run_giver},
-    {"--install", 4, run_installer}, {"--has-client", 0, greet_with_client},
+    {"--session", 2, run_near_end},      {"--attach", 1, attach},
+    {"--send", 2, run_sender},           {"--receive", 0, run_receiver},
+    {"--fetch", 6, run_fetcher},         {"--give", 0, run_giver},
+    {"--install", 4, run_installer},     {"--has-client", 0, greet_with_client},
+    {"--give-env", 4, give_environment}, {"--take-env", 0, take_environment},
     {"--hashes", 0, print_hashes},
 };
 

@@ -16,6 +16,7 @@ from .._client import exits
 from .._client.client import Client, Entry
 from .._client.torch import cards
 from .._error import Error, is_out_of_memory
+from .._host.findings import tell_versions
 from .._patch import ddp
 from .._sync.group import Group, Place, Result
 from .._sync.stopwatch import UNTIMED_STEPS
@@ -36,6 +37,7 @@ def _wait_for_device() -> None:
 class Rank:
     def __init__(self, models: Iterable[torch.nn.Module]) -> None:
         # A run needs a tensor, though none travels here.
+        tell_versions()
         client = Client([Entry("unused", (1,))], lockstep=1, least=LEAST)
         cards.report(client, list_devices(
             x for model in models for x in model.parameters()))

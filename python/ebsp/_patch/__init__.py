@@ -15,6 +15,7 @@ of the package uses only public interfaces.
     torchdata.py     StatefulDataLoader, and the iterator that it prepares
     trackers.py      the trackers, which only the lead opens
     turns.py         main_process_first and its like
+    environ.py       the lookup in os.environ
     python.py        the heap, variables, and wrappers of built-in functions
     names.py         the tested versions, and the check of names
     signatures.py    the check of arguments, and the passing on of new ones

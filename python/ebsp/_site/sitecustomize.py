@@ -133,6 +133,30 @@ def _share_seeds(run_seed: str, seeded: str) -> None:
     sys.meta_path.insert(0, _Finder(_GENERATORS, seed))
 
 
+def _explain_failure(pid: int) -> None:
+    """The package knows of more failures, if the script has loaded it. With -m
+    the first argument stays "-m" until the module is found."""
+    exits = (sys.modules.get("ebsp._client.exits")
+             or sys.modules.get(f"{_PACKAGE}._client.exits"))
+    error = exits.find_failure() if exits else getattr(sys, "last_value", None)
+    words = getattr(sys, "orig_argv", [])
+    if not error and sys.argv[:1] == ["-m"] and "-m" in words:
+        error = ImportError(name=words[words.index("-m") + 1])
+    if error and os.getpid() == pid:
+        importlib.import_module(f"{_PACKAGE}._host.failures").tell_lack(error)
+
+
+def _watch_host() -> None:
+    """Looks for what this host lacks, and the user's machine has."""
+    import atexit
+    atexit.register(_explain_failure, os.getpid())
+    sys.meta_path.insert(0, _Finder({"huggingface_hub": "_host.failures"},
+                                    _install))
+    if unset := os.getenv("EBSP_UNSET"):
+        importlib.import_module(f"{_PACKAGE}._host.variables").watch(
+            set(unset.split()))
+
+
 def _run_hidden_module() -> None:
     """Runs the sitecustomize that Python would have found without this one."""
     folders = [os.path.abspath(x) for x in sys.path]
@@ -151,4 +175,6 @@ sys.meta_path.insert(0, _Finder(_HOOKS.get(os.getenv("EBSP_HOOK", ""), {}),
                                 _install))
 if os.getenv("EBSP_HOOK") == "auto":
     sys.meta_path.insert(0, _Finder(_FILES, _watch_files))
+if os.getenv("EBSP_ON_HOST") == "1":
+    _watch_host()
 _run_hidden_module()

@@ -72,10 +72,14 @@ bench_pass_on_program(struct bench_options *o, struct err *err)
     const struct program_options *p = &o->program;
     const struct {
         const char *name, *value;
-    } sending[] = {{"send", p->send},
-                   {"send-limit", p->send_limit},
+    } sending[] = {{"send-limit", p->send_limit},
                    {"fetch-limit", p->fetch_limit}};
 
+    for (size_t i = 0; p->send[i]; i++)
+        if (cluster_words_add(&o->cluster, "send", p->send[i]) != 0)
+            return err_nomem(err);
+    if (p->send_env && cluster_words_add(&o->cluster, "send-env", NULL) != 0)
+        return err_nomem(err);
     for (size_t i = 0; i < ARRAY_LEN(sending); i++)
         if (sending[i].value && cluster_words_add(&o->cluster, sending[i].name,
                                                   sending[i].value) != 0)
@@ -91,7 +95,7 @@ bench_name_runs(const struct bench *b, const struct bench_options *o)
     char *runs = fs_join(b->folder.path, "runs"), *name = NULL;
     char *here = get_current_dir_name();
 
-    if (runs && o->program.send)
+    if (runs && *o->program.send)
         name = cluster_find_inside(b->experiment.job.program.dir, runs);
     if (runs && here && !name)
         name = fs_join(here, runs);

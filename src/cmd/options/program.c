@@ -28,6 +28,7 @@ enum {
     OPT_NO_PROTECT_FILES,
     OPT_JOIN_LIMIT,
     OPT_SEND,
+    OPT_SEND_ENV,
     OPT_SEND_LIMIT,
     OPT_FETCH_LIMIT
 };
@@ -78,7 +79,11 @@ static const struct argp_option options[] = {
      GROUP_PROGRAM},
     {"send", OPT_SEND, "DIR", 0,
      "copy this folder to the hosts, without what git ignores, and run it "
-     "there",
+     "there; may be repeated for further folders and files",
+     GROUP_PROGRAM},
+    {"send-env", OPT_SEND_ENV, NULL, 0,
+     "install the packages of this Python environment on the hosts; implies "
+     "--send-ebsp",
      GROUP_PROGRAM},
     {"send-limit", OPT_SEND_LIMIT, "SIZE[:FILES]", 0,
      "the most that --send copies; default " SEND_DEFAULT_LIMIT, GROUP_PROGRAM},
@@ -100,6 +105,19 @@ check_limit(struct argp_state *state, const char *option, const char *arg)
     return arg;
 }
 
+static void
+add_sent(struct program_options *o, const char *arg, struct argp_state *state)
+{
+    size_t n = 0;
+
+    while (o->send[n])
+        n++;
+    if (n < SEND_MAX_PATHS)
+        o->send[n] = arg;
+    else
+        argp_error(state, "--send: expected at most %d", SEND_MAX_PATHS);
+}
+
 static error_t
 parse(int key, char *arg, struct argp_state *state)
 {
@@ -111,7 +129,10 @@ parse(int key, char *arg, struct argp_state *state)
         o->dir = arg;
         return 0;
     case OPT_SEND:
-        o->send = arg;
+        add_sent(o, arg, state);
+        return 0;
+    case OPT_SEND_ENV:
+        o->send_env = true;
         return 0;
     case OPT_SEND_LIMIT:
         o->send_limit = check_limit(state, "send-limit", arg);
@@ -219,13 +240,14 @@ override_dir(const char *dir, struct overrides *to, struct err *err)
     return r;
 }
 
-/* A program runs inside the folder that is sent.  NULL: the current folder. */
+/* A program runs inside the first folder that is sent.  NULL: the current
+ * folder. */
 static const char *
 choose_dir(const struct program_options *o)
 {
     char *inside =
-        !o->dir && o->send ? cluster_find_inside(o->send, ".") : NULL;
-    const char *dir = o->dir || inside ? o->dir : o->send;
+        !o->dir && *o->send ? cluster_find_inside(*o->send, ".") : NULL;
+    const char *dir = o->dir || inside ? o->dir : *o->send;
 
     mem_free(inside);
     return dir;
@@ -316,7 +338,9 @@ void
 program_options_pass_on(const struct program_options *o,
                         struct cluster_options *to)
 {
-    to->send = o->send;
+    to->send = *o->send ? o->send : NULL;
+    to->send_env = o->send_env;
+    to->send_ebsp |= o->send_env;
     to->send_limit = o->send_limit;
     to->fetch_limit = o->fetch_limit;
 }

@@ -6,14 +6,16 @@
 
 #include "cmd/options/overrides.h"
 #include "core/job/max_batch.h"
+#include "hosts/launch/send/send.h"
 
 struct cluster_options;
 
 struct program_options {
     char **argv; /* ended by NULL; NULL: no command was given */
-    const char *dir, *gpu_groups, *join_limit, *mini_batches, *send;
+    const char *dir, *gpu_groups, *join_limit, *mini_batches;
+    const char *send[SEND_MAX_PATHS + 1]; /* ended by NULL */
     const char *batch_norm, *movements, *send_limit, *fetch_limit;
-    bool is_ddp, no_auto_join, no_checks, no_protect_files;
+    bool is_ddp, no_auto_join, no_checks, no_protect_files, send_env;
     json_t *env; /* list of the words of --env, or NULL */
     struct max_batch max_batch;
 };

@@ -37,6 +37,7 @@ libebsp_a_SOURCES += \
 	src/core/job/program.c src/core/job/program.h \
 	src/core/job/command/command.c src/core/job/command/command.h \
 	src/core/job/command/edited.c \
+	src/core/job/program_copy.c src/core/job/program_copy.h \
 	src/core/job/program_env.c src/core/job/program_env.h \
 	src/core/job/program_model.c \
 	src/core/job/range_codec.c \

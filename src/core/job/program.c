@@ -431,5 +431,6 @@ program_release(struct program *p)
     mem_free(p->env);
     mem_free(p->text);
     mem_free(p->python);
+    json_decref(p->moved);
     mem_free(p->gpu_groups);
 }

@@ -75,6 +75,7 @@ struct program {
     const char *dir;   /* where it runs, on every host */
     char *text;        /* the command as a user would type it */
     char *python;      /* this host's interpreter, in argv[0]; or NULL */
+    json_t *moved;     /* owns the words that this host has changed; or NULL */
     double join_limit; /* seconds */
     bool is_lockstep;  /* every worker runs every step; else it is dealt some */
     /* For hosts without their own (os/gpu_groups.h); may be NULL. */

@@ -6,14 +6,17 @@
 #include "base/fs.h"
 #include "base/mem.h"
 #include "base/os/installed.h"
+#include "base/os/login.h"
 #include "base/os/subprocess.h"
 #include "base/rng.h"
 #include "base/str.h"
 #include "core/job/program.h"
+#include "core/job/program_copy.h"
 #include "net/wire/frame.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -162,6 +165,50 @@ describe_witness(const char *dir, const char *witness)
     return json_pack("[s, I]", path, identify_folder(dir, path));
 }
 
+/* These describe a machine or a terminal, so passing them on would be wrong. */
+static bool
+is_of_machine(const char *name)
+{
+    static const char *const patterns[] = {"EBSP_*",
+                                           "SLURM*",
+                                           "SSH_*",
+                                           "XDG_*",
+                                           "*_VISIBLE_DEVICES",
+                                           "CONDA_*",
+                                           "VIRTUAL_ENV",
+                                           "TMPDIR",
+                                           "DISPLAY",
+                                           "TERM*",
+                                           "COLUMNS",
+                                           "LINES",
+                                           "RANK",
+                                           "WORLD_SIZE",
+                                           "LOCAL_RANK",
+                                           "LOCAL_WORLD_SIZE",
+                                           "MASTER_ADDR",
+                                           "MASTER_PORT",
+                                           "*[!A-Za-z0-9_]*"};
+
+    for (size_t i = 0; i < ARRAY_LEN(patterns); i++)
+        if (fnmatch(patterns[i], name, 0) == 0)
+            return true;
+    return false;
+}
+
+/* A host learns only their names, because a value may be secret. */
+static json_t *
+list_variables(void)
+{
+    json_t *names = json_array();
+    char name[256];
+
+    for (char **v = environ; *v; v++)
+        if (str_printf(name, sizeof name, "%.*s", (int)strcspn(*v, "="), *v) &&
+            *name && !is_of_machine(name))
+            (void)json_array_append_new(names, json_string(name));
+    return names;
+}
+
 /* Returns the description with the keys of `own`, which it takes. */
 static char *
 update(const char *text, json_t *own, struct err *err)
@@ -181,19 +228,23 @@ char *
 program_env_adapt(const char *text, const struct program *p,
                   const struct program_host *host, struct err *err)
 {
-    json_t *own = json_pack("{s:s*, s:s*, s:b, s:b, s:o*}", "dir", host->dir,
-                            "python", host->python, "gets_folder",
+    json_t *own = json_pack("{s:s*, s:s*, s:b, s:b, s:o*, s:o}", "dir",
+                            host->dir, "python", host->python, "gets_folder",
                             host->gets_folder, "gets_ebsp", host->gets_ebsp,
-                            "witness", describe_witness(p->dir, host->witness));
+                            "witness", describe_witness(p->dir, host->witness),
+                            "variables", list_variables());
 
     return update(text, own, err);
 }
 
 char *
-program_env_place(const char *text, const char *dir, const char *claim,
+program_env_place(const char *text, const struct program_place *place,
                   struct err *err)
 {
-    return update(text, json_pack("{s:s, s:s}", "dir", dir, "claim", claim),
+    return update(text,
+                  json_pack("{s:s*, s:s*, s:O*, s:s*}", "dir", place->dir,
+                            "claim", place->claim, "copy", place->copy,
+                            "python", place->python),
                   err);
 }
 
@@ -248,12 +299,15 @@ program_env_hold_copy(const char *text, struct err *err)
     return r;
 }
 
+/* A copy lacks the folders that are empty. */
 static int
-change_folder(const char *dir, struct err *err)
+change_folder(const char *dir, bool is_in_copy, struct err *err)
 {
     char *path = fs_home(dir);
     int r = path ? 0 : err_nomem(err);
 
+    if (path && is_in_copy)
+        (void)fs_mkdir(path, true, NULL);
     if (path && (chdir(path) != 0 || setenv("PWD", path, true) != 0))
         r = err_set(err, ERR_CONFIG,
                     "folder %s: %s; --chdir names one that every host has, and "
@@ -399,14 +453,23 @@ is_python(const struct program *p)
     return strncmp(slash ? slash + 1 : p->argv[0], "python", 6) == 0;
 }
 
+static int
+put_folder_first(const char *file, struct err *err)
+{
+    const char *slash = strrchr(file, '/');
+    char folder[PATH_MAX];
+
+    if (!slash)
+        return 0;
+    (void)str_printf(folder, sizeof folder, "%.*s", (int)(slash - file), file);
+    return add_to_list("PATH", folder, "", true, err);
+}
+
 /* The interpreter replaces a command such as python3.  Its folder comes first
  * in PATH, for commands that call Python themselves. */
 static int
 use_python(struct program *p, const char *python, struct err *err)
 {
-    const char *slash;
-    char folder[PATH_MAX];
-
     mem_free(p->python);
     p->python = fs_home(python);
     if (!p->python)
@@ -415,12 +478,7 @@ use_python(struct program *p, const char *python, struct err *err)
         return err_wrap(err, "python= of this host");
     if (is_python(p))
         p->argv[0] = p->python;
-    slash = strrchr(p->python, '/');
-    if (!slash)
-        return 0;
-    (void)str_printf(folder, sizeof folder, "%.*s", (int)(slash - p->python),
-                     p->python);
-    return add_to_list("PATH", folder, "", true, err);
+    return put_folder_first(p->python, err);
 }
 
 static bool
@@ -460,17 +518,41 @@ program_env_name_python(const struct program *p, struct buf *to)
     return !to->bad;
 }
 
-bool
-program_env_is_python_command(const struct program *p)
+/* Reads the first line of a command.  False: it is no script for Python. */
+static bool
+read_python_line(const char *name, char line[PATH_MAX])
 {
-    char path[PATH_MAX], line[PATH_MAX];
-    FILE *f = find_executable(p->argv[0], path) ? fopen(path, "re") : NULL;
-    bool is = f && fgets(line, sizeof line, f) && strncmp(line, "#!", 2) == 0 &&
+    char path[PATH_MAX];
+    FILE *f = find_executable(name, path) ? fopen(path, "re") : NULL;
+    bool is = f && fgets(line, PATH_MAX, f) && strncmp(line, "#!", 2) == 0 &&
               strstr(line, "python");
 
     if (f)
         (void)fclose(f);
     return is;
+}
+
+bool
+program_env_is_python_command(const struct program *p)
+{
+    char line[PATH_MAX];
+
+    return read_python_line(p->argv[0], line);
+}
+
+bool
+program_env_find_python(const struct program *p, char to[PATH_MAX])
+{
+    char *name = fs_join(strchr(p->argv[0], '/') ? p->dir : "", p->argv[0]);
+    char line[PATH_MAX];
+    bool is_found = name && is_python(p) && find_executable(name, to);
+
+    if (!is_found && name && read_python_line(name, line)) {
+        line[strcspn(line, " \r\n")] = '\0';
+        is_found = strstr(line, "python") && find_executable(line + 2, to);
+    }
+    mem_free(name);
+    return is_found || find_executable("python3", to);
 }
 
 static int
@@ -627,6 +709,49 @@ compare_file(const char *name, json_int_t expected, const char *advice,
     return 0;
 }
 
+/* People activate their environment in a start-up file of the shell, which a
+ * command of ssh does not run to its end. */
+static int
+find_on_host(const struct program *p, const struct program_host *host,
+             struct buf *notes, struct err *err)
+{
+    const char *name = p->argv[0];
+    char path[PATH_MAX];
+
+    if (find_executable(name, path))
+        return 0;
+    if (fs_exists(name) && !fs_is_dir(name))
+        return program_env_find_executable(name, err);
+    if (!host->python && !strchr(name, '/') && login_find_command(name, path)) {
+        buf_addf(
+            notes,
+            "the run uses %s, which only a login shell finds on this host; "
+            "python= behind the host names an environment\n",
+            path);
+        return put_folder_first(path, err);
+    }
+    return err_set(err, ERR_CONFIG,
+                   "\"%s\": no such program on this host; --send-env installs "
+                   "your Python packages there, and python= behind the host "
+                   "names an environment that it has",
+                   name);
+}
+
+/* The command may name the folders of --send by their paths at home. */
+static int
+enter_copy(struct program *p, const json_t *copy, struct buf *notes,
+           struct err *err)
+{
+    if (!copy)
+        return 0;
+    if (!p->moved && !(p->moved = json_array()))
+        return err_nomem(err);
+    program_copy_link(copy, notes);
+    for (size_t i = 0; p->argv[i]; i++)
+        p->argv[i] = program_copy_move(copy, p->argv[i], p->moved);
+    return 0;
+}
+
 int
 program_env_enter(struct program *p, const char *text, enum program_site site,
                   struct buf *notes, struct err *err)
@@ -634,7 +759,7 @@ program_env_enter(struct program *p, const char *text, enum program_site site,
     const char *bundle = getenv(BUNDLE), *name;
     struct program_host host;
     struct json_doc doc;
-    json_t *v;
+    json_t *v, *copy;
     int r;
 
     if (!p->argv)
@@ -646,7 +771,10 @@ program_env_enter(struct program *p, const char *text, enum program_site site,
         .python = json_string_value(json_object_get(doc.root, "python")),
         .gets_folder = json_is_true(json_object_get(doc.root, "gets_folder")),
         .gets_ebsp = json_is_true(json_object_get(doc.root, "gets_ebsp"))};
-    r = change_folder(host.dir ? host.dir : p->dir, err);
+    copy = site == PROGRAM_ON_HOST ? json_object_get(doc.root, "copy") : NULL;
+    r = change_folder(host.dir ? host.dir : p->dir, copy != NULL, err);
+    if (r == 0)
+        r = enter_copy(p, copy, notes, err);
     program_env_hide_bundled_libraries();
     json_object_foreach(json_object_get(doc.root, "inherited"), name, v)
     {
@@ -657,7 +785,9 @@ program_env_enter(struct program *p, const char *text, enum program_site site,
     json_object_foreach(json_object_get(doc.root, "env"), name, v)
     {
         if (r == 0 && json_is_string(v))
-            r = set_variable(name, json_string_value(v), err);
+            r = set_variable(
+                name, program_copy_move(copy, json_string_value(v), p->moved),
+                err);
     }
     if (r == 0 && bundle)
         r = offer_bundle(bundle, err);
@@ -668,17 +798,31 @@ program_env_enter(struct program *p, const char *text, enum program_site site,
     json_object_foreach(json_object_get(doc.root, "files"), name, v)
     {
         if (r == 0 && site != PROGRAM_AT_HOME)
-            r = compare_file(name, json_integer_value(v),
-                             advise_on_script(name, site, host.gets_folder),
-                             notes, err);
+            r = compare_file(
+                program_copy_move(copy, name, p->moved), json_integer_value(v),
+                advise_on_script(name, site, host.gets_folder), notes, err);
     }
+    if (r == 0)
+        r = site == PROGRAM_ON_HOST
+                ? find_on_host(p, &host, notes, err)
+                : program_env_find_executable(p->argv[0], err);
     json_doc_release(&doc);
-    if (r != 0 || program_env_find_executable(p->argv[0], err) == 0)
-        return r;
-    return site == PROGRAM_ON_HOST && is_python(p)
-               ? err_wrap(err,
-                          "the host needs a python= that names its interpreter")
-               : -1;
+    return r;
+}
+
+void
+program_env_list_unset(const char *text, struct buf *to)
+{
+    json_t *v = json_loads(text, 0, NULL), *name;
+    size_t i;
+
+    json_array_foreach(json_object_get(v, "variables"), i, name)
+    {
+        if (json_is_string(name) && !getenv(json_string_value(name)))
+            buf_addf(to, "%s%s", to->len > 0 ? " " : "",
+                     json_string_value(name));
+    }
+    json_decref(v);
 }
 
 bool

@@ -5,6 +5,9 @@
 #ifndef EBSP_CORE_JOB_PROGRAM_ENV_H
 #define EBSP_CORE_JOB_PROGRAM_ENV_H
 
+#include "base/json.h"
+
+#include <limits.h>
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -37,9 +40,16 @@ struct program_host {
 /* Returns the description `text` for that host.  Free it with mem_free. */
 char *program_env_adapt(const char *text, const struct program *p,
                         const struct program_host *host, struct err *err);
-/* Likewise for a copy of the folder, which is the run's own for as long as the
- * file `claim` exists (launch/send/claim.h). */
-char *program_env_place(const char *text, const char *dir, const char *claim,
+/* What a host has got; each field may be NULL. */
+struct program_place {
+    /* The program's folder lies in a copy, which is the run's own for as long
+     * as the file `claim` exists (launch/send/claim.h). */
+    const char *dir, *claim;
+    json_t *copy;       /* see job/program_copy.h */
+    const char *python; /* of the environment that --send-env has made */
+};
+/* Likewise, once that is known. */
+char *program_env_place(const char *text, const struct program_place *place,
                         struct err *err);
 /* Marks that copy as used by this process, until it ends.  Without a copy it
  * does nothing. */
@@ -65,12 +75,19 @@ int program_env_enter(struct program *p, const char *text,
 /* After that: is this process in the very folder that the user has?  False if
  * that cannot be told. */
 bool program_env_shares_folder(const char *text);
+/* After that: appends the names of the variables that the user has set and this
+ * process lacks, with a blank between two. */
+void program_env_list_unset(const char *text, struct buf *to);
 /* After that: appends the path of the program's interpreter, if it is Python.
  */
 bool program_env_name_python(const struct program *p, struct buf *to);
 /* After that: whether its executable is a script for Python, as the commands
  * that pip installs are. */
 bool program_env_is_python_command(const struct program *p);
+
+/* On the user's machine: writes the Python that the command runs with, or else
+ * python3. */
+bool program_env_find_python(const struct program *p, char to[PATH_MAX]);
 
 /* What the start-up hook of the Python package does: it runs a script for
  * torchrun, joins trainers that have no line, does so for `ebsp check`, or

@@ -24,18 +24,23 @@ cluster_add_options(const struct cluster_options *o, struct buf *to)
                  {"--tunnel", o->tunnel == TUNNEL_AUTO
                                   ? NULL
                                   : cluster_tunnel_words[o->tunnel]},
-                 {"--send", o->send},
                  {"--send-limit", o->send_limit},
                  {"--fetch-limit", o->fetch_limit},
                  {"--remote-data-dir", o->remote_data_dir}};
 
+    for (size_t i = 0; o->send && o->send[i]; i++) {
+        buf_adds(to, " --send ");
+        shell_add_word(to, o->send[i]);
+    }
     for (size_t i = 0; i < ARRAY_LEN(given); i++)
         if (given[i].value) {
             buf_addf(to, " %s ", given[i].name);
             shell_add_word(to, given[i].value);
         }
     buf_addf(to, "%s%s%s%s", o->push_data ? " --push-data" : "",
-             o->send_ebsp ? " --send-ebsp" : "",
+             o->send_env    ? " --send-env"
+             : o->send_ebsp ? " --send-ebsp"
+                            : "",
              o->insecure ? " --insecure" : "",
              o->tls_always ? " --tls always" : "");
 }
@@ -171,9 +176,10 @@ make_remotes(struct cluster *c, struct err *err)
     const struct cluster_options *o = c->options;
 
     if (c->srun && (o->tunnel == TUNNEL_ALWAYS || o->send || o->send_ebsp))
-        return err_set(err, ERR_USAGE,
-                       "--tunnel always, --send and --send-ebsp are for hosts "
-                       "that ssh reaches, not for an allocation of Slurm");
+        return err_set(
+            err, ERR_USAGE,
+            "--tunnel always, --send, --send-env and --send-ebsp are for hosts "
+            "that ssh reaches, not for an allocation of Slurm");
     c->remotes = mem_alloc(1, sizeof *c->remotes);
     if (!c->remotes)
         return err_nomem(err);

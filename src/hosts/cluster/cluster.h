@@ -23,12 +23,12 @@ struct ssh;
 
 struct cluster_options {
     const char *hosts, *ssh, *remote_path, *listen, *remote_data_dir;
-    const char *send; /* the folder that hosts get, or NULL */
+    const char *const *send; /* what hosts get, ended by NULL; or NULL */
     const char *send_limit, *fetch_limit; /* as typed; NULL: the default */
     const char *resumed; /* the directory of the run that goes on, or NULL */
     uint32_t fanout;
     enum remote_tunnel tunnel;
-    bool insecure, tls_always, push_data, send_ebsp;
+    bool insecure, tls_always, push_data, send_ebsp, send_env;
     bool takes_joiners; /* as in struct hosts */
     bool is_supervised; /* the run lasts as long as the parent process */
     bool is_dry; /* nothing will be started: hosts need not be known here */
@@ -141,7 +141,8 @@ int cluster_write_known(const struct cluster *c, const char *run,
 
 /* ---- what hosts are sent (supplies.c) ------------------------------------ */
 
-/* Lists the files of --send and --send-ebsp, and checks their limits. */
+/* Lists the files of --send and --send-ebsp, checks their limits, and finds the
+ * Python of --send-env. */
 int cluster_list_supplies(struct cluster *c, const struct job *j,
                           struct err *err);
 /* Names the run directory, once it exists and before its workers start.  With
@@ -158,8 +159,9 @@ int cluster_adapt_program(const struct cluster *c, const struct job *j,
 /* ---- how hosts recognize a run (identity.c) ------------------------------ */
 
 /* Sets c->remotes->identity and ->there, for a resumed run from its directory.
- */
-int cluster_identify(const struct cluster *c, struct err *err);
+ * `first` is the first folder that is sent. */
+int cluster_identify(const struct cluster *c, const char *first,
+                     struct err *err);
 /* Stores both in the run directory. */
 int cluster_write_identity(const struct cluster *c, struct err *err);
 

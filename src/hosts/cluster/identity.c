@@ -34,13 +34,14 @@ name_in_cache(const char *name)
 }
 
 /* Each folder of each machine has its own place on a host, and finds it again
- * in the next run. */
+ * in the next run.  A copy that begins `depth` bytes above it has another. */
 static char *
-choose_place(const char *machine, const char *folder)
+choose_place(const char *machine, const char *folder, size_t depth)
 {
-    char origin[HOST_NAME_MAX + 1 + PATH_MAX], name[2 * CAP_NAME];
+    char origin[HOST_NAME_MAX + 16 + PATH_MAX], name[2 * CAP_NAME];
 
-    (void)str_printf(origin, sizeof origin, "%s%s", machine, folder);
+    (void)str_printf(origin, sizeof origin, "%s%s%.0zu", machine, folder,
+                     depth);
     (void)str_printf(name, sizeof name, "%.*s-%08x", CAP_NAME - 1,
                      strrchr(folder, '/') + 1,
                      (unsigned)wire_hash(origin, strlen(origin)));
@@ -94,7 +95,7 @@ read_stored(struct send_run *run, const char *dir)
 }
 
 int
-cluster_identify(const struct cluster *c, struct err *err)
+cluster_identify(const struct cluster *c, const char *first, struct err *err)
 {
     struct remotes *all = c->remotes;
     struct send_run *run = &all->identity;
@@ -107,7 +108,8 @@ cluster_identify(const struct cluster *c, struct err *err)
         all->there = read_stored(run, c->options->resumed);
     add_session(run, send_owner_get_id(&run->owner));
     if (!all->there)
-        all->there = choose_place(run->owner.host, all->folder);
+        all->there = choose_place(run->owner.host, first,
+                                  strlen(first) - strlen(all->folder));
     return all->there ? 0 : err_nomem(err);
 }
 

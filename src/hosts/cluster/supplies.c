@@ -6,6 +6,7 @@
 #include "base/err.h"
 #include "base/fs.h"
 #include "base/mem.h"
+#include "base/str.h"
 #include "core/job/program_env.h"
 #include "hosts/launch/send/manifest.h"
 #include "hosts/launch/send/send.h"
@@ -49,52 +50,166 @@ static char *
 place_program(const struct remotes *all, const struct remote *r,
               const char *env, struct err *err)
 {
-    char *dir = join_inside(all, r->copy);
-    char *claim = mem_printf("%s/" CLAIMS "/%s", r->copy, r->claim);
+    char *dir = r->copy ? join_inside(all, r->copy) : NULL;
+    char *claim =
+        dir ? mem_printf("%s/" CLAIMS "/%s", r->copy, r->claim) : NULL;
+    struct program_place place = {.dir = dir, .claim = claim, .python = r->env};
     char *placed = NULL;
 
-    if (dir && claim)
-        placed = program_env_place(env, dir, claim, err);
-    else
+    if (claim)
+        place.copy = json_pack("{s:s, s:O, s:O}", "path", r->copy, "names",
+                               all->names, "links", all->links);
+    if (r->copy && !place.copy)
         err_nomem(err);
+    else
+        placed = program_env_place(env, &place, err);
+    json_decref(place.copy);
     mem_free(dir);
     mem_free(claim);
     return placed;
 }
 
+/* A link to a folder keeps its own name, which is the one that a program uses.
+ */
+static bool
+resolve_further(const char *given, char to[PATH_MAX])
+{
+    char path[PATH_MAX], parent[PATH_MAX], *slash, *base = path;
+    size_t n = strlen(given);
+
+    while (n > 1 && given[n - 1] == '/')
+        n--;
+    if (!resolve(given, to) ||
+        !str_printf(path, sizeof path, "%.*s", (int)n, given))
+        return false;
+    if ((slash = strrchr(path, '/'))) {
+        *slash = '\0';
+        base = slash + 1;
+    }
+    if (!fs_is_dir(to) || !base[strspn(base, ".~")] ||
+        !resolve(!slash  ? "."
+                 : *path ? path
+                         : "/",
+                 parent))
+        return true;
+    return str_printf(to, PATH_MAX, "%s/%s", parent[1] ? parent : "", base);
+}
+
+/* Sets the paths, and shortens `top` until it holds them all. */
 static int
-list_folder(struct cluster *c, const struct job *j, struct err *err)
+resolve_all(const char *const *given, struct send_paths *to, struct err *err)
+{
+    for (; given[to->n]; to->n++) {
+        char *path = to->v[to->n];
+
+        if (to->n == 0 ? !resolve(*given, path) || !fs_is_dir(path)
+                       : !resolve_further(given[to->n], path))
+            return err_set(err, ERR_CONFIG, "--send %s: no such %s",
+                           given[to->n], to->n ? "file or folder" : "folder");
+        if (to->n == 0)
+            (void)str_printf(to->top, sizeof to->top, "%s", path);
+        while (!send_is_below(to->top, path))
+            *strrchr(to->top, '/') = '\0';
+    }
+    return 0;
+}
+
+static void
+add_name(json_t *to, const char *name, const char *place)
+{
+    (void)json_object_set_new(to, name, json_string(place));
+}
+
+/* Lists the names by which a program may know the folders; see
+ * job/program_copy.h.  JSON has no place for a name that is not UTF-8. */
+static void
+name_folders(struct remotes *all, const char *const *given,
+             const struct send_paths *paths)
+{
+    char home[PATH_MAX], name[PATH_MAX];
+    bool has_home = resolve("~", home);
+
+    add_name(all->names, paths->top, "");
+    for (size_t i = 0; i < paths->n; i++) {
+        const char *path = paths->v[i], *place = path + strlen(paths->top);
+        bool is_typed = *given[i] == '/' && strcmp(given[i], path) != 0 &&
+                        str_printf(name, sizeof name, "%s", given[i]);
+
+        if (is_typed && name[1] && name[strlen(name) - 1] == '/')
+            name[strlen(name) - 1] = '\0';
+        if (is_typed)
+            add_name(all->names, name, place);
+        if (send_is_below(paths->v[0], path))
+            continue;
+        add_name(all->links, is_typed ? name : path, place);
+        if (has_home && send_is_below(home, path) &&
+            str_printf(name, sizeof name, "~%s", path + strlen(home)))
+            add_name(all->links, name, place);
+    }
+}
+
+static int
+list_folders(struct cluster *c, const struct job *j,
+             const struct send_paths *paths, struct err *err)
 {
     struct remotes *all = c->remotes;
     const struct cluster_options *o = c->options;
-    char folder[PATH_MAX], runs[PATH_MAX];
+    char runs[PATH_MAX], *inside;
     struct send_limit limit;
     struct send_outputs outputs = {.command = j->program.argv};
+    const char *above = paths->v[0] + strlen(paths->top);
 
-    if (!job_is_program(j))
-        return err_set(err, ERR_USAGE, "only a program needs a folder");
-    if (!resolve(o->send, folder))
-        return err_set(err, ERR_CONFIG, "no such folder");
     /* A resumed program may go on from what it has written. */
     if (!o->resumed && resolve("runs", runs))
         outputs.folder = runs;
     all->manifest.max = SEND_MAX_MANIFEST;
     all->fetch_limit = o->fetch_limit ? o->fetch_limit : FETCH_DEFAULT_LIMIT;
-    if (send_limit_parse(&limit,
-                         o->send_limit ? o->send_limit : SEND_DEFAULT_LIMIT,
-                         err) != 0 ||
-        send_list(folder, &outputs, limit, &all->manifest, &all->left_out,
+    if (send_limit_parse(&limit, all->send_limit, err) != 0 ||
+        send_list(paths, &outputs, limit, &all->manifest, &all->left_out,
                   err) != 0)
         return -1;
-    all->inside = cluster_find_inside(folder, j->program.dir);
-    if (!all->inside)
+    inside = cluster_find_inside(paths->v[0], j->program.dir);
+    if (!inside)
         return err_set(
             err, ERR_CONFIG,
             "the program's folder %s does not lie in it; see --chdir",
             j->program.dir);
-    all->place = place_program;
-    all->folder = mem_strdup(folder);
-    return all->folder ? cluster_identify(c, err) : err_nomem(err);
+    all->inside = mem_printf("%s%s%s", above + (*above == '/'),
+                             *above && *inside ? "/" : "", inside);
+    mem_free(inside);
+    all->folder = mem_strdup(paths->top);
+    all->names = json_object();
+    all->links = json_object();
+    if (!all->inside || !all->folder || !all->names || !all->links)
+        return err_nomem(err);
+    name_folders(all, o->send, paths);
+    return cluster_identify(c, paths->v[0], err);
+}
+
+static int
+list_sent(struct cluster *c, const struct job *j, struct err *err)
+{
+    const char *const *given = c->options->send;
+    struct send_paths *paths = mem_alloc(1, sizeof *paths);
+    int r = paths ? resolve_all(given, paths, err) : err_nomem(err);
+
+    if (r == 0 && list_folders(c, j, paths, err) != 0)
+        r = given[1] ? err_wrap(err, "--send")
+                     : err_wrap(err, "--send %s", *given);
+    mem_free(paths);
+    return r;
+}
+
+static int
+find_python(struct remotes *all, const struct job *j, struct err *err)
+{
+    char python[PATH_MAX];
+
+    if (!program_env_find_python(&j->program, python))
+        return err_set(err, ERR_CONFIG,
+                       "--send-env: this machine has no python3");
+    all->python = mem_strdup(python);
+    return all->python ? 0 : err_nomem(err);
 }
 
 static int
@@ -113,8 +228,17 @@ cluster_list_supplies(struct cluster *c, const struct job *j, struct err *err)
 {
     const struct cluster_options *o = c->options;
 
-    if (o->send && list_folder(c, j, err) != 0)
-        return err_wrap(err, "--send %s", o->send);
+    if (o->send && !job_is_program(j))
+        return err_set(err, ERR_USAGE,
+                       "--send %s: only a program needs a folder", *o->send);
+    if (o->send_env && !job_is_program(j))
+        return err_set(err, ERR_USAGE,
+                       "--send-env: only a program has an environment");
+    c->remotes->place = place_program;
+    c->remotes->send_limit = o->send_limit ? o->send_limit : SEND_DEFAULT_LIMIT;
+    if ((o->send && list_sent(c, j, err) != 0) ||
+        (o->send_env && find_python(c->remotes, j, err) != 0))
+        return -1;
     if (o->send_ebsp && name_bundle(c->remotes, err) != 0)
         return err_wrap(err, "--send-ebsp");
     c->remotes->needs_client = job_is_program(j);
@@ -122,12 +246,13 @@ cluster_list_supplies(struct cluster *c, const struct job *j, struct err *err)
         const struct host *host = &c->hosts.v[i];
         struct remote *r;
 
-        if (!host->dir)
+        if (!host->dir && !host->python)
             continue;
         r = remotes_get(c->remotes, host->name);
         if (!r)
             return err_nomem(err);
         r->dir = host->dir;
+        r->python = host->python;
     }
     return o->send && o->resumed && !o->is_dry
                ? cluster_set_run(c, o->resumed, err)

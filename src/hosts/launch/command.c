@@ -45,6 +45,7 @@ describe_session(const struct process *p, struct texts *t)
 {
     static const char *const none[] = {NULL};
     static const char *const receiver[] = {"worker", "--receive", NULL};
+    static const char *const taker[] = {"worker", "--take-env", NULL};
     static const char *const giver[] = {"worker", "--give", NULL};
     const struct launcher *l = p->launcher;
     const struct remotes *all = l->options.remotes;
@@ -66,6 +67,13 @@ describe_session(const struct process *p, struct texts *t)
         t->parent[0] = "--send";
         t->parent[1] = all->folder;
         return (struct ssh_session){t->parent, ebsp, receiver, true};
+    }
+    if (p->step == REMOTE_ENV) {
+        t->parent[0] = "--give-env";
+        t->parent[1] = all->python;
+        t->parent[2] = p->remote->python ? p->remote->python : "";
+        t->parent[3] = all->send_limit;
+        return (struct ssh_session){t->parent, ebsp, taker, true};
     }
     if (p->step == REMOTE_FETCH) {
         (void)str_printf(t->here, sizeof t->here, "%s/files/%s", all->run,

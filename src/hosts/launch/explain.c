@@ -28,10 +28,14 @@ code_of(int64_t status, int signal)
     return ERR_WORKERS;
 }
 
-/* Appends the last lines of output, without the greeting. */
+/* Appends the last lines of output, without those for the launcher.  An
+ * installer needs more of them to name its cause. */
 static void
-add_last_lines(struct buf *to, const struct child *c)
+add_last_lines(struct buf *to, const struct process *p)
 {
+    const struct child *c = p->child;
+    bool has_notes = p->step == REMOTE_ENV;
+    int most = has_notes ? CHILD_LAST_LINES : SHOWN_LINES;
     char version[JOIN_VERSION_CAP];
     const char *shown[CHILD_LAST_LINES], *line;
     uint32_t protocol;
@@ -43,9 +47,11 @@ add_last_lines(struct buf *to, const struct child *c)
             strncmp(line, PIPED_PROGRESS, strlen(PIPED_PROGRESS)) != 0 &&
             strncmp(line, JOIN_ECHO, strlen(JOIN_ECHO)) != 0 &&
             strncmp(line, JOIN_GPU, strlen(JOIN_GPU)) != 0 &&
+            strncmp(line, JOIN_FOUND, strlen(JOIN_FOUND)) != 0 &&
+            !(has_notes && !strncmp(line, JOIN_NOTE, strlen(JOIN_NOTE))) &&
             strcmp(line, JOIN_SHARED_FOLDER) != 0)
             shown[n++] = line;
-    for (int i = n > SHOWN_LINES ? n - SHOWN_LINES : 0; i < n; i++)
+    for (int i = n > most ? n - most : 0; i < n; i++)
         buf_addf(to, "\n  | %.100s", shown[i]);
 }
 
@@ -56,6 +62,7 @@ explain(const struct process *p, int status, struct buf *to)
         [REMOTE_INSTALL] = "--send-ebsp has failed; install ebsp there by hand "
                            "if this one cannot run there",
         [REMOTE_SEND] = "--send has failed",
+        [REMOTE_ENV] = "--send-env has failed",
         [REMOTE_FETCH] = "the transfer has failed"};
     const struct launch_options *o = &p->launcher->options;
     bool greeted = p->state == JOINED;
@@ -105,6 +112,6 @@ process_explain_end(const struct process *p, int64_t status, int signal,
     } else {
         buf_addf(how, "ended with exit status %d", (int)status);
     }
-    add_last_lines(how, p->child);
+    add_last_lines(how, p);
     return code;
 }

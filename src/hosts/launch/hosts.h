@@ -100,6 +100,7 @@ void host_address(char *to, const char *name);
  * (launch/expand.h):
  *
  *   [USER@]HOST[:SLOTS][,...]           lists, MPICH, SLURM_JOB_NODELIST
+ *   HOST python=PATH,HOST python=PATH   the only key in a list
  *   [USER@]HOST KEY=VALUE...            Open MPI; keys in hosts_read.c
  *   HOST SLOTS [QUEUE@HOST PROCESSORS]  LSF; Grid Engine
  *

@@ -82,16 +82,16 @@ unquote(struct word w)
     return w;
 }
 
-/* Takes a word, or whatever stands in quotes. */
+/* Takes a word as take_word does, or whatever stands in quotes. */
 static struct word
-take_value(struct scan *s)
+take_value(struct scan *s, const char *stops)
 {
     const char *open = s->p, *close = NULL;
 
     if (open < s->end && (*open == '"' || *open == '\''))
         close = memchr(open + 1, *open, (size_t)(s->end - open - 1));
     if (!close)
-        return take_word(s, "");
+        return take_word(s, stops);
     s->p = close + 1;
     skip_blanks(s);
     return (struct word){open + 1, (size_t)(close - open - 1)};
@@ -367,27 +367,34 @@ refuse_words(const char *line, const char *end, struct err *err)
                    show((struct word){line, (size_t)(end - line)}, shown));
 }
 
-/* Reads everything after the only host of a line. */
+/* Reads what follows a host, up to a comma behind its python=.  That is the
+ * only key for a later host of a list, because "a,b slots=2" has two readings.
+ */
 static int
-read_options(struct scan *s, const char *line, struct mention *m,
+read_options(struct scan *s, const char *line, bool is_later, struct mention *m,
              struct err *err)
 {
     struct word name, value;
 
-    if (is_columns(*s)) {
+    if (!is_later && is_columns(*s)) {
         value = take_word(s, "");
         s->p = s->end;
         return read_slots(value, &m->slots, err);
     }
     while (s->p < s->end) {
-        name = take_word(s, "=");
-        if (name.len == 0 || s->p == s->end || *s->p != '=')
+        const struct key *key = find_key(name = take_word(s, "="));
+        bool is_python = key && key->meaning == PYTHON;
+
+        if (name.len == 0 || s->p == s->end || *s->p != '=' ||
+            (is_later && !is_python))
             return refuse_words(line, s->end, err);
         s->p++;
         skip_blanks(s);
-        value = take_value(s);
+        value = take_value(s, is_python ? "," : "");
         if (read_option(name, value, m, err) != 0)
             return -1;
+        if (is_python && s->p < s->end && *s->p == ',')
+            break;
     }
     return 0;
 }
@@ -494,12 +501,9 @@ hosts_parse_line(struct hosts *h, const char *line, size_t len, struct err *err)
 
         if (read_host(&s, &m, err) != 0)
             return -1;
-        if (s.p < s.end && *s.p != ',') {
-            if (several)
-                return refuse_words(line, s.end, err);
-            if (read_options(&s, line, &m, err) != 0)
-                return -1;
-        }
+        if (s.p < s.end && *s.p != ',' &&
+            read_options(&s, line, several, &m, err) != 0)
+            return -1;
         if (add_mention(h, &m, err) != 0)
             return -1;
         if (s.p == s.end)

@@ -27,6 +27,7 @@ libebsp_a_SOURCES += \
 	src/hosts/launch/send/content.c \
 	src/hosts/launch/send/copies.c \
 	src/hosts/launch/send/copy.c src/hosts/launch/send/copy.h \
+	src/hosts/launch/send/environment.c src/hosts/launch/send/environment.h \
 	src/hosts/launch/send/fetch.h \
 	src/hosts/launch/send/fetcher.c \
 	src/hosts/launch/send/giver.c \

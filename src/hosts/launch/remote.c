@@ -9,6 +9,7 @@
 #include "hosts/launch/gate.h"
 #include "hosts/launch/piped.h"
 #include "hosts/launch/send/copy.h"
+#include "hosts/launch/send/environment.h"
 #include "net/io/child.h"
 #include "net/wire/frame.h"
 #include "net/wire/join.h"
@@ -28,9 +29,15 @@ remotes_find(const struct remotes *all, const char *host)
 }
 
 static enum remote_step
-get_step_after_install(const struct remotes *all)
+find_step_from(const struct remotes *all, enum remote_step step)
 {
-    return all->folder ? REMOTE_SEND : REMOTE_WORK;
+    const bool is_needed[] = {[REMOTE_INSTALL] = *all->bundle,
+                              [REMOTE_SEND] = all->folder,
+                              [REMOTE_ENV] = all->python};
+
+    while (step < REMOTE_WORK && !is_needed[step])
+        step++;
+    return step;
 }
 
 struct remote *
@@ -45,7 +52,7 @@ remotes_get(struct remotes *all, const char *host)
     if (!r)
         return NULL;
     memcpy(r->name, host, n);
-    r->step = *all->bundle ? REMOTE_INSTALL : get_step_after_install(all);
+    r->step = find_step_from(all, REMOTE_INSTALL);
     r->is_tunneled = all->tunnel == TUNNEL_ALWAYS;
     r->next = all->first;
     all->first = r;
@@ -111,7 +118,8 @@ note_left_out(struct remotes *all)
         remotes_note(
             all, false,
             "--send leaves out old outputs, and what git ignores or lies "
-            "outside the folder: %s; copy to the hosts what the program reads",
+            "outside the folder: %s; a further --send brings what the program "
+            "reads",
             all->left_out.text);
     all->has_told_left_out = true;
 }
@@ -152,7 +160,7 @@ int
 remotes_place_program(const struct remotes *all, struct remote *r, char **env,
                       struct err *err)
 {
-    if (!*env || !r->copy)
+    if (!*env || (!r->copy && !r->env))
         return 0;
     if (!r->placed_env)
         r->placed_env = all->place(all, r, *env, err);
@@ -207,10 +215,21 @@ take_copy(const struct remotes *all, struct remote *r, const char *line)
     return true;
 }
 
+static bool
+take_python(struct remote *r, const char *line)
+{
+    if (strncmp(line, ENVIRONMENT_PYTHON, strlen(ENVIRONMENT_PYTHON)) != 0)
+        return false;
+    mem_free(r->env);
+    r->env = mem_strdup(line + strlen(ENVIRONMENT_PYTHON));
+    return true;
+}
+
 bool
 remotes_take_line(const struct remotes *all, struct remote *r, const char *line)
 {
-    if (r->step == REMOTE_SEND && take_copy(all, r, line))
+    if ((r->step == REMOTE_SEND && take_copy(all, r, line)) ||
+        (r->step == REMOTE_ENV && take_python(r, line)))
         return true;
     if (strncmp(line, PIPED_PROGRESS, strlen(PIPED_PROGRESS)) != 0)
         return false;
@@ -232,11 +251,12 @@ remotes_finish_step(const struct remotes *all, struct remote *r, int status)
     r->n_progress = 0;
     if (r->step == REMOTE_FETCH ||
         (r->step == REMOTE_SEND && !r->copy && !r->shares_folder) ||
+        (r->step == REMOTE_ENV && !r->env) ||
         (status != 0 && !(installs && status == BUNDLE_NOT_NEEDED)))
         return false;
     if (installs)
         r->has_bundle = status == 0;
-    r->step = installs ? get_step_after_install(all) : REMOTE_WORK;
+    r->step = find_step_from(all, r->step + 1);
     return true;
 }
 
@@ -250,11 +270,15 @@ remotes_release(struct remotes *all)
         mem_free(all->first->program_env);
         mem_free(all->first->placed_env);
         mem_free(all->first->copy);
+        mem_free(all->first->env);
         mem_free(all->first);
     }
     gates_free(all->gates);
     mem_free(all->folder);
     mem_free(all->there);
+    json_decref(all->names);
+    json_decref(all->links);
+    mem_free(all->python);
     mem_free(all->inside);
     mem_free(all->run);
     buf_release(&all->manifest);

@@ -7,6 +7,7 @@
 
 #include "base/buf.h"
 #include "base/err.h"
+#include "base/json.h"
 #include "hosts/launch/send/bundle.h"
 #include "hosts/launch/send/claim.h"
 #include "hosts/launch/send/request.h"
@@ -20,7 +21,13 @@ struct gate;
 enum remote_tunnel { TUNNEL_AUTO, TUNNEL_ALWAYS, TUNNEL_NEVER };
 
 /* What an ssh session does on a host, in the order in which it is done. */
-enum remote_step { REMOTE_INSTALL, REMOTE_SEND, REMOTE_WORK, REMOTE_FETCH };
+enum remote_step {
+    REMOTE_INSTALL,
+    REMOTE_SEND,
+    REMOTE_ENV,
+    REMOTE_WORK,
+    REMOTE_FETCH
+};
 
 struct remote {
     struct remote *next;
@@ -37,10 +44,12 @@ struct remote {
     bool shares_folder;  /* that program runs in the user's own folder */
     bool has_bundle;     /* its ebsp is the one that was sent */
     const char *dir;     /* receives the folder; NULL: remotes.there does */
+    const char *python;  /* its python=, or NULL */
+    char *env;           /* the interpreter that --send-env has made; or NULL */
     char *program_env;   /* as it is on this host; NULL: not made yet */
     char *copy; /* the copy of the folder that it has chosen; or NULL */
     char claim[CLAIM_CAP]; /* the name of this process' claim on that copy */
-    char *placed_env;      /* program_env for that copy; NULL: not made yet */
+    char *placed_env; /* program_env for copy and env; NULL: not made yet */
     char name[];
 };
 
@@ -53,15 +62,19 @@ struct remotes {
     const char *links_for;
     char bundle[BUNDLE_CAP_NAME]; /* name of the one to send; "": none */
     bool needs_client; /* an ebsp without libebsp.so and package will not do */
-    char *folder, *there; /* the folder to send, here and on a host; or NULL */
-    char *inside;         /* the program's folder, relative to these */
-    struct buf manifest;  /* of that folder, as a block */
+    /* The folder that holds all that is sent, here and on a host; or NULL. */
+    char *folder, *there;
+    json_t *names, *links;      /* see job/program_copy.h */
+    char *python;               /* whose packages the hosts get; or NULL */
+    char *inside;               /* the program's folder, relative to these */
+    struct buf manifest;        /* of that folder, as a block */
     struct send_names left_out; /* of it, and a program may miss them */
     bool has_told_left_out;
-    const char *fetch_limit;  /* for send_limit_parse */
+    const char *send_limit, *fetch_limit; /* for send_limit_parse */
     char *run;                /* the run directory; NULL: there is none */
     struct send_run identity; /* of that run, or of this command */
-    /* Returns a program's environment for r->copy; free it with mem_free. */
+    /* Returns a program's environment for r->copy and r->env; free it with
+     * mem_free. */
     char *(*place)(const struct remotes *all, const struct remote *r,
                    const char *env, struct err *err);
     bool has_told; /* the user knows of tunnels */
@@ -94,7 +107,8 @@ bool remotes_take_line(const struct remotes *all, struct remote *r,
 int remotes_write_request(struct remotes *all, struct remote *r,
                           struct child *sender, struct err *err);
 /* Points *env, a program's environment or NULL, at the copy that the host has
- * chosen.  That may be later than the start of a process was asked for. */
+ * chosen, and at its new interpreter.  That may be later than the start of a
+ * process was asked for. */
 int remotes_place_program(const struct remotes *all, struct remote *r,
                           char **env, struct err *err);
 /* Tells the user that a host needs a tunnel, unless another one did before. */

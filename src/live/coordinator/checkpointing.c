@@ -75,6 +75,13 @@ coordinator_get_sums(const struct coordinator *co, struct checkpoint_state *st)
     }
 }
 
+void
+coordinator_doubt(struct coordinator *co, const char *reason)
+{
+    verdict_add(&co->verdict, VERDICT_UNCHECKED, reason);
+    co->verdict.is_beyond_check = true;
+}
+
 struct verdict
 coordinator_get_verdict(const struct coordinator *co)
 {

@@ -275,6 +275,9 @@ struct coordinator_worker {
     bool is_mixing; /* an exchange under way waits for its answer */
     bool is_joiner; /* a joiner has started its process */
 };
+/* Makes the verdict "not checked" at best, for a reason that "ebsp check"
+ * cannot settle. */
+void coordinator_doubt(struct coordinator *co, const char *reason);
 /* Is the output of this rank's program for the terminal?  That of the lead is,
  * and that of rank 0 until it has handed over or is replaced in lockstep. */
 bool coordinator_shows_output(const struct coordinator *co, uint32_t rank);

@@ -37,10 +37,12 @@ struct output {
     FILE *to[2];
     struct log *log;
     struct progress *progress;
-    struct buf safe;             /* the line at hand, fit for a terminal */
-    char *failure;               /* that output_end has returned */
-    struct traceback known;      /* of the last program that has failed */
-    char *warning[MAX_WARNINGS]; /* that were shown */
+    struct buf safe;               /* the line at hand, fit for a terminal */
+    char *failure;                 /* that output_end has returned */
+    struct traceback known;        /* of the last program that has failed */
+    char *warning[MAX_WARNINGS];   /* that were shown */
+    output_finding_fn *on_finding; /* or NULL */
+    void *ctx;
     uint32_t n_ranks;
     struct source source[];
 };
@@ -58,6 +60,13 @@ output_new(uint32_t n_ranks, FILE *out, struct log *log,
                              .safe = BUF_INIT(8 * MAX_LINE),
                              .n_ranks = n_ranks};
     return o;
+}
+
+void
+output_pass_findings(struct output *o, output_finding_fn *fn, void *ctx)
+{
+    o->on_finding = fn;
+    o->ctx = ctx;
 }
 
 static void
@@ -157,12 +166,26 @@ record(struct output *o, uint32_t rank, struct stream *s)
     s->n_last++;
 }
 
+/* An agent's line may stand behind an unfinished one of its program.  Cuts it
+ * off, and returns what follows its mark; NULL: there is none. */
+static const char *
+cut_marked(struct buf *line, const char *mark)
+{
+    char *found = strstr(line->data, mark);
+
+    if (!found)
+        return NULL;
+    *found = '\0';
+    line->len = (size_t)(found - line->data);
+    return found + strlen(mark);
+}
+
 /* Takes what the agent says out of a line of stdout; true: nothing is left. */
 static bool
 take_marked(struct output *o, uint32_t rank, struct buf *line)
 {
     struct source *s = &o->source[rank];
-    char *failed;
+    const char *told;
 
     if (line->len == 0)
         return false;
@@ -176,14 +199,14 @@ take_marked(struct output *o, uint32_t rank, struct buf *line)
         !strncmp(line->data, JOIN_ECHO, strlen(JOIN_ECHO)) ||
         !strcmp(line->data, JOIN_SHARED_FOLDER))
         return true;
-    /* This mark may stand behind an unfinished line. */
-    failed = strstr(line->data, JOIN_FAILED);
-    if (!failed)
+    if ((told = cut_marked(line, JOIN_FAILED))) {
+        mem_free(s->failure);
+        s->failure = mem_strdup(told);
+    } else if (!(told = cut_marked(line, JOIN_FOUND))) {
         return !strncmp(line->data, JOIN_SIGNAL, strlen(JOIN_SIGNAL));
-    mem_free(s->failure);
-    s->failure = mem_strdup(failed + strlen(JOIN_FAILED));
-    *failed = '\0';
-    line->len = (size_t)(failed - line->data);
+    } else if (o->on_finding) {
+        o->on_finding(o->ctx, rank, told);
+    }
     return line->len == 0;
 }
 

@@ -19,6 +19,9 @@ struct progress;
 struct output *output_new(uint32_t n_ranks, FILE *out, struct log *log,
                           struct progress *progress);
 void output_free(struct output *o);
+/* From now on this function gets what follows JOIN_FOUND (wire/join.h). */
+typedef void output_finding_fn(void *ctx, uint32_t rank, const char *line);
+void output_pass_findings(struct output *o, output_finding_fn *fn, void *ctx);
 
 void output_add(struct output *o, uint32_t rank, bool is_stderr, bool is_shown,
                 const char *bytes, size_t n);

@@ -10,6 +10,7 @@
 #include "core/checkpoint/rescue.h"
 #include "live/coordinator/control/control.h"
 #include "live/coordinator/coordinator.h"
+#include "live/run/findings.h"
 #include "live/run/flusher.h"
 #include "live/run/progress.h"
 #include "live/run/script_seeds.h"
@@ -46,6 +47,7 @@ struct running {
     struct progress progress;
     struct output *output;   /* of programs, else NULL */
     struct run_files *files; /* likewise */
+    struct findings findings;
     uint8_t key[IO_KEY_BYTES];
     struct script_seeds script_seeds;
     int64_t stdin_closed_ns; /* when processes were asked to end; 0: not yet */

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Handles what the workers and joiners of a session print, and their ends. */
+#include "base/clock.h"
 #include "base/str.h"
 #include "live/coordinator/waits/waits.h"
 #include "live/run/files.h"
@@ -74,6 +75,26 @@ on_remote_note(void *ctx, bool is_warning, const char *text)
         return;
     progress_clear(&r->progress);
     fprintf(stderr, "%s: note: %s\n", r->t->options->command, text);
+}
+
+static void
+on_doubt(void *ctx, const char *reason)
+{
+    const struct running *r = ctx;
+
+    coordinator_doubt(r->coordinator, reason);
+}
+
+/* A joiner's worker has no host among those of the run. */
+static void
+on_finding(void *ctx, uint32_t rank, const char *line)
+{
+    struct running *r = ctx;
+    const char *host = workers_describe_host(r->workers, rank);
+    struct coordinator_worker w;
+
+    coordinator_get_worker(r->coordinator, rank, &w);
+    findings_take(&r->findings, *host ? host : w.host, line);
 }
 
 static void
@@ -227,6 +248,13 @@ running_make_workers(struct running *r, struct err *err)
                        &r->progress);
         if (!r->output)
             return err_nomem(err);
+        r->findings = (struct findings){.program = &c.job->program,
+                                        .options = c.cluster->options,
+                                        .begun_ns = clock_real_ns(),
+                                        .on_text = on_remote_note,
+                                        .on_doubt = on_doubt,
+                                        .ctx = r};
+        output_pass_findings(r->output, on_finding, r);
     }
     r->t->cluster.remotes->on_note = on_remote_note;
     r->t->cluster.remotes->on_supply = on_supply;

@@ -348,6 +348,7 @@ run_session(struct train *t, struct recovery *recovery, struct err *err)
     coordinator_free(r->coordinator);
     workers_free(r->workers);
     output_free(r->output);
+    findings_release(&r->findings);
     run_files_free(r->files);
     views_stop(&r->t->views, &r->log);
     if (r->log_file)

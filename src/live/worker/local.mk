@@ -19,6 +19,7 @@ libebsp_a_SOURCES += \
 	src/live/worker/agent/agent.c src/live/worker/agent/agent.h \
 	src/live/worker/agent/early_sums.c src/live/worker/agent/early_sums.h \
 	src/live/worker/agent/env.c \
+	src/live/worker/agent/findings.c src/live/worker/agent/findings.h \
 	src/live/worker/agent/grants.c src/live/worker/agent/grants.h \
 	src/live/worker/agent/blobs.c src/live/worker/agent/blobs.h \
 	src/live/worker/agent/call_times.c src/live/worker/agent/call_times.h \

@@ -25,7 +25,9 @@
 #define N_LARGEST 3                   /* files that a refusal names */
 
 struct listing {
-    const char *dir;
+    const struct send_paths *paths;
+    const char *dir;  /* the one above them all */
+    const char *path; /* the one whose turn it is */
     struct send_limit limit;
     struct send_manifest m; /* has room for one file above the limit */
     uint64_t n_bytes;
@@ -68,6 +70,28 @@ send_is_private_folder(const char *path, size_t n)
     return false;
 }
 
+bool
+send_is_below(const char *folder, const char *path)
+{
+    size_t n = strlen(folder);
+
+    return strncmp(folder, path, n) == 0 && (path[n] == '/' || !path[n]);
+}
+
+/* Returns the innermost of the paths that has the file, or NULL.  So no file is
+ * listed twice. */
+static const char *
+find_holder(const struct listing *l, const char *file)
+{
+    const char *holder = NULL;
+
+    for (size_t i = 0; i < l->paths->n; i++)
+        if (send_is_below(l->paths->v[i], file) &&
+            (!holder || strlen(l->paths->v[i]) > strlen(holder)))
+            holder = l->paths->v[i];
+    return holder;
+}
+
 static bool
 is_private(struct listing *l, const char *path)
 {
@@ -77,7 +101,7 @@ is_private(struct listing *l, const char *path)
         return l->is_private;
     (void)str_printf(l->folder, sizeof l->folder, "%.*s", (int)len, path);
     l->is_private = false;
-    for (size_t i = strlen(l->dir) + 1; i <= len && !l->is_private; i++)
+    for (size_t i = strlen(l->path) + 1; i <= len && !l->is_private; i++)
         l->is_private = path[i] == '/' && send_is_private_folder(path, i);
     return l->is_private;
 }
@@ -116,11 +140,13 @@ add_file(struct listing *l, const char *path, const struct stat *st,
     return f->target ? 0 : err_nomem(err);
 }
 
-/* NOLINTBEGIN(misc-no-recursion): repositories nest, up to PATH_MAX. */
+/* NOLINTBEGIN(misc-no-recursion): folders nest, up to PATH_MAX. */
 static int add_folder(struct listing *l, const char *dir, struct err *err);
+static int add_whole(struct listing *l, const char *dir, struct err *err);
 
 static int
-add_name(struct listing *l, const char *dir, const char *name, struct err *err)
+add_name(struct listing *l, const char *dir, const char *name, bool is_whole,
+         struct err *err)
 {
     int len = (int)strlen(name) - (name[strlen(name) - 1] == '/');
     char path[PATH_MAX];
@@ -128,18 +154,20 @@ add_name(struct listing *l, const char *dir, const char *name, struct err *err)
 
     if (!str_printf(path, sizeof path, "%s/%.*s", dir, len, name))
         return err_set(err, ERR_CONFIG, "a name is too long: %.100s...", name);
-    if (!send_is_name(path + strlen(l->dir) + 1) || is_private(l, path))
+    if (!send_is_name(path + strlen(l->dir) + 1) || is_private(l, path) ||
+        find_holder(l, path) != l->path)
         return 0;
     if (lstat(path, &st) != 0) /* git lists tracked files that were deleted */
         return errno == ENOENT || errno == ENOTDIR ? 0
                                                    : err_errno(err, "%s", path);
+    if (S_ISDIR(st.st_mode) && fs_has(path, ".git"))
+        return add_folder(l, path, err);
     if (S_ISDIR(st.st_mode))
-        return has_file(path, strlen(path), ".git") ? add_folder(l, path, err)
-                                                    : 0;
+        return is_whole ? add_whole(l, path, err) : 0;
     if ((!S_ISREG(st.st_mode) && !S_ISLNK(st.st_mode)) ||
         is_invitation(path, &st))
         return 0;
-    if (!send_outputs_have(&l->outputs, path, &st))
+    if (is_whole || !send_outputs_have(&l->outputs, path, &st))
         return add_file(l, path, &st, err);
     l->has_outputs = true;
     return 0;
@@ -158,13 +186,46 @@ add_folder(struct listing *l, const char *dir, struct err *err)
         const char *name = names.data + at;
 
         if (*name && strcmp(name, last) != 0)
-            r = add_name(l, dir, name, err);
+            r = add_name(l, dir, name, false, err);
         last = name;
     }
     buf_release(&names);
     return r;
 }
+
+static int
+add_whole(struct listing *l, const char *dir, struct err *err)
+{
+    char **names = NULL;
+    size_t n = 0;
+    int r = fs_list(dir, &names, &n, err);
+
+    for (size_t i = 0; r == 0 && i < n && l->m.n <= l->limit.files; i++)
+        if (strcmp(names[i], "__pycache__") != 0)
+            r = add_name(l, dir, names[i], true, err);
+    fs_names_free(names, n);
+    return r;
+}
 /* NOLINTEND(misc-no-recursion) */
+
+/* If the path is a link, what it leads to is sent in its place. */
+static int
+add_path(struct listing *l, size_t i, struct err *err)
+{
+    struct stat st;
+
+    l->path = l->paths->v[i];
+    *l->folder = '\0';
+    l->is_private = false;
+    if (find_holder(l, l->path) != l->path || l->m.n > l->limit.files)
+        return 0;
+    if (stat(l->path, &st) != 0)
+        return err_errno(err, "%s", l->path);
+    if (S_ISREG(st.st_mode))
+        return add_file(l, l->path, &st, err);
+    return i == 0 || fs_has(l->path, ".git") ? add_folder(l, l->path, err)
+                                             : add_whole(l, l->path, err);
+}
 
 /* ---- limits -------------------------------------------------------------- */
 
@@ -234,14 +295,15 @@ name_ignored(struct listing *l, struct send_names *to)
     struct buf names = BUF_INIT(MAX_NAMES);
     char path[PATH_MAX];
 
-    if (send_ask_ignored(l->dir, &names, NULL) != 0)
+    l->path = l->paths->v[0];
+    if (send_ask_ignored(l->path, &names, NULL) != 0)
         buf_clear(&names);
     for (size_t at = 0; at < names.len; at += strlen(names.data + at) + 1) {
         const char *name = names.data + at;
 
         if (*name != '.' && !strstr(name, "__pycache__/") &&
-            str_printf(path, sizeof path, "%s/%s", l->dir, name) &&
-            !is_private(l, path))
+            str_printf(path, sizeof path, "%s/%s", l->path, name) &&
+            !is_private(l, path) && find_holder(l, path) == l->path)
             send_names_add(to, name);
     }
     buf_release(&names);
@@ -251,14 +313,12 @@ static void
 name_outer_targets(const struct listing *l, struct send_names *to)
 {
     char link[PATH_MAX], target[PATH_MAX];
-    size_t n = strlen(l->dir);
 
     for (const struct send_file *f = l->m.v; f < l->m.v + l->m.n; f++) {
         if (!f->target ||
             !str_printf(link, sizeof link, "%s/%s", l->dir, f->name) ||
             !realpath(link, target) ||
-            (*f->target != '/' && strncmp(target, l->dir, n) == 0 &&
-             (target[n] == '/' || !target[n])))
+            (*f->target != '/' && find_holder(l, target)))
             continue;
         (void)str_printf(link, sizeof link, "the target of the link %s",
                          f->name);
@@ -283,12 +343,13 @@ fill(struct listing *l, struct err *err)
 {
     struct stat st;
 
-    if (stat(l->dir, &st) != 0 || !S_ISDIR(st.st_mode))
+    if (stat(*l->dir ? l->dir : "/", &st) != 0 || !S_ISDIR(st.st_mode))
         return err_set(err, ERR_CONFIG, "no such folder");
     l->m.inode = st.st_ino;
     l->m.changed_ns = st.st_ctim.tv_sec * NS_PER_S + st.st_ctim.tv_nsec;
-    if (add_folder(l, l->dir, err) != 0)
-        return -1;
+    for (size_t i = 0; i < l->paths->n; i++)
+        if (add_path(l, i, err) != 0)
+            return -1;
     if (l->n_bytes > l->limit.bytes)
         return refuse_size(l, err);
     send_manifest_sort(&l->m);
@@ -301,12 +362,13 @@ fill(struct listing *l, struct err *err)
 }
 
 int
-send_list(const char *dir, const struct send_outputs *outputs,
+send_list(const struct send_paths *paths, const struct send_outputs *outputs,
           struct send_limit limit, struct buf *to, struct send_names *left_out,
           struct err *err)
 {
     struct buf bytes = BUF_INIT(SEND_MAX_MANIFEST);
-    struct listing l = {.dir = dir, .limit = limit, .outputs = *outputs};
+    struct listing l = {
+        .paths = paths, .dir = paths->top, .limit = limit, .outputs = *outputs};
     struct ticker *ticker = ticker_start(
         &(struct ticker_task){.what = "reading the files to send"});
     int r;

@@ -19,6 +19,7 @@
 #ifndef EBSP_HOSTS_LAUNCH_SEND_SEND_H
 #define EBSP_HOSTS_LAUNCH_SEND_SEND_H
 
+#include <limits.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -108,12 +109,25 @@ void send_outputs_release(struct send_outputs *o);
 
 /* ---- list.c -------------------------------------------------------------- */
 
-/* Appends the manifest of a folder, as a block.  ERR_CONFIG, before any file is
- * read, if the folder exceeds the limit.  The outputs stay here.  Adds
- * to `left_out` what a program may miss on a host. */
-int send_list(const char *dir, const struct send_outputs *outputs,
-              struct send_limit limit, struct buf *to,
-              struct send_names *left_out, struct err *err);
+#define SEND_MAX_PATHS 32
+
+/* The folders and files of --send.  All are absolute, without a slash at their
+ * end.  Of the first one, and of repositories, git's rules choose the files.
+ * The others are sent whole. */
+struct send_paths {
+    char top[PATH_MAX]; /* holds them all; "" is the root */
+    char v[SEND_MAX_PATHS][PATH_MAX];
+    size_t n;
+};
+
+/* Is the path this folder, or below it? */
+bool send_is_below(const char *folder, const char *path);
+/* Appends their manifest, relative to `top`, as a block.  ERR_CONFIG, before
+ * any file is read, if they exceed the limit.  The outputs in the first one
+ * stay here.  Adds to `left_out` what a program may miss on a host. */
+int send_list(const struct send_paths *paths,
+              const struct send_outputs *outputs, struct send_limit limit,
+              struct buf *to, struct send_names *left_out, struct err *err);
 /* Is the folder, the first n bytes of `path`, made by a tool for this machine
  * only?  Such are run directories, the folders of benchmarks, and environments
  * of Python. */

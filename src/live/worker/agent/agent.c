@@ -294,6 +294,10 @@ on_program_end(uv_poll_t *p, int status, int events)
     (void)events;
     uv_close((uv_handle_t *)p, NULL);
     (void)judge_end(a, guard_end(&a->guard), &a->failure);
+    agent_findings_read(&a->findings);
+    if (a->failure.code == ERR_FAIL && !a->has_joined &&
+        a->w->join.is_elsewhere && !a->w->join.is_joiner)
+        agent_findings_tell_words(&a->job.program);
     /* Its last packets may say why it has failed. */
     while (a->fd >= 0 && !up->ending && agent_read(a))
         continue;
@@ -376,6 +380,7 @@ init(struct worker *w, struct err *err)
     a->activity.worked_ns = clock_now_ns();
     a->listen_fd = a->fd = a->deal_fd = a->rescue.home_fd = -1;
     a->turns = TURNS_INIT;
+    agent_findings_init(&a->findings);
     a->model_text.max = frame_get_max_body(MSG_MODEL);
     a->told.max = a->arrays.max = a->ahead.arrays.max = FRAME_MAX_BODY;
     emulator_init(&a->emulator, j->rank, j->seed, w->zero_ns);
@@ -383,6 +388,8 @@ init(struct worker *w, struct err *err)
         job_parse_any(job, "job.json", j->job_dir, j->job, strlen(j->job),
                       err) != 0 ||
         agent_set_environment(job, j, err) != 0 ||
+        agent_findings_open(&a->findings, &job->program, j->program_env, err) !=
+            0 ||
         describe_command(a, err) != 0 || agent_listen(a, err) != 0)
         return -1;
     a->mesh = mesh_new(&w->up.loop, j);
@@ -414,6 +421,7 @@ open_handles(struct worker *w)
         uv_poll_start(&a->guard_poll, UV_READABLE, on_program_end);
     uv_poll_start(&a->listen_poll, UV_READABLE, agent_on_peer);
     turns_listen(&a->turns, loop);
+    agent_findings_listen(&a->findings, loop);
 }
 
 static bool
@@ -429,9 +437,10 @@ close_handles(struct worker *w)
 {
     struct agent *a = w->model->engine_state;
     uv_handle_t *all[] = {
-        (uv_handle_t *)&a->guard_poll, (uv_handle_t *)&a->listen_poll,
-        (uv_handle_t *)&a->poll,       (uv_handle_t *)&a->timer,
-        (uv_handle_t *)&a->linger,     (uv_handle_t *)&a->rescue.timer};
+        (uv_handle_t *)&a->guard_poll,   (uv_handle_t *)&a->listen_poll,
+        (uv_handle_t *)&a->poll,         (uv_handle_t *)&a->timer,
+        (uv_handle_t *)&a->linger,       (uv_handle_t *)&a->rescue.timer,
+        (uv_handle_t *)&a->findings.poll};
 
     for (size_t i = 0; i < ARRAY_LEN(all); i++)
         if (all[i]->data && !uv_is_closing(all[i]))
@@ -475,6 +484,7 @@ agent_free(struct agent *a)
     (void)guard_end(&a->guard);
     close_socket(a->listen_fd);
     turns_close(&a->turns);
+    agent_findings_release(&a->findings);
     close_socket(a->fd);
     agent_forget_model(a);
     agent_blobs_release(&a->blobs);

@@ -26,6 +26,7 @@
 #include "hosts/launch/activity.h"
 #include "hosts/launch/guard.h"
 #include "live/worker/agent/blobs.h"
+#include "live/worker/agent/findings.h"
 #include "live/worker/agent/packet_in.h"
 #include "live/worker/agent/rescue.h"
 #include "live/worker/agent/turns.h"
@@ -96,6 +97,7 @@ struct agent {
 
     struct guard guard;
     struct turns turns;
+    struct agent_findings findings;
     struct activity activity;
     bool is_prompt;     /* the program has called since the last heartbeat */
     bool has_joined;    /* the run has answered the program */

@@ -89,12 +89,18 @@ enter(struct program *p, const struct join *j, struct err *err)
                              : j->is_elsewhere ? PROGRAM_ON_HOST
                                                : PROGRAM_AT_HOME;
     int r = program_env_enter(p, j->program_env, site, &notes, err);
+    bool is_shared = r == 0 && program_env_shares_folder(j->program_env);
     char *rest;
 
     compare_package(j, &notes);
     rest = notes.data;
-    if (r == 0 && program_env_shares_folder(j->program_env))
+    if (is_shared)
         dprintf(STDOUT_FILENO, JOIN_SHARED_FOLDER "\n");
+    if (r == 0 &&
+        (set_count("EBSP_ON_HOST", site == PROGRAM_ON_HOST, true) != 0 ||
+         set_count("EBSP_OWN_FILES", site == PROGRAM_ON_HOST && !is_shared,
+                   true) != 0))
+        r = err_nomem(err);
     while (rest && *rest)
         dprintf(STDOUT_FILENO, JOIN_WARNING "%s\n", strsep(&rest, "\n"));
     buf_release(&notes);

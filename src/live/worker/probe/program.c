@@ -84,7 +84,8 @@ check_python(const struct program *p, const char *python, bool is_elsewhere,
                           "import ebsp._abi; ebsp._abi.load_library()", NULL};
     const char *find[] = {python, "-c", find_imports, script, NULL};
     const char *advice =
-        is_elsewhere ? "; python= behind the host names another interpreter"
+        is_elsewhere ? "; python= behind the host names another interpreter, "
+                       "and --send-env installs your packages there"
                      : "";
     struct trial t;
 

@@ -1,0 +1,123 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The end of --send-env that runs in the user's environment.
+
+It writes a line of JSON that describes the environment. The taker then asks for
+packages, each time by a line of JSON. Each package is answered by a line with
+"file" and "size", which so many bytes follow, or by one with "why" it stays.
+"""
+from __future__ import annotations
+
+import contextlib
+import hashlib
+import json
+import os
+import shutil
+import socket
+import sys
+import sysconfig
+import tempfile
+from pathlib import Path
+from typing import IO, Any
+
+from .packages import (Package, list_build, list_packages, name_build,
+                       name_requirement)
+from .wheels import Wheel
+
+_NOT_LISTED = "ebsp", "pip"  # the host has its own
+_PYTHON = "{}.{}".format(*sys.version_info)
+
+
+def _stamp(package: Package) -> str:
+    """It changes with the files of a package that no index has."""
+    if package.is_of_index:
+        return ""
+    states = [(name, file.stat().st_size, file.stat().st_mtime_ns)
+              for name, file in Wheel(package).files.items()]
+    text = ascii((sorted(states), package.read("entry_points.txt")))
+    return hashlib.sha256(text.encode()).hexdigest()
+
+
+def describe(packages: dict[str, Package]) -> dict[str, Any]:
+    listed = {name: {"version": x.version, "stamp": _stamp(x),
+                     "needs_torch": "torch" in map(name_requirement,
+                                                   x.requirements)}
+              for name, x in packages.items() if name not in _NOT_LISTED}
+    build = {x: listed.pop(x) for x in list_build(packages)}
+    return {"origin": f"{socket.gethostname()}:{sys.prefix}",
+            "python": _PYTHON, "packages": listed, "torch": build,
+            "build": name_build(packages["torch"]) if build else ""}
+
+
+def _write_line(value: object) -> None:
+    sys.stdout.buffer.write(json.dumps(value).encode() + b"\n")
+    sys.stdout.buffer.flush()
+
+
+def _write_file(name: str, file: IO[bytes]) -> None:
+    _write_line({"file": name, "size": file.seek(0, os.SEEK_END)})
+    file.seek(0)
+    shutil.copyfileobj(file, sys.stdout.buffer)
+    sys.stdout.buffer.flush()
+
+
+def _write_bundled_pip() -> None:
+    """An environment of uv has no pip, but its Python has that of ensurepip.
+    """
+    folders = (sysconfig.get_config_var("WHEEL_PKG_DIR"),
+               os.path.join(sysconfig.get_path("stdlib"), "ensurepip"))
+    for folder in filter(None, folders):
+        for path in Path(folder).rglob("pip-*.whl"):
+            with path.open("rb") as file:
+                return _write_file(path.name, file)
+    return _write_line({"why": "it is not installed"})
+
+
+def _find_obstacle(package: Package, wheel: Wheel,
+                   request: dict[str, Any]) -> str | None:
+    if not wheel.files and not package.read("RECORD"):
+        return "its files are not listed"
+    if not wheel.is_compiled:
+        return None
+    if package.is_of_conda:
+        return "it is compiled for conda"
+    if request["python"] != _PYTHON:
+        return f"it is compiled for Python {_PYTHON}"
+    if request["has_other_torch"]:
+        return "it is compiled for another build of PyTorch"
+    return None
+
+
+def _answer(packages: dict[str, Package], request: dict[str, Any],
+            room: int) -> int:
+    """Returns the bytes of the packages that it has sent."""
+    if request["names"] == ["pip"] and not (
+            "pip" in packages and packages["pip"].read("RECORD")):
+        _write_bundled_pip()
+        return 0
+    wheels = {x: Wheel(packages[x]) for x in request["names"]}
+    obstacles = {name: _find_obstacle(packages[name], x, request)
+                 for name, x in wheels.items()}
+    size = sum(file.stat().st_size for name, x in wheels.items()
+               if not obstacles[name] for file in x.files.values())
+    if size > room:
+        _write_line({"too_large": size})
+        return 0
+    for name, wheel in wheels.items():
+        if obstacles[name]:
+            _write_line({"why": obstacles[name]})
+            continue
+        with tempfile.TemporaryFile() as file:
+            wheel.write(file)
+            _write_file(wheel.name, file)
+    return size
+
+
+def main(limit: str) -> None:
+    """Sends at most `limit` bytes of packages."""
+    packages, room = list_packages(sys.path), int(limit)
+    # If the taker or ssh has ended, that one says why.
+    with contextlib.suppress(BrokenPipeError):
+        _write_line(describe(packages))
+        for line in sys.stdin.buffer:
+            room -= _answer(packages, json.loads(line), room)
+    os._exit(0)  # Python would complain of what is left for a broken pipe

@@ -1,0 +1,141 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What is installed in an environment, and which files belong to it."""
+from __future__ import annotations
+
+import csv
+import importlib.util
+import json
+import os
+import re
+from importlib import metadata
+from pathlib import Path
+from typing import Any, Iterable, Iterator
+
+# These must come from one build.
+TORCHES = ("torch", "torchvision", "torchaudio")
+# Each build of PyTorch requires its own choice of these.
+_LIBRARY = re.compile(r"(nvidia|cuda|rocm|intel)-.*|.*triton.*")
+
+
+def normalize(name: str) -> str:
+    return re.sub(r"[-_.]+", "-", name).lower()
+
+
+def name_requirement(text: str) -> str:
+    """The package in a requirement such as "numpy>=2"."""
+    return normalize(re.split(r"[^\w.-]", text, maxsplit=1)[0])
+
+
+def is_library(name: str) -> bool:
+    return bool(_LIBRARY.fullmatch(name))
+
+
+class Package:
+    def __init__(self, distribution: metadata.Distribution) -> None:
+        self._distribution, fields = distribution, distribution.metadata
+        self.name = normalize((fields.get_all("Name") or [""])[0])
+        self.version: str = (fields.get_all("Version") or [""])[0]
+        self.requirements: list[str] = fields.get_all("Requires-Dist") or []
+        self.site = Path(str(distribution.locate_file("")))
+
+    def read(self, name: str) -> str:
+        """A file of its metadata, which is empty if it does not exist."""
+        return self._distribution.read_text(name) or ""
+
+    @property
+    def is_of_conda(self) -> bool:
+        return self.read("INSTALLER").strip() == "conda"
+
+    @property
+    def _origin(self) -> Any:
+        """See PEP 610. conda leaves the folder in which it has built it."""
+        text = not self.is_of_conda and self.read("direct_url.json")
+        return json.loads(text or "{}")
+
+    @property
+    def is_editable(self) -> bool:
+        """`setup.py develop` leaves the metadata beside the source."""
+        return (bool(self._origin.get("dir_info", {}).get("editable"))
+                or not self.site.name.endswith("-packages"))
+
+    @property
+    def is_of_index(self) -> bool:
+        return not (self._origin or self.is_editable)
+
+    def list_commands(self) -> set[str]:
+        return {x.name for x in self._distribution.entry_points
+                if x.group in ("console_scripts", "gui_scripts")}
+
+    def list_installed(self) -> list[str]:
+        """The files that its installer has written, relative to `site`."""
+        rows = csv.reader(self.read("RECORD").splitlines())
+        return [x[0] for x in rows if x and "__pycache__" not in x[0]
+                and (self.site / x[0]).is_file()]
+
+    def _list_modules(self) -> set[str]:
+        """The names by which an editable package can be imported."""
+        names = {*self.read("top_level.txt").split(),
+                 self.name.replace("-", "_")}
+        for file in self.list_installed():
+            if file.endswith(".pth"):
+                for line in (self.site / file).read_text().splitlines():
+                    if line.startswith("/"):
+                        names.update(_list_importable(Path(line)))
+        return set(filter(str.isidentifier, names))
+
+    def list_sources(self) -> dict[str, Path]:
+        """The files of an editable package, by their names below a folder of
+        sys.path."""
+        files: dict[str, Path] = {}
+        for name in sorted(self._list_modules()):
+            spec = importlib.util.find_spec(name)
+            if spec and spec.submodule_search_locations:
+                for top in spec.submodule_search_locations:
+                    files.update((f"{name}/{x.relative_to(top)}", x)
+                                 for x in _walk(top))
+            elif spec and spec.origin and os.path.isfile(spec.origin):
+                files[os.path.basename(spec.origin)] = Path(spec.origin)
+        return files
+
+
+def _list_importable(folder: Path) -> Iterator[str]:
+    yield from (x.stem for x in folder.glob("*.py"))
+    yield from (x.parent.name for x in folder.glob("*/__init__.py"))
+
+
+def _walk(top: str) -> Iterator[Path]:
+    for folder, below, names in os.walk(top):
+        below[:] = [x for x in below if not x.startswith((".", "__pycache__"))]
+        paths = (Path(folder, x) for x in names if not x.startswith("."))
+        yield from filter(Path.is_file, paths)
+
+
+def list_packages(folders: Iterable[str]) -> dict[str, Package]:
+    """By their names. As in an import, an earlier folder hides a later one."""
+    found: dict[str, Package] = {}
+    for x in map(Package, metadata.distributions(path=list(folders))):
+        if x.name and x.version:
+            found.setdefault(x.name, x)
+    return found
+
+
+def list_build(packages: dict[str, Package]) -> list[str]:
+    """PyTorch, its companions, and the libraries that its build requires."""
+    if "torch" not in packages:
+        return []
+    names = [x for x in TORCHES if x in packages]
+    for name in names:
+        required = set(map(name_requirement, packages[name].requirements))
+        names += sorted(x for x in required.intersection(packages)
+                        if is_library(x) and x not in names)
+    return names
+
+
+def name_build(torch: Package) -> str:
+    """Such as "cu126" or "cpu", also where the version does not end in it."""
+    if "+" in torch.version:
+        return torch.version.partition("+")[2]
+    file = torch.site / "torch" / "version.py"
+    cuda = file.is_file() and re.search(r"^cuda\b.*'(\d+)\.(\d+)",
+                                        file.read_text(), re.MULTILINE)
+    return f"cu{cuda[1]}{cuda[2]}" if cuda else "cpu"

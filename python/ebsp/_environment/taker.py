@@ -1,0 +1,382 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The end of --send-env that runs on a host.
+
+Each environment of a user has one here, which follows it from run to run.
+giver.py describes the conversation.
+"""
+from __future__ import annotations
+
+import contextlib
+import fcntl
+import hashlib
+import json
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+import zipfile
+from pathlib import Path
+from typing import Any, Iterator
+
+from . import builds, pythons, user
+from .installers import Installer, Result
+from .packages import (TORCHES, Package, is_library, list_build, list_packages,
+                       name_build, name_requirement)
+from .wheels import point_script
+
+_CACHE = Path("~/.cache/ebsp").expanduser()
+_BLOCK = 1 << 20
+
+
+class _TooLarge(Exception):
+    """The packages exceed --send-limit. The argument is their bytes."""
+
+
+def _receive(names: list[str], folder: Path, python: str,
+             has_other_torch: bool = False) -> dict[str, Path | str]:
+    """Asks the giver for packages. Each gets its wheel, or why it has none."""
+    print(json.dumps({"names": names, "python": python,
+                      "has_other_torch": has_other_torch}), flush=True)
+    answers: dict[str, Path | str] = {}
+    for name in names:
+        user.add_detail(name)
+        head = json.loads(sys.stdin.buffer.readline())
+        if "too_large" in head:
+            raise _TooLarge(head["too_large"])
+        if "why" in head:
+            answers[name] = head["why"]
+            continue
+        answers[name] = path = folder / os.path.basename(head["file"])
+        with path.open("wb") as file:
+            for at in range(0, head["size"], _BLOCK):
+                file.write(sys.stdin.buffer.read(min(_BLOCK,
+                                                     head["size"] - at)))
+    return answers
+
+
+def _strip_build(version: str) -> str:
+    return version.partition("+")[0]
+
+
+class _Environment:
+    def __init__(self, folder: Path, wish: dict[str, Any], cards: builds.Cards,
+                 lock: int) -> None:
+        self._folder, self._wish, self._cards = folder, wish, cards
+        self._lock, self._record = lock, folder / "ebsp.json"
+        self.python = str(folder / "bin" / "python3")
+        self._version = pythons.ask_version(self.python) or ""
+        # "packages" has what was wished of each one that is dealt with, and
+        # "absent" why some of these are not installed.
+        self._state: dict[str, Any] = {}
+        with contextlib.suppress(OSError, ValueError):
+            self._state = json.loads(self._record.read_text())
+
+    @property
+    def _site(self) -> Path:
+        return self._folder / "lib" / f"python{self._version}/site-packages"
+
+    @property
+    def _base(self) -> list[Any]:
+        """If any of this changes, the environment is made anew."""
+        return [self._wish[x] for x in ("python", "torch")]
+
+    @contextlib.contextmanager
+    def _changing(self) -> Iterator[None]:
+        """Nothing is known of an environment that was left in a change."""
+        self._record.unlink(missing_ok=True)
+        yield
+        self._record.write_text(json.dumps(self._state))
+
+    def _make_installer(self) -> Installer:
+        return Installer(self.python, self._folder / "install.log", self._lock)
+
+    # ---- Python ----
+
+    def _create(self, python: str) -> None:
+        """Debian's Python has no ensurepip, unless root has installed that."""
+        for options in [], ["--without-pip"]:
+            shutil.rmtree(self._folder, ignore_errors=True)
+            venv = subprocess.run(
+                [python, "-Im", "venv", *options, str(self._folder)],
+                stdin=subprocess.DEVNULL, capture_output=True, text=True,
+                check=False)
+            if venv.returncode == 0:
+                break
+        else:
+            user.fail(f"{python} cannot make an environment", venv.stderr)
+        self._version = pythons.ask_version(self.python) or ""
+        if options:
+            wheel = _receive(["pip"], self._folder, self._version)["pip"]
+            if isinstance(wheel, Path):
+                with zipfile.ZipFile(wheel) as files:
+                    files.extractall(self._site)
+                wheel.unlink()
+            elif not shutil.which("uv"):
+                user.fail("neither machine has pip: install it in your "
+                          "environment, or uv on the host")
+
+    def _download_python(self, version: str) -> str | None:
+        """A host without uv gets that from its index, for this one call."""
+        if shutil.which("uv"):
+            return pythons.download(version, _CACHE / "python")
+        self._create(sys.executable)
+        self._make_installer().try_install("uv")
+        uv = shutil.which("uv", path=str(self._folder / "bin"))
+        return pythons.download(version, _CACHE / "python", uv)
+
+    def _begin(self) -> None:
+        version = self._wish["python"]
+        user.begin(f"making an environment with Python {version}")
+        shutil.rmtree(self._folder, ignore_errors=True)
+        with self._changing():
+            self._create(pythons.find(version)
+                         or self._download_python(version) or sys.executable)
+            self._state = {"base": self._base, "packages": {}, "absent": {}}
+        if self._version != version:
+            user.warn(f"it has no Python {version}, and uv cannot download "
+                      f"one, so its environment has Python {self._version}")
+
+    # ---- packages ----
+
+    def _install_from_index(self, installer: Installer,
+                            names: list[str]) -> list[str]:
+        """Returns the packages that the index does not give. An installer
+        stops at the first of them, so the list is split there."""
+        lacking, lists = [], [names]
+        while lists:
+            names = lists.pop()
+            pins = [f"{x}=={self._wish['packages'][x]['version']}"
+                    for x in names]
+            result = pins and installer.try_install("--no-deps", *pins)
+            if result is Result.NO_ANSWER:
+                return lacking + names + [x for rest in lists for x in rest]
+            if result is Result.LACKS:
+                lacking.append(installer.find_lacking(names))
+                at = names.index(lacking[-1])
+                lists += names[:at], names[at + 1:]
+        return lacking
+
+    def _install_from_giver(self, installer: Installer, names: list[str],
+                            has_other_torch: bool = False) -> dict[str, str]:
+        """Returns why some of the packages cannot be sent."""
+        user.begin("sending what its index lacks")
+        with tempfile.TemporaryDirectory(dir=self._folder) as folder:
+            try:
+                answers = _receive(names, Path(folder), self._version,
+                                   has_other_torch)
+            except _TooLarge as error:
+                installer.fail(
+                    f"its index does not give {user.list_some(names, 3)}, and "
+                    f"their {error.args[0] / 1e9:.2g} GB exceed --send-limit")
+            wheels = {name: x for name, x in answers.items()
+                      if isinstance(x, Path)}
+            if wheels:
+                installer.install_files(wheels.values())
+                user.note("sent the packages that its index does not give: "
+                          + user.list_some(wheels))
+        return {name: x for name, x in answers.items() if isinstance(x, str)}
+
+    def _install(self, installer: Installer, names: list[str],
+                 has_other_torch: bool = False) -> None:
+        wished, absent = self._wish["packages"], self._state["absent"]
+        user.begin(f"installing {len(names)} packages")
+        with self._changing():
+            installer.uninstall(x for x in names
+                                if x in self._state["packages"]
+                                and not absent.pop(x, None))
+            own = [x for x in names if wished[x]["stamp"]]
+            own += self._install_from_index(
+                installer, [x for x in names if x not in own])
+            if own:
+                absent.update(self._install_from_giver(installer, own,
+                                                       has_other_torch))
+            self._state["packages"].update((x, wished[x]) for x in names)
+
+    def _remove_others(self, installer: Installer) -> None:
+        """What a user has installed here by hand stays."""
+        with self._changing():
+            gone = self._state["packages"].keys() - self._wish["packages"]
+            installer.uninstall(x for x in gone
+                                if not self._state["absent"].pop(x, None))
+            for name in gone:
+                del self._state["packages"][name]
+
+    # ---- PyTorch ----
+
+    def _list_torches(self) -> dict[str, str]:
+        return {name: _strip_build(x["version"])
+                for name, x in self._wish["torch"].items() if name in TORCHES}
+
+    def _link(self, package: Package) -> None:
+        """Installers replace a file and never change it, so two environments
+        may share it."""
+        for name in package.list_installed():
+            source = package.site / name
+            if source.parent.name == "bin" and name.startswith(".."):
+                script = self._folder / "bin" / source.name
+                script.write_bytes(point_script(source.read_bytes(),
+                                                self.python))
+                script.chmod(0o755)
+            elif not name.startswith("..") and not (self._site / name).exists():
+                (self._site / name).parent.mkdir(parents=True, exist_ok=True)
+                try:
+                    os.link(source.resolve(), self._site / name)
+                except OSError:
+                    shutil.copy(source, self._site / name)
+
+    def _install_build(self, installer: Installer, build: str,
+                       names: list[str]) -> Result:
+        """Of PyTorch's requirements it gets only those of this build. The
+        others have the user's versions already."""
+        index = ([] if installer.has_own_index or not build
+                 else ["--extra-index-url", builds.INDEX + build])
+        pins = [f"{x}=={self._list_torches()[x]}{'+' * bool(build)}{build}"
+                for x in names]
+        result = installer.try_install(*index, "--no-deps", *pins)
+        if result is not Result.DONE or "torch" not in names:
+            return result
+        torch = list_packages([str(self._site)])["torch"]
+        libraries = [x for x in torch.requirements
+                     if is_library(name_requirement(x))]
+        return (installer.try_install(*index, *libraries) if libraries
+                else result)
+
+    def _take_over(self, installer: Installer, site: str) -> bool:
+        """Uses the PyTorch of another environment, if that is the same."""
+        versions = self._list_torches()
+        if not any(Path(site).glob(f"torch-{versions['torch']}[+.]*-info")):
+            return False
+        there = list_packages([site])
+        equal = [x for x in list_build(there) if x not in TORCHES
+                 or _strip_build(there[x].version) == versions.get(x)]
+        if ("torch" not in equal or there["torch"].is_of_conda
+                or not self._cards.fit(name_build(there["torch"]))):
+            return False
+        for name in equal:
+            self._link(there[name])
+        rest = [x for x in versions if x not in equal]
+        build = there["torch"].version.partition("+")[2]
+        return not rest or self._install_build(installer, build,
+                                               rest) is Result.DONE
+
+    def _try_torches(self, installer: Installer) -> Iterator[str]:
+        """Installs one PyTorch after the other, and says where each is from.
+        """
+        wish, before = self._wish, set(list_packages([str(self._site)]))
+
+        def clear() -> None:
+            said = installer.output
+            installer.uninstall(set(list_packages([str(self._site)])) - before)
+            installer.output = said
+
+        for site in pythons.list_sites(self._version):
+            if site != str(self._site) and self._take_over(installer, site):
+                yield f"from {user.shorten(site)}"
+            if "torch" in os.listdir(self._site):
+                clear()
+        has_answered = True
+        for build in self._cards.list_builds(
+                wish["build"], "+" not in wish["torch"]["torch"]["version"]):
+            if has_answered or not build:
+                result = self._install_build(installer, build,
+                                             list(self._list_torches()))
+                if result is Result.DONE:
+                    yield "from its index"
+                has_answered &= result is not Result.NO_ANSWER
+                clear()
+        if self._cards.fit(wish["build"]) and not self._install_from_giver(
+                installer, list(wish["torch"])):
+            yield "from this machine"
+
+    def _install_torch(self, installer: Installer) -> None:
+        version, fault = self._list_torches()["torch"], None
+        user.begin(f"installing PyTorch {version}")
+        with self._changing():
+            for source in self._try_torches(installer):
+                if not (fault := self._cards.test(self.python)):
+                    build = name_build(list_packages([str(self._site)])["torch"])
+                    self._state["build"] = build
+                    user.note(f"PyTorch {version} ({build}) comes {source}")
+                    return
+            fitting = [x for x in self._cards.list_builds("", False) if x]
+            installer.fail(
+                f"it gets no PyTorch {version} that works there; install one "
+                "in any environment of the host"
+                + (f", such as from {builds.INDEX}{fitting[-1]}" * bool(fitting)
+                   ), fault or "")
+
+    # ---- all of it ----
+
+    def _list_changed(self, needs_torch: bool) -> list[str]:
+        return [name for name, x in self._wish["packages"].items()
+                if x["needs_torch"] == needs_torch
+                and x != self._state["packages"].get(name)]
+
+    def _is_begun(self) -> bool:
+        return bool(self._version) and self._state.get("base") == self._base
+
+    def is_complete(self) -> bool:
+        return (self._is_begun()
+                and self._state["packages"] == self._wish["packages"]
+                and ("build" in self._state or not self._wish["torch"]))
+
+    def complete(self) -> None:
+        """PyTorch needs other packages for its test, and what is compiled for
+        it can only be sent once its build is known."""
+        user.note(f"installing your packages in {user.shorten(self._folder)}")
+        pythons.take_login_settings()
+        if not self._is_begun():
+            self._begin()
+        installer = self._make_installer()
+        self._remove_others(installer)
+        if names := self._list_changed(needs_torch=False):
+            self._install(installer, names)
+        if self._wish["torch"] and "build" not in self._state:
+            self._install_torch(installer)
+        if names := self._list_changed(needs_torch=True):
+            self._install(installer, names,
+                          self._state.get("build", "") != self._wish["build"])
+        if absent := self._state["absent"]:
+            reasons = (f"{name} ({why})" for name, why in absent.items())
+            user.warn("its index lacks these packages, and they cannot be "
+                      f"sent: {user.list_some(reasons)}; if the program needs "
+                      f"one, install it with {user.shorten(self.python)} -m "
+                      "pip there")
+
+
+def _choose_folder(origin: str, cards: builds.Cards) -> Path:
+    """Hosts with unlike cards may share a home folder."""
+    fitting = cards.list_builds("", False)
+    digest = hashlib.sha256(ascii((origin, fitting)).encode()).hexdigest()
+    name = re.sub(r"[^A-Za-z0-9]+", "-", os.path.basename(origin)).strip("-")
+    return _CACHE / "env" / f"{name:.20}-{digest:.8}"
+
+
+def _wait_for(lock: int) -> None:
+    try:
+        fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    except BlockingIOError:
+        user.begin("waiting for another installation")
+        fcntl.flock(lock, fcntl.LOCK_EX)
+    except OSError:  # the file system has no locks
+        pass
+
+
+def main() -> None:
+    line = sys.stdin.buffer.readline()
+    if not line:  # the giver has said why it has failed
+        sys.exit(1)
+    wish, cards = json.loads(line), builds.find_cards()
+    folder = _choose_folder(wish["origin"], cards)
+    try:
+        folder.parent.mkdir(parents=True, exist_ok=True)
+        with open(f"{folder}.lock", "a") as lock:
+            _wait_for(lock.fileno())
+            environment = _Environment(folder, wish, cards, lock.fileno())
+            if not environment.is_complete():
+                environment.complete()
+    except OSError as error:
+        user.fail(str(error))
+    user.name_python(environment.python)

@@ -1,0 +1,73 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What the taker tells the user. The launcher reads these lines from standard
+error (src/hosts/launch/remote.c), and puts the host's name before them."""
+from __future__ import annotations
+
+import os
+import textwrap
+import threading
+import time
+from typing import Iterable, NoReturn
+
+_ERR_CONFIG = 3  # the exit status, as in src/base/err.h
+# Of a failure the user sees so many lines, of this width.
+_LINES, _WIDTH = 8, 100
+
+_doing = _detail = ""
+
+
+def _write(line: str) -> None:
+    os.write(2, os.fsencode(f"{line}\n"))
+
+
+def note(text: str) -> None:
+    _write(f"note: {text}")
+
+
+def warn(text: str) -> None:
+    _write(f"ebsp-warning {text}")
+
+
+def name_python(path: str) -> None:
+    _write(f"ebsp-python {path}")
+
+
+def fail(text: str, quoted: str = "") -> NoReturn:
+    """The end of a quotation has the cause, so its beginning is dropped."""
+    own = textwrap.wrap(text, _WIDTH, break_on_hyphens=False)
+    lines = [x for line in quoted.splitlines()
+             for x in textwrap.wrap(line, _WIDTH, break_on_hyphens=False)]
+    _write("\n".join(lines[len(own) - _LINES:] + own))
+    os._exit(_ERR_CONFIG)
+
+
+def _tick() -> None:
+    began = time.monotonic()
+    while True:
+        time.sleep(1)
+        _write(f"ebsp-progress {_doing}, {time.monotonic() - began:.0f} s"
+               + (f": {_detail:.70}" if _detail else ""))
+
+
+def begin(doing: str) -> None:
+    """From the first call on a line tells the progress each second."""
+    global _doing, _detail
+    if not _doing:
+        threading.Thread(target=_tick, daemon=True).start()
+    _doing, _detail = doing, ""
+
+
+def add_detail(line: str) -> None:
+    global _detail
+    _detail = line.strip() or _detail
+
+
+def shorten(path: object) -> str:
+    home, text = os.path.expanduser("~/"), str(path)
+    return f"~/{text[len(home):]}" if text.startswith(home) else text
+
+
+def list_some(names: Iterable[str], most: int = 6) -> str:
+    every = list(names)
+    rest = f" and {len(every) - most} more" if every[most:] else ""
+    return ", ".join(every[:most]) + rest

@@ -1,0 +1,277 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "live/run/findings.h"
+
+#include "base/buf.h"
+#include "base/clock.h"
+#include "base/fs.h"
+#include "base/mem.h"
+#include "base/os/shell.h"
+#include "base/str.h"
+#include "core/job/program.h"
+#include "hosts/cluster/cluster.h"
+#include "hosts/launch/send/place.h"
+
+#include <limits.h>
+#include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#define MAX_KEYS 4096 /* of `versions`, and of `said` */
+#define MAX_TEXT 1000
+
+static __attribute__((format(printf, 3, 4))) void
+say(const struct findings *f, bool is_warning, const char *fmt, ...)
+{
+    char text[MAX_TEXT], safe[MAX_TEXT];
+    va_list ap;
+
+    va_start(ap, fmt);
+    (void)vsnprintf(text, sizeof text, fmt, ap);
+    va_end(ap);
+    f->on_text(f->ctx, is_warning,
+               str_escape(safe, sizeof safe, text, strlen(text)));
+}
+
+/* Returns true only once for each pair of words. */
+static bool
+is_new(struct findings *f, const char *kind, const char *name)
+{
+    char key[MAX_TEXT];
+
+    (void)str_printf(key, sizeof key, "%s %s", kind, name);
+    return !json_object_get(f->said, key) &&
+           json_object_size(f->said) < MAX_KEYS &&
+           json_object_set_new(f->said, key, json_true()) == 0;
+}
+
+/* ---- packages and variables ---------------------------------------------- */
+
+static void
+take_versions(struct findings *f, const char *host, char *words)
+{
+    struct buf list = BUF_INIT(MAX_TEXT);
+
+    while (words) {
+        char *version = strsep(&words, " "), *name = strsep(&version, "=");
+        const char *first, *at;
+
+        if (!version)
+            continue;
+        if (json_unpack(json_object_get(f->versions, name), "[ss]", &first,
+                        &at) != 0) {
+            if (json_object_size(f->versions) < MAX_KEYS)
+                (void)json_object_set_new(f->versions, name,
+                                          json_pack("[ss]", version, host));
+        } else if (strcmp(first, version) != 0 && is_new(f, "version", name)) {
+            buf_addf(&list, "%s%s (%s on %s, %s on %s)", list.len ? ", " : "",
+                     name, first, at, version, host);
+        }
+    }
+    if (list.len > 0)
+        say(f, false, "the hosts have imported other versions%s: %s",
+            f->options->send_env ? "" : " (--send-env gives them yours)",
+            list.data);
+    buf_release(&list);
+}
+
+static void
+take_variable(struct findings *f, const char *host, char *place)
+{
+    const char *name = strsep(&place, " ");
+    char reason[MAX_TEXT];
+
+    if (!place || !getenv(name) || !is_new(f, "variable", name))
+        return;
+    say(f, true,
+        "%s reads %s, which is set here and not on %s, so the workers may "
+        "train different things; --env %s passes it on",
+        place, name, host, name);
+    (void)str_printf(reason, sizeof reason,
+                     "the program reads %s, which is not set on %s", name,
+                     host);
+    f->on_doubt(f->ctx, reason);
+}
+
+/* The name "-" stands for an import whose module is not known. */
+static void
+take_module(struct findings *f, const char *host, char *python)
+{
+    const char *name = strsep(&python, " ");
+    char what[MAX_TEXT];
+
+    if (!is_new(f, "lack", host))
+        return;
+    (void)str_printf(what, sizeof what, "%s cannot import %s", host,
+                     strcmp(name, "-") != 0 ? name : "a package");
+    if (f->options->send_env)
+        say(f, true, "%s; --send-env brings only what is installed here", what);
+    else if (python && *python)
+        say(f, true,
+            "%s, but a login shell there can: write '%s python=%s' in --hosts, "
+            "or let --send-env install your packages there",
+            what, host, python);
+    else
+        say(f, true, "%s; --send-env installs your packages there", what);
+}
+
+/* ---- files --------------------------------------------------------------- */
+
+/* A further folder of --send needs a first one. */
+static const char *
+name_option(const struct findings *f)
+{
+    return f->options->send ? "--send" : "--send . --send";
+}
+
+static const char *
+name_hub_cache(void)
+{
+    if (getenv("HF_HUB_CACHE"))
+        return "--env HF_HUB_CACHE";
+    return getenv("HF_HOME") ? "--env HF_HOME" : NULL;
+}
+
+static void
+take_model(struct findings *f, const char *host, char *folder)
+{
+    const char *name = strsep(&folder, " "), *option = name_hub_cache();
+
+    if (!folder || !is_new(f, "lack", host))
+        return;
+    say(f, true,
+        "%s cannot download %s from the hub. Once this machine has it, add: "
+        "%s %s/%s --env HF_HUB_OFFLINE=1%s%s",
+        host, name, name_option(f),
+        getenv("HF_HUB_CACHE") ? "$HF_HUB_CACHE"
+        : option               ? "$HF_HOME/hub"
+                               : "~/.cache/huggingface/hub",
+        folder, option ? " " : "", option ? option : "");
+}
+
+static void
+take_cached(struct findings *f, const char *host, char *words)
+{
+    if (is_new(f, "cached", host))
+        say(f, true,
+            "%s cannot reach the hub, and tries for minutes before it takes "
+            "its own copy of %s; --env HF_HUB_OFFLINE=1 spares that wait",
+            host, strsep(&words, " "));
+}
+
+/* Does a word of the command name this path, or a folder above it? */
+static bool
+is_in_command(const struct program *p, const char *path)
+{
+    for (size_t i = 0; p->argv[i]; i++) {
+        const char *word = strchr(p->argv[i], '/');
+
+        if (word && word[1] && !strncmp(word, path, strlen(word)))
+            return true;
+    }
+    return false;
+}
+
+/* Returns the length of what is worth sending: the top folder of a relative
+ * path, or else the folder of the file, unless the program runs below that. */
+static size_t
+measure_folder(const struct program *p, const char *path, bool is_folder)
+{
+    const char *slash = strrchr(path, '/');
+    char parent[PATH_MAX], *inside;
+    size_t n = 0;
+
+    if (!strchr("/~", *path)) {
+        while (!strncmp(path + n, "../", 3) || !strncmp(path + n, "./", 2))
+            n += strcspn(path + n, "/") + 1;
+        return n + strcspn(path + n, "/");
+    }
+    if (is_folder || !slash || slash == path ||
+        !str_printf(parent, sizeof parent, "%.*s", (int)(slash - path), path))
+        return strlen(path);
+    inside = cluster_find_inside(parent, p->dir);
+    n = inside || !strcmp(parent, "~") ? strlen(path) : strlen(parent);
+    mem_free(inside);
+    return n;
+}
+
+static void
+tell_of_file(const struct findings *f, const char *host, const char *path,
+             bool is_folder)
+{
+    struct buf word = BUF_INIT(4 * PATH_MAX);
+    size_t skip = strncmp(path, "~/", 2) == 0 ? 2 : 0;
+    char folder[PATH_MAX];
+
+    (void)str_printf(folder, sizeof folder, "%.*s",
+                     (int)measure_folder(f->program, path, is_folder), path);
+    buf_add(&word, folder, skip);
+    shell_add_word(&word, folder + skip);
+    say(f, true, "%s lacks %s, which this machine has: add %s %s%s", host, path,
+        name_option(f), word.data ? word.data : "",
+        *path == '/' && !is_in_command(f->program, path)
+            ? ". Unless the host's user may create that path, the program has "
+              "to name it by a relative one, or with ~"
+            : "");
+    buf_release(&word);
+}
+
+/* No host could have been sent a file that is younger than the run. */
+static void
+take_file(struct findings *f, const char *host, char *path)
+{
+    char *joined = fs_join(f->program->dir, path);
+    char *here = joined ? fs_home(joined) : NULL;
+    char *inside = here && !f->options->send && *path == '/'
+                       ? cluster_find_inside(f->program->dir, here)
+                       : NULL;
+    struct stat st;
+
+    if (*path && here && stat(here, &st) == 0 && is_new(f, "lack", host)) {
+        if (S_ISREG(st.st_mode) && send_get_ns(st.st_mtim) > f->begun_ns)
+            say(f, true,
+                "%s lacks %s, which a worker on this machine has written: let "
+                "every worker make the file, or use it only in the lead",
+                host, path);
+        else
+            tell_of_file(f, host, inside && *inside ? inside : path,
+                         S_ISDIR(st.st_mode));
+    }
+    mem_free(inside);
+    mem_free(here);
+    mem_free(joined);
+}
+
+/* ---- lines --------------------------------------------------------------- */
+
+void
+findings_take(struct findings *f, const char *host, const char *line)
+{
+    static const struct {
+        const char *name;
+        void (*take)(struct findings *f, const char *host, char *rest);
+    } kinds[] = {{"versions", take_versions}, {"variable", take_variable},
+                 {"module", take_module},     {"model", take_model},
+                 {"cached", take_cached},     {"file", take_file}};
+    char text[2 * PIPE_BUF], *rest = text;
+    const char *kind;
+
+    if (!f->versions)
+        f->versions = json_object();
+    if (!f->said)
+        f->said = json_object();
+    if (!str_printf(text, sizeof text, "%s", line))
+        return;
+    kind = strsep(&rest, " ");
+    for (size_t i = 0; rest && i < ARRAY_LEN(kinds); i++)
+        if (strcmp(kind, kinds[i].name) == 0)
+            kinds[i].take(f, host, rest);
+}
+
+void
+findings_release(struct findings *f)
+{
+    json_decref(f->versions);
+    json_decref(f->said);
+    f->versions = f->said = NULL;
+}
