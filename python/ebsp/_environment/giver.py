@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """The end of --send-env that runs in the user's environment.
 
-It writes a line of JSON that describes the environment. The taker then asks for
-packages, each time by a line of JSON. Each package is answered by a line with
+It writes a line of JSON that describes the environment. The taker then asks
+for packages, each time by a line of JSON. Each one is answered by a line with
 "file" and "size", which so many bytes follow, or by one with "why" it stays.
 """
 from __future__ import annotations

@@ -89,6 +89,9 @@ class _Environment:
         yield
         self._record.write_text(json.dumps(self._state))
 
+    def _list_installed(self) -> dict[str, Package]:
+        return list_packages([str(self._site)])
+
     def _make_installer(self) -> Installer:
         return Installer(self.python, self._folder / "install.log", self._lock)
 
@@ -96,7 +99,7 @@ class _Environment:
 
     def _create(self, python: str) -> None:
         """Debian's Python has no ensurepip, unless root has installed that."""
-        for options in [], ["--without-pip"]:
+        for options in (), ("--without-pip",):
             shutil.rmtree(self._folder, ignore_errors=True)
             venv = subprocess.run(
                 [python, "-Im", "venv", *options, str(self._folder)],
@@ -144,7 +147,8 @@ class _Environment:
                             names: list[str]) -> list[str]:
         """Returns the packages that the index does not give. An installer
         stops at the first of them, so the list is split there."""
-        lacking, lists = [], [names]
+        lacking: list[str] = []
+        lists = [names]
         while lists:
             names = lists.pop()
             pins = [f"{x}=={self._wish['packages'][x]['version']}"
@@ -213,18 +217,18 @@ class _Environment:
         """Installers replace a file and never change it, so two environments
         may share it."""
         for name in package.list_installed():
-            source = package.site / name
+            source, target = package.site / name, self._site / name
             if source.parent.name == "bin" and name.startswith(".."):
                 script = self._folder / "bin" / source.name
                 script.write_bytes(point_script(source.read_bytes(),
                                                 self.python))
                 script.chmod(0o755)
-            elif not name.startswith("..") and not (self._site / name).exists():
-                (self._site / name).parent.mkdir(parents=True, exist_ok=True)
+            elif not name.startswith("..") and not target.exists():
+                target.parent.mkdir(parents=True, exist_ok=True)
                 try:
-                    os.link(source.resolve(), self._site / name)
+                    os.link(source.resolve(), target)
                 except OSError:
-                    shutil.copy(source, self._site / name)
+                    shutil.copy(source, target)
 
     def _install_build(self, installer: Installer, build: str,
                        names: list[str]) -> Result:
@@ -237,7 +241,7 @@ class _Environment:
         result = installer.try_install(*index, "--no-deps", *pins)
         if result is not Result.DONE or "torch" not in names:
             return result
-        torch = list_packages([str(self._site)])["torch"]
+        torch = self._list_installed()["torch"]
         libraries = [x for x in torch.requirements
                      if is_library(name_requirement(x))]
         return (installer.try_install(*index, *libraries) if libraries
@@ -264,11 +268,11 @@ class _Environment:
     def _try_torches(self, installer: Installer) -> Iterator[str]:
         """Installs one PyTorch after the other, and says where each is from.
         """
-        wish, before = self._wish, set(list_packages([str(self._site)]))
+        wish, before = self._wish, set(self._list_installed())
 
         def clear() -> None:
             said = installer.output
-            installer.uninstall(set(list_packages([str(self._site)])) - before)
+            installer.uninstall(set(self._list_installed()) - before)
             installer.output = said
 
         for site in pythons.list_sites(self._version):
@@ -296,16 +300,15 @@ class _Environment:
         with self._changing():
             for source in self._try_torches(installer):
                 if not (fault := self._cards.test(self.python)):
-                    build = name_build(list_packages([str(self._site)])["torch"])
+                    build = name_build(self._list_installed()["torch"])
                     self._state["build"] = build
                     user.note(f"PyTorch {version} ({build}) comes {source}")
                     return
-            fitting = [x for x in self._cards.list_builds("", False) if x]
+            fitting = filter(None, self._cards.list_builds("", False))
             installer.fail(
                 f"it gets no PyTorch {version} that works there; install one "
-                "in any environment of the host"
-                + (f", such as from {builds.INDEX}{fitting[-1]}" * bool(fitting)
-                   ), fault or "")
+                "in any environment of the host (its card takes the builds "
+                f"{', '.join(fitting) or 'of older releases'})", fault or "")
 
     # ---- all of it ----
 

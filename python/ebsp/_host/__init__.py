@@ -2,7 +2,7 @@
 """Finds out how a worker's host differs from the user's machine.
 
 A process may fail before it has joined, or may never join. So it tells its
-agent by a pipe, and the run words the message (src/live/run/findings.c).
+agent by a pipe, and the run words the message (src/hosts/cluster/findings.c).
 These modules need only the standard library of Python 3.8.
 
     findings.py   that pipe, and the versions of the imported packages

@@ -22,7 +22,9 @@ _HUB = "huggingface_hub"
 _IN_URL = re.compile(r"https?://[^/\s]+/(?:api/)?(models/|datasets/)?"
                      r"([\w.-]+(?:/[\w.-]+)?)/(?:resolve|revision|tree)/")
 _IS_BARRED = re.compile("LocalEntryNotFound|GatedRepo|OfflineMode|Connect")
-_WORD = re.compile(r"""'([^'\n]+)'|"([^"\n]+)"|([^\s'",:;()\[\]]*/[^\s'",:;()]+)""")
+# A word in quotes, or one with a slash.
+_WORD = re.compile(r"""'([^'\n]+)'|"([^"\n]+)"|"""
+                   r"""([^\s'",:;()\[\]]*/[^\s'",:;()]+)""")
 _FIND = ("import importlib.util, sys; "
          "sys.exit(not importlib.util.find_spec(sys.argv[1]))")
 _MOST_WORDS = 20

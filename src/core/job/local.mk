@@ -12,6 +12,8 @@ libebsp_a_SOURCES += \
 	src/core/job/faults.c src/core/job/faults.h \
 	src/core/job/fit.h \
 	src/core/job/for_joiner.c src/core/job/for_joiner.h \
+	src/core/job/env/copy.c src/core/job/env/copy.h \
+	src/core/job/env/executable.c src/core/job/env/executable.h \
 	src/core/job/job.c src/core/job/job.h \
 	src/core/job/keys.c src/core/job/keys.h \
 	src/core/job/liars/aggregate.c src/core/job/liars/aggregate.h \
@@ -37,7 +39,6 @@ libebsp_a_SOURCES += \
 	src/core/job/program.c src/core/job/program.h \
 	src/core/job/command/command.c src/core/job/command/command.h \
 	src/core/job/command/edited.c \
-	src/core/job/program_copy.c src/core/job/program_copy.h \
 	src/core/job/program_env.c src/core/job/program_env.h \
 	src/core/job/program_model.c \
 	src/core/job/range_codec.c \

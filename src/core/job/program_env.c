@@ -10,8 +10,9 @@
 #include "base/os/subprocess.h"
 #include "base/rng.h"
 #include "base/str.h"
+#include "core/job/env/copy.h"
+#include "core/job/env/executable.h"
 #include "core/job/program.h"
-#include "core/job/program_copy.h"
 #include "net/wire/frame.h"
 
 #include <errno.h>
@@ -445,14 +446,6 @@ offer_installed(struct err *err)
     return r;
 }
 
-static bool
-is_python(const struct program *p)
-{
-    const char *slash = strrchr(p->argv[0], '/');
-
-    return strncmp(slash ? slash + 1 : p->argv[0], "python", 6) == 0;
-}
-
 static int
 put_folder_first(const char *file, struct err *err)
 {
@@ -476,83 +469,9 @@ use_python(struct program *p, const char *python, struct err *err)
         return err_nomem(err);
     if (program_env_find_executable(p->python, err) != 0)
         return err_wrap(err, "python= of this host");
-    if (is_python(p))
+    if (executable_is_python(p))
         p->argv[0] = p->python;
     return put_folder_first(p->python, err);
-}
-
-static bool
-is_executable(const char *path)
-{
-    return access(path, X_OK) == 0 && !fs_is_dir(path);
-}
-
-/* Searches as execvp does. */
-static bool
-find_executable(const char *name, char path[PATH_MAX])
-{
-    const char *given = getenv("PATH");
-    const char *dirs = given ? given : "/bin:/usr/bin";
-
-    if (strchr(name, '/'))
-        return str_printf(path, PATH_MAX, "%s", name) && is_executable(path);
-    for (size_t n;; dirs += n + 1) {
-        n = strcspn(dirs, ":");
-        if (str_printf(path, PATH_MAX, "%.*s%s%s", (int)n, dirs, n ? "/" : "",
-                       name) &&
-            is_executable(path))
-            return true;
-        if (!dirs[n])
-            return false;
-    }
-}
-
-bool
-program_env_name_python(const struct program *p, struct buf *to)
-{
-    char path[PATH_MAX];
-
-    if (!is_python(p) || !find_executable(p->argv[0], path))
-        return false;
-    buf_adds(to, path);
-    return !to->bad;
-}
-
-/* Reads the first line of a command.  False: it is no script for Python. */
-static bool
-read_python_line(const char *name, char line[PATH_MAX])
-{
-    char path[PATH_MAX];
-    FILE *f = find_executable(name, path) ? fopen(path, "re") : NULL;
-    bool is = f && fgets(line, PATH_MAX, f) && strncmp(line, "#!", 2) == 0 &&
-              strstr(line, "python");
-
-    if (f)
-        (void)fclose(f);
-    return is;
-}
-
-bool
-program_env_is_python_command(const struct program *p)
-{
-    char line[PATH_MAX];
-
-    return read_python_line(p->argv[0], line);
-}
-
-bool
-program_env_find_python(const struct program *p, char to[PATH_MAX])
-{
-    char *name = fs_join(strchr(p->argv[0], '/') ? p->dir : "", p->argv[0]);
-    char line[PATH_MAX];
-    bool is_found = name && is_python(p) && find_executable(name, to);
-
-    if (!is_found && name && read_python_line(name, line)) {
-        line[strcspn(line, " \r\n")] = '\0';
-        is_found = strstr(line, "python") && find_executable(line + 2, to);
-    }
-    mem_free(name);
-    return is_found || find_executable("python3", to);
 }
 
 static int
@@ -625,7 +544,7 @@ exec_guess(struct program *p, const char *text, const char *script)
     argv = mem_alloc(n + 4, sizeof *argv);
     if (!argv)
         return;
-    argv[0] = is_python(p) ? p->argv[0] : "python3";
+    argv[0] = executable_is_python(p) ? p->argv[0] : "python3";
     argv[1] = "-I";
     argv[2] = script;
     memcpy(argv + 3, p->argv, n * sizeof *argv);
@@ -657,24 +576,6 @@ program_env_may_join_by_itself(struct program *p, const char *text)
     mem_free(script);
     status = subprocess_wait(pid);
     return WIFEXITED(status) && WEXITSTATUS(status) == JOINS_BY_ITSELF;
-}
-
-int
-program_env_find_executable(const char *name, struct err *err)
-{
-    char path[PATH_MAX];
-
-    if (find_executable(name, path))
-        return 0;
-    if (is_executable(name))
-        return err_set(err, ERR_CONFIG,
-                       "\"%s\" is not in PATH: did you mean ./%s?", name, name);
-    if (fs_exists(name))
-        return err_set(err, ERR_CONFIG,
-                       "\"%s\" is not executable: name its interpreter in "
-                       "front of it, such as python3",
-                       name);
-    return err_set(err, ERR_CONFIG, "\"%s\": no such program", name);
 }
 
 static const char *
@@ -718,7 +619,7 @@ find_on_host(const struct program *p, const struct program_host *host,
     const char *name = p->argv[0];
     char path[PATH_MAX];
 
-    if (find_executable(name, path))
+    if (executable_search(name, path))
         return 0;
     if (fs_exists(name) && !fs_is_dir(name))
         return program_env_find_executable(name, err);
@@ -746,9 +647,9 @@ enter_copy(struct program *p, const json_t *copy, struct buf *notes,
         return 0;
     if (!p->moved && !(p->moved = json_array()))
         return err_nomem(err);
-    program_copy_link(copy, notes);
+    env_copy_link(copy, notes);
     for (size_t i = 0; p->argv[i]; i++)
-        p->argv[i] = program_copy_move(copy, p->argv[i], p->moved);
+        p->argv[i] = env_copy_move(copy, p->argv[i], p->moved);
     return 0;
 }
 
@@ -786,8 +687,7 @@ program_env_enter(struct program *p, const char *text, enum program_site site,
     {
         if (r == 0 && json_is_string(v))
             r = set_variable(
-                name, program_copy_move(copy, json_string_value(v), p->moved),
-                err);
+                name, env_copy_move(copy, json_string_value(v), p->moved), err);
     }
     if (r == 0 && bundle)
         r = offer_bundle(bundle, err);
@@ -799,7 +699,7 @@ program_env_enter(struct program *p, const char *text, enum program_site site,
     {
         if (r == 0 && site != PROGRAM_AT_HOME)
             r = compare_file(
-                program_copy_move(copy, name, p->moved), json_integer_value(v),
+                env_copy_move(copy, name, p->moved), json_integer_value(v),
                 advise_on_script(name, site, host.gets_folder), notes, err);
     }
     if (r == 0)

@@ -45,7 +45,7 @@ struct program_place {
     /* The program's folder lies in a copy, which is the run's own for as long
      * as the file `claim` exists (launch/send/claim.h). */
     const char *dir, *claim;
-    json_t *copy;       /* see job/program_copy.h */
+    json_t *copy;       /* see job/env/copy.h */
     const char *python; /* of the environment that --send-env has made */
 };
 /* Likewise, once that is known. */

@@ -121,7 +121,7 @@ add_name(json_t *to, const char *name, const char *place)
 }
 
 /* Lists the names by which a program may know the folders; see
- * job/program_copy.h.  JSON has no place for a name that is not UTF-8. */
+ * job/env/copy.h.  JSON has no place for a name that is not UTF-8. */
 static void
 name_folders(struct remotes *all, const char *const *given,
              const struct send_paths *paths)

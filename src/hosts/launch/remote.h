@@ -64,7 +64,7 @@ struct remotes {
     bool needs_client; /* an ebsp without libebsp.so and package will not do */
     /* The folder that holds all that is sent, here and on a host; or NULL. */
     char *folder, *there;
-    json_t *names, *links;      /* see job/program_copy.h */
+    json_t *names, *links;      /* see job/env/copy.h */
     char *python;               /* whose packages the hosts get; or NULL */
     char *inside;               /* the program's folder, relative to these */
     struct buf manifest;        /* of that folder, as a block */

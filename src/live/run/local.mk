@@ -3,7 +3,6 @@ libebsp_a_SOURCES += \
 	src/live/run/command.c \
 	src/live/run/coordinator_node.c src/live/run/coordinator_node.h \
 	src/live/run/files.c src/live/run/files.h \
-	src/live/run/findings.c src/live/run/findings.h \
 	src/live/run/flusher.c src/live/run/flusher.h \
 	src/live/run/invite.c src/live/run/invite.h \
 	src/live/run/models.c src/live/run/models.h \

@@ -62,7 +62,7 @@ enum join_tunnel {
 #define JOIN_FAILED "ebsp-failed "
 /* And of one with a warning. */
 #define JOIN_WARNING "ebsp-warning "
-/* And of one with a finding about the host (live/run/findings.h). */
+/* And of one with a finding about the host (hosts/cluster/findings.h). */
 #define JOIN_FOUND "ebsp-found "
 /* And of one that says how many GPUs the host has and which ones the program
  * gets: "ebsp-gpu 4 2+3". */

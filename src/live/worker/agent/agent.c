@@ -230,7 +230,8 @@ explain_status(const struct agent *a, int status, struct err *err)
 
     err_set(err, ERR_FAIL, "`%.200s` ended with exit status %d%s%s%s", p->text,
             status, is_named ? " under " : "", is_named ? python.data : "",
-            is_named && !a->has_joined && j->is_elsewhere && !j->is_joiner
+            is_named && !a->has_joined && j->is_elsewhere && !j->is_joiner &&
+                    !p->python
                 ? " (python= behind the host names another interpreter)"
                 : "");
     buf_release(&python);

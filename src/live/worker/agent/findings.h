@@ -2,8 +2,8 @@
 /* Passes on what the processes of a program find out about their host
  * (python/ebsp/_host).  They write lines to a pipe of the agent, which they
  * open by its name in /proc.  So it also serves a process whose output goes to
- * a file, and one that fails before it has joined.  live/run/findings.h lists
- * the lines. */
+ * a file, and one that fails before it has joined.  hosts/cluster/findings.h
+ * lists the lines. */
 #ifndef EBSP_LIVE_WORKER_AGENT_FINDINGS_H
 #define EBSP_LIVE_WORKER_AGENT_FINDINGS_H
 

@@ -10,8 +10,8 @@
  *           copy, which is "" or begins with a slash
  *   links   likewise, the names that get a symbolic link; they may begin with ~
  */
-#ifndef EBSP_CORE_JOB_PROGRAM_COPY_H
-#define EBSP_CORE_JOB_PROGRAM_COPY_H
+#ifndef EBSP_CORE_JOB_ENV_COPY_H
+#define EBSP_CORE_JOB_ENV_COPY_H
 
 #include "base/json.h"
 
@@ -19,12 +19,11 @@ struct buf;
 
 /* Makes the links where this user may.  A name that the host uses for something
  * of its own adds a line to `notes`. */
-void program_copy_link(const json_t *copy, struct buf *notes);
+void env_copy_link(const json_t *copy, struct buf *notes);
 /* Returns the word of a command, or the value of a variable, for this host.  An
  * absolute path, also behind "=", moves into the copy if that has more of it
  * than the host.  A new text is kept in the array `owner`.  `copy` may be NULL.
  */
-const char *program_copy_move(const json_t *copy, const char *word,
-                              json_t *owner);
+const char *env_copy_move(const json_t *copy, const char *word, json_t *owner);
 
 #endif

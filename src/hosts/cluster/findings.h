@@ -10,8 +10,8 @@
  *   file PATH                 it has failed, and has no file of this name
  *
  * The lines are hostile. */
-#ifndef EBSP_LIVE_RUN_FINDINGS_H
-#define EBSP_LIVE_RUN_FINDINGS_H
+#ifndef EBSP_HOSTS_CLUSTER_FINDINGS_H
+#define EBSP_HOSTS_CLUSTER_FINDINGS_H
 
 #include "base/json.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "core/job/program_copy.h"
+#include "core/job/env/copy.h"
 
 #include "base/buf.h"
 #include "base/fs.h"
@@ -56,7 +56,7 @@ put_link(const char *name, const char *target)
 }
 
 void
-program_copy_link(const json_t *copy, struct buf *notes)
+env_copy_link(const json_t *copy, struct buf *notes)
 {
     char name[PATH_MAX], target[PATH_MAX];
     const char *key;
@@ -92,7 +92,7 @@ count_missing(const char *path)
 }
 
 const char *
-program_copy_move(const json_t *copy, const char *word, json_t *owner)
+env_copy_move(const json_t *copy, const char *word, json_t *owner)
 {
     const char *sign = strchr(word, '='), *name;
     const char *path = *word != '/' && sign ? sign + 1 : word;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "live/run/findings.h"
+#include "hosts/cluster/findings.h"
 
 #include "base/buf.h"
 #include "base/clock.h"
@@ -195,24 +195,44 @@ measure_folder(const struct program *p, const char *path, bool is_folder)
     return n;
 }
 
+static bool
+is_sent(const struct findings *f, const char *path)
+{
+    const char *const *sent = f->options->send;
+    char *inside = NULL;
+
+    for (; sent && *sent && !inside; sent++)
+        inside = cluster_find_inside(*sent, path);
+    mem_free(inside);
+    return inside != NULL;
+}
+
+/* An absolute path in the command moves into the copy (job/env/copy.h).
+ * One in a script or a configuration needs a link. */
 static void
 tell_of_file(const struct findings *f, const char *host, const char *path,
              bool is_folder)
 {
-    struct buf word = BUF_INIT(4 * PATH_MAX);
+    static const char remedy[] = "name it by a relative path, or with ~";
+    bool needs_link = *path == '/' && !is_in_command(f->program, path);
     size_t skip = strncmp(path, "~/", 2) == 0 ? 2 : 0;
+    struct buf word = BUF_INIT(4 * PATH_MAX);
     char folder[PATH_MAX];
 
+    if (needs_link && is_sent(f, path)) {
+        say(f, true, "%s lacks %s, and its copy is at another path: %s", host,
+            path, remedy);
+        return;
+    }
     (void)str_printf(folder, sizeof folder, "%.*s",
                      (int)measure_folder(f->program, path, is_folder), path);
     buf_add(&word, folder, skip);
     shell_add_word(&word, folder + skip);
-    say(f, true, "%s lacks %s, which this machine has: add %s %s%s", host, path,
-        name_option(f), word.data ? word.data : "",
-        *path == '/' && !is_in_command(f->program, path)
-            ? ". Unless the host's user may create that path, the program has "
-              "to name it by a relative one, or with ~"
-            : "");
+    say(f, true, "%s lacks %s, which this machine has: add %s %s%s%s", host,
+        path, name_option(f), word.data ? word.data : "",
+        needs_link ? "; unless the host's user may create that path, also "
+                   : "",
+        needs_link ? remedy : "");
     buf_release(&word);
 }
 
