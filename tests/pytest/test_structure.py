@@ -189,8 +189,10 @@ def test_the_interpreter_is_left_alone():
 
 
 def test_only_the_scan_of_commands_searches_source_by_regular_expressions():
+    """`_environment` reads the files of installers, and no script."""
     readers = "linecache list_files list_nodes read_bytes read_text"
-    assert set(list_users(readers)) & set(list_users("re")) == {
+    assert {x for x in list_users(readers) if x in list_users("re")
+            and get_folder(x) != "_environment"} == {
         "_auto/command.py", "selftest/runs.py"}  # which reads the log of a run
 
 
