@@ -190,7 +190,8 @@ EXTRA_DIST += tests/unit/variables.h
 BATS_TESTS += tests/bats/ssh.bats tests/bats/hosts.bats tests/bats/slurm.bats \
 	tests/bats/jump.bats tests/bats/links.bats tests/bats/send.bats \
 	tests/bats/outage.bats tests/bats/files.bats tests/bats/tunnel.bats
-BATS_TESTS += tests/bats/guards.bats
+BATS_TESTS += tests/bats/guards.bats tests/bats/lacks.bats \
+	tests/bats/send-env.bats
 BATS_TESTS += tests/bats/refusals.bats
 BATS_TESTS += tests/bats/results.bats
 BATS_TESTS += tests/bats/lead-files.bats tests/bats/reconnect.bats \
@@ -242,7 +243,8 @@ UNIT_TESTS += tests/unit/test_elasticbsp
 EXTRA_DIST += tests/unit/plugins.h tests/unit/script.h tests/unit/lockstep_rig.h
 
 # coordinator, sim, cmd
-UNIT_TESTS += tests/unit/test_control tests/unit/test_output
+UNIT_TESTS += tests/unit/test_control tests/unit/test_output \
+	tests/unit/test_findings
 FUZZERS += tests/fuzz/fuzz_control
 BATS_TESTS += tests/bats/ctl.bats tests/bats/ways-to-run.bats
 UNIT_TESTS += tests/unit/test_invite tests/unit/test_own_key

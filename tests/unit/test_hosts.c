@@ -55,6 +55,10 @@ test_lists(void)
     is_str(list("[::1]:3,ada@[2001:db8::7],[fe80::1%eth0]"),
            "[::1] 3, ada@[2001:db8::7] 1, [fe80::1%eth0] 1", "IPv6");
     is_str(list("local:4,localhost"), "local 4, localhost 1", "this machine");
+    is_str(list("local,a python=~/ml/bin/python"), "local 1, a 1",
+           "python= behind the last host");
+    is_str(list("a python=/p, b:2 python='/x,y',c"), "a 1, b 2, c 1",
+           "and behind the others");
     is_str(list("a:0"), "3 expected 1 to 65536 slots, got \"0\"", "no slot");
     is_str(list("a:x"), "3 expected 1 to 65536 slots, got \"x\"", "no number");
     is_str(list("a:"), "3 expected 1 to 65536 slots, got \"\"", "nothing");

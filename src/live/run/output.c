@@ -199,15 +199,23 @@ take_marked(struct output *o, uint32_t rank, struct buf *line)
         !strncmp(line->data, JOIN_ECHO, strlen(JOIN_ECHO)) ||
         !strcmp(line->data, JOIN_SHARED_FOLDER))
         return true;
-    if ((told = cut_marked(line, JOIN_FAILED))) {
-        mem_free(s->failure);
-        s->failure = mem_strdup(told);
-    } else if (!(told = cut_marked(line, JOIN_FOUND))) {
+    told = cut_marked(line, JOIN_FAILED);
+    if (!told)
         return !strncmp(line->data, JOIN_SIGNAL, strlen(JOIN_SIGNAL));
-    } else if (o->on_finding) {
-        o->on_finding(o->ctx, rank, told);
-    }
+    mem_free(s->failure);
+    s->failure = mem_strdup(told);
     return line->len == 0;
+}
+
+/* The program goes on after a finding, and so does its unfinished line. */
+static bool
+take_finding(const struct output *o, uint32_t rank, struct buf *line)
+{
+    const char *told = line->len > 0 ? cut_marked(line, JOIN_FOUND) : NULL;
+
+    if (told && o->on_finding)
+        o->on_finding(o->ctx, rank, told);
+    return told != NULL;
 }
 
 /* Holds a line of stderr back for as long as it repeats a known traceback.  The
@@ -291,6 +299,8 @@ output_add(struct output *o, uint32_t rank, bool is_stderr, bool is_shown,
     o->source[rank].is_shown = is_shown;
     s->line.max = 2 * MAX_LINE;
     for (size_t i = 0; i < n; i++) {
+        if (bytes[i] == '\n' && !is_stderr && take_finding(o, rank, &s->line))
+            continue;
         if (bytes[i] == '\n' || s->line.len == MAX_LINE)
             end_line(o, rank, is_stderr, '\n');
         else if (s->has_return)
