@@ -274,11 +274,13 @@ count_bases() { find "$cache" -name base | wc -l; }
     abort KILL one
     mv project renamed
     : >one.sh
-    elsewhere --resume one --send renamed --chdir renamed
+    options=("${options[@]/#project/renamed}")
+    elsewhere --resume one --chdir renamed
     [ "$status" -eq 0 ]
     has one model:one
 
     mv renamed project
+    options=("${options[@]/#renamed/project}")
     options+=(--hosts '127.0.0.1:1 dir=mine')
     begin two true
     abort KILL two

@@ -41,7 +41,7 @@ has_package() { mkdir -p "$1/alpha-$2.dist-info" && touch "$1/alpha.py"; }
 
 @test "a missing command or module names the host and the option" {
     on_host 3 -- absent-tool
-    stderr_has '(127.0.0.1): "absent-tool": no such program on this host; --send-env'
+    stderr_has '127.0.0.1: "absent-tool": no such program on this host; --send-env'
     runs 1 'import absent_module'
     stderr_has '127.0.0.1 cannot import absent_module; --send-env installs'
 }

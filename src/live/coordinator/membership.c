@@ -210,19 +210,15 @@ void
 slot_describe(const struct worker_slot *w, const char *why, char *to,
               size_t cap)
 {
-    const struct coordinator_config *c = &w->coordinator->c;
-    const char *host = *w->host || c->starter->is_here(c->starter_ctx, w->rank)
-                           ? w->host
-                           : c->starter->get_host(c->starter_ctx, w->rank);
-    size_t n = strlen(host);
+    size_t n = strlen(w->host);
 
     /* A reason that comes from the launcher may begin with the host. */
-    if (strncmp(why, host, n) == 0 && strncmp(why + n, ": ", 2) == 0)
+    if (strncmp(why, w->host, n) == 0 && strncmp(why + n, ": ", 2) == 0)
         why += n + 2;
     if (n == 0)
         str_printf(to, cap, "worker %u: %s", w->rank, why);
     else
-        str_printf(to, cap, "worker %u (%s): %s", w->rank, host, why);
+        str_printf(to, cap, "worker %u (%s): %s", w->rank, w->host, why);
 }
 
 static void

@@ -125,6 +125,16 @@ on_admitted(void *ctx, const char *name, const char *address, uint32_t n_seats)
             n_seats == 1 ? "" : "s");
 }
 
+/* The coordinator names the host of a worker only once that has connected. */
+static char *
+name_host(const struct running *r, uint32_t rank, const char *why)
+{
+    const char *host = workers_describe_host(r->workers, rank);
+
+    return *host && !host_is_local(host) ? mem_printf("%s: %s", host, why)
+                                         : mem_strdup(why);
+}
+
 /* The last lines of a program follow the message about its end: the warning, or
  * the failure of the run, which names the first loss. */
 static void
@@ -135,9 +145,11 @@ on_program_exit(struct running *r, uint32_t rank, uint32_t life,
     struct buf last = BUF_INIT(1 << 16), *kept = &r->t->last_lines;
     const char *told = output_end(r->output, rank, &last);
     bool counts = told && failure->code == ERR_OK;
+    char *why = told ? name_host(r, rank, told) : NULL;
 
     coordinator_worker_exited(r->coordinator, rank, life, code,
-                              told ? told : how);
+                              why ? why : how);
+    mem_free(why);
     if (counts && last.len > 0 && failure->code == ERR_OK) {
         progress_clear(&r->progress);
         fputs(last.data, stderr);
