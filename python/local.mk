@@ -179,6 +179,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_generators.py \
 	python/ebsp/_guards.py \
 	python/ebsp/_host/__init__.py \
+	python/ebsp/_host/editables.py \
 	python/ebsp/_host/failures.py \
 	python/ebsp/_host/findings.py \
 	python/ebsp/_host/login.py \

@@ -243,6 +243,25 @@ has_checkpoint(const char *run)
     return r != 0 || n > 0;
 }
 
+/* Such a worker may have come too late, as after a download that has failed. */
+static void
+print_idle(const json_t *workers)
+{
+    char host[STR_SHOWN];
+    double samples = 0;
+    const json_t *w;
+    size_t i;
+
+    json_array_foreach(workers, i, w) samples += json_get_number(w, "samples");
+    json_array_foreach(workers, i, w)
+    {
+        if (samples > 0 && json_get_number(w, "samples") == 0)
+            printf("worker %.0f (%s) has computed no sample\n",
+                   json_get_number(w, "rank"),
+                   str_show(host, json_get_text(w, "host")));
+    }
+}
+
 static void
 print(const struct train *t, const char *run, const struct json_doc *doc,
       const struct train_session *s)
@@ -282,6 +301,8 @@ print(const struct train *t, const char *run, const struct json_doc *doc,
     else if (lost > 1) /* it may have been the same rank each time */
         printf("%.0f times a worker was lost or could not start, see %s/log\n",
                lost, str_show(shown, run));
+    if (job_is_program(&t->job))
+        print_idle(json_object_get(summary, "per_worker"));
     for (unsigned i = 0; i < gain.n; i++)
         printf("%s\n", gain.line[i]);
     if (isfinite(split))

@@ -71,13 +71,14 @@ has_package() { mkdir -p "$1/alpha-$2.dist-info" && touch "$1/alpha.py"; }
     stderr_has 'lacks.py:1 reads RATE, which is set here and not on 127.0.0.1'
     stdout_has 'result: not checked, because the program reads RATE'
     [[ $stderr != *UNREAD* && $stderr != *ABSENT* ]]
-    [ -z "$(grep -rl top-secret run "$there")" ]
+    run ! grep -rl top-secret run "$there"
     runs 0 'assert os.environ["RATE"]' --env RATE
     [[ $stderr$output != *'reads RATE'* ]]
 
-    printf '# $UNREAD\npython3 lacks.py "${RATE:-1}" >log 2>&1\n' >train.sh
+    echo 'rate=${RATE:-1}' >common.sh
+    printf '# $UNREAD\n. "$(dirname "$0")/common.sh"\npython3 lacks.py >log 2>&1\n' >train.sh
     on_host 0 -- sh train.sh
-    stderr_has 'train.sh reads RATE'
+    stderr_has 'common.sh reads RATE'
     [[ $stderr != *UNREAD* ]]
 }
 
@@ -102,6 +103,11 @@ has_package() { mkdir -p "$1/alpha-$2.dist-info" && touch "$1/alpha.py"; }
 assert os.listdir("linked") == ["z"] and not os.path.islink("linked")
 open("model", "w")' --send data/ --send ../sets --send ~/weights --send linked --send data
     [ -e run/files/127.0.0.1/project/model ]
+    ln -s "$HOME/real/z" ../sets/outer
+    runs 0 'assert os.readlink("../sets/outer") == "../real/z"' --send ../sets --send ../real
+    ln -s ../real/z ../sets/relative
+    runs 1 'open("../sets/relative")' --send ../sets
+    stderr_has "add --send for a folder that holds $HOME/real/z"
     on_host 3 --send absent -- true
     stderr_has '--send absent: no such file or folder'
 }

@@ -50,10 +50,12 @@ has_card() {
     on_host 0 'alpha; beta; secret; command -v alpha
         python3 -c "import draft; print(draft.__file__)"'
     stdout_has $'alpha 1.0\nbeta 1.0\nsecret 3.0\n'"$home/.cache/ebsp/env/venv-"
-    [[ $output == *$'draft 1\n'"$home"/*/editable/draft/draft/__init__.py* ]]
+    [[ $output == *$'draft 1\n'"$home"/*/editable/draft/*/project/draft/__init__.py* ]]
     stderr_has 'sent the packages that its index does not give: draft, secret'
 
-    on_host 0 alpha
+    ln -s "$PWD/client" project
+    on_host 0 'python3 -c "import draft; print(draft.__file__)"' --send project
+    [[ $output == *"$home"/.cache/ebsp/sent/project-*/draft/__init__.py* ]]
     [[ $stderr != *installing* ]]
 
     pip_in venv install alpha==2.0
@@ -120,9 +122,15 @@ has_card() {
     install wrapper "$home/base/bin/$(basename "${site%/*}")"
     mkdir "$site/apt-1.0.dist-info"
     printf 'Name: apt\nVersion: 1.0\n' >"$site/apt-1.0.dist-info/METADATA"
-    on_host 0 'alpha; cat "$(dirname "$(command -v alpha)")"/../lib/*/site-packages/pip-*/WHEEL
+    mkdir "$site/old-1.0.egg-info"
+    printf 'Name: old\nVersion: 1.0\n' >"$site/old-1.0.egg-info/PKG-INFO"
+    printf '../old.py\nPKG-INFO\n' >"$site/old-1.0.egg-info/installed-files.txt"
+    touch "$site/old.py"
+    on_host 0 'alpha; python3 -c "import old"; cat "$(dirname "$(command -v alpha)")"/../lib/*/site-packages/pip-*/WHEEL
         [ ! -e "$(dirname "$(command -v alpha)")/pip" ]' --hosts '127.0.0.1 python=~/base/bin/python3'
     stderr_has 'they cannot be sent: apt (its files are not listed)'
+    on_host 0 true
+    stderr_has 'they cannot be sent: apt'
 }
 
 # bats test_tags=extra

@@ -36,7 +36,7 @@ core/sum         base wire io nn codec job store
 core/ledger      base wire nn codec sets text policy job checkpoint store ebsp
 core/step        base wire nn codec sets job
 hosts/invite     base wire io/auth.h
-hosts/launch     base wire io invite/invitation.h
+hosts/launch     base wire io invite/invitation.h job/program_env.h
 hosts/join       base wire io job invite launch
 hosts/cluster    base job launch wire/frame.h
 hosts/check      base wire io invite nn sets policy job launch cluster

@@ -11,6 +11,7 @@ import contextlib
 import hashlib
 import json
 import os
+import re
 import shutil
 import socket
 import sys
@@ -19,8 +20,8 @@ import tempfile
 from pathlib import Path
 from typing import IO, Any
 
-from .packages import (Package, list_build, list_packages, name_build,
-                       name_requirement)
+from .packages import (OTHER_PYTHON, Package, list_build, list_packages,
+                       name_build, name_requirement)
 from .wheels import Wheel
 
 _NOT_LISTED = "ebsp", "pip"  # the host has its own
@@ -72,16 +73,22 @@ def _write_bundled_pip() -> None:
     return _write_line({"why": "it is not installed"})
 
 
+def _is_too_old(python: str, package: Package) -> bool:
+    least = re.search(r">= *3\.(\d+)", package.pythons)
+    return bool(least and int(python.partition(".")[2]) < int(least[1]))
+
+
 def _find_obstacle(package: Package, wheel: Wheel,
                    request: dict[str, Any]) -> str | None:
     if not wheel.files and not package.read("RECORD"):
         return "its files are not listed"
+    if request["python"] != _PYTHON and (
+            wheel.is_compiled or _is_too_old(request["python"], package)):
+        return OTHER_PYTHON
     if not wheel.is_compiled:
         return None
     if package.is_of_conda:
         return "it is compiled for conda"
-    if request["python"] != _PYTHON:
-        return f"it is compiled for Python {_PYTHON}"
     if request["has_other_torch"]:
         return "it is compiled for another build of PyTorch"
     return None

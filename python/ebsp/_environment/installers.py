@@ -55,11 +55,13 @@ class Installer:
             self._install = [uv, "pip", "install", *target,
                              "--index-strategy", "unsafe-best-match"]
             self._uninstall = [uv, "pip", "uninstall", *target]
+            self.by_hand = f"uv pip install -p {user.shorten(python)}"
         else:
             has_index = bool(_INDEX_OF_PIP.search(of_pip))
             self._install = [*pip, "install", "--no-user", "--no-compile",
                              "--no-input", "--retries", "2"]
             self._uninstall = [*pip, "uninstall", "--yes"]
+            self.by_hand = f"{user.shorten(python)} -m pip install"
         self.has_own_index = has_index
 
     def _call(self, command: list[str]) -> bool:

@@ -13,6 +13,8 @@ from typing import Any, Iterable, Iterator
 
 # These must come from one build.
 TORCHES = ("torch", "torchvision", "torchaudio")
+# Why the giver may not send a package.
+OTHER_PYTHON = "it is for another Python"
 # Each build of PyTorch requires its own choice of these.
 _LIBRARY = re.compile(r"(nvidia|cuda|rocm|intel)-.*|.*triton.*")
 
@@ -36,6 +38,7 @@ class Package:
         self.name = normalize((fields.get_all("Name") or [""])[0])
         self.version: str = (fields.get_all("Version") or [""])[0]
         self.requirements: list[str] = fields.get_all("Requires-Dist") or []
+        self.pythons = (fields.get_all("Requires-Python") or [""])[0]
         self.site = Path(str(distribution.locate_file("")))
 
     def read(self, name: str) -> str:
@@ -69,8 +72,12 @@ class Package:
     def list_installed(self) -> list[str]:
         """The files that its installer has written, relative to `site`."""
         rows = csv.reader(self.read("RECORD").splitlines())
-        return [x[0] for x in rows if x and "__pycache__" not in x[0]
-                and (self.site / x[0]).is_file()]
+        # `setup.py install` lists them relative to the folder of the metadata.
+        names = [x[0] for x in rows if x] + [
+            os.path.normpath(f"metadata/{x}")
+            for x in self.read("installed-files.txt").splitlines()]
+        return [x for x in names
+                if "__pycache__" not in x and (self.site / x).is_file()]
 
     def _list_modules(self) -> set[str]:
         """The names by which an editable package can be imported."""
@@ -83,18 +90,18 @@ class Package:
                         names.update(_list_importable(Path(line)))
         return set(filter(str.isidentifier, names))
 
-    def list_sources(self) -> dict[str, Path]:
-        """The files of an editable package, by their names below a folder of
-        sys.path."""
-        files: dict[str, Path] = {}
+    def list_sources(self) -> dict[Path, Path]:
+        """The files of an editable package. Each has the folder from which it
+        is imported."""
+        files: dict[Path, Path] = {}
         for name in sorted(self._list_modules()):
             spec = importlib.util.find_spec(name)
             if spec and spec.submodule_search_locations:
-                for top in spec.submodule_search_locations:
-                    files.update((f"{name}/{x.relative_to(top)}", x)
-                                 for x in _walk(top))
+                for location in spec.submodule_search_locations:
+                    top = Path(location).resolve()
+                    files.update((x, top.parent) for x in _walk(top))
             elif spec and spec.origin and os.path.isfile(spec.origin):
-                files[os.path.basename(spec.origin)] = Path(spec.origin)
+                files[Path(spec.origin)] = Path(spec.origin).parent
         return files
 
 
@@ -103,7 +110,7 @@ def _list_importable(folder: Path) -> Iterator[str]:
     yield from (x.parent.name for x in folder.glob("*/__init__.py"))
 
 
-def _walk(top: str) -> Iterator[Path]:
+def _walk(top: Path) -> Iterator[Path]:
     for folder, below, names in os.walk(top):
         below[:] = [x for x in below if not x.startswith((".", "__pycache__"))]
         paths = (Path(folder, x) for x in names if not x.startswith("."))

@@ -28,6 +28,7 @@ def take_login_settings() -> None:
             os.environ.setdefault(name, variables[name])
         os.environ["PATH"] = os.pathsep.join(
             x.get("PATH", os.defpath) for x in (os.environ, variables))
+    os.environ["PATH"] += os.pathsep + os.path.expanduser("~/.local/bin")
 
 
 def _list_prefixes() -> list[str]:

@@ -22,8 +22,8 @@ from typing import Any, Iterator
 
 from . import builds, pythons, user
 from .installers import Installer, Result
-from .packages import (TORCHES, Package, is_library, list_build, list_packages,
-                       name_build, name_requirement)
+from .packages import (OTHER_PYTHON, TORCHES, Package, is_library, list_build,
+                       list_packages, name_build, name_requirement)
 from .wheels import point_script
 
 _CACHE = Path("~/.cache/ebsp").expanduser()
@@ -196,7 +196,20 @@ class _Environment:
             if own:
                 absent.update(self._install_from_giver(installer, own,
                                                        has_other_torch))
+            for name in own:
+                if absent.get(name) == OTHER_PYTHON:
+                    self._install_older(installer, name)
             self._state["packages"].update((x, wished[x]) for x in names)
+
+    def _install_older(self, installer: Installer, name: str) -> None:
+        """The user's version may not exist for the host's Python."""
+        wished = self._wish["packages"][name]
+        if not wished["stamp"] and installer.try_install(
+                "--no-deps", f"{name}<{wished['version']}") is Result.DONE:
+            del self._state["absent"][name]
+            user.warn(f"its Python {self._version} gets {name} "
+                      f"{self._list_installed()[name].version} in place of "
+                      f"{wished['version']}")
 
     def _remove_others(self, installer: Installer) -> None:
         """What a user has installed here by hand stays."""
@@ -321,7 +334,7 @@ class _Environment:
         return bool(self._version) and self._state.get("base") == self._base
 
     def is_complete(self) -> bool:
-        return (self._is_begun()
+        return (self._is_begun() and "by_hand" in self._state
                 and self._state["packages"] == self._wish["packages"]
                 and ("build" in self._state or not self._wish["torch"]))
 
@@ -341,12 +354,19 @@ class _Environment:
         if names := self._list_changed(needs_torch=True):
             self._install(installer, names,
                           self._state.get("build", "") != self._wish["build"])
-        if absent := self._state["absent"]:
-            reasons = (f"{name} ({why})" for name, why in absent.items())
-            user.warn("its index lacks these packages, and they cannot be "
-                      f"sent: {user.list_some(reasons)}; if the program needs "
-                      f"one, install it with {user.shorten(self.python)} -m "
-                      "pip there")
+        with self._changing():
+            self._state["by_hand"] = installer.by_hand
+
+    def name_absent(self) -> None:
+        """A user may have installed some of them since."""
+        absent = self._state["absent"]
+        installed = self._list_installed() if absent else {}
+        reasons = [f"{name} ({why})" for name, why in absent.items()
+                   if name not in installed]
+        if reasons:
+            user.warn("its index has lacked these packages, and they cannot "
+                      f"be sent: {user.list_some(reasons)}; if the program "
+                      f"needs one, run there: {self._state['by_hand']} NAME")
 
 
 def _choose_folder(origin: str, cards: builds.Cards) -> Path:
@@ -380,6 +400,7 @@ def main() -> None:
             environment = _Environment(folder, wish, cards, lock.fileno())
             if not environment.is_complete():
                 environment.complete()
+            environment.name_absent()
     except OSError as error:
         user.fail(str(error))
     user.name_python(environment.python)

@@ -35,11 +35,13 @@ class Wheel:
 
     def _place_sources(self) -> dict[str, Path]:
         """They lie outside of site-packages on the host, too, so all workers
-        take them for the user's own code."""
+        take them for the user's own code. Each keeps its whole path, from
+        which _host/editables.py finds the project."""
         folder = f"editable/{self._package.name}"
-        self._texts[f"{self._stem}.pth"] = f"../../../{folder}\n"
-        return {f"{self._stem}.data/data/{folder}/{name}": file
-                for name, file in self._package.list_sources().items()}
+        sources = self._package.list_sources()
+        self._texts[f"{self._stem}.pth"] = "".join(
+            f"../../../{folder}{x}\n" for x in sorted(set(sources.values())))
+        return {f"{self._stem}.data/data/{folder}{x}": x for x in sources}
 
     def _place_installed(self) -> dict[str, Path]:
         """The installer writes the commands and the metadata anew."""

@@ -8,5 +8,6 @@ These modules need only the standard library of Python 3.8.
     findings.py   that pipe, and the versions of the imported packages
     failures.py   the package, file or model for whose lack a script fails
     variables.py  reads of variables that only the user's shell has
+    editables.py  imports an editable package from the copy of its project
     login.py      the environment of a login shell
 """

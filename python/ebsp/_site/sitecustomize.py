@@ -155,6 +155,9 @@ def _watch_host() -> None:
     if unset := os.getenv("EBSP_UNSET"):
         importlib.import_module(f"{_PACKAGE}._host.variables").watch(
             set(unset.split()))
+    if "EBSP_COPY" in os.environ and os.path.isdir(f"{sys.prefix}/editable"):
+        importlib.import_module(f"{_PACKAGE}._host.editables").prefer_copies(
+            os.getenv("EBSP_COPY_OF", ""), os.environ["EBSP_COPY"])
 
 
 def _run_hidden_module() -> None:

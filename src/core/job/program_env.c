@@ -648,6 +648,7 @@ enter_copy(struct program *p, const json_t *copy, struct buf *notes,
     if (!p->moved && !(p->moved = json_array()))
         return err_nomem(err);
     env_copy_link(copy, notes);
+    env_copy_export(copy);
     for (size_t i = 0; p->argv[i]; i++)
         p->argv[i] = env_copy_move(copy, p->argv[i], p->moved);
     return 0;

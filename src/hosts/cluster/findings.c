@@ -105,7 +105,10 @@ take_module(struct findings *f, const char *host, char *python)
     (void)str_printf(what, sizeof what, "%s cannot import %s", host,
                      strcmp(name, "-") != 0 ? name : "a package");
     if (f->options->send_env)
-        say(f, true, "%s; --send-env brings only what is installed here", what);
+        say(f, true,
+            "%s: either this machine lacks it, too, or --send-env has named "
+            "its package above",
+            what);
     else if (python && *python)
         say(f, true,
             "%s, but a login shell there can: write '%s python=%s' in --hosts, "
@@ -236,6 +239,26 @@ tell_of_file(const struct findings *f, const char *host, const char *path,
     buf_release(&word);
 }
 
+/* Returns whether the path lies in a further folder of --send, and leads out of
+ * all of them.  Writes where it leads. */
+static bool
+leads_outside(const struct findings *f, const char *path, char real[PATH_MAX])
+{
+    const char *const *sent = f->options->send;
+    char above[PATH_MAX], *slash, *inside = NULL;
+
+    if (!sent || !realpath(path, real) || is_sent(f, real) ||
+        !str_printf(above, sizeof above, "%s", path))
+        return false;
+    while (!inside && (slash = strrchr(above, '/'))) {
+        *slash = '\0';
+        for (size_t i = 1; sent[i] && !inside; i++)
+            inside = cluster_find_inside(sent[i], above);
+    }
+    mem_free(inside);
+    return inside != NULL;
+}
+
 /* No host could have been sent a file that is younger than the run. */
 static void
 take_file(struct findings *f, const char *host, char *path)
@@ -245,6 +268,7 @@ take_file(struct findings *f, const char *host, char *path)
     char *inside = here && !f->options->send && *path == '/'
                        ? cluster_find_inside(f->program->dir, here)
                        : NULL;
+    char real[PATH_MAX];
     struct stat st;
 
     if (*path && here && stat(here, &st) == 0 && is_new(f, "lack", host)) {
@@ -253,6 +277,11 @@ take_file(struct findings *f, const char *host, char *path)
                 "%s lacks %s, which a worker on this machine has written: let "
                 "every worker make the file, or use it only in the lead",
                 host, path);
+        else if (leads_outside(f, here, real))
+            say(f, true,
+                "%s lacks %s, because a link leads out of what is sent: add "
+                "--send for a folder that holds %s",
+                host, path, real);
         else
             tell_of_file(f, host, inside && *inside ? inside : path,
                          S_ISDIR(st.st_mode));

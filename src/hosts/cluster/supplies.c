@@ -57,8 +57,9 @@ place_program(const struct remotes *all, const struct remote *r,
     char *placed = NULL;
 
     if (claim)
-        place.copy = json_pack("{s:s, s:O, s:O}", "path", r->copy, "names",
-                               all->names, "links", all->links);
+        place.copy = json_pack("{s:s, s:o*, s:O, s:O}", "path", r->copy, "top",
+                               json_string(all->folder), "names", all->names,
+                               "links", all->links);
     if (r->copy && !place.copy)
         err_nomem(err);
     else

@@ -59,8 +59,9 @@ static enum err_code
 explain(const struct process *p, int status, struct buf *to)
 {
     static const char *const failures[] = {
-        [REMOTE_INSTALL] = "--send-ebsp has failed; install ebsp there by hand "
-                           "if this one cannot run there",
+        [REMOTE_INSTALL] =
+            ("--send-ebsp has failed; install ebsp there by hand "
+             "if this one cannot run there"),
         [REMOTE_SEND] = "--send has failed",
         [REMOTE_ENV] = "--send-env has failed",
         [REMOTE_FETCH] = "the transfer has failed"};

@@ -8,6 +8,7 @@
 
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -75,6 +76,17 @@ env_copy_link(const json_t *copy, struct buf *notes)
         else
             put_link(name, target);
     }
+}
+
+void
+env_copy_export(const json_t *copy)
+{
+    const char *top = json_string_value(json_object_get(copy, "top"));
+    char path[PATH_MAX];
+
+    if (top && expand(get_path(copy), "", path) &&
+        setenv("EBSP_COPY_OF", top, true) == 0)
+        (void)setenv("EBSP_COPY", path, true);
 }
 
 /* Returns how many of the path's last names do not exist. */

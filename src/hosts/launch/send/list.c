@@ -118,6 +118,26 @@ is_invitation(const char *path, const struct stat *st)
     return is_one;
 }
 
+/* An absolute link from one of several folders into another would lead nowhere
+ * on a host. */
+static void
+make_relative(const struct listing *l, const char *link, char target[PATH_MAX])
+{
+    struct buf way = BUF_INIT(PATH_MAX - 1);
+    size_t n = strlen(l->dir) + 1;
+    char real[PATH_MAX];
+
+    if (l->paths->n == 1 || *target != '/' || !realpath(link, real) ||
+        !find_holder(l, real) || strlen(real) < n)
+        return;
+    for (const char *p = link + n; (p = strchr(p, '/')); p++)
+        buf_adds(&way, "../");
+    buf_adds(&way, real + n);
+    if (!way.bad && way.len > 0)
+        memcpy(target, way.data, way.len + 1);
+    buf_release(&way);
+}
+
 static int
 add_file(struct listing *l, const char *path, const struct stat *st,
          struct err *err)
@@ -136,6 +156,7 @@ add_file(struct listing *l, const char *path, const struct stat *st,
     }
     if (readlink(path, target, sizeof target - 1) < 0)
         return err_errno(err, "%s", path);
+    make_relative(l, path, target);
     f->target = mem_strdup(target);
     return f->target ? 0 : err_nomem(err);
 }

@@ -19,6 +19,7 @@
 
 #define MAX_NAMES  ((size_t)64 << 10) /* bytes; the kernel takes twice that */
 #define MAX_SCRIPT ((size_t)1 << 20)
+#define MAX_DEPTH  2 /* of scripts that name scripts */
 
 void
 agent_findings_init(struct agent_findings *f)
@@ -34,7 +35,7 @@ is_shell_script(const char *word)
     return dot && (!strcmp(dot, ".sh") || !strcmp(dot, ".bash"));
 }
 
-/* Does the text have $NAME or ${NAME outside of a line of comment? */
+/* Does the text have $NAME, ${NAME or $(NAME outside of a line of comment? */
 static bool
 expands(const char *text, const char *name, size_t n)
 {
@@ -42,7 +43,7 @@ expands(const char *text, const char *name, size_t n)
         const char *line = memrchr(text, '\n', (size_t)(p - text));
 
         line = line ? line + 1 : text;
-        p += 1 + (p[1] == '{');
+        p += 1 + (p[1] == '{' || p[1] == '(');
         if (line[strspn(line, " \t")] != '#' && !strncmp(p, name, n) &&
             !isalnum((unsigned char)p[n]) && p[n] != '_')
             return true;
@@ -50,22 +51,42 @@ expands(const char *text, const char *name, size_t n)
     return false;
 }
 
-/* A shell has no hook, so its script is searched. */
+/* A shell has no hook, so its script is searched, and so are the scripts that
+ * this one names.  These may lie beside it, behind a variable for its folder.
+ */
+/* NOLINTBEGIN(misc-no-recursion): `depth` ends it. */
 static void
-search_script(const char *path, const char *names)
+search_script(const char *path, const char *names, int depth)
 {
     struct buf text = BUF_INIT(MAX_SCRIPT);
+    const char *slash = strrchr(path, '/');
+    char beside[PATH_MAX], *rest;
 
-    if (fs_read_regular(path, &text, NULL) != 0 || text.len == 0)
-        names = "";
-    for (size_t n; *names; names += n + (names[n] == ' ')) {
-        n = strcspn(names, " ");
-        if (expands(text.data, names, n))
+    if (fs_read_regular(path, &text, NULL) != 0 || text.len == 0) {
+        buf_release(&text);
+        return;
+    }
+    for (size_t at = 0, n; names[at]; at += n + (names[at + n] == ' ')) {
+        n = strcspn(names + at, " ");
+        if (expands(text.data, names + at, n))
             dprintf(STDOUT_FILENO, JOIN_FOUND "variable %.*s %s\n", (int)n,
-                    names, path);
+                    names + at, path);
+    }
+    for (rest = text.data; depth > 0 && rest;) {
+        const char *word = strsep(&rest, " \t\r\n\"';(){}&|");
+
+        if (!is_shell_script(word))
+            continue;
+        if (!fs_exists(word) && str_printf(beside, sizeof beside, "%.*s%s",
+                                           slash ? (int)(slash + 1 - path) : 0,
+                                           path, basename(word)))
+            word = beside;
+        if (*word != '/')
+            search_script(word, names, depth - 1);
     }
     buf_release(&text);
 }
+/* NOLINTEND(misc-no-recursion) */
 
 static int
 name_unset(const struct program *p, const char *env, struct err *err)
@@ -74,9 +95,11 @@ name_unset(const struct program *p, const char *env, struct err *err)
     int r;
 
     program_env_list_unset(env, &names);
+    if (names.len > 0 && !strcmp(p->argv[0], "make"))
+        search_script("Makefile", names.data, MAX_DEPTH);
     for (size_t i = 0; names.len > 0 && p->argv[i]; i++)
         if (is_shell_script(p->argv[i]))
-            search_script(p->argv[i], names.data);
+            search_script(p->argv[i], names.data, MAX_DEPTH);
     r = setenv("EBSP_UNSET", names.len > 0 ? names.data : "", true);
     buf_release(&names);
     return r == 0 ? 0 : err_nomem(err);

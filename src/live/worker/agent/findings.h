@@ -7,9 +7,10 @@
 #ifndef EBSP_LIVE_WORKER_AGENT_FINDINGS_H
 #define EBSP_LIVE_WORKER_AGENT_FINDINGS_H
 
+#include "net/io/loop.h"
+
 #include <limits.h>
 #include <stddef.h>
-#include <uv.h>
 
 struct err;
 struct program;
