@@ -12,6 +12,7 @@ dist_example_DATA = \
 	examples/softmax.py \
 	examples/torchrun.py \
 	examples/trainer.py \
+	examples/unchanged.py \
 	examples/transformer.py \
 	examples/with_hf_trainer.py \
 	examples/with_jax.py \

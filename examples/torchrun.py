@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A script for torchrun, with DistributedDataParallel and no line for ebsp.
+"""A script for torchrun, with DistributedDataParallel and without ebsp.
 
     torchrun --nproc_per_node 2 torchrun.py
     ebsp run --ddp -n 2 -p balance -- python3 torchrun.py

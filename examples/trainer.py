@@ -4,7 +4,7 @@
     python3 trainer.py
     ebsp run -n 2 -- python3 trainer.py
 
-The script has no line for ebsp. Both commands log the same losses.
+The script knows nothing of ebsp. Both commands log the same losses.
 """
 import torch
 import transformers

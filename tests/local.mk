@@ -191,7 +191,7 @@ BATS_TESTS += tests/bats/ssh.bats tests/bats/hosts.bats tests/bats/slurm.bats \
 	tests/bats/jump.bats tests/bats/links.bats tests/bats/send.bats \
 	tests/bats/outage.bats tests/bats/files.bats tests/bats/tunnel.bats
 BATS_TESTS += tests/bats/guards.bats tests/bats/lacks.bats \
-	tests/bats/send-env.bats
+	tests/bats/send-env.bats tests/bats/readme.bats
 BATS_TESTS += tests/bats/refusals.bats
 BATS_TESTS += tests/bats/results.bats
 BATS_TESTS += tests/bats/lead-files.bats tests/bats/reconnect.bats \

@@ -301,7 +301,8 @@ print(const struct train *t, const char *run, const struct json_doc *doc,
     else if (lost > 1) /* it may have been the same rank each time */
         printf("%.0f times a worker was lost or could not start, see %s/log\n",
                lost, str_show(shown, run));
-    if (job_is_program(&t->job))
+    if (job_is_program(&t->job) &&
+        !json_is_true(json_object_get(summary, "resumed")))
         print_idle(json_object_get(summary, "per_worker"));
     for (unsigned i = 0; i < gain.n; i++)
         printf("%s\n", gain.line[i]);

@@ -145,7 +145,7 @@ sets_to_fetch() {
 
 # --- the tutorials ---------------------------------------------------------
 
-tutorial=$EBSP_SRCDIR/man/ebsp-tutorial.7.pod
+guide=$EBSP_SRCDIR/man/ebsp-guide.7.pod
 on_policies=$EBSP_SRCDIR/man/ebsp-tutorial-policies.7.pod
 
 # interrupt COMMAND OUTPUT: presses Ctrl-C during the training.
@@ -177,26 +177,34 @@ tutorial_runs() {
 }
 
 # bats test_tags=extra
-@test "the commands of ebsp-tutorial(7) run, and train what the script trains alone" {
+@test "the commands of ebsp-guide(7) run, and train what the script trains alone" {
     # Debian's PyTorch starts four times as fast as the newest.
     EBSP_TORCH_PYTHON=/usr/bin/python3 script_to_run
     requires python3 -c 'import importlib.util as u; assert u.find_spec("torch")'
-    cp examples/plain.py train.py
-    tutorial_runs "$tutorial" 5
+    cp examples/unchanged.py train.py
+    tutorial_runs "$guide" 7
     [ "$(wc -l <said-1)" -eq 3 ]
-    diff said-1 <(grep '^epoch' said-2)
-    grep -x 'result: no difference found' said-2
+    diff said-1 <(grep '^epoch . *: loss' said-2)
+    grep -x 'result: as the script alone' said-2
     grep 'as fast as worker . alone' said-3
-    grep -F 'ebsp run --resume long' said-4
-    grep -xF "$(tail -n 1 said-1)" said-5
+    grep -x model.pt said-4
+    grep -F 'ebsp run --resume long' said-5
+    grep -xF "$(tail -n 1 said-1)" said-6
+    grep '^96 steps were pushed' said-7
 }
 
-@test "the loop that ebsp-tutorial(7) shows is that of the example" {
-    sed -n '/^    import/,/^$/s/^  *//p' "$tutorial" | sed 's/ *# new$//' |
-        grep -vxF ... >shown
-    [ "$(grep -c ebsp shown)" -eq 2 ]
-    run grep -vxFf <(sed 's/^ *//' "$EBSP_SRCDIR/examples/plain.py") shown
+# shows_loop PAGE SECTION EXAMPLE: the first code in that section is from the example.
+shows_loop() {
+    sed -n "/^=head1 $2/,/opt.step/s/^  *//p" "$EBSP_SRCDIR/man/$1" | sed 's/ *# new$//' |
+        grep -v '^\.' >shown
+    [ "$(wc -l <shown)" -ge 5 ]
+    run grep -vxFf <(sed 's/^ *//' "$EBSP_SRCDIR/examples/$3") shown
     [ -z "$output" ]
+}
+
+@test "the loops that the manual shows are those of the examples" {
+    shows_loop ebsp-guide.7.pod 'QUICK START' unchanged.py
+    shows_loop ebsp-python.7.pod JOINING plain.py
 }
 
 # bats test_tags=extra

@@ -125,8 +125,8 @@ END
     completes
 }
 
-@test "the commands of ebsp-tutorial(7) for an invitation run" {
-    local page=$EBSP_SRCDIR/man/ebsp-tutorial.7.pod desktop laptop
+@test "the commands of ebsp-guide(7) for an invitation run" {
+    local page=$EBSP_SRCDIR/man/ebsp-guide.7.pod desktop laptop
     mapfile -t desktop < <(sed -n 's/^    desktop\$ //p' "$page")
     mapfile -t laptop < <(sed -n 's/^    laptop\$ //p' "$page")
     [ "${#desktop[@]}" -eq 2 ]

@@ -217,7 +217,7 @@ END
 }
 
 # bats test_tags=slow
-@test "the commands of ebsp-tutorial(7) for a machine with ssh run" {
+@test "the commands of ebsp-guide(7) for a machine with ssh run" {
     local command
     use_python /usr/bin/python3 # as on the other machine
     requires "$python" -c 'import torch'
@@ -226,24 +226,21 @@ END
     mkdir bin
     printf '#!/bin/sh\nexec %s -F %s "$@"\n' "$(type -P ssh)" \
         "$sshd_dir/ssh_config" >bin/ssh
-    # Only the Python of this machine has the package, as after pip install.
-    printf '#!/bin/sh\nPYTHONPATH=%s EBSP_LIBRARY=%s exec %s -B "$@"\n' \
-        "$EBSP_SRCDIR/python" "$EBSP_BUILDDIR/libebsp.so.1" "$python" >bin/python3
-    chmod +x bin/ssh bin/python3
+    chmod +x bin/ssh
+    ln -s "$python" bin/python3
     ln -s "$EBSP" bin
     mkdir project
-    cp "$EBSP_SRCDIR/examples/plain.py" project/train.py
+    cp "$EBSP_SRCDIR/examples/unchanged.py" project/train.py
     printf 'Host gpu\n    HostName %s\n' "$(netns_address 0)" >>"$sshd_dir/ssh_config"
     sshd_client_config gpu >>"$sshd_dir/ssh_config"
     perl -ne 's/\\\n/<>/e; print if s/^    home\$ //' \
-        "$EBSP_SRCDIR/man/ebsp-tutorial.7.pod" >all
-    # The later ones need data and models.  This host has Debian's packages, and no index.
+        "$EBSP_SRCDIR/man/ebsp-guide.7.pod" >all
+    # The later ones need data and models.  readme.bats has --send-env with PyTorch.
     head -n 2 all | sed 's/--send-env/--send-ebsp/' >commands
     while IFS= read -r command; do
         env -u PYTHONPATH -u EBSP_LIBRARY PATH="$PWD/bin:$PATH" "${at_home[@]}" \
             bash -euc "cd project; $command" </dev/null
     done <commands
     [ -s project/model.pt ]
-    [ -s project/second/files/gpu/model.pt ]
     json_true project/second/summary.json '.per_worker | length == 2'
 }
