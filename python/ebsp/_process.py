@@ -117,7 +117,7 @@ def get_batch_norm() -> str:
 
 def get_mini_batches() -> str:
     """The option --mini-batches of the run: "auto", "whole", "cut" or "split".
-    Only a loop without a line tells the last from the first."""
+    Only an unchanged loop tells the last from the first."""
     return os.environ.get("EBSP_MINI_BATCHES", "auto")
 
 

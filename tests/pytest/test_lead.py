@@ -111,7 +111,7 @@ def test_a_new_lead_opens_a_tracker_that_the_script_has_derived() -> None:
      "Strategy()"),
     ("_integrations.fabric.auto", "fabric.is_global_zero",
      "before fabric.setup")])
-def test_advice_fits_a_script_without_a_line(
+def test_advice_fits_an_unchanged_script(
         monkeypatch: Any, module: str, guard: str, line: str) -> None:
     package = Path(_advice.__file__).parent
     assert (package / f"{module.replace('.', '/')}.py").exists()

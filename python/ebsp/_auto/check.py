@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Under `ebsp check`, a script without a line must not train to its end.
+"""Under `ebsp check`, an unchanged script must not train to its end.
 
 With --ddp the script runs as the only rank, and its model in DDP is tested on
 the first loader that it trains on. Trainers join as they do without --ddp.

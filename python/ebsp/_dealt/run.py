@@ -102,5 +102,5 @@ class DealtRun:
                 self._loop.is_empty
                 and isinstance(error, (ZeroDivisionError, NameError))):
             print("ebsp: a worker gets only some mini-batches of an epoch, "
-                  "and none of one that is done; see THE LOOP in "
-                  "ebsp-dealt(7)", file=sys.stderr)
+                  "and none of one that is done; see OTHER POLICIES in "
+                  "ebsp-python(7)", file=sys.stderr)

@@ -118,7 +118,7 @@ def check_policy(what: str) -> None:
     if not _process.is_lockstep():
         policy.ask_for_lockstep()
         raise Error(f"{what} needs `ebsp run -p balance`; for other policies "
-                    "see TRAINERS in ebsp-dealt(7)")
+                    "see OTHER POLICIES in ebsp-python(7)")
     policy.confirm_lockstep()
 
 

@@ -15,7 +15,7 @@ from .._proof import finding
 
 def _may_open() -> bool:
     """Where mini-batches are dealt, any worker of a script with a line may
-    log. One without a line is started again, unless the user has chosen the
+    log. An unchanged one is started again, unless the user has chosen the
     policy. The steps of `ebsp check` are no training, so nothing tracks them.
     """
     if finding.is_asked():

@@ -64,7 +64,7 @@ class TorchTrials(Trials):
         return super()._begin_trial()
 
     def iterate(self, loader: Any) -> Iterator[Any]:
-        """Reads a copy or a view. In a loop without a line, an iteration over
+        """Reads a copy or a view. In an unchanged loop, an iteration over
         the script's own DataLoader would lead here again."""
         if not isinstance(loader, DataLoader):
             return self.repeat(loader)

@@ -29,7 +29,7 @@ _MOST_LATE_EPOCHS = 10_000
 
 
 class Joined(Listener):
-    """See steps.Batches. A script without a line cannot call its first two."""
+    """See steps.Batches. An unchanged script cannot call its first two."""
 
     def __init__(self, run: SkippingRun) -> None:
         self._run = run
@@ -110,7 +110,8 @@ class SkippingRun(TorchRun):
             self.group.warn(
                 "every worker gets whole mini-batches in spite of --max-batch "
                 "or --mini-batches cut, because ebsp has not found the "
-                "DataLoader of the training: see ebsp-loops(7)")
+                "DataLoader of the training: let it shuffle, and create the "
+                "optimizer before the loop")
 
     def _backward(self, *described: Any) -> None:
         self.skipping.split.check_pass()

@@ -34,7 +34,7 @@ def end_previous() -> None:
     if isinstance(run, LockstepRun):
         if _process.is_in_trainer():
             raise Error("the script begins a training inside another: choose "
-                        "one by calling ebsp.join; see TRAINERS in "
+                        "one by calling ebsp.join; see JOINING in "
                         "ebsp-python(7)")
         run.end_training()
         _process.leave_training(run.group.leads)

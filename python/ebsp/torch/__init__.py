@@ -6,7 +6,7 @@
 
 Under `ebsp run -p balance` the loader then yields this worker's share of each
 mini-batch, and `backward()` gives the gradient of the whole one. The manual is
-ebsp-python(7), and for the other policies ebsp-dealt(7).
+ebsp-python(7).
 """
 from __future__ import annotations
 
@@ -68,7 +68,7 @@ def join(model: Module | Sequence[Module],
         this size stay whole.
 
     The policies other than balance and auto give each worker whole
-    mini-batches, and the loop has to follow the rules of ebsp-dealt(7). They
+    mini-batches, and the loop has to follow the rules in ebsp-python(7). They
     need one model and a loader, and `opt` is SGD, Adam, AdamW or None. There
     `epochs` ends the run, and `schedule` names a scheduler that the loop steps
     after each step, so that it follows the steps of all workers.

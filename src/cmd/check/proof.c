@@ -237,8 +237,8 @@ explain_silence(const struct check *c, enum ending how)
         return make_result(
             verdict, "failed",
             "the script has ended without calling ebsp.join, and "
-            "without a training that joins by itself",
-            "see ebsp-python(7)");
+            "ebsp has found no training in it",
+            "see JOINING in ebsp-python(7)");
     return make_result(verdict, "failed", "the script has failed",
                        "its own message is above; if it works alone, it may "
                        "rely on the size of a mini-batch, which a share lacks");

@@ -103,10 +103,10 @@ program_ask_about_join(const struct program *p)
         return "does it use DistributedDataParallel?";
     if (!p->joins_trainers)
         return "does it call `ebsp.join`?";
-    return "does it call `ebsp.join`? ebsp-tutorial(7) shows the two lines. "
-           "A training with PyTorch needs none, unless the script has an "
-           "import of ebsp or PYTHONPATH is replaced. A script for torchrun "
-           "needs --ddp.";
+    return "does it call `ebsp.join`? A training with PyTorch needs no such "
+           "call, unless the script imports ebsp or PYTHONPATH is replaced "
+           "(see JOINING in ebsp-python(7)). A script for torchrun needs "
+           "--ddp.";
 }
 
 bool

@@ -85,7 +85,7 @@ struct program {
     enum program_mini_batches mini_batches;
     enum program_batch_norm batch_norm;
     enum program_movements movements;
-    bool joins_trainers; /* also without a line in the script */
+    bool joins_trainers; /* also in an unchanged script */
     bool has_same_seeds; /* although it is not in lockstep */
     bool is_ddp;         /* in lockstep, with gradients that PyTorch carries */
     bool expects_local_steps;        /* see program_expect_local_steps */

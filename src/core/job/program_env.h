@@ -103,7 +103,7 @@ bool program_env_has_hook(void);
 /* After that: has Python run the hook before the script.  Only
  * PROGRAM_HOOK_DDP fails where the package is not installed. */
 int program_env_add_hook(enum program_hook hook, struct err *err);
-/* Whether the files of the command suggest that it joins without a line.  The
+/* Whether the files of the command suggest that it joins unchanged.  The
  * Python package reads them on this machine, and runs none of them.  `text` is
  * the description. */
 bool program_env_may_join_by_itself(struct program *p, const char *text);

@@ -26,7 +26,7 @@ from .table import StepTable
 
 
 class StepsRun:
-    """Has those methods of _process.Run that a script without a line reaches.
+    """Has those methods of _process.Run that an unchanged script reaches.
     """
 
     def __init__(self, client: Client, table: StepTable, rates: Rates) -> None:

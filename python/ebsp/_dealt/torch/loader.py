@@ -101,7 +101,8 @@ def _refuse_trainer(caller: str) -> None:
     if caller.startswith(_TRAINERS):
         raise Error("a Trainer ends an epoch by counting mini-batches, but a "
                     "worker gets only some: use ebsp run -p balance, or give "
-                    "it all epochs as one; see TRAINERS in ebsp-dealt(7)")
+                    "it all epochs as one; see OTHER POLICIES in "
+                    "ebsp-python(7)")
 
 
 def _sampler_key(loader: Any) -> str:

@@ -187,8 +187,8 @@ def _check_optimizer(opt: Any) -> None:
     raise Error(
         f"ebsp cannot drive {type(opt).__name__} of {library}, which is no "
         "torch.optim.Optimizer: join with None in its place, name its state "
-        "in keep=, and call ebsp.step() after each of its steps; see OTHER "
-        "OPTIMIZERS AND FRAMEWORKS in ebsp-python(7)")
+        "in keep=, and call ebsp.step() after each of its steps; see "
+        "ebsp-python(7)")
 
 
 def _check_modules(whole: nn.Module) -> None:

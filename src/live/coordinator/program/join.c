@@ -71,8 +71,8 @@ take_first(struct worker_slot *w, const struct jcur *root, struct err *err)
     if (co->model->ledger.has_peers && co->c.job->program.model.has_whole_steps)
         return coordinator_failf(
             co, ERR_CONFIG,
-            "policy \"%s\" has no common model, which a program that joins by "
-            "itself needs: use -p elasticbsp, or see ebsp-dealt(7)",
+            "policy \"%s\" has no common model, which an unchanged script "
+            "needs: use -p elasticbsp, or see OTHER POLICIES in ebsp-python(7)",
             co->c.job->policy);
     p->owner = w->rank;
     if (co->c.job->program.model.batches == 0)
