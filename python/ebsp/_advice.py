@@ -22,6 +22,10 @@ UNCOUPLE = ("set router_aux_loss_coef and entropy_coef to 0, and use another "
             "loss_type than bnpo")
 GATHER = "compute the loss on `self.all_gather(x)`"
 EQUAL_SHARES = "use -p bsp, under which the ranks keep equal shares"
+# Either shows whole mini-batches to an unchanged loop. The first is exact even
+# where skipped passes are not, and the second is faster with accumulation.
+SPLIT = "run with `--mini-batches split` and without --max-batch"
+UNCUT = "run without --max-batch and `--mini-batches cut`"
 OWN_RESUME = "start a new run with the program's own option to resume"
 ENDED_IN_REPLAY = ("ebsp: the script has ended while it repeated the finished "
                    f"steps, as by an early stop: {OWN_RESUME}")
@@ -72,6 +76,24 @@ def note_join() -> None:
                   if module in callers), _OWN_LOOP)
 
 
+def is_unchanged() -> bool:
+    """Such a script has no function of ebsp, and may be an installed tool."""
+    return PACKAGE != "ebsp"
+
+
+def is_unchanged_loop() -> bool:
+    return is_unchanged() and not is_trainer()
+
+
+def is_trainer() -> bool:
+    return bool(_tool.parts)
+
+
+def fit_loop(advice: str) -> str:
+    """The advice about a loss, or what an unchanged loop can do instead."""
+    return SPLIT if is_unchanged() and _CALL.search(advice) else advice
+
+
 def for_loop(line: str) -> str:
     """For `ebsp check`, whose advice is one text."""
     return (line if PACKAGE == "ebsp"
@@ -79,8 +101,9 @@ def for_loop(line: str) -> str:
 
 
 def complete_advice(text: str) -> str | None:
-    """What else this script needs, if a message names a function of ebsp."""
-    if "import ebsp" in text or _tool is _NOT_JOINED:
+    """What else this script needs, if a message names a function of ebsp,
+    and no remedy that works without one."""
+    if _tool is _NOT_JOINED or re.search("import ebsp|-batches split", text):
         return None
     if _tool.parts and re.search(r"(to|before) ebsp\.join|join was not", text):
         return f"a trainer calls ebsp.join itself, with {_tool.parts}"

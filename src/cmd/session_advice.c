@@ -111,8 +111,8 @@ advise_windows(const struct stragglers *late, const struct program *p)
     if (p->is_ddp || !is_python(p))
         return;
     printf("several smaller mini-batches for each worker in a step even that "
-           "out, and can be up to %.1f times as fast: use ebsp.windows, or a "
-           "trainer's gradient accumulation%s\n"
+           "out, and can be up to %.1f times as fast: accumulate gradients "
+           "(ebsp.windows in a script with ebsp.join)%s\n"
            "the price is the fixed cost of more passes; the gradient stays the "
            "same unless samples interact, as in BatchNorm\n",
            1 / (1 - late->waiting),

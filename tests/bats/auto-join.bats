@@ -37,7 +37,7 @@ import os, sitecustomize, sys
 print(sitecustomize.mark, os.environ["EBSP_HOOK"],
       [x for x in sys.modules if "ebsp" in x])'
     stdout_has "7 auto []"
-    stderr_has "A training with PyTorch needs none"
+    stderr_has "A training with PyTorch needs no such call"
 }
 
 # Older compilers import transformers, which may be the one that is importing PyTorch.
@@ -336,7 +336,8 @@ EOF
     expect 0 run -r run -n 1 -p balance --mini-batches cut -- "$python" train.py 1
     json_true run/summary.json '.verdict.result == "same"'
     expect 0 run --resume run -- "$python" train.py 2
-    stderr_has "begin a count of steps at"
+    stderr_has "if a count of steps or a best score matters, start a new run"
+    [[ $stderr != *ebsp.steps* && $stderr != *"import ebsp"* ]]
     stdout_has "result: not checked, because the lead's script has missed steps"
 }
 

@@ -128,7 +128,7 @@ catches_up() {
 @test "in a run of unknown length a slow state travels later" {
     script_lockstep_times 0+10
     KEPT=0.3 EPOCHS=0 add_worker 0.001 "${poor[@]}"
-    while_running grep -qF 'a guess; give ebsp.join epochs=' log
+    while_running grep -qF 'a guess; with ebsp.join, give epochs=' log
     while_running has_pushed 1
     ends_with 2
 }

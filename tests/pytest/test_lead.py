@@ -9,6 +9,7 @@ from unittest.mock import Mock
 import pytest
 
 from ebsp import _advice
+from ebsp._checks.comparison import REMEDIES, Cause
 from ebsp._output.files import Files
 from ebsp._patch import trackers
 from ebsp._state import ending
@@ -154,3 +155,12 @@ def test_an_old_trainer_that_is_resumed_deletes_no_earlier_checkpoint(
     assert sorted(os.listdir(tmp_path)) == [
         *["checkpoint-1"] * is_resumed, "checkpoint-3"]
     assert run.group.doubt.called == is_resumed
+
+
+@pytest.mark.parametrize("cause", list(Cause))
+def test_an_unchanged_loop_is_told_no_function_of_ebsp_for_its_loss(
+        monkeypatch: Any, cause: Cause) -> None:
+    advice = REMEDIES[cause].for_loop
+    assert _advice.fit_loop(advice) == advice
+    monkeypatch.setattr(_advice, "PACKAGE", "_ebsp_of_run")
+    assert "ebsp." not in _advice.fit_loop(advice)

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The rules for dealt mini-batches, with one worker. The checks run in order, and
-each one after `join` takes an epoch. The file "checked" gets the names of
+"""The rules for dealt mini-batches, with one worker. The checks run in order,
+and each one after `join` takes an epoch. The file "checked" gets the names of
 those that pass. The argument is a finished run of arrays.py."""
 import os
 import sys

@@ -181,7 +181,7 @@ class LocalSteps:
             self._group.warn(
                 f"the workers wait for each other at every step, for {what}, "
                 "so the overlap has no effect and each step costs a round "
-                "trip: see ebsp-troubleshooting(7)")
+                "trip: make that call less often; see ebsp-troubleshooting(7)")
         return True
 
     def _begin_overlap(self) -> None:

@@ -24,6 +24,8 @@ Sketch = Sequence[float]
 _TIME_PER_SKETCH = 200  # as a multiple of the time that one takes
 _ADVICE = ("let every worker change its data alike, between two epochs and "
            "with a generator that has a seed")
+_SAME_DATA = ("give all machines the same files in the same order, and seed "
+              "whatever shuffles or changes the data")
 
 
 class Datasets(Listener):
@@ -142,7 +144,7 @@ class Datasets(Listener):
                 share and rank in self._odd
                 for rank, share, _ in group.cutter.latest)):
             group.differ("a worker has trained on other data than the lead "
-                         "worker's", _ADVICE)
+                         "worker's", _SAME_DATA)
 
     def _compare(self) -> None:
         group = self._group
@@ -161,7 +163,7 @@ class Datasets(Listener):
         for rank in barred:
             group.keep_lead()
             group.warn(f"worker {rank} gets no samples while its data differ "
-                       f"from the lead worker's: {_ADVICE}")
+                       f"from the lead worker's: {_SAME_DATA}")
 
     def _find_odd(self, told: dict[int, Sketch]) -> set[int]:
         """Some sketches may be old, so any news is confirmed with new ones."""

@@ -6,7 +6,7 @@ import functools
 import operator
 from typing import Any
 
-from .. import _abi, _nested
+from .. import _abi, _advice, _nested
 from .._sync.group import Group
 
 
@@ -33,10 +33,11 @@ class Totals:
     def check(self) -> None:
         """Comes later than the division, which ebsp.sum may follow."""
         if self._division:
+            advice = (_advice.SPLIT if _advice.is_unchanged_loop()
+                      else "write `ebsp.sum(total)`")
             self._group.warn(
                 f"{self._division} counts an epoch of all workers, but a "
-                "total of the script has only this worker's shares: write "
-                "`ebsp.sum(total)`")
+                f"total of the script has only this worker's shares: {advice}")
         self._division = None
 
     def count(self, samples: int) -> None:

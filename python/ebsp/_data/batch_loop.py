@@ -95,6 +95,8 @@ class BatchLoop:
             has_idle = not all(x[1] for x in self._group.cutter.latest)
         if has_idle or (self._is_tiny
                         and monotonic() - self._began > _LONG_SECONDS):
+            advice = (_advice.UNCUT if _advice.is_unchanged()
+                      else _advice.WINDOWS)
             self._group.warn(
                 "the script accumulates gradients, and each worker pays for a "
-                f"pass on every mini-batch: to be faster, {_advice.WINDOWS}")
+                f"pass on every mini-batch: to be faster, {advice}")

@@ -9,7 +9,7 @@ import sys
 import threading
 from typing import Any, Iterable, Iterator, Protocol
 
-from .. import _abi
+from .. import _abi, _advice
 from .._accumulation.local import LocalSteps
 from .._collectives.totals import Totals
 from .._error import Error, Lost
@@ -207,10 +207,11 @@ class Loop:
             outcome = ("ebsp has ended it where the script left the one before"
                        if self._has_enough() else "if it counts its "
                        "mini-batches, it has taken too many")
-            self._group.doubt(
-                "the script has entered an epoch in its middle",
-                f"{outcome}; write `enumerate(loader, ebsp.position())`",
-                can_check=False)
+            advice = (f"if that matters, {_advice.OWN_RESUME}"
+                      if _advice.is_unchanged() else
+                      "write `enumerate(loader, ebsp.position())`")
+            self._group.doubt("the script has entered an epoch in its middle",
+                              f"{outcome}; {advice}", can_check=False)
         self._epochs.note_end(0 if ahead.is_exhausted else ahead.n_computed)
 
     # ---- mini-batches ----
@@ -289,7 +290,8 @@ class Loop:
         group, size = self._group, self._group.client.start.batch
         while self._lacks_room():
             group.warn("the workers that are left cannot hold a mini-batch of "
-                       f"{size} samples: the run waits for another one")
+                       f"{size} samples: the run waits for another one; add "
+                       "it with `ebsp ctl RUN add-worker HOST`")
             self._local.poll_for_room(size)
 
     def _exhaust(self) -> None:

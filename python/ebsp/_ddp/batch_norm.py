@@ -57,7 +57,8 @@ class BatchNorm:
         if (self._rank.is_uneven
                 or self._model[0].process_group.size() != group.size):
             group.warn("--batch-norm sync has no effect under Join, or if DDP "
-                       "does not span all ranks")
+                       "does not span all ranks: each rank normalizes its own "
+                       "samples, so keep its mini-batch large enough")
             return None
         group.judge(_abi.REPORT_DIFFERENT,
                     "BatchNorm normalizes over all ranks")

@@ -16,7 +16,8 @@ from .reading import Batch, Divide
 LEAST = 2  # samples of a share: BatchNorm needs that many
 
 _ASSUMPTION = ("--ddp gives the ranks unequal shares of each step's samples, "
-               "and assumes that the loss is a mean over samples")
+               "and assumes that the loss is a mean over samples: if it is "
+               "not, use -p bsp")
 _UNSEEN = ("the loop has begun its loader before the model was wrapped in DDP "
            "and in training mode")
 

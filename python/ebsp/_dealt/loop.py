@@ -140,7 +140,8 @@ class Loop:
             return
         if self._epochs:
             warn(f"the loop goes on after the {self._epochs} epochs that "
-                 "ebsp.join was given, and gets no more mini-batches")
+                 "ebsp.join was given, and gets no more mini-batches: give "
+                 "epochs= the number that the loop has")
         self._dry_epochs += 1
         if self._dry_epochs > _MAX_DRY_EPOCHS:
             raise Error("the run is over, but the loop is not: write "

@@ -227,4 +227,5 @@ class Streamed(Mapped):
             self._device, lambda: self._warn(
                 f"the driver of {_cuda.get_device_name(self._device)} cannot "
                 f"pin {'read-only ' * is_sum}shared memory, so each "
-                "all-reduce takes one more copy in main memory"))
+                "all-reduce takes one more copy in main memory; the model is "
+                "not affected"))

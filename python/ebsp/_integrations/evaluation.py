@@ -105,7 +105,8 @@ class Evaluation:
         if not group.leads:
             group.warn("this worker evaluates for all because it is the "
                        "fastest, so what the steps of an evaluation print or "
-                       "write does not come from the lead worker")
+                       "write does not come from the lead worker: look in "
+                       "RUN/log, and on this worker's machine")
         self._is_awaited = False
         group.gather(_END, [outcome, seeds])
 

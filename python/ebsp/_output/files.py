@@ -48,10 +48,13 @@ def _in_turn(folder: str) -> Iterator[None]:
 
 
 def _warn_of_skipping(group: Group, file: str) -> None:
+    advice = ("ignore what it has written for those epochs"
+              if _advice.is_unchanged() else
+              "write `for epoch in range(ebsp.epoch(), E)`, and append to a "
+              "log")
     group.warn(
         f"{name_line()}: what the script writes to {file} in the epochs that "
-        "it skips comes from the checkpoint's model: write `for epoch in "
-        "range(ebsp.epoch(), E)`, and append to a log")
+        f"it skips comes from the checkpoint's model: {advice}")
 
 
 def check_open_files(group: Group) -> None:

@@ -24,8 +24,8 @@ from .._sync.group import Group
 from .._sync.torch.table import fingerprint, list_parameters
 from .losses import Finding, Loss, compare
 
-OWN_COUNTS = ("if it counts tokens or losses, loop over `ebsp.windows(loader, "
-              "N)` and add them up with `ebsp.sum`")
+OWN_COUNTS = ("if it counts tokens or losses to decide when to step, run with "
+              "`--mini-batches split`")
 _STALE = "its loss depends on the steps that it has missed"
 
 _FIRST_STEPS = 8
@@ -166,8 +166,8 @@ class Agreement:
                               "caught up had other losses", can_check=False)
         elif self._is_shared and self._group.leads:
             self._group.differ("skipped passes have misled the script",
-                               f"{cause}; the run goes on with split calls, "
-                               "which --mini-batches split has from the start")
+                               f"{cause}; the run goes on with split calls; "
+                               "start anew with --mini-batches split")
 
     def _note_order(self, is_same: bool) -> None:
         self._has_other_order |= not is_same
@@ -290,7 +290,8 @@ class Agreement:
                if _measure_gap(x[0], of_lead[0]) > max(x[1], of_lead[1])]
         if splits and group.rank in odd:
             self.leave("the script changes its gradients by a number of its "
-                       "own", OWN_COUNTS)
+                       "own", "make that number the same in every worker, as "
+                       "with a seed")
         elif odd and not splits:
             self._mend_gradients(odd, all(told[rank][2] for rank in odd))
         elif any(x[2] for x in told.values()):

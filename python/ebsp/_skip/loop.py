@@ -267,7 +267,8 @@ class Loop(loop.Loop):
             self._group.warn(
                 "the training metrics that the script counts itself, such as "
                 "an accuracy, cover only the lead worker's samples; the model "
-                "and its evaluations are not affected")
+                "and its evaluations are not affected, and "
+                "`--mini-batches split` counts all")
 
     # ---- windows ----
 

@@ -178,7 +178,7 @@ class Calls:
         self._group.warn(
             "the workers split no further call, because ebsp has failed in "
             f"one ({type(error).__name__}: {error}); the model is not "
-            "affected")
+            "affected, but please report this")
 
     def _try(self, module: Module,
              inputs: Any) -> tuple[tuple[Any] | None, bool]:

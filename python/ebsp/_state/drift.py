@@ -99,7 +99,8 @@ class Drift:
         group = self._group
         if is_alike and not self._may_fail:
             group.differ("a worker has computed with other weights than the "
-                         "lead worker")
+                         "lead worker", "seed whatever changes the weights "
+                         "apart from the optimizer, such as noise")
             group.withdraw(f'its script changes "{name}" otherwise',
                            _abi.CHOICE_FORCED)
         if is_alike:

@@ -150,7 +150,7 @@ class FastForward:
                 "it cannot catch up with the stream: "
                 f"it reads {rates[0]:.3g} mini-batches in a second, and the "
                 f"others train on {rates[1]:.3g}; it rests, and tries again "
-                "now and then")
+                "now and then; raise num_workers")
         self._opened, self._pause_end = -1, time.monotonic() + self._pause
         self._pause *= 2
         return True

@@ -13,7 +13,7 @@ from __future__ import annotations
 import contextlib
 from typing import Any, Callable
 
-from .. import _progress
+from .. import _advice, _progress
 from .._data.epochs import Epochs
 from .._objects import mark
 from .._sync.group import Group
@@ -21,9 +21,10 @@ from . import keeping
 from .replica import Replica
 from .states import digest_tree, hashing
 
-_ADVICE = ("what it saves may differ from the script alone; write `for epoch "
-           "in range(ebsp.epoch(), E)`, and change only copies after that "
-           "loop")
+_ADVICE = "what it saves may differ from the script alone; " + (
+    f"if that matters, {_advice.OWN_RESUME}" if _advice.is_unchanged() else
+    "write `for epoch in range(ebsp.epoch(), E)`, and change only copies "
+    "after that loop")
 
 
 class LastLines:

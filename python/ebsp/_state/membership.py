@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any, Callable, ContextManager
 
-from .. import _abi, _progress, _tree
+from .. import _abi, _advice, _progress, _tree
 from .._client.exits import flush_files
 from .._data.draws import Draws
 from .._data.epochs import Epochs, Progress
@@ -160,10 +160,12 @@ class Membership:
                         "and ebsp.steps()")
         if self._feed:
             self._epochs.wait_for_next()
+            advice = ("that costs only time" if _advice.is_unchanged() else
+                      "if the loop counts its mini-batches, write "
+                      "`enumerate(loader, ebsp.position())`")
             self._group.warn(
                 "this new worker steps at other times than the others, and "
-                "waits for the next epoch: if the loop counts its "
-                "mini-batches, write `enumerate(loader, ebsp.position())`")
+                f"waits for the next epoch: {advice}")
 
     def go_live(self) -> None:
         """The script of a member has come to the state's mini-batch."""

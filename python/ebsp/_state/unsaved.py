@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from typing import Any, Sequence
 
-from .. import _abi, _tree
+from .. import _abi, _advice, _tree
 from .._error import Error
 from .._sync.group import Group
 from .replica import Replica
@@ -18,11 +18,16 @@ from .values import Gap
 
 _MOST_NAMED = 2
 _ADVICE = "let a state_dict() give tensors, numbers and texts in its place"
-_MISMATCH_ADVICE = ("create it before ebsp.join, or before the loop if "
-                    "ebsp.steps() is past the step that creates it")
-_MISSED_ADVICE = ("a resume or restart resets its variables; begin a count of "
-                  "steps at `ebsp.steps()`, and pass other state as "
-                  "`ebsp.join(..., keep=[...])`")
+_MISMATCH_ADVICE = (
+    f"create it before the training, or {_advice.OWN_RESUME}"
+    if _advice.is_unchanged() else
+    "create it before ebsp.join, or before the loop if ebsp.steps() is past "
+    "the step that creates it")
+_MISSED_ADVICE = "a resume or restart resets its variables; " + (
+    f"if a count of steps or a best score matters, {_advice.OWN_RESUME}"
+    if _advice.is_unchanged() else
+    "begin a count of steps at `ebsp.steps()`, and pass other state as "
+    "`ebsp.join(..., keep=[...])`")
 
 
 def _read(saved: Any) -> list[Gap]:

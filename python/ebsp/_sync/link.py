@@ -6,6 +6,7 @@ import os
 from statistics import median
 from time import monotonic_ns
 
+from .. import _advice
 from .group import Group, Result
 from .passes import Passes
 
@@ -32,9 +33,11 @@ class LinkWatch:
         elapsed_ns = monotonic_ns() - self._began_ns
         is_slow = self._idle_transfer_ns > max(_IDLE_SHARE * elapsed_ns, 1e9)
         if is_slow and self._group.is_remote and passes.has_optimizer:
-            self._group.warn(
-                "gradients that only accumulate take much time on this link: "
-                "put their backward passes under `with ebsp.no_sync():`")
+            advice = (f"{_advice.UNCUT}, and read gradients only before a step"
+                      if _advice.is_unchanged_loop() else
+                      "put their backward passes under `with ebsp.no_sync():`")
+            self._group.warn("gradients that only accumulate take much time "
+                             f"on this link: {advice}")
 
     def check_latency(self, result: Result) -> None:
         """The only member sends nothing but its times, and still waits for

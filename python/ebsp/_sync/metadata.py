@@ -9,7 +9,7 @@ import json
 import math
 from typing import Any, Callable
 
-from .. import _abi, _process, _tree
+from .. import _abi, _advice, _process, _tree
 from .._data.epochs import Epochs, Progress
 from .._state.kept import KeptNumbers
 from .._state.replica import Replica
@@ -117,13 +117,15 @@ class Metadata:
         elif self._replica.has_stepped_plateau():
             self._group.differ(
                 "ReduceLROnPlateau decides otherwise than in the lead "
-                "worker", "add up `ebsp.mean(loss.item())` in each step, and "
-                "give it that")
+                "worker", _advice.SPLIT if _advice.is_unchanged_loop() else
+                "add up `ebsp.mean(loss.item())` in each step, and give it "
+                "that")
         elif not (self._has_lead_part or _process.has_told_rank()):
-            self._group.differ(
-                "the workers have set unequal learning rates", "all take the "
-                "lead worker's; compute the rate from `ebsp.sum(len(x))` or "
-                "`ebsp.mean(loss)`")
+            advice = (_advice.SPLIT if _advice.is_unchanged_loop() else
+                      "compute the rate from `ebsp.sum(len(x))` or "
+                      "`ebsp.mean(loss)`")
+            self._group.differ("the workers have set unequal learning rates",
+                               f"all take the lead worker's; {advice}")
         elif has_set_own:
             self._doubt_rates()
 

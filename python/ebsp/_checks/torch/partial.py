@@ -15,6 +15,7 @@ import torch
 from torch import Tensor
 from torch.nn import Parameter
 
+from ... import _advice
 from ..._integrations.accelerate import accelerate
 from ..._patch import names, pytorch
 from ..._script import get_module, is_library, is_of_script
@@ -85,8 +86,10 @@ class ShareGradients:
         return result
 
     def _doubt(self, use: str, advice: str) -> None:
-        self.doubt(f"{use} the gradient of one worker's share",
-                   f"{advice}, or use `ebsp.windows(loader, N)`")
+        if not _advice.is_trainer():
+            advice += ", or " + _advice.fit_loop(
+                "use `ebsp.windows(loader, N)`")
+        self.doubt(f"{use} the gradient of one worker's share", advice)
 
 
 class PartialGradients(Listener):

@@ -67,14 +67,14 @@ class Verdict(Listener):
         if cause in CERTAIN:
             self._group.differ(cause.value, self._advise(cause))
         elif cause is Cause.DIVISORS:
-            self._group.doubt(cause.value, "ebsp.weigh can stand for only "
-                              f"one of them; {self._advise(cause)}")
+            self._group.doubt(cause.value, "one weight for a share cannot fit "
+                              f"them all; {self._advise(cause)}")
         else:
             self.give_up(cause.value)
 
     def _advise(self, cause: Cause) -> str:
         if not self._run.has_trainer:
-            return REMEDIES[cause].for_loop
+            return _advice.fit_loop(REMEDIES[cause].for_loop)
         advice = REMEDIES[cause].for_trainer
         is_futile = advice == _advice.ACCUMULATE and not self._has_trainer
         return _advice.GATHER if is_futile else advice

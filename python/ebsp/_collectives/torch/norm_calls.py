@@ -121,8 +121,10 @@ class NormCalls:
         """Comes after an all-reduce. Calls also stay unanswered when the run
         ends, but then their step does not count."""
         if self._is_inexact and self._group.is_active:
-            self._group.differ("a BatchNorm has lacked the other shares in a "
-                               "pass", "see ebsp-troubleshooting(7)")
+            self._group.differ(
+                "a BatchNorm has lacked the other shares in a pass",
+                "it must run in every worker, and have no second derivative; "
+                "see ebsp-troubleshooting(7)")
         self._is_inexact = False
 
     def _note_inexact(self) -> None:

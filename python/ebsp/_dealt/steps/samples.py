@@ -64,7 +64,9 @@ class Samples(samples.Samples):
         if self._has_stand_in and self._exchange.is_own:
             self._is_plain = self._has_stand_in = False
             warn("a step has used an earlier mini-batch in place of its own, "
-                 "because the loop has changed how it reads its loader")
+                 "because the loop has changed how it reads its loader: "
+                 "from now on every worker loads all mini-batches, so later "
+                 "steps are not affected")
 
     def count_samples(self) -> int:
         """Those of this step, or 0 if its mini-batches may be of another."""

@@ -34,7 +34,7 @@ def describe(opt: Optimizer) -> dict[str, int]:
         _refuse(f"{name} with two kinds of weight decay")
     if opt.state:
         warn("the run does not take over the optimizer's state; "
-             "ebsp run --resume goes on with its own")
+             "to go on with an earlier run, use ebsp run --resume")
     return {"optimizer": kinds.pop(), "n_groups": len(opt.param_groups)}
 
 

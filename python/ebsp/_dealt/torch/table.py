@@ -78,7 +78,7 @@ def _find_kept(prefix: str, holder: Any) -> Iterator[Place]:
         elif item is not None:
             warn(f"keep= does not keep its {type(item).__name__}: this policy "
                  "keeps modules and tensors, also in lists and dictionaries, "
-                 "and ebsp run -p balance keeps more")
+                 "so put the value into a tensor, or use -p balance")
 
 
 class DealtTable(Table):

@@ -147,7 +147,8 @@ class Strategy(_Base):  # type: ignore[misc]
             self._run.group.keep_lead()  # a handover would split the logs
             if takes_over:
                 self._run.group.warn("the new lead logs into the next version "
-                                     "folder of each logger")
+                                     "folder of each logger: look for the "
+                                     "earlier steps in the version before")
         if takes_over:
             lightning.begin_new_version(self.lightning_module.trainer,
                                         self._unnumbered)

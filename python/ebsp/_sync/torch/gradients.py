@@ -15,7 +15,7 @@ from typing import Any, Callable
 import torch
 from torch import Tensor
 
-from ... import _abi
+from ... import _abi, _advice
 from ..._collectives.torch.divisors import Divisors
 from ..._collectives.torch.nodes import is_constant
 from ..._device.buckets import Buckets
@@ -395,11 +395,13 @@ class Gradients:
 
     def _doubt_mean(self, buffer: Buffer) -> None:
         if not self._counted.is_split:
+            advice = (_advice.SPLIT if _advice.is_unchanged_loop() else
+                      "compute it from `ebsp.gather(x)`, or under Lightning "
+                      "from `self.all_gather(x)`")
             self._group.doubt(
                 f'the buffer "{buffer.name}" depends on a worker\'s own '
                 "samples", "all take its mean; unless it is a running "
-                "average, compute it from `ebsp.gather(x)`, or under "
-                "Lightning from `self.all_gather(x)`")
+                f"average, {advice}")
 
     def _judge_repeated(self, buffer: Buffer) -> None:
         """Passes that are made again have changed this buffer."""

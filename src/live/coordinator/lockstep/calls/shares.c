@@ -429,8 +429,8 @@ lockstep_limit_share(struct worker_slot *w, uint64_t samples)
                  w->rank, w->host,
                  co->c.job->program.is_ddp
                      ? ""
-                     : ", or leave it to one worker with `if "
-                       "ebsp.evaluates():`");
+                     : "; with ebsp.join, `if ebsp.evaluates():` leaves it to "
+                       "one worker");
         return;
     }
     if (most < co->c.job->program.model.least || most > INT32_MAX ||

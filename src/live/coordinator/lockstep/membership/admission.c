@@ -451,8 +451,9 @@ compare(struct worker_slot *w, const struct price *p)
             str_duration(cost, entry_s),
             p->timing_s > SHORT_TRY_S ? " with the first all-reduces" : "",
             str_duration(use, saved_s),
-            count_steps_left(co) < 0 ? " (a guess; give ebsp.join epochs=)"
-                                     : "");
+            count_steps_left(co) < 0
+                ? " (a guess; with ebsp.join, give epochs=)"
+                : "");
     else
         return grant(w);
     return refuse(w, p->rate, why);

@@ -36,8 +36,8 @@ check_evaluation(const struct worker_slot *w)
     log_warn(
         co->c.log, "run",
         "worker %u (%s) has held up the others for %.1f s between two "
-        "epochs: if it evaluates there, `if ebsp.evaluates():` leaves that "
-        "to one worker",
+        "epochs: if it evaluates there, evaluate less often; in a script with "
+        "ebsp.join, `if ebsp.evaluates():` leaves that to one worker",
         w->rank, w->host, (double)(own_ns - lead_ns) / (double)NS_PER_S);
 }
 
