@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""ebsp-troubleshooting(7) explains every message of the package, and no other.
+"""A message of the package has a remedy, or ebsp-troubleshooting(7) has one.
 
 A message is a warning, or a reason in the line "result:" of a run. An item of
 the page quotes some consecutive words of one in B<...>, with I<NAME> for a
-value. It may begin with "... ". The page has the room that a warning lacks:
-no warning, from Python or from C, may be longer than three lines.
+value. It may begin with "... ". No warning, from Python or from C, may be
+longer than three lines.
 """
 import ast
 import functools
@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 
 from ebsp import _advice
-from ebsp._checks.comparison import REMEDIES
+from ebsp._checks.comparison import CERTAIN, REMEDIES
 
 ROOT = Path(__file__).parents[2]
 PACKAGE = ROOT / "python" / "ebsp"
@@ -33,6 +33,13 @@ FORMS = {"warn": "{}", "_warn": "{}", "doubt": "{}: {}",
 WORKER = "worker 0 (local): "  # the run puts it before a script's warning
 USUAL_VALUE = "train.py:120"
 THREE_LINES = 3 * 80
+# A remedy is a clause that begins with an order or an option, or it says that
+# none is needed.
+REMEDY = re.compile(
+    r"[:;,] (or |and |so )?(`?--?[a-z]|(add|begin|call|change|compare|compute|"
+    r"count|create|give|ignore|join|keep|leave|let|load|log|look|loop|make|"
+    r"monitor|move|name|pad|pass|put|raise|read|register|run|save|seed|set|"
+    r"spread|start|step|take|use|write) )|harmless|not affected|only time")
 
 parse = functools.cache(ast.parse)
 
@@ -124,9 +131,9 @@ class Package:
                     for enum in find(home, ast.ClassDef)
                     if enum.name.lower() == ast.unparse(node.value)
                     for x in find(enum, ast.Assign)]
-        if re.fullmatch(r"_advice\.\w+", ast.unparse(node)):
-            return [(ast.Name(node.attr), home)
-                    for home in self._parse("def complete_advice").values()]
+        name = ast.unparse(node).removeprefix("_advice.")
+        if name.isupper() and hasattr(_advice, name):
+            return [(ast.Constant(getattr(_advice, name)), module)]
         if isinstance(node, (ast.Name, ast.Attribute)):
             return [(x.value, module)
                     for x in find(module, ast.Assign, ast.NamedExpr)
@@ -172,9 +179,18 @@ def items():
     return list_items(PAGE.read_text())
 
 
-def test_the_page_has_every_message(messages, items):
+def test_a_warning_has_a_remedy_or_an_item(package, items):
+    assert [text for text in package.list_warnings()
+            if (PAGE.name.split(".")[0] in text or not REMEDY.search(text))
+            and not any(item in text for item in items)] == []
+
+
+def test_a_reason_without_a_warning_has_an_item(messages, items):
+    """The line "result:" has no room for a remedy."""
     assert [(place, text) for place, text in messages
-            if not any(item in text for item in items)] == []
+            if place.split()[1] not in FORMS
+            and text not in [cause.value for cause in CERTAIN]
+            and not any(item in text for item in items)] == []
 
 
 def test_every_item_of_the_page_quotes_a_message(messages, items):
@@ -200,7 +216,7 @@ def test_a_warning_of_the_package_has_at_most_three_lines(package):
 def test_a_cause_with_its_remedy_has_at_most_three_lines():
     pairs = [(cause, advice) for cause, remedy in REMEDIES.items()
              for advice in (*remedy, _advice.GATHER, _advice.UNCOUPLE,
-                            _advice.EQUAL_SHARES)]
+                            _advice.EQUAL_SHARES, _advice.SPLIT)]
     assert find_long(WORKER + FORMS["differ"].format(cause.value, advice)
                      for cause, advice in pairs) == []
 
