@@ -14,7 +14,7 @@ from .._proof import finding
 
 
 def _may_open() -> bool:
-    """Where mini-batches are dealt, any worker of a script with a line may
+    """Where mini-batches are dealt, any worker of a script with ebsp.join may
     log. An unchanged one is started again, unless the user has chosen the
     policy. The steps of `ebsp check` are no training, so nothing tracks them.
     """

@@ -17,7 +17,7 @@
 
 #include <math.h>
 
-/* Up to so many workers' movements are added in full; see ebsp-guide(7). */
+/* Up to so many workers' movements are added in full; see ebsp-limits(7). */
 #define MOST_ADDED 4.0
 
 static uint64_t
