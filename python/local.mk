@@ -7,9 +7,6 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_abi.py \
 	python/ebsp/_accumulation/__init__.py \
 	python/ebsp/_accumulation/grants.py \
-	python/ebsp/_accumulation/grouped.py \
-	python/ebsp/_accumulation/local.py \
-	python/ebsp/_accumulation/means.py \
 	python/ebsp/_accumulation/metrics.py \
 	python/ebsp/_accumulation/split_mode.py \
 	python/ebsp/_accumulation/supply.py \
@@ -18,12 +15,11 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_advice.py \
 	python/ebsp/_arrays.py \
 	python/ebsp/_auto/__init__.py \
+	python/ebsp/_auto/accelerate.py \
 	python/ebsp/_auto/check.py \
-	python/ebsp/_auto/claim.py \
-	python/ebsp/_auto/command.py \
+	python/ebsp/_auto/fabric.py \
 	python/ebsp/_auto/loaders.py \
 	python/ebsp/_auto/loops.py \
-	python/ebsp/_auto/parts.py \
 	python/ebsp/_auto/plain.py \
 	python/ebsp/_auto/refusals.py \
 	python/ebsp/_checks/__init__.py \
@@ -45,33 +41,25 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_checks/torch/skipped.py \
 	python/ebsp/_checks/torch/strangers.py \
 	python/ebsp/_checks/torch/verdict.py \
+	python/ebsp/_claim.py \
 	python/ebsp/_client/__init__.py \
 	python/ebsp/_client/client.py \
 	python/ebsp/_client/exits.py \
 	python/ebsp/_client/needs.py \
 	python/ebsp/_client/policy.py \
-	python/ebsp/_client/torch/__init__.py \
-	python/ebsp/_client/torch/cards.py \
-	python/ebsp/_client/torch/needs.py \
 	python/ebsp/_client/whereabouts.py \
 	python/ebsp/_collectives/__init__.py \
 	python/ebsp/_collectives/broadcasts.py \
-	python/ebsp/_collectives/calls.py \
-	python/ebsp/_collectives/cross_entropy.py \
 	python/ebsp/_collectives/torch/__init__.py \
 	python/ebsp/_collectives/torch/batch_norm.py \
-	python/ebsp/_collectives/torch/divisors.py \
 	python/ebsp/_collectives/torch/gathers.py \
-	python/ebsp/_collectives/torch/nodes.py \
 	python/ebsp/_collectives/torch/norm_calls.py \
 	python/ebsp/_collectives/torch/norm_cost.py \
 	python/ebsp/_collectives/torch/normalization.py \
 	python/ebsp/_collectives/torch/per_share.py \
-	python/ebsp/_collectives/torch/quotients.py \
-	python/ebsp/_collectives/meetings.py \
 	python/ebsp/_collectives/totals.py \
+	python/ebsp/_command.py \
 	python/ebsp/_data/__init__.py \
-	python/ebsp/_data/batch_loop.py \
 	python/ebsp/_data/bookmarks.py \
 	python/ebsp/_data/collation.py \
 	python/ebsp/_data/counts.py \
@@ -80,18 +68,12 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_data/epochs.py \
 	python/ebsp/_data/feeds.py \
 	python/ebsp/_data/loading.py \
-	python/ebsp/_data/loop.py \
-	python/ebsp/_data/rows.py \
-	python/ebsp/_data/sketches.py \
-	python/ebsp/_data/stored.py \
 	python/ebsp/_data/stream_feed.py \
 	python/ebsp/_data/torch/__init__.py \
-	python/ebsp/_data/torch/derived.py \
 	python/ebsp/_data/torch/forwarding.py \
 	python/ebsp/_data/torch/gate.py \
 	python/ebsp/_data/torch/generators.py \
 	python/ebsp/_data/torch/layout.py \
-	python/ebsp/_data/torch/loader.py \
 	python/ebsp/_data/torch/loaders.py \
 	python/ebsp/_data/torch/samplers.py \
 	python/ebsp/_data/torch/seed.py \
@@ -139,15 +121,15 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_dealt/watch.py \
 	python/ebsp/_dealt/worker.py \
 	python/ebsp/_device/__init__.py \
-	python/ebsp/_device/buckets.py \
+	python/ebsp/_device/cards.py \
 	python/ebsp/_device/mapped.py \
 	python/ebsp/_device/memory.py \
 	python/ebsp/_device/pinned.py \
 	python/ebsp/_device/queue.py \
-	python/ebsp/_device/scalers.py \
 	python/ebsp/_device/spread.py \
 	python/ebsp/_device/streams.py \
 	python/ebsp/_device/vector.py \
+	python/ebsp/_digest.py \
 	python/ebsp/_engine/__init__.py \
 	python/ebsp/_engine/batches.py \
 	python/ebsp/_engine/channel.py \
@@ -156,7 +138,6 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_engine/network.py \
 	python/ebsp/_engine/server.py \
 	python/ebsp/_engine/tensors.py \
-	python/ebsp/_digest.py \
 	python/ebsp/_environment/__init__.py \
 	python/ebsp/_environment/builds.py \
 	python/ebsp/_environment/giver.py \
@@ -171,12 +152,22 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_follow/calls.py \
 	python/ebsp/_follow/loading.py \
 	python/ebsp/_follow/loop.py \
+	python/ebsp/_follow/parts.py \
 	python/ebsp/_follow/readings.py \
 	python/ebsp/_follow/samples.py \
 	python/ebsp/_follow/sizes.py \
 	python/ebsp/_follow/storing.py \
 	python/ebsp/_follow/template.py \
 	python/ebsp/_generators.py \
+	python/ebsp/_group/__init__.py \
+	python/ebsp/_group/cuts.py \
+	python/ebsp/_group/digests.py \
+	python/ebsp/_group/events.py \
+	python/ebsp/_group/group.py \
+	python/ebsp/_group/meetings.py \
+	python/ebsp/_group/passes.py \
+	python/ebsp/_group/read_ahead.py \
+	python/ebsp/_group/stopwatch.py \
 	python/ebsp/_guards.py \
 	python/ebsp/_host/__init__.py \
 	python/ebsp/_host/editables.py \
@@ -185,20 +176,12 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_host/login.py \
 	python/ebsp/_host/variables.py \
 	python/ebsp/_integrations/__init__.py \
-	python/ebsp/_integrations/accelerate/__init__.py \
-	python/ebsp/_integrations/accelerate/accelerate.py \
-	python/ebsp/_integrations/accelerate/auto.py \
-	python/ebsp/_integrations/changes.py \
-	python/ebsp/_integrations/evaluation.py \
-	python/ebsp/_integrations/fabric/__init__.py \
-	python/ebsp/_integrations/fabric/auto.py \
-	python/ebsp/_integrations/fabric/fabric.py \
 	python/ebsp/_integrations/hugging_face/__init__.py \
 	python/ebsp/_integrations/hugging_face/adapter.py \
 	python/ebsp/_integrations/hugging_face/auto.py \
 	python/ebsp/_integrations/hugging_face/evaluation.py \
-	python/ebsp/_integrations/hugging_face/figures.py \
 	python/ebsp/_integrations/hugging_face/inputs_watch.py \
+	python/ebsp/_integrations/hugging_face/metrics.py \
 	python/ebsp/_integrations/hugging_face/overrides.py \
 	python/ebsp/_integrations/hugging_face/reader.py \
 	python/ebsp/_integrations/hugging_face/sentence_transformers.py \
@@ -209,12 +192,43 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_integrations/lightning/__init__.py \
 	python/ebsp/_integrations/lightning/auto.py \
 	python/ebsp/_integrations/lightning/evaluation.py \
-	python/ebsp/_integrations/lightning/figures.py \
 	python/ebsp/_integrations/lightning/lightning.py \
+	python/ebsp/_integrations/lightning/metrics.py \
 	python/ebsp/_integrations/lightning/strategy.py \
 	python/ebsp/_integrations/lightning/windows.py \
-	python/ebsp/_integrations/trainers.py \
+	python/ebsp/_interface.py \
 	python/ebsp/_locations.py \
+	python/ebsp/_lockstep/__init__.py \
+	python/ebsp/_lockstep/arrays.py \
+	python/ebsp/_lockstep/ending.py \
+	python/ebsp/_lockstep/evaluation.py \
+	python/ebsp/_lockstep/guards.py \
+	python/ebsp/_lockstep/run.py \
+	python/ebsp/_lockstep/torch/__init__.py \
+	python/ebsp/_lockstep/torch/collectives.py \
+	python/ebsp/_lockstep/torch/derived.py \
+	python/ebsp/_lockstep/torch/run.py \
+	python/ebsp/_lockstep/torch/trainers.py \
+	python/ebsp/_lockstep/trainings.py \
+	python/ebsp/_loop/__init__.py \
+	python/ebsp/_loop/batch_loop.py \
+	python/ebsp/_loop/loop.py \
+	python/ebsp/_loop/rows.py \
+	python/ebsp/_loop/stored.py \
+	python/ebsp/_loop/torch/__init__.py \
+	python/ebsp/_loop/torch/loader.py \
+	python/ebsp/_membership/__init__.py \
+	python/ebsp/_membership/choices.py \
+	python/ebsp/_membership/drift.py \
+	python/ebsp/_membership/fast_forward.py \
+	python/ebsp/_membership/last_lines.py \
+	python/ebsp/_membership/membership.py \
+	python/ebsp/_membership/metadata.py \
+	python/ebsp/_membership/rescue.py \
+	python/ebsp/_membership/states.py \
+	python/ebsp/_membership/torch/__init__.py \
+	python/ebsp/_membership/torch/choices.py \
+	python/ebsp/_membership/unsaved.py \
 	python/ebsp/_nested.py \
 	python/ebsp/_objects.py \
 	python/ebsp/_output/__init__.py \
@@ -245,10 +259,11 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_output/tracing.py \
 	python/ebsp/_output/trackers.py \
 	python/ebsp/_patch/__init__.py \
+	python/ebsp/_patch/accelerate.py \
 	python/ebsp/_patch/batch_norm.py \
-	python/ebsp/_patch/collectives.py \
 	python/ebsp/_patch/ddp.py \
 	python/ebsp/_patch/environ.py \
+	python/ebsp/_patch/fabric.py \
 	python/ebsp/_patch/files.py \
 	python/ebsp/_patch/launchers.py \
 	python/ebsp/_patch/loops.py \
@@ -273,6 +288,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_site/ebsp_env.py \
 	python/ebsp/_site/ebsp_guess.py \
 	python/ebsp/_site/sitecustomize.py \
+	python/ebsp/_sketches.py \
 	python/ebsp/_skip/__init__.py \
 	python/ebsp/_skip/agreement.py \
 	python/ebsp/_skip/averages.py \
@@ -293,64 +309,53 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_split/plans.py \
 	python/ebsp/_split/sketches.py \
 	python/ebsp/_split/testing.py \
-	python/ebsp/_stand_in.py \
 	python/ebsp/_state/__init__.py \
-	python/ebsp/_state/choices.py \
 	python/ebsp/_state/classes.py \
-	python/ebsp/_state/drift.py \
-	python/ebsp/_state/ending.py \
-	python/ebsp/_state/fast_forward.py \
 	python/ebsp/_state/forms.py \
 	python/ebsp/_state/keeping.py \
 	python/ebsp/_state/kept.py \
 	python/ebsp/_state/kinds.py \
-	python/ebsp/_state/last_lines.py \
-	python/ebsp/_state/membership.py \
 	python/ebsp/_state/model_file.py \
 	python/ebsp/_state/replica.py \
-	python/ebsp/_state/rescue.py \
-	python/ebsp/_state/states.py \
 	python/ebsp/_state/torch/__init__.py \
 	python/ebsp/_state/torch/anatomy.py \
+	python/ebsp/_state/torch/changes.py \
 	python/ebsp/_state/torch/checksums.py \
-	python/ebsp/_state/torch/choices.py \
 	python/ebsp/_state/torch/constants.py \
 	python/ebsp/_state/torch/dense.py \
 	python/ebsp/_state/torch/kinds.py \
+	python/ebsp/_state/torch/needs.py \
 	python/ebsp/_state/torch/objects.py \
 	python/ebsp/_state/torch/replica.py \
 	python/ebsp/_state/torch/rollback.py \
+	python/ebsp/_state/torch/scalers.py \
 	python/ebsp/_state/torch/settings.py \
+	python/ebsp/_state/torch/table.py \
+	python/ebsp/_state/torch/tensors.py \
 	python/ebsp/_state/torch/untrained.py \
 	python/ebsp/_state/torch/values.py \
 	python/ebsp/_state/torch/wrappers.py \
-	python/ebsp/_state/unsaved.py \
 	python/ebsp/_state/values.py \
+	python/ebsp/_substitute.py \
 	python/ebsp/_sync/__init__.py \
 	python/ebsp/_sync/all_reduce.py \
-	python/ebsp/_sync/arrays.py \
-	python/ebsp/_sync/cuts.py \
-	python/ebsp/_sync/digests.py \
-	python/ebsp/_sync/events.py \
-	python/ebsp/_sync/group.py \
+	python/ebsp/_sync/calls.py \
 	python/ebsp/_sync/link.py \
-	python/ebsp/_sync/metadata.py \
-	python/ebsp/_sync/passes.py \
-	python/ebsp/_sync/read_ahead.py \
-	python/ebsp/_sync/run.py \
+	python/ebsp/_sync/local.py \
+	python/ebsp/_sync/means.py \
 	python/ebsp/_sync/sizes.py \
 	python/ebsp/_sync/steps.py \
-	python/ebsp/_sync/stopwatch.py \
 	python/ebsp/_sync/torch/__init__.py \
+	python/ebsp/_sync/torch/buckets.py \
+	python/ebsp/_sync/torch/cross_entropy.py \
+	python/ebsp/_sync/torch/divisors.py \
 	python/ebsp/_sync/torch/forward.py \
 	python/ebsp/_sync/torch/gradients.py \
+	python/ebsp/_sync/torch/nodes.py \
 	python/ebsp/_sync/torch/optimizers.py \
-	python/ebsp/_sync/torch/run.py \
+	python/ebsp/_sync/torch/quotients.py \
 	python/ebsp/_sync/torch/statistics.py \
-	python/ebsp/_sync/torch/table.py \
-	python/ebsp/_sync/torch/tensors.py \
 	python/ebsp/_sync/torch/updates.py \
-	python/ebsp/_sync/trainings.py \
 	python/ebsp/_tree.py \
 	python/ebsp/_turns.py \
 	python/ebsp/lightning.py \

@@ -51,10 +51,10 @@ _TOOLS = {
         "trainer.is_global_zero", "`import ebsp.lightning` and "
         "`Trainer(strategy=ebsp.lightning.Strategy())`",
         "its module and all that configure_optimizers returns"),
-    **dict.fromkeys(("_integrations.fabric.auto", "fabric.plugins"), _Tool(
+    **dict.fromkeys(("_auto.fabric", "fabric.plugins"), _Tool(
         "fabric.is_global_zero", f"{_LOOP} before fabric.setup")),
     **dict.fromkeys(
-        ("_integrations.accelerate.auto", "accelerate.accelerator"),
+        ("_auto.accelerate", "accelerate.accelerator"),
         _Tool("accelerator.is_main_process",
               f"{_LOOP} after accelerator.prepare"))}
 _CALL = re.compile(r"\bebsp\.(?!load)[a-z]")

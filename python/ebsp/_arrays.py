@@ -9,19 +9,18 @@ from typing import Any, Iterator, Mapping
 import numpy as np
 from numpy.typing import NDArray
 
-from . import _process
-from ._data import sketches
+from . import _process, _sketches
 from ._dealt import arrays as _dealt
 from ._dealt.run import needs_balance
 from ._dealt.sources import Plan
 from ._digest import derive_seed, digest
 from ._error import Error
+from ._group.events import Data
+from ._lockstep import arrays as _lockstep
 from ._patch import python
 from ._proof import arrays as _proof, finding
 from ._script import find_caller
 from ._state import model_file
-from ._sync import arrays as _lockstep
-from ._sync.events import Data
 
 Arrays = Mapping[str, NDArray[Any]]
 
@@ -63,7 +62,7 @@ class _Variables:
     def __init__(self, model: Arrays, samples: int) -> None:
         frame = find_caller(sys._getframe())
         self._frame, self._samples = frame, samples
-        self._probes = sketches.spread(samples, _PROBES)
+        self._probes = _sketches.spread(samples, _PROBES)
         self._names = [
             name for name, x in python.read_scope(frame).items()
             if self._has_rows(x)
@@ -80,8 +79,8 @@ class _Variables:
 
     def sketch(self) -> tuple[float, ...]:
         arrays = self.find()
-        return sketches.flatten(sketches.sum_up(
-            sketches.split({name: x[i] for name, x in arrays.items()})
+        return _sketches.flatten(_sketches.sum_up(
+            _sketches.split({name: x[i] for name, x in arrays.items()})
             for i in self._probes))
 
     def describe(self) -> Data:

@@ -8,9 +8,20 @@ import sys
 from typing import Any, Dict, Iterator, Sequence
 
 from ._digest import derive_seed, digest
-from ._state.forms import check_position
+from ._tree import damaged
 
 States = Dict[str, Any]  # of Generators.save, or some of them
+_TWISTER_WORDS = 624  # in the state of a Mersenne Twister
+
+
+def check_position(state: Any) -> None:
+    """NumPy would read a generator's buffer at any position that it is given.
+    """
+    if not isinstance(state, dict):  # the older form of a RandomState
+        state = {"state": {"pos": state[2]}}
+    if not (0 <= state["state"].get("pos", 0) <= _TWISTER_WORDS
+            and state.get("buffer_pos", 0) >= 0):
+        raise damaged("a random generator is at an impossible position")
 
 
 def are_equal(a: Any, b: Any) -> bool:

@@ -19,10 +19,10 @@ from types import (FrameType, FunctionType, MethodType, ModuleType,
                    SimpleNamespace)
 from typing import Any, Callable, Dict, Iterator, Tuple
 
-from ._data.sketches import spread
 from ._digest import digest
 from ._patch import python
 from ._script import get_module, is_of_script
+from ._sketches import spread
 
 Path = Tuple[Any, ...]  # the keys that lead to a value
 Parts = Dict[Any, Any]

@@ -7,10 +7,10 @@ import pytest
 
 from ebsp import Error
 from ebsp._data.feeds import Samples, count_rows, take_rows
-from ebsp._data.stored import Stored
 from ebsp._dealt.sources import count_indices, count_samples
-from ebsp._sync.cuts import Cut
-from ebsp._sync.passes import Pass
+from ebsp._group.cuts import Cut
+from ebsp._group.passes import Pass
+from ebsp._loop.stored import Stored
 
 Pair = namedtuple("Pair", "x y")
 

@@ -7,7 +7,7 @@ import pytest
 
 torch = pytest.importorskip("torch", reason="needs: torch")
 
-from ebsp._client.torch import cards  # noqa: E402
+from ebsp._device import cards  # noqa: E402
 
 
 def report(given, visible, device="cuda:0", is_shared=False, **known):

@@ -7,7 +7,7 @@ import pytest
 
 torch = pytest.importorskip("torch", reason="needs: torch")
 
-from ebsp._integrations import changes  # noqa: E402
+from ebsp._state.torch import changes  # noqa: E402
 from fakes import send  # noqa: E402
 
 

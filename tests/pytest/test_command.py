@@ -4,7 +4,7 @@ import sys
 
 import pytest
 
-from ebsp._auto import command
+from ebsp import _command
 
 
 @pytest.fixture
@@ -19,10 +19,10 @@ def has_lines(tmp_path, monkeypatch):
             (folder / name).parent.mkdir(parents=True, exist_ok=True)
             (folder / name).write_text(text)
         monkeypatch.setattr(sys, "path", [str(folder), *sys.path])
-        monkeypatch.setattr(command._script, "list_files", list)
-        monkeypatch.setattr(command, "_list_commands",
+        monkeypatch.setattr(_command._script, "list_files", list)
+        monkeypatch.setattr(_command, "_list_commands",
                             lambda: [(line, str(folder))])
-        return command._search(())[0]
+        return _command._search(())[0]
 
     return judge
 

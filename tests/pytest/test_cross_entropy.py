@@ -2,7 +2,7 @@
 """Which labels make a cross entropy divide by another number than theirs."""
 import pytest
 
-from ebsp._collectives.cross_entropy import Labels
+from ebsp._patch.losses import Labels
 
 torch = pytest.importorskip("torch", reason="needs: torch")
 

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Who computes which samples of a mini-batch."""
 from ebsp import _abi
-from ebsp._sync.cuts import Cutter, Grain, make_key
+from ebsp._group.cuts import Cutter, Grain, make_key
 from fakes import divide, draw_shares
 
 EVEN = (0, 1, 0), (1, 1, 0)

@@ -8,20 +8,20 @@ import pytest
 from ebsp import Error
 from ebsp._engine.main import has_bfloat16
 from ebsp._error import is_out_of_memory
-from ebsp._state import membership
+from ebsp._membership import membership
 from ebsp._state.replica import COMPILED
 
 torch = pytest.importorskip("torch", reason="needs: torch")
 
-from ebsp._data.torch import loader  # noqa: E402
 from ebsp._device import memory  # noqa: E402
-from ebsp._device.scalers import Scalers  # noqa: E402
+from ebsp._loop.torch import loader  # noqa: E402
 from ebsp._patch import pytorch  # noqa: E402
 from ebsp._state.torch.checksums import checksum  # noqa: E402
 from ebsp._state.torch.constants import Constants  # noqa: E402
 from ebsp._state.torch.replica import Replica  # noqa: E402
-from ebsp._sync.torch.table import fingerprint  # noqa: E402
-from ebsp._sync.torch.tensors import Tensors  # noqa: E402
+from ebsp._state.torch.scalers import Scalers  # noqa: E402
+from ebsp._state.torch.table import fingerprint  # noqa: E402
+from ebsp._state.torch.tensors import Tensors  # noqa: E402
 from fakes import send  # noqa: E402
 
 nn = torch.nn

@@ -12,7 +12,7 @@ from ebsp._checks.datasets import Datasets
 from ebsp._data.draws import Draws
 from ebsp._data.epochs import Epochs, Progress
 from ebsp._generators import Generators
-from ebsp._sync import events
+from ebsp._group import events
 
 
 def make_lead():

@@ -15,15 +15,15 @@ F, nn = torch.nn.functional, torch.nn
 from torch.utils.checkpoint import checkpoint  # noqa: E402
 
 from ebsp._checks.comparison import Cause, measure_pairs  # noqa: E402
-from ebsp._state.torch import rollback  # noqa: E402
 from ebsp._checks.torch.conditions import project  # noqa: E402
 from ebsp._checks.torch.cut_tests import choose_parts  # noqa: E402
 from ebsp._checks.torch.exact import CutTest, Outcome, Samples  # noqa: E402
-from ebsp._collectives.calls import Collectives  # noqa: E402
-from ebsp._collectives.torch.divisors import Divisors  # noqa: E402
 from ebsp._data.torch.generators import TorchGenerators  # noqa: E402
-from ebsp._integrations.trainers import Task  # noqa: E402
+from ebsp._lockstep.torch.trainers import Task  # noqa: E402
 from ebsp._patch import losses  # noqa: E402
+from ebsp._state.torch import rollback  # noqa: E402
+from ebsp._sync.calls import Collectives  # noqa: E402
+from ebsp._sync.torch.divisors import Divisors  # noqa: E402
 
 X = torch.randn(8, 4, generator=torch.Generator().manual_seed(0))
 Y = torch.tensor([0, 0, 0, 1, 0, 1, 2, 2])

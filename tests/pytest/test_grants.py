@@ -8,8 +8,8 @@ import pytest
 from ebsp import _abi
 from ebsp._accumulation.grants import Grants
 from ebsp._accumulation.supply import OwnPiece, Supply
-from ebsp._sync.cuts import Cut
-from ebsp._sync.stopwatch import Stopwatch
+from ebsp._group.cuts import Cut
+from ebsp._group.stopwatch import Stopwatch
 
 
 def make_grants(most_size, result=_abi.END, flags=0, on_load=bool):

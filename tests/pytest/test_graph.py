@@ -12,7 +12,7 @@ checkpoint = importlib.import_module("torch.utils.checkpoint").checkpoint
 
 from ebsp._checks.comparison import Cause  # noqa: E402
 from ebsp._checks.torch.graph import Schedule, Watch  # noqa: E402
-from ebsp._collectives.torch.nodes import mark_corrected  # noqa: E402
+from ebsp._sync.torch.nodes import mark_corrected  # noqa: E402
 
 N = 6  # samples; the other axes have this length, too
 LABELS = torch.arange(N)

@@ -8,7 +8,7 @@ import pytest
 torch = pytest.importorskip("torch", reason="needs: torch")
 
 from ebsp._data.torch.loaders import stand_in  # noqa: E402
-from ebsp._integrations.accelerate import accelerate  # noqa: E402
+from ebsp._patch import accelerate  # noqa: E402
 
 SAMPLES = [0, 1, 2, 3]
 

@@ -10,10 +10,10 @@ import pytest
 
 from ebsp import _advice
 from ebsp._checks.comparison import REMEDIES, Cause
+from ebsp._group.group import Group
+from ebsp._lockstep import ending
 from ebsp._output.files import Files
 from ebsp._patch import trackers
-from ebsp._state import ending
-from ebsp._sync.group import Group
 
 
 def test_no_worker_replaces_what_the_lead_has_saved(tmp_path: Path) -> None:
@@ -110,7 +110,7 @@ def test_a_new_lead_opens_a_tracker_that_the_script_has_derived() -> None:
      "ebsp.join(trainer)"),
     ("_integrations.lightning.strategy", "trainer.is_global_zero",
      "Strategy()"),
-    ("_integrations.fabric.auto", "fabric.is_global_zero",
+    ("_auto.fabric", "fabric.is_global_zero",
      "before fabric.setup")])
 def test_advice_fits_an_unchanged_script(
         monkeypatch: Any, module: str, guard: str, line: str) -> None:

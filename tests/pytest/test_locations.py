@@ -5,8 +5,7 @@ from types import ModuleType
 
 import pytest
 
-from ebsp import _locations, _script
-from ebsp._data import sketches
+from ebsp import _locations, _script, _sketches
 from ebsp._data.bookmarks import digest_batch
 
 np = pytest.importorskip("numpy", reason="needs: numpy")
@@ -14,7 +13,7 @@ np = pytest.importorskip("numpy", reason="needs: numpy")
 
 def describe(value):
     """As a sample of a data set, and in the mini-batch of a stream."""
-    return (sketches.sum_up([sketches.split({"x": value})]),
+    return (_sketches.sum_up([_sketches.split({"x": value})]),
             digest_batch({"x": [value]}))
 
 

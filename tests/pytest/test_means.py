@@ -5,7 +5,7 @@ from types import SimpleNamespace
 
 import numpy as np
 
-from ebsp._accumulation.means import Mean
+from ebsp._sync.means import Mean
 
 
 def view(address):

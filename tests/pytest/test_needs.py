@@ -11,9 +11,9 @@ from torch.optim import SGD, AdamW, RMSprop  # noqa: E402
 
 from ebsp import _abi  # noqa: E402
 from ebsp._client.needs import _count_private_bytes  # noqa: E402
-from ebsp._client.torch.needs import guess_states, tell  # noqa: E402
 from ebsp._patch.pytorch import measure_all  # noqa: E402
-from ebsp._sync.torch.tensors import Tensors  # noqa: E402
+from ebsp._state.torch.needs import guess_states, tell  # noqa: E402
+from ebsp._state.torch.tensors import Tensors  # noqa: E402
 
 
 @pytest.mark.parametrize("dtype", [torch.float32, torch.bfloat16])

@@ -11,7 +11,7 @@ from fakes import read_ahead
 
 torch = pytest.importorskip("torch", reason="needs: torch")
 
-from ebsp._data.torch.derived import OtherLoaders  # noqa: E402
+from ebsp._lockstep.torch.derived import OtherLoaders  # noqa: E402
 from ebsp._patch import names  # noqa: E402
 
 SECOND = torch.utils.data.DataLoader(

@@ -11,11 +11,11 @@ from ebsp import _abi
 from ebsp._accumulation.metrics import Metrics
 from ebsp._accumulation.supply import OwnPiece, Supply
 from ebsp._accumulation.window import Context, Window
-from ebsp._data.rows import share_like_batch
-from ebsp._sync.cuts import Cut, Cutter, Plan
-from ebsp._sync.passes import Pass, Passes
+from ebsp._group.cuts import Cut, Cutter, Plan
+from ebsp._group.passes import Pass, Passes
+from ebsp._group.stopwatch import Stopwatch
+from ebsp._loop.rows import share_like_batch
 from ebsp._sync.steps import Steps
-from ebsp._sync.stopwatch import Stopwatch
 from fakes import Group, divide, draw_shares, read_ahead
 
 

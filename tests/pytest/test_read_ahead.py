@@ -2,7 +2,7 @@
 """The guess of which mini-batch a backward pass computes."""
 import pytest
 
-from ebsp._sync.read_ahead import ReadAhead
+from ebsp._group.read_ahead import ReadAhead
 from fakes import read_ahead
 
 

@@ -12,7 +12,7 @@ import pytest
 from test_structure import MODULES, has_patches
 
 from ebsp import Error
-from ebsp._integrations.evaluation import Evaluation
+from ebsp._lockstep.evaluation import Evaluation
 from ebsp._patch import names
 from ebsp._patch.names import Convenience
 

@@ -4,10 +4,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from ebsp._data import batch_loop
-from ebsp._sync.cuts import Cut
-from ebsp._sync.passes import Passes
-from ebsp._sync.stopwatch import Stopwatch
+from ebsp._group.cuts import Cut
+from ebsp._group.passes import Passes
+from ebsp._group.stopwatch import Stopwatch
+from ebsp._loop import batch_loop
 from fakes import Group
 
 

@@ -9,7 +9,7 @@ import pytest
 torch = pytest.importorskip("torch", reason="needs: torch")
 
 from ebsp import _tree  # noqa: E402
-from ebsp._collectives import meetings  # noqa: E402
+from ebsp._group import meetings  # noqa: E402
 from ebsp._split import forms, plans, sketches  # noqa: E402
 
 

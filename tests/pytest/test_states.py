@@ -15,18 +15,18 @@ import numpy as np
 import pytest
 
 from ebsp import Error, _abi, _tree
-from ebsp._state.unsaved import Unsaved
+from ebsp._membership.unsaved import Unsaved
 
 torch = pytest.importorskip("torch", reason="needs: torch")
 sys.path.append(str(Path(__file__).parents[1] / "python"))
 
-from ebsp._state.torch.rollback import rolling_back  # noqa: E402
 from ebsp._data.torch.generators import TorchGenerators  # noqa: E402
 from ebsp._patch.pytorch import copy_all, enclose_updates  # noqa: E402
 from ebsp._state.torch.objects import States  # noqa: E402
 from ebsp._state.torch.replica import Replica  # noqa: E402
-from ebsp._sync.torch.table import fingerprint  # noqa: E402
-from ebsp._sync.torch.tensors import Tensors  # noqa: E402
+from ebsp._state.torch.rollback import rolling_back  # noqa: E402
+from ebsp._state.torch.table import fingerprint  # noqa: E402
+from ebsp._state.torch.tensors import Tensors  # noqa: E402
 from ebsp._sync.torch.updates import Updates  # noqa: E402
 from ebsp.torch import load  # noqa: E402
 from fakes import send  # noqa: E402

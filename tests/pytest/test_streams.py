@@ -11,7 +11,7 @@ from ebsp._data import bookmarks
 from ebsp._data.epochs import Epochs
 from ebsp._data.stream_feed import StreamFeed
 from ebsp._generators import Generators
-from ebsp._state.fast_forward import Race
+from ebsp._membership.fast_forward import Race
 from fakes import send
 
 LENGTH, PLACE = 40, 30

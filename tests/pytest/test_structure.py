@@ -11,8 +11,90 @@ PACKAGE = ROOT / "python" / "ebsp"
 MODULES = {str(path.relative_to(PACKAGE)): ast.parse(path.read_text())
            for path in sorted(PACKAGE.rglob("*.py"))}
 
+# A folder or a module at the top, and all that it may import besides itself.
+# These stand above it in the table, so nothing imports in a circle. "helpers"
+# is short for any of HELPERS.
+HELPERS = """
+_error:
+_nested:
+_digest:
+_abi:          _error
+_locations:    _nested
+_script:       _digest _error _locations
+_sketches:     _abi _digest _locations _nested
+_substitute:
+_interface:
+_guards:
+_command:      _script
+_turns:        _script
+"""
+LAYERS = """
+_patch:        helpers
+_host:         helpers _patch
+_client:       helpers _patch
+_objects:      helpers _patch
+_progress:     helpers _client
+_tree:         helpers _progress
+_generators:   helpers _tree
+_advice:       helpers _host _client
+_process:      helpers _host _client _advice
+_claim:        helpers _client _process
+
+_device:       helpers _patch _client _process
+_group:        helpers _client _tree _advice _process
+_state:        helpers _patch _client _objects _progress _tree _generators
+               _device _group
+_data:         helpers _patch _objects _progress _tree _generators _process
+               _device _group _state
+_membership:   helpers _patch _client _objects _progress _tree _generators
+               _process _group _state _data
+_sync:         helpers _patch _client _tree _generators _process _device _group
+               _state _data _membership
+_collectives:  helpers _patch _tree _process _group _state _membership _sync
+_loop:         helpers _patch _objects _advice _group _state _data _membership
+               _sync _collectives
+_accumulation: helpers _objects _group _data _sync _collectives _loop
+_lockstep:     helpers _patch _client _objects _tree _generators _process
+               _claim _device _group _state _data _membership _sync
+               _collectives _loop _accumulation
+
+_follow:       helpers _patch _process _state _data _sync
+_split:        helpers _patch _objects _tree _generators _device _group _state
+               _sync _collectives _lockstep
+_skip:         helpers _patch _client _progress _tree _generators _advice
+               _process _group _state _data _membership _sync _lockstep _follow
+               _split
+_checks:       helpers _patch _objects _generators _advice _process _group
+               _state _data _sync _accumulation _lockstep _follow _skip
+_proof:        helpers _patch _generators _advice _process _group _state _data
+               _sync _loop _lockstep _checks
+_output:       helpers _patch _client _advice _process _claim _group _data
+               _membership _sync _lockstep _proof
+_integrations: helpers _patch _objects _tree _process _claim _group _state
+               _data _membership _collectives _loop _accumulation _lockstep
+               _proof
+_dealt:        helpers _patch _client _advice _process _device _state _data
+               _follow _output
+_ddp:          helpers _patch _host _client _tree _advice _process _device
+               _group _state _data _sync _collectives _checks _integrations
+
+_arrays:       helpers _patch _process _group _state _lockstep _proof _dealt
+_auto:         helpers _patch _process _claim _group _state _data _lockstep
+               _follow _skip _proof _integrations _dealt
+torch:         helpers _patch _process _device _group _state _data _lockstep
+               _proof _dealt
+lightning:     _integrations torch
+transformers:  _process _integrations torch
+__init__:      helpers _process _arrays
+_site:
+
+_engine:       _device
+_environment:  _host
+selftest:
+"""
 ENGINE = {"_accumulation", "_client", "_collectives", "_data", "_device",
-          "_integrations", "_patch", "_state", "_sync"}
+          "_group", "_integrations", "_lockstep", "_loop", "_membership",
+          "_patch", "_state", "_sync"}
 GUARDS = {"_checks", "_output"}
 
 LIBRARIES = {"accelerate", "lightning", "torch", "transformers"}
@@ -37,14 +119,15 @@ def find(kinds, modules=MODULES):
 
 
 def get_folder(name):
-    return name.partition("/")[0]
+    """A module at the top counts as a folder of its own."""
+    return name.partition("/")[0].removesuffix(".py")
 
 
 def has_patches(name):
     """A trainer's folder has a module for each library that it patches."""
     return re.fullmatch(
-        r"_patch/.*|_output/(audit|tracing).py|_integrations/\w+/(accelerate"
-        r"|fabric|lightning|trl|\w*transformers4?).py", name)
+        r"_patch/.*|_output/(audit|tracing).py|_lockstep/torch/collectives.py"
+        r"|_integrations/\w+/(lightning|trl|\w*transformers4?).py", name)
 
 
 def list_imports(name, nodes):
@@ -147,6 +230,58 @@ def test_no_modules_import_each_other():
         for name, module in MODULES.items()}).prepare()
 
 
+def read_table(text):
+    return {name: set(allowed.split()) for name, allowed in re.findall(
+        r"^(\w+):(.*(?:\n .*)*)", text, re.MULTILINE)}
+
+
+def test_the_table_of_layers_has_each_folder_after_those_that_it_imports():
+    table, lower = read_table(HELPERS + LAYERS), {"helpers"}
+    assert set(table) == set(map(get_folder, MODULES))
+    for folder, allowed in table.items():
+        assert allowed <= lower, folder
+        lower.add(folder)
+
+
+def test_each_folder_imports_just_what_the_table_of_layers_allows():
+    """Imports in functions and under TYPE_CHECKING count, too."""
+    helpers, table = read_table(HELPERS), read_table(HELPERS + LAYERS)
+    unused = {(folder, x) for folder in table for x in table[folder]}
+    forbidden = set()
+    for name, module in MODULES.items():
+        folder = get_folder(name)
+        for imported in list_imports(name, ast.walk(module)):
+            other = get_folder(imported)
+            if other in helpers and folder not in helpers:
+                other = "helpers"
+            if other != folder and other not in table[folder]:
+                forbidden.add((name, imported))
+            unused.discard((folder, other))
+    assert forbidden == set()
+    assert unused == set()
+
+
+def test_no_import_passes_the_table_of_layers_by():
+    """Only the start-up hook and the optional guards are loaded by name."""
+    assert [name for name, node in find((ast.Import, ast.ImportFrom))
+            if re.match(r"(from|import) ebsp\b", ast.unparse(node))
+            and get_folder(name) != "selftest"] == []
+    assert {name for name, node in find(ast.Call)
+            if re.search(r"import_module\(.*(\bPACKAGE\b|__package__|ebsp)",
+                         ast.unparse(node))
+            and get_folder(name) != "_site"} == {"_lockstep/guards.py"}
+
+
+def test_a_module_that_a_string_names_exists():
+    paths = {x.removesuffix(".py").replace("/", ".") for x in MODULES}
+    named = {x for name, node in find(ast.Constant)
+             if get_folder(name) in ("_advice", "_site")
+             for x in re.findall(r"^(?:ebsp|_ebsp_of_run)?\.?(_\w+[.\w]*\w)$",
+                                 str(node.value))}
+    assert "_auto.plain" in named
+    assert named - paths <= {"__main__", "_ebsp_of_run"}
+
+
 def test_the_engine_imports_no_guard():
     """Nor do the modules at the top, which the engine imports."""
     imports = {(name, x) for name, module in MODULES.items()
@@ -193,7 +328,7 @@ def test_only_the_scan_of_commands_searches_source_by_regular_expressions():
     readers = "linecache list_files list_nodes read_bytes read_text"
     assert {x for x in list_users(readers) if x in list_users("re")
             and get_folder(x) != "_environment"} == {
-        "_auto/command.py", "selftest/runs.py"}  # which reads the log of a run
+        "_command.py", "selftest/runs.py"}  # which reads the log of a run
 
 
 def test_each_private_name_is_in_the_table_of_its_library():

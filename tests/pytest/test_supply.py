@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from ebsp._accumulation.supply import OwnPiece, Supply, count_elements
-from ebsp._sync.stopwatch import Stopwatch
+from ebsp._group.stopwatch import Stopwatch
 
 np = pytest.importorskip("numpy", reason="needs: numpy")
 

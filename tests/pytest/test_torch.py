@@ -11,7 +11,7 @@ from ebsp._data.torch.generators import TorchGenerators  # noqa: E402
 from ebsp._data.torch.loaders import stand_in  # noqa: E402
 from ebsp._dealt.torch.table import DealtTable  # noqa: E402
 from ebsp._patch import pytorch  # noqa: E402
-from ebsp._sync.torch.tensors import Tensors  # noqa: E402
+from ebsp._state.torch.tensors import Tensors  # noqa: E402
 
 nn = torch.nn
 

@@ -206,7 +206,7 @@ def test_a_warning_of_a_difference_changes_the_verdict(messages):
     assert [place.split(":")[0] for place, text in messages
             if place.endswith("warn")
             and any(text.lstrip(f"{VALUE} ").startswith(item)
-                    for item in items)] == ["_sync/group.py"] * 2
+                    for item in items)] == ["_group/group.py"] * 2
 
 
 def test_a_warning_of_the_package_has_at_most_three_lines(package):

@@ -11,16 +11,16 @@ import pytest
 from ebsp import _abi, _process
 from ebsp._checks.comparison import Cause
 from ebsp._error import Error
-from ebsp._state import drift
-from ebsp._sync.group import Group
-from ebsp._sync.metadata import Metadata
+from ebsp._group.group import Group
+from ebsp._membership import drift
+from ebsp._membership.metadata import Metadata
 
 torch = pytest.importorskip("torch", reason="needs: torch")
 
 from ebsp._checks.torch.carried import Carried, describe_carried  # noqa: E402
 from ebsp._checks.torch.verdict import Verdict  # noqa: E402
+from ebsp._state.torch.tensors import Tensors  # noqa: E402
 from ebsp._state.torch.untrained import Untrained  # noqa: E402
-from ebsp._sync.torch.tensors import Tensors  # noqa: E402
 
 DIFFERENT = [_abi.REPORT_DIFFERENT, _abi.REPORT_WARNING]
 LOSSES = []

@@ -4,9 +4,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from ebsp._accumulation.grouped import Grouped
 from ebsp._accumulation.split_mode import SplitMode
-from ebsp._sync.cuts import Cutter, Plan
+from ebsp._group.cuts import Cutter, Plan
+from ebsp._interface import Grouped
 from fakes import divide, draw_shares
 
 

@@ -4,7 +4,7 @@ import numpy as np
 from common import passed
 
 import ebsp
-from ebsp._collectives import calls
+from ebsp._sync import calls
 
 calls._MOST_BYTES = 200  # so that a value takes several calls
 w = np.zeros(1)

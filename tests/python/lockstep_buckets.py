@@ -14,8 +14,8 @@ from torch import nn
 import ebsp.torch as ebsp
 from common import passed
 from ebsp._client.client import Client
-from ebsp._device import buckets
 from ebsp._state.torch.replica import Replica
+from ebsp._sync.torch import buckets
 
 # The first trial without buckets is over after so many steps.
 FIRST_STEPS, MOST_STEPS, IN_A_ROW = 20, 300, 4

@@ -10,7 +10,7 @@ from torch.utils.data import DataLoader
 
 import ebsp.torch as ebsp
 from common import passed
-from ebsp._device import buckets
+from ebsp._sync.torch import buckets
 
 EPOCHS, SAMPLES = 2, 48
 

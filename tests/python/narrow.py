@@ -10,7 +10,8 @@ from torch import nn
 
 import ebsp.torch as ebsp
 from common import passed
-from ebsp._device import buckets, pinned
+from ebsp._device import pinned
+from ebsp._sync.torch import buckets
 
 if "cuda" in sys.argv:
     import standin

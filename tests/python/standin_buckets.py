@@ -26,7 +26,7 @@ from common import passed  # noqa: E402
 from ebsp._abi import COLLECT_EARLY  # noqa: E402
 from ebsp._checks.torch import graph  # noqa: E402
 from ebsp._client.client import Client  # noqa: E402
-from ebsp._device import buckets  # noqa: E402
+from ebsp._sync.torch import buckets  # noqa: E402
 
 WIDTH, state = 128, standin.state
 device = "cuda" if torch.cuda.is_available() else "cpu"

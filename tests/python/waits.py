@@ -13,7 +13,7 @@ import numpy as np
 import ebsp
 from ebsp import _process, _progress
 from ebsp._client import policy
-from ebsp._state import states
+from ebsp._membership import states
 
 
 def count_until(file):

@@ -13,9 +13,9 @@ from dataclasses import replace
 from typing import Iterable, Protocol
 
 from .. import _abi
-from .._sync.cuts import Cut
-from .._sync.group import Group
-from .._sync.stopwatch import Stopwatch
+from .._group.cuts import Cut
+from .._group.group import Group
+from .._group.stopwatch import Stopwatch
 from .supply import OwnPiece, Supply
 
 # If all mini-batches are equally too large for a worker, it makes no pass in

@@ -7,7 +7,7 @@ from __future__ import annotations
 import json
 from typing import Any, Iterable
 
-from .._sync.group import Group
+from .._group.group import Group
 
 
 class Metrics:

@@ -14,7 +14,7 @@ from statistics import median
 from time import monotonic_ns
 from typing import Any, Callable
 
-from .._sync.group import Group
+from .._group.group import Group
 
 # Cutting is tried only if it may save more than this part of a window, that
 # is, with fewer than ten mini-batches for each worker but the first.

@@ -11,9 +11,9 @@ from typing import Any, Callable, Sequence
 
 from .. import _abi, _nested
 from .._data.feeds import Feed, is_rows
+from .._group.cuts import Cut
+from .._group.stopwatch import Stopwatch
 from .._objects import is_array
-from .._sync.cuts import Cut
-from .._sync.stopwatch import Stopwatch
 
 _COSTLY = 0.1  # loading that takes more than this part of the passes' time
 _LONGEST_PAUSE = 64  # windows, after which loading ahead is tried again

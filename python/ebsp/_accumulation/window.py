@@ -21,10 +21,10 @@ from .. import _abi
 from .._collectives.totals import Totals
 from .._data.feeds import Feed
 from .._error import is_out_of_memory
+from .._group.cuts import Cut, Plan
+from .._group.group import Group, Result
+from .._group.passes import Pass, Passes
 from .._sync.all_reduce import AllReduce
-from .._sync.cuts import Cut, Plan
-from .._sync.group import Group, Result
-from .._sync.passes import Pass, Passes
 from .grants import Accumulator, Grants
 from .metrics import Metrics
 from .supply import OwnPiece, Supply

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from typing import Any, Callable, Iterable, Iterator
 
-from .._data.loop import Loop
 from .._error import Error, is_out_of_memory
-from .._sync.cuts import Plan
-from .._sync.passes import Pass
+from .._group.cuts import Plan
+from .._group.passes import Pass
+from .._interface import Grouped
+from .._loop.loop import Loop
+from .._sync.local import LocalSteps
 from .grants import Accumulator
-from .grouped import Grouped
-from .local import LocalSteps
 from .window import Context, Statistics, Window
 
 

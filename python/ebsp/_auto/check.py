@@ -11,13 +11,15 @@ from typing import Any
 import torch
 from torch.utils.data import DataLoader
 
+from .. import _claim
+from .._follow import parts
 from .._patch import ddp, pytorch
 from .._proof import finding
-from . import claim, loaders, parts
+from . import loaders
 
 
 def _end_training(losses: Any) -> None:
-    if not claim.is_open():
+    if not _claim.is_open():
         return
     if finding.is_for_ddp():
         finding.give_up("the script does not train a model in DDP on a "
@@ -36,8 +38,8 @@ def _watch_ddp() -> None:
     joined: list[Any] = []  # the script's loader, and what replaces it
 
     def replace(loader: Any) -> Any:
-        if (claim.is_open() and torch.is_grad_enabled()
-                and any(x.training for x in models) and claim.take()):
+        if (_claim.is_open() and torch.is_grad_enabled()
+                and any(x.training for x in models) and _claim.take()):
             from .._data.torch import loaders
             from .._proof import tensors
             plain = loaders.clone(loader, DataLoader)
@@ -51,7 +53,7 @@ def _watch_ddp() -> None:
 
 
 def install(package: Any) -> None:
-    if claim.is_open():
+    if _claim.is_open():
         ddp.watch_backward(_end_training)
         if finding.is_for_ddp():
             _watch_ddp()

@@ -13,18 +13,16 @@ from typing import TYPE_CHECKING, Any
 import torch
 from torch.utils.data import SequentialSampler
 
-from .. import _abi, _process
-from .._integrations.accelerate import accelerate
-from .._patch import names, pytorch, torchdata
+from .. import _abi, _claim, _command, _process
+from .._follow import parts, readings
+from .._follow.parts import Living
+from .._group.events import Listener
+from .._patch import accelerate, names, pytorch, torchdata
 from .._proof import finding
-from .._follow import readings
-from .._sync.events import Listener
-from . import claim, command, parts
-from .parts import Living
 
 if TYPE_CHECKING:
-    from .._sync.passes import Pass
-    from .._sync.run import LockstepRun
+    from .._group.passes import Pass
+    from .._lockstep.run import LockstepRun
 
 
 def _shuffles(loader: Any) -> bool:
@@ -96,14 +94,14 @@ class Parts:
             return True
         return (_process.expects_local_steps()
                 and _process.get_mini_batches() == "auto"
-                and (self._has_joined if claim.is_taken()
+                and (self._has_joined if _claim.is_taken()
                      else not _may_accumulate(loader)))
 
     def choose(self, loader: Any, resumes: bool = False) -> Any:
         """An iteration begins. Returns the loader to loop over. A new model
         begins a new training, and a new loader alone goes on with the old."""
         if _process.is_in_trainer() or not (
-                claim.may_join() and loader in self._loaders
+                _claim.may_join() and loader in self._loaders
                 and self.list_trained()) or readings.is_served():
             return loader
         if any(x not in self._joined_models for x in self.list_trained()):
@@ -125,11 +123,11 @@ class Parts:
         return _shuffles(loader) and not self._sets_modes
 
     def _join(self, loader: Any) -> None:
-        claim.take()
+        _claim.take()
         self._has_joined = True
+        from .._lockstep.torch import run
+        from .._lockstep.trainings import end_previous
         from .._proof import tensors
-        from .._sync.torch import run
-        from .._sync.trainings import end_previous
         end_previous()  # which frees the same models in all workers
         models = self.list_trained()
         parts.new.clear()
@@ -148,7 +146,7 @@ class Parts:
 
     def _change_loader(self, loader: Any) -> None:
         """One that is begun inside the joined loop stays whole."""
-        from .._sync.torch.run import TorchRun
+        from .._lockstep.torch.run import TorchRun
         run = _process.current()
         if (isinstance(run, TorchRun) and not run.epochs.is_inside
                 and run.can_take(loader)):
@@ -173,10 +171,10 @@ prepared = Parts()  # by accelerate or Fabric
 def may_join() -> bool:
     """A plain loop leaves the run to any other part of the command that can
     join. Where steps are dealt, the loop of a trainer is a plain one."""
-    if claim.is_taken() and not _process.is_lockstep():
+    if _claim.is_taken() and not _process.is_lockstep():
         return True
-    return claim.may_join() and (bool(prepared.list_trained()) or not (
-        command.has_lines() or command.has_trainer()
+    return _claim.may_join() and (bool(prepared.list_trained()) or not (
+        _command.has_lines() or _command.has_trainer()
         or _process.has_had_trainer()))
 
 

@@ -15,12 +15,12 @@ import torch
 from torch import Tensor
 from torch.nn import ParameterList
 
-from .. import _process
-from .._follow import readings
+from .. import _claim, _command, _process
+from .._follow import parts, readings
 from .._patch import names, pytorch
 from .._proof import finding
-from .._sync.torch.table import can_travel, list_parameters
-from . import claim, command, loaders, parts
+from .._state.torch.table import can_travel, list_parameters
+from . import loaders
 from .refusals import Refusals, check_own_memory
 
 _ALONE = ("ebsp: warning: this loop trains without the run, which is left to "
@@ -36,13 +36,13 @@ class _Joiner:
         self._refusals = Refusals()
 
     def follows_loaders(self) -> bool:
-        return claim.may_join() and not _is_in_trainer() and (
+        return _claim.may_join() and not _is_in_trainer() and (
             readings.is_served() or not _process.current()
             or bool(parts.new.get()))
 
     def note_optimizer(self, optimizer: Any) -> None:
         """The compiler is imported by now, so keeping it out costs nothing."""
-        if claim.may_join() and not _is_in_trainer():
+        if _claim.may_join() and not _is_in_trainer():
             parts.note_optimizer(optimizer)
             self._refusals.note_optimizer(optimizer)
             if not _process.is_lockstep():
@@ -61,18 +61,18 @@ class _Joiner:
         return own(*args, **options)
 
     def _join_if_due(self, losses: Any) -> bool:
-        if not claim.may_join() or _is_in_trainer():
+        if not _claim.may_join() or _is_in_trainer():
             return False
         if not (self._refusals.has_own_optimizer(losses)
                 or parts.begins_training(losses)):
             return False
         if not loaders.may_join():
             parts.new.clear()
-            if claim.is_open() and not command.has_lines():
+            if _claim.is_open() and not _command.has_lines():
                 print(_ALONE, file=sys.stderr)
             return False
         check_own_memory(parts.list_reached(losses))
-        if not claim.take():
+        if not _claim.take():
             return False
         self._join(losses)
         return True
@@ -98,8 +98,8 @@ def _find_parts(losses: Any) -> tuple[list[Any], list[Any]]:
 
 
 def _share_passes(losses: Any) -> None:
+    from .._lockstep.trainings import end_previous
     from .._skip import run
-    from .._sync.trainings import end_previous
     end_previous()
     models, optimizers = _find_parts(losses)
     with _thawed(_list_paused(models, optimizers)):
@@ -112,7 +112,7 @@ def _list_paused(models: list[Any], optimizers: list[Any]) -> list[Tensor]:
     freezes each model during the other's pass, and a run that takes in further
     parameters cannot be resumed. An earlier release has left them out of its
     runs, which the number of their tensors shows."""
-    from .._sync.torch.tensors import Tensors
+    from .._state.torch.tensors import Tensors
     paused = [x for group in map(list_parameters, optimizers)
               if not any(x.requires_grad for x in group)
               for x in group if x.is_floating_point() and can_travel(x)]

@@ -5,10 +5,10 @@ from __future__ import annotations
 
 from typing import Any
 
-from . import claim, command
+from .. import _claim, _command
 
 
 def install(package: Any) -> None:
-    if claim.may_join() and not command.search_for_lines():
+    if _claim.may_join() and not _command.search_for_lines():
         from . import loops
         loops.watch()

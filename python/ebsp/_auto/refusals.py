@@ -8,11 +8,12 @@ from typing import Any
 
 from torch.nn import Parameter
 
-from .. import _process
+from .. import _claim, _process
 from .._error import Error
+from .._follow import parts
 from .._patch import pytorch
-from .._sync.torch.table import list_parameters
-from . import claim, loaders, parts
+from .._state.torch.table import list_parameters
+from . import loaders
 
 _FIRST_STEPS = 3
 _WATCHED_PASSES = 1000
@@ -23,11 +24,11 @@ class Refusals:
         self._hooks: list[Any] = []
         self._n_passes = self._n_steps = 0
         self._weights: dict[int, set[float]] = {}  # the past norms of each
-        claim.before_join.add(self._unhook)
+        _claim.before_join.add(self._unhook)
 
     def note_optimizer(self, optimizer: Any) -> None:
         """PyTorch 1.13 has no hooks for steps."""
-        if claim.is_open() and hasattr(optimizer, "register_step_pre_hook"):
+        if _claim.is_open() and hasattr(optimizer, "register_step_pre_hook"):
             self._hooks.append(optimizer.register_step_pre_hook(
                 pytorch.uncompiled(lambda opt, *_: self._note_step(opt))))
 
@@ -72,4 +73,4 @@ def check_own_memory(weights: list[Any]) -> None:
 
 
 def _would_join() -> bool:
-    return claim.is_open() and loaders.may_join()
+    return _claim.is_open() and loaders.may_join()

@@ -13,11 +13,11 @@ from typing import Any, Sequence
 
 from .. import _abi, _process
 from .._data.epochs import Epochs
-from .._data.sketches import are_alike
 from .._data.stream_feed import StreamFeed
+from .._group.events import Data, Epoch, Listener
+from .._group.group import Group
 from .._objects import glance
-from .._sync.events import Data, Epoch, Listener
-from .._sync.group import Group
+from .._sketches import are_alike
 
 Sketch = Sequence[float]
 

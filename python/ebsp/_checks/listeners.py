@@ -2,8 +2,8 @@
 """The checks of any run in lockstep."""
 from __future__ import annotations
 
-from .._sync.events import Listener
-from .._sync.run import LockstepRun
+from .._group.events import Listener
+from .._lockstep.run import LockstepRun
 from .datasets import Datasets
 
 

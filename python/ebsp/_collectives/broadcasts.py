@@ -10,10 +10,10 @@ from __future__ import annotations
 from typing import Any
 
 from .. import _abi, _tree
+from .._group.group import Group
+from .._membership.membership import Membership
 from .._script import name_line
-from .._state.membership import Membership
 from .._state.replica import Replica
-from .._sync.group import Group
 
 _MOST_BYTES = 16 << 20  # in the final state
 

@@ -7,7 +7,7 @@ import operator
 from typing import Any
 
 from .. import _abi, _advice, _nested
-from .._sync.group import Group
+from .._group.group import Group
 
 
 class Totals:

@@ -1,11 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Gives all workers the same mini-batches, and each its rows of them.
 
-    loop.py         the iterations over a loader, and the calls between their
-                    steps
-    batch_loop.py   a loop that takes one mini-batch after the other
-    stored.py       mini-batches that the script stores, and computes again
-    rows.py         mini-batches that a script draws itself, without a loader
     epochs.py       where the run is, and which epochs a newcomer skips
     draws.py        which random numbers a worker draws
     feeds.py        the mini-batches of a data set whose samples have numbers
@@ -15,5 +10,4 @@
     counts.py       the numbers with which a stream counts its epochs
     collation.py    whether a share is sliced from the whole, or loaded apart
     loading.py      the random numbers with which all load the whole
-    sketches.py     sums up samples in a few numbers
 """

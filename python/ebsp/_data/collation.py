@@ -10,8 +10,8 @@ from __future__ import annotations
 from typing import Any, Callable, NamedTuple
 
 from .. import _abi
-from .._sync.cuts import Cut
-from .._sync.group import Group
+from .._group.cuts import Cut
+from .._group.group import Group
 
 
 class Misfit(Exception):

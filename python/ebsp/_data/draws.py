@@ -11,7 +11,7 @@ from typing import Any
 
 from .. import _abi, _process
 from .._generators import Generators, States, are_equal
-from .._sync.group import Group
+from .._group.group import Group
 from .epochs import Epochs
 from .feeds import Feed
 

@@ -10,8 +10,8 @@ from typing import Any, Callable, ContextManager, Iterable, Iterator, Protocol
 from .. import _abi, _nested
 from .._error import Error
 from .._generators import Generators, States, are_equal
-from .._sync.cuts import Cut, Plan, make_key
-from .._sync.group import Group
+from .._group.cuts import Cut, Plan, make_key
+from .._group.group import Group
 from .bookmarks import digest_batch
 from .collation import Collation, Slicer
 from .loading import CommonNumbers

@@ -7,7 +7,7 @@ from typing import ContextManager
 
 from .. import _abi
 from .._generators import Generators, States, are_equal
-from .._sync.group import Group
+from .._group.group import Group
 
 
 def _list_moved(before: States, after: States) -> list[str]:

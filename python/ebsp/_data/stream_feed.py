@@ -8,8 +8,8 @@ from typing import Any, Callable, Iterable, NoReturn, Protocol
 
 from .. import _abi, _progress, _tree
 from .._generators import Generators, States, are_equal
-from .._sync.cuts import Cut, Plan, make_key
-from .._sync.group import Group
+from .._group.cuts import Cut, Plan, make_key
+from .._group.group import Group
 from .bookmarks import Bookmark, digest_batch
 from .collation import Collation, Slicer
 from .cursor import Cursor

@@ -17,11 +17,12 @@ from torch import Tensor
 
 from .. import _abi
 from .._advice import EQUAL_SHARES
-from .._collectives import cross_entropy
-from .._collectives.cross_entropy import Labels, Need
-from .._collectives.torch.nodes import mark_corrected
+from .._group.group import Group
 from .._patch import losses
-from .._sync.group import Group
+from .._patch.losses import Labels
+from .._sync.torch import cross_entropy
+from .._sync.torch.cross_entropy import Need
+from .._sync.torch.nodes import mark_corrected
 from .reading import Batch
 
 

@@ -12,12 +12,12 @@ from typing import TYPE_CHECKING, Any
 import torch
 from torch.utils.hooks import unserializable_hook
 
-from .. import _nested
-from .._auto.command import is_this_process
-from .._collectives.cross_entropy import Labels
+from .. import _nested, _process
+from .._command import is_this_process
 from .._error import exit_now
 from .._integrations.hugging_face import transformers
 from .._patch import ddp, losses
+from .._patch.losses import Labels
 from .._script import list_files, list_nodes
 from . import store
 from .gathers import Gathers
@@ -158,7 +158,6 @@ def _weigh(gradient: torch.Tensor) -> torch.Tensor | None:
 
 def _join() -> Rank:
     """Only a process that trains pays for importing the rank's parts."""
-    from .. import _process
     from .batch_norm import BatchNorm
     from .rank import Rank
     rank = Rank(_models)

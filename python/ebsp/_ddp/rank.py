@@ -14,13 +14,13 @@ import torch
 from .. import _abi, _tree
 from .._client import exits
 from .._client.client import Client, Entry
-from .._client.torch import cards
+from .._device import cards
 from .._error import Error, is_out_of_memory
+from .._group.group import Group, Place, Result
+from .._group.stopwatch import UNTIMED_STEPS
 from .._host.findings import tell_versions
 from .._patch import ddp
-from .._sync.group import Group, Place, Result
-from .._sync.stopwatch import UNTIMED_STEPS
-from .._sync.torch.table import list_devices
+from .._state.torch.table import list_devices
 from .divisors import Divisors
 from .reading import Batch, Reading
 from .shares import LEAST, Divider

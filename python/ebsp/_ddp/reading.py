@@ -9,7 +9,7 @@ from typing import Any, Callable, Iterator, List, NamedTuple, Sequence
 
 from torch.distributed import get_rank
 
-from .._sync.read_ahead import ReadAhead
+from .._group.read_ahead import ReadAhead
 from . import samplers
 
 _MOST_PENDING = 4096  # a loop that evaluates never computes any

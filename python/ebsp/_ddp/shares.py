@@ -8,8 +8,8 @@ from typing import Any, NoReturn
 
 from .. import _abi, _advice
 from .._error import is_about_shapes
-from .._sync.cuts import Shares
-from .._sync.group import Group
+from .._group.cuts import Shares
+from .._group.group import Group
 from . import samplers
 from .reading import Batch, Divide
 

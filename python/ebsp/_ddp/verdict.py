@@ -18,9 +18,9 @@ from .._checks.torch.graph import Schedule, Watch
 from .._checks.torch.noise import Noise
 from .._checks.torch.norms import has_batch_norm
 from .._data.torch.generators import TorchGenerators
+from .._group.group import Group
 from .._patch import names
-from .._sync.group import Group
-from .._sync.torch.table import list_devices
+from .._state.torch.table import list_devices
 from .reading import Batch, Reading
 from .shares import Divider
 

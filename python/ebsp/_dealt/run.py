@@ -7,9 +7,9 @@ import sys
 from typing import Any, ContextManager, Iterable, NoReturn, TypeVar, cast
 
 from .. import _abi, _guards
-from .._accumulation.grouped import Grouped
 from .._client import whereabouts
 from .._error import Error, Lost, warn
+from .._interface import Grouped
 from .._output.earlier import EarlierModels
 from .loop import Loop
 from .means import Means
@@ -23,7 +23,7 @@ def needs_balance(what: str) -> NoReturn:
 
 
 class DealtRun:
-    """See _process.Run."""
+    """See _interface.Run."""
 
     def __init__(self, loop: Loop) -> None:
         self._loop = loop

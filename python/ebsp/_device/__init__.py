@@ -2,7 +2,6 @@
 """Moves tensors between the devices and the memory that a worker shares with
 its agent. All of this needs PyTorch.
 
-    buckets.py  overlaps the all-reduce with the backward pass
     mapped.py   copies tensors to the outgoing vector, and from a sum
     streams.py  does that for CUDA
     spread.py   and for a model on several devices
@@ -10,5 +9,5 @@ its agent. All of this needs PyTorch.
     vector.py   a vector in main memory, as tensors
     memory.py   the same where mini-batches are dealt, and the names of devices
     queue.py    how far a worker without an all-reduce runs ahead of its GPU
-    scalers.py  evens out the loss scales of the workers
+    cards.py    the GPUs that the model is on
 """

@@ -6,12 +6,13 @@ that is *skipped* the loader and the modules return what they have returned
 before, and backward() does nothing. _skip/ and _dealt/steps/ decide whose turn
 it is, and exchange the results.
 
-    loop.py       what a worker does in each turn
-    calls.py      skips the calls of modules
-    sizes.py      foresees the shapes of their outputs
-    samples.py    skips the loads of the loader that trains
-    loading.py    whether a worker has the time to load what it skips
-    readings.py   parts the drawing of a mini-batch from its loading
-    storing.py    whether a loop stores its mini-batches
-    template.py   a mini-batch or an output that is kept for skipped turns
+    loop.py      what a worker does in each turn
+    calls.py     skips the calls of modules
+    sizes.py     foresees the shapes of their outputs
+    samples.py   skips the loads of the loader that trains
+    loading.py   whether a worker has the time to load what it skips
+    readings.py  parts the drawing of a mini-batch from its loading
+    storing.py   whether a loop stores its mini-batches
+    template.py  a mini-batch or an output that is kept for skipped turns
+    parts.py     finds the optimizers and modules of the script
 """

@@ -16,10 +16,10 @@ import torch
 from torch import Tensor
 from torch.nn import Module, Parameter
 
-from .._collectives.torch.nodes import list_leaves, sort
 from .._patch import loops, pytorch
 from .._script import find_site
-from .._sync.torch.tensors import as_list
+from .._state.torch.tensors import as_list
+from .._sync.torch.nodes import list_leaves, sort
 from . import readings
 from .sizes import Shapes, Sizes
 from .template import Template, find_tensors, keep

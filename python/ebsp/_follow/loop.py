@@ -14,8 +14,8 @@ from typing import Any, Callable, ContextManager, NamedTuple
 
 from torch import Tensor
 
-from .._auto.parts import take_scaler
 from .calls import Calls
+from .parts import take_scaler
 
 # Every worker computes the turns before this one, to learn their calls.
 FIRST_SKIPPED = 3

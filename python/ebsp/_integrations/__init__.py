@@ -1,10 +1,4 @@
 # SPDX-License-Identifier: Apache-2.0
 """The trainers, each in a folder of its own. There auto.py joins the trainer
 of an unchanged script, and a module with the name of a library has the patches
-of that library; see ebsp._patch.
-
-    trainers.py    what the Hugging Face Trainer and Lightning have in common
-    evaluation.py  leaves an evaluation to the fastest member
-    changes.py     finds what that evaluation has changed in the script's
-                   objects
-"""
+of that library; see ebsp._patch."""

@@ -15,9 +15,9 @@ from typing import Any, Callable, Iterator
 
 from .. import _advice
 from .._error import PACKAGE
+from .._group.group import Group
 from .._process import tells_workers_apart
 from .._script import LOADER, get_module, is_users, name_line, name_place
-from .._sync.group import Group
 from . import audit
 from .claims import Claims
 from .earlier import EarlierModels, find_replaced_path, find_watched_path

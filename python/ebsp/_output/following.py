@@ -15,13 +15,13 @@ from typing import Any, Callable
 
 from .._data.epochs import Epochs
 from .._error import PACKAGE, Lost
+from .._group.events import Epoch
+from .._group.group import Group
+from .._group.passes import Passes
+from .._lockstep.ending import Ending
+from .._membership.membership import Membership
 from .._patch import safetensors
 from .._process import tells_workers_apart
-from .._state.ending import Ending
-from .._state.membership import Membership
-from .._sync.events import Epoch
-from .._sync.group import Group
-from .._sync.passes import Passes
 from .._turns import holds_lock
 from . import audit, tracing
 from .earlier import find_watched_path

@@ -7,9 +7,9 @@ from typing import Any
 from .. import _advice
 from .._client.whereabouts import name_error
 from .._error import exit_now
+from .._group.events import Epoch, Listener
+from .._lockstep.run import LockstepRun
 from .._patch import names
-from .._sync.events import Epoch, Listener
-from .._sync.run import LockstepRun
 from . import audit, tracing
 from .files import Files, check_open_files
 from .following import Following

@@ -8,10 +8,10 @@ from types import FrameType
 from typing import Any
 
 from .._data.epochs import Epochs
+from .._group.events import Epoch
+from .._group.group import Group
+from .._membership.last_lines import LastLines
 from .._patch import names, safetensors
-from .._state.last_lines import LastLines
-from .._sync.events import Epoch
-from .._sync.group import Group
 from . import audit, tracing
 from .earlier import find_replaced_path
 from .extent import (Extent, LoopOwner, find_loops, has_left,

@@ -6,8 +6,7 @@ from __future__ import annotations
 import sys
 from typing import Any
 
-from .. import _guards, _process
-from .._auto import claim
+from .. import _claim, _guards, _process
 from .._client import policy
 from .._patch import trackers
 from .._proof import finding
@@ -21,8 +20,8 @@ def _may_open() -> bool:
     if finding.is_asked():
         return False
     if not _process.is_lockstep():
-        return not claim.may_join() or (_process.leads()
-                                        and not policy.is_guessed())
+        return not _claim.may_join() or (_process.leads()
+                                         and not policy.is_guessed())
     process = sys.modules.get("ebsp._process", _process)
     if not hasattr(process, "leads"):  # the script imports an older release
         return True

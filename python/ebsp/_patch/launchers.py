@@ -15,7 +15,7 @@ import traceback
 from typing import Any, NoReturn
 
 from .. import _turns
-from .._auto.command import has_lines, is_this_process
+from .._command import has_lines, is_this_process
 from .names import Names, optional, wrap
 
 _refusal = ""  # for a launcher of several processes, in case that they train

@@ -4,14 +4,48 @@ may have imported those by name, and their modules call them, too."""
 from __future__ import annotations
 
 import sys
-from typing import Any, Callable
+from typing import Any, Callable, NamedTuple, Protocol
 
 import torch
 from torch import Tensor
 
-from .._collectives.cross_entropy import Divisor, Labels
 from . import names
 from .names import Names, optional, present, wrap
+
+_USUAL_IGNORED = -100
+_FEW_LABELS = 512  # Python searches so many sooner than PyTorch
+
+
+class Divisor(Protocol):
+    def weigh(self) -> Any:
+        """What each label adds to the divisor, or the sum of that."""
+
+    def is_special(self) -> bool:
+        """Whether the divisor may be another than the number of labels."""
+
+
+class Labels(NamedTuple):
+    """The arguments of a loss that decide about its Divisor."""
+
+    target: Any
+    weight: Any
+    ignored: int
+
+    def weigh(self) -> Any:
+        counts = self.target != self.ignored
+        if self.weight is None:
+            return counts
+        return self.weight.float()[self.target.long() * counts] * counts
+
+    def is_special(self) -> bool:
+        """The only negative label that a loss accepts is the ignored one, so
+        the minimum of many shows in one operation whether there is any."""
+        if self.weight is not None or self.ignored != _USUAL_IGNORED:
+            return True
+        if self.target.ndim == 1 and self.target.numel() <= _FEW_LABELS:
+            return _USUAL_IGNORED in self.target.tolist()
+        return self.target.numel() > 0 and int(self.target.min()) < 0
+
 
 # Gets what computes the loss from scores, the scores, and the labels.
 Observer = Callable[[Callable[[Tensor], Tensor], Tensor, Labels], Tensor]

@@ -9,7 +9,7 @@ from numpy.typing import NDArray
 from .. import _process
 from .._checks.comparison import Precision
 from .._generators import Generators
-from .._stand_in import StandIn
+from .._substitute import StandIn
 from .trials import Trials
 
 Arrays = Mapping[str, NDArray[Any]]

@@ -14,20 +14,19 @@ from torch.utils.data import DataLoader
 
 from .. import _process
 from .._checks.torch.conditions import Conditions, multiply, project
-from .._collectives.torch.divisors import Rehearsal
 from .._data.collation import Collation, Misfit
 from .._data.feeds import Samples
-from .._data.torch import loader as _loader
 from .._data.torch.generators import TorchGenerators
 from .._data.torch.loaders import clone, stand_in, view
 from .._data.torch.survey import survey_samples
-from .._integrations.accelerate import accelerate
-from .._integrations.fabric import fabric
-from .._patch import collectives, losses, pytorch
+from .._group.cuts import Cut
+from .._lockstep.torch import collectives
+from .._loop.torch import loader as _loader
+from .._patch import accelerate, fabric, losses, pytorch
 from .._patch.files import wrap_function
 from .._patch.pytorch import uncompiled
-from .._sync.cuts import Cut
-from .._sync.torch.tensors import Tensors, as_list
+from .._state.torch.tensors import Tensors, as_list
+from .._sync.torch.divisors import Rehearsal
 from . import finding
 from .trials import Trials
 

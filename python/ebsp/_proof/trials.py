@@ -16,8 +16,8 @@ from .._checks.comparison import (Gradient, Kind, Measured, Precision, Result,
                                   measure_pairs)
 from .._data.feeds import count_rows, take_rows
 from .._generators import Generators, are_equal
-from .._sync.cuts import Cut
-from .._sync.read_ahead import ReadAhead
+from .._group.cuts import Cut
+from .._group.read_ahead import ReadAhead
 from .finding import UNSHARED, WHOLE, Finding, conclude, explain, give_up
 
 _BATCHES = 2  # that are compared
@@ -43,7 +43,7 @@ def _copy(x: Any) -> Any:
 
 
 class Trials:
-    """See _process.Run. Trials are numbered from 0."""
+    """See _interface.Run. Trials are numbered from 0."""
 
     def __init__(self, generators: Generators, reduction: str,
                  has_loader: bool, is_trainer: bool = False) -> None:
@@ -259,7 +259,7 @@ class Trials:
                 self._conclude()
             give_up("the script has ended within its first steps")
 
-    # ---- the other functions of _process.Run ----
+    # ---- the other functions of _interface.Run ----
 
     def weigh(self, n: float) -> None:
         self._weight = n

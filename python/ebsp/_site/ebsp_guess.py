@@ -14,6 +14,6 @@ _JOINS_BY_ITSELF = 10  # as in src/core/job/program_env.c
 if __name__ == "__main__":
     package = sys.modules["_ebsp_of_run"] = ModuleType("_ebsp_of_run")
     package.__path__ = [os.path.dirname(os.path.dirname(__file__))]
-    command = importlib.import_module("_ebsp_of_run._auto.command")
+    command = importlib.import_module("_ebsp_of_run._command")
     sys.path[:0] = os.getenv("PYTHONPATH", "").split(":")
     sys.exit(_JOINS_BY_ITSELF * command.may_join_by_itself(sys.argv[1:]))

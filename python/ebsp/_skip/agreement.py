@@ -18,10 +18,10 @@ from torch.optim import Optimizer
 from .. import _abi, _nested, _process
 from .._digest import digest
 from .._follow.loop import FIRST_SKIPPED
+from .._group.group import Group
 from .._patch.pytorch import cut, measure_all
 from .._state.torch.replica import Replica
-from .._sync.group import Group
-from .._sync.torch.table import fingerprint, list_parameters
+from .._state.torch.table import fingerprint, list_parameters
 from .losses import Finding, Loss, compare
 
 OWN_COUNTS = ("if it counts tokens or losses to decide when to step, run with "

@@ -16,9 +16,9 @@ from torch.nn import Module
 from torch.optim import Optimizer
 
 from .. import _nested
-from .._auto.parts import list_outermost
+from .._follow.parts import list_outermost
 from .._patch import python
-from .._sync.torch.tensors import Tensors
+from .._state.torch.tensors import Tensors
 
 _SEARCH_SECONDS = 60
 

@@ -14,10 +14,10 @@ from __future__ import annotations
 import math
 from typing import Any, Callable, Tuple
 
+from .._group.cuts import Cut
+from .._group.group import Group, Result
+from .._group.passes import Pass, Passes
 from .._sync.all_reduce import AllReduce
-from .._sync.cuts import Cut
-from .._sync.group import Group, Result
-from .._sync.passes import Pass, Passes
 
 # The number of a mini-batch, and the backward passes that it has had.
 Position = Tuple[int, float]

@@ -19,16 +19,16 @@ from torch.optim import LBFGS, Optimizer
 
 from .. import _abi, _process
 from .._client.whereabouts import name_error
-from .._collectives.torch import nodes
 from .._digest import derive_seed
 from .._error import Error
 from .._follow import loop, readings
 from .._follow.loop import FIRST_SKIPPED, Backward, Role
 from .._generators import are_equal
+from .._lockstep.torch.run import TorchRun
 from .._patch import names, pytorch
 from .._split import calls as split_calls
 from .._state.torch.replica import Replica
-from .._sync.torch.run import TorchRun
+from .._sync.torch import nodes
 from .agreement import OWN_COUNTS, Agreement
 from .blocks import Blocks, divide
 from .replay import Replay

@@ -20,12 +20,12 @@ from .. import _abi, _progress, _tree
 from .._advice import ENDED_IN_REPLAY, OWN_RESUME
 from .._error import exit_now
 from .._follow.template import give_zeros
+from .._lockstep.torch.run import TorchRun
+from .._membership.metadata import read_place
+from .._membership.states import NoState
 from .._process import tells_workers_apart, workers
-from .._state.states import NoState
 from .._state.torch.replica import Replica
-from .._sync.metadata import read_place
-from .._sync.torch.run import TorchRun
-from .._sync.torch.table import list_parameters
+from .._state.torch.table import list_parameters
 from .averages import Averages
 
 NO_OPTIMIZER = "the program has no optimizer of PyTorch"

@@ -11,7 +11,7 @@ from __future__ import annotations
 from time import monotonic
 
 from .. import _abi, _process
-from .._sync.group import Group
+from .._group.group import Group
 
 _SHORT_SECONDS = 0.1  # the run leaves no member behind sooner
 

@@ -13,14 +13,14 @@ from .. import _abi, _process
 from .._client.client import Client
 from .._error import Lost
 from .._follow import readings
+from .._group.events import Listener
+from .._group.passes import Pass
+from .._lockstep.torch import run as _run
+from .._lockstep.torch.run import TorchRun
+from .._membership.states import warn_of_no_checkpoint
 from .._patch import loops, names, pytorch
-from .._state.states import warn_of_no_checkpoint
-from .._sync.events import Listener
-from .._sync.passes import Pass
+from .._state.torch.tensors import Tensors
 from .._sync.steps import Batches
-from .._sync.torch import run as _run
-from .._sync.torch.run import TorchRun
-from .._sync.torch.tensors import Tensors
 from .loop import Loop
 from .replay import NO_OPTIMIZER
 from .samples import Samples

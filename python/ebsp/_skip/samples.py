@@ -18,10 +18,10 @@ from .._error import Error
 from .._follow import readings, samples
 from .._follow.loop import Role
 from .._follow.readings import Drawn, Reading
+from .._group.events import Epoch
+from .._lockstep.torch.run import TorchRun
 from .._split.channel import Stage
-from .._sync.events import Epoch
-from .._sync.torch.run import TorchRun
-from .._sync.torch.table import fingerprint
+from .._state.torch.table import fingerprint
 from .loop import Loop
 
 

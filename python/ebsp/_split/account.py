@@ -9,9 +9,9 @@ from statistics import median
 from typing import Any, Iterator
 
 from .._device.memory import synchronize
-from .._sync.cuts import Cut
-from .._sync.group import Group
-from .._sync.torch.run import TorchRun
+from .._group.cuts import Cut
+from .._group.group import Group
+from .._lockstep.torch.run import TorchRun
 from .plans import Plan
 from .testing import TRAFFIC
 

@@ -21,8 +21,8 @@ from torch.nn import Module
 from .. import _abi
 from .._digest import derive_seed
 from .._error import Error
+from .._lockstep.torch.run import TorchRun
 from .._patch import batch_norm, loops, pytorch
-from .._sync.torch.run import TorchRun
 from .channel import Channel, Stage
 from .forms import Form, can_put_off, put_off
 from .plans import Plan, join, resize, take, take_input

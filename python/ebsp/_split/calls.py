@@ -24,9 +24,9 @@ from torch.nn import Module
 from .. import _abi
 from .._digest import digest
 from .._error import Error
+from .._lockstep.torch.run import TorchRun
 from .._patch import batch_norm, loops, pytorch
 from .._script import find_caller, get_module
-from .._sync.torch.run import TorchRun
 from . import testing
 from .account import Account, divide
 from .call import Call, Gradients, Normalize, Task

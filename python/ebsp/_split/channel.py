@@ -9,8 +9,8 @@ from time import monotonic, monotonic_ns
 from typing import Any
 
 from .. import _tree
-from .._collectives.meetings import exchange_in_pieces
-from .._sync.torch.run import TorchRun
+from .._group.meetings import exchange_in_pieces
+from .._lockstep.torch.run import TorchRun
 
 # Within the coordinator's machine these hold, however busy that is.
 _NEAR_TRIP, _NEAR_BYTE = 5e-4, 1e-9  # seconds

@@ -15,13 +15,13 @@ from dataclasses import replace
 from functools import partial
 from typing import Any, Callable, Mapping
 
-from .._collectives.torch import nodes
 from .._device.memory import synchronize
-from .._sync.cuts import Cut
-from .._sync.group import Result
-from .._sync.passes import Pass
-from .._sync.torch.run import TorchRun
-from .._sync.torch.tensors import as_list
+from .._group.cuts import Cut
+from .._group.group import Result
+from .._group.passes import Pass
+from .._lockstep.torch.run import TorchRun
+from .._state.torch.tensors import as_list
+from .._sync.torch import nodes
 from .account import Account
 from .call import Call, Gradients
 from .channel import Channel, Stage

@@ -9,8 +9,8 @@ from typing import Iterable, List, Sequence
 import torch
 from torch import Tensor
 
-from .._data.sketches import spread
 from .._patch import pytorch
+from .._sketches import spread
 
 # How much rounding may change a tensor, and then some random sums of it.
 Sketch = List[float]

@@ -20,13 +20,14 @@ from torch import Tensor
 from torch.nn import Module
 
 from .. import _objects
-from .._collectives.torch import nodes, normalization
+from .._collectives.torch import normalization
 from .._device.memory import synchronize
 from .._error import is_out_of_memory
 from .._generators import are_equal
+from .._lockstep.torch.run import TorchRun
 from .._patch import batch_norm, loops, pytorch
 from .._state.torch.rollback import Snapshot
-from .._sync.torch.run import TorchRun
+from .._sync.torch import nodes
 from .forms import Form, can_put_off
 from .plans import Axis, Plan, count_rows, guess_axes, resize, take, take_input
 from .sketches import find_rounding, make_finite

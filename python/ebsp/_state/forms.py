@@ -12,9 +12,7 @@ import sys
 from collections import defaultdict, deque
 from typing import Any, Callable, NamedTuple, Sequence
 
-from .._tree import damaged
-
-_TWISTER_WORDS = 624  # in the state of a Mersenne Twister
+from .._generators import check_position
 
 
 class Form(NamedTuple):
@@ -47,16 +45,6 @@ def _of_numpy(name: str) -> Callable[[Any], bool]:
 def _get_numpy() -> Any:
     import numpy
     return numpy
-
-
-def check_position(state: Any) -> None:
-    """NumPy would read a generator's buffer at any position that it is given.
-    """
-    if not isinstance(state, dict):  # the older form of a RandomState
-        state = {"state": {"pos": state[2]}}
-    if not (0 <= state["state"].get("pos", 0) <= _TWISTER_WORDS
-            and state.get("buffer_pos", 0) >= 0):
-        raise damaged("a random generator is at an impossible position")
 
 
 def set_random(x: Any, state: Any) -> Any:

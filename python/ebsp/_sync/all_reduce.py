@@ -8,12 +8,12 @@ from typing import Any, Callable, Protocol
 
 from .. import _abi
 from .._data.epochs import Epochs
+from .._group.cuts import Cut
+from .._group.group import Group, Result
+from .._group.passes import Passes
+from .._membership.metadata import Metadata, read_metrics
 from .._state.replica import Replica
-from .cuts import Cut
-from .group import Group, Result
 from .link import LinkWatch
-from .metadata import Metadata, read_metrics
-from .passes import Passes
 
 
 class Cargo(Protocol):

@@ -7,8 +7,8 @@ from statistics import median
 from time import monotonic_ns
 
 from .. import _advice
-from .group import Group, Result
-from .passes import Passes
+from .._group.group import Group, Result
+from .._group.passes import Passes
 
 _IDLE_SHARE = 0.25  # of the time, which all-reduces without a step may take
 _LONE_SHARE = 0.1  # of the time, which the only member may wait for the run

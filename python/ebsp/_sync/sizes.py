@@ -9,10 +9,10 @@ from __future__ import annotations
 from .. import _abi, _process
 from .._client.whereabouts import name_error
 from .._error import exit_now, is_about_shapes
+from .._group.cuts import Cut
+from .._group.group import Group
+from .._group.passes import Passes
 from .._state.replica import Replica
-from .cuts import Cut
-from .group import Group
-from .passes import Passes
 
 # Within so many steps all workers start again, so that no sample is trained on
 # out of its turn. Later that would cost more than it is worth.

@@ -12,14 +12,14 @@ import math
 from typing import Any, Collection, Iterator, Protocol
 
 from .. import _abi
-from .._accumulation.local import LocalSteps
 from .._error import Error
-from .._state.membership import Membership
+from .._group.cuts import Cut
+from .._group.group import Group, Result
+from .._group.passes import Pass, Passes
+from .._membership.membership import Membership
 from .._state.replica import Replica
 from .all_reduce import AllReduce
-from .cuts import Cut
-from .group import Group, Result
-from .passes import Pass, Passes
+from .local import LocalSteps
 
 _MANY_PASSES = 1000  # without a step
 

@@ -23,15 +23,15 @@ from .._dealt import torch as _dealt
 from .._dealt.torch.schedule import Schedule
 from .._device.vector import TYPES
 from .._error import Error, Lost
+from .._group.cuts import Grain
+from .._lockstep.torch import run as _lockstep
 from .._patch.pytorch import plain_name
 from .._process import (epoch, evaluates, gather, mean, no_sync, over,
                         position, rank, share, step, steps, sum, tell, weigh,
                         windows, workers)
 from .._proof import finding, tensors as _proof
 from .._state import model_file
-from .._sync.cuts import Grain
-from .._sync.torch import run as _lockstep
-from .._sync.torch.table import as_real
+from .._state.torch.table import as_real
 from .._turns import main_process_first
 
 __all__ = ["Error", "Lost", "epoch", "evaluates", "gather", "join", "load",

@@ -11,12 +11,12 @@ import contextlib
 from torch.nn import Module
 
 from ... import _process
-from ..._auto.parts import list_outermost
 from ..._digest import digest
+from ..._follow.parts import list_outermost
+from ..._group.events import Listener
+from ..._lockstep.torch.run import TorchRun
 from ..._patch.python import find_objects
 from ..._state.torch.constants import are_close, sample
-from ..._sync.events import Listener
-from ..._sync.torch.run import TorchRun
 
 
 class Bystanders(Listener):

@@ -16,8 +16,8 @@ from typing import Any, Callable, Iterable
 from torch import Tensor
 
 from ... import _objects
-from ..._integrations.changes import describe
 from ..._objects import Parts, mark, read_frames, walk
+from ..._state.torch.changes import describe
 
 _LEAST_GAP = 16  # steps between two looks in the middle of an epoch
 # Short epochs are left out while there have been more looks than these allow.

@@ -12,7 +12,7 @@ from torch.nn import Module
 
 from ... import _nested
 from ..._patch import pytorch
-from ..._sync.torch.table import as_real
+from ..._state.torch.table import as_real
 from ..comparison import Kind, Precision, Trial
 
 _WIDTH = 251  # of a projection; a prime, so that no matrix has such rows

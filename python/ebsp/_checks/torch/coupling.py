@@ -18,9 +18,9 @@ from typing import Any, Callable, Iterable
 import torch
 from torch import Tensor
 
-from ..._collectives.torch import nodes
-from ..._collectives.torch.nodes import Gradients, Node, get_name, list_inputs
 from ..._patch import pytorch
+from ..._sync.torch import nodes
+from ..._sync.torch.nodes import Gradients, Node, get_name, list_inputs
 from ..comparison import Cause
 
 # A parameter in these, such as a temperature, does not make them a layer.

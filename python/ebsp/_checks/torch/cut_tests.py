@@ -10,9 +10,9 @@ from typing import Any
 from ... import _abi, _advice
 from ..._accumulation.window import Window
 from ..._data.torch.survey import list_shapes
-from ..._integrations.trainers import Planner, Task
-from ..._sync.events import Listener
-from ..._sync.torch.run import TorchRun
+from ..._group.events import Listener
+from ..._lockstep.torch.run import TorchRun
+from ..._lockstep.torch.trainers import Planner, Task
 from ..comparison import CERTAIN, REMEDIES, Cause, measure_pairs
 from ..datasets import Datasets
 from . import exact

@@ -18,16 +18,16 @@ from torch import Tensor
 from torch.nn import Module
 
 from ... import _nested
-from ..._collectives.calls import Collectives
-from ..._collectives.torch import nodes
-from ..._collectives.torch.divisors import Divisors, Rehearsal
 from ..._error import is_out_of_memory
 from ..._generators import Generators, are_equal
-from ..._integrations.trainers import Task
+from ..._lockstep.torch.trainers import Task
 from ..._objects import is_own
 from ..._patch import pytorch
 from ..._state.torch import rollback
-from ..._sync.torch.tensors import as_list
+from ..._state.torch.tensors import as_list
+from ..._sync.calls import Collectives
+from ..._sync.torch import nodes
+from ..._sync.torch.divisors import Divisors, Rehearsal
 from .. import comparison
 from ..comparison import LOSS, Cause, Gradient, Kind, Measured, Trial
 from .conditions import Conditions, list_layers, multiply, project

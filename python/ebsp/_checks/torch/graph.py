@@ -19,9 +19,9 @@ from typing import Any, Callable, Collection, Iterable
 
 from torch import Tensor, finfo
 
-from ..._collectives.torch import nodes
-from ..._collectives.torch.nodes import Gradients, Node, get_name, list_inputs
 from ..._patch import pytorch
+from ..._sync.torch import nodes
+from ..._sync.torch.nodes import Gradients, Node, get_name, list_inputs
 from ..comparison import Cause
 from .coupling import Probe
 

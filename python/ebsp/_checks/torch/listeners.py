@@ -2,9 +2,9 @@
 """The checks of a PyTorch script."""
 from __future__ import annotations
 
+from ..._group.events import Listener
+from ..._lockstep.torch.run import TorchRun
 from ..._skip.run import SkippingRun
-from ..._sync.events import Listener
-from ..._sync.torch.run import TorchRun
 from ..datasets import Datasets
 from .bystanders import Bystanders
 from .cut_tests import CutTests

@@ -10,11 +10,11 @@ from torch.jit import ScriptModule
 from torch.nn import Module, SyncBatchNorm
 
 from ... import _abi
-from ..._collectives.torch import nodes
+from ..._group.group import Group
+from ..._lockstep.torch.run import TorchRun
 from ..._patch import pytorch
-from ..._sync.group import Group
-from ..._sync.torch.run import TorchRun
-from ..._sync.torch.tensors import as_list
+from ..._state.torch.tensors import as_list
+from ..._sync.torch import nodes
 
 
 def _list_norms(model: Module) -> list[Any]:

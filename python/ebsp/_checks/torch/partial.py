@@ -16,15 +16,14 @@ from torch import Tensor
 from torch.nn import Parameter
 
 from ... import _advice
-from ..._integrations.accelerate import accelerate
-from ..._patch import names, pytorch
+from ..._group.cuts import Cut
+from ..._group.events import Listener
+from ..._group.group import Group
+from ..._group.passes import Pass, Passes
+from ..._patch import accelerate, names, pytorch
 from ..._script import get_module, is_library, is_of_script
-from ..._sync.cuts import Cut
-from ..._sync.events import Listener
-from ..._sync.group import Group
-from ..._sync.passes import Pass, Passes
+from ..._state.torch.tensors import as_list
 from ..._sync.steps import Steps
-from ..._sync.torch.tensors import as_list
 
 
 def _measure(gradient: Tensor | None) -> Tensor:

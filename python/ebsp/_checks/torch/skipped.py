@@ -6,10 +6,10 @@ from __future__ import annotations
 from typing import Any
 
 from ... import _abi
+from ..._group.events import Listener
+from ..._group.passes import Pass
 from ..._patch import names, pytorch
 from ..._skip.run import SkippingRun
-from ..._sync.events import Listener
-from ..._sync.passes import Pass
 from .noise import OF_LOADER, OF_STEPS
 from .norms import name_norms
 

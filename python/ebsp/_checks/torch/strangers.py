@@ -9,11 +9,11 @@ from torch import Tensor
 from torch.optim import Optimizer
 from torch.utils.hooks import unserializable_hook
 
+from ..._group.events import Listener
+from ..._group.group import Group
+from ..._group.passes import Pass
 from ..._patch import names
 from ..._patch.python import find_instances
-from ..._sync.events import Listener
-from ..._sync.group import Group
-from ..._sync.passes import Pass
 
 
 class Strangers(Listener):

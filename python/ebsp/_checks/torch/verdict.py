@@ -13,13 +13,13 @@ from typing import Any
 from torch import Tensor
 
 from ... import _abi, _advice
+from ..._group.cuts import Cut
+from ..._group.events import Listener
+from ..._group.passes import Pass
+from ..._group.stopwatch import UNTIMED_STEPS
+from ..._lockstep.torch.run import TorchRun
 from ..._patch import names
-from ..._sync.cuts import Cut
-from ..._sync.events import Listener
-from ..._sync.passes import Pass
-from ..._sync.stopwatch import UNTIMED_STEPS
-from ..._sync.torch.run import TorchRun
-from ..._sync.torch.tensors import as_list
+from ..._state.torch.tensors import as_list
 from ..comparison import CERTAIN, REMEDIES, Cause
 from .carried import Carried, describe_carried
 from .graph import Schedule, Watch

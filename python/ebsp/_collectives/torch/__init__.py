@@ -1,13 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Collective calls on tensors, with their gradients.
 
-    gathers.py     gathers and reduces rows over the shares
-    per_share.py   the means, ranks and counts that code for many GPUs uses
-    batch_norm.py  when BatchNorm spans the shares
-    norm_calls.py  the calls that it then makes
-    norm_cost.py   whether these are worth their time
+    gathers.py        gathers and reduces rows over the shares
+    per_share.py      the means, ranks and counts that code for many GPUs uses
+    batch_norm.py     when BatchNorm spans the shares
+    norm_calls.py     the calls that it then makes
+    norm_cost.py      whether these are worth their time
     normalization.py  what it computes
-    divisors.py    cross entropies with class weights or ignored labels
-    quotients.py   finds those that the script divides itself
-    nodes.py       the nodes of the graph of a backward pass
 """

@@ -9,14 +9,14 @@ from torch import Tensor
 from torch.nn import SyncBatchNorm
 
 from ... import _abi, _process
+from ..._group.events import Epoch, Listener
+from ..._group.group import Group
+from ..._group.meetings import Meetings
+from ..._group.passes import Passes
 from ..._patch import batch_norm, pytorch
-from ..._sync.events import Epoch, Listener
-from ..._sync.group import Group
-from ..._sync.passes import Passes
+from ..._state.torch.tensors import Tensors
+from ..._sync.calls import Collectives
 from ..._sync.torch.gradients import Gradients
-from ..._sync.torch.tensors import Tensors
-from ..calls import Collectives
-from ..meetings import Meetings
 from .norm_calls import NormCalls
 from .norm_cost import NormCost
 

@@ -17,12 +17,12 @@ from torch.autograd.function import once_differentiable
 
 from ... import _nested, _tree
 from ..._error import Error
+from ..._group.group import Group
 from ..._patch import pytorch
-from ..._sync.group import Group
+from ..._sync.calls import Collectives, Share
 from ..._sync.steps import Steps
+from ..._sync.torch import nodes
 from ..._sync.torch.gradients import Gradients
-from ..calls import Collectives, Share
-from . import nodes
 from .per_share import PerShare, Total
 
 _ROUNDING = 1e-3  # between two workers that compute the same loss

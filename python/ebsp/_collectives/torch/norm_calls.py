@@ -18,11 +18,11 @@ from torch import Tensor
 from torch.nn import Module
 
 from ... import _abi
+from ..._group.group import Group
+from ..._group.meetings import Meetings
 from ..._patch import pytorch
 from ..._patch.batch_norm import Call
-from ..._sync.group import Group
 from ..._tree import Part
-from ..meetings import Meetings
 from . import normalization
 from .normalization import Moments
 

@@ -12,9 +12,9 @@ from time import monotonic_ns
 from typing import Any
 
 from ... import _process
-from ..._sync.events import Listener
-from ..._sync.group import Group
-from ..._sync.passes import Pass
+from ..._group.events import Listener
+from ..._group.group import Group
+from ..._group.passes import Pass
 
 _LOOKS, _PINGS = 5, 5
 _MOST_PART = 0.25  # of the time that the fastest member needs for a mini-batch

@@ -1,12 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Has a DataLoader load this worker's rows.
 
-    loader.py      the loader that ebsp.join returns
     source.py      draws and loads mini-batches, also through a subclass
     samplers.py    what the samplers keep from one epoch to the next
     gate.py        for a subclass that loads in a thread
     forwarding.py  whether a subclass looks at its mini-batches
-    derived.py     the script's other loaders
     loaders.py     takes a DataLoader apart, and makes others like it
     survey.py      finds out by experiment how a loader collates
     layout.py      where the samples are in a collated mini-batch

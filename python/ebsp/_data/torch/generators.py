@@ -11,7 +11,7 @@ from ..._device import memory
 from ..._digest import derive_seed, digest
 from ..._generators import Generators
 from ..._patch.pytorch import get_default_device
-from ..._sync.torch.table import fingerprint
+from ..._state.torch.table import fingerprint
 
 
 class TorchGenerators(Generators):

@@ -14,7 +14,7 @@ import torch
 from torch.utils.data import DataLoader, Subset, TensorDataset
 
 from ..._patch.pytorch import on_device
-from ..sketches import UNKNOWN, Field, flatten, split, spread, sum_up
+from ..._sketches import UNKNOWN, Field, flatten, split, spread, sum_up
 from .generators import TorchGenerators
 
 _PROBES = 16  # samples that have to be loaded

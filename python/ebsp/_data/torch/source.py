@@ -18,9 +18,9 @@ from ..._error import Error
 from ..._generators import are_equal
 from ..._objects import has_state
 from ..._patch import pytorch
-from ..._sync.torch.table import fingerprint
+from ..._sketches import spread
+from ..._state.torch.table import fingerprint
 from ..collation import Collation
-from ..sketches import spread
 from .gate import Gate
 from .generators import TorchGenerators
 from .loaders import clone, find_generators, view

@@ -15,7 +15,7 @@ from torch.optim import Optimizer
 
 from ..._client.client import Client
 from ..._patch.pytorch import get_version, measure_all
-from ..._sync.torch.table import Table
+from ..._state.torch.table import Table
 from ..torch.replica import Replica
 
 _NEAR = 0.1  # of the norm of the parameters

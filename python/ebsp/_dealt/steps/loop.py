@@ -23,7 +23,7 @@ from ..._error import warn
 from ..._follow import loop
 from ..._follow.loop import FIRST_SKIPPED, Backward, Role
 from ..._follow.template import give_zeros
-from ..._sync.torch.table import list_parameters
+from ..._state.torch.table import list_parameters
 from .copies import ReplicaWithCopies
 from .exchange import Exchange
 from .pace import Pace

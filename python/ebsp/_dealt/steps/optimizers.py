@@ -11,8 +11,7 @@ from typing import Any, Callable, Protocol
 import torch
 from torch.optim import Optimizer
 
-from ..._integrations.fabric import fabric
-from ..._patch import names, pytorch
+from ..._patch import fabric, names, pytorch
 
 
 class Owner(Protocol):

@@ -10,12 +10,11 @@ from ... import _abi, _process
 from ..._advice import ENDED_IN_REPLAY
 from ..._client import whereabouts
 from ..._client.client import Client
-from ..._client.torch import cards, needs
+from ..._device import cards
 from ..._error import Error, Lost, exit_now
-from ..._integrations.accelerate import accelerate
-from ..._integrations.fabric import fabric
-from ..._patch import loops, names, pytorch
 from ..._follow import readings
+from ..._patch import accelerate, fabric, loops, names, pytorch
+from ..._state.torch import needs
 from . import optimizers as _optimizers
 from .copies import ReplicaWithCopies
 from .exchange import MOST_STEPS, Exchange
@@ -26,8 +25,7 @@ from .table import StepTable
 
 
 class StepsRun:
-    """Has those methods of _process.Run that an unchanged script reaches.
-    """
+    """Has the methods of _interface.Run that an unchanged script reaches."""
 
     def __init__(self, client: Client, table: StepTable, rates: Rates) -> None:
         self.tensors, self._client, self._rates = table, client, rates

@@ -9,7 +9,7 @@ from torch import Tensor, nn
 from torch.optim import Optimizer
 
 from ... import _nested
-from ..._sync.torch.table import Table, list_parameters
+from ..._state.torch.table import Table, list_parameters
 from ..torch.table import describe_constants
 
 

@@ -22,17 +22,18 @@ from torch.nn import Module
 from torch.optim import Optimizer
 
 from ... import _guards, _process
-from ..._client.torch import cards, needs
+from ..._device import cards
 from ..._digest import derive_seed
 from ..._output.earlier import EarlierModels, find_watched_path
 from ..._patch import pytorch
 from ..._patch.files import wrap_function
 from ..._process import rank, workers
+from ..._state.torch import needs
 from ..loop import Loop
 from ..run import DealtRun, needs_balance
 from ..worker import Worker
-from . import (loader as _loader, optimizer as _optimizer,
-               schedule as _schedule, watch as _watch)
+from . import (loader as _loader, optimizer as _optimizer, schedule as
+               _schedule, watch as _watch)
 from .rates import Rates
 from .replica import Replica
 from .strays import StrayWatch

@@ -10,7 +10,7 @@ from torch import Tensor
 from ..._client.client import Client
 from ..._device.memory import memory_for
 from ..._patch import pytorch
-from ..._sync.torch.table import Table, list_devices
+from ..._state.torch.table import Table, list_devices
 
 
 def keep_digits(own: Tensor, given: Tensor) -> Tensor:

@@ -9,13 +9,13 @@ from typing import Any, Iterable, Iterator, Mapping
 import torch
 from torch import Tensor, nn
 
-from ..._data.sketches import Field
 from ..._digest import digest
 from ..._error import Error, warn
 from ..._patch import pytorch
+from ..._sketches import Field
 from ..._state.model_file import KEPT
 from ..._state.torch.anatomy import has_wide_floats, strip
-from ..._sync.torch.table import Place, Table, can_travel
+from ..._state.torch.table import Place, Table, can_travel
 
 _MAX_DENSE = 2 ** 31  # elements of a sparse tensor that is hashed as dense
 _PIECE = 1 << 22  # signs that a device has to hold at once

@@ -9,14 +9,14 @@ from typing import Any, Iterator, NoReturn
 
 from ... import _process
 from ..._accumulation.window import Window
-from ..._data.loop import Left, Loop
 from ..._error import PACKAGE
+from ..._lockstep import trainings
+from ..._lockstep.torch import trainers
+from ..._lockstep.torch.run import TorchRun
+from ..._loop.loop import Left, Loop
+from ..._membership.torch import choices
 from ..._patch import names, pytorch, signatures
 from ..._proof import finding, tensors
-from ..._state.torch import choices
-from ..._sync import trainings
-from ..._sync.torch.run import TorchRun
-from .. import trainers
 from . import (evaluation, sentence_transformers, transformers, transformers4,
                trl)
 from .reader import Reader

@@ -4,14 +4,13 @@ from __future__ import annotations
 
 from typing import Any
 
-from ... import _process
-from ..._auto import claim
+from ... import _claim, _process
 from . import transformers
 
 
 def _join(trainer: Any) -> None:
     from . import transformers4
-    if not claim.take():
+    if not _claim.take():
         return
     is_too_old = transformers4.is_too_old(trainer)
     if _process.is_lockstep() and not is_too_old:
@@ -25,5 +24,5 @@ def _join(trainer: Any) -> None:
 
 
 def install(module: Any) -> None:
-    if claim.may_join():
+    if _claim.may_join():
         transformers.watch_trainings(module, _join)

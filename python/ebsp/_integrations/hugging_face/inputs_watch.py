@@ -5,8 +5,8 @@ from __future__ import annotations
 
 from typing import Any, Callable
 
-from ..._sync.group import Group
-from .. import changes
+from ..._group.group import Group
+from ..._state.torch import changes
 from . import transformers
 from .reader import Reader
 

@@ -8,8 +8,8 @@ import math
 from collections import defaultdict
 from typing import Any, Iterator
 
+from ..._group.cuts import Grain
 from ..._patch.names import Names, optional
-from ..._sync.cuts import Grain
 
 _TOKENS = "num_tokens"  # the one metric that is a total, and no mean
 

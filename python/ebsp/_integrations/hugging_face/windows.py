@@ -16,11 +16,11 @@ import torch
 from torch import Tensor
 
 from ..._accumulation.window import Window
-from ..._sync.torch.run import TorchRun
-from .. import trainers
+from ..._lockstep.torch import trainers
+from ..._lockstep.torch.run import TorchRun
 from . import transformers, trl
-from .figures import Figures
 from .inputs_watch import InputsWatch
+from .metrics import Figures
 from .reader import Reader
 
 _OPEN: dict[str, Any] = {}  # the inputs of a turn that may get no pass

@@ -4,15 +4,14 @@ from __future__ import annotations
 
 from typing import Any
 
-from ... import _process
-from ..._auto import claim
+from ... import _claim, _process
 from ..._patch import names
 from ..._proof import finding
 from . import lightning
 
 
 def _fit(own: Any, trainer: Any, /, *args: Any, **options: Any) -> Any:
-    if not claim.take():
+    if not _claim.take():
         return own(trainer, *args, **options)
     if not _process.is_lockstep():  # it joins like any other loop
         lightning.leave_stop_to_lead(trainer, _process.evaluates)
@@ -26,7 +25,7 @@ def _fit(own: Any, trainer: Any, /, *args: Any, **options: Any) -> Any:
 
 
 def install(package: Any) -> None:
-    if claim.may_join():
+    if _claim.may_join():
         lightning.wrap_trainings(package, _fit)
         if finding.is_for_ddp():
             names.replace_options(package.Trainer, lightning.ONE_DEVICE)

@@ -10,10 +10,10 @@ from __future__ import annotations
 import functools
 from typing import Any
 
+from ..._lockstep.evaluation import Evaluation
 from ..._patch import names
 from ..._patch.names import Convenience
-from .. import changes
-from ..evaluation import Evaluation
+from ..._state.torch import changes
 from . import lightning
 
 

@@ -11,22 +11,22 @@ from typing import TYPE_CHECKING, Any, Callable, Iterator
 import torch
 
 from ... import _abi, _process
-from ..._data.loop import Left, Loop
-from ..._data.torch.loader import list_epochs
 from ..._data.torch.loaders import find_original, make_proxy
 from ..._error import PACKAGE, Error
+from ..._group.group import Group
+from ..._lockstep import trainings
+from ..._lockstep.torch import trainers
+from ..._lockstep.torch.run import TorchRun
+from ..._loop.loop import Left, Loop
+from ..._loop.torch.loader import list_epochs
+from ..._membership.choices import Choices
+from ..._membership.torch import choices
 from ..._objects import has_state
 from ..._patch import names
 from ..._proof import finding, tensors
-from ..._state.choices import Choices
-from ..._state.torch import choices
-from ..._sync import trainings
-from ..._sync.group import Group
-from ..._sync.torch.run import TorchRun
 from ..._turns import take_turn
-from .. import trainers
 from . import evaluation, lightning
-from .figures import Figures
+from .metrics import Figures
 from .windows import Turns, has_windows, log_at_once
 
 # The base of a strategy is known only when one is made, because each of

@@ -19,11 +19,11 @@ from torch.optim import LBFGS
 
 from ... import _nested
 from ..._accumulation.window import Window
-from ..._sync.cuts import Cut
-from ..._sync.group import Group
-from ..._sync.torch.run import TorchRun
-from .. import trainers
-from ..changes import describe
+from ..._group.cuts import Cut
+from ..._group.group import Group
+from ..._lockstep.torch import trainers
+from ..._lockstep.torch.run import TorchRun
+from ..._state.torch.changes import describe
 from . import lightning
 
 _Function = Callable[..., Any]

@@ -13,8 +13,7 @@ import os
 import sys
 from typing import Any
 
-from ... import _process, _turns
-from ..._auto import claim, command
+from ... import _claim, _command, _process, _turns
 from ..._patch import names
 from ..claims import Claims
 from . import caches, scratch
@@ -65,7 +64,7 @@ class Start(Rule):
             self._found.restore(view.drafts)
 
     def await_turn(self, path: str, is_model: bool) -> None:
-        if not (claim.is_taken() or _turns.is_before_join()):
+        if not (_claim.is_taken() or _turns.is_before_join()):
             _withdraw()  # another process of the command has joined
             return
         if not self._has_waited:
@@ -150,13 +149,13 @@ def _withdraw() -> None:
 
 def install(module: Any) -> None:
     """The start-up hook calls this when the script has imported the module."""
-    if claim.is_taken():
+    if _claim.is_taken():
         return
     if "ebsp" in sys.modules:
         _withdraw()
         _patches.close()
-    elif _turns.is_before_join() and not command.search_for_lines():
+    elif _turns.is_before_join() and not _command.search_for_lines():
         view.follow(start)
-        claim.before_join.add(start.tell_results)
+        _claim.before_join.add(start.tell_results)
         with names.until(_patches):
             view.wrap()

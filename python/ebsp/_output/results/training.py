@@ -10,11 +10,11 @@ import os
 from typing import Any
 
 from ... import _abi
+from ..._group.events import Epoch, Listener
+from ..._group.passes import Pass
+from ..._lockstep.run import LockstepRun
 from ..._patch import names
 from ..._process import has_left_training
-from ..._sync.events import Epoch, Listener
-from ..._sync.passes import Pass
-from ..._sync.run import LockstepRun
 from ..files import Files
 from ..following import Following
 from .drafting import Drafting, has_changed

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from ..._error import PACKAGE
-from ..._sync.events import Listener
-from ..._sync.run import LockstepRun
+from ..._group.events import Listener
+from ..._lockstep.run import LockstepRun
 from ..listeners import Protection
 from .saving import guard_saves
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 import os
 from typing import Any, Callable
 
-from ..._accumulation.local import LocalSteps
+from ..._membership.membership import Membership
 from ..._patch.files import wrap_function
-from ..._state.membership import Membership
+from ..._sync.local import LocalSteps
 from ..files import Files
 
 

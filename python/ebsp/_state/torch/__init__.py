@@ -7,11 +7,15 @@
     checksums.py  tells whether these have changed, or differ
     wrappers.py   optimizers that have others inside
     settings.py   those of the script that a checkpoint overrides
-    choices.py    the settings that the workers compare
     untrained.py  the tensors that the script changes without a gradient
     rollback.py   takes back what a further pass changes in the script
     kinds.py      generators and copies of the model in keep=
     values.py     tensors of every kind in a state
     anatomy.py    the dense tensors of which any other is made
     dense.py      the bytes of dense tensors
+    needs.py      tells the agent how much memory a training needs
+    table.py      sorts them into trained ones, statistics and constants
+    tensors.py    which tensors of the model travel
+    scalers.py    evens out the loss scales of the workers
+    changes.py    finds what some code has changed in the script's objects
 """

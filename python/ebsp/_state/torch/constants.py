@@ -18,13 +18,13 @@ from torch import Tensor
 
 from ..._error import Error
 from ..._patch import pytorch
-from ..._sync.torch.table import fingerprint, list_buffers
-from ..._sync.torch.tensors import Tensors
 from .. import classes
 from . import dense
 from .anatomy import (Inner, has_wide_floats, is_dense, is_encoded,
                       is_subclass, is_wrapper, list_inner, strip)
 from .checksums import checksum
+from .table import fingerprint, list_buffers
+from .tensors import Tensors
 from .values import put_together, take_apart
 
 _SAMPLES = 16  # numbers by which tensors of different types are compared

@@ -12,9 +12,9 @@ from torch import Tensor
 from torch.nn import Module
 
 from ..._patch.pytorch import plain_name
-from ..._sync.torch.table import list_devices
 from .. import kinds
 from .anatomy import is_dense
+from .table import list_devices
 from .values import HOST
 
 

@@ -22,10 +22,10 @@ from torch.overrides import TorchFunctionMode
 from ... import _nested, _tree
 from ..._error import Error
 from ..._patch.pytorch import plain_name
-from ..._sync.torch.table import list_parameters
 from .. import keeping
 from ..values import Gap
 from . import settings
+from .table import list_parameters
 from .values import HOST, Loader, Model, Saver
 from .wrappers import keeping_containers, list_nested, list_states
 

@@ -15,16 +15,13 @@ from torch.optim.lr_scheduler import ReduceLROnPlateau
 
 from ... import _abi, _progress
 from ..._device.mapped import Mapped
-from ..._device.scalers import Scalers, is_scaler
 from ..._device.vector import TYPES
 from ..._digest import digest
 from ..._error import Error
 from ..._generators import Generators
-from ..._integrations.fabric.fabric import unwrap_optimizer
 from ..._patch import python
+from ..._patch.fabric import unwrap_optimizer
 from ..._patch.pytorch import cut, get_version, has_compiled
-from ..._sync.torch.table import as_real, fingerprint, list_parameters
-from ..._sync.torch.tensors import Tensors
 from .. import keeping
 from ..replica import COMPILED
 from ..values import Gap
@@ -32,6 +29,9 @@ from . import dense, settings
 from .constants import Constants
 from .kinds import Kinds
 from .objects import States
+from .scalers import Scalers, is_scaler
+from .table import as_real, fingerprint, list_parameters
+from .tensors import Tensors
 from .untrained import Untrained
 from .wrappers import list_nested, list_states
 

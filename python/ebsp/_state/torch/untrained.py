@@ -10,8 +10,8 @@ from torch import Tensor
 from torch.nn import Parameter
 
 from ..._patch import pytorch
-from ..._sync.torch.table import can_travel, list_buffers
-from ..._sync.torch.tensors import Tensors
+from .table import can_travel, list_buffers
+from .tensors import Tensors
 
 _MOST_NUMBERS = 1 << 20  # a larger tensor is taken for a frozen weight
 _PIECE = 1 << 16  # numbers that are copied at once

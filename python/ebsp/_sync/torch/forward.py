@@ -7,7 +7,7 @@ from typing import Any, Sequence
 import torch
 from torch.nn import Module
 
-from ..passes import Passes
+from ..._group.passes import Passes
 
 
 class ForwardWatch:

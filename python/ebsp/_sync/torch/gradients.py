@@ -16,21 +16,21 @@ import torch
 from torch import Tensor
 
 from ... import _abi, _advice
-from ..._collectives.torch.divisors import Divisors
-from ..._collectives.torch.nodes import is_constant
-from ..._device.buckets import Buckets
 from ..._device.mapped import Mapped
 from ..._device.memory import refuse_capture, synchronize
 from ..._device.queue import Queue
-from ..._device.scalers import Scalers
+from ..._group.events import Listener
+from ..._group.group import Group, Result
+from ..._group.passes import Pass
 from ..._patch.names import on_undo
 from ..._patch.pytorch import get_version, measure_all, wrap_backward
-from ..events import Listener
-from ..group import Group, Result
-from ..passes import Pass
+from ..._state.torch.scalers import Scalers
+from ..._state.torch.table import as_real
+from ..._state.torch.tensors import Buffer, Tensors, as_list
 from ..steps import Steps
-from .table import as_real
-from .tensors import Buffer, Tensors, as_list
+from .buckets import Buckets
+from .divisors import Divisors
+from .nodes import is_constant
 
 _get_grad, _is_sparse = attrgetter("grad"), attrgetter("is_sparse")
 _NO_PASS = Pass()

@@ -9,16 +9,14 @@ import torch
 from torch import Tensor
 from torch.optim import LBFGS, Optimizer
 
-from ..._integrations.accelerate import accelerate
-from ..._integrations.fabric import fabric
-from ..._patch import names, pytorch
+from ..._group.group import Group
+from ..._group.passes import Passes
+from ..._patch import accelerate, fabric, names, pytorch
 from ..._state.torch.replica import Replica
-from ..group import Group
-from ..passes import Passes
+from ..._state.torch.table import list_parameters
+from ..._state.torch.tensors import Tensors
 from ..steps import Steps
 from .gradients import Gradients
-from .table import list_parameters
-from .tensors import Tensors
 from .updates import Updates
 
 _WINDOW_ADVICE = ("step after the loop over a window has come to its end, and "

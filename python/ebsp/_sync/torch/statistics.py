@@ -15,9 +15,9 @@ from typing import Any, Collection, NamedTuple
 import torch
 from torch import Tensor
 
+from ..._group.group import Group
 from ..._patch import pytorch
-from ..group import Group
-from .tensors import Tensors
+from ..._state.torch.tensors import Tensors
 
 
 class _Values(NamedTuple):

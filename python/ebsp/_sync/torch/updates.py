@@ -14,8 +14,8 @@ from typing import Any
 from ... import _abi
 from ..._digest import derive_seed
 from ..._generators import Generators, States, are_equal
+from ..._group.group import Group
 from ..._state.torch.replica import Replica
-from ..group import Group
 from ..steps import Steps
 
 

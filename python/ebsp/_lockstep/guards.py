@@ -1,0 +1,25 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Gives a run the guards that are switched on.
+
+They lie in higher layers and are optional, so they are loaded by name.
+"""
+from __future__ import annotations
+
+import importlib
+
+from .. import _abi
+from .._error import PACKAGE
+from .._guards import SWITCHES, is_on
+from .run import LockstepRun
+
+
+def attach(run: LockstepRun, has_torch: bool) -> None:
+    """Comes before the worker enters the run."""
+    for guard in filter(is_on, SWITCHES):
+        module = importlib.import_module(
+            f"{PACKAGE}.{guard}{'.torch' * has_torch}.listeners")
+        run.listeners.extend(module.make_listeners(run))
+    if not is_on("_checks"):
+        run.group.judge(_abi.REPORT_UNCHECKED, "the run has --no-checks")
+    if not is_on("_output"):  # nothing knows which files a successor lacks
+        run.group.keep_lead()
