@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Whether some part of the run's command has lines for ebsp, or a trainer.
+"""Whether some part of the run's command uses ebsp, or a trainer.
 
 That part may run much later, as in `sh -c 'pretrain.py && train.py'`. So this
 module reads the files that the command names, and those that they name in
@@ -192,7 +192,7 @@ def _locate(package: str) -> list[str]:
 
 
 def may_join_by_itself(words: list[str]) -> bool:
-    """Whether a command has no lines, and uses a package that may train."""
+    """Whether an unchanged command uses a package that may train."""
     search = _EarlySearch()
     return not (search.finds_lines([(" ".join(words), os.getcwd())])
                 or "ebsp" in search.packages) and bool(search.packages)

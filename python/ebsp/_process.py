@@ -93,7 +93,7 @@ def get_batch_norm() -> str:
 
 def get_mini_batches() -> str:
     """The option --mini-batches of the run: "auto", "whole", "cut" or "split".
-    Only an unchanged loop tells the last from the first."""
+    Only an unchanged script's loop tells the last from the first."""
     return os.environ.get("EBSP_MINI_BATCHES", "auto")
 
 

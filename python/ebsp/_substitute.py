@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any, Callable, Iterator
 
 
-class StandIn:
+class Substitute:
     """Has the length of `whole`, and yields what `iterate` makes of it."""
 
     def __init__(self, whole: Any,

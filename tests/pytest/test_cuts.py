@@ -84,7 +84,7 @@ def test_the_only_member_takes_more_if_it_computes_in_main_memory():
         assert cutter.cut(1, range(8, 16)).n_rows == 12
 
 
-def test_a_worker_without_a_share_gets_a_stand_in_without_weight():
+def test_a_worker_without_a_share_gets_a_dummy_batch_without_weight():
     cutter = make_cutter(((0, 1, 0), (1, 0, 0)), rank=1, least=2)
     cut = cutter.cut(0, 8)
     assert (cut.own, cut.count, cut.fraction) == (range(2), 0, 0)

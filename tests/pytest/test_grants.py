@@ -46,8 +46,8 @@ def test_a_worker_with_a_limit_keeps_nothing_unseen():
     assert begin(grants, [50, 60]) is None
     assert told == [(0, _abi.PASS_OFFERED), (1, _abi.PASS_OFFERED)]
     assert begin(grants, [5, 60]).cut.count == 1
-    stand_in = begin(grants, [50, 60]).cut
-    assert (stand_in.count, len(stand_in.source)) == (0, 5)
+    dummy = begin(grants, [50, 60]).cut
+    assert (dummy.count, len(dummy.source)) == (0, 5)
     assert grants.holds_only_short
 
 

@@ -7,14 +7,14 @@ import pytest
 
 torch = pytest.importorskip("torch", reason="needs: torch")
 
-from ebsp._data.torch.loaders import stand_in  # noqa: E402
+from ebsp._data.torch.loaders import substitute  # noqa: E402
 from ebsp._patch import accelerate  # noqa: E402
 
 SAMPLES = [0, 1, 2, 3]
 
 
 def join(loader):
-    return stand_in(loader, lambda _: iter(["a share"]))
+    return substitute(loader, lambda _: iter(["a share"]))
 
 
 def join_plain():

@@ -45,7 +45,7 @@ def test_an_integrated_gpu_takes_main_memory(is_integrated):
                   numel=lambda: 10 ** 12, element_size=lambda: 4)
     client, card = mock.Mock(), mock.Mock(is_integrated=is_integrated)
     with mock.patch("torch.cuda.get_device_properties", return_value=card):
-        tell(client, mock.Mock(trained=[x], levels=list), [])
+        tell(client, mock.Mock(trained=[x], get_buffers=list), [])
     told = {x.args[0]: x.kwargs["samples"] for x in client.report.mock_calls}
     assert told[_abi.REPORT_OWN_MEMORY] // 10 ** 12 == 8 * is_integrated
 

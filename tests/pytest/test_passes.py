@@ -223,7 +223,7 @@ def test_the_first_two_steps_of_a_size_are_not_timed():
     assert [x == _abi.COLLECT_UNTIMED for x in flags] == [1, 1, 0, 1, 0]
 
 
-def test_the_first_two_stand_ins_for_whole_mini_batches_are_not_timed():
+def test_the_first_two_dummies_for_whole_mini_batches_are_not_timed():
     passes, flags = make_passes(), []
     for key in range(3):
         passes.begin_window([replace(make_cut(key), count=0, is_whole=True)],

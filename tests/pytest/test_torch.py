@@ -8,7 +8,7 @@ from ebsp import Error, _abi
 torch = pytest.importorskip("torch", reason="needs: torch")
 
 from ebsp._data.torch.generators import TorchGenerators  # noqa: E402
-from ebsp._data.torch.loaders import stand_in  # noqa: E402
+from ebsp._data.torch.loaders import substitute  # noqa: E402
 from ebsp._dealt.torch.table import DealtTable  # noqa: E402
 from ebsp._patch import pytorch  # noqa: E402
 from ebsp._state.torch.tensors import Tensors  # noqa: E402
@@ -43,9 +43,9 @@ def test_a_lazy_buffer_is_named_in_lockstep():
         Tensors(nn.LazyBatchNorm1d(affine=False), [])
 
 
-def test_a_stand_in_is_the_loader_itself_without_gradients():
+def test_a_substitute_is_the_loader_itself_without_gradients():
     loader, calls = torch.utils.data.DataLoader(range(2), None), []
-    joined = stand_in(
+    joined = substitute(
         loader, lambda caller: iter([caller.f_code.co_filename]),
         lambda caller, *flags: calls.append((caller.f_code.co_filename,
                                              *flags)))
@@ -56,12 +56,12 @@ def test_a_stand_in_is_the_loader_itself_without_gradients():
     assert calls == [(__file__, False, True), (__file__, True, False)]
 
 
-def test_a_stand_in_passes_a_setting_on_to_an_iterable():
+def test_a_substitute_passes_a_setting_on_to_an_iterable():
     class Prefetcher(list):
         has_mixup = True
 
     loader = Prefetcher()
-    stand_in(loader, lambda caller: iter(loader)).has_mixup = False
+    substitute(loader, lambda caller: iter(loader)).has_mixup = False
     assert not loader.has_mixup
 
 

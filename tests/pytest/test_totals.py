@@ -32,7 +32,7 @@ def test_a_sum_has_the_keys_of_all_workers():
         "a": (3, [4]), "b": 5, "c": 4}
 
 
-def test_a_stand_in_adds_nothing_inside_the_loop():
+def test_a_dummy_batch_adds_nothing_inside_the_loop():
     totals = Totals(Group([1, 2.0]))
     totals.count(0)
     assert totals.sum(math.nan, is_in_loop=True) == 2

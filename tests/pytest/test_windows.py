@@ -47,8 +47,8 @@ def test_a_mini_batch_is_cut_only_if_no_member_can_hold_it():
         [0, 1], [4, 5]]
     assert list_own(make_cutter(mixed, 1).cut_window(0, batches,
                                                      Plan(2))) == batches
-    stand_in, _ = make_cutter(mixed).cut_window(0, batches, Plan(2))
-    assert (stand_in.count, len(stand_in.own)) == (0, 2)
+    dummy, _ = make_cutter(mixed).cut_window(0, batches, Plan(2))
+    assert (dummy.count, len(dummy.own)) == (0, 2)
 
 
 def test_a_later_window_adopts_lost_mini_batches_whole():

@@ -86,7 +86,7 @@ class Grants:
         if self._computing_ns:
             self._supply.judge_window(self._computing_ns)
             self._computing_ns = 0
-        return self._find_stand_in()
+        return self._find_dummy()
 
     def is_last(self) -> bool:
         """Whether the backward pass that begins is this worker's last. To hide
@@ -183,7 +183,7 @@ class Grants:
                                     or self._answer.flags & _abi.GRANT_LAST):
             self._supply.peek(self._offered[min(self._offered)])
 
-    def _find_stand_in(self) -> OwnPiece | None:
+    def _find_dummy(self) -> OwnPiece | None:
         """The shortest mini-batch so far holds up the others least, and is the
         likeliest to fit."""
         if self.computed or not self._needs_pass:

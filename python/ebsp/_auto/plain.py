@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Watches for a loop in plain PyTorch. A command with lines needs none of the
-wrappers for that."""
+"""Watches for a loop in plain PyTorch. A command that uses ebsp needs none of
+the wrappers for that."""
 from __future__ import annotations
 
 from typing import Any

@@ -88,7 +88,7 @@ class Calls:
 
     def begin_batch(self, skips: bool = False, keeps: bool = False,
                     losses: list[Any] | None = None) -> None:
-        """With `keeps` its outputs will stand in for later ones. `losses` are
+        """With `keeps` its outputs are cached for later ones. `losses` are
         those that another worker has got from it."""
         if self._skips:
             change = 1 if self._is_obstructed else -1
@@ -176,7 +176,7 @@ class Calls:
         if is_known:
             self._n_calls += 1
             if self._skips and (make := self._find_output(place, shapes)):
-                return (self._stand_in(make(), tensors),)
+                return (self._use_cached(make(), tensors),)
             self.has_missed |= self._skips
             if self._skips and is_model:
                 self._obstacle = type(callee).__name__
@@ -224,7 +224,7 @@ class Calls:
             self._pending.discard(self._running[0])
             self.leave([])
 
-    def _stand_in(self, output: Any, inputs: list[Tensor]) -> Any:
+    def _use_cached(self, output: Any, inputs: list[Tensor]) -> Any:
         self.has_skipped = True
         self._inputs += [x for x in inputs if x.requires_grad]
         self._note_losses(output)

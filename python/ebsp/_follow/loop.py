@@ -46,12 +46,12 @@ class Loop(abc.ABC):
     def __init__(self, is_training: Callable[[], bool]) -> None:
         self._is_training, self._was_training = is_training, False
         self.calls = Calls(self)
-        self._kept = 0  # the turn that stands in for others
+        self._kept = 0  # the turn whose values are cached
         self._scales: dict[Any, float] = {}  # of this step, by scaler
 
         # These describe the turn in hand.
         self.role = Role.LEARNS
-        self.keeps = False  # it will stand in for later ones
+        self.keeps = False  # its values are cached for later ones
         self.n_passes = 0
 
     def _begin_turn(self, number: int, role: Role, losses: list[Any] | None,

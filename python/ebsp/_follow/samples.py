@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Gives the loop what this worker needs of each mini-batch of the loader that
-trains: all of it, or an earlier one as a stand-in.
+trains: all of it, or a *cached batch*, which is an earlier one.
 
-A stand-in must never reach a pass that counts. So the loop gets one only if
-each turn takes its own mini-batches from one loader, and does not store them.
-In any other loop every worker loads everything.
+A cached batch must never reach a pass that counts. So the loop gets one only
+if each turn takes its own mini-batches from one loader, and does not store
+them. In any other loop every worker loads everything.
 """
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ class Samples(abc.ABC):
         self._template: Template | None = None
         self._newest: Template | None = None  # until its backward pass
         self.loading = Loading()
-        self._has_stand_in = False  # as the last mini-batch
+        self._has_cached = False  # as the last mini-batch
 
     @property
     def has_loader(self) -> bool:
@@ -44,7 +44,7 @@ class Samples(abc.ABC):
             self._go_on_with(reading)
 
     def foresee(self, drawn: Drawn) -> list[Any] | None:
-        is_skipped = (self.defers(drawn) and self._may_stand_in(drawn)
+        is_skipped = (self.defers(drawn) and self._may_use_cached(drawn)
                       and self._expects_skip(drawn))
         return None if is_skipped else drawn.rows
 
@@ -52,20 +52,20 @@ class Samples(abc.ABC):
         if drawn.reading is not self._training:
             return drawn.load()
         self._enter(drawn)
-        self._has_stand_in = (self._turns.role is Role.SKIPS
-                              and self._may_stand_in(drawn))
+        self._has_cached = (self._turns.role is Role.SKIPS
+                            and self._may_use_cached(drawn))
         return self._give(drawn)
 
     def note_backward(self) -> None:
         self._template, self._newest = self._newest or self._template, None
 
-    def _may_stand_in(self, drawn: Drawn) -> bool:
+    def _may_use_cached(self, drawn: Drawn) -> bool:
         """A script may count the samples of a short last mini-batch."""
         return bool(self._template and self._storing.is_ruled_out
-                    and not drawn.is_short and self._wants_stand_in(drawn))
+                    and not drawn.is_short and self._wants_cached(drawn))
 
     def _give(self, drawn: Drawn) -> Any:
-        if self._has_stand_in:
+        if self._has_cached:
             assert self._template
             return self._template.make()
         batch = self._load(drawn)
@@ -95,7 +95,7 @@ class Samples(abc.ABC):
         """The processes of the loader ask that, some turns ahead."""
 
     @abc.abstractmethod
-    def _wants_stand_in(self, drawn: Drawn) -> bool: ...
+    def _wants_cached(self, drawn: Drawn) -> bool: ...
 
     @abc.abstractmethod
     def _enter(self, drawn: Drawn) -> None:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A mini-batch or an output that is kept, to stand in for later ones.
+"""A mini-batch or an output that is cached for skipped turns.
 
 Pickle copies any container or object. Its bytes never leave this process, and
 tensors, modules and classes pass beside them.

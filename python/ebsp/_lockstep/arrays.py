@@ -26,7 +26,7 @@ from .._patch import names
 from .._state import keeping
 from .._state.kinds import Kinds
 from .._state.values import Gap, Saver
-from .._substitute import StandIn
+from .._substitute import Substitute
 from . import guards
 from .run import LockstepRun
 from .trainings import end_previous
@@ -359,6 +359,6 @@ def join(model: Arrays, whole: Any,
         return None
     # The script may keep its mini-batches for longer than its model.
     iterate = weakref.WeakMethod(run.loop.iterate)
-    joined = StandIn(whole, lambda x: (iterate() or iter)(x))
+    joined = Substitute(whole, lambda x: (iterate() or iter)(x))
     run.offer_windows(joined, partial(run.windowing.read, whole=whole))
     return joined

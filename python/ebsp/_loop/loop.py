@@ -113,7 +113,7 @@ class Loop:
             if epochs.run.is_peek(epochs.current):
                 return iter(whole)
             self._skip()
-            return self._stand_in(is_window=reader is not None)
+            return self._give_dummy(is_window=reader is not None)
         is_entry = self._membership.state is not None
         self._membership.move_run(self._feed)
         if not is_entry:
@@ -429,7 +429,7 @@ class Loop:
             raise Error(_OWN_CHECKPOINT)
         self._tell(Epoch.IS_SKIPPED)
 
-    def _stand_in(self, is_window: bool) -> Iterator[Any]:
+    def _give_dummy(self, is_window: bool) -> Iterator[Any]:
         """A script does not expect its worker to rest, and may divide by the
         mini-batches of an epoch. So an epoch that has passed during a rest has
         one, whose step is taken back."""

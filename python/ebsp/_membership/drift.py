@@ -30,7 +30,7 @@ class Drift:
         self.load(None)
 
     def spare_script(self) -> None:
-        """It has no line for ebsp that could be wrong. So a worker that
+        """An unchanged script cannot have used ebsp wrongly. So a worker that
         differs leaves, and the run goes on."""
         self._may_fail = False
 

@@ -13,10 +13,10 @@ from .._proof import finding
 
 
 def _may_open() -> bool:
-    """Where mini-batches are dealt, any worker of a script with ebsp.join may
-    log. An unchanged one is started again, unless the user has chosen the
-    policy. The steps of `ebsp check` are no training, so nothing tracks them.
-    """
+    """Where mini-batches are dealt, any worker of a script that imports ebsp
+    may log. An unchanged script is started again, unless the user has chosen
+    the policy. The steps of `ebsp check` are no training, so nothing tracks
+    them."""
     if finding.is_asked():
         return False
     if not _process.is_lockstep():

@@ -6,7 +6,7 @@ of the package uses only public interfaces.
     pytorch.py      backward, save, optimizers, and the insides of modules
     batch_norm.py   the function below PyTorch's BatchNorm
     losses.py       the functions below cross_entropy and nll_loss
-    loops.py        iterators and calls of modules, in a loop without a line
+    loops.py        iterators and calls of modules, in an unchanged script
     ddp.py          DistributedDataParallel and loaders, for `ebsp run --ddp`
     launchers.py    torchrun and `accelerate launch` in the command
     safetensors.py  the saving of its files

@@ -41,7 +41,7 @@ def _become(command: list[str], environment: Any) -> NoReturn:
 
 def _note_many(n: int, as_ranks: list[str], as_workers: list[str]) -> None:
     """In a longer command the processes may only prepare data. So they run
-    until a backward pass, or to their end if the command has lines."""
+    until a backward pass, or to their end if the command uses ebsp."""
     global _refusal
     _refusal = _refusal or (
         f"ebsp: the launcher asks for {n} processes in each worker. To train "

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What ebsp wraps in PyTorch to follow a loop that has no line for it: the
+"""What ebsp wraps in PyTorch to follow the loop of an unchanged script: the
 iterators of loaders, and the calls of modules and loss functions."""
 from __future__ import annotations
 

@@ -9,7 +9,7 @@ from numpy.typing import NDArray
 from .. import _process
 from .._checks.comparison import Precision
 from .._generators import Generators
-from .._substitute import StandIn
+from .._substitute import Substitute
 from .trials import Trials
 
 Arrays = Mapping[str, NDArray[Any]]
@@ -44,4 +44,4 @@ class ArrayTrials(Trials):
 def join(model: Arrays, whole: Any, reduction: str) -> Any:
     trials = ArrayTrials(model, reduction, whole is not None)
     _process.enter(trials)
-    return None if whole is None else StandIn(whole, trials.repeat)
+    return None if whole is None else Substitute(whole, trials.repeat)

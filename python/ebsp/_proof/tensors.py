@@ -17,7 +17,7 @@ from .._checks.torch.conditions import Conditions, multiply, project
 from .._data.collation import Collation, Misfit
 from .._data.feeds import Samples
 from .._data.torch.generators import TorchGenerators
-from .._data.torch.loaders import clone, stand_in, view
+from .._data.torch.loaders import clone, substitute, view
 from .._data.torch.survey import survey_samples
 from .._group.cuts import Cut
 from .._lockstep.torch import collectives
@@ -63,7 +63,7 @@ class TorchTrials(Trials):
         return super()._begin_trial()
 
     def iterate(self, loader: Any) -> Iterator[Any]:
-        """Reads a copy or a view. In an unchanged loop, an iteration over
+        """Reads a copy or a view. In an unchanged script, an iteration over
         the script's own DataLoader would lead here again."""
         if not isinstance(loader, DataLoader):
             return self.repeat(loader)
@@ -160,4 +160,4 @@ def join(model: Any, opt: Any, loader: Any, reduction: str,
     if loader is None:
         return None
     return accelerate.wrap_like(
-        given, stand_in(loader, lambda caller: trials.iterate(loader)))
+        given, substitute(loader, lambda caller: trials.iterate(loader)))

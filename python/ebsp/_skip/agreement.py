@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Notices a script that is misled by what stands in for a mini-batch.
+"""Notices a script that is misled by a cached batch or output.
 
 In a *trial* the lead computes all mini-batches itself, so it is right whatever
 the script does. The others skip one, and compare the loss of the next. Later
@@ -73,7 +73,7 @@ class Agreement:
         self._losses: dict[int, Loss] = {}  # by mini-batch
         self._noise = 0  # of the calls since the last of these
         self._is_proven = False  # this process has had a trial
-        self._has_stood_in = False  # a mini-batch, since the last gradients
+        self._had_cached = False  # a cached batch, since the last gradients
         self._has_other_order = False
         group.digests.call_on_comparing(self._note_order)
 
@@ -83,14 +83,14 @@ class Agreement:
         self._due, self._wait = 0, _FIRST_WAIT
         self._is_shared = False  # a step, since the last good comparison
         self._has_compared = self._has_other_losses = self._was_misled = False
-        self.allows_stand_ins = False  # another member has shown them harmless
+        self.allows_cached = False  # another member has shown them harmless
         self.needs_samples = False  # nobody skips a load
         self.has_failed = False  # nobody skips anything
 
     def save(self) -> dict[str, Any]:
         return {"compared": self._has_compared, "agreement": [
             self.trial.start, self._due, self._wait, self._is_shared,
-            self._has_other_losses, self._was_misled, self.allows_stand_ins,
+            self._has_other_losses, self._was_misled, self.allows_cached,
             self.needs_samples, self.has_failed]}
 
     def load(self, state: dict[str, Any]) -> None:
@@ -99,7 +99,7 @@ class Agreement:
         first = state.get("origin", 0)
         if "agreement" in state:
             (first, self._due, self._wait, self._is_shared,
-             self._has_other_losses, self._was_misled, self.allows_stand_ins,
+             self._has_other_losses, self._was_misled, self.allows_cached,
              self.needs_samples, self.has_failed) = state["agreement"]
         if first != self.trial.start:
             self.begin_trial(first)
@@ -181,8 +181,8 @@ class Agreement:
 
     # ---- losses ----
 
-    def note_stand_in(self) -> None:
-        self._has_stood_in = True
+    def note_cached(self) -> None:
+        self._had_cached = True
 
     def note_draws(self) -> None:
         """A call has drawn from a seed that all workers share. Unlike cards
@@ -224,7 +224,7 @@ class Agreement:
         compared = [x for x in batches if self.is_compared(x)]
         if compared:
             told = self._group.try_gather("the losses of a pass",
-                                          [self._losses, self._has_stood_in])
+                                          [self._losses, self._had_cached])
             self._compare_losses(told, compared, batches.stop)
         for batch in self._checked:
             self._losses.pop(batch, None)
@@ -284,7 +284,7 @@ class Agreement:
         size, rounding = _measure_gradients(dense)
         size /= float(getattr(opt, "grad_scale", None) or 1)
         told = group.gather("a step of the optimizer",
-                            [size, rounding, self._has_stood_in])
+                            [size, rounding, self._had_cached])
         of_lead = told.get(group.lead, (size, 0))
         odd = [rank for rank, x in told.items()
                if _measure_gap(x[0], of_lead[0]) > max(x[1], of_lead[1])]
@@ -295,17 +295,17 @@ class Agreement:
         elif odd and not splits:
             self._mend_gradients(odd, all(told[rank][2] for rank in odd))
         elif any(x[2] for x in told.values()):
-            self.allows_stand_ins = True
+            self.allows_cached = True
 
-    def _mend_gradients(self, odd: list[int], have_stood_in: bool) -> None:
-        """The lead has loaded all mini-batches until stand-ins were allowed.
-        The `odd` members are about to take a wrong step."""
+    def _mend_gradients(self, odd: list[int], had_cached: bool) -> None:
+        """The lead has loaded all mini-batches until cached ones were
+        allowed. The `odd` members are about to take a wrong step."""
         is_own = self._group.rank in odd
-        if have_stood_in and not (self.allows_stand_ins or self.needs_samples):
+        if had_cached and not (self.allows_cached or self.needs_samples):
             self.needs_samples = True
         else:
             self._end_skipping("it changes its gradients by a number of its "
                                "own", is_own)
         if is_own:
-            self._is_proven = self._has_stood_in = False
+            self._is_proven = self._had_cached = False
             self._enter_again()

@@ -66,7 +66,7 @@ class Averages:
     def _read(self, holder: Any) -> list[Tensor]:
         """Its counters, and its tensors of the shapes that are trained."""
         tensors = self._tensors
-        shapes = {x.shape for x in (*tensors.trained, *tensors.levels())}
+        shapes = {x.shape for x in (*tensors.trained, *tensors.get_buffers())}
         try:
             own = {0, *(x.data_ptr() for x in tensors.whole.parameters()),
                    *(x.data_ptr() for x in tensors.whole.buffers())}

@@ -51,7 +51,7 @@ class Samples(samples.Samples):
         self._offset = 0  # from the numbers of the reading to the loop's
         self._orders: weakref.WeakKeyDictionary[Reading, Any] = (
             weakref.WeakKeyDictionary())
-        self._tries_stand_ins = False  # to show whether they are harmless
+        self._tries_cached = False  # to show whether they are harmless
         self._ready_size = 1  # of the mini-batches that the data set makes
         self._is_begun = False  # a mini-batch that has had no pass yet
         self.is_exhausted = False  # the loader, since the last mini-batch
@@ -181,18 +181,18 @@ class Samples(samples.Samples):
     def _expects_skip(self, drawn: Drawn) -> bool:
         return not self._loop.expects_own(drawn.number + self._offset)
 
-    def _wants_stand_in(self, drawn: Drawn) -> bool:
+    def _wants_cached(self, drawn: Drawn) -> bool:
         """The lead uses none before another member has shown them harmless.
         How long processes take to load is not known in time for that trial."""
         loop, agreement = self._loop, self._loop.agreement
         is_replayed = drawn.number + self._offset < loop.replay.goal - 1
         if agreement.needs_samples or self._lag and not is_replayed:
             return False
-        if agreement.allows_stand_ins or not self._run.membership.is_live:
+        if agreement.allows_cached or not self._run.membership.is_live:
             return not self.loading.is_free
-        self._tries_stand_ins |= loop.batch in agreement.trial and bool(
+        self._tries_cached |= loop.batch in agreement.trial and bool(
             drawn.reading.loader.num_workers or not self.loading.is_free)
-        return self._tries_stand_ins and not self._group.leads
+        return self._tries_cached and not self._group.leads
 
     def _enter(self, drawn: Drawn) -> None:
         reading, loop = drawn.reading, self._loop
@@ -214,8 +214,8 @@ class Samples(samples.Samples):
 
     def _give(self, drawn: Drawn) -> Any:
         loop, began_ns = self._loop, self._group.read_clock()
-        if self._has_stand_in and self._run.membership.is_live:
-            loop.agreement.note_stand_in()
+        if self._has_cached and self._run.membership.is_live:
+            loop.agreement.note_cached()
         batch = super()._give(drawn)
         self._run.stopwatch.count_loading(self._group.read_clock() - began_ns)
         if not self._lag:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Splits the calls of modules in a loop that has no line for ebsp.
+"""Splits the calls of modules in the loop of an unchanged script.
 
 Every worker has the whole mini-batch. In a module's call each computes some of
 the rows, and gathers the others. So the script sees the tensors that it sees

@@ -20,7 +20,7 @@ class Replica(Protocol):
     is_in_main_memory: bool
     steps: list[int]  # of each optimizer
     is_trained: bool  # an optimizer had a state when it was joined
-    n_trained: int  # the first tensors of the vector; the others are levels
+    n_trained: int  # the first tensors of the vector; the others are buffers
 
     @property
     def machine(self) -> str:
@@ -59,7 +59,7 @@ class Replica(Protocol):
         """Copies some tensors into the model."""
 
     def digest_values(self) -> int:
-        """Unlike the fingerprint it also covers levels, and the order."""
+        """Unlike the fingerprint it also covers buffers, and the order."""
 
     def find_difference(self, values: Mapping[int, Any],
                         tolerance: float) -> str | None:

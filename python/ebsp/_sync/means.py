@@ -64,7 +64,7 @@ class Mean:
 
     def take_late(self, present: bytes) -> None:
         """The model becomes the mean plus what it has moved since its push. A
-        level that has changed since stays, because a variance plus a move
+        buffer that has changed since stays, because a variance plus a move
         could be negative."""
         replica, push = self._replica, self._client.memory.push
         replica.write_values()

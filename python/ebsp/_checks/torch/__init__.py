@@ -7,7 +7,7 @@
     coupling.py    follows a term of the loss back to its samples
     partial.py     notices a script that uses gradients before their all-reduce
     carried.py     notices state that the script carries from step to step
-    skipped.py     the verdict of a loop that has no line for ebsp
+    skipped.py     the verdict of an unchanged script's loop
     strangers.py   notices optimizers that were not joined
     bystanders.py  compares the modules beside the trained model
     norms.py       BatchNorm layers that pass ebsp by

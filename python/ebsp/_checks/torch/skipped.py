@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Names the exceptions in the verdict of a loop that has no line for ebsp. No
+"""Names the exceptions in the verdict of an unchanged script's loop. No
 mini-batch of it is cut, so no loss has to be watched."""
 from __future__ import annotations
 

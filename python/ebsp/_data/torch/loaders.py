@@ -83,9 +83,10 @@ def make_proxy(loader: Any, **methods: object) -> Any:
     return type("Joined", (), members)()
 
 
-def stand_in(loader: Any, train: Callable[[FrameType], Iterator[Any]],
-             on_length: Callable[[FrameType, bool, bool], None] | None = None,
-             **methods: object) -> Any:
+def substitute(
+        loader: Any, train: Callable[[FrameType], Iterator[Any]],
+        on_length: Callable[[FrameType, bool, bool], None] | None = None,
+        **methods: object) -> Any:
     """An object like `loader` that gives the mini-batches of `train` while the
     script trains, and its own under torch.no_grad().
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Deals the whole steps of a program that has no line for ebsp.
+"""Deals the whole steps of an unchanged script.
 
 Every worker runs the whole program, and skips the steps of the others
 (_follow/). In an own step it starts from the common model, steps its own

@@ -34,7 +34,7 @@ class Samples(samples.Samples):
         self._length = 0  # of its epoch
         self._n_readings = 0
         self._is_told = False  # its order, to the run
-        self._is_plain = True  # the loop has been seen to allow a stand-in
+        self._is_plain = True  # the loop is known to allow a cached batch
         # The mini-batches and samples of this step, and those of the last one.
         self._n_batches = self._n_samples = self._n_before = 0
 
@@ -58,11 +58,11 @@ class Samples(samples.Samples):
         self._is_plain &= len(new) <= 1
         if new and self._training not in new:
             self._go_on_with(new[0])
-            self._template, self._has_stand_in = None, False
+            self._template, self._has_cached = None, False
             self._n_batches = new[0].n_taken
             self._n_samples = self._n_batches * new[0].size
-        if self._has_stand_in and self._exchange.is_own:
-            self._is_plain = self._has_stand_in = False
+        if self._has_cached and self._exchange.is_own:
+            self._is_plain = self._has_cached = False
             warn("a step has used an earlier mini-batch in place of its own, "
                  "because the loop has changed how it reads its loader: "
                  "from now on every worker loads all mini-batches, so later "
@@ -104,7 +104,7 @@ class Samples(samples.Samples):
     def defers(self, drawn: Drawn) -> bool:
         return drawn.reading is self._training
 
-    def _wants_stand_in(self, drawn: Drawn) -> bool:
+    def _wants_cached(self, drawn: Drawn) -> bool:
         return self._is_plain and not self.loading.is_free
 
     def _expects_skip(self, drawn: Drawn) -> bool:

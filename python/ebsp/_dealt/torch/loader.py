@@ -9,7 +9,7 @@ import torch
 from torch.utils.data import DataLoader, IterableDataset
 
 from ..._client.client import Client
-from ..._data.torch.loaders import clone, stand_in
+from ..._data.torch.loaders import clone, substitute
 from ..._data.torch.sketch import sketch_samples
 from ..._error import Error
 from ..._script import DIVISION_BY_SAMPLES, LENGTH
@@ -83,7 +83,7 @@ def join(loader: Any, loop: Loop,
             check_length(caller,
                          DIVISION_BY_SAMPLES if is_of_samples else LENGTH)
 
-    return stand_in(loader, train, on_length)
+    return substitute(loader, train, on_length)
 
 
 class _Feed:

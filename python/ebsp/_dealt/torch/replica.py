@@ -31,17 +31,17 @@ class Replica:
         self._steps_done = 0  # of the run, at the last push
         self._memory = memory_for(client, *list_devices(table.trained))
         self._trained = self._memory.outgoing[:len(table.trained)]
-        self._levels = self._memory.outgoing[len(table.trained):]
+        self._buffers = self._memory.outgoing[len(table.trained):]
         self._absent = client.done.absent = (c_uint8 * len(table.entries))()
         # PyTorch 2 copies a list at once; a fused kernel serves one type.
-        types = {tensor.dtype for tensor in table.trained + table.levels()}
+        types = {x.dtype for x in table.trained + table.get_buffers()}
         self._copy_list = (pytorch.copy_all
                            if len(types) == 1 and torch.float64 not in types
                            else None)
 
     def read(self, address: int, is_in_pass: bool = False) -> None:
         """Autograd refuses a pass if it sees that its parameters change."""
-        tensors = self._table.trained + self._table.levels()
+        tensors = self._table.trained + self._table.get_buffers()
         tensors = [x.data for x in tensors] if is_in_pass else tensors
         values = list(self._memory.receive(address))
         for i in range(len(self._trained), len(tensors)):
@@ -91,7 +91,7 @@ class Replica:
 
     def _send(self) -> None:
         self._table.check_step()
-        self._copy(self._levels, self._table.levels())
+        self._copy(self._buffers, self._table.get_buffers())
         if n := self._table.n_kept:
             self._absent[-n:] = [self._has_lagged()] * n
         self._memory.send()

@@ -47,7 +47,7 @@ class StrayWatch:
                  objects: list[Any]) -> None:
         self._table = table
         self._steps = 0
-        traveling = {*table.trained, *table.levels()}
+        traveling = {*table.trained, *table.get_buffers()}
         parameters = [x for x in objects if isinstance(x, nn.Parameter)]
         copies = _find_copies(table.trained, objects)
         self._strays = [(weakref.ref(x), _probe(x))
@@ -66,10 +66,10 @@ class StrayWatch:
     def _copy_buffers(self) -> None:
         if self._is_averaged and self._is_due():
             table = self._table
-            levels = table.levels()[:-table.n_kept or None]
+            buffers = table.get_buffers()[:-table.n_kept or None]
             entries = table.entries[len(table.trained):]
             self._before = [(entries[i].name, i, x.detach().clone())
-                            for i, x in enumerate(levels) if x.ndim > 1]
+                            for i, x in enumerate(buffers) if x.ndim > 1]
 
     def _check(self) -> None:
         if self._is_due():
@@ -91,9 +91,10 @@ class StrayWatch:
     def _check_buffers(self) -> None:
         """A running statistic changes everywhere, a memory bank in a few rows.
         The mean of the workers then mixes new rows with old ones."""
-        levels, before, self._before = self._table.levels(), self._before, []
+        buffers = self._table.get_buffers()
+        before, self._before = self._before, []
         for name, i, old in before:
-            changed = ~levels[i].isclose(old, 0, 0, equal_nan=True)
+            changed = ~buffers[i].isclose(old, 0, 0, equal_nan=True)
             if 0 < 2 * int(changed.sum()) <= old.numel():
                 warn(f'the script writes to a part of buffer "{name}", but '
                      "the run averages it with the old values of the other "

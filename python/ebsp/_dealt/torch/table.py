@@ -151,11 +151,11 @@ class DealtTable(Table):
 
     def _add_kept(self, kept: list[Place]) -> int:
         """Adds those that do not travel yet, and counts them."""
-        known, before = {*self.trained, *self.levels()}, len(self.entries)
+        known, before = {*self.trained, *self.get_buffers()}, len(self.entries)
         for place in kept:
             if place.get() not in known:
                 known.add(place.get())
-                self._add_level(place)
+                self._add_buffer(place)
         return len(self.entries) - before
 
 

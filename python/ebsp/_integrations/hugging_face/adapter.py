@@ -144,7 +144,7 @@ class _Methods:
     def _describe(self) -> Any:
         return self._has_begun and {
             **transformers.describe(self._trainer),
-            "figures": trl.describe(self._trainer),
+            "figures": trl.describe(self._trainer),  # as checkpoints have it
             "epoch": self._epoch, "done": self._n_done}
 
     def _restore(self) -> None:

@@ -33,7 +33,7 @@ def _find_added(before: Sequence[Any], now: Any) -> list[Any] | None:
         type(x) in (bool, int, float) for x in added) else None
 
 
-class Figures:
+class SubclassMetrics:
     def __init__(self, trainer: Any, group: Group) -> None:
         self._trainer, self._group = trainer, group
         self._names = [x for x in overrides.list_attributes(trainer, "log")

@@ -20,7 +20,7 @@ from ..._lockstep.torch import trainers
 from ..._lockstep.torch.run import TorchRun
 from . import transformers, trl
 from .inputs_watch import InputsWatch
-from .metrics import Figures
+from .metrics import SubclassMetrics
 from .reader import Reader
 
 _OPEN: dict[str, Any] = {}  # the inputs of a turn that may get no pass
@@ -31,7 +31,7 @@ class Turns:
 
     def __init__(self, trainer: Any, reader: Reader, run: TorchRun) -> None:
         self._trainer, self._reader, self._run = trainer, reader, run
-        self._figures = Figures(trainer, run.group)
+        self._metrics = SubclassMetrics(trainer, run.group)
         self._watch = InputsWatch(
             trainer, reader, run.group,
             lambda: self._is_in_step and run.collectives.has_own_batch)
@@ -124,7 +124,7 @@ class Turns:
         work = transformers.count_work(trainer, inputs)
         cut = stated.cut
         is_uncut = bool(cut and (cut.is_whole or cut.is_undivided))
-        with self._figures.watching(is_uncut) as noted, \
+        with self._metrics.watching(is_uncut) as noted, \
                 transformers.wrapped_backward(trainer, self._backward):
             loss, metrics = self._step(step, model, inputs, n_tokens)
         if noted:
@@ -175,7 +175,7 @@ class Turns:
             batches[key].append(transformers.Work(*work))
             noted[key].append(metrics.get("noted", []))
         if entries:
-            self._figures.merge([noted[key] for key in sorted(noted)])
+            self._metrics.merge([noted[key] for key in sorted(noted)])
         for shares in batches.values():
             transformers.add_work(self._trainer, shares)
         return float(sum(loss for loss, *_ in entries))

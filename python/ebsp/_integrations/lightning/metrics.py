@@ -9,7 +9,7 @@ from typing import Any
 from ..._group.group import Group
 
 
-class Figures:
+class MetricsWatch:
     def __init__(self, module: Any, group: Group) -> None:
         self._group = group
         self._metrics = {name: x for name, x in module.named_modules()

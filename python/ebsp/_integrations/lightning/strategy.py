@@ -26,7 +26,7 @@ from ..._patch import names
 from ..._proof import finding, tensors
 from ..._turns import take_turn
 from . import evaluation, lightning
-from .metrics import Figures
+from .metrics import MetricsWatch
 from .windows import Turns, has_windows, log_at_once
 
 # The base of a strategy is known only when one is made, because each of
@@ -69,7 +69,7 @@ class Strategy(_Base):  # type: ignore[misc]
 
     global_rank: int
     _loop: Loop  # of the run
-    _figures: Figures
+    _watched: MetricsWatch
 
     def __new__(cls, *args: Any, **options: Any) -> Any:
         if hasattr(cls, "setup"):  # it has its base, as in a copy
@@ -107,7 +107,7 @@ class Strategy(_Base):  # type: ignore[misc]
 
     def _forget_training(self) -> None:
         self.__dict__.pop("_loop", None)
-        self.__dict__.pop("_figures", None)
+        self.__dict__.pop("_watched", None)
         self._run: TorchRun | None = None
         self._turns: Turns | None = None
         self._record = trainers.Record(self._describe, self._note_counts)
@@ -287,7 +287,7 @@ class Strategy(_Base):  # type: ignore[misc]
         self._run.add_owners(self.lightning_module.trainer.callbacks)
         self._turns = Turns(self.lightning_module, self._run,
                             super().training_step, super().backward)
-        self._figures = Figures(self.lightning_module, self._run.group)
+        self._watched = MetricsWatch(self.lightning_module, self._run.group)
         self._run.collectives.require(functools.partial(
             lightning.is_in_mini_batch, self.lightning_module.trainer))
         if _is_first_member(self._run):
@@ -383,7 +383,7 @@ class Strategy(_Base):  # type: ignore[misc]
         return super().load_checkpoint(path, *args, **options)
 
     def await_lead(self) -> None:
-        """`fit` returns to a script that has no line."""
+        """`fit` returns to an unchanged script."""
         if self._run and self._has_ended:
             self._run.ending.await_lead()
             self._follow_lead()
@@ -405,14 +405,14 @@ class Strategy(_Base):  # type: ignore[misc]
         self._follow_lead()
         module, ahead = self.lightning_module, self._run.passes.ahead
         if window := self._turns.window:
-            return self._figures.watch(self._turns.training_step, window,
+            return self._watched.watch(self._turns.training_step, window,
                                        *args)
         if (cut := ahead.find_newest()) is None:
             return super().training_step(*args, **options)
         try:
             with lightning.wrapped_log(module, functools.partial(
                     log_at_once, self._run.group, cut)):
-                return self._figures.watch(super().training_step, *args,
+                return self._watched.watch(super().training_step, *args,
                                            **options)
         finally:
             lightning.add_totals(module.trainer, self._totals)

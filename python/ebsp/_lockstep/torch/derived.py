@@ -22,7 +22,7 @@ from ..._data.torch.source import Lists, Sources
 from ..._objects import is_array, mark
 from ..._patch import accelerate, pytorch
 from ..._script import get_module, name_line
-from ..._substitute import StandIn
+from ..._substitute import Substitute
 from ..run import LockstepRun
 
 _READERS = _data.__name__, _loop.__name__  # of the joined loader
@@ -206,7 +206,7 @@ class OtherLoaders:
         if (skip := self._count_skipped(loader)) is not None:
             # The wrapper drops these in place of the mini-batches.
             return itertools.chain([torch.zeros(1)] * skip, loop.iterate(
-                StandIn(loader, own), skip=max(skip - loop.position(), 0)))
+                Substitute(loader, own), skip=max(skip - loop.position(), 0)))
         # The iterator of persistent processes outlives its loop.
         return self._follow(own(loader),
                             "" if loader.persistent_workers else name_line())
@@ -238,4 +238,4 @@ class OtherLoaders:
         sources.choose(clone(
             loader, DataLoader, persistent_workers=False,
             **{name: getattr(self._loader, name) for name in _OF_PROCESSES}))
-        return self._run.loop.iterate(StandIn(loader, own))
+        return self._run.loop.iterate(Substitute(loader, own))

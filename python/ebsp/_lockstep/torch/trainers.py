@@ -128,7 +128,7 @@ def join(model: Any, optimizers: Any, loader: Any, record: Record,
     run, joined = start(model, optimizers, loader, None, [record], "mean",
                         grain, chosen, can_catch_up=True)
     assert run.loop
-    # A script with lines may add up what each worker has counted.
+    # A script that imports ebsp may add up what each worker has counted.
     run.loop.expect_trainer(
         spares_late=_claim.is_taken() and not _process.tells_workers_apart())
     run.membership.rescue.watch_trainer(record.note_counts)

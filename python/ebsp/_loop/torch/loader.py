@@ -16,7 +16,7 @@ from ..._data.feeds import Feed, NumberedFeed, Samples
 from ..._data.stream_feed import StreamFeed
 from ..._data.torch.forwarding import only_forwards
 from ..._data.torch.generators import TorchGenerators
-from ..._data.torch.loaders import list_layers, stand_in
+from ..._data.torch.loaders import list_layers, substitute
 from ..._data.torch.samplers import Samplers, is_of_library
 from ..._data.torch.sketch import sketch_samples
 from ..._data.torch.source import Sources, clone_shielded, count_ahead
@@ -218,11 +218,11 @@ def join(loader: Any, sources: Sources | None, feed: Feed | None, loop: Loop,
         return begin_when_read() if loop and loop.has_trainer else begin()
 
     if not (has_state(loader) and isinstance(feed, StreamFeed)):
-        return stand_in(loader, train, on_length)
+        return substitute(loader, train, on_length)
     get_feed = weakref.ref(feed)
 
     def state_dict(_: object) -> Any:
         held = getattr(get_feed(), "state_after_window", None)
         return loader.state_dict() if held is None else held
 
-    return stand_in(loader, train, on_length, state_dict=state_dict)
+    return substitute(loader, train, on_length, state_dict=state_dict)

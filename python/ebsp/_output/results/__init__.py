@@ -8,7 +8,7 @@ a copy that only this worker sees, and that ends with it.
     start.py     until the join: worker 0 goes first, and new files are real
     drafting.py  from the join on: the drafts of each step, and the one folder
     training.py  in lockstep: who drafts, and what a new lead takes over
-    view.py      leads the script's calls to the real files or to the drafts
+    view.py      redirects the script's calls to real files or to drafts
     drafts.py    the drafts of one process
     caches.py    the files that are no results, and so are always real
     journal.py   what a process has made before its join

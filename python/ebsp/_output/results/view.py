@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Leads the script's calls to the real files or to its drafts.
+"""Redirects the script's calls to the real files or to its drafts.
 
 The lead may have made a change already that this worker now drafts. So a draft
 does not fail because its file is there, or is gone.

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The frozen parameters of a model, and its buffers that are no levels.
+"""The frozen parameters of a model, and its buffers that do not travel.
 
 Every worker loads them itself, so they travel only if they differ. A script
 may choose their type by its device, and each worker keeps its own.
@@ -100,7 +100,7 @@ class Constants:
                 found[name] = _Constant(moved, root)
         roots.update(
             (entry.name, x) for entry, x in zip(
-                tensors.entries, (*tensors.trained, *tensors.levels()))
+                tensors.entries, (*tensors.trained, *tensors.get_buffers()))
             if is_subclass(x) and (is_encoded(x) or not is_wrapper(x)))
         for root, x in roots.items():
             for inner in list_inner(x):
@@ -133,7 +133,7 @@ class Constants:
                 "types": {name: own[1:] for name, own in outlines.items()}}
 
     def load(self, state: Any) -> None:
-        """The state also has the levels that the lead has resized."""
+        """The state also has the buffers that the lead has resized."""
         constants = {**{x.name: _Constant(x.get(), x.name)
                         for x in self._tensors.buffers}, **self._list()}
         for name, stored in state["constants"].items():

@@ -37,7 +37,7 @@ def tell(client: Client, table: Table, optimizers: list[Optimizer]) -> None:
     moments = {x: n for opt in optimizers
                for x, n in guess_states(opt).items()}
     stepped = {x for opt in optimizers for x in opt.state}
-    state = sum(map(_count_bytes, table.levels()))
+    state = sum(map(_count_bytes, table.get_buffers()))
     gradient = on_host = growth = 0
     for x in table.trained:
         size, moment = _count_bytes(x), moments.get(x, 0)

@@ -177,8 +177,9 @@ class Replica:
             for x in self._tensors.trained)
 
     def stamp(self) -> object:
-        levels = [x.get() for x in self._tensors.buffers if not x.is_statistic]
-        return sum(map(get_version, [*self._tensors.trained, *levels]))
+        buffers = [x.get() for x in self._tensors.buffers
+                   if not x.is_statistic]
+        return sum(map(get_version, [*self._tensors.trained, *buffers]))
 
     def has_statistics(self) -> bool:
         return any(x.is_statistic and x.has_changed()

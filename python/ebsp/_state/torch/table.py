@@ -114,7 +114,7 @@ class Place(NamedTuple):
 
 class Table:
     """`entries` describes the tensors of `trained`, and then those of
-    `places`. These are levels: they travel as values, not as gradients."""
+    `places`. These buffers travel as values, and not as gradients."""
 
     def __init__(self, whole: nn.Module,
                  optimizers: Sequence[Optimizer]) -> None:
@@ -144,13 +144,13 @@ class Table:
     def has(self, parameter: Tensor) -> bool:
         return parameter in self._names
 
-    def levels(self) -> list[Tensor]:
+    def get_buffers(self) -> list[Tensor]:
         """Looks them up, because a module may assign new buffers."""
         return [place.get() for place in self.places]
 
     # ---- what a way to train may decide otherwise ----
 
-    n_kept = 0  # of the last levels, which are tensors of `keep`
+    n_kept = 0  # of the last buffers, which are tensors of `keep`
 
     def check_step(self) -> None:
         """Fails if the script trains a parameter that does not travel."""
@@ -199,10 +199,10 @@ class Table:
                             "call the model once before ebsp.join")
             if (tensor.is_floating_point() and can_travel(tensor)
                     and pytorch.is_persistent(module, key)):
-                self._add_level(Place(name, pytorch.get_buffers(module), key,
-                                      module))
+                self._add_buffer(Place(name, pytorch.get_buffers(module), key,
+                                       module))
 
-    def _add_level(self, place: Place) -> None:
+    def _add_buffer(self, place: Place) -> None:
         self.places.append(place)
         self.entries.append(
             Entry(place.name, place.get().shape, _abi.TENSOR_LEVEL))

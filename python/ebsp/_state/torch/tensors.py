@@ -29,7 +29,7 @@ def as_list(x: Any) -> list[Any]:
 
 
 class Buffer:
-    """Notices the changes of a level, which travels only if it has any."""
+    """Notices the changes of a buffer, which travels only if it has any."""
 
     def __init__(self, place: Place) -> None:
         self.name, self.get = place.name, place.get
@@ -167,14 +167,14 @@ class Tensors(Table):
                    for name, x in self.whole.named_parameters()}}
 
     def constants(self) -> dict[str, Tensor]:
-        """Frozen parameters, and the buffers that are no levels."""
-        levels = {x.name for x in self.buffers if not x.is_resized()}
+        """Frozen parameters, and the buffers that do not travel."""
+        traveling = {x.name for x in self.buffers if not x.is_resized()}
         buffers = {plain_name(name): tensor
                    for name, tensor in self.whole.named_buffers()}
         return {name: tensor
                 for name, tensor in {**self.frozen, **buffers}.items()
-                if name not in levels and not (tensor.is_meta
-                                               or tensor.is_mkldnn)}
+                if name not in traveling and not (tensor.is_meta
+                                                  or tensor.is_mkldnn)}
 
 
 def _check_optimizer(opt: Any) -> None:

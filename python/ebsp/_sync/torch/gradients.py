@@ -375,7 +375,7 @@ class Gradients:
         return parameter.grad
 
     def _take_buffers(self, result: Result) -> dict[int, Tensor]:
-        """Returns the levels that are still to be read."""
+        """Returns the buffers that are still to be read."""
         views, n = self._memory.views(result.sum), len(self._parameters)
         targets = {}
         for i, buffer in enumerate(self._tensors.buffers, n):
