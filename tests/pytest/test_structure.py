@@ -323,6 +323,33 @@ def test_the_interpreter_is_left_alone():
     assert {words: list_users(words) for words in INSIDES} == INSIDES
 
 
+def list_calls(words):
+    return [(name, node) for name, node in find(ast.Call)
+            if ast.unparse(node.func).rpartition(".")[2] in words.split()]
+
+
+# Each of the following guesses what a script means, and a new kind of script
+# can mislead it. Prefer a direct test, and lower a limit when you delete one.
+def test_no_more_places_inspect_the_stack():
+    assert len(list_calls("_getframe _current_frames currentframe walk_stack "
+                          "extract_stack getouterframes")) <= 60
+
+
+def test_no_more_places_search_the_heap():
+    assert list_users("get_objects get_referrers") == ["_patch/python.py"]
+    searches = list_calls("find_objects find_instances")
+    assert len([name for name, node in searches
+                if node.args and name != "_patch/python.py"]) <= 9
+
+
+def test_no_more_modules_parse_source():
+    assert len(list_users("ast tokenize list_nodes find_use")) <= 6
+
+
+def test_the_scan_of_commands_does_not_grow():
+    assert len((PACKAGE / "_command.py").read_text().splitlines()) <= 221
+
+
 def test_only_the_scan_of_commands_searches_source_by_regular_expressions():
     """`_environment` reads the files of installers, and no script."""
     readers = "linecache list_files list_nodes read_bytes read_text"
