@@ -63,7 +63,8 @@ class Listener:
     # ---- passes and steps ----
 
     def on_trainer_pass(self, planner: Any, window: Any, task: Any) -> None:
-        """A trainer is about to make a forward pass; see trainers.py."""
+        """A trainer is about to make a forward pass; see
+        _lockstep/torch/trainers.py."""
 
     def on_backward(self, coming: Pass, losses: Any) -> None:
         """A backward pass begins."""

@@ -118,7 +118,7 @@ class Group:
         # while it computes. Each comparison of the models finds that out anew.
         self.has_transfers = True
         self.plans_windows = False
-        self.wants_place = False  # see fast_forward.py
+        self.wants_place = False  # see _membership/fast_forward.py
         # Whether this member and all members have states in memory of their
         # own. That needs ABI 1.12 in ebsp, its library and this package.
         self.maps_states = self.all_map_states = False

@@ -137,7 +137,7 @@ class Rescue:
         self._generators = self._replica.generators.save()
         mark, before = self._mark, self._kept_as_follower
         if mark and mark.kept and before and (now := self._copy_kept()):
-            # These have got the numbers that the lead had told; see kept.py.
+            # These have got the lead's numbers; see _state/kept.py.
             mark.kept[:] = [new if marked == old else marked for marked, old,
                             new in zip(mark.kept, before, now)]
 

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """All that ebsp replaces in other libraries, and all their private names that
-it uses. Those of a trainer are in its folder of ebsp._integrations. The rest
-of the package uses only public interfaces.
+it uses. Those of a trainer are in its folder of ebsp._integrations, and the
+trainers' collectives need a run, so they are in ebsp._lockstep. The rest of
+the package uses only public interfaces.
 
     pytorch.py      backward, save, optimizers, and the insides of modules
     batch_norm.py   the function below PyTorch's BatchNorm

@@ -74,8 +74,8 @@ class Task:
 
 class Planner:
     """Has a trainer's mini-batches cut or assigned whole, as the option of the
-    run says, or else as split_mode.py finds best. Without an accumulation they
-    are cut, unless that changes the loss."""
+    run says, or else as _accumulation/split_mode.py finds best. Without an
+    accumulation they are cut, unless that changes the loss."""
 
     def __init__(self, run: TorchRun) -> None:
         self._run = run

@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """The state of a PyTorch script.
 
+    tensors.py    which tensors of the model travel
+    table.py      sorts them into trained ones, statistics and constants
     replica.py    the state for newcomers and checkpoints
     objects.py    the part of it that optimizers and objects give
     constants.py  the part of it that every worker loads itself
@@ -14,8 +16,6 @@
     anatomy.py    the dense tensors of which any other is made
     dense.py      the bytes of dense tensors
     needs.py      tells the agent how much memory a training needs
-    table.py      sorts them into trained ones, statistics and constants
-    tensors.py    which tensors of the model travel
     scalers.py    evens out the loss scales of the workers
     changes.py    finds what some code has changed in the script's objects
 """

@@ -26,8 +26,8 @@ _LAYER = re.compile("Addmm|Mm|Mv|Bmm|Convolution|Linear|.*Rnn.*"
 _JOINS, _INDEXES = {"Add", "Cat"}, {"Index", "IndexSelect"}
 _LOOKUPS = {"Embedding", "EmbeddingBag"}
 OPAQUE = {"CompiledFunction", "CheckpointFunction"}
-_GATHERED = "Gathered"  # see gathers.py
-SPANNING_NORM = "SpanningBatchNorm"  # see normalization.py
+_GATHERED = "Gathered"  # see _collectives/torch/gathers.py
+SPANNING_NORM = "SpanningBatchNorm"  # see _collectives/torch/normalization.py
 CORRECTED = "ebsp corrects the divisor"  # a key in the metadata of a node
 
 # Hooks that have yet to run. Unless something else refers to them and their
