@@ -47,10 +47,11 @@ _state:        helpers _patch _client _objects _progress _tree _generators
 _data:         helpers _patch _objects _progress _tree _generators _process
                _device _group _state
 _membership:   helpers _patch _client _objects _progress _tree _generators
-               _process _group _state _data
-_sync:         helpers _patch _client _tree _generators _process _device _group
-               _state _data _membership
-_collectives:  helpers _patch _tree _process _group _state _membership _sync
+               _advice _process _group _state _data
+_sync:         helpers _patch _client _tree _generators _advice _process
+               _device _group _state _data _membership
+_collectives:  helpers _patch _tree _advice _process _group _state _membership
+               _sync
 _loop:         helpers _patch _objects _advice _group _state _data _membership
                _sync _collectives
 _accumulation: helpers _objects _group _data _sync _collectives _loop
