@@ -6,10 +6,12 @@ torch.cuda that would call the driver, and the library all that is below them.
 """
 from __future__ import annotations
 
+import atexit
 import contextlib
 import ctypes
 import itertools
 import os
+import time
 import uuid
 from pathlib import Path
 from types import SimpleNamespace
@@ -238,7 +240,26 @@ def _read_settings() -> None:
             for name in ("MEMORY", "FLOPS", "BUS"))
 
 
+def _is_autograd_running() -> bool:
+    with contextlib.suppress(OSError):  # a thread may end meanwhile
+        return any("(pt_autograd" in text and ") S " not in text
+                   for text in map(Path.read_text,
+                                   Path("/proc/self/task").glob("*/stat")))
+    return True
+
+
+def _await_autograd() -> None:
+    """backward() returns before the thread of a device has freed its task. If
+    that asks for the GIL while Python ends, the process aborts. A thread that
+    waits for the GIL sleeps, too, so one look is not enough."""
+    quiet = 0
+    while quiet < 2:
+        time.sleep(0.001)
+        quiet = 0 if _is_autograd_running() else quiet + 1
+
+
 if _visible:
+    atexit.register(_await_autograd)
     _read_settings()
     _replace_kernels()
     _replace_functions()
