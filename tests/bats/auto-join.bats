@@ -296,11 +296,11 @@ runpy.run_path("loop.py")'
 # bats test_tags=slow
 @test "a worker that rests at the end gets what Fabric broadcasts after the loop" {
     alone resting
-    expect 0 run -r run -n 2 --on-worker-loss abort \
+    expect 0 run -r run -n 2 --on-worker-loss abort --mini-batches cut \
         -p "$EBSP_BUILDDIR/tests/tools/restless.so:rest=6,who=1" -- \
         "$python" -m unchanged resting
     have_passed 2
-    stderr_has "cover only the lead worker's samples"
+    stderr_has "the script logs metrics without gathering them"
 }
 
 # bats test_tags=slow

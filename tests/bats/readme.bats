@@ -35,7 +35,7 @@ types() {
     export XDG_CACHE_HOME=$PWD/cache
     "$EBSP_BUILDDIR/tests/tools/photos" DIR 30
     printf 'ROMEO: Is the day so young?\n%.0s' {1..40} >FILE
-    { echo x,label && seq 200 | awk '{ print $1 "," ($1 > 100 ? "high" : "low") }'; } >FILE.csv
+    { echo x,label && seq 200 | awk '{ print $1 % 7 "," ($1 % 7 > 3 ? "high" : "low") }'; } >FILE.csv
     types 'train photos' "${less[@]}"
     # hub.bats has the download.
     ebsp train resnet18 --data DIR "${less[@]}" -r base

@@ -241,6 +241,7 @@ END
         env -u PYTHONPATH -u EBSP_LIBRARY PATH="$PWD/bin:$PATH" "${at_home[@]}" \
             bash -euc "cd project; $command" </dev/null
     done <commands
-    [ -s project/model.pt ]
+    # The faster of the two workers may have become the lead.
+    [ -s project/model.pt ] || [ -s project/second/files/gpu/model.pt ]
     json_true project/second/summary.json '.per_worker | length == 2'
 }
