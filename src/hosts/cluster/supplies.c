@@ -31,11 +31,10 @@ cluster_find_inside(const char *outer, const char *inner)
     char top[PATH_MAX], path[PATH_MAX];
     size_t n;
 
-    if (!resolve(outer, top) || !resolve(inner, path))
+    if (!resolve(outer, top) || !resolve(inner, path) ||
+        !send_is_below(top, path))
         return NULL;
     n = strlen(top);
-    if (strncmp(top, path, n) != 0 || (path[n] && path[n] != '/'))
-        return NULL;
     return mem_strdup(path + n + (path[n] == '/'));
 }
 
