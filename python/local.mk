@@ -240,11 +240,13 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_output/following.py \
 	python/ebsp/_output/listeners.py \
 	python/ebsp/_output/loop_end.py \
+	python/ebsp/_output/outputs.py \
 	python/ebsp/_output/overtime.py \
 	python/ebsp/_output/results/__init__.py \
 	python/ebsp/_output/results/caches.py \
 	python/ebsp/_output/results/drafting.py \
 	python/ebsp/_output/results/drafts.py \
+	python/ebsp/_output/results/folders.py \
 	python/ebsp/_output/results/found.py \
 	python/ebsp/_output/results/journal.py \
 	python/ebsp/_output/results/scratch.py \
@@ -252,7 +254,6 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_output/results/training.py \
 	python/ebsp/_output/results/twins.py \
 	python/ebsp/_output/results/view.py \
-	python/ebsp/_output/sinks.py \
 	python/ebsp/_output/torch/__init__.py \
 	python/ebsp/_output/torch/listeners.py \
 	python/ebsp/_output/torch/saving.py \

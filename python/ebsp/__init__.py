@@ -15,7 +15,7 @@ import os
 from typing import (TYPE_CHECKING, Any, Iterable, Mapping, Protocol, Sized,
                     TypeVar, overload)
 
-from . import _process
+from . import _guards, _process
 from ._error import Error, Lost
 from ._process import (epoch, evaluates, gather, mean, no_sync, over,
                        position, rank, share, step, steps, sum, tell, weigh,
@@ -148,3 +148,7 @@ def load(model: Arrays, run: str | os.PathLike[str]) -> None:
     """
     from . import _arrays
     _arrays.load(model, run)
+
+
+if _process.is_lockstep():
+    _guards.watch_files()

@@ -45,7 +45,7 @@ print(round(w[0]))'
 }
 
 # bats test_tags=versions
-@test "the files of a script with a line are those of the script alone" {
+@test "the files of a script that imports ebsp are those of the script alone" {
     script 'log = open("out/log", "w"); old = tempfile.TemporaryDirectory(dir="out")' \
         'log.write(me + me * int(me))' \
         'with open("out/epochs", "a") as f: f.write(me); os.fsync(f)' '
@@ -72,9 +72,9 @@ os.rename("out/new", "out/final/model")'
 
 # bats test_tags=versions
 @test "a log that rotates has each line once" {
-    script 'import logging.handlers
-logging.root.addHandler(logging.handlers.RotatingFileHandler("out/log", "a", 6, 1))' \
-        '' 'logging.error(f"{epoch} {me}")' ''
+    script '' '' 'logging.error(f"{epoch} {me}")' ''
+    sed -i '1i import logging.handlers\
+logging.root.addHandler(logging.handlers.RotatingFileHandler("out/log", "a", 6, 1))' train.py
     mkdir out
     trains 0 --on-worker-loss abort
     [ "$(cat out/log.1 out/log)" = $'1 0\n2 0' ]
@@ -135,13 +135,16 @@ print("end", me, file=log)'
     [ "$(<model)" = 12 ]
 }
 
-@test "a change that is dropped inside the loop names its line" {
+@test "rows that only the lead keeps of the loop get a warning" {
     script '' 'if me == "0" or epoch: open("rows", "a").write(me)
         if me != "0" and epoch: os.remove("rows")' '' ''
     trains 0
-    stderr_has 'train.py:7: several workers write the same file'
-    stderr_has 'train.py:8: several workers write the same file'
+    stderr_has "train.py:7: what the loop appends to this file covers only the lead's"
     [ "$(<rows)" = 000000000000 ]
+    script '' 'open(f"rows-{ebsp.rank()}", "a").write(me)' '' ''
+    trains 0
+    [[ $stderr != *'what the loop appends'* ]]
+    [ "$(cat rows-2)" = 222222222222 ]
 }
 
 # bats test_tags=extra
@@ -160,6 +163,10 @@ print("end", me, file=log)'
     stderr_has "File exists: 'out'"
     stderr_has 'exist_ok=True'
     script 'os.makedirs("out", exist_ok=True)' '' 'if epoch == 0: os.remove("old")' ''
+    touch old
+    trains 0 --on-worker-loss abort
+    [ ! -e old ]
+    script 'ebsp.rank()' '' 'if epoch == 0: os.remove("old")' ''
     touch old
     trains 0 --on-worker-loss drop
     stderr_has 'FileNotFoundError at train.py:10: all workers run this line'

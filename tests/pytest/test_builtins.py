@@ -24,9 +24,9 @@ def use(functions, name):
     holder.mkdir(name)
 
 if __name__ == "__main__":
-    from ebsp._output import audit
+    from ebsp._output.results.view import View
     old = list_functions()
-    audit.allow_vetoes()
+    View().wrap()
     new = list_functions()
     assert not any(x is y for x, y in zip(old, new))
     assert os.mkdir in os.supports_dir_fd and repr(old) == repr(new)

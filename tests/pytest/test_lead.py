@@ -33,7 +33,7 @@ def test_a_kernel_outlives_its_part_in_the_run(monkeypatch: Any) -> None:
     end = ending.Ending(Mock(is_active=False, goes_on=False), *[Mock()] * 7)
     with pytest.raises(SystemExit, match="0"):
         end.end_tensors()
-    end.leave_to_lead(lambda: pytest.fail("cleaned up"))
+    end.leave_to_lead()
 
 
 def test_a_run_of_wandb_begins_with_the_lead() -> None:

@@ -270,7 +270,7 @@ def test_no_import_passes_the_table_of_layers_by():
     assert {name for name, node in find(ast.Call)
             if re.search(r"import_module\(.*(\bPACKAGE\b|__package__|ebsp)",
                          ast.unparse(node))
-            and get_folder(name) != "_site"} == {"_lockstep/guards.py"}
+            and get_folder(name) != "_site"} == {"_guards.py"}
 
 
 def test_a_module_that_a_string_names_exists():

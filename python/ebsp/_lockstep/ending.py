@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections import Counter
-from typing import Any, Callable, NoReturn
+from typing import Any, NoReturn
 
 from .. import _abi
 from .._client.exits import flush_files
@@ -72,13 +72,11 @@ class Ending:
         if not (is_needed or group.leads or group.goes_on):
             self.leave_to_lead()
 
-    def leave_to_lead(self, clean_up: Callable[[], None] = lambda: None
-                      ) -> None:
+    def leave_to_lead(self) -> None:
         """Runs no further code of the script, not even under `finally`. Does
         nothing if the process is not the script's own."""
         if not owns_process():
             return
-        clean_up()
         flush_files()
         if self._group.is_active:
             self.finish()

@@ -1,23 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Gives a run the guards that are switched on.
-
-They lie in higher layers and are optional, so they are loaded by name.
-"""
+"""Gives a run the guards that are switched on."""
 from __future__ import annotations
 
-import importlib
-
 from .. import _abi
-from .._error import PACKAGE
-from .._guards import SWITCHES, is_on
+from .._guards import SWITCHES, is_on, load
 from .run import LockstepRun
 
 
 def attach(run: LockstepRun, has_torch: bool) -> None:
     """Comes before the worker enters the run."""
     for guard in filter(is_on, SWITCHES):
-        module = importlib.import_module(
-            f"{PACKAGE}.{guard}{'.torch' * has_torch}.listeners")
+        module = load(guard, "torch.listeners" if has_torch else "listeners")
         run.listeners.extend(module.make_listeners(run))
     if not is_on("_checks"):
         run.group.judge(_abi.REPORT_UNCHECKED, "the run has --no-checks")

@@ -4,16 +4,16 @@
 The engine does not import this folder, and --no-protect-files switches it off.
 
     listeners.py  subscribes the parts below to the events of a run
-    following.py  how the other workers keep out of the lead's files
+    following.py  how the other workers let the lead go first
     loop_end.py   sees the script leave its loop over the epochs
     extent.py     the lines of that loop
     overtime.py   ends a script that only repeats the lead's last lines
-    files.py      files that several workers write
+    files.py      real files that several workers write
     earlier.py    copies of the models that another process has saved
-    sinks.py      open files whose output is dropped
+    outputs.py    the files that a process has opened for writing
     claims.py     which files the living workers of this machine write
     trackers.py   which worker opens the trackers
-    audit.py      the audit hook, and the functions that change files
+    audit.py      the audit hook
     tracing.py    follows some of the script's frames line by line
-    results/      one set of results for a program that joins by itself
+    results/      sends the changes of the other workers to drafts
 """

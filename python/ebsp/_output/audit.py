@@ -1,24 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The audit hook, which sees each change to a file, and the wrappers with
-which it can cancel one."""
+"""The audit hook, which sees each change to a file."""
 from __future__ import annotations
 
 import functools
-import io
-import logging
-import os
 import sys
 from typing import Any, Callable, Iterable, Tuple
 
-from .._patch.names import on_undo, precede
-from .._patch.python import wrap_builtin
+from .._patch.names import on_undo
 
 _Listener = Callable[[str, Tuple[Any, ...]], None]
 
-_CHANGERS = "open remove unlink rmdir mkdir rename replace symlink link"
-# A handler of logging opens each file in this method, with the `open` that it
-# has stored in this attribute.
-_OPEN_LOG, _KEPT_OPEN = "_open", "_builtin_open"
 _listeners: dict[str, list[_Listener]] = {}  # by event
 
 
@@ -46,32 +37,3 @@ def watch_events(events: Iterable[str], listener: _Listener) -> None:
 def unwatch_events() -> None:
     """The process is about to end."""
     _listeners.clear()
-
-
-class _Veto(BaseException):
-    """Takes the argument of `veto` from the audit hook to `_attempt`."""
-
-
-def _attempt(own: Callable[..., Any], /, *args: Any, **options: Any) -> Any:
-    try:
-        return own(*args, **options)
-    except _Veto as raised:
-        instead, = raised.args
-    return instead(functools.partial(own, *args, **options))
-
-
-def allow_vetoes() -> None:
-    """An audit hook can only make a call fail. So the functions that change
-    files get a wrapper."""
-    for name in _CHANGERS.split():
-        wrap_builtin(io if name == "open" else os, name, _attempt)
-    wrapper = open  # a log may be opened at the exit, when that name is gone
-    precede(logging.FileHandler, _OPEN_LOG,
-            lambda handler: setattr(handler, _KEPT_OPEN, wrapper))
-
-
-def veto(instead: Callable[[Callable[..., Any]], Any]) -> None:
-    """With this a listener itself cancels the call of its event. `instead`
-    gets that call, and gives its result. Returns if there is no wrapper."""
-    if sys._getframe(3).f_code is _attempt.__code__:
-        raise _Veto(instead)

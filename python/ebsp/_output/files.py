@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The files of a script that all workers run, also where it saves."""
+"""Watches over the real files of a script in lockstep.
+
+As a rule only the lead changes these; see results/. But all workers do so in a
+script that asks for its rank, and they may then write the same file.
+"""
 from __future__ import annotations
 
 import contextlib
@@ -14,19 +18,17 @@ from threading import get_ident
 from typing import Any, Callable, Iterator
 
 from .. import _advice
-from .._error import PACKAGE
 from .._group.group import Group
 from .._process import tells_workers_apart
 from .._script import LOADER, get_module, is_users, name_line, name_place
 from . import audit
 from .claims import Claims
 from .earlier import EarlierModels, find_replaced_path, find_watched_path
-from .sinks import identify, list_outputs
+from .outputs import identify, list_outputs
 
 # The events of sys.audit that two workers cannot have for one file, with the
 # place of its name among their arguments.
 _CHANGES = {"open": 0, "os.link": 1, "os.rename": 0}
-_FILE_CLOCK = 5  # CLOCK_REALTIME_COARSE, which gives files their times
 
 
 def _find_change_ns(path: str) -> int | None:
@@ -65,13 +67,10 @@ def check_open_files(group: Group) -> None:
 
 
 class Files:
-    def __init__(self, group: Group, has_drafts: bool = False) -> None:
+    def __init__(self, group: Group) -> None:
         self._group = group
-        self._may_clash = not has_drafts or tells_workers_apart()
+        self._may_clash = tells_workers_apart() or not _advice.is_unchanged()
         self._caller = os.getpid(), get_ident()
-        self._joined_ns = time.time_ns()
-        # No later change must get an earlier time from the clock of files.
-        time.sleep(2 * time.clock_getres(_FILE_CLOCK))
         self._since_ns = 0
         self._has_led = False
         self._has_evaluated = False
@@ -94,18 +93,6 @@ class Files:
         return (not self._is_writing
                 and self._caller == (os.getpid(), get_ident()))
 
-    def has_saved(self, path: str) -> bool:
-        """Whether the file is still the one from this worker's `write_whole`.
-        The files of a worker that has handed over are its successor's."""
-        return not self._has_led and self._saved.get(path) == identify(path)
-
-    def is_of_another(self, path: str) -> bool:
-        """For a path that this worker has not changed: whether another has."""
-        with contextlib.suppress(OSError):
-            if os.lstat(path).st_ctime_ns >= self._joined_ns:
-                return True
-        return self.claims.is_claimed(path, "lead")
-
     def note_evaluation(self) -> None:
         """What the script writes from now on may depend on what only the lead
         has seen, such as its best model so far. No successor could go on with
@@ -118,8 +105,8 @@ class Files:
         it replaces them."""
         self._earlier = EarlierModels(
             not is_founder, self._group.warn,
-            "hold the best score in a dict, and join with `keep=[best]`"
-            if PACKAGE == "ebsp" else "compare the two when the run has ended")
+            "compare the two when the run has ended" if _advice.is_unchanged()
+            else "hold the best score in a dict, and join with `keep=[best]`")
         self._earlier.watch_saves()
         self._group.call_on_taking_lead(self._earlier.extend)
 
@@ -137,9 +124,6 @@ class Files:
         that has handed over, which therefore replaces older runs' files."""
         if changed_ns is None or self._saved.get(path) == identify(path):
             return False
-        if (self._group.is_over and self.is_of_another(path)
-                and not tells_workers_apart()):
-            return True
         if is_current and self.claims.is_abandoned(path):
             return False
         has_handed_over = self._has_led and not self._group.leads
@@ -212,8 +196,6 @@ class Files:
             self._copy_if_earlier(replaced)
             if event == "os.rename":
                 self._touched.add(replaced)
-                if self._group.leads and os.path.lexists(replaced):
-                    self.claims.claim(replaced, "lead")
         if path and is_alone:
             self._touched.add(path)
         elif path:
@@ -223,13 +205,10 @@ class Files:
         self._note_write()
         if self._skips_as_lead() and os.path.isfile(path):
             _warn_of_skipping(self._group, "a file")
-        if not (self._may_clash and self._is_shared(path, is_moved)):
-            return
-        if self._group.leads:  # so that the others leave it alone from now on
-            self.claims.claim(path, "lead")
-        self.warn_of_clash()
+        if self._may_clash and self._is_shared(path, is_moved):
+            self._warn_of_clash()
 
-    def warn_of_clash(self) -> None:
+    def _warn_of_clash(self) -> None:
         stack = list(traceback.walk_stack(sys._getframe()))
         if any(get_module(frame).startswith(LOADER) for frame, _ in stack):
             self._group.warn(

@@ -15,19 +15,22 @@ from .files import Files, check_open_files
 from .following import Following
 from .loop_end import LoopEnd
 from .overtime import limit_overtime
+from .results.folders import EachFolder, OneFolder
 
 
 class Protection(Listener):
     """Passes each event on to the parts that need it."""
 
-    def __init__(self, run: LockstepRun, has_drafts: bool = False) -> None:
-        self._run, self._has_drafts = run, has_drafts
+    def __init__(self, run: LockstepRun) -> None:
+        self._run = run
         self._group, self._membership = run.group, run.membership
-        self.files = Files(run.group, has_drafts)
+        self.files = Files(run.group)
         owner = None if run.rows else run
         self.following = Following(run.group, run.epochs, run.passes,
                                    run.membership, self.files, run.ending,
                                    owner)
+        kind = OneFolder if _advice.is_unchanged() else EachFolder
+        self.results = kind(run, self.files, self.following)
         self._loop_end = LoopEnd(run.group, run.epochs,
                                  run.membership.last_lines, owner)
         names.on_undo(self.files.claims.release)
@@ -37,7 +40,7 @@ class Protection(Listener):
         self.files.watch(self._membership.skips_as_lead)
         if not self._run.keeps_objects:
             self.files.keep_earlier(self._membership.is_founder)
-        self.following.watch(self._has_drafts)
+        self.following.watch()
 
     def on_epoch(self, what: Epoch) -> None:
         self.following.note_epoch(what)
@@ -88,4 +91,5 @@ class Protection(Listener):
 
 
 def make_listeners(run: LockstepRun) -> list[Listener]:
-    return [Protection(run)]
+    protection = Protection(run)
+    return [protection.results, protection]

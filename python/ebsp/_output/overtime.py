@@ -15,7 +15,7 @@ from .._process import tells_workers_apart
 from .._script import owns_process
 from . import audit
 from .earlier import find_watched_path
-from .sinks import list_outputs
+from .outputs import list_outputs
 
 _SECONDS = 10.0
 _CHANGES = "open", "os.mkdir", "os.remove", "os.rename", "subprocess.Popen"

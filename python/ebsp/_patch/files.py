@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import importlib
+import logging
 import sys
 from typing import Any, Callable
 
@@ -13,6 +14,9 @@ from .python import wrap_builtin
 # Some versions of Python keep functions of os in these classes.
 _KEEPERS = {"pathlib": "_NormalAccessor", "glob": "_StringGlobber"}
 _KEPT_OPENS = {"tarfile": "bltn_open", "bz2": "_builtin_open"}
+# A handler of logging opens each file in this method, with the `open` that it
+# has stored in this attribute.
+_OPEN_LOG, _LOGS_OPEN = "_open", "_builtin_open"
 # These write their files in Rust.
 _CLASSES = "tokenizers.Tokenizer", "tokenizers.models.Model"
 
@@ -42,3 +46,7 @@ def wrap_function(path: str, call: Callable[..., Any]) -> None:
     for owner, kept in places:
         if getattr(owner, kept, None) is own:
             names.assign(owner, kept, getattr(module, name))
+    if path == "io.open":
+        wrapper = open  # at the exit a log may be opened when the name is gone
+        names.precede(logging.FileHandler, _OPEN_LOG,
+                      lambda handler: setattr(handler, _LOGS_OPEN, wrapper))

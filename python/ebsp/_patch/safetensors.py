@@ -17,12 +17,10 @@ _MODULES = "safetensors", "safetensors.torch", "safetensors.numpy"
 
 def watch_saves(before: Callable[[str], object]) -> None:
     """`before` gets the real path of each file that the script is about to
-    save, even if it imports the library only later. If it returns True, the
-    file is not saved."""
+    save, even if it imports the library only later."""
     def save(own: Any, tensor_dict: Any, filename: Any, *args: Any,
              **options: Any) -> Any:
-        if before(os.path.realpath(filename)):
-            return None
+        before(os.path.realpath(filename))
         return own(tensor_dict, filename, *args, **options)
 
     with contextlib.suppress(ImportError):

@@ -10,6 +10,7 @@ from ..._error import warn
 from ..._output.earlier import EarlierModels
 from ..._output.results.drafting import Drafting
 from ..._output.results.start import view
+from ..._output.results.view import Rule
 from .exchange import Exchange
 
 _MOST_NAMES = 20  # the shortest ones, which are those of the folders
@@ -41,7 +42,7 @@ class Unprotected:
         return self._exchange.position - self._exchange.n_missing
 
 
-class Results(Unprotected, Drafting):
+class Results(Unprotected, Drafting, Rule):
     def __init__(self, exchange: Exchange) -> None:
         Unprotected.__init__(self, exchange)
         Drafting.__init__(self)
@@ -50,11 +51,8 @@ class Results(Unprotected, Drafting):
 
     def begin(self) -> None:
         view.drafts.reveal()
-        self._begin_following()
-
-    def await_turn(self, path: str, is_model: bool) -> None:
-        if self._is_script():
-            self._switch()
+        view.follow(self)
+        self._begin_drafting()
 
     def note_change(self, path: str, mode: str) -> None:
         super().note_change(path, mode)

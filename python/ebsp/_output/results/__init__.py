@@ -1,13 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Gives a program that joins by itself one set of results.
+"""Gives a script one set of results, although all workers run it.
 
 A change to a file is real only when the run makes it for the first time.
 A worker that repeats it, beside the lead or in a replay, changes a *draft*:
 a copy that only this worker sees, and that ends with it.
 
-    start.py     until the join: worker 0 goes first, and new files are real
+    start.py     until an unchanged script joins: worker 0 goes first
     drafting.py  from the join on: the drafts of each step, and the one folder
     training.py  in lockstep: who drafts, and what a new lead takes over
+    folders.py   in lockstep: which folders get the results
     view.py      redirects the script's calls to real files or to drafts
     drafts.py    the drafts of one process
     caches.py    the files that are no results, and so are always real

@@ -19,8 +19,9 @@ _VARIABLES = ("HF_HOME HF_HUB_CACHE HF_DATASETS_CACHE TORCH_HOME "
 # It is matched with "module:function" of each library on the stack.
 _MAKERS = re.compile(
     r"torch\.(utils\.(data|cpp_extension)|_inductor|_dynamo\.(?!eval_frame))"
-    r"|(triton|numba|filelock|wandb\.sdk|mlflow\.store|datasets\.builder)\b"
-    r"|datasets\..*:map$|.*:.*(download|extract|urlretrieve)")
+    r"|(triton|numba|filelock|wandb\.sdk|mlflow\.store|datasets\.builder"
+    r"|torch\.hub|torchvision\.datasets|urllib\.request)\b"
+    r"|huggingface_hub\..*download:|datasets\..*:map$|(tar|zip)file:extract")
 _SEEKERS = "importlib.metadata", "inspect", "linecache", "gettext"
 
 

@@ -17,7 +17,6 @@ from ..claims import is_on_local_disk
 from . import scratch, twins
 from .caches import is_below
 from .start import start, view
-from .view import Rule
 
 _TICK = 0.02  # seconds by which the time of a file may lag behind the clock
 _MOST_KEPT = 1000  # drafts of earlier steps whose sizes are added up
@@ -39,7 +38,9 @@ def has_changed(path: str, since: float) -> bool:
     return False
 
 
-class Drafting(Rule):
+class Drafting:
+    """A part of a view.Rule."""
+
     def __init__(self, unwatched: Callable[[], ContextManager[None]]
                  = contextlib.nullcontext) -> None:
         """`unwatched` encloses the changes to files that ebsp makes itself."""
@@ -65,6 +66,10 @@ class Drafting(Rule):
         """Without a path it answers for the files that stay open."""
         raise NotImplementedError
 
+    def await_turn(self, path: str, is_model: bool) -> None:
+        if self._is_script():
+            self._switch()
+
     def _count_steps(self) -> int:
         raise NotImplementedError
 
@@ -80,9 +85,8 @@ class Drafting(Rule):
 
     # ---- drafts ----
 
-    def _begin_following(self) -> None:
+    def _begin_drafting(self) -> None:
         self._has_joined = True
-        view.follow(self)
         self._switch()
 
     def _is_script(self) -> bool:

@@ -15,7 +15,7 @@ import weakref
 from os.path import isdir, isfile, islink, lexists
 from typing import IO, Any, Callable, Iterator
 
-from ..sinks import identify, list_outputs, redirect
+from ..outputs import identify, list_outputs, redirect
 from . import scratch
 
 _MOST_LINKS = 40  # in a path, as in Linux

@@ -2,7 +2,7 @@
 """The files of a script in lockstep, from its join on.
 
 All changes to results are drafts, unless the worker leads and replays nothing,
-or evaluates for all.
+or evaluates for all. folders.py has what depends on the kind of script.
 """
 from __future__ import annotations
 
@@ -14,7 +14,6 @@ from ..._group.events import Epoch, Listener
 from ..._group.passes import Pass
 from ..._lockstep.run import LockstepRun
 from ..._patch import names
-from ..._process import has_left_training
 from ..files import Files
 from ..following import Following
 from .drafting import Drafting, has_changed
@@ -35,14 +34,13 @@ class _Between(Rule):
         return self._drafts and has_changed(folder, self._since)
 
 
-class Results(Listener, Drafting):
+class Results(Listener, Drafting, Rule):
     def __init__(self, run: LockstepRun, files: Files,
                  following: Following) -> None:
         super().__init__(files.unwatched)
         self._group, self._membership = run.group, run.membership
         self._run, self._files, self._following = run, files, following
         self._replays = False
-        self._has_neighbour = True  # a successor can go on in the same folder
         self._skipped_at = -1  # the last step after which only the lead saved
         run.group.call_on_taking_lead(self._take_over)
         names.on_undo(lambda: view.follow(
@@ -55,9 +53,12 @@ class Results(Listener, Drafting):
             return view.drafts.covers(path) and any(
                 path == x for _, x in view.drafts.list_open())
         return (self._replays or self._membership.skips_as_lead()
-                or not (self._group.leads or self._is_apart)
+                or not self._writes(path)
                 or self._begins_again() and os.path.isfile(path)
                 and not has_changed(path, self._own["since"]))
+
+    def _writes(self, path: str) -> bool:
+        return self._group.leads or self._is_apart
 
     def _begins_again(self) -> bool:
         """A resumed trainer replays nothing, but starts its callbacks anew."""
@@ -66,16 +67,10 @@ class Results(Listener, Drafting):
     def await_turn(self, path: str, is_model: bool) -> None:
         """After each epoch a script may add to its log, and then save. If a
         worker waited there, it would begin to save when the lead is done."""
-        if self._is_script():
-            if not (is_model or self._replays
-                    or self._following.has_seen(path)):
-                self._following.let_lead_go_first(path)
-            self._switch()
-
-    def note_change(self, path: str, mode: str) -> None:
-        super().note_change(path, mode)
-        if mode not in ("", "d") and not self.is_draft(path):
-            self._bind_lead()
+        if self._is_script() and not (is_model or self._replays
+                                      or self._following.has_seen(path)):
+            self._following.let_lead_go_first(path)
+        super().await_turn(path, is_model)
 
     def _describe_rule(self) -> tuple[int, ...]:
         """A worker that has left may have taken a link with it that this one
@@ -91,10 +86,8 @@ class Results(Listener, Drafting):
     # ---- the events ----
 
     def on_join(self) -> None:
-        view.drafts.reveal()
-        if self._membership.is_founder:
-            self._meet()
-        self._begin_following()
+        view.follow(self)
+        self._begin_drafting()
 
     def on_epoch(self, what: Epoch) -> None:
         self._switch()
@@ -116,39 +109,9 @@ class Results(Listener, Drafting):
     def on_save(self, state: dict[str, Any]) -> None:
         """A replay does not write again what a log has in its buffer now."""
         view.drafts.flush()
-        state["results"] = self._home or self._own
 
     def on_load(self, state: dict[str, Any], has_members: bool) -> None:
-        if not self._home:
-            self._adopt(state.get("results", {**self._own, "since": 0}))
-            if self._group.leads:
-                self._tell_places(is_after_loss=False)
         self._switch()
-
-    # ---- one folder for all ----
-
-    def _meet(self) -> None:
-        """The first members learn where the lead has its results."""
-        group = self._group
-        homes = group.gather("the folders of the results", self._own)
-        self._adopt(homes.get(group.lead, self._own))
-        is_split = group.gather("the folders that differ", bool(self._strays))
-        if any(is_split.values()):
-            group.keep_lead()
-        self._has_neighbour = len(homes) == 1 or sum(
-            x["identity"] == self._own["identity"] for x in homes.values()) > 1
-        with view.plain():
-            if group.leads and not has_left_training():
-                self._publish(view.drafts.list_paths())  # it repeats nothing
-            if group.leads and any(view.is_result(x)
-                                   for _, x in view.drafts.list_open()):
-                self._bind_lead()
-
-    def _bind_lead(self) -> None:
-        """The lead has results, which a successor elsewhere would split."""
-        self._group.keep_lead_in_folder()
-        if not self._has_neighbour:
-            self._group.keep_lead()
 
     # ---- a new lead ----
 

@@ -1,12 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Open files whose output is dropped until this worker leads."""
+"""The files that this process has opened for writing."""
 from __future__ import annotations
 
 import contextlib
 import fcntl
 import os
 import stat
-import tempfile
 from typing import Iterator
 
 
@@ -35,34 +34,3 @@ def redirect(fd: int, new: int) -> None:
     os.lseek(new, 0, os.SEEK_END)
     os.dup2(new, fd, os.get_inheritable(fd))
     os.close(new)
-
-
-# The path that each descriptor stands for, and its sink. A file may stay open
-# from one training to the next.
-_sinks: dict[int, tuple[str, os.stat_result]] = {}
-
-
-def open_sink(path: str) -> int:
-    """A sink is a file without a name, because /dev/null cannot seek or sync.
-    """
-    with tempfile.TemporaryFile(dir=os.path.dirname(path)) as sink:
-        fd = os.dup(sink.fileno())
-    _sinks[fd] = path, os.fstat(fd)
-    return fd
-
-
-def divert(fd: int, path: str) -> None:
-    with contextlib.suppress(OSError):
-        sink = open_sink(path)
-        _sinks[fd] = _sinks.pop(sink)
-        redirect(fd, sink)
-
-
-def restore() -> None:
-    """The output goes on at the end of each file that is still open."""
-    while _sinks:
-        fd, (path, sink) = _sinks.popitem()
-        with contextlib.suppress(OSError):
-            status = os.fstat(fd)
-            if os.path.samestat(status, sink) and status.st_nlink == 0:
-                redirect(fd, os.open(path, os.O_WRONLY | os.O_APPEND))
