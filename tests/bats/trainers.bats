@@ -375,3 +375,27 @@ subclass() {
     BATCH=4 subclass Flat --mini-batches cut
     stdout_has 'result: no difference found'
 }
+
+# bats test_tags=extra
+@test "Lightning shuffles as alone if its loader has a generator of its own" {
+    need_newest_python
+    cat >train.py <<'END'
+import torch, lightning
+class Model(lightning.LightningModule):
+    def training_step(self, x):
+        return (self.layer(x) - x[:, :1] ** 2).square().mean()
+    def configure_optimizers(self):
+        return torch.optim.SGD(self.parameters(), 0.1)
+torch.manual_seed(0)
+for n_samples, limit in (32, 1.0), (30, 2):
+    model = Model()
+    model.layer = torch.nn.Linear(3, 1)
+    loader = torch.utils.data.DataLoader(
+        torch.randn(n_samples, 3), 8, True, generator=torch.Generator().manual_seed(1))
+    lightning.Trainer(max_epochs=3, limit_train_batches=limit, barebones=True).fit(model, loader)
+    print("weights", *(f"{x:.3f}" for x in model.layer.weight[0]))
+END
+    "$python" train.py | grep weights >alone
+    expect 0 run -n 2 -- "$python" train.py
+    diff alone <(grep '^weights' <<<"$output")
+}

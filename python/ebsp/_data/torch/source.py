@@ -321,7 +321,14 @@ class Sources:
     which the script has derived from it."""
 
     def __init__(self, loader: Any) -> None:
+        self._count_taken: Callable[[], int | None] = lambda: None
         self.join(loader)
+
+    def expect_count(self, count_taken: Callable[[], int | None]) -> None:
+        """The loop takes so many mini-batches, and asks for no more. Then the
+        sampler must not be read further than alone, because it may draw from
+        its generator when it comes to its end."""
+        self._count_taken = count_taken
 
     def join(self, loader: Any) -> None:
         """This is the joined loader from now on."""
@@ -334,7 +341,10 @@ class Sources:
         return self._current
 
     def sample(self, iteration: int) -> Iterable[Any]:
-        return self._current.sample()
+        n_taken = self._count_taken()
+        return itertools.islice(
+            self._current.sample(),
+            None if n_taken is None else n_taken + count_ahead(self.loader))
 
     def load(self, lists: Iterable[Any]) -> Iterator[Any]:
         return self._current.load(lists)

@@ -209,6 +209,11 @@ class Strategy(_Base):  # type: ignore[misc]
         return lightning.count_batches(self.lightning_module.trainer,
                                        self._loader)
 
+    def _count_taken(self) -> int | None:
+        """Lightning reads a loader without a length until that ends."""
+        n_taken: int = self.lightning_module.trainer.num_training_batches
+        return None if self._count_batches() is None else n_taken
+
     def _begin_iteration(self) -> Iterator[Any]:
         """Lightning begins a new loader twice, unless it is in its first
         epoch. Alone the first of these draws random numbers, too."""
@@ -285,6 +290,8 @@ class Strategy(_Base):  # type: ignore[misc]
             *parts, self._record, self._read_choices())
         names.on_undo(self._forget_training)
         self._run.add_owners(self.lightning_module.trainer.callbacks)
+        if self._run.sources:
+            self._run.sources.expect_count(self._count_taken)
         self._turns = Turns(self.lightning_module, self._run,
                             super().training_step, super().backward)
         self._watched = MetricsWatch(self.lightning_module, self._run.group)
