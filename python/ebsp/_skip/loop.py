@@ -54,7 +54,8 @@ class Loop(loop.Loop):
         self._note_forward, self._lose_samples = note_forward, lose_samples
         self._has_loader = has_loader
         self.split = split_calls.Calls(run, lambda: replica.seed,
-                                       readings.is_of_loop)
+                                       readings.is_of_loop,
+                                       lambda: self.accumulates)
         # L-BFGS decides by each loss, and without an optimizer of PyTorch no
         # step shows where an accumulation ends.
         self._always_splits = (

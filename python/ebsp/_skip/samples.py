@@ -197,7 +197,7 @@ class Samples(samples.Samples):
     def _enter(self, drawn: Drawn) -> None:
         reading, loop = drawn.reading, self._loop
         self._offset = loop.batch + 1 + len(self._pending) - drawn.number
-        self._storing.look(self._lag)
+        self._storing.note_taking(self._lag)
         self.last_digest = _digest(drawn)
         if not self._lag:
             self._check_used()

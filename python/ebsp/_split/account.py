@@ -6,7 +6,7 @@ from __future__ import annotations
 import contextlib
 import math
 from statistics import median
-from typing import Any, Iterator
+from typing import Any, Callable, Iterator
 
 from .._device.memory import synchronize
 from .._group.cuts import Cut
@@ -36,8 +36,9 @@ def divide(group: Group, n_rows: int, least: int) -> dict[int, range]:
 
 
 class Account:
-    def __init__(self, run: TorchRun) -> None:
+    def __init__(self, run: TorchRun, accumulates: Callable[[], bool]) -> None:
         self._run, self._group = run, run.group
+        self._accumulates = accumulates
         # All members have the lead's value. Then the lead computes whole
         # mini-batches, and the policy lets the others rest.
         self.is_idle = False
@@ -175,9 +176,6 @@ class Account:
             self._group.warn(
                 "every worker loads whole mini-batches, which leaves split "
                 f"calls no gain: give the loader more processes, or {_CUT}")
-
-    def _accumulates(self) -> bool:
-        return self._run.passes.n_begun > 2 * (self._group.count_steps() + 1)
 
     def _splits_little(self) -> bool:
         """Medians leave out a warm-up and a stall of the machine."""

@@ -73,11 +73,12 @@ class Calls:
     """See loops.Observer and call.Owner."""
 
     def __init__(self, run: TorchRun, seed: Callable[[], int],
-                 is_of_loop: Callable[[], bool]) -> None:
+                 is_of_loop: Callable[[], bool],
+                 accumulates: Callable[[], bool]) -> None:
         self.run, self._group = run, run.group
         self._seed, self._is_of_loop = seed, is_of_loop
         self.channel = Channel(run)
-        self.account = Account(run)
+        self.account = Account(run, accumulates)
         self.passes = Passes(run, self.channel, self.account)
         self.is_inside = True  # also while no call is split at all
         self._is_on = self._only_evaluates = self._has_failed = False

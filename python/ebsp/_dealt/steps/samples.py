@@ -117,7 +117,7 @@ class Samples(samples.Samples):
         steps = self._steps
         steps.end_updated_step()
         if not self._n_batches:
-            self._storing.look(lag=0)
+            self._storing.note_taking(lag=0)
             steps.calls.forget_calls()
             steps.note_work()
         if drawn.rows is not None and not self._is_told:
