@@ -11,7 +11,7 @@ Scenes with a tiny model, on devices that are emulated by sleeping:
   kills       the same as unequal, with a kill -9 of the last every 30 seconds
   trainer-1, trainer-4    the Hugging Face Trainer with 14 mini-batches of 1 or
               of 4 in a step; a pass takes 0.1 and 0.25 s whatever its size
-  whole-skipped   a loop without a line of ebsp on the speeds 1 and 0.4; it
+  whole-skipped   an unchanged loop on the speeds 1 and 0.4; it
               accumulates 7 mini-batches, and validates after each of 5 epochs
   whole-split     the same with one mini-batch of 28 in a step
   whole-dealt     the same with one of 4, under elasticbsp
@@ -33,7 +33,7 @@ Scenes in which two workers really compute:
 
 Scenes in which the passes of a step differ in their times:
 
-  texts       the Trainer without a line of ebsp on four equal emulated GPUs,
+  texts       the unchanged Trainer on four equal emulated GPUs,
               with 16 texts of lognormal lengths in a step
   texts-unequal       the same on three GPUs of the speeds 1, 0.5 and 0.25
   texts-lora  the same script with LoRA on distilgpt2 and 8 paragraphs of the
@@ -51,7 +51,7 @@ Contenders:
   rebalance, grouped      in the scenes of texts: DDP with the Trainer's
               batch_rebalance or group_by_length
   ebsp        the plain script under `ebsp run -p balance`
-  ebsp-loop   the same without its lines for ebsp, so that its calls are split
+  ebsp-loop   the same without its calls of ebsp, so that its calls are split
   ebsp-ddp    the DDP script under `ebsp run --ddp -p balance`
   bsp, elasticbsp                 the plain script under these policies
 

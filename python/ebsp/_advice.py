@@ -94,18 +94,12 @@ def fit_loop(advice: str) -> str:
     return SPLIT if is_unchanged() and _CALL.search(advice) else advice
 
 
-def for_loop(line: str) -> str:
-    """For `ebsp check`, whose advice is one text."""
-    return (line if PACKAGE == "ebsp"
-            else f"{line}; a function of ebsp also needs {_LOOP}")
-
-
 def complete_advice(text: str) -> str | None:
     """What else this script needs, if a message names a function of ebsp,
     and no remedy that works without one."""
     if _tool is _NOT_JOINED or re.search("import ebsp|-batches split", text):
         return None
-    if _tool.parts and re.search(r"(to|before) ebsp\.join|join was not", text):
+    if _tool.parts and re.search(r"(to|before) ebsp\.join", text):
         return f"a trainer calls ebsp.join itself, with {_tool.parts}"
     if PACKAGE != "ebsp" and _CALL.search(text):
         return (f"for a function of ebsp use -p balance, {_tool.lines}, "

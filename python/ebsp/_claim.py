@@ -18,7 +18,7 @@ def is_open() -> bool:
     mini-batches are dealt, a command may train something else before that."""
     return ("ebsp" not in sys.modules and _claimant is None
             and not _process.is_alone()
-            and (_process.is_lockstep() or not _command.has_lines()))
+            and (_process.is_lockstep() or not _command.uses_ebsp()))
 
 
 def is_taken() -> bool:

@@ -147,7 +147,7 @@ class _Search:
                          _QUOTED_SCRIPT if is_python else _WORD,
                          file in self._own)
 
-    def finds_lines(self, commands: list[tuple[str, str]]) -> bool:
+    def finds_ebsp(self, commands: list[tuple[str, str]]) -> bool:
         if any(self.scan(line, folder, _WORD) for line, folder in commands):
             return True
         seen = set()
@@ -194,20 +194,20 @@ def _locate(package: str) -> list[str]:
 def may_join_by_itself(words: list[str]) -> bool:
     """Whether an unchanged command uses a package that may train."""
     search = _EarlySearch()
-    return not (search.finds_lines([(" ".join(words), os.getcwd())])
+    return not (search.finds_ebsp([(" ".join(words), os.getcwd())])
                 or "ebsp" in search.packages) and bool(search.packages)
 
 
 def _search(imported: tuple[str, ...]) -> tuple[bool, bool]:
     commands = list(_list_commands())
     search = _Search({sys.path[0], *(x for _, x in commands)}, imported)
-    return search.finds_lines(commands), search.has_trainer
+    return search.finds_ebsp(commands), search.has_trainer
 
 
 _search_once = functools.lru_cache(maxsize=None)(_search)
 
 
-def search_for_lines() -> bool:
+def search_for_ebsp() -> bool:
     """Whether it imports the package, or has a program with the library. The
     files are read again only if the script has imported further ones."""
     return _search_once(tuple(_script.list_files()))[0]
@@ -218,4 +218,4 @@ def has_trainer() -> bool:
     return _search(tuple(_script.list_files()))[1]
 
 
-has_lines = functools.lru_cache(maxsize=None)(search_for_lines)
+uses_ebsp = functools.lru_cache(maxsize=None)(search_for_ebsp)

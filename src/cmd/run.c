@@ -223,7 +223,7 @@ guess_policy(struct options *o, struct train *t, struct err *err)
 }
 
 /* Workers that skip each other's steps must draw their samples in the same
- * order.  A script with a line keeps its own random numbers. */
+ * order.  A script that imports ebsp keeps its own random numbers. */
 static int
 guess_seeds(struct train *t, struct err *err)
 {

@@ -94,7 +94,7 @@ write_script() {
     expect 0 chaos --check run
 }
 
-@test "Lightning trains without a line what it does alone" {
+@test "an unchanged Lightning script trains what it does alone" {
     alone lightning lightning
     equals_alone "$python" -m unchanged lightning lightning
     # The steps in which it tests the cut do not count as its speed.
@@ -102,14 +102,14 @@ write_script() {
         | .[:4] == [true, true, true, false]' run/events.jsonl
 }
 
-@test "Fabric trains without a line what it does alone, and only the lead saves" {
+@test "an unchanged Fabric script trains what it does alone, and only the lead saves" {
     alone fabric
     equals_alone "$python" -m unchanged fabric
     [[ $stderr != *"without gathering them"* ]]
     [ "$(echo saved-[01])" = saved-0 ]
 }
 
-@test "accelerate trains without a line what it does alone" {
+@test "an unchanged accelerate script trains what it does alone" {
     alone accelerate
     equals_alone "$python" -m unchanged accelerate
 }
@@ -184,7 +184,7 @@ write_script() {
     done
 }
 
-@test "a line keeps bsp, and costs a second start only if no file shows it" {
+@test "importing ebsp keeps bsp, and costs a second start only if no file shows it" {
     write_script
     mv loop.py own
     echo 'import numpy, loop' >shown.py
@@ -311,7 +311,7 @@ runpy.run_path("loop.py")'
 }
 
 # bats test_tags=slow
-@test "accelerate gets whole mini-batches without a line, and its log a warning" {
+@test "an unchanged accelerate script gets whole mini-batches, and its log a warning" {
     alone accumulating
     expect 0 run -r run -n 2 -p balance --mini-batches whole \
         --on-worker-loss abort -- "$python" -m unchanged accumulating

@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: Apache-2.0
-# A program without a line is dealt whole steps under bsp, ssp and elasticbsp.
+# An unchanged program is dealt whole steps under bsp, ssp and elasticbsp.
 # shellcheck disable=SC2154 # variables of the loaded files
 load ebsp
 load python

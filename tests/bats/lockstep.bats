@@ -136,7 +136,7 @@ all_equal_alone() {
 @test "habits that would train another model get a warning" {
     needs torch
     passes 2 lockstep_habits.py -p balance
-    stderr_has "an optimizer that ebsp.join was not given"
+    stderr_has "an optimizer that has not joined the run"
     stderr_has "ReduceLROnPlateau decides otherwise"
     stderr_has "an epoch had no step of a joined optimizer: that is fine if it only measures"
     stderr_has "in place of itertools.cycle"

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # shellcheck shell=bash disable=SC2154 # variables of the loaded files
-# For the tests of loops without a line.  $loops names the script with the cases,
+# For the tests of unchanged loops.  $loops names the script with the cases,
 # and $verdict is the result that an undisturbed run has.
 
 restless=$EBSP_BUILDDIR/tests/tools/restless.so

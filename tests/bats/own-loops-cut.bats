@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: Apache-2.0
-# A loop without a line joins at its loader, which then cuts its mini-batches.
+# An unchanged loop joins at its loader, which then cuts its mini-batches.
 # shellcheck disable=SC2154 # variables of the loaded files
 load ebsp
 load python

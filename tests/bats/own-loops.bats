@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: Apache-2.0
-# A script's own loop joins without a line, and skips the passes of other workers.
+# An unchanged loop joins by itself, and skips the passes of other workers.
 # shellcheck disable=SC2154,SC2034 # variables of the loaded files
 load ebsp
 load python

@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: Apache-2.0
-# What a run prints for a program without a line works: the command to go on, and the advice.
+# What a run prints for an unchanged program works: the command to go on, and the advice.
 # shellcheck disable=SC2154,SC2034 # variables of the loaded files
 load ebsp
 load python

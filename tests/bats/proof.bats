@@ -82,7 +82,7 @@ finds() {
 }
 
 # bats test_tags=slow
-@test "a script without a line that no trainer joins is ended at its first pass" {
+@test "an unchanged script that no trainer joins is ended at its first pass" {
     needs torch
     programs=$PWD
     echo 'import torch; torch.ones(1, requires_grad=True).backward()
@@ -94,7 +94,7 @@ open("saved", "w")' >loop.py
 }
 
 # bats test_tags=slow
-@test "tools without a line are tested, and get advice that works for them" {
+@test "unchanged tools are tested, and get advice that works for them" {
     need_newest_python
     unset PYTHONPATH EBSP_LIBRARY
     way='cut' finds 0 null unchanged.py fabric
@@ -103,7 +103,7 @@ open("saved", "w")' >loop.py
     stdout_has 'which may make up for that'
     export COUPLED=1
     way='cut' finds 3 coupled_samples unchanged.py accelerate
-    stdout_has 'import ebsp.torch as ebsp'
+    stdout_has '--mini-batches split'
     finds 3 coupled_samples unchanged.py hugging_face
     stdout_has gradient_accumulation_steps
     [[ $output != *bsp\"* ]]

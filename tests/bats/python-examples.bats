@@ -138,7 +138,7 @@ fits_line() {
 }
 
 # bats test_tags=slow
-@test "the Trainer without a line" {
+@test "the unchanged Trainer" {
     need_newest_python
     "$python" "$examples/trainer.py" >alone
     rm -r counter

@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: Apache-2.0
-# A loop without a line that does not accumulate has its modules' calls split.
+# An unchanged loop that does not accumulate has its modules' calls split.
 # shellcheck disable=SC2154,SC2034 # variables of the loaded files
 load ebsp
 load python

@@ -92,7 +92,7 @@ equals_alone() {
 }
 
 # bats test_tags=extra
-@test "all four trainers train several times without a line, and only the lead ends the script" {
+@test "all four trainers train several times unchanged, and only the lead ends the script" {
     need_newest_python
     local verdict='.reasons == ["the mini-batches of an unchanged loop were cut"]'
     way="cut" equals_alone fabric accelerate lightning hugging_face

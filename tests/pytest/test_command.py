@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Whether another part of a run's command joins with lines of its own."""
+"""Whether another part of a run's command uses ebsp."""
 import sys
 
 import pytest
@@ -8,7 +8,7 @@ from ebsp import _command
 
 
 @pytest.fixture
-def has_lines(tmp_path, monkeypatch):
+def uses_ebsp(tmp_path, monkeypatch):
     """Judges a command in a folder whose lora.py and main.py import ebsp."""
     folder = tmp_path / "my-packages"
 
@@ -41,8 +41,8 @@ def has_lines(tmp_path, monkeypatch):
     ("python3 a.py", {"a.py": 'x = """\n"""\nimport ebsp\ny = """\n"""'}),
     ("./a", {"a": "#!/usr/bin/env python3\nimport lora as x"}),
     ("./a", {"a": "\x7fELF\0ebsp_open\0libebsp.so.1\0"})])
-def test_a_part_that_joins_is_found(has_lines, line, files):
-    assert has_lines(line, files)
+def test_a_part_that_joins_is_found(uses_ebsp, line, files):
+    assert uses_ebsp(line, files)
 
 
 @pytest.mark.parametrize("line, files", [
@@ -58,5 +58,5 @@ def test_a_part_that_joins_is_found(has_lines, line, files):
     ("python3 venv/site-packages/a.py", {
         "venv/site-packages/a.py": "import main"}),
     ("sh -c ./ebsp data where", {"ebsp": "\x7fELF\0libebsp.so.1\0"})])
-def test_files_that_do_not_run_or_join_do_not_count(has_lines, line, files):
-    assert not has_lines(line, files)
+def test_files_that_do_not_run_or_join_do_not_count(uses_ebsp, line, files):
+    assert not uses_ebsp(line, files)

@@ -55,8 +55,8 @@ _collectives:  helpers _patch _tree _advice _process _group _state _membership
 _loop:         helpers _patch _objects _advice _group _state _data _membership
                _sync _collectives
 _accumulation: helpers _objects _group _data _sync _collectives _loop
-_lockstep:     helpers _patch _client _objects _tree _generators _process
-               _claim _device _group _state _data _membership _sync
+_lockstep:     helpers _patch _client _objects _tree _generators _advice
+               _process _claim _device _group _state _data _membership _sync
                _collectives _loop _accumulation
 
 _follow:       helpers _patch _process _state _data _sync

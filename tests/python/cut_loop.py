@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""cut_loop.py KIND BATCH [EPOCHS]: a loop without a line for ebsp.
+"""cut_loop.py KIND BATCH [EPOCHS]: an unchanged loop.
 
 KIND is plain, stateful, accelerate or accumulating. The lead prints the size
 of its first mini-batch. The script alone leaves its weights in a file, and a

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Programs without a line, whose whole steps a run deals.
+"""Unchanged programs, whose whole steps a run deals.
 
     dealt_steps.py FOLDER CASE
 

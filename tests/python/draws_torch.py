@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A script without a seed, with dropout and augmentation, which splits its
 data at random and shuffles them itself. It records a mask and the samples of
-each step in trained-RANK. Only its own loop has a line for ebsp."""
+each step in trained-RANK. Only its own loop calls ebsp."""
 import os
 import random
 import sys

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Programs without a line that a resume could trip over. See own_loops.py."""
+"""Unchanged programs that a resume could trip over. See own_loops.py."""
 import os
 import shutil
 import sys

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """usage: results.py counter|retry|clock|fixed [WORD...]
 
-A program without a line that writes files as training tools do. It fetches its
+An unchanged program that writes files as training tools do. It fetches its
 data once, and chooses its folder long before its loop. The words are:
 
     accelerate  the loop uses that library

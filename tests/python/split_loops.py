@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Loops without gradient accumulation, and without a line for the run.
+"""Unchanged loops without gradient accumulation.
 
     split_loops.py FOLDER CASE...
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A loop without a line opens two trackers before it joins, and loses its lead
+"""An unchanged loop opens two trackers before it joins, and loses its lead
 in the third epoch. Each tracker is a file that says who has used it."""
 import os
 

@@ -174,7 +174,7 @@ def may_join() -> bool:
     if _claim.is_taken() and not _process.is_lockstep():
         return True
     return _claim.may_join() and (bool(prepared.list_trained()) or not (
-        _command.has_lines() or _command.has_trainer()
+        _command.uses_ebsp() or _command.has_trainer()
         or _process.has_had_trainer()))
 
 

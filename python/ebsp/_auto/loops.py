@@ -68,7 +68,7 @@ class _Joiner:
             return False
         if not loaders.may_join():
             parts.new.clear()
-            if _claim.is_open() and not _command.has_lines():
+            if _claim.is_open() and not _command.uses_ebsp():
                 print(_ALONE, file=sys.stderr)
             return False
         check_own_memory(parts.list_reached(losses))

@@ -9,6 +9,6 @@ from .. import _claim, _command
 
 
 def install(package: Any) -> None:
-    if _claim.may_join() and not _command.search_for_lines():
+    if _claim.may_join() and not _command.search_for_ebsp():
         from . import loops
         loops.watch()

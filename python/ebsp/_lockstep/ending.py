@@ -6,7 +6,7 @@ import sys
 from collections import Counter
 from typing import Any, NoReturn
 
-from .. import _abi
+from .. import _abi, _advice
 from .._client.exits import flush_files
 from .._collectives.broadcasts import Broadcasts
 from .._data.epochs import Epochs
@@ -186,8 +186,9 @@ class Ending:
             _exit(0, "the run was stopped, so the loader is empty")
         elif (is_empty and self._epochs.n_skipped > 0
               and not self._membership.is_live):
-            print(f"ebsp: {_SKIPPED}; `for epoch in range(ebsp.epoch(), E)` "
-                  "leaves them out", file=sys.stderr)
+            advice = (_advice.OWN_RESUME if _advice.is_unchanged() else
+                      "`for epoch in range(ebsp.epoch(), E)` leaves them out")
+            print(f"ebsp: {_SKIPPED}; {advice}", file=sys.stderr)
 
     def _count_in_hand(self) -> int:
         """The share that the script was computing. 0 if it was doing something

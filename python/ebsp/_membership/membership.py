@@ -156,8 +156,9 @@ class Membership:
         self._n_astray += 1
         if self._n_astray > _MOST_ASTRAY:
             raise Error("this new worker steps at other times than the "
-                        "others: let the script count on from ebsp.position() "
-                        "and ebsp.steps()")
+                        "others: " + _advice.fit_loop(
+                            "let the script count on from ebsp.position() and "
+                            "ebsp.steps()"))
         if self._feed:
             self._epochs.wait_for_next()
             advice = ("that costs only time" if _advice.is_unchanged() else

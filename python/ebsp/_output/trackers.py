@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Says which worker opens the trackers. A script opens them before it joins,
-so the start-up hook does this for a script with a line, too."""
+so the start-up hook does this for a script that imports ebsp, too."""
 from __future__ import annotations
 
 import sys

@@ -15,7 +15,7 @@ import traceback
 from typing import Any, NoReturn
 
 from .. import _turns
-from .._command import has_lines, is_this_process
+from .._command import uses_ebsp, is_this_process
 from .names import Names, optional, wrap
 
 _refusal = ""  # for a launcher of several processes, in case that they train
@@ -50,7 +50,7 @@ def _note_many(n: int, as_ranks: list[str], as_workers: list[str]) -> None:
         f"  ebsp run --ddp -n {n} -p balance -- {shlex.join(as_ranks)}")
     if is_this_process():
         sys.exit(_refusal)
-    if not has_lines():
+    if not uses_ebsp():
         os.environ["EBSP_HOOK"] = "launched"
 
 
@@ -80,7 +80,7 @@ def _launch(own: Any, config: Any, entry: Any, args: list[Any], *more: Any,
     if n > 1 and isinstance(entry, str) and _may_train():
         _note_many(n, _read_command(),
                    [entry, *(x for x in args if "${local_rank}" not in x)])
-        if config.min_nodes > 1 and not has_lines():
+        if config.min_nodes > 1 and not uses_ebsp():
             sys.exit(_refusal)  # it would wait for the other nodes
     if config.min_nodes == 1 and config.rdzv_backend == "static":
         with socket.socket() as free:  # the workers of a host need one each

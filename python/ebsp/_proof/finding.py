@@ -64,7 +64,7 @@ def explain(result: Result, is_trainer: bool, has_gathered: bool) -> Finding:
     elif is_trainer:
         advice = remedy.for_trainer
     else:
-        advice = (_advice.for_loop(remedy.for_loop) if is_error
+        advice = (_advice.fit_loop(remedy.for_loop) if is_error
                   else remedy.for_loop)
     if is_error and has_gathered and is_cut:
         is_error = False

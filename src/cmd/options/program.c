@@ -66,7 +66,7 @@ static const struct argp_option options[] = {
      "model; default auto (job: movements)",
      GROUP_PROGRAM},
     {"no-auto-join", OPT_NO_AUTO_JOIN, NULL, 0,
-     "a training joins only if its script has the line for that "
+     "a training joins only if its script calls ebsp for that "
      "(job: auto_join)",
      GROUP_PROGRAM},
     {"no-checks", OPT_NO_CHECKS, NULL, 0,

@@ -9,6 +9,7 @@ from torch import Tensor
 from torch.optim import Optimizer
 from torch.utils.hooks import unserializable_hook
 
+from ... import _advice
 from ..._group.events import Listener
 from ..._group.group import Group
 from ..._group.passes import Pass
@@ -39,8 +40,10 @@ class Strangers(Listener):
         def warn(gradient: Tensor) -> None:
             group.differ(
                 f"a parameter of the shape {list(gradient.shape)} is trained "
-                "by an optimizer that ebsp.join was not given",
-                "pass a list of all optimizers")
+                "by an optimizer that has not joined the run",
+                "create all optimizers before the training"
+                if _advice.is_unchanged() else
+                "pass a list of all optimizers to ebsp.join")
 
         known = set(self._joined)
         for opt in find_instances(Optimizer):

@@ -66,7 +66,7 @@ def describe(loader: Any) -> dict[str, Any]:
         if isinstance(layer, DistributedSampler) and layer.num_replicas > 1:
             raise Error("ebsp cuts the mini-batches itself: use shuffle=True "
                         "in place of DistributedSampler, or start the script "
-                        "without ebsp.join, with `ebsp run --ddp`")
+                        "unchanged with `ebsp run --ddp`")
     if not _has_numbers(loader):
         return {"batch": getattr(loader, "batch_size", None) or 0}
     start = {"ahead": count_ahead(loader), "sketch": sketch_samples(loader)}

@@ -154,7 +154,7 @@ def install(module: Any) -> None:
     if "ebsp" in sys.modules:
         _withdraw()
         _patches.close()
-    elif _turns.is_before_join() and not _command.search_for_lines():
+    elif _turns.is_before_join() and not _command.search_for_ebsp():
         view.follow(start)
         _claim.before_join.add(start.tell_results)
         with names.until(_patches):

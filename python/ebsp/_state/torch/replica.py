@@ -344,8 +344,8 @@ class Replica:
         for i, name in later.items():
             if self._later.get(i) != name:
                 raise Error(f"the run uses an optimizer ({name}) that it has "
-                            "created after ebsp.join, but this script has not "
-                            "yet: create it also if the loop begins at a "
+                            "created during the training, but this script has "
+                            "not yet: create it also if the loop begins at a "
                             "later epoch")
         n_own = len(self.optimizers)
         if len(stored) > n_own or any(i not in self._later

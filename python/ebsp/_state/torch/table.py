@@ -132,7 +132,7 @@ class Table:
         for tensor, name in self._names.items():
             if _is_lazy(tensor):
                 self._refuse(tensor, "has no shape yet: call the model once "
-                             "before ebsp.join")
+                             "before the training")
             if tensor.numel() > 0:
                 self._add_parameter(name, tensor)
         self._add_buffers()
@@ -196,7 +196,7 @@ class Table:
         for name, tensor, module, key in list_buffers(self.whole):
             if _is_lazy(tensor):
                 raise Error(f'buffer "{name}" has no shape yet: '
-                            "call the model once before ebsp.join")
+                            "call the model once before the training")
             if (tensor.is_floating_point() and can_travel(tensor)
                     and pytorch.is_persistent(module, key)):
                 self._add_buffer(Place(name, pytorch.get_buffers(module), key,

@@ -194,5 +194,5 @@ def _check_optimizer(opt: Any) -> None:
 def _check_modules(whole: nn.Module) -> None:
     for module in whole.modules():
         if isinstance(module, nn.parallel.DistributedDataParallel):
-            raise Error("a script with DistributedDataParallel needs no "
-                        "ebsp.join: start it with `ebsp run --ddp`")
+            raise Error("the model is wrapped in DistributedDataParallel: "
+                        "start the script unchanged with `ebsp run --ddp`")

@@ -85,7 +85,7 @@ lockstep_get_transfer(const struct worker_slot *w)
     return ns > 0 ? ns : 0;
 }
 
-/* The smallest share that the program computes, if only as a stand-in. */
+/* The smallest share that the program computes, if only as a dummy batch. */
 static uint32_t
 get_least(const struct worker_slot *w)
 {

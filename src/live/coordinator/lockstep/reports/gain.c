@@ -59,7 +59,7 @@ describe_part(const struct worker_slot *w, int64_t since_ns, int64_t now_ns)
     p.samples = m->samples;
     p.work = lockstep_count_work(w);
     p.is_timed = !(m->flags & EBSP_COLLECT_UNTIMED);
-    /* The stand-in of a planned window may be far shorter than usual. */
+    /* The dummy batch of a planned window may be unusually short. */
     p.is_timed &= m->samples > 0 || !s->window.is_planned;
     p.train_s = seconds(m->times.data_ns + m->times.compute_ns -
                         clamp_ns(m->exchange_ns, m->times.compute_ns));
@@ -99,7 +99,7 @@ script_part(const struct worker_slot *w, const struct gain_step *step,
     part->train_s = get_scripted_seconds(w);
     part->wait_s = part->present_s - part->train_s;
     part->away_s = 0;
-    /* The stated time leaves out the samples of a stand-in. */
+    /* The stated time leaves out the samples of a dummy batch. */
     part->is_timed &= part->samples > 0;
 }
 
