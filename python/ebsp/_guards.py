@@ -24,6 +24,7 @@ def load(guard: str, module: str) -> Any:
 
 def watch_files() -> None:
     """A script may make temporary folders and open logs long before it joins.
-    """
+    The functions of libraries are wrapped only at the join, because the script
+    could not pickle one that it has stored between two wrappings."""
     if is_on("_output"):
-        load("_output", "results.start").view.wrap()
+        load("_output", "results.start").view.wrap(("io", "os", "shutil"))

@@ -14,7 +14,7 @@ import sys
 import threading
 from os.path import dirname, isdir, lexists
 from pathlib import Path
-from typing import Any, Callable, Iterator
+from typing import Any, Callable, Container, Iterator
 
 from ..._patch.files import wrap_function
 from . import caches
@@ -116,8 +116,8 @@ class View:
         finally:
             self._thread.is_plain = before
 
-    def wrap(self) -> None:
-        """Covers the libraries that are imported by now."""
+    def wrap(self, modules: Container[str] = sys.modules) -> None:
+        """By default it covers the libraries that are imported by now."""
         part = functools.partial
         table: dict[str, _Call] = {
             "io.open": self._open, "os.open": self._open_descriptor,
@@ -135,7 +135,7 @@ class View:
             "os.link os.symlink": self._link}
         for paths, method in table.items():
             for path in set(paths.split()) - self._wrapped:
-                if path.partition(".")[0] in sys.modules:
+                if path.partition(".")[0] in modules:
                     self._wrapped.add(path)
                     wrap_function(path, self._make_wrapper(method))
 
