@@ -318,6 +318,16 @@ fs_has(const char *dir, const char *name)
 }
 
 bool
+fs_is_below(const char *folder, const char *path)
+{
+    size_t n = strlen(folder);
+
+    if (n > 1 && folder[n - 1] == '/')
+        n--;
+    return strncmp(folder, path, n) == 0 && (path[n] == '/' || !path[n]);
+}
+
+bool
 fs_is_dir(const char *path)
 {
     struct stat st;

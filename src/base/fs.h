@@ -49,6 +49,8 @@ bool fs_exists(const char *path);
 /* Does the folder have a file or folder of this name? */
 bool fs_has(const char *dir, const char *name);
 bool fs_is_dir(const char *path);
+/* Is the path this folder, or below it?  Only their texts are compared. */
+bool fs_is_below(const char *folder, const char *path);
 /* When a file of the folder was made, by clock_real_ns; 0: the file system does
  * not know. */
 int64_t fs_get_birth_ns(const char *dir, const char *name);

@@ -137,6 +137,9 @@ files_are_whole_or_absent(void)
     b.max = 5;
     ok(fs_read(path, &b, &e) == -1, "a file over the limit is refused");
     ok(fs_mkdir(deep, true, NULL) == 0 && fs_is_dir(deep), "mkdir -p");
+    ok(fs_is_below("/data", "/data") && fs_is_below("/data/", "/data/x") &&
+           !fs_is_below("/data", "/data2"),
+       "a path is below a folder only up to a slash");
     ok(fs_mkdir(deep, true, NULL) == 0, "twice");
     ok(rmdir(deep) == 0 && symlink("nothing", deep) == 0 &&
            fs_mkdir(deep, true, NULL) == -1 && unlink(deep) == 0 &&

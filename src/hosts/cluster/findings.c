@@ -169,7 +169,7 @@ is_in_command(const struct program *p, const char *path)
     for (size_t i = 0; p->argv[i]; i++) {
         const char *word = strchr(p->argv[i], '/');
 
-        if (word && word[1] && !strncmp(word, path, strlen(word)))
+        if (word && word[1] && fs_is_below(word, path))
             return true;
     }
     return false;

@@ -32,7 +32,7 @@ cluster_find_inside(const char *outer, const char *inner)
     size_t n;
 
     if (!resolve(outer, top) || !resolve(inner, path) ||
-        !send_is_below(top, path))
+        !fs_is_below(top, path))
         return NULL;
     n = strlen(top);
     return mem_strdup(path + n + (path[n] == '/'));
@@ -108,7 +108,7 @@ resolve_all(const char *const *given, struct send_paths *to, struct err *err)
                            given[to->n], to->n ? "file or folder" : "folder");
         if (to->n == 0)
             (void)str_printf(to->top, sizeof to->top, "%s", path);
-        while (!send_is_below(to->top, path))
+        while (!fs_is_below(to->top, path))
             *strrchr(to->top, '/') = '\0';
     }
     return 0;
@@ -139,10 +139,10 @@ name_folders(struct remotes *all, const char *const *given,
             name[strlen(name) - 1] = '\0';
         if (is_typed)
             add_name(all->names, name, place);
-        if (send_is_below(paths->v[0], path))
+        if (fs_is_below(paths->v[0], path))
             continue;
         add_name(all->links, is_typed ? name : path, place);
-        if (has_home && send_is_below(home, path) &&
+        if (has_home && fs_is_below(home, path) &&
             str_printf(name, sizeof name, "~%s", path + strlen(home)))
             add_name(all->links, name, place);
     }

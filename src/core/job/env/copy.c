@@ -115,8 +115,7 @@ env_copy_move(const json_t *copy, const char *word, json_t *owner)
     {
         size_t n = strlen(name);
 
-        if (*path != '/' || strncmp(path, name, n) != 0 ||
-            (path[n] && path[n] != '/') ||
+        if (*path != '/' || !fs_is_below(name, path) ||
             !expand(get_path(copy), json_string_value(place), top) ||
             !expand(top, path + n, moved) ||
             count_missing(moved) >= count_missing(path))

@@ -70,14 +70,6 @@ send_is_private_folder(const char *path, size_t n)
     return false;
 }
 
-bool
-send_is_below(const char *folder, const char *path)
-{
-    size_t n = strlen(folder);
-
-    return strncmp(folder, path, n) == 0 && (path[n] == '/' || !path[n]);
-}
-
 /* Returns the innermost of the paths that has the file, or NULL.  So no file is
  * listed twice. */
 static const char *
@@ -86,7 +78,7 @@ find_holder(const struct listing *l, const char *file)
     const char *holder = NULL;
 
     for (size_t i = 0; i < l->paths->n; i++)
-        if (send_is_below(l->paths->v[i], file) &&
+        if (fs_is_below(l->paths->v[i], file) &&
             (!holder || strlen(l->paths->v[i]) > strlen(holder)))
             holder = l->paths->v[i];
     return holder;

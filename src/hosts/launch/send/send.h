@@ -120,8 +120,6 @@ struct send_paths {
     size_t n;
 };
 
-/* Is the path this folder, or below it? */
-bool send_is_below(const char *folder, const char *path);
 /* Appends their manifest, relative to `top`, as a block.  ERR_CONFIG, before
  * any file is read, if they exceed the limit.  The outputs in the first one
  * stay here.  Adds to `left_out` what a program may miss on a host. */
