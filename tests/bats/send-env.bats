@@ -104,6 +104,7 @@ has_card() {
     stderr_has '127.0.0.1: --send-env has failed'
     stderr_has 'No matching distribution found for alpha==1.0'
     stderr_has 'exceed --send-limit'
+    stderr_has ' 3GB; see'
     echo broken >index/alpha-1.0-py3-none-any.whl
     on_host 3 alpha
     stderr_has "Wheel 'alpha' located at"
@@ -145,4 +146,22 @@ has_card() {
     on_host 0 'alpha; secret; zeta'
     stderr_has 'does not give: secret'
     [ "$(cat "$home"/.cache/ebsp/env/*/lib/*/site-packages/alpha-*/INSTALLER)" = uv ]
+}
+
+# bats test_tags=extra
+@test "after a failure the finished packages stay, and a half installed one is replaced" {
+    local site
+    wheel private alpha 1.0 && wheel private torch 9.0 && wheel index torch 9.0
+    wheel private beta 1.0 torch
+    pip_in venv install alpha beta
+    echo broken >index/beta-1.0-py3-none-any.whl
+    on_host 3 true
+    stderr_has 'does not give: alpha'
+    site=$(echo "$home"/.cache/ebsp/env/*/lib/*/site-packages)
+    mkdir "$site/beta-1.0.dist-info"
+    printf 'Name: beta\nVersion: 1.0\n' >"$site/beta-1.0.dist-info/METADATA"
+    cp private/beta* index
+    on_host 0 'alpha; beta'
+    stdout_has $'alpha 1.0\nbeta 1.0'
+    [[ $stderr != *@(does not give|PyTorch)* ]]
 }

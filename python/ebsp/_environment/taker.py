@@ -10,6 +10,7 @@ import contextlib
 import fcntl
 import hashlib
 import json
+import math
 import os
 import re
 import shutil
@@ -18,7 +19,7 @@ import sys
 import tempfile
 import zipfile
 from pathlib import Path
-from typing import Any, Iterator
+from typing import Any, Iterable, Iterator
 
 from . import builds, pythons, user
 from .installers import Installer, Result
@@ -28,6 +29,7 @@ from .wheels import point_script
 
 _CACHE = Path("~/.cache/ebsp").expanduser()
 _BLOCK = 1 << 20
+_SPARE_GB = 2  # for the packages that are sent later
 
 
 class _TooLarge(Exception):
@@ -68,7 +70,8 @@ class _Environment:
         self.python = str(folder / "bin" / "python3")
         self._version = pythons.ask_version(self.python) or ""
         # "packages" has what was wished of each one that is dealt with, and
-        # "absent" why some of these are not installed.
+        # "absent" why some of these are not installed. During a change "sound"
+        # has the installed packages that it leaves alone.
         self._state: dict[str, Any] = {}
         with contextlib.suppress(OSError, ValueError):
             self._state = json.loads(self._record.read_text())
@@ -82,12 +85,28 @@ class _Environment:
         """If any of this changes, the environment is made anew."""
         return [self._wish[x] for x in ("python", "torch")]
 
-    @contextlib.contextmanager
-    def _changing(self) -> Iterator[None]:
-        """Nothing is known of an environment that was left in a change."""
-        self._record.unlink(missing_ok=True)
-        yield
+    def _save(self) -> None:
         self._record.write_text(json.dumps(self._state))
+
+    @contextlib.contextmanager
+    def _changing(self, names: Iterable[str] = ()) -> Iterator[None]:
+        """These packages change, and new ones may be added."""
+        self._state["sound"] = list(self._list_installed().keys() - names)
+        self._save()
+        yield
+        del self._state["sound"]
+        self._save()
+
+    def _repair(self, installer: Installer) -> None:
+        """Removes what an unfinished change may have left half installed. No
+        installer can remove a package without the list of its files."""
+        sound, state = self._state["sound"], self._state
+        for info in self._site.glob("*.dist-info"):
+            if info.name.startswith("~") or not (info / "RECORD").exists():
+                shutil.rmtree(info)
+        installer.uninstall(self._list_installed().keys() - sound)
+        state["packages"] = {name: x for name, x in state["packages"].items()
+                             if name in sound or name in state["absent"]}
 
     def _list_installed(self) -> dict[str, Package]:
         return list_packages([str(self._site)])
@@ -133,10 +152,9 @@ class _Environment:
         version = self._wish["python"]
         user.begin(f"making an environment with Python {version}")
         shutil.rmtree(self._folder, ignore_errors=True)
-        with self._changing():
-            self._create(pythons.find(version)
-                         or self._download_python(version) or sys.executable)
-            self._state = {"base": self._base, "packages": {}, "absent": {}}
+        self._create(pythons.find(version)
+                     or self._download_python(version) or sys.executable)
+        self._state = {"base": self._base, "packages": {}, "absent": {}}
         if self._version != version:
             user.warn(f"it has no Python {version}, and uv cannot download "
                       f"one, so its environment has Python {self._version}")
@@ -165,15 +183,17 @@ class _Environment:
     def _install_from_giver(self, installer: Installer, names: list[str],
                             has_other_torch: bool = False) -> dict[str, str]:
         """Returns why some of the packages cannot be sent."""
-        user.begin("sending what its index lacks")
+        user.begin("sending the packages that it cannot download")
         with tempfile.TemporaryDirectory(dir=self._folder) as folder:
             try:
                 answers = _receive(names, Path(folder), self._version,
                                    has_other_torch)
             except _TooLarge as error:
+                size = error.args[0] / 1e9
                 installer.fail(
                     f"its index does not give {user.list_some(names, 3)}, and "
-                    f"their {error.args[0] / 1e9:.2g} GB exceed --send-limit")
+                    f"their {size:.2g} GB exceed --send-limit: add "
+                    f"--send-limit {math.ceil(size) + _SPARE_GB}GB")
             wheels = {name: x for name, x in answers.items()
                       if isinstance(x, Path)}
             if wheels:
@@ -186,7 +206,7 @@ class _Environment:
                  has_other_torch: bool = False) -> None:
         wished, absent = self._wish["packages"], self._state["absent"]
         user.begin(f"installing {len(names)} packages")
-        with self._changing():
+        with self._changing(names):
             installer.uninstall(x for x in names
                                 if x in self._state["packages"]
                                 and not absent.pop(x, None))
@@ -213,8 +233,8 @@ class _Environment:
 
     def _remove_others(self, installer: Installer) -> None:
         """What a user has installed here by hand stays."""
-        with self._changing():
-            gone = self._state["packages"].keys() - self._wish["packages"]
+        gone = self._state["packages"].keys() - self._wish["packages"]
+        with self._changing(gone):
             installer.uninstall(x for x in gone
                                 if not self._state["absent"].pop(x, None))
             for name in gone:
@@ -335,6 +355,7 @@ class _Environment:
 
     def is_complete(self) -> bool:
         return (self._is_begun() and "by_hand" in self._state
+                and "sound" not in self._state
                 and self._state["packages"] == self._wish["packages"]
                 and ("build" in self._state or not self._wish["torch"]))
 
@@ -346,6 +367,8 @@ class _Environment:
         if not self._is_begun():
             self._begin()
         installer = self._make_installer()
+        if "sound" in self._state:
+            self._repair(installer)
         self._remove_others(installer)
         if names := self._list_changed(needs_torch=False):
             self._install(installer, names)
@@ -354,8 +377,8 @@ class _Environment:
         if names := self._list_changed(needs_torch=True):
             self._install(installer, names,
                           self._state.get("build", "") != self._wish["build"])
-        with self._changing():
-            self._state["by_hand"] = installer.by_hand
+        self._state["by_hand"] = installer.by_hand
+        self._save()
 
     def name_absent(self) -> None:
         """A user may have installed some of them since."""

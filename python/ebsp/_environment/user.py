@@ -10,8 +10,8 @@ import time
 from typing import Iterable, NoReturn
 
 _ERR_CONFIG = 3  # the exit status, as in src/base/err.h
-# Of a failure the user sees so many lines, of this width.
-_LINES, _WIDTH = 8, 100
+# So many lines of this width fit into the text of a struct err.
+_LINES, _WIDTH = 5, 100
 
 _doing = _detail = ""
 
@@ -37,7 +37,7 @@ def fail(text: str, quoted: str = "") -> NoReturn:
     own = textwrap.wrap(text, _WIDTH, break_on_hyphens=False)
     lines = [x for line in quoted.splitlines()
              for x in textwrap.wrap(line, _WIDTH, break_on_hyphens=False)]
-    _write("\n".join(lines[len(own) - _LINES:] + own))
+    _write("\n".join(lines[min(len(own) - _LINES, -1):] + own))
     os._exit(_ERR_CONFIG)
 
 
