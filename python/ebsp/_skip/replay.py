@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import base64
 import contextlib
+import sys
 from time import monotonic
 from typing import Any
 
@@ -30,6 +31,10 @@ from .averages import Averages
 
 NO_OPTIMIZER = "the program has no optimizer of PyTorch"
 
+_BEGINS = ("ebsp: the script repeats the finished steps without computing "
+           "them, so the numbers that it prints now are not valid")
+_ENDS = ("ebsp: the training goes on; the script's totals for this epoch "
+         "still include the repeated steps")
 _SHORT_SECONDS = 1.0  # the members may wait for so much replay
 
 
@@ -180,6 +185,8 @@ class Replay:
             self._has_missed_steps = True
             self._show = self._scope.enter_context(_progress.show(
                 self._group.client, "it replays the steps that are done"))
+        if self._group.leads and self._group.is_active:
+            print(_BEGINS if is_on else _ENDS, file=sys.stderr)
         self._membership.note_replay(is_on)
         for listener in self._run.listeners:
             listener.on_replay(is_on)

@@ -190,18 +190,25 @@ has_led(const struct run_files *f, const struct remote *r)
     return s != NULL;
 }
 
-/* A lead may have saved its model outside of the folder that is fetched. */
+/* A lead may have saved its model outside of the folder that is fetched.  Any
+ * other worker has at most a copy, or what it wrote before the training. */
 static void
-tell_of_outside(const struct run_files *f, const struct remote *r)
+tell_of_fetched(const struct run_files *f, const struct remote *r)
 {
     const struct remotes *all = f->t->cluster.remotes;
     const char *folder = remotes_get_folder(all, r);
     char here[PATH_MAX];
+    bool is_empty =
+        str_printf(here, sizeof here, "%s/files/%s", all->run, r->name) &&
+        !fs_exists(here);
 
-    if (!has_led(f, r))
-        return;
-    if (str_printf(here, sizeof here, "%s/files/%s", all->run, r->name) &&
-        !fs_exists(here))
+    if (!has_led(f, r)) {
+        if (!is_empty)
+            remotes_note(all, false,
+                         "%s was never the lead, so prefer the lead's "
+                         "files to these",
+                         r->name);
+    } else if (is_empty)
         remotes_note(all, false,
                      "no file has come from %s on %s; what the program has "
                      "saved outside that folder is on that host",
@@ -221,7 +228,7 @@ on_fetched(void *ctx, uint32_t rank, uint32_t life, enum err_code code,
 
     (void)life;
     if (code == ERR_OK)
-        tell_of_outside(f, f->host[rank]);
+        tell_of_fetched(f, f->host[rank]);
     else
         tell_host(f, f->host[rank], how);
 }
@@ -259,6 +266,8 @@ fetch_all(struct run_files *f, uv_loop_t *loop)
     for (struct remote *r = c->remotes->first; r; r = r->next) {
         struct err err = failure;
 
+        if (f->t->signal && !has_led(f, r))
+            continue; /* a resumed run fetches its files */
         if (r->has_worked && !r->shares_folder &&
             (!l || start_fetch(f, l, r, &err) != 0))
             tell_host(f, r, err.text);
