@@ -73,8 +73,9 @@ generate() {
 }
 
 # bats test_tags=extra
-@test "a step that is repeated for a lost lead changes the running statistics" {
+@test "a step that is repeated for a lost lead takes back its first running statistics" {
     local seed=258 # whose fault comes while only the lead computes
     generate line=no_line step=accumulated model=batch_norm fault=lead_lost
-    [[ $output == *"seed 258: different, and"*"apart from the running statistics"* ]]
+    [[ $output == *"seed 258: right, and"* ]]
+    grep 'apart from the running statistics' seed-*/live/output
 }
