@@ -80,6 +80,13 @@ logging.root.addHandler(logging.handlers.RotatingFileHandler("out/log", "a", 6, 
     [ "$(cat out/log.1 out/log)" = $'1 0\n2 0' ]
 }
 
+@test "one of the workers in another folder saves a copy there" {
+    script 'os.chdir("near" if me == "0" else "far")' '' 'print(me, file=open("log", "a"))' ''
+    mkdir near far
+    trains 0 --on-worker-loss abort
+    [ "$(cat near/log far/log | xargs)" = '0 0 0 1 1 1' ]
+}
+
 @test "no other worker deletes or moves what only the lead has saved" {
     script 'import shutil; from os import remove' '' 'shutil.rmtree("out/best", ignore_errors=True)
     os.makedirs("out/best/part")

@@ -33,8 +33,11 @@ class Overtime:
         safetensors.watch_saves(self._note_write)
 
     def _on_event(self, event: str, args: tuple[Any, ...]) -> None:
-        if event != "open" or (args[2] & os.O_CREAT and args[0] != os.devnull
-                               and find_watched_path(args[0])):
+        """Drafts and caches do not count."""
+        if event == "open" and not (args[2] & os.O_CREAT
+                                    and args[0] != os.devnull):
+            return
+        if event == "subprocess.Popen" or find_watched_path(args[0]):
             self._note_write(args[0])
 
     def _note_write(self, path: object) -> None:

@@ -73,6 +73,7 @@ class EachFolder(Results):
     def _writes(self, path: str) -> bool:
         return super()._writes(path) or (
             self._is_first and not self._following.is_beside_lead()
+            and self._membership.has_current_model()
             and (not path or is_on_local_disk(path)))
 
     def note_change(self, path: str, mode: str) -> None:
@@ -84,10 +85,12 @@ class EachFolder(Results):
                        "workers, name the file by `ebsp.rank()`")
 
     def on_join(self) -> None:
-        """All first members have claimed their folders by now."""
+        """All first members have claimed their folders by now. After the end
+        of the run the claims are gone."""
         is_late = not self._membership.is_founder
         self._home = {**self._own, "since": 0} if is_late else self._own
         with view.plain():
-            self._is_first = is_on_local_disk(scratch.START) and not any(
-                map(self._following.is_beside, range(self._group.rank)))
+            self._is_first = is_on_local_disk(scratch.START) and not (
+                self._group.is_over or any(map(self._following.is_beside,
+                                               range(self._group.rank))))
         super().on_join()
