@@ -427,6 +427,11 @@ class Group:
         """The verdict then leaves out the running statistics."""
         self.judge(_abi.REPORT_SAME, "the running statistics of BatchNorm")
 
+    def note_other_iterations(self) -> None:
+        """Spectral normalization has not made one iteration for each call."""
+        self.judge(_abi.REPORT_SAME,
+                   "the power iterations of spectral normalization")
+
     def judge(self, kind: int, reason: str = "",
               can_check: bool = True) -> None:
         """Adds a finding to the verdict in the summary, without a warning.

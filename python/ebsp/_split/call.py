@@ -321,6 +321,8 @@ class Call:
             self._group.judge(
                 _abi.REPORT_UNCHECKED, "a split call was repeated after the "
                 "script had changed its tensors", can_check=False)
+        if self._module.training and pytorch.list_spectral_norms(self._module):
+            self._group.note_other_iterations()
         drawing = self._drawing(rows) if rows else contextlib.nullcontext()
         with self._autocast(), drawing, self.owner.computing(None):
             with pytorch.without_compiler(), take_snapshot(

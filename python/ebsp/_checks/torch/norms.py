@@ -38,8 +38,7 @@ def name_norms(group: Group, model: Module, composes: bool = False) -> None:
             else has_batch_norm(model)):
         group.note_other_statistics()
     if pytorch.list_spectral_norms(model):
-        group.judge(_abi.REPORT_SAME,
-                    "the power iterations of spectral normalization")
+        group.note_other_iterations()
 
 
 def has_bypassed(run: TorchRun, losses: Any) -> bool:
