@@ -79,3 +79,11 @@ generate() {
     [[ $output == *"seed 258: right, and"* ]]
     grep 'apart from the running statistics' seed-*/live/output
 }
+
+# bats test_tags=extra
+@test "the dummy batch of a lead stays out of the running statistics" {
+    local seed=282 # with the newcomer there are more workers than mini-batches
+    generate loop=lightning line=no_line step=accumulated model=batch_norm shares=slow_lead \
+        fault=newcomer
+    [[ $output == *"seed 282: right, and"* ]]
+}

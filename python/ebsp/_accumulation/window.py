@@ -48,6 +48,7 @@ class Statistics(Protocol):
 
     def begin_window(self) -> None: ...
     def begin_batch(self, batch: int, is_own: bool) -> None: ...
+    def take_back(self) -> None: ...
     def note_repetition(self) -> None: ...
     def describe(self) -> Any: ...
     def compose(self, own: Any, ranks: Collection[int | None]) -> None: ...
@@ -218,6 +219,7 @@ class Window:
                              self._context.metrics.n_unsent)
         self._state_pass(own.cut)
         if self._statistics:
+            self._statistics.take_back()  # the last pass, if it was a dummy
             self._statistics.begin_batch(own.batch, own.cut.count > 0)
         self._context.totals.count(own.cut.count)
         return self._context.supply.take(own)
@@ -325,6 +327,8 @@ class Window:
 
     def _combine(self, accumulator: Accumulator) -> None:
         pieces, statistics = self._pieces, self._statistics
+        if statistics:
+            statistics.take_back()
         described = statistics and statistics.describe()
         self._context.all_reduce.carry(self)
         accumulator.combine()
