@@ -396,7 +396,7 @@ END
     grep -q worse model.pt
 }
 
-@test "a resumed script that logs the epochs which it skips is told the remedy" {
+@test "an extended run logs only the last of the finished epochs again" {
     cat >logs.py <<'END'
 import sys, numpy as np, ebsp
 log = open("open.csv", "a")
@@ -404,15 +404,15 @@ batches = ebsp.join({"w": np.zeros(1)}, 8, batch=4)
 for epoch in range(ebsp.epoch() if sys.argv[2:] else 0, int(sys.argv[1])):
     for i in batches:
         ebsp.step()
-    open("closed.csv", "w").close()
+    print(epoch, file=log)
+    with open("closed.csv", "a") as closed:
+        print(epoch, file=closed)
 END
     expect 0 run -r run -n 1 -p balance -- "$python" logs.py 2
     expect 0 run --resume run -- "$python" logs.py 3
-    stderr_has 'logs.py:5: what the script writes to "open.csv"'
-    stderr_has 'logs.py:7: what the script writes to a file'
-    stderr_has 'range(ebsp.epoch(), E)'
     expect 0 run --resume run -- "$python" logs.py 4 asks
-    [[ $stderr != *'what the script writes'* ]]
+    [ "$(xargs <open.csv)" = '0 1 1 2 3' ]
+    cmp open.csv closed.csv
 }
 
 # Ends best.py, which has `batches` and `save`, with a loop, and runs it twice.

@@ -69,7 +69,7 @@ def start(tmp_path, monkeypatch):
         end()
         groups.append(Mock(is_over=False))
         files = Files(groups[-1])
-        files.watch(lambda: False)
+        files.watch()
         files.keep_earlier(is_founder)
         return files, groups[-1]
 

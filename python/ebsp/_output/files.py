@@ -20,11 +20,11 @@ from typing import Any, Callable, Iterator
 from .. import _advice
 from .._group.group import Group
 from .._process import tells_workers_apart
-from .._script import LOADER, get_module, is_users, name_line, name_place
+from .._script import LOADER, get_module, is_users, name_place
 from . import audit
 from .claims import Claims
 from .earlier import EarlierModels, find_replaced_path, find_watched_path
-from .outputs import identify, list_outputs
+from .outputs import identify
 
 # The events of sys.audit that two workers cannot have for one file, with the
 # place of its name among their arguments.
@@ -49,23 +49,6 @@ def _in_turn(folder: str) -> Iterator[None]:
         yield
 
 
-def _warn_of_skipping(group: Group, file: str) -> None:
-    advice = ("ignore what it has written for those epochs"
-              if _advice.is_unchanged() else
-              "write `for epoch in range(ebsp.epoch(), E)`, and append to a "
-              "log")
-    group.warn(
-        f"{name_line()}: what the script writes to {file} in the epochs that "
-        f"it skips comes from the checkpoint's model: {advice}")
-
-
-def check_open_files(group: Group) -> None:
-    """The lead skips an epoch. No event shows a write to a file that is open.
-    """
-    if paths := [x for _, x in list_outputs() if find_watched_path(x)]:
-        _warn_of_skipping(group, f'"{os.path.basename(paths[-1])}"')
-
-
 class Files:
     def __init__(self, group: Group) -> None:
         self._group = group
@@ -79,12 +62,9 @@ class Files:
         self._saved: dict[str, tuple[int, ...]] = {}  # by `write_whole`
         self.claims = Claims()
         self._is_writing = False
-        self._skips_as_lead: Callable[[], bool] = lambda: False
 
-    def watch(self, skips_as_lead: Callable[[], bool]) -> None:
-        """From now on a file gets a warning if several workers write it, or if
-        the lead changes it in an epoch that it skips."""
-        self._skips_as_lead = skips_as_lead
+    def watch(self) -> None:
+        """From now on a file gets a warning if several workers write it."""
         self._since_ns, self._has_led = time.time_ns(), self._group.leads
         audit.watch_events(_CHANGES, self._on_event)
 
@@ -203,8 +183,6 @@ class Files:
 
     def _check_write(self, path: str, is_moved: bool) -> None:
         self._note_write()
-        if self._skips_as_lead() and os.path.isfile(path):
-            _warn_of_skipping(self._group, "a file")
         if self._may_clash and self._is_shared(path, is_moved):
             self._warn_of_clash()
 

@@ -11,7 +11,7 @@ from .._group.events import Epoch, Listener
 from .._lockstep.run import LockstepRun
 from .._patch import names
 from . import audit, tracing
-from .files import Files, check_open_files
+from .files import Files
 from .following import Following
 from .loop_end import LoopEnd
 from .overtime import limit_overtime
@@ -37,7 +37,7 @@ class Protection(Listener):
         names.on_undo(tracing.unwatch_lines)
 
     def on_join(self) -> None:
-        self.files.watch(self._membership.skips_as_lead)
+        self.files.watch()
         if not self._run.keeps_objects:
             self.files.keep_earlier(self._membership.is_founder)
         self.following.watch()
@@ -45,10 +45,6 @@ class Protection(Listener):
     def on_epoch(self, what: Epoch) -> None:
         self.following.note_epoch(what)
         self._loop_end.note_epoch(what)
-        if (what is Epoch.IS_SKIPPED and self._run.epochs.n_skipped == 1
-                and self._membership.skips_as_lead()
-                and not self._group.is_over):
-            check_open_files(self._group)
 
     def on_load(self, state: dict[str, Any], has_members: bool) -> None:
         if state["final"]:
