@@ -2,9 +2,9 @@
 """Which labels make a cross entropy divide by another number than theirs."""
 import pytest
 
-from ebsp._patch.losses import Labels
-
 torch = pytest.importorskip("torch", reason="needs: torch")
+
+from ebsp._patch.losses import Labels  # noqa: E402
 
 
 @pytest.mark.parametrize("shape", [(), (4,), (2000,), (3, 5)])
