@@ -47,6 +47,14 @@ send() {
     [ ! -s ../../../project/log.txt ]
 }
 
+@test "the files of a host that has never led come with a note" {
+    project 'echo 1 >made'
+    cd project
+    expect 0 run -r ../run -p balance --ssh ../ssh --hosts local,127.0.0.1 --send . -- sh train.sh
+    [ -s ../run/files/127.0.0.1/made ]
+    stderr_has '127.0.0.1 was never the lead'
+}
+
 @test "what stays on a host is named with its cause, and a command gets it" {
     project 'head -c 3000 /dev/urandom >./-large; ln -s ./-large last
         touch -d "1 hour ago" old; echo 1 >new'
