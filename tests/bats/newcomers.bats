@@ -305,6 +305,8 @@ END
     expect 0 run -r one "${args[@]}" lingers
     grep -F "the others are done, so its script ends here" one/log
     expect 1 run -r two "${args[@]}" writes
+    rm ./*/second.npy
+    expect 1 run -r three "${args[@]}" moves
     ls ./*/second.npy
 }
 

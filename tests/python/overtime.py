@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""overtime.py lingers|writes: what a worker that does not lead does after the
-training. The script must not ask for its rank."""
+"""overtime.py lingers|writes|moves: what a worker that does not lead does
+after the training. The script must not ask for its rank."""
 import os
 import signal
 import sys
@@ -13,6 +13,7 @@ import numpy as np
 import ebsp
 
 os.chdir(tempfile.mkdtemp(dir="."))  # as on another host
+os.mkdir(".cache")
 with mock.patch("threading.Timer") as timer:
     for _ in ebsp.join({"w": np.zeros(1, np.float32)}, 160, batch=8):
         ebsp.step()
@@ -21,7 +22,11 @@ if timer.called:
     if sys.argv[1] == "lingers":
         end_of_time.start()
         signal.pause()
-    np.save("first", 1)
+    if sys.argv[1] == "moves":
+        np.save(".cache/first", 1)
+        os.rename(".cache/first.npy", "first.npy")
+    else:
+        np.save("first", 1)
     end_of_time.start()
     end_of_time.join()
     np.save("second", 2)

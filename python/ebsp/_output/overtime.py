@@ -37,7 +37,8 @@ class Overtime:
         if event == "open" and not (args[2] & os.O_CREAT
                                     and args[0] != os.devnull):
             return
-        if event == "subprocess.Popen" or find_watched_path(args[0]):
+        paths = args[:2] if event == "os.rename" else args[:1]
+        if event == "subprocess.Popen" or any(map(find_watched_path, paths)):
             self._note_write(args[0])
 
     def _note_write(self, path: object) -> None:
