@@ -12,9 +12,7 @@ setup() {
     need_sshd
     requires command -v git
     requires /usr/bin/python3 -c 'import numpy'
-    # The host's Pythons are started without a wrapper, so in a sanitized build they
-    # load the sanitizer late, with libebsp.so.
-    export ASAN_OPTIONS=${ASAN_OPTIONS:+$ASAN_OPTIONS:}verify_asan_link_order=0
+    allow_late_sanitizer
     start_sshd 127.0.0.1
     there=$sshd_dir/home
     export HOME=$PWD/home EBSP_LIBRARY=$EBSP_BUILDDIR/libebsp.so.1

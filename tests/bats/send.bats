@@ -13,6 +13,7 @@ setup() {
     program_setup
     need_sshd
     requires command -v git
+    allow_late_sanitizer
     start_sshd 127.0.0.1
     hosts=(--ssh "$sshd_client" --hosts '127.0.0.1 dir="~/my code"')
     there="$sshd_dir/home/my code"

@@ -123,6 +123,21 @@ def test_shared_files_stay_real(view):
         assert {"./.cache/x", "./x.lock"} <= set(read_all())
 
 
+@pytest.mark.parametrize("module, function, is_real", [
+    ("torchvision.datasets.utils", "download_url", True),
+    ("huggingface_hub.file_download", "hf_hub_download", True),
+    ("zipfile", "extractall", True),
+    ("zipfile", "write", False),
+    ("plots", "download_and_draw", False)])
+def test_what_a_library_fetches_stays_real(view, module, function, is_real):
+    library = dict(__name__=module, Path=Path)
+    exec(compile(f"def {function}(): Path('x').touch()", np.__file__, "exec"),
+         library)
+    library[function]()
+    with view.plain():
+        assert os.path.exists("x") == is_real
+
+
 def test_large_drafts_give_way_to_the_files_of_the_lead(view, monkeypatch):
     monkeypatch.setattr(drafts, "_MOST_BYTES", 4)
     paths = [Path(x).absolute() for x in ("own", "d/a", "d/e/b")]

@@ -33,6 +33,12 @@ need_sshd() {
         mkdir -m 0755 /run/sshd 2>/dev/null || [ -d /run/sshd ]
 }
 
+# A host's own Python is started without a wrapper, so in a sanitized build it loads the
+# sanitizer late, with libebsp.so.  Call this before start_sshd.
+allow_late_sanitizer() {
+    export ASAN_OPTIONS=${ASAN_OPTIONS:+$ASAN_OPTIONS:}verify_asan_link_order=0
+}
+
 # need_penalties: from here on an sshd bans an address for failed logins, as
 # OpenSSH 9.8 and later do by default.  It may have to be downloaded.
 need_penalties() {
