@@ -239,12 +239,14 @@ runpy.run_path("loop.py")'
 # bats test_tags=slow
 @test "Lightning, Fabric and accelerate need no -p either" {
     local case
-    for case in "lightning lightning" fabric accelerate; do
+    alone lightning lightning
+    expect 0 run -r run -n 2 -- "$python" -m unchanged lightning lightning
+    have_passed 2
+    # These loops do not accumulate and their model returns a loss, so only a cut shares them.
+    for case in fabric accelerate; do
         rm -rf run passed-*
-        # shellcheck disable=SC2086 # several words
-        alone $case
-        # shellcheck disable=SC2086
-        expect 0 run -r run -n 2 -- "$python" -m unchanged $case
+        alone "$case"
+        expect 0 run -r run -n 2 --mini-batches cut -- "$python" -m unchanged "$case"
         have_passed 2
     done
 }
@@ -391,8 +393,8 @@ leaves_to_one() {
     alone accelerate
     start_sshd 127.0.0.1 127.0.0.2
     local command=("$python" "$programs/unchanged.py" accelerate)
-    invite run -n 2 -p balance --on-worker-loss abort --ssh "$sshd_client" \
-        --hosts 127.0.0.2 -- "${command[@]}"
+    invite run -n 2 -p balance --mini-batches cut --on-worker-loss abort \
+        --ssh "$sshd_client" --hosts 127.0.0.2 -- "${command[@]}"
     joiner a invitation -- "${command[@]}"
     finish "$run"
     [ "$status" -eq 0 ] || { cat log && return 1; }
