@@ -47,9 +47,12 @@ def measure_gaps(alone: Trial, other: Trial, early: int) -> Result:
     return gaps
 
 
-def find_first_shared_step(shared: Trial) -> int:
-    return int(next((x["version"] for x in shared.read_events("push")
-                     if x["rank"] and x["samples"]), 0)) + 1
+def find_first_shared_step(shared: Trial, n_steps: int) -> int:
+    """It may be a later one, because the events count all-reduces, and a
+    validation in the middle of a step adds one."""
+    before = next((x["version"] for x in shared.read_events("push")
+                   if x["rank"] and x["samples"]), 0)
+    return min(int(before) + 1, n_steps)
 
 
 def time_run(trial: Trial) -> float:
@@ -86,8 +89,9 @@ def compare(alone: Trial, shared: Trial) -> Result:
                        for x in expected if "/version_0" in x)
     if shared.folder.name in ("resume", "kill-lead"):
         got -= Counter(x for x in got if ".earlier-" in x)
-    pushes, early = shared.read_events("push"), find_first_shared_step(shared)
-    return {"status": shared.status, "steps": len(alone.read_steps()) - 1,
+    pushes, n_steps = shared.read_events("push"), len(alone.read_steps()) - 1
+    early = find_first_shared_step(shared, n_steps)
+    return {"status": shared.status, "steps": n_steps,
             "early_step": early, "gaps": measure_gaps(alone, shared, early),
             "samples": [sum(x["samples"] for x in pushes if x["rank"] == rank)
                         for rank in (0, 1)],
