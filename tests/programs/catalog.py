@@ -64,11 +64,8 @@ ROWS = [
         "--output_dir out --dataloader_num_workers 1 --torch_dtype float32 "
         "--fp16 false --bf16 false --lora_dropout 0 --model_type qwen2 "
         "--template qwen --check_model false", "qwen chats", 8),
-    # Its launcher looks at files, so worker 1 lets worker 0 go first already
-    # there. Its imports then take as long as this short training.
     Row("axolotl", "axolotl 0.19.0", "axolotl==0.19.0",
-        "axolotl train axolotl.yaml", "", "qwen chats", 2, "axolotl.yaml",
-        {"EBSP_TEST_START_WITH_ALL": "1"}),
+        "axolotl train axolotl.yaml", "", "qwen chats", 2, "axolotl.yaml"),
     Row("unsloth", "Unsloth 2026.10.9", "unsloth==2026.10.9",
         "python unsloth_sft.py", "", "qwen chats", 4, "unsloth_sft.py",
         {"UNSLOTH_SKIP_TORCHVISION_CHECK": "1"}),

@@ -27,6 +27,7 @@ SLOWNESS = 2  # of worker 1 in a timed run
 NO_TELEMETRY = {
     "DO_NOT_TRACK": "1", "AXOLOTL_DO_NOT_TRACK": "1", "WANDB_MODE": "disabled",
     "UNSLOTH_DISABLE_STATISTICS": "1", "YOLO_AUTOINSTALL": "false"}
+START_WITH_ALL = {"EBSP_TEST_START_WITH_ALL": "1"}
 OTHER_ROUNDING = {"ATEN_CPU_CAPABILITY": "default", "MKL_CBWR": "COMPATIBLE",
                   "ONEDNN_MAX_CPU_ISA": "SSE41"}
 # The parts of a file's name that come from the clock or from a hash.
@@ -191,11 +192,14 @@ def run_shared(row: Row, folder: Path, ebsp: Path, scene: str,
     probe = (emulate_devices(row, folder) if scene == "speed"
              else faults.get(scene, {}))
     workers = TWO_HOSTS if scene == "hosts" else "-n 2"
+    # On a busy machine a short training may be over before worker 1 has come.
+    # A timed run and the README's line begin as they do for users.
+    more = {} if scene == "speed" or row.full_step else START_WITH_ALL
     trial.execute([str(ebsp), "run", *workers.split(),
                    f"--run-dir={trial.run}", *options, "--", *row.words()],
-                  **probe)
+                  more, **probe)
     if scene == "resume":
-        trial.execute([str(ebsp), "run", f"--resume={trial.run}"])
+        trial.execute([str(ebsp), "run", f"--resume={trial.run}"], more)
     was_hit = trial.read_events("lost") or trial.was_interrupted()
     if scene in faults and not (was_hit or trial.status):
         raise Failure(f"{trial.folder}: the run has ended before its fault")
