@@ -185,7 +185,8 @@ def run_shared(row: Row, folder: Path, ebsp: Path, scene: str,
     trial = Trial(row, folder / scene)
     trial.begin(prepare(row, folder))
     faults: dict[str, dict[str, Any]] = {
-        "kill": {"fault_at": [1, FAULTY_STEP]},
+        "kill": {"fault_at": [1, FAULTY_STEP], "hold_at": [0, FAULTY_STEP + 2],
+                 "log": str(trial.run / "log")},
         "kill-lead": {"fault_at": [0, FAULTY_STEP]},
         "resume": {"fault_at": [0, FAULTY_STEP],
                    "interrupt": str(trial.run / "coordinator.json")}}

@@ -12,6 +12,7 @@ import base64
 import gc
 import json
 import os
+import re
 import signal
 import socket
 import sys
@@ -44,6 +45,13 @@ def _sample(tensors: list[Any]) -> str:
         for x in tensors)).decode()
 
 
+def _await_replacement(log: Path) -> None:
+    """Its imports may take longer than the rest of a short training."""
+    while not re.search(r"(?s)starting it again.*(waits to enter|life=1 end)",
+                        log.read_text(errors="replace")):
+        time.sleep(0.2)
+
+
 class _Recorder:
     def __init__(self) -> None:
         self.n_products = 0  # those that _LayerDevice has seen so far
@@ -69,6 +77,8 @@ class _Recorder:
     def after_step(self, *_: Any) -> None:
         self._step += 1
         self._record()
+        if [_RANK, self._step] == _SETTINGS.get("hold_at"):
+            _await_replacement(Path(_SETTINGS["log"]))
         if ([_RANK, self._step] != _SETTINGS.get("fault_at")
                 or int(os.environ["EBSP_RESTARTS"])):
             return
