@@ -75,6 +75,16 @@ verdict="no difference found"
 }
 
 # bats test_tags=extra
+@test "a worker whose mini-batches come after an early step is not timed" {
+    alone changing
+    script_shares 1:1
+    expect 0 run -r run -n 2 -p "$restless" "${command[@]}"
+    equals_alone
+    jq_true -s 'map(select(.event == "push" and .samples == 0 and .steps > 1)) |
+        any(.trial | not) and all(.untimed)' run/events.jsonl
+}
+
+# bats test_tags=extra
 @test "without -p a loop runs under balance, and each sample counts once" {
     alone counted
     expect 0 run -r run -n 2 "${command[@]}"

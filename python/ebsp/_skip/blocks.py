@@ -168,11 +168,17 @@ class Blocks:
                           else max(self._get_weight(), 1))
         self._passes.weigh_window((self._multiple, self._get_weight()))
 
+    def _has_missed_block(self) -> bool:
+        """The script uses its gradients before this worker's mini-batches. If
+        that were timed, the policy would take it for the fastest by far."""
+        return not self._sizes and self._ledger.has_ahead(self._group.rank,
+                                                          self.first)
+
     def _reduce_until(self, is_done: Callable[[], bool]) -> None:
         while self._group.is_active and not is_done():
             if self._has_reported and self._ledger.reached < (self.end - 1, 1):
                 self._passes.reopen_window(self._cuts)
-            if self._is_on_trial:
+            if self._is_on_trial or self._has_missed_block():
                 self._passes.stopwatch.spoil()
             self._weigh()
             if self._is_local:
