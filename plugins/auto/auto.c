@@ -18,14 +18,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define AUTO_VERSION "1.10"
+#define AUTO_VERSION "1.11"
 
 /* For each version of auto, the one of balance whose rounds it has. */
 static const enum balance_version balance_of[] = {
     BALANCE_RESTS_LATE,    BALANCE_RESTS_LATE,   BALANCE_EAGER,
     BALANCE_CORRECTS_LATE, BALANCE_RECALLS_LATE, BALANCE_ROBUST,
     BALANCE_PROBES,        BALANCE_KNOWS_TRIALS, BALANCE_KNOWS_TRIALS,
-    BALANCE_KNOWS_PLANS,   BALANCE_COUNTS_TIME};
+    BALANCE_KNOWS_PLANS,   BALANCE_COUNTS_TIME,  BALANCE_KNOWS_SKIPS};
 
 #define YOUNG_ROUNDS   5   /* after a worker has joined */
 #define MUCH_FASTER    1.5 /* such a plan needs no patience */
@@ -68,7 +68,7 @@ static const struct ebsp_option options[] = {
         .type = EBSP_OPTION_WORD,
     },
     VERSION_OPTION(AUTO_VERSION,
-                   "1.0|1.1|1.2|1.3|1.4|1.5|1.6|1.7|1.8|1.9|1.10"),
+                   "1.0|1.1|1.2|1.3|1.4|1.5|1.6|1.7|1.8|1.9|1.10|1.11"),
 };
 
 static void

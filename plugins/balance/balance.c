@@ -8,7 +8,7 @@
 
 #include <stdlib.h>
 
-#define BALANCE_VERSION "1.11"
+#define BALANCE_VERSION "1.12"
 
 static void
 balance_destroy(void *self)
@@ -89,7 +89,7 @@ static const struct ebsp_option options[] = {
         .type = EBSP_OPTION_WORD,
     },
     VERSION_OPTION(BALANCE_VERSION,
-                   "1.0|1.1|1.2|1.3|1.4|1.5|1.6|1.7|1.8|1.9|1.10|1.11"),
+                   "1.0|1.1|1.2|1.3|1.4|1.5|1.6|1.7|1.8|1.9|1.10|1.11|1.12"),
 };
 
 static const struct ebsp_policy balance = {

@@ -27,7 +27,8 @@ enum balance_version {
     BALANCE_PROBES,           /* see probe.c */
     BALANCE_KNOWS_TRIALS,     /* EBSP_SHARE_TRIAL and EBSP_RELEASE_TRIAL */
     BALANCE_KNOWS_PLANS,      /* EBSP_RELEASE_PLANS */
-    BALANCE_COUNTS_TIME       /* see machines_dwarf_round */
+    BALANCE_COUNTS_TIME,      /* see machines_dwarf_round */
+    BALANCE_KNOWS_SKIPS       /* see may_have_skipped in lockstep.c */
 };
 
 enum state {

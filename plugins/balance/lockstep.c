@@ -128,6 +128,15 @@ is_plausible(struct balance *b, const struct worker *w, uint64_t share,
     return 0;
 }
 
+/* A script that skips passes computes no dummy batch.  An untimed push without
+ * samples may thus be short because its worker has computed nothing. */
+static int
+may_have_skipped(const struct balance *b, const struct ebsp_event *e)
+{
+    return b->version >= BALANCE_KNOWS_SKIPS && e->samples == 0 &&
+           (e->flags & EBSP_SHARE_WHOLE);
+}
+
 /* Each whole mini-batch is a pass of its own, so a fixed time that only two
  * windows show is more likely noise. */
 static void
@@ -163,8 +172,8 @@ time_push(struct balance *b, const struct ebsp_event *e)
     }
     if (is_untimed && w->cost.n == 0)
         b->lockstep.first_ns = fmax(b->lockstep.first_ns, (double)busy_ns);
-    if (is_untimed &&
-        (planned_is_told(e) || !is_plausible(b, w, work.share, (double)ns)))
+    if (is_untimed && (planned_is_told(e) || may_have_skipped(b, e) ||
+                       !is_plausible(b, w, work.share, (double)ns)))
         return;
     if (busy_ns > 0)
         m->loading += ((double)e->data_ns / (double)busy_ns - m->loading) *

@@ -51,6 +51,7 @@ struct world {
     double noise;            /* times vary by up to this share */
     uint32_t flags;          /* of all pushes */
     bool keeps_lead;
+    bool ends_early; /* a window ends after the lead's mini-batches */
     /* The cables' time for an exact sum among the machines up to this one, as
      * it is told, and as it is if that differs. */
     double cable[N + 1], real_cable[N + 1];
@@ -354,6 +355,19 @@ route_pushes(struct world *s, struct policy_host_push *push)
     s->lost_ns = llround(fdim(ms * MS, s->hidden * busy_ns));
 }
 
+/* The workers behind the lead have only skipped passes. */
+static inline void
+end_early(const struct world *s, struct policy_host_push *push)
+{
+    for (uint32_t i = 0; i < s->n; i++) {
+        if (i == s->lead)
+            continue;
+        push[i].samples = 0;
+        push[i].compute_ns = 1000;
+        push[i].share.flags |= EBSP_SHARE_UNTIMED;
+    }
+}
+
 /* length: the whole mini-batches of the step; 0: it cuts one. */
 static inline void
 step(struct world *s, uint32_t length)
@@ -369,6 +383,8 @@ step(struct world *s, uint32_t length)
     for (uint32_t i = 0; i < s->n; i++)
         if ((is_running[i] = s->seat[i].is_member))
             push[i] = compute(s, i, length, count[i]);
+    if (s->ends_early)
+        end_early(s, push);
     began_ns += s->lost_ns;
     route_pushes(s, push);
     for (uint32_t left = count_members(s); left > 0; left--) {

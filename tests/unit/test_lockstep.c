@@ -221,6 +221,33 @@ whole_mini_batches(void)
     ok(s.n_rests == 1 && s.lead == 0, "a lead that is about as fast stays");
 }
 
+/* Returns the steps in which two equal workers have unequal shares, if most
+ * windows end early. */
+static uint32_t
+count_early_shifts(const char *spec)
+{
+    struct world s = {
+        .device = {{.each = 50}, {.each = 50}}, .total = 16, .window = 4};
+    uint32_t n = 0;
+
+    begin(&s, spec);
+    for (int i = 0; i < 60; i++) {
+        s.ends_early = i > 4 && i % 3 > 0;
+        play(&s, 1);
+        n += s.seat[0].share != 2;
+    }
+    end(&s);
+    return n;
+}
+
+static void
+windows_end_early(void)
+{
+    is_int(count_early_shifts("balance"), 0,
+           "a worker that has only skipped passes does not seem fast");
+    ok(count_early_shifts("balance:version=1.11") > 0, "as it did in 1.11");
+}
+
 static void
 one_fast_window(void)
 {
@@ -586,6 +613,7 @@ main(void)
     late_corrections();
     unsteady_times();
     whole_mini_batches();
+    windows_end_early();
     one_fast_window();
     short_epochs();
     short_windows_count();
