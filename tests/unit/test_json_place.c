@@ -76,6 +76,8 @@ main(void)
     gives("layers.a.units", "5", "{\"name\":\"a\",\"units\":5}");
     gives("layers.a.b.units", "5", "{\"name\":\"a.b\",\"units\":5}");
     gives("layers.a", "{}", "\"layers\":[{},{\"name\":\"a.b\"}");
+    gives("columns.a.b", "1", "\"columns\":{\"a.b\":1}");
+    gives("columns[0].a.b", "1", "\"columns\":[{\"a\":{\"b\":1}}]");
 
     refuses("a..b", "--set: malformed path, expected key.path[index]");
     refuses("layers[x]", "--set: malformed path, expected key.path[index]");

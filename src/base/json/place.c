@@ -146,10 +146,12 @@ step(struct walk *w)
         return -1;
     if (!is_list && read_key(w) != 0)
         return -1;
-    if (is_list)
+    if (is_list) {
+        to->key[0] = '\0';
         buf_addf(&w->done, "[%ld]", to->index);
-    else
+    } else {
         buf_addf(&w->done, "%s%s", w->done.len ? "." : "", to->key);
+    }
     return buf_ok(&w->done, w->err);
 }
 
