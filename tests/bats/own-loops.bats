@@ -85,6 +85,22 @@ verdict="no difference found"
 }
 
 # bats test_tags=extra
+@test "a loop that uses its gradients after each pass goes on with split calls" {
+    replaces clipped_early
+    grep "split calls had" log
+}
+
+# bats test_tags=extra
+@test "with --mini-batches whole such a loop keeps whole mini-batches" {
+    alone clipped_early
+    script_shares 1:1
+    expect 0 run -r run -n 2 -p "$restless" --mini-batches whole "${command[@]}"
+    equals_alone
+    [[ $output != *"split calls had"* ]]
+    [ "$(samples_of 1)" -gt 0 ]
+}
+
+# bats test_tags=extra
 @test "without -p a loop runs under balance, and each sample counts once" {
     alone counted
     expect 0 run -r run -n 2 "${command[@]}"

@@ -218,9 +218,11 @@ def inner_backward():
 
 
 def clipped_early():
-    """It changes the gradients by hand after each pass."""
+    """It changes the gradients by hand after each pass. Some of its steps go
+    on beyond the end of an epoch."""
     model, opt = make()
-    for i, (x, y) in enumerate(load()):
+    epochs = itertools.repeat(load(), EPOCHS)
+    for i, (x, y) in enumerate(itertools.chain.from_iterable(epochs)):
         F.cross_entropy(model(x), y).backward()
         for parameter in model.parameters():
             parameter.grad.clamp_(-0.2, 0.2)

@@ -96,6 +96,8 @@ class Blocks:
         self.n_unforeseen = -size * len(ranks)  # samples beyond the guess
         self.losses: dict[int, list[Any]] = {}  # of all members
         self.computers: set[int] = set()  # with passes in the last all-reduce
+        self._all_computers: set[int] = set()
+        self.was_parallel = False  # an all-reduce had the passes of several
         self.lost: list[int] = []  # mini-batches that nobody could compute
         group.cutter.pass_over(self.end, group.rank in ranks)
         passes.begin_window(self._cuts, len(ranks))
@@ -111,6 +113,11 @@ class Blocks:
     def is_complete(self) -> bool:
         """Whether the gradients have all passes that the script has made."""
         return self._ledger.reached >= self._position
+
+    @property
+    def was_serial(self) -> bool:
+        """Whether the members have computed one after the other."""
+        return len(self._all_computers) > 1 and not self.was_parallel
 
     def enter(self, batch: int, size: int) -> bool:
         """The script comes to this mini-batch. Returns whether this worker
@@ -208,6 +215,8 @@ class Blocks:
             rank: (x["position"][0], x["position"][1])
             for rank, x in told.items()})
         self.computers = {rank for rank, x in told.items() if x["weight"]}
+        self._all_computers |= self.computers
+        self.was_parallel |= len(self.computers) > 1
         for x in told.values():
             self.losses.update(x["losses"])
         return (math.fsum(x["weight"] for x in told.values()) / self._multiple

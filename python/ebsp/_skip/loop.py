@@ -6,7 +6,8 @@ or the loop reads ahead, it begins with the forward pass. It lasts until the
 next one begins.
 
 In a loop that accumulates gradients, all passes of a mini-batch belong to one
-worker. In any other the members split the calls of each mini-batch.
+worker. In any other the members split the calls of each mini-batch. They also
+do so if the loop uses its gradients so often that they would take turns.
 """
 from __future__ import annotations
 
@@ -40,6 +41,7 @@ _WARM_UP = 64
 _TOLD_AT = 7  # the mini-batch at which a loop hears of an option without use
 _LONG_EVALUATION = 16  # calls; fewer do not pay for the tests of a split
 _MOST_OBSTRUCTED = 4  # see Calls.n_obstructed
+_MOST_SERIAL = 3  # windows in a row; a single one may have had a validation
 _LOOKS_APART = 17  # mini-batches; see Loop.has_drawn
 
 
@@ -87,6 +89,7 @@ class Loop(loop.Loop):
         self.n_live = 0  # mini-batches that were no replay
         self._step_began = 0  # the first mini-batch since the last step
         self._lengths = deque([1], 2)  # of the last steps, in mini-batches
+        self._n_serial = 0  # windows since the last parallel one
         self.accumulates = self.has_shared_window = False
         self._evaluates_long = True  # unless the last evaluation was short
         self.has_drawn = False  # from a seed that the script alone lacks
@@ -105,7 +108,7 @@ class Loop(loop.Loop):
             self.close_window()
             if membership.is_live and not self._run.local.is_on:
                 self.agreement.end_window(batches)
-        self._always_splits |= self.agreement.has_failed
+        self._always_splits |= self.agreement.has_failed or self._takes_turns()
         if (membership.is_live and not self._blocks and may_give_state
                 and passes.is_between_steps()):
             if not self.wants_split():
@@ -114,6 +117,10 @@ class Loop(loop.Loop):
             self._run.local.between_steps()
             self._rest_if_idle()
             self._tell_of_options()
+
+    def _takes_turns(self) -> bool:
+        return (self._n_serial >= _MOST_SERIAL
+                and _process.get_mini_batches() != "whole")
 
     def _rest_if_idle(self) -> None:
         """A worker that cannot skip could not replay either, so each try to
@@ -188,12 +195,14 @@ class Loop(loop.Loop):
     def save(self) -> dict[str, Any]:
         return {"origin": self._origin, "idle": self.split.account.is_idle,
                 "evaluations": self.split.splits_evaluations,
-                "splits": self._always_splits, **self.agreement.save()}
+                "splits": self._always_splits, "serial": self._n_serial,
+                **self.agreement.save()}
 
     def load(self, state: dict[str, Any]) -> None:
         """The state of an older release lacks some of these."""
         self._origin = state.get("origin", 0)
         self._always_splits |= state.get("splits", False)
+        self._n_serial = state.get("serial", 0)
         self.split.splits_evaluations = state.get("evaluations", True)
         self.split.account.load(state.get("idle", False))
         self.agreement.load(state)
@@ -320,6 +329,8 @@ class Loop(loop.Loop):
     def close_window(self) -> None:
         if blocks := self._blocks:
             blocks.close()
+            self._n_serial = (0 if blocks.was_parallel
+                              else self._n_serial + blocks.was_serial)
             self._run.epochs.count_drawn(blocks.n_unforeseen)
             self._blocks = None
             self._run.metadata.hold_rates(False)
