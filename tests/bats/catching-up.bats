@@ -69,6 +69,7 @@ goes_on() {
 # bats test_tags=extra
 @test "no pass counts of a worker that has kept a teacher from its old model" {
     export EPOCHS=12 GATE=$BATS_TEST_TMPDIR/go
+    script_calls 1 # a split then pays, however slow a busy machine makes the link
     alone distilling
     goes_on evaluation 14 "${linked[@]}"
     verdict="" ends_as_alone
