@@ -325,10 +325,11 @@ direct_join(struct process *p)
     j->session = p->session.watch ? l->session : NULL;
     j->tunnel = JOIN_NO_TUNNEL;
     j->tunnel_tls = l->tunnel_tls;
+    if (!p->remote)
+        return;
     if (j->session && p->remote->is_tunneled) {
         j->tunnel = JOIN_ONLY_TUNNEL;
-    } else if (p->remote && l->options.remotes->tunnel == TUNNEL_AUTO &&
-               j->port != 0) {
+    } else if (l->options.remotes->tunnel == TUNNEL_AUTO && j->port != 0) {
         j->knock = l->network;
         if (j->session && j->task == JOIN_TRAIN)
             j->tunnel = JOIN_SPARE_TUNNEL;
