@@ -34,11 +34,12 @@ runs() {
 
 # bats test_tags=extra
 @test "each way to start a loader's process outlives a shutdown, and ends" {
+    local limit=$((100 * ${EBSP_TEST_PATIENCE:-1}))
     needs torch
     for method in fork spawn forkserver; do
-        timeout -s KILL 100 "$python" "$programs/shielded.py" "$method" shutdown
+        timeout -s KILL "$limit" "$python" "$programs/shielded.py" "$method" shutdown
     done
-    timeout -s KILL 100 "$python" "$programs/shielded.py" forkserver
+    timeout -s KILL "$limit" "$python" "$programs/shielded.py" forkserver
 }
 
 # bats test_tags=extra
