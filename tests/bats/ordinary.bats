@@ -54,9 +54,13 @@ behaves_as_alone() {
 }
 
 # bats test_tags=extra
-@test "a loader may start its processes in any other way" {
+@test "a loader may start its persistent processes in any other way" {
     behaves_as_alone fork --persistent
     behaves_as_alone spawn --persistent
+}
+
+# bats test_tags=extra
+@test "a loader may start each epoch's processes by spawn or by a fork server" {
     behaves_as_alone spawn --epochs 2
     behaves_as_alone forkserver --epochs 2
 }
