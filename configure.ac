@@ -9,6 +9,7 @@ AC_REQUIRE_AUX_FILE([tap-driver.sh])
 AM_INIT_AUTOMAKE([1.16 foreign subdir-objects dist-xz no-dist-gzip -Wall -Wno-portability])
 AM_SILENT_RULES([yes])
 
+AS_IF([test -z "$CC" && test "$cross_compiling" = no], [CC=$("$srcdir/packaging/compiler")])
 AC_PROG_CC
 AM_PROG_AR
 AC_PROG_RANLIB
@@ -16,7 +17,16 @@ AC_PROG_RANLIB
 AC_SUBST([ARFLAGS], [cr])
 AC_PROG_AWK
 AC_PROG_MKDIR_P
-AS_IF([test "$ac_cv_prog_cc_c11" = no], [AC_MSG_ERROR([a C11 compiler is needed])])
+
+AC_MSG_CHECKING([whether $CC is GCC 16, clang 22 or later])
+AC_COMPILE_IFELSE([AC_LANG_SOURCE([[
+#if __GNUC__ < 16 && __clang_major__ < 22
+#error
+#endif
+int recent;]])], [AC_MSG_RESULT([yes])], [
+    AC_MSG_RESULT([no])
+    AC_MSG_ERROR([$CC is too old: ebsp needs GCC 16 or clang 22 (with CC unset, ./quickstart deps installs GCC 16)])])
+CC="$CC -std=gnu23"
 
 # EBSP_TRY_FLAG(VARIABLE, FLAG): append FLAG when the compiler and linker know it
 AC_DEFUN([EBSP_TRY_FLAG], [
@@ -46,6 +56,9 @@ EBSP_TRY_FLAG([HARD_CFLAGS], [-ffp-contract=off])
 # of unknown length, and none with a square root that might set errno.
 EBSP_TRY_FLAG([HARD_CFLAGS], [-fvect-cost-model=dynamic])
 EBSP_TRY_FLAG([HARD_CFLAGS], [-fno-math-errno])
+# Without this GCC leaves the padding of an initialized struct undefined, and also the
+# bytes of a union behind its first member.  clang clears both by itself.
+EBSP_TRY_FLAG([HARD_CFLAGS], [-fzero-init-padding-bits=all])
 AC_ARG_ENABLE([hardening],
     [AS_HELP_STRING([--disable-hardening], [no FORTIFY_SOURCE, stack protector])])
 HARD_LDFLAGS=
@@ -61,7 +74,7 @@ AC_ARG_ENABLE([sanitizers],
         [build with -fsanitize=LIST, for example address,undefined])])
 AC_ARG_ENABLE([fuzzing],
     [AS_HELP_STRING([--enable-fuzzing],
-        [build tests/fuzz as libFuzzer programs (needs clang); no other tests])])
+        [build tests/fuzz as libFuzzer programs (needs clang 22); no other tests])])
 AS_IF([test "x$enable_sanitizers" = xno], [enable_sanitizers=])
 AS_IF([test "x$enable_sanitizers" = xyes || test "x$enable_fuzzing" = xyes],
     [enable_sanitizers=address,undefined])
@@ -80,7 +93,7 @@ AS_IF([test "x$enable_fuzzing" = xyes], [
     ebsp_save_CFLAGS=$CFLAGS
     CFLAGS="$CFLAGS $SAN_CFLAGS"
     AC_LINK_IFELSE([AC_LANG_PROGRAM([], [])], [],
-        [AC_MSG_ERROR([--enable-fuzzing needs clang with libFuzzer: CC=clang])])
+        [AC_MSG_ERROR([--enable-fuzzing needs clang with libFuzzer: CC=clang-22])])
     CFLAGS=$ebsp_save_CFLAGS
 ])
 AC_SUBST([FUZZ_ENGINE])

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Builds the client library into the Python package, with only a C compiler.
+"""Builds the client library into the Python package, with only GCC 16.
 Where all that the command needs is there, it adds the command, too.
 
 ctypes loads the library, so one wheel serves every release of Python 3.
@@ -29,6 +29,8 @@ ebsp: note: this installs the Python package without the command `ebsp`.
 {}
 For both, run `./quickstart wheel` in the source, and install that wheel.
 """
+NO_COMPILER = """ebsp needs GCC 16 or clang 22. Name one in CC, or run
+`packaging/compiler --download` in the source, which gets GCC 16."""
 # "build" belongs to autotools.
 BUILD = "build-python"
 
@@ -71,6 +73,14 @@ def add_command(wheel: str) -> Optional[str]:
 
 
 class BuildLibrary(build_ext):
+    def run(self) -> None:
+        if not os.environ.get("CC"):
+            found = run_script("packaging/compiler")
+            if found.returncode:
+                sys.exit(NO_COMPILER)
+            os.environ["CC"] = found.stdout.strip()
+        super().run()
+
     def get_ext_filename(self, fullname: str) -> str:
         return os.path.join(*fullname.split(".")) + ".so.1"
 
@@ -97,7 +107,7 @@ setup(
         depends=["include/ebsp/client.h", *glob("src/client/*.h")],
         include_dirs=["src", "include"],
         define_macros=[("_GNU_SOURCE", None), ("_FILE_OFFSET_BITS", "64")],
-        extra_compile_args=["-std=gnu11", "-fvisibility=hidden"])],
+        extra_compile_args=["-std=gnu23", "-fvisibility=hidden"])],
     cmdclass={"build_ext": BuildLibrary, "bdist_wheel": WheelForAnyPython},
     options={"build": {"build_base": BUILD}},
 )

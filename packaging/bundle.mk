@@ -2,8 +2,9 @@
 # `make bundle`: one archive with ebsp and the libraries it needs, which runs
 # wherever it is unpacked.  `make wheel`: the same and the Python package, for
 # pip.
-EXTRA_DIST += packaging/add-command packaging/bundle packaging/conda_install.py \
-	packaging/lacking.py packaging/manylinux packaging/start.py packaging/wheel
+EXTRA_DIST += packaging/add-command packaging/bundle packaging/compiler \
+	packaging/conda-install packaging/conda_install.py packaging/lacking.py \
+	packaging/manylinux packaging/start.py packaging/wheel
 
 # The program of the bundle looks for libraries beside itself.  RPATH, unlike
 # RUNPATH, comes before LD_LIBRARY_PATH and holds for libraries of libraries.
@@ -35,7 +36,7 @@ bundle: bundle-tree
 
 wheel: bundle-tree
 	$(AM_V_at)rm -f $(BUNDLE_DIR)/$(PACKAGE)-*.whl
-	$(AM_V_at)SOURCE_DATE_EPOCH=$(SOURCE_DATE) bash $(srcdir)/packaging/wheel \
+	$(AM_V_at)SOURCE_DATE_EPOCH=$(SOURCE_DATE) CC='$(CC)' bash $(srcdir)/packaging/wheel \
 		$(BUNDLE_TMP)/$(BUNDLE_NAME) $(BUNDLE_DIR)
 	$(AM_V_at)rm -rf $(BUNDLE_TMP) && ls -l $(BUNDLE_DIR)/$(PACKAGE)-*.whl
 .PHONY: bundle-tree bundle wheel

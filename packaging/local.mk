@@ -3,10 +3,12 @@
 EXTRA_DIST += debian
 
 # `make deb`: Debian packages in the build folder.  dpkg-buildpackage runs a make
-# of its own, which must not take over the options of this one.
+# of its own, which must not take over the options of this one.  It gets the compiler
+# that configure has accepted, and the build profile allows one that is no package.
 DEB_TMP = deb.tmp
+DEB_PROFILE = -Ppkg.ebsp.own-compiler
 deb:
-	@dpkg-checkbuilddeps $(srcdir)/debian/control || { \
+	@dpkg-checkbuilddeps $(DEB_PROFILE) $(srcdir)/debian/control || { \
 		echo "make deb: './quickstart deps deb' installs what is missing" >&2; \
 		exit 1; }
 	$(MAKE) dist
@@ -14,9 +16,9 @@ deb:
 	$(MKDIR_P) $(DEB_TMP)
 	$${TAR-tar} -C $(DEB_TMP) -xf $(distdir).tar.xz
 	cd $(DEB_TMP)/$(distdir) && \
-		env -u MAKEFLAGS -u MFLAGS -u MAKELEVEL -u MAKEOVERRIDES \
+		env -u MAKEFLAGS -u MFLAGS -u MAKELEVEL -u MAKEOVERRIDES CC='$(CC)' \
 		DEB_BUILD_OPTIONS="noautodbgsym $$DEB_BUILD_OPTIONS" \
-		dpkg-buildpackage --build=binary --no-sign
+		dpkg-buildpackage $(DEB_PROFILE) --build=binary --no-sign
 	mv $(DEBS:%=$(DEB_TMP)/%) .
 	rm -rf $(DEB_TMP)
 	@ls -l $(DEBS)

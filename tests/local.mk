@@ -429,7 +429,7 @@ BATS_TESTS += tests/bats/saved.bats tests/bats/zipline.bats
 # build, manual
 BATS_TESTS += tests/bats/policy-pages.bats tests/bats/complete.bats
 BATS_TESTS += tests/bats/quickstart.bats tests/bats/first-run.bats \
-	tests/bats/manual.bats \
+	tests/bats/compiler.bats tests/bats/manual.bats \
 	tests/bats/helpers.bats tests/bats/install.bats tests/bats/dist.bats \
 	tests/bats/bundle.bats tests/bats/deb.bats
 EXTRA_DIST += tests/legs.bash tests/skips tests/distro tests/roots \
@@ -651,7 +651,7 @@ lint-deep:
 
 # The same tests on other builds, each in a folder below variants/.
 VARIANT = MAKE='$(MAKE)' bash $(srcdir)/tests/variant
-CLANG = CC='$(strip $(filter ccache,$(CC)) clang)'
+CLANG = CC='$(strip $(filter ccache,$(CC)) clang-22)'
 SANITIZED = CC='$(CC)' CFLAGS='-O1 -g1' --enable-sanitizers
 ASAN_SYSTEM = $(VARIANT) asan check-together $(SANITIZED)=address,undefined
 check-clang:

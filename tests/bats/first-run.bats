@@ -14,7 +14,7 @@ setup() {
     cp "$EBSP_SRCDIR/quickstart" tree
     cp "$EBSP_SRCDIR/packaging/lacking.py" tree/packaging
     export PATH=$PWD/bin:$PATH PYTHONPATH=$PWD/modules HERE=$PWD
-    for name in bin/{apt-get,autoreconf,cc,dpkg-query} tree/configure; do
+    for name in bin/{apt-get,autoreconf,cc,dpkg-query} tree/{configure,packaging/compiler}; do
         program "$name" true
     done
     program bin/id 'echo 0'

@@ -20,7 +20,7 @@ copy_source() {
     mkdir source
     (cd "$EBSP_SRCDIR" && cp -r --parents --no-preserve=mode pyproject.toml \
         setup.py MANIFEST.in configure.ac LICENSE python include src/client \
-        "$@" "$OLDPWD/source")
+        packaging/compiler "$@" "$OLDPWD/source")
 }
 
 # installs WHAT PATTERN: into a virtual environment, where it then trains.  The

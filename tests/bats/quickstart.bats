@@ -7,7 +7,8 @@ load ebsp
 
 setup() {
     ebsp_setup
-    mkdir -p bin tree/tests
+    unset CC
+    mkdir -p bin tree/{tests,packaging}
     # The file "os-release" selects the system.
     echo ID=debian >os-release
     sed "s|/etc/os-release|$PWD/os-release|" "$EBSP_SRCDIR/quickstart" \
@@ -22,6 +23,8 @@ setup() {
         "$EBSP_SRCDIR/quickstart" | grep -vxFf <(sed "s/$/ installed/" absent)'
     tool apt-get 'echo "apt-get $*" >>ran'
     tool id 'echo 0'
+    tool compiler 'echo gcc'
+    ln -s "$PWD/bin/compiler" tree/packaging
     export PATH=$PWD/bin:$PATH
 }
 
@@ -49,6 +52,20 @@ tool() {
 apt-get update -q
 apt-get install -q -y --no-install-recommends make libdnnl-dev
 END
+}
+
+@test "deps downloads GCC 16 if the system has none and CC names no compiler" {
+    echo python3-venv >absent
+    tool compiler '[ "$1" = --download ] && echo downloaded >>ran'
+    CC=clang-22 tree/quickstart deps
+    [ ! -e ran ]
+    run -0 tree/quickstart lacks
+    [[ $output == *"gcc-16 "*"./quickstart deps"* ]]
+    tree/quickstart deps
+    [[ $(tail -n 2 ran) == *$'recommends python3-venv\ndownloaded' ]]
+    tool compiler 'exit 1'
+    run -1 tree/quickstart deps
+    [[ ${lines[-1]} == *"install GCC 16 or clang 22, and name it in CC" ]]
 }
 
 @test "deps check installs what the tests need, too" {
@@ -79,16 +96,16 @@ END
 
 @test "Ubuntu has no package of chromium but a snap" {
     printf 'ID=ubuntu\nID_LIKE=debian\n' >os-release
-    printf '%s\n' chromium clang >absent
+    printf '%s\n' chromium ccache >absent
     run tree/quickstart deps check
     [ "$status" -eq 0 ]
-    grep -q 'install .* clang$' ran
+    grep -q 'recommends ccache$' ran
 }
 
-@test "PyTorch is installed on Debian, not on Ubuntu and its relatives" {
-    printf '%s\n' python3-torch mypy >absent
+@test "PyTorch and clang 22 are installed on Debian, not on Ubuntu and its relatives" {
+    printf '%s\n' python3-torch mypy clang-tidy-22 >absent
     tree/quickstart deps check
-    grep -q 'recommends python3-torch mypy$' ran
+    grep -q 'recommends python3-torch mypy clang-tidy-22$' ran
     for system in ID=ubuntu 'ID=linuxmint ID_LIKE="ubuntu debian"'; do
         rm ran
         echo "$system" >os-release

@@ -14,7 +14,7 @@ twice() { printf '#include "%s"\n' "$1" "$1"; }
 
 # shellcheck disable=SC2317,SC2329 # findings calls it
 compile() {
-    twice "$1" | "${cc[@]}" "${cflags[@]}" -I. -std=c11 "${strict[@]}" -x c - ||
+    twice "$1" | "${cc[@]}" "${cflags[@]}" -I. -std=c23 "${strict[@]}" -x c - ||
         echo "$1 does not compile alone"
 }
 
@@ -43,6 +43,7 @@ as() {
 }
 as c c99 "${cc[@]}"
 as c c11 "${cc[@]}"
+as c c23 "${cc[@]}"
 as c++ c++11 g++
 as c++ c++20 g++
 

@@ -135,10 +135,10 @@ red headers "src/base/b.h does not compile alone" src/base/b.h \
     '#ifndef EBSP_BASE_B_H' '#define EBSP_BASE_B_H' 'size_t b(void);' '#endif'
 red headers "src/base/b.h: no EBSP_BASE_B_H" src/base/b.h 'struct b;'
 red headers "src/base/b.h does not compile alone" src/base/b.h \
-    '#define EBSP_BASE_B_H' 'enum b { B };'
+    '#define EBSP_BASE_B_H' 'static const int b = 1;'
 red headers "not ok 3 - ebsp/policy.h is valid c99" include/ebsp/policy.h \
     '#ifndef P' '#define P' 'struct s { union { int a; }; };' '#endif'
-red headers "not ok 5 - ebsp/policy.h is valid c++11" include/ebsp/policy.h \
+red headers "not ok 6 - ebsp/policy.h is valid c++11" include/ebsp/policy.h \
     '#ifndef P' '#define P' 'struct s { int class; };' '#endif'
 
 red format "src/base/b.c:2" src/base/b.c 'int  x;'

@@ -3,15 +3,17 @@
 # Makes and enters root folders of Debian for tests/distro, which sets $top, $logs,
 # $suite, $base and $root.
 days=7 # that a root is used without looking for newer packages
+trusted=etc/ssl/certs/ca-certificates.crt
 
-# Debian's mirror in this system's configuration, or nothing.
+# mirror LABEL: the mirror of this archive of Debian in this system's configuration, or
+# nothing.
 mirror() {
     command -v apt-get >/dev/null || return 0
     # shellcheck disable=SC2016 # apt's own variables
     apt-get indextargets --format '$(ORIGIN) $(LABEL) $(REPO_URI)' \
         'Created-By: Packages' 2>/dev/null |
-        awk '$1 $2 == "DebianDebian" && $3 ~ /^(https?|file):/ && !n++ {
-            print $3 }'
+        awk -v label="$1" '$1 == "Debian" && $2 == label && $3 ~ /^(https?|file):/ &&
+            !n++ { print $3 }'
 }
 
 # A proxy that only apt knows, for everybody.
@@ -27,19 +29,23 @@ use_proxy() {
 
 # The system as debootstrap makes it: others begin as its copies.
 make_base() {
-    local log=$logs/$suite-debootstrap.log
+    local log=$logs/$suite-debootstrap.log main security
+    main=$(mirror Debian) security=$(mirror Debian-Security)
     echo "Making $base (a minute or two)"
     rm -rf --one-file-system "$base"
     mkdir -p "$base"
-    # shellcheck disable=SC2046 # no mirror is no argument
     if ! debootstrap --variant=minbase --include=ca-certificates \
-        "$suite" "$base" $(mirror) >"$log" 2>&1; then
+        "$suite" "$base" ${main:+"$main"} >"$log" 2>&1; then
         ! grep -qi 'failed getting release file' "$log" ||
             skip "no mirror of \"$suite\" answers" # another program's text
         tail -n 20 "$log"
         return 1
     fi
     echo 'APT::Keep-Downloaded-Packages "false";' >"$base/etc/apt/apt.conf"
+    # Debian 12 has clang 22 only in this archive, which Debian's installer adds.
+    [ "$suite" != bookworm ] ||
+        echo "deb ${security:-http://deb.debian.org/debian-security} $suite-security main" \
+            >>"$base/etc/apt/sources.list"
     touch "$base.whole"
 }
 
@@ -55,6 +61,9 @@ enter_root() {
     mount -t proc proc "$root/proc"
     mount -t tmpfs tmpfs "$root/tmp"
     cp -L /etc/resolv.conf /etc/hosts "$root/etc"
+    # pip and conda there trust the certificates that this system trusts.
+    cp "/$trusted" "$root/etc/outside.crt" 2>/dev/null ||
+        cp "$root/$trusted" "$root/etc/outside.crt"
     # The network is this machine's, so no package may start its service.
     printf '#!/bin/sh\nexit 101\n' >"$root/usr/sbin/policy-rc.d"
     chmod +x "$root/usr/sbin/policy-rc.d"
@@ -68,7 +77,7 @@ leave_root() {
 in_root() {
     chroot "$root" env -i HOME=/root LANG=C.UTF-8 CI="${CI:-}" \
         PATH=/usr/lib/ccache:/usr/sbin:/usr/bin:/sbin:/bin \
-        CCACHE_DIR=/var/cache/ccache \
+        CCACHE_DIR=/var/cache/ccache {PIP_CERT,SSL_CERT_FILE}=/etc/outside.crt \
         ${EBSP_TEST_LIMIT:+EBSP_TEST_LIMIT="$EBSP_TEST_LIMIT"} \
         ${EBSP_TEST_PATIENCE:+EBSP_TEST_PATIENCE="$EBSP_TEST_PATIENCE"} \
         ${http_proxy:+http_proxy="$http_proxy"} \
@@ -114,19 +123,14 @@ copy_source() {
 }
 
 # in_clean_root COMMAND...: on a system that has nothing but the files of the
-# array `given` in the current folder, or the source if that is empty.  pip there
-# trusts the certificates that this system trusts.
+# array `given` in the current folder, or the source if that is empty.
 in_clean_root() {
-    local root=$root-clean status=0 trust=() own=/etc/ssl/certs/ca-certificates.crt
+    local root=$root-clean status=0
     copy_base
     mkdir "$root/src"
     if ((${#given[@]})); then cp "${given[@]}" "$root/src"; else copy_source; fi
-    if [ -e "$own" ]; then
-        cp "$own" "$root/etc/outside.crt"
-        trust=({PIP_CERT,SSL_CERT_FILE}"=/etc/outside.crt")
-    fi
     enter_root
-    in_root env "${trust[@]}" "$@" || status=$?
+    in_root "$@" || status=$?
     leave_root
     rm -rf --one-file-system "$root"
     return "$status"

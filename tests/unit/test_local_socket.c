@@ -4,6 +4,7 @@
 
 #include "base/buf.h"
 #include "base/mem.h"
+#include "base/str.h"
 
 #include <pthread.h>
 #include <sys/stat.h>
@@ -102,7 +103,7 @@ make_socket(int type, bool closed)
     struct sockaddr_un a = {.sun_family = AF_UNIX};
     int fd = socket(AF_UNIX, type | SOCK_CLOEXEC, 0);
 
-    snprintf(a.sun_path, sizeof a.sun_path, "%s", path_to("ctl"));
+    str_printf(a.sun_path, sizeof a.sun_path, "%s", path_to("ctl"));
     if (fd < 0 || bind(fd, (struct sockaddr *)&a, sizeof a) != 0 ||
         (type == SOCK_STREAM && listen(fd, 1) != 0))
         printf("# no socket: %s\n", strerror(errno));

@@ -479,7 +479,7 @@ prepared_finish(struct prepared *p, struct dataset *d, struct err *err)
     }
     if (p->why.code == ERR_NOMEM)
         return err_nomem(err);
-    snprintf(d->note + n, sizeof d->note - n, "%snot kept for the next run: %s",
-             n ? "; " : "", p->why.text);
+    str_printf(d->note + n, sizeof d->note - n,
+               "%snot kept for the next run: %s", n ? "; " : "", p->why.text);
     return 0;
 }

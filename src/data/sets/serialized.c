@@ -10,7 +10,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <stdbool.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -21,7 +20,7 @@
 #define DIMS        3
 #define MAX_NUMBERS ((int64_t)1 << 36) /* of a sample */
 
-static const char magic[8] = "EBSPDATA";
+[[gnu::nonstring]] static const char magic[8] = "EBSPDATA";
 
 /* ---- writing ------------------------------------------------------------- */
 
