@@ -10,16 +10,15 @@
 . "$(dirname "${BASH_SOURCE[0]}")/lint.bash"
 
 rule="clang-tidy finds nothing"
-if ! have clang-tidy; then
-    skip "$rule" "clang-tidy is not installed"
+if ! have clang-tidy-22; then
+    skip "$rule" "clang-tidy-22 is not installed"
     done_linting
 fi
-need_version "$rule" 14 clang-tidy
 read -ra cflags <<<"$(lint_cflags | tr '\n' ' ')"
 # tests/abi/plugin.c is compiled with the header that POLICY_H names.
-cflags+=(-std=gnu11 '-DPOLICY_H="ebsp/policy.h"')
+cflags+=(-std=gnu23 '-DPOLICY_H="ebsp/policy.h"')
 budget=(-Xclang -analyzer-config -Xclang "max-nodes=${EBSP_TIDY_NODES:-10000}")
-settings=$(clang-tidy --version && c_settings && echo "${budget[*]}" &&
+settings=$(clang-tidy-22 --version && c_settings && echo "${budget[*]}" &&
     files src/base/{err,json}.h | xargs perl "$lint_dir/hashes" '' &&
     files '*.clang-tidy' | xargs cat "$lint_dir/analyzer.h")
 
@@ -28,7 +27,7 @@ tidy() {
     local text model=(-include "$lint_dir/analyzer.h")
     # Where the functions are defined they cannot be modelled.
     [[ $1 != src/base/@(err|json/cursor).c && -e src/base/json.h ]] || model=()
-    text=$(clang-tidy --quiet "$1" -- "${cflags[@]}" "${budget[@]}" \
+    text=$(clang-tidy-22 --quiet "$1" -- "${cflags[@]}" "${budget[@]}" \
         "${model[@]}" 2>&1) && return
     matches -vE '^[0-9]+ warnings? .*(generated|treated)' <<<"$text"
     echo "$1: clang-tidy has failed"

@@ -404,7 +404,7 @@ the_line_names_workers_that_rest(void)
         play(&s, 1);
     s.w[3].is_running = false;
     policy_host_leave(s.host, s.now_ns, 3, &s.err);
-    rewind(log.console);
+    fseek(log.console, 0, SEEK_SET);
     s.rate = 1000 * MBIT;
     play(&s, 50);
     end(&s);

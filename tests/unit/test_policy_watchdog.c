@@ -150,7 +150,7 @@ main(void)
         else
             ok(status != 0, "%s: the action of before came after ours",
                scene->what);
-        rewind(err[i]);
+        fseek(err[i], 0, SEEK_SET);
         n = fread(text, 1, sizeof text - 1, err[i]);
         text[n] = '\0';
         if (*scene->said) /* sanitizers append their output */

@@ -13,9 +13,10 @@
 #define SECONDS 10
 
 /* The name is in a variable, so that no shell has to read it as code. */
-static _Noreturn void
+[[noreturn]] static void
 become_shell(const char *name, const char *option, int out)
 {
+    bool is_set = setenv("EBSP_COMMAND", name, true) == 0;
     const char *shell = getenv("SHELL");
     const char *argv[] = {shell ? shell : "sh",
                           option,
@@ -27,7 +28,7 @@ become_shell(const char *name, const char *option, int out)
 
     (void)setsid();
     alarm(SECONDS);
-    if (null >= 0 && setenv("EBSP_COMMAND", name, true) == 0)
+    if (null >= 0 && is_set)
         subprocess_exec(argv[0], argv, null, out, null);
     _exit(EXIT_FAILURE);
 }

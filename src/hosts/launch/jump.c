@@ -76,7 +76,7 @@ jump_exec_second(int argc, char **argv, struct err *err)
         all[n++] = options[i];
     for (size_t i = 1; i < n_args; i++)
         all[n++] = argv[i];
-    /* NOLINTNEXTLINE(*NonNull*): jump_is_second has seen the variable. */
+    /* NOLINTNEXTLINE(*NonNull*,*Taint): jump_is_second has seen the name. */
     execvp(program, all);
     mem_free(all);
     return err_errno(err, "start \"%s\"", program);

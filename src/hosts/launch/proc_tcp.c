@@ -6,7 +6,6 @@
 #include "hosts/launch/proc.h"
 
 #include <dirent.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -124,8 +123,8 @@ proc_unread(pid_t pid)
         if (!f)
             continue;
         sum += add_up(f, own, &n_own, inode, n_inodes);
-        rewind(f);
-        sum += add_up(f, own, &n_own, NULL, 0);
+        if (fseek(f, 0, SEEK_SET) == 0)
+            sum += add_up(f, own, &n_own, NULL, 0);
         (void)fclose(f);
     }
     return sum;

@@ -294,6 +294,7 @@ move(struct rig *r, uint32_t slow)
 
     for (uint32_t i = 0; i <= n; i++) {
         uint32_t k = i < n ? (first + i) % n : slow;
+        /* NOLINTNEXTLINE(*DivideZero): a rig has at least one node. */
         uint32_t a = k / r->n, b = k % r->n;
 
         if ((k != slow || i == n) &&
