@@ -6,8 +6,6 @@
 
 #include "act.h"
 
-#include <stdbool.h>
-
 enum { ROUND_ABSENT, ROUND_HELD, ROUND_RUNNING, ROUND_PUSHED };
 
 struct round {

@@ -6,7 +6,6 @@
 
 #include <ebsp/policy.h>
 
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 

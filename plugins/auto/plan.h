@@ -12,7 +12,6 @@
 
 #include "common/exposure.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

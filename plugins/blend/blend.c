@@ -7,7 +7,6 @@
 #include "act.h"
 
 #include <math.h>
-#include <stdbool.h>
 #include <stdlib.h>
 
 enum { ABSENT, FINISHED, READY, BEFORE_REFRESH, BEFORE_MERGE };

@@ -7,8 +7,6 @@
 
 #include "versions.h"
 
-#include <stdbool.h>
-
 #define PEERS_NEEDS (EBSP_CAN_LOCAL_STEPS | EBSP_CAN_STAY | EBSP_CAN_PEERS)
 
 /* The entries of the table of options that peers_init reads. */

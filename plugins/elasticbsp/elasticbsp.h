@@ -13,6 +13,7 @@
 #include "zipline/zipline.h"
 
 #include <ebsp/policy.h>
+#include <stdckdint.h>
 
 /* Pushes of each worker before a plan is made. */
 #define MONITORED 2
@@ -103,7 +104,7 @@ elapsed_ns(int64_t now_ns, int64_t since_ns)
 
     if (now_ns <= since_ns)
         return 0;
-    return __builtin_sub_overflow(now_ns, since_ns, &d) ? INT64_MAX : d;
+    return ckd_sub(&d, now_ns, since_ns) ? INT64_MAX : d;
 }
 
 /* Iterations that a member has done in this superstep. */

@@ -10,7 +10,6 @@
 #include "fedbuff/quotas.h"
 #include "steps.h"
 
-#include <stdbool.h>
 #include <stdlib.h>
 
 #define MAX_WEIGHT 1e12 /* and its inverse: sums stay finite and above 0 */

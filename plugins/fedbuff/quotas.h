@@ -8,7 +8,6 @@
 #define EBSP_PLUGINS_FEDBUFF_QUOTAS_H
 
 #include <ebsp/policy.h>
-#include <stdbool.h>
 
 struct quotas;
 

@@ -3,7 +3,6 @@
 
 #include "act.h"
 
-#include <stdbool.h>
 #include <stdlib.h>
 
 struct holder {

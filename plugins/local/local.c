@@ -14,7 +14,6 @@
 #include "subset.h"
 #include "versions.h"
 
-#include <stdbool.h>
 #include <stdlib.h>
 
 #define CYCLE_STAGES 8 /* learning rates within a round */

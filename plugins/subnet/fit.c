@@ -4,7 +4,6 @@
 #include "act.h"
 
 #include <math.h>
-#include <stdbool.h>
 #include <stdlib.h>
 
 #define TOLERANCE 0.05 /* a relative lag that changes no width */

@@ -8,8 +8,6 @@
 
 #include "act.h"
 
-#include <stdbool.h>
-
 enum swarm_state { SWARM_ABSENT, SWARM_HELD, SWARM_PASSING, SWARM_COLLECTED };
 
 struct swarm_worker {

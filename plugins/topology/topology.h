@@ -7,7 +7,6 @@
 #ifndef EBSP_PLUGINS_TOPOLOGY_H
 #define EBSP_PLUGINS_TOPOLOGY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum topology_kind {

@@ -3,7 +3,6 @@
 #ifndef EBSP_WINDOW_ASSIGN_H
 #define EBSP_WINDOW_ASSIGN_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define ASSIGN_NONE UINT32_MAX

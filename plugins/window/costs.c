@@ -4,6 +4,7 @@
 #include "common/median.h"
 #include "window.h"
 
+#include <stdckdint.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -47,7 +48,7 @@ window_get_size(const struct ebsp_pass *pass)
     uint64_t size = 0;
 
     for (int i = 0; i < EBSP_PASS_SIZES; i++)
-        if (__builtin_add_overflow(size, pass->elements[i], &size))
+        if (ckd_add(&size, size, pass->elements[i]))
             return UINT64_MAX;
     return size;
 }

@@ -9,8 +9,6 @@
 
 #include "fit.h"
 
-#include <stdbool.h>
-
 #define COSTS_HISTORY  32
 #define COSTS_EXAMPLES 16
 

@@ -4,6 +4,7 @@
 #include "planner.h"
 
 #include <math.h>
+#include <stdckdint.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -64,8 +65,7 @@ window_get_wake(const struct window_planner *p)
 {
     int64_t at;
 
-    if (p->wake >= 0x1p53 ||
-        __builtin_add_overflow(p->opened_at, (int64_t)p->wake + 1, &at))
+    if (p->wake >= 0x1p53 || ckd_add(&at, p->opened_at, (int64_t)p->wake + 1))
         return WINDOW_NEVER;
     return at;
 }

@@ -13,7 +13,6 @@
 
 #include <ebsp/client.h>
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* It grows whenever the same calls come to give other decisions. */

@@ -6,8 +6,6 @@
 #include "zipline/tree.h"
 #include "zipline/zipline.h"
 
-#include <stdbool.h>
-
 /* A point of a worker and its interval: they give all its points, without the
  * end. */
 struct zl_track {

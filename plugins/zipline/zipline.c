@@ -3,6 +3,7 @@
 
 #include "zipline/search.h"
 
+#include <stdckdint.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -91,8 +92,8 @@ survey(struct zl_search *s, int64_t *earliest, size_t *culprit)
         if (w->min_index > w->max_index)
             return ZIPLINE_BAD_INDEX;
         if (!in_range(w->last_push) ||
-            __builtin_mul_overflow(w->interval, (int64_t)w->max_index, &end) ||
-            __builtin_add_overflow(w->last_push, end, &end) || !in_range(end))
+            ckd_mul(&end, w->interval, (int64_t)w->max_index) ||
+            ckd_add(&end, w->last_push, end) || !in_range(end))
             return ZIPLINE_OUT_OF_RANGE;
         first = zl_point(w, w->min_index);
         *earliest = first < *earliest ? first : *earliest;

@@ -3,7 +3,6 @@
 #ifndef EBSP_BASE_BUF_H
 #define EBSP_BASE_BUF_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -5,7 +5,6 @@
 #ifndef EBSP_BASE_COMPOSE_H
 #define EBSP_BASE_COMPOSE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* Joins each mark to the character directly before it, where Unicode's NFC has

@@ -3,7 +3,6 @@
 #ifndef EBSP_BASE_FS_H
 #define EBSP_BASE_FS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -6,7 +6,6 @@
 #include "base/str.h"
 #include "base/synonym.h"
 
-#include <stdbool.h>
 #include <string.h>
 
 #define MORE       ", ...)"

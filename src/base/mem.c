@@ -5,6 +5,7 @@
 
 #include <pthread.h>
 #include <stdarg.h>
+#include <stdckdint.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -40,7 +41,7 @@ mem_alloc(size_t n, size_t size)
 {
     size_t bytes;
 
-    if (must_fail() || __builtin_mul_overflow(n, size, &bytes))
+    if (must_fail() || ckd_mul(&bytes, n, size))
         return NULL;
     return noted(calloc(bytes ? bytes : 1, 1), bytes);
 }
@@ -51,7 +52,7 @@ mem_resize(void *p, size_t old_n, size_t n, size_t size)
     size_t bytes;
     char *q;
 
-    if (must_fail() || __builtin_mul_overflow(n, size, &bytes))
+    if (must_fail() || ckd_mul(&bytes, n, size))
         return NULL;
     q = noted(realloc(p, bytes ? bytes : 1), bytes);
     if (q && n > old_n)

@@ -13,7 +13,6 @@
 #ifndef EBSP_BASE_NUMBER_H
 #define EBSP_BASE_NUMBER_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -4,7 +4,6 @@
 #ifndef EBSP_BASE_RATE_H
 #define EBSP_BASE_RATE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define RATE_RISES 32

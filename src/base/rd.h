@@ -4,7 +4,6 @@
 #ifndef EBSP_BASE_RD_H
 #define EBSP_BASE_RD_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -4,7 +4,7 @@
 #include "base/err.h"
 #include "base/str.h"
 
-static _Thread_local size_t refused;
+static thread_local size_t refused;
 
 void
 shortage_note(size_t n_bytes)

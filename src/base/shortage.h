@@ -3,7 +3,6 @@
 #ifndef EBSP_BASE_SHORTAGE_H
 #define EBSP_BASE_SHORTAGE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct err;

@@ -2,7 +2,6 @@
 #ifndef EBSP_BASE_STR_H
 #define EBSP_BASE_STR_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

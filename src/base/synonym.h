@@ -3,8 +3,6 @@
 #ifndef EBSP_BASE_SYNONYM_H
 #define EBSP_BASE_SYNONYM_H
 
-#include <stdbool.h>
-
 /* Does `word` mean this name?  "Conv_2D" is another spelling of conv2d,
  * "Linear" is PyTorch's name for dense.  Letter case and "-", "_", "."  and
  * space are ignored. */

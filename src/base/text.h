@@ -11,7 +11,6 @@
 #ifndef EBSP_BASE_TEXT_H
 #define EBSP_BASE_TEXT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -3,8 +3,6 @@
 
 #include "base/mem.h"
 
-#include <stdbool.h>
-
 void
 time_queue_release(struct time_queue *q)
 {

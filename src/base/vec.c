@@ -89,7 +89,7 @@ vec_all_finite(const float *x, size_t n)
 double
 vec_square_distance(const float *a, const float *b, size_t n)
 {
-    _Alignas(64) float d[VEC_BLOCK];
+    alignas(64) float d[VEC_BLOCK];
     double sum = 0;
 
     for (size_t at = 0; at < n; at += VEC_BLOCK) {
@@ -102,7 +102,7 @@ vec_square_distance(const float *a, const float *b, size_t n)
 void
 vec_add_difference(float *y, float w, const float *a, const float *b, size_t n)
 {
-    _Alignas(64) float d[VEC_BLOCK];
+    alignas(64) float d[VEC_BLOCK];
 
     for (size_t at = 0; at < n; at += VEC_BLOCK) {
         vec_sub(d, a + at, b + at, vec_block(at, n));

@@ -6,7 +6,6 @@
 #ifndef EBSP_BASE_VEC_H
 #define EBSP_BASE_VEC_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* gcc generates the dispatch.  The sanitizers' run time is not initialized yet

@@ -11,7 +11,7 @@
 #include <time.h>
 #include <unistd.h>
 
-static _Thread_local char reason[640];
+static thread_local char reason[640];
 
 const char *
 ebsp_client_error(void)

@@ -17,7 +17,6 @@
 #pragma GCC visibility pop
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <sys/types.h>
 
 /* The size that a struct has in ABI 1.0, whose last field this is. */

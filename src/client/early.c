@@ -9,8 +9,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-_Static_assert(sizeof(struct packet_part) == sizeof(struct ebsp_part),
-               "the program reads the parts of a packet where they are");
+static_assert(sizeof(struct packet_part) == sizeof(struct ebsp_part),
+              "the program reads the parts of a packet where they are");
 
 static int32_t
 check(const struct ebsp_run *run, const struct ebsp_parts *parts)

@@ -5,15 +5,15 @@
 #include <inttypes.h>
 #include <string.h>
 
-_Static_assert(sizeof(struct packet_setting) ==
-                   SIZE_UP_TO(ebsp_setting, reserved),
-               "settings travel as ABI 1.0 has them");
-_Static_assert(EBSP_MAX_NOTICE == PACKET_MAX_NOTICE &&
-                   sizeof(struct packet_push) +
-                           PACKET_MAX_GROUPS * sizeof(struct packet_setting) +
-                           PACKET_MAX_TENSORS + PACKET_MAX_NOTICE <=
-                       PACKET_MAX_BYTES,
-               "a PUSH has to fit");
+static_assert(sizeof(struct packet_setting) ==
+                  SIZE_UP_TO(ebsp_setting, reserved),
+              "settings travel as ABI 1.0 has them");
+static_assert(EBSP_MAX_NOTICE == PACKET_MAX_NOTICE &&
+                  sizeof(struct packet_push) +
+                          PACKET_MAX_GROUPS * sizeof(struct packet_setting) +
+                          PACKET_MAX_TENSORS + PACKET_MAX_NOTICE <=
+                      PACKET_MAX_BYTES,
+              "a PUSH has to fit");
 
 /* Copies and checks the caller's struct.  `d` is zero, and stays so in the
  * fields that the caller's version lacks. */

@@ -7,8 +7,8 @@
 
 #define NS_PER_MS 1000000
 
-_Static_assert(sizeof(struct packet_pass) == SIZE_UP_TO(ebsp_pass, ns),
-               "passes are copied as they are");
+static_assert(sizeof(struct packet_pass) == SIZE_UP_TO(ebsp_pass, ns),
+              "passes are copied as they are");
 
 void
 client_interrupt_window(struct ebsp_run *run, uint32_t kind)

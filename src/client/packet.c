@@ -2,7 +2,6 @@
 #include "client/packet.h"
 
 #include <errno.h>
-#include <stdbool.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/un.h>
@@ -10,7 +9,7 @@
 #define FD_BYTES (PACKET_FDS * sizeof(int))
 
 struct control {
-    _Alignas(struct cmsghdr) char bytes[CMSG_SPACE(FD_BYTES)];
+    alignas(struct cmsghdr) char bytes[CMSG_SPACE(FD_BYTES)];
 };
 
 uint32_t

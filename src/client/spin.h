@@ -7,7 +7,6 @@
 #ifndef EBSP_CLIENT_SPIN_H
 #define EBSP_CLIENT_SPIN_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* A spin is in vain if it takes longer than SPIN_MS, or if one yield takes

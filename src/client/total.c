@@ -5,7 +5,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-_Static_assert(EBSP_MAX_ADDENDS == PACKET_MAX_ADDENDS, "one packet has all");
+static_assert(EBSP_MAX_ADDENDS == PACKET_MAX_ADDENDS, "one packet has all");
 
 static int32_t
 send_addends(struct ebsp_run *run, const struct ebsp_total *t)

@@ -4,7 +4,6 @@
 #define EBSP_CMD_CMD_H
 
 #include <argp.h>
-#include <stdbool.h>
 
 struct err;
 

@@ -8,7 +8,6 @@
 #include "data/sets/catalogue.h"
 #include "data/sets/dataset.h"
 
-#include <stdbool.h>
 #include <stdio.h>
 #include <unistd.h>
 

@@ -12,7 +12,6 @@
 #include "study/report/csv.h"
 #include "study/report/matrix.h"
 
-#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 

@@ -7,7 +7,6 @@
 #include "base/json.h"
 #include "nn/segment.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -7,6 +7,7 @@
 #include "base/str.h"
 #include "nn/layers/types.h"
 
+#include <stdckdint.h>
 #include <string.h>
 
 const struct layer_type *const layer_types[] = {
@@ -103,7 +104,7 @@ layer_add_segment(const struct layer_reader *r, struct layer *l,
     memset(s, 0, sizeof *s);
     for (int i = 0; i < n_dims; i++) {
         s->dim[i] = dim[i];
-        if (__builtin_mul_overflow(count, (size_t)dim[i], &count))
+        if (ckd_mul(&count, count, (size_t)dim[i]))
             count = GRAPH_MAX_FLOATS + 1;
     }
     if (count > GRAPH_MAX_FLOATS || t->n_floats + count > GRAPH_MAX_FLOATS)

@@ -6,7 +6,6 @@
 #include "nn/optim_kernels.h"
 #include "nn/segment.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct err;

@@ -8,7 +8,6 @@
 #ifndef EBSP_NN_OPTIM_KERNELS_H
 #define EBSP_NN_OPTIM_KERNELS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct sgd_factors {

@@ -6,7 +6,6 @@
 
 #include "nn/segment.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct err;

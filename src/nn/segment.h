@@ -9,7 +9,6 @@
 #ifndef EBSP_NN_SEGMENT_H
 #define EBSP_NN_SEGMENT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

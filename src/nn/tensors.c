@@ -12,8 +12,8 @@
 #include <string.h>
 
 /* Tensors are written and read in their memory layout. */
-_Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__ && sizeof(float) == 4,
-               "safetensors are little-endian 32-bit floats");
+static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__ && sizeof(float) == 4,
+              "safetensors are little-endian 32-bit floats");
 
 static int
 begin_image(struct tensors_image *f, const struct segtab *t,

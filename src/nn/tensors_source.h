@@ -4,7 +4,6 @@
 #ifndef EBSP_NN_TENSORS_SOURCE_H
 #define EBSP_NN_TENSORS_SOURCE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -5,8 +5,6 @@
 
 #include "../unit/tap.h"
 
-#include <stdbool.h>
-
 static void
 compare(const char *version, const struct layout *then,
         const struct layout *now)

@@ -14,7 +14,6 @@
 #include "core/policy/lib.h"
 
 #include <math.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -42,7 +42,7 @@ option(const char *key, unsigned value)
     return value;
 }
 
-static _Noreturn void
+[[noreturn]] static void
 die(const char *why)
 {
     fprintf(stderr, "Traceback:\n  in rank %s\nError: %s\n",

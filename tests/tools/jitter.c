@@ -14,7 +14,6 @@
 #include <dlfcn.h>
 #include <errno.h>
 #include <poll.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -51,7 +50,7 @@ get_number(const char *name, uint32_t otherwise)
 static void
 nap(void)
 {
-    static _Thread_local uint32_t seed;
+    static thread_local uint32_t seed;
     uint32_t permille = get_number("JITTER_PERMILLE", 10), us;
     int saved = errno;
     struct timespec t;

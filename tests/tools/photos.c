@@ -7,8 +7,6 @@
 #include "base/fs.h"
 #include "base/rng.h"
 
-#include <stdbool.h>
-
 static const char *const shapes[] = {"discs", "squares", "triangles"};
 
 struct shape_at {

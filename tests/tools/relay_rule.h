@@ -33,7 +33,6 @@
 #ifndef EBSP_TESTS_RELAY_RULE_H
 #define EBSP_TESTS_RELAY_RULE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct err;

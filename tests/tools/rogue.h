@@ -6,8 +6,6 @@
 #include "core/step/network.h"
 #include "rogue_wire.h"
 
-#include <stdbool.h>
-
 struct deed {
     char what[16], when[16], value[2][16];
     unsigned n, every, lives, seed;
@@ -26,7 +24,7 @@ struct rogue {
     bool given_back; /* it was cut off since it got its order */
 };
 
-void rogue_die(const char *why) __attribute__((noreturn));
+[[noreturn]] void rogue_die(const char *why);
 bool rogue_does(const struct rogue *r, const char *what);
 /* Is it this order's turn?  Before the first one there is one turn. */
 bool rogue_is_due(const struct rogue *r);
@@ -35,9 +33,9 @@ struct msg_ready rogue_make_ready(const struct rogue *r);
 void rogue_send_ready(struct rogue *r, const struct msg_ready *m);
 
 /* Not even the end of the run is a reason to go. */
-void rogue_linger(void) __attribute__((noreturn));
+[[noreturn]] void rogue_linger(void);
 /* Closes, and is there until stdin ends. */
-void rogue_end(struct rogue *r) __attribute__((noreturn));
+[[noreturn]] void rogue_end(struct rogue *r);
 
 /* The deed, if this is its time.  What has an order in it happens when that is
  * answered: the next two. */
@@ -49,7 +47,7 @@ void rogue_spoil(const struct rogue *r, struct msg_push *m, size_t *n_bytes);
 size_t rogue_push_pieces(struct rogue *r, struct msg_push *m, const float *v,
                          size_t n);
 /* Does not return. */
-void rogue_push_strangely(struct rogue *r, const struct buf *body,
-                          const void *push) __attribute__((noreturn));
+[[noreturn]] void rogue_push_strangely(struct rogue *r, const struct buf *body,
+                                       const void *push);
 
 #endif

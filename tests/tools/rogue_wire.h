@@ -8,8 +8,6 @@
 #include "net/wire/join.h"
 #include "net/wire/msg.h"
 
-#include <stdbool.h>
-
 struct wire {
     int fd;
     bool deaf;       /* reads nothing, but gives signs of life */

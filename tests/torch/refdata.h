@@ -8,7 +8,6 @@
 #include "nn/segment.h"
 
 #include <math.h>
-#include <stdbool.h>
 #include <string.h>
 
 /* Streams; 0 is the input, 1 + i segment i. */

@@ -5,7 +5,6 @@
 #ifndef EBSP_ALONE_H
 #define EBSP_ALONE_H
 
-#include <stdbool.h>
 #include <stdlib.h>
 
 static inline bool

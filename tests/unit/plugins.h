@@ -8,7 +8,6 @@
 #include "core/policy/lib.h"
 #include "core/policy/spec.h"
 
-#include <stdbool.h>
 #include <stdlib.h>
 
 #define PLUGIN_SPEC_MAX 1024

@@ -5,7 +5,6 @@
 
 #include "base/json.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define REF_INPUTS 8

@@ -7,7 +7,6 @@
 
 #include "nn/segment.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -14,11 +14,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* The vectorizer of gcc 12 for arm64 crashes over some sums of tests. */
-#if defined(__aarch64__) && !defined(__clang__) && __GNUC__ == 12
-#    pragma GCC optimize("no-tree-vectorize")
-#endif
-
 static int tap_run, tap_failed;
 
 __attribute__((format(printf, 4, 5))) static inline int

@@ -5,7 +5,6 @@
 #include "tap.h"
 
 #include <math.h>
-#include <stdbool.h>
 
 #define MS 1e6
 

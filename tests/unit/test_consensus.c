@@ -131,7 +131,7 @@ test_mixing(void)
 static void
 test_swap_while_computing(void)
 {
-    _Alignas(64) float g[FLOATS] = {-10};
+    alignas(64) float g[FLOATS] = {-10};
 
     open_nodes(2, "'optimizer': {'lr': 1}");
     set_model(0, 1);
@@ -151,7 +151,7 @@ test_swap_while_computing(void)
 static void
 move(uint32_t i, float by)
 {
-    _Alignas(64) float g[FLOATS] = {-by};
+    alignas(64) float g[FLOATS] = {-by};
 
     if (replica_begin(&node[i], NULL, false, NULL) != 0)
         abort();
@@ -275,7 +275,7 @@ find_optimum(void)
 static void
 step(uint32_t i)
 {
-    _Alignas(64) float g[FLOATS] = {0};
+    alignas(64) float g[FLOATS] = {0};
     double x[UNKNOWNS];
     const float *params;
 

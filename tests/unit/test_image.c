@@ -10,7 +10,6 @@
 #include "base/rng.h"
 #include "data/image/resize.h"
 
-#include <stdbool.h>
 #include <webp/encode.h>
 
 #define W 13

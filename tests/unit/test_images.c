@@ -10,7 +10,6 @@
 #include "base/mem.h"
 #include "data/sets/dataset.h"
 
-#include <stdbool.h>
 #include <unistd.h>
 
 #define SIDE 4

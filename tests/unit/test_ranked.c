@@ -131,7 +131,7 @@ test_ranking_of_a_language_model(void)
 static void
 test_reuse(void)
 {
-    _Alignas(64) float push[64] = {10, 20};
+    alignas(64) float push[64] = {10, 20};
     const float *x;
     struct rig r;
 

@@ -36,7 +36,7 @@ get_mean(struct recalibration *r, size_t feature)
 int
 main(void)
 {
-    _Alignas(64) float params[256] = {0};
+    alignas(64) float params[256] = {0};
     struct augment_config augment;
     struct err err = ERR_INIT;
     struct dataset *data = NULL;

@@ -5,8 +5,6 @@
 
 #include <ebsp/client.h>
 
-#include <stdbool.h>
-
 #define MEMBERS 6
 
 struct cut {

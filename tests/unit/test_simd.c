@@ -7,7 +7,6 @@
 #include "tap.h"
 
 #include <math.h>
-#include <stdbool.h>
 
 #define MARGIN 3 /* floats between rows, which must stay as they are */
 

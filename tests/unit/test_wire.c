@@ -10,7 +10,6 @@
 #include "net/wire/msg.h"
 
 #include <math.h>
-#include <stdbool.h>
 
 #define TEXT(x)  #x
 #define VALUE(x) TEXT(x)

@@ -5,7 +5,6 @@
 #include "base/mem.h"
 
 #include <math.h>
-#include <stdbool.h>
 
 struct candidate {
     float weight; /* its probability, times a constant */

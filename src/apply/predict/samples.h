@@ -5,7 +5,6 @@
 
 #include "data/image/resize.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -3,7 +3,6 @@
 #ifndef EBSP_APPLY_PREDICT_STREAM_H
 #define EBSP_APPLY_PREDICT_STREAM_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct err;

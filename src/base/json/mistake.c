@@ -2,7 +2,6 @@
 #include "base/json/mistake.h"
 
 #include <ctype.h>
-#include <stdbool.h>
 #include <string.h>
 
 /* Is this character all of the token that Jansson has refused? */

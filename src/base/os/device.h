@@ -3,8 +3,6 @@
 #ifndef EBSP_BASE_OS_DEVICE_H
 #define EBSP_BASE_OS_DEVICE_H
 
-#include <stdbool.h>
-
 struct err;
 
 #define DEVICE_CAP    32       /* bytes of a name */

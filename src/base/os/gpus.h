@@ -6,8 +6,6 @@
 
 #include "base/os/gpu_groups.h"
 
-#include <stdbool.h>
-
 struct buf;
 
 #define GPUS_CAP_LIST 4096

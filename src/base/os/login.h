@@ -5,7 +5,6 @@
 #define EBSP_BASE_OS_LOGIN_H
 
 #include <limits.h>
-#include <stdbool.h>
 
 /* Writes the path at which that shell finds a command.  It takes 20 seconds at
  * most. */

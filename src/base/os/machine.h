@@ -4,7 +4,6 @@
 #ifndef EBSP_BASE_OS_MACHINE_H
 #define EBSP_BASE_OS_MACHINE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct err;

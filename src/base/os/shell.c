@@ -4,7 +4,6 @@
 #include "base/buf.h"
 #include "base/text.h"
 
-#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 

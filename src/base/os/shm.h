@@ -7,7 +7,6 @@
 #ifndef EBSP_BASE_OS_SHM_H
 #define EBSP_BASE_OS_SHM_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

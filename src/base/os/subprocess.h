@@ -5,7 +5,6 @@
 #define EBSP_BASE_OS_SUBPROCESS_H
 
 #include <signal.h>
-#include <stdbool.h>
 #include <sys/types.h>
 
 /* Like fork, with these differences.  The child gets `death_signal`, with its

@@ -5,7 +5,6 @@
 #ifndef EBSP_BASE_OS_TEST_HOOKS_H
 #define EBSP_BASE_OS_TEST_HOOKS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define TEST_HOLD_MS 10 /* after this time a held worker asks again */

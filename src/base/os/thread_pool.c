@@ -5,7 +5,6 @@
 #include "base/mem.h"
 
 #include <pthread.h>
-#include <stdbool.h>
 
 struct thread_pool {
     unsigned n_threads; /* besides the caller */

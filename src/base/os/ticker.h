@@ -4,7 +4,6 @@
 #ifndef EBSP_BASE_OS_TICKER_H
 #define EBSP_BASE_OS_TICKER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* A shorter wait is not shown. */

@@ -6,8 +6,6 @@
 #include "cmd/check/options.h"
 #include "study/experiment/advice.h"
 
-#include <stdbool.h>
-
 struct err;
 
 struct advise {

@@ -8,7 +8,6 @@
 #include "cmd/options/program.h"
 #include "study/experiment/bench.h"
 
-#include <stdbool.h>
 #include <stdio.h>
 
 struct err;

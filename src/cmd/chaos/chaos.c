@@ -133,7 +133,7 @@ parse(int key, char *arg, struct argp_state *state)
             argp_error(state, "expected a job or a command, got both");
         if (o->check || o->command)
             return 0;
-        __attribute__((fallthrough));
+        [[fallthrough]];
     default:
         return cmd_job(key, arg, state, &o->job, "lenet5-digits --mtbf 5");
     }

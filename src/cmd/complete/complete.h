@@ -5,7 +5,6 @@
 
 #include "base/buf.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* The word at the cursor, and what may replace it. */

@@ -22,7 +22,6 @@
 #include "net/io/local.h"
 
 #include <errno.h>
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>

@@ -8,7 +8,6 @@
 #include "live/run/progress.h"
 
 #include <math.h>
-#include <stdbool.h>
 #include <string.h>
 
 #define CELL 64

@@ -6,7 +6,6 @@
 #include "cmd/options/overrides.h"
 #include "data/fetch/fetch.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct err;

@@ -14,7 +14,6 @@
 #include "core/job/start.h"
 
 #include <errno.h>
-#include <stdbool.h>
 
 enum { OPT_JSON = 0x100, OPT_TIME };
 

@@ -5,7 +5,6 @@
 #define EBSP_CMD_OPTIONS_WORDS_H
 
 #include <argp.h>
-#include <stdbool.h>
 #include <stddef.h>
 
 struct err;

@@ -3,7 +3,6 @@
 #ifndef EBSP_CMD_POLICY_POLICY_H
 #define EBSP_CMD_POLICY_POLICY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct err;

@@ -6,7 +6,6 @@
 #include "cmd/options/overrides.h"
 #include "core/job/job.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -11,7 +11,6 @@
 #include "core/rundir/events_read.h"
 #include "live/metrics/run_stats.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

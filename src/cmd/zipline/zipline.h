@@ -5,8 +5,6 @@
 
 #include "zipline/zipline.h"
 
-#include <stdbool.h>
-
 struct err;
 
 /* ---- algorithms ---- */

@@ -5,7 +5,6 @@
 #ifndef EBSP_CORE_JOB_EMULATION_H
 #define EBSP_CORE_JOB_EMULATION_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct buf;

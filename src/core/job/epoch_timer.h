@@ -3,8 +3,6 @@
 #ifndef EBSP_CORE_JOB_EPOCH_TIMER_H
 #define EBSP_CORE_JOB_EPOCH_TIMER_H
 
-#include <stdbool.h>
-
 struct epoch_timer {
     double every, next; /* epochs; next INFINITY: never */
 };

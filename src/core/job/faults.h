@@ -6,8 +6,6 @@
 #include "base/adaptive_timeout.h"
 #include "base/clock.h"
 
-#include <stdbool.h>
-
 /* The default of min_silence. */
 #define FAULTS_MIN_SILENCE_NS (5 * NS_PER_S)
 

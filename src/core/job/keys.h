@@ -4,8 +4,6 @@
 #ifndef EBSP_CORE_JOB_KEYS_H
 #define EBSP_CORE_JOB_KEYS_H
 
-#include <stdbool.h>
-
 enum job_key_flag {
     /* These jobs may have the key. */
     KEY_NETWORK = 1 << 0, /* a job with "layers" */

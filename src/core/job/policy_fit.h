@@ -7,7 +7,6 @@
 #ifndef EBSP_CORE_JOB_POLICY_FIT_H
 #define EBSP_CORE_JOB_POLICY_FIT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct err;

@@ -8,7 +8,6 @@
 #include "base/json.h"
 
 #include <limits.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 struct buf;

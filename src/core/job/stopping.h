@@ -4,7 +4,6 @@
 #ifndef EBSP_CORE_JOB_STOPPING_H
 #define EBSP_CORE_JOB_STOPPING_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct buf;

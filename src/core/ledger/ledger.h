@@ -18,7 +18,6 @@
 #include "net/wire/msg.h"
 #include "nn/subnet.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -10,7 +10,6 @@
 #ifndef EBSP_CORE_LEDGER_SCALING_H
 #define EBSP_CORE_LEDGER_SCALING_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct scaling {

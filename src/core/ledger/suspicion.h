@@ -5,7 +5,6 @@
 #ifndef EBSP_CORE_LEDGER_SUSPICION_H
 #define EBSP_CORE_LEDGER_SUSPICION_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -6,11 +6,11 @@
 #if UINTPTR_MAX == UINT64_MAX
 
 #    define AT(type, field, offset)                                            \
-        _Static_assert(offsetof(struct type, field) == (offset),               \
-                       #type "." #field " has moved")
+        static_assert(offsetof(struct type, field) == (offset),                \
+                      #type "." #field " has moved")
 #    define ENDS(last, type, offset)                                           \
-        _Static_assert(ABI_END(struct type, last) == (offset),                 \
-                       #type "." #last " was resized")
+        static_assert(ABI_END(struct type, last) == (offset),                  \
+                      #type "." #last " was resized")
 
 AT(ebsp_event, struct_size, 0);
 AT(ebsp_event, kind, 4);

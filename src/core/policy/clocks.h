@@ -9,7 +9,6 @@
 #ifndef EBSP_CORE_POLICY_CLOCKS_H
 #define EBSP_CORE_POLICY_CLOCKS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct clock_group {

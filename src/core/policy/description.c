@@ -8,7 +8,6 @@
 #include "core/policy/spec.h"
 
 #include <math.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 
@@ -109,7 +108,7 @@ take_options(struct policy_lib *lib, uint32_t stride, struct err *err)
     if (n > MAX_OPTIONS || (n > 0 && !at))
         return err_set(err, ERR_POLICY, "bad option table");
     if (n > 0 && (stride < ABI_1_0_OPTION || stride > ABI_MAX_SIZE ||
-                  stride % _Alignof(struct ebsp_option) != 0))
+                  stride % alignof(struct ebsp_option) != 0))
         return err_set(err, ERR_POLICY, "option_stride %u, expected %zu",
                        stride, sizeof(struct ebsp_option));
     lib->options = mem_alloc(n, sizeof *lib->options);

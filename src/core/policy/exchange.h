@@ -7,8 +7,6 @@
 
 #include <ebsp/policy.h>
 
-#include <stdbool.h>
-
 struct err;
 
 struct exchange_member {

@@ -21,7 +21,6 @@
 #ifndef EBSP_CORE_POLICY_HOST_H
 #define EBSP_CORE_POLICY_HOST_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

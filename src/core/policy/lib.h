@@ -6,7 +6,6 @@
 
 #include <ebsp/policy.h>
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct err;
@@ -28,8 +27,8 @@ struct policy_lib {
  * ../lib/ebsp/policies from it, and in the installed folder; a name with '/' or
  * with the suffix ".so" is a path.  Errors are ERR_POLICY for the plugin,
  * ERR_USAGE for the spec (with the nearest name or option suggested). */
-int policy_lib_open(struct policy_lib *lib, const char *spec, struct err *err)
-    __attribute__((warn_unused_result));
+[[nodiscard]] int policy_lib_open(struct policy_lib *lib, const char *spec,
+                                  struct err *err);
 void policy_lib_close(struct policy_lib *lib);
 /* True if the spec names a file rather than an installed policy. */
 bool policy_lib_is_path(const char *spec);

@@ -5,8 +5,6 @@
 
 #include <ebsp/policy.h>
 
-#include <stdbool.h>
-
 struct err;
 
 struct mix_member {

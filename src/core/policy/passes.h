@@ -9,7 +9,6 @@
 #ifndef EBSP_CORE_POLICY_PASSES_H
 #define EBSP_CORE_POLICY_PASSES_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct err;

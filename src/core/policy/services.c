@@ -54,7 +54,7 @@ take_note(struct policy_host *h, const struct ebsp_note *note)
         (note->n_values > 0 &&
          (!note->values || note->value_stride < ABI_1_0_VALUE ||
           note->value_stride > ABI_MAX_SIZE ||
-          note->value_stride % _Alignof(struct ebsp_value) != 0)))
+          note->value_stride % alignof(struct ebsp_value) != 0)))
         return policy_host_fail(h, "note \"%s\" with a bad array of values",
                                 note->name);
     if (reserve_values(h, (size_t)note->n_values) != 0)

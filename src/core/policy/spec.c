@@ -10,7 +10,6 @@
 #include "core/policy/lib.h"
 
 #include <ctype.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 

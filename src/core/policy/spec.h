@@ -3,7 +3,6 @@
 #ifndef EBSP_CORE_POLICY_SPEC_H
 #define EBSP_CORE_POLICY_SPEC_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct err;

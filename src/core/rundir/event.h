@@ -12,7 +12,6 @@
 #include "core/rundir/gain.h"
 #include "data/sets/assign.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct ebsp_edge;

@@ -14,7 +14,6 @@
 #ifndef EBSP_CORE_RUNDIR_EVENTS_H
 #define EBSP_CORE_RUNDIR_EVENTS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct err;

@@ -7,7 +7,6 @@
 #ifndef EBSP_CORE_RUNDIR_EVENTS_BLOCK_H
 #define EBSP_CORE_RUNDIR_EVENTS_BLOCK_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -9,7 +9,6 @@
 #ifndef EBSP_CORE_RUNDIR_EVENTS_PACK_H
 #define EBSP_CORE_RUNDIR_EVENTS_PACK_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct err;

@@ -7,7 +7,6 @@
 
 #include "base/json.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct err;

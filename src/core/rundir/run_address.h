@@ -4,8 +4,6 @@
 #ifndef EBSP_CORE_RUNDIR_RUN_ADDRESS_H
 #define EBSP_CORE_RUNDIR_RUN_ADDRESS_H
 
-#include <stdbool.h>
-
 struct err;
 
 struct run_address {

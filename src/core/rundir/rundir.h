@@ -4,7 +4,6 @@
 #ifndef EBSP_CORE_RUNDIR_RUNDIR_H
 #define EBSP_CORE_RUNDIR_RUNDIR_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

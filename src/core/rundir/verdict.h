@@ -7,7 +7,6 @@
 
 #include "base/json.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* The worst finding decides.  They are ordered from the best. */

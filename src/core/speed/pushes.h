@@ -6,8 +6,6 @@
 
 #include "zipline/zipline.h"
 
-#include <stdbool.h>
-
 struct err;
 
 __extension__ typedef __int128 wide_time;

@@ -4,7 +4,6 @@
 #ifndef EBSP_CORE_SPEED_RANKED_H
 #define EBSP_CORE_SPEED_RANKED_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -10,7 +10,6 @@
 #include "data/table/loose.h"
 
 #include <ctype.h>
-#include <stdbool.h>
 #include <string.h>
 #include <strings.h>
 

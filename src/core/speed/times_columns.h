@@ -5,7 +5,6 @@
 
 #include "data/table/scan.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* Properties of rows with equal numbers of cells. */

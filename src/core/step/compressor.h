@@ -8,7 +8,6 @@
 
 #include "core/job/job.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -6,8 +6,6 @@
 
 #include "nn/segment.h"
 
-#include <stdbool.h>
-
 struct err;
 
 struct gradient_progress {

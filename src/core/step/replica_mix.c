@@ -225,7 +225,7 @@ static void
 move_outer(struct replica *r, const struct optim_step *step, double unit,
            const struct segment *s, size_t at, size_t end)
 {
-    _Alignas(64) float g[VEC_BLOCK];
+    alignas(64) float g[VEC_BLOCK];
 
     for (; at < end; at += VEC_BLOCK) {
         size_t n = vec_block(at, end);

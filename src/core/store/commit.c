@@ -100,7 +100,7 @@ static void
 pass_segment(const struct pass *p, const struct segment *seg, size_t begin,
              size_t end)
 {
-    _Alignas(64) float sum[BLOCK];
+    alignas(64) float sum[BLOCK];
 
     if (begin < seg->offset)
         begin = seg->offset;
@@ -245,7 +245,7 @@ static void
 block_outer(const struct pass *p, const struct segment *seg, size_t at,
             size_t n, float *sum)
 {
-    _Alignas(64) float before[BLOCK];
+    alignas(64) float before[BLOCK];
 
     memcpy(before, p->from + at, n * sizeof *sum);
     block_move(p, seg, at, n, sum);

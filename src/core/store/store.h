@@ -15,7 +15,6 @@
 
 #include "nn/optim.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct aggregate;

@@ -21,7 +21,7 @@
 #include "net/wire/msg_servers.h"
 #include "net/wire/pieces.h"
 
-_Static_assert(CODEC_FP16 == 1 && CODEC_BF16 == 2, "see struct msg_entry");
+static_assert(CODEC_FP16 == 1 && CODEC_BF16 == 2, "see struct msg_entry");
 
 /* A frame is used only when it is whole, so it ends with the piece that brings
  * it to so many bytes. */

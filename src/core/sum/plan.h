@@ -7,7 +7,6 @@
 #ifndef EBSP_CORE_SUM_PLAN_H
 #define EBSP_CORE_SUM_PLAN_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

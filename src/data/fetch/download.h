@@ -3,7 +3,6 @@
 #ifndef EBSP_DATA_FETCH_DOWNLOAD_H
 #define EBSP_DATA_FETCH_DOWNLOAD_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

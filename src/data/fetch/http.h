@@ -6,7 +6,6 @@
 
 #include "data/fetch/http_head.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct data_progress;

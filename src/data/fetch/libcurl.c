@@ -4,7 +4,6 @@
 #include "base/err.h"
 
 #include <dlfcn.h>
-#include <stdbool.h>
 #include <string.h>
 
 static bool

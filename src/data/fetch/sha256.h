@@ -3,7 +3,6 @@
 #ifndef EBSP_DATA_FETCH_SHA256_H
 #define EBSP_DATA_FETCH_SHA256_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct err;

@@ -6,7 +6,6 @@
 #ifndef EBSP_DATA_IMAGE_IMAGE_H
 #define EBSP_DATA_IMAGE_IMAGE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -24,7 +24,7 @@ struct reader {
     struct err *err;
 };
 
-_Noreturn static void
+[[noreturn]] static void
 fail(j_common_ptr in, const char *why)
 {
     struct reader *r = in->client_data;
@@ -33,7 +33,7 @@ fail(j_common_ptr in, const char *why)
     longjmp(r->failed, 1);
 }
 
-_Noreturn static void
+[[noreturn]] static void
 on_error(j_common_ptr in)
 {
     char why[JMSG_LENGTH_MAX];

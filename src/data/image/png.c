@@ -24,7 +24,7 @@ struct reader {
     struct err *err;
 };
 
-_Noreturn static void
+[[noreturn]] static void
 on_error(png_structp png, const char *why)
 {
     const struct reader *r = png_get_error_ptr(png);

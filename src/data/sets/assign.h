@@ -11,7 +11,6 @@
 #ifndef EBSP_DATA_SETS_ASSIGN_H
 #define EBSP_DATA_SETS_ASSIGN_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

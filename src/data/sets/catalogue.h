@@ -3,7 +3,6 @@
 #ifndef EBSP_DATA_SETS_CATALOGUE_H
 #define EBSP_DATA_SETS_CATALOGUE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -8,7 +8,6 @@
 #include "base/os/shm.h"
 #include "nn/graph.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

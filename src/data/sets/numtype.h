@@ -4,7 +4,6 @@
 #ifndef EBSP_DATA_SETS_NUMTYPE_H
 #define EBSP_DATA_SETS_NUMTYPE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct numtype {

@@ -4,7 +4,6 @@
 #include "base/clock.h"
 #include "base/str.h"
 
-#include <stdbool.h>
 #include <stdio.h>
 #include <unistd.h>
 

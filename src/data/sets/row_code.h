@@ -13,7 +13,6 @@
 #include "data/table/value.h"
 #include "data/table/words.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

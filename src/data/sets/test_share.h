@@ -8,7 +8,6 @@
 #include "base/rng.h"
 
 #include <math.h>
-#include <stdbool.h>
 
 #define TEST_SHARE_DEFAULT 0.2
 #define TEST_SHARE_MIN     0.001

@@ -7,7 +7,6 @@
 
 #include "data/sets/rules.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* How the model.py of an export begins. */

@@ -3,7 +3,6 @@
 #ifndef EBSP_DATA_TABLE_CELL_H
 #define EBSP_DATA_TABLE_CELL_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct table_cell {

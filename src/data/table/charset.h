@@ -6,7 +6,6 @@
 #define EBSP_DATA_TABLE_CHARSET_H
 
 #include <iconv.h>
-#include <stdbool.h>
 #include <stddef.h>
 
 struct buf;

@@ -3,7 +3,6 @@
 #ifndef EBSP_DATA_TABLE_DIALECT_H
 #define EBSP_DATA_TABLE_DIALECT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -3,7 +3,6 @@
 #ifndef EBSP_DATA_TABLE_FOREIGN_H
 #define EBSP_DATA_TABLE_FOREIGN_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #define FOREIGN_HEAD 4096 /* bytes that tell it */

@@ -5,7 +5,6 @@
 
 #include "data/table/cell.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -3,7 +3,6 @@
 #ifndef EBSP_DATA_TABLE_SEPARATOR_H
 #define EBSP_DATA_TABLE_SEPARATOR_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct err;

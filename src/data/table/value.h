@@ -5,8 +5,6 @@
 
 #include "data/table/cell.h"
 
-#include <stdbool.h>
-
 /* Dates are days since 1970-01-01, the time of day is a fraction of one. */
 enum value_type {
     VALUE_NUMBER, /* 1.5, 1,234.5, 12 %, 9.99 EUR with its sign, (1.23) */

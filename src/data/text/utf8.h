@@ -3,7 +3,6 @@
 #ifndef EBSP_DATA_TEXT_UTF8_H
 #define EBSP_DATA_TEXT_UTF8_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -11,7 +11,6 @@
 #include "hosts/check/overdue.h"
 #include "hosts/cluster/cluster.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>

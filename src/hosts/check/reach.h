@@ -5,7 +5,6 @@
 #ifndef EBSP_HOSTS_CHECK_REACH_H
 #define EBSP_HOSTS_CHECK_REACH_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -12,7 +12,6 @@
 #include "hosts/launch/route.h"
 #include "hosts/launch/slurm.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 

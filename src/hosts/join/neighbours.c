@@ -4,7 +4,6 @@
 #include "base/mem.h"
 
 #include <ctype.h>
-#include <stdbool.h>
 #include <stdlib.h>
 
 #define MAX_NEIGHBOURS 65536

@@ -5,7 +5,6 @@
 #ifndef EBSP_HOSTS_LAUNCH_EXPAND_H
 #define EBSP_HOSTS_LAUNCH_EXPAND_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -10,7 +10,6 @@
 
 #include "base/err.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* The waits of gate_note_refusal and gate_note_drop, for the user. */

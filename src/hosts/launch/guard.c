@@ -59,7 +59,7 @@ end_descendants(pid_t program, int *status)
 
 /* ---- the guard process --------------------------------------------------- */
 
-static _Noreturn void
+[[noreturn]] static void
 become_program(const char *const *argv)
 {
     sigset_t none;
@@ -119,7 +119,7 @@ wait_for_stop(struct watch *w, int status)
 }
 
 /* fd: to the parent, and the highest descriptor that the parent has opened. */
-static _Noreturn void
+[[noreturn]] static void
 become_guard(int fd, const char *const *argv)
 {
     struct watch w = {.p = {{.fd = fd, .events = POLLIN}, {.events = POLLIN}}};

@@ -5,7 +5,6 @@
 
 #include "base/json.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

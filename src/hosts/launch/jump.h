@@ -8,8 +8,6 @@
 #ifndef EBSP_HOSTS_LAUNCH_JUMP_H
 #define EBSP_HOSTS_LAUNCH_JUMP_H
 
-#include <stdbool.h>
-
 struct err;
 
 /* In a child of the coordinator: replaces the process by the ssh of argv. -1:

@@ -21,8 +21,6 @@
 #include "net/io/loop.h"
 #include "net/wire/join.h"
 
-#include <stdbool.h>
-
 struct launcher;
 struct remotes;
 struct srun;

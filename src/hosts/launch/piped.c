@@ -81,7 +81,7 @@ piped_fork(struct piped *p, struct err *err)
     return fork_with(p, 3, "ebsp worker", err);
 }
 
-static _Noreturn void
+[[noreturn]] static void
 become(const char *const *argv, bool is_quiet)
 {
     int errors = is_quiet ? open("/dev/null", O_WRONLY | O_CLOEXEC) : -1;

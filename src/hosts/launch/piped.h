@@ -6,7 +6,6 @@
 
 #include "base/os/ticker.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>

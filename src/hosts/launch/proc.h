@@ -3,7 +3,6 @@
 #ifndef EBSP_HOSTS_LAUNCH_PROC_H
 #define EBSP_HOSTS_LAUNCH_PROC_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>

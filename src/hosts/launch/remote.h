@@ -13,8 +13,6 @@
 #include "hosts/launch/send/request.h"
 #include "hosts/launch/send/send.h"
 
-#include <stdbool.h>
-
 struct child;
 struct gate;
 

@@ -3,7 +3,6 @@
 #ifndef EBSP_HOSTS_LAUNCH_ROUTE_H
 #define EBSP_HOSTS_LAUNCH_ROUTE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct err;

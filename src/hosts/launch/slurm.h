@@ -4,7 +4,6 @@
 #ifndef EBSP_HOSTS_LAUNCH_SLURM_H
 #define EBSP_HOSTS_LAUNCH_SLURM_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

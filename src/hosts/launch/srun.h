@@ -7,7 +7,6 @@
 
 #include "base/err.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define SRUN_ERROR 255 /* exit status when srun itself has failed */

@@ -8,8 +8,6 @@
 
 #include "base/err.h"
 
-#include <stdbool.h>
-
 struct buf;
 struct child;
 struct ssh;

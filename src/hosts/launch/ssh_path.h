@@ -10,7 +10,6 @@
 
 #include "net/io/loop.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct child;

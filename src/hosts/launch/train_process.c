@@ -32,7 +32,7 @@ fill_set(sigset_t *set)
         sigaddset(set, signals[i]);
 }
 
-static _Noreturn void
+[[noreturn]] static void
 exec_run(const struct train_process *c, const char *const *argv)
 {
     sigset_t set;

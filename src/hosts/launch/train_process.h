@@ -4,7 +4,6 @@
 #ifndef EBSP_HOSTS_LAUNCH_TRAIN_PROCESS_H
 #define EBSP_HOSTS_LAUNCH_TRAIN_PROCESS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 

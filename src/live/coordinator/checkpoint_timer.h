@@ -5,8 +5,6 @@
 #ifndef EBSP_LIVE_COORDINATOR_CHECKPOINT_TIMER_H
 #define EBSP_LIVE_COORDINATOR_CHECKPOINT_TIMER_H
 
-#include <stdbool.h>
-
 /* All times are in seconds of training. */
 struct checkpoint_timer {
     double wanted;  /* the job's interval; 0: nothing is ever due */

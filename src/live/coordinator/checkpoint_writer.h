@@ -11,8 +11,6 @@
 #include "core/checkpoint/checkpoint.h"
 #include "net/io/loop.h"
 
-#include <stdbool.h>
-
 struct checkpoint_writer;
 
 struct checkpoint_writer_result {

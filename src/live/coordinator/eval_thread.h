@@ -11,8 +11,6 @@
 #include "core/store/store.h"
 #include "net/io/loop.h"
 
-#include <stdbool.h>
-
 struct eval_thread;
 struct job;
 

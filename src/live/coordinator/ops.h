@@ -3,7 +3,6 @@
 #ifndef EBSP_LIVE_COORDINATOR_OPS_H
 #define EBSP_LIVE_COORDINATOR_OPS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -10,7 +10,6 @@
 #include "base/err.h"
 #include "net/wire/msg.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct worker_slot;

@@ -3,7 +3,6 @@
 #ifndef EBSP_LIVE_COORDINATOR_SCRIPTED_H
 #define EBSP_LIVE_COORDINATOR_SCRIPTED_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct policy_host_push;

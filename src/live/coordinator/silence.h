@@ -10,7 +10,6 @@
 #ifndef EBSP_LIVE_COORDINATOR_SILENCE_H
 #define EBSP_LIVE_COORDINATOR_SILENCE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct coordinator;

@@ -8,7 +8,6 @@
 #ifndef EBSP_LIVE_COORDINATOR_SLOT_STATE_H
 #define EBSP_LIVE_COORDINATOR_SLOT_STATE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct coordinator;

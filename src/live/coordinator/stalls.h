@@ -7,7 +7,6 @@
 
 #include "net/wire/msg.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct coordinator;

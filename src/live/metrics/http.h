@@ -10,7 +10,6 @@
 #ifndef EBSP_LIVE_METRICS_HTTP_H
 #define EBSP_LIVE_METRICS_HTTP_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

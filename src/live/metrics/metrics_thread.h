@@ -8,7 +8,6 @@
 #ifndef EBSP_LIVE_METRICS_METRICS_THREAD_H
 #define EBSP_LIVE_METRICS_METRICS_THREAD_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct tensorboard;

@@ -12,7 +12,6 @@
 #include "core/rundir/gain.h"
 #include "core/rundir/mix_effect.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct err;

@@ -103,9 +103,9 @@ static const struct field of_worker[] = {
     {0},
 };
 
-_Static_assert(sizeof(enum run_stats_phase) == sizeof(uint32_t) &&
-                   sizeof(enum run_stats_state) == sizeof(uint32_t),
-               "they are U32 in the tables");
+static_assert(sizeof(enum run_stats_phase) == sizeof(uint32_t) &&
+                  sizeof(enum run_stats_state) == sizeof(uint32_t),
+              "they are U32 in the tables");
 
 static size_t
 count_values(const struct field *f)

@@ -5,8 +5,6 @@
 #ifndef EBSP_LIVE_RUN_COORDINATOR_NODE_H
 #define EBSP_LIVE_RUN_COORDINATOR_NODE_H
 
-#include <stdbool.h>
-
 struct run_address;
 
 /* True if the run's coordinator is, or was, on another machine; fills *c.

@@ -5,7 +5,6 @@
 #ifndef EBSP_LIVE_RUN_OUTPUT_H
 #define EBSP_LIVE_RUN_OUTPUT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>

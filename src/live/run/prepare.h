@@ -7,8 +7,6 @@
 
 #include "core/job/tuning.h"
 
-#include <stdbool.h>
-
 struct log;
 struct train;
 

@@ -6,7 +6,6 @@
 
 #include "core/job/models/models.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 

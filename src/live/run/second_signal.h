@@ -4,7 +4,6 @@
 #ifndef EBSP_LIVE_RUN_SECOND_SIGNAL_H
 #define EBSP_LIVE_RUN_SECOND_SIGNAL_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Does this signal force the end?  It has come after_ns after the first.

@@ -9,7 +9,6 @@
 #include "hosts/cluster/cluster.h"
 #include "nn/range.h"
 
-#include <stdbool.h>
 #include <string.h>
 
 static bool

@@ -3,7 +3,6 @@
 #ifndef EBSP_LIVE_RUN_SERVERS_H
 #define EBSP_LIVE_RUN_SERVERS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 

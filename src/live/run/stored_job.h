@@ -3,7 +3,6 @@
 #ifndef EBSP_LIVE_RUN_STORED_JOB_H
 #define EBSP_LIVE_RUN_STORED_JOB_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct buf;

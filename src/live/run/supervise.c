@@ -10,7 +10,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -155,7 +154,7 @@ read_report(struct parent *p)
     close(p->fd);
 }
 
-static _Noreturn void
+[[noreturn]] static void
 end_by_signal(const struct parent *p, int signum)
 {
     signal(signum, SIG_DFL);

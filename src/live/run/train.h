@@ -10,7 +10,6 @@
 #include "hosts/invite/roster.h"
 #include "live/run/views.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct coordinator;

@@ -3,7 +3,6 @@
 #ifndef EBSP_LIVE_RUN_VIEWS_H
 #define EBSP_LIVE_RUN_VIEWS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct tensorboard;

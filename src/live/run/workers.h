@@ -7,7 +7,6 @@
 #include "hosts/launch/launch.h"
 #include "live/coordinator/coordinator.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct buf;

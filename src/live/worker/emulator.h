@@ -6,7 +6,6 @@
 
 #include "core/speed/speed.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct err;

@@ -9,7 +9,6 @@
 #ifndef EBSP_LIVE_WORKER_PLACEMENT_H
 #define EBSP_LIVE_WORKER_PLACEMENT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

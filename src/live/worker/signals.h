@@ -3,8 +3,6 @@
 #ifndef EBSP_LIVE_WORKER_SIGNALS_H
 #define EBSP_LIVE_WORKER_SIGNALS_H
 
-#include <stdbool.h>
-
 struct err;
 
 /* The signals that stop a run end this process after JOIN_LINGER_MS

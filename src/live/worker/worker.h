@@ -4,8 +4,6 @@
 #ifndef EBSP_LIVE_WORKER_WORKER_H
 #define EBSP_LIVE_WORKER_WORKER_H
 
-#include <stdbool.h>
-
 struct err;
 
 /* Reads its task from stdin (wire/join.h) and works until the coordinator sends

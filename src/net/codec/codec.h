@@ -30,7 +30,6 @@
 #ifndef EBSP_NET_CODEC_CODEC_H
 #define EBSP_NET_CODEC_CODEC_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

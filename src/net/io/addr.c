@@ -4,7 +4,6 @@
 #include "base/err.h"
 
 #include <netinet/in.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 

@@ -5,7 +5,6 @@
 
 #include "net/io/conn.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <uv.h>

@@ -9,7 +9,7 @@
 
 #define MAX_LABEL 16
 
-_Static_assert(WIRE_PROOF_BYTES == 32 && AUTH_KEY_BYTES == 32, "of SHA-256");
+static_assert(WIRE_PROOF_BYTES == 32 && AUTH_KEY_BYTES == 32, "of SHA-256");
 
 static int
 hmac(const uint8_t key[AUTH_KEY_BYTES], const void *text, size_t n,

@@ -5,7 +5,6 @@
 
 #include "net/wire/msg.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct err;

@@ -10,7 +10,6 @@
 
 #include "net/wire/msg.h"
 
-#include <stdbool.h>
 #include <uv.h>
 
 struct buf;

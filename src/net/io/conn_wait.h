@@ -5,8 +5,6 @@
 
 #include "net/wire/msg_wait.h"
 
-#include <stdbool.h>
-
 struct conn;
 
 /* Returns the head of the frame whose bulk has been arriving for more than a

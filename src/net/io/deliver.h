@@ -8,7 +8,6 @@
 
 #include "net/wire/pieces.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct conn;

@@ -43,7 +43,7 @@ struct pending {
     struct pending *prev, *next; /* oldest first */
 };
 
-_Static_assert(AUTH_KEY_BYTES == IO_KEY_BYTES, "one key");
+static_assert(AUTH_KEY_BYTES == IO_KEY_BYTES, "one key");
 
 struct listener {
     uv_tcp_t tcp;

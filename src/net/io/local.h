@@ -11,7 +11,6 @@
 #ifndef EBSP_NET_IO_LOCAL_H
 #define EBSP_NET_IO_LOCAL_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>

@@ -5,7 +5,6 @@
 
 #include "net/io/local.h"
 
-#include <stdbool.h>
 #include <sys/un.h>
 
 enum local_state {

@@ -7,7 +7,6 @@
 #include "net/io/loop.h"
 
 #include <netdb.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>

@@ -7,7 +7,6 @@
 #include "net/io/loop.h"
 
 #include <stdatomic.h>
-#include <stdbool.h>
 
 struct err;
 struct task_thread;

@@ -11,7 +11,6 @@
 
 #include "net/io/auth.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

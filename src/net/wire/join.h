@@ -11,7 +11,6 @@
 #ifndef EBSP_NET_WIRE_JOIN_H
 #define EBSP_NET_WIRE_JOIN_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

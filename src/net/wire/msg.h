@@ -24,8 +24,6 @@
 #include "net/wire/frame.h"
 #include "net/wire/work_times.h"
 
-#include <stdbool.h>
-
 struct buf;
 
 enum msg_type {

@@ -7,7 +7,6 @@
 #include "base/rd.h"
 
 #include <math.h>
-#include <stdbool.h>
 
 void
 msg_put_emulate(struct buf *b, const struct msg_emulate *m)

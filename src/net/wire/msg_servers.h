@@ -43,8 +43,6 @@
 #include "base/rd.h"
 #include "net/wire/msg.h"
 
-#include <stdbool.h>
-
 #define WIRE_SERVER_RANK UINT32_C(0x80000000) /* rank of server 0 */
 #define WIRE_MAX_SERVERS 64
 

@@ -7,7 +7,6 @@
 #ifndef EBSP_NET_WIRE_PIECES_H
 #define EBSP_NET_WIRE_PIECES_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

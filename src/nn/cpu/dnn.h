@@ -5,7 +5,6 @@
 #ifndef EBSP_NN_CPU_DNN_H
 #define EBSP_NN_CPU_DNN_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

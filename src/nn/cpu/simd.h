@@ -8,7 +8,6 @@
 
 #include "nn/cpu/cache.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -6,7 +6,6 @@
 #include "nn/cpu/ways.h"
 #include "nn/graph.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct buf;

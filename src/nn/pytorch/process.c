@@ -21,7 +21,7 @@
 
 /* The child has a process group of its own, so that a Ctrl-C leaves it the time
  * to finish its step. */
-static _Noreturn void
+[[noreturn]] static void
 exec_python(const char *const *argv, const int fd[N_FDS])
 {
     (void)setpgid(0, 0);

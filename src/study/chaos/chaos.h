@@ -9,7 +9,6 @@
 #include "study/chaos/injected_fault.h"
 #include "study/chaos/script.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct buf;

@@ -7,7 +7,6 @@
 #include "base/str.h"
 
 #include <inttypes.h>
-#include <stdbool.h>
 
 int
 growth_add(struct growth *g, const struct growth_sample *s, struct err *err)

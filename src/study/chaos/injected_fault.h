@@ -6,7 +6,6 @@
 #include "core/rundir/event.h"
 #include "study/chaos/script.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

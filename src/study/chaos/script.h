@@ -3,7 +3,6 @@
 #ifndef EBSP_STUDY_CHAOS_SCRIPT_H
 #define EBSP_STUDY_CHAOS_SCRIPT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -131,7 +131,7 @@ static const struct {
          "costs accuracy; --policy balance:min=8 prevents that"},
 };
 
-_Static_assert(ARRAY_LEN(warnings) == N_ADVICE_WARNINGS, "a text for each");
+static_assert(ARRAY_LEN(warnings) == N_ADVICE_WARNINGS, "a text for each");
 
 const char *
 advice_warning_name(enum advice_warning w)

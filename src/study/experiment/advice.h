@@ -9,7 +9,6 @@
 #include "core/speed/speed.h"
 #include "study/sim/sim.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -9,7 +9,6 @@
 #include "core/job/tuning.h"
 #include "study/experiment/scenario.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -34,7 +34,7 @@ server(void *ctx, unsigned part)
     struct bound *b = ctx;
     size_t begin = b->n_blocks * part / b->n_parts;
     size_t end = b->n_blocks * (part + 1) / b->n_parts;
-    _Alignas(64) float sum[BLOCK];
+    alignas(64) float sum[BLOCK];
 
     for (size_t i = begin; i < end; i++) {
         size_t at = i * BLOCK;

@@ -92,7 +92,7 @@ run_cell(const struct experiment *s, const struct cell *c)
                      json_text(err.text));
 }
 
-static _Noreturn void
+[[noreturn]] static void
 run_child(const struct experiment *s, const struct cell *c, int fd)
 {
     struct buf text = BUF_INIT(MAX_TEXT);

@@ -7,8 +7,6 @@
 #ifndef EBSP_STUDY_EXPERIMENT_POOL_H
 #define EBSP_STUDY_EXPERIMENT_POOL_H
 
-#include <stdbool.h>
-
 struct cell;
 struct err;
 struct pool;

@@ -7,7 +7,6 @@
 #include "core/job/job.h"
 
 #include <math.h>
-#include <stdbool.h>
 #include <string.h>
 
 #define MAX_KILLS 4096

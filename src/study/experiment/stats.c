@@ -2,7 +2,6 @@
 #include "study/experiment/stats.h"
 
 #include <math.h>
-#include <stdbool.h>
 
 #define MOST_TERMS 10000
 #define ENOUGH     1e-15

@@ -7,7 +7,6 @@
 #include "core/job/job.h"
 #include "study/report/run_timeline.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 

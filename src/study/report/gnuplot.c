@@ -57,7 +57,7 @@ close_fd(int *fd)
 }
 
 /* -d ignores the user's settings, so that reports look the same everywhere. */
-static _Noreturn void
+[[noreturn]] static void
 become_gnuplot(int in, int out, int errors)
 {
     static const char *const argv[] = {PROGRAM, "-d", NULL};

@@ -4,7 +4,6 @@
 #ifndef EBSP_STUDY_REPORT_GNUPLOT_H
 #define EBSP_STUDY_REPORT_GNUPLOT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct buf;

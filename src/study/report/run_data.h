@@ -9,7 +9,6 @@
 #include "core/rundir/gain.h"
 #include "study/report/curve.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct err;

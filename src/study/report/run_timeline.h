@@ -14,7 +14,6 @@
 
 #include "core/rundir/mix_effect.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct err;

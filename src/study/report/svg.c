@@ -7,7 +7,6 @@
 #include "base/err.h"
 #include "base/mem.h"
 
-#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 

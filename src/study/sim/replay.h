@@ -16,8 +16,6 @@
 #include "core/job/evaluate.h"
 #include "core/job/models/models.h"
 
-#include <stdbool.h>
-
 struct err;
 
 struct replay_config {

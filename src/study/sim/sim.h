@@ -8,7 +8,6 @@
 #include "core/policy/host.h"
 #include "core/speed/speed.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct err;

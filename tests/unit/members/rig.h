@@ -41,7 +41,7 @@ enum {
 enum { PUSH_FD, SUMS_FD }; /* of struct msg_memory */
 
 /* Declares the two names that `ld --wrap` gives to a function. */
-#define WRAPPED(name) __typeof__(name) __wrap_##name, __real_##name
+#define WRAPPED(name) typeof(name) __wrap_##name, __real_##name
 
 /* ---- what a test asks for, and what it gets ------------------------------ */
 

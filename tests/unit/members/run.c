@@ -35,7 +35,7 @@ must(bool holds, const char *fmt, ...)
     return false;
 }
 
-_Noreturn static void
+[[noreturn]] static void
 bail_out(const char *why)
 {
     printf("Bail out! %s\n", why);

@@ -17,10 +17,10 @@ struct frame {
     char bytes[]; /* the body, and then the bulk */
 };
 
-__typeof__(conn_send) fake_send __asm__("__wrap_conn_send");
-__typeof__(conn_send_or_close) fake_tell __asm__("__wrap_conn_send_or_close");
-__typeof__(conn_is_closing) fake_is_closing __asm__("__wrap_conn_is_closing");
-__typeof__(conn_close) fake_close __asm__("__wrap_conn_close");
+typeof(conn_send) fake_send __asm__("__wrap_conn_send");
+typeof(conn_send_or_close) fake_tell __asm__("__wrap_conn_send_or_close");
+typeof(conn_is_closing) fake_is_closing __asm__("__wrap_conn_is_closing");
+typeof(conn_close) fake_close __asm__("__wrap_conn_close");
 
 int
 fake_send(struct conn *c, uint16_t type, const void *body, size_t body_len,

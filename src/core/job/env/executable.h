@@ -5,7 +5,6 @@
 #define EBSP_CORE_JOB_ENV_EXECUTABLE_H
 
 #include <limits.h>
-#include <stdbool.h>
 
 struct program;
 

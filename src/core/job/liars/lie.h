@@ -4,7 +4,6 @@
 #ifndef EBSP_CORE_JOB_LIARS_LIE_H
 #define EBSP_CORE_JOB_LIARS_LIE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct err;

@@ -6,8 +6,6 @@
 
 #include "core/job/evaluate.h"
 
-#include <stdbool.h>
-
 /* Evaluates that answer on the test samples.  Sets the accuracy for classes,
  * and the loss for targets. */
 int baseline_evaluate(const struct dataset *d, struct evaluation *to,

@@ -5,7 +5,6 @@
 #ifndef EBSP_CORE_JOB_REFUSALS_REFUSALS_H
 #define EBSP_CORE_JOB_REFUSALS_REFUSALS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct err;

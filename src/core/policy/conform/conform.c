@@ -10,7 +10,6 @@
 #include "core/policy/spec.h"
 
 #include <math.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 

@@ -15,7 +15,6 @@
 #include "base/rng.h"
 #include "core/policy/host.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -7,7 +7,6 @@
 #ifndef EBSP_CORE_RUNDIR_PACK_CODER_H
 #define EBSP_CORE_RUNDIR_PACK_CODER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct buf;

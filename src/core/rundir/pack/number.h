@@ -3,7 +3,6 @@
 #ifndef EBSP_CORE_RUNDIR_PACK_NUMBER_H
 #define EBSP_CORE_RUNDIR_PACK_NUMBER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Without sign and exponent, which stay in the text: 0.025 is 25 and 3. */

@@ -3,7 +3,6 @@
 #ifndef EBSP_DATA_SETS_FORMATS_DIGITS_H
 #define EBSP_DATA_SETS_FORMATS_DIGITS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define DIGIT_SIDE   28

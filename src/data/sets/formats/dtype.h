@@ -4,7 +4,6 @@
 #ifndef EBSP_DATA_SETS_FORMATS_DTYPE_H
 #define EBSP_DATA_SETS_FORMATS_DTYPE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* "float32", "int16", "big-endian int32", ... for a file with numbers of

@@ -7,7 +7,6 @@
 #include "data/sets/formats/photo_split.h"
 #include "data/sets/rules.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <time.h>

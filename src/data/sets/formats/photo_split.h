@@ -3,8 +3,6 @@
 #ifndef EBSP_DATA_SETS_FORMATS_PHOTO_SPLIT_H
 #define EBSP_DATA_SETS_FORMATS_PHOTO_SPLIT_H
 
-#include <stdbool.h>
-
 /* The samples of a data set are in this order. */
 enum photo_split { PHOTO_TRAIN, PHOTO_VALIDATION, PHOTO_TEST, PHOTO_SPLITS };
 

@@ -5,7 +5,6 @@
 
 #include "data/sets/rules.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/stat.h>
 

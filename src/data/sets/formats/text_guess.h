@@ -3,8 +3,6 @@
 #ifndef EBSP_DATA_SETS_FORMATS_TEXT_GUESS_H
 #define EBSP_DATA_SETS_FORMATS_TEXT_GUESS_H
 
-#include <stdbool.h>
-
 /* True if the file or folder looks like a text; false if it cannot be read.
  * `encoding` is that of table/charset.h, or NULL. */
 bool text_guess(const char *path, const char *encoding);

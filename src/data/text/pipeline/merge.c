@@ -4,8 +4,6 @@
 #include "base/err.h"
 #include "base/mem.h"
 
-#include <stdbool.h>
-
 #define NONE UINT32_MAX
 
 struct merge {

@@ -4,7 +4,6 @@
 #ifndef EBSP_DATA_TEXT_PIPELINE_PATTERN_H
 #define EBSP_DATA_TEXT_PIPELINE_PATTERN_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct err;

@@ -13,7 +13,6 @@
 #ifndef EBSP_HOSTS_LAUNCH_SEND_BUNDLE_H
 #define EBSP_HOSTS_LAUNCH_SEND_BUNDLE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

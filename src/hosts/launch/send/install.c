@@ -93,7 +93,7 @@ struct tar_head {
     char name[100], mode[8], user[8], group[8], size[12], time[12], sum[8];
     char type, link[100], magic[8], rest[247];
 };
-_Static_assert(sizeof(struct tar_head) == BLOCK, "a head is one block");
+static_assert(sizeof(struct tar_head) == BLOCK, "a head is one block");
 
 static const char zeros[2 * BLOCK];
 

@@ -3,7 +3,6 @@
 #ifndef EBSP_HOSTS_LAUNCH_SEND_MANIFEST_H
 #define EBSP_HOSTS_LAUNCH_SEND_MANIFEST_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

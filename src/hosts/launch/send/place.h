@@ -4,7 +4,6 @@
 #define EBSP_HOSTS_LAUNCH_SEND_PLACE_H
 
 #include <fcntl.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <time.h>
 

@@ -5,7 +5,6 @@
 
 #include "hosts/launch/send/owner.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #define SEND_MAX_SESSIONS 256

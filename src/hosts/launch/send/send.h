@@ -20,7 +20,6 @@
 #define EBSP_HOSTS_LAUNCH_SEND_SEND_H
 
 #include <limits.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -188,7 +188,7 @@ serve(struct far *f)
     end_silent_sshd(f, now);
 }
 
-static _Noreturn void
+[[noreturn]] static void
 become_far_end(struct far *f, const struct piped *worker)
 {
     int nowhere = open("/dev/null", O_WRONLY | O_CLOEXEC);

@@ -29,7 +29,7 @@ struct letter {
     struct msghdr m;
     struct iovec part;
     uint8_t wish;
-    _Alignas(struct cmsghdr) char rights[CMSG_SPACE(2 * sizeof(int))];
+    alignas(struct cmsghdr) char rights[CMSG_SPACE(2 * sizeof(int))];
 };
 
 static void

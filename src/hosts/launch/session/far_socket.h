@@ -7,7 +7,6 @@
 #ifndef EBSP_HOSTS_LAUNCH_SESSION_FAR_SOCKET_H
 #define EBSP_HOSTS_LAUNCH_SESSION_FAR_SOCKET_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 struct err;

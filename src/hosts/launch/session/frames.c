@@ -4,8 +4,6 @@
 #include "base/err.h"
 #include "base/rd.h"
 
-#include <stdbool.h>
-
 void
 relay_put_head(uint8_t to[RELAY_HEAD], enum relay_kind kind, uint16_t n)
 {

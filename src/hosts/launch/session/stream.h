@@ -15,7 +15,6 @@
 #define EBSP_HOSTS_LAUNCH_SESSION_STREAM_H
 
 #include <poll.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -7,8 +7,6 @@
 #include "hosts/launch/session/session.h"
 #include "net/io/loop.h"
 
-#include <stdbool.h>
-
 struct session_watch;
 
 /* The text is safe for a terminal. */

@@ -14,7 +14,6 @@
 #include "live/coordinator/joiners/joiners.h"
 #include "net/io/local.h"
 
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>

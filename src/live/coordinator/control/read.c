@@ -7,7 +7,6 @@
 #include "live/coordinator/control/control.h"
 
 #include <ctype.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <string.h>
 

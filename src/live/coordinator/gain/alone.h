@@ -11,7 +11,6 @@
 #ifndef EBSP_LIVE_COORDINATOR_GAIN_ALONE_H
 #define EBSP_LIVE_COORDINATOR_GAIN_ALONE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define ALONE_RECENT  4

@@ -7,7 +7,6 @@
 #ifndef EBSP_LIVE_COORDINATOR_LIARS_LIARS_H
 #define EBSP_LIVE_COORDINATOR_LIARS_LIARS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct coordinator;

@@ -9,8 +9,6 @@
 #include "data/sets/serialized.h"
 #include "net/io/conn.h"
 
-#include <stdbool.h>
-
 /* Bytes that can be asked for: a head, which may be empty, and a body. */
 struct source {
     const uint8_t *head, *body; /* body NULL: it was not asked for yet */

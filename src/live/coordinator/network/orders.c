@@ -7,7 +7,7 @@
 
 #define MAX_REST ((size_t)WIRE_MAX_STEPS * 64) /* bytes of JSON */
 
-_Static_assert(WIRE_MAX_STEPS <= EVENT_MAX_STEPS, "readers refuse the event");
+static_assert(WIRE_MAX_STEPS <= EVENT_MAX_STEPS, "readers refuse the event");
 
 /* ---- orders -------------------------------------------------------------- */
 

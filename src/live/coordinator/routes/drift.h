@@ -5,7 +5,6 @@
 #ifndef EBSP_LIVE_COORDINATOR_ROUTES_DRIFT_H
 #define EBSP_LIVE_COORDINATOR_ROUTES_DRIFT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct drift_step {

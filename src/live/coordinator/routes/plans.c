@@ -7,9 +7,9 @@
 
 #include <string.h>
 
-_Static_assert(SUM_MAX_TREES == WIRE_MAX_TREES &&
-                   SURVEY_COORDINATOR == WIRE_COORDINATOR,
-               "a plan goes onto the wire as it is");
+static_assert(SUM_MAX_TREES == WIRE_MAX_TREES &&
+                  SURVEY_COORDINATOR == WIRE_COORDINATOR,
+              "a plan goes onto the wire as it is");
 
 /* ---- trees of hosts ------------------------------------------------------ */
 

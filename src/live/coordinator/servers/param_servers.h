@@ -11,8 +11,6 @@
 #include "net/wire/msg_servers.h"
 #include "nn/range.h"
 
-#include <stdbool.h>
-
 struct buf;
 struct conn;
 struct job;

@@ -4,7 +4,6 @@
 #ifndef EBSP_LIVE_COORDINATOR_WAITS_LIST_H
 #define EBSP_LIVE_COORDINATOR_WAITS_LIST_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct coordinator;

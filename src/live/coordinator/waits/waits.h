@@ -5,7 +5,6 @@
 #ifndef EBSP_LIVE_COORDINATOR_WAITS_WAITS_H
 #define EBSP_LIVE_COORDINATOR_WAITS_WAITS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

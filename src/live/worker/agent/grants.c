@@ -10,9 +10,9 @@
 
 #define MAX_UNSENT ((size_t)16 << 20) /* bytes */
 
-_Static_assert(PACKET_ADVICE == MSG_GRANT_ADVICE, "it is passed on");
+static_assert(PACKET_ADVICE == MSG_GRANT_ADVICE, "it is passed on");
 /* NOLINTNEXTLINE(misc-redundant-expression) */
-_Static_assert(PACKET_CLOSED == MSG_GRANT_CLOSED, "it is passed on");
+static_assert(PACKET_CLOSED == MSG_GRANT_CLOSED, "it is passed on");
 
 void
 grants_init(struct grants *g, struct agent *a, struct call_times *times)

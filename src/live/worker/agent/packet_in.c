@@ -18,13 +18,13 @@
 #include <math.h>
 #include <string.h>
 
-_Static_assert(PACKET_ALIGN == SEGMENT_ALIGN, "both sides compute offsets");
-_Static_assert(PACKET_MAX_HAND == WIRE_MAX_DEALT, "both sides queue as many");
-_Static_assert(PACKET_MAX_NOTICE == WIRE_MAX_NOTICE, "a notice is passed on");
-_Static_assert(PACKET_MAX_GROUPS == PROGRAM_MAX_GROUPS, "a PUSH has to fit");
-_Static_assert(PACKET_MAX_MEMBERS == WIRE_MAX_MEMBERS, "a RESULT has to fit");
-_Static_assert(PACKET_MAX_TENSORS == WIRE_MAX_TENSORS, "a RESULT has to fit");
-_Static_assert(PACKET_SKETCH_SIZE == PROGRAM_SKETCH_SIZE, "it is passed on");
+static_assert(PACKET_ALIGN == SEGMENT_ALIGN, "both sides compute offsets");
+static_assert(PACKET_MAX_HAND == WIRE_MAX_DEALT, "both sides queue as many");
+static_assert(PACKET_MAX_NOTICE == WIRE_MAX_NOTICE, "a notice is passed on");
+static_assert(PACKET_MAX_GROUPS == PROGRAM_MAX_GROUPS, "a PUSH has to fit");
+static_assert(PACKET_MAX_MEMBERS == WIRE_MAX_MEMBERS, "a RESULT has to fit");
+static_assert(PACKET_MAX_TENSORS == WIRE_MAX_TENSORS, "a RESULT has to fit");
+static_assert(PACKET_SKETCH_SIZE == PROGRAM_SKETCH_SIZE, "it is passed on");
 
 static int
 fail_malformed(struct err *err)

@@ -13,10 +13,10 @@
 #define PIECE                                                                  \
     ((size_t)16 << 20) /* bytes or numbers that are copied at a time */
 
-_Static_assert((int)EBSP_PRECISION_BFLOAT16 == TENSORS_BF16 &&
-                   (int)EBSP_PRECISION_FLOAT16 == TENSORS_F16 &&
-                   EBSP_STATE_ABSENT == PROGRAM_STATE_ABSENT,
-               "a program reads the types in a blob");
+static_assert((int)EBSP_PRECISION_BFLOAT16 == TENSORS_BF16 &&
+                  (int)EBSP_PRECISION_FLOAT16 == TENSORS_F16 &&
+                  EBSP_STATE_ABSENT == PROGRAM_STATE_ABSENT,
+              "a program reads the types in a blob");
 
 /* A copy may keep the loop from running for many seconds. */
 static void

@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-_Static_assert(PACKET_MAX_ADDENDS == WIRE_MAX_ADDENDS, "they are passed on");
+static_assert(PACKET_MAX_ADDENDS == WIRE_MAX_ADDENDS, "they are passed on");
 
 void
 agent_answer_total(struct agent *a)

@@ -60,7 +60,7 @@ static void
 on_readable(uv_poll_t *p, int status, int events)
 {
     struct turns *t = p->data;
-    _Alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof(struct ucred))];
+    alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof(struct ucred))];
     char text[sizeof t->place.text] = "";
     struct msghdr m = {.msg_iov = &(struct iovec){text, sizeof text - 1},
                        .msg_iovlen = 1,

@@ -9,8 +9,6 @@
 #include "core/step/network.h"
 #include "net/io/loop.h"
 
-#include <stdbool.h>
-
 struct err;
 struct join;
 struct model_text;

@@ -3,8 +3,6 @@
 #ifndef EBSP_LIVE_WORKER_NETWORK_DEVICE_H
 #define EBSP_LIVE_WORKER_NETWORK_DEVICE_H
 
-#include <stdbool.h>
-
 struct err;
 struct join;
 struct work_times;

@@ -5,7 +5,6 @@
 #ifndef EBSP_LIVE_WORKER_NETWORK_TEACHER_FILE_H
 #define EBSP_LIVE_WORKER_NETWORK_TEACHER_FILE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct err;

@@ -8,8 +8,6 @@
 #include "net/io/loop.h"
 #include "net/wire/join.h"
 
-#include <stdbool.h>
-
 /* Prints a line of an answer. A failure is ignored: if the reader is gone,
  * stdin ends, too, and with it the probe. */
 void probe_print(const char *key, const char *fmt, ...)

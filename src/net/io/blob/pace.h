@@ -10,7 +10,6 @@
 #ifndef EBSP_NET_IO_BLOB_PACE_H
 #define EBSP_NET_IO_BLOB_PACE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define BLOB_PACE_REQUESTS 256 /* that may be open */

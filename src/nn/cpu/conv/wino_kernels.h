@@ -14,7 +14,6 @@
 #ifndef EBSP_NN_CPU_CONV_WINO_KERNELS_H
 #define EBSP_NN_CPU_CONV_WINO_KERNELS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct pixel_output;

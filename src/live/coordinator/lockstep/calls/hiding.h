@@ -6,7 +6,6 @@
 #ifndef EBSP_LIVE_COORDINATOR_LOCKSTEP_CALLS_HIDING_H
 #define EBSP_LIVE_COORDINATOR_LOCKSTEP_CALLS_HIDING_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Both structs begin as zeros, and then the exchange is hidden. */

@@ -8,7 +8,6 @@
 #ifndef EBSP_LIVE_COORDINATOR_LOCKSTEP_CALLS_TRIALS_H
 #define EBSP_LIVE_COORDINATOR_LOCKSTEP_CALLS_TRIALS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum trial_owner {

@@ -10,8 +10,6 @@
 #ifndef EBSP_LIVE_COORDINATOR_LOCKSTEP_MEMBERSHIP_MEMBER_STATE_H
 #define EBSP_LIVE_COORDINATOR_LOCKSTEP_MEMBERSHIP_MEMBER_STATE_H
 
-#include <stdbool.h>
-
 struct worker_slot;
 
 enum membership {
