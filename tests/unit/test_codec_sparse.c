@@ -87,7 +87,8 @@ test_sample(void)
 static void
 test_randomk(struct rng *rng)
 {
-    enum { ROUNDS = 2000, SIZE = 50 };
+    constexpr int ROUNDS = 2000;
+    constexpr int SIZE = 50;
     struct codec_part all = {.n = SIZE};
     struct codec_spec s = {.kind = CODEC_RANDOMK, .share = 0.2};
     struct codec *c = codec_new(&s, &all, 1, SIZE, NULL);

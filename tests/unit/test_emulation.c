@@ -245,7 +245,7 @@ by_value(const void *a, const void *b)
 static struct sample
 draw(const char *spec, uint32_t rank)
 {
-    enum { N = 20000 };
+    constexpr int N = 20000;
     static double v[N];
     struct speeds s;
     struct sample r = {0, 0, 0};

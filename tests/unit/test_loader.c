@@ -235,7 +235,9 @@ crops_and_flips(void)
 static void
 parts_are_enlarged(void)
 {
-    enum { SIDE = 16, PLANE = SIDE * SIDE, TRIES = 2000 };
+    constexpr int SIDE = 16;
+    constexpr int PLANE = SIDE * SIDE;
+    constexpr int TRIES = 2000;
     struct dataset d = {.type = DATA_F32, .shape = {3, {2, SIDE, SIDE}}};
     struct augment_config a = {.cut = 0.25, .flip = true};
     float image[2 * PLANE], x[2 * PLANE];

@@ -288,7 +288,7 @@ pages(void)
     open_alive(&s, run);
     (void)top_view_make(&v, &s, NULL, &err);
     top_view_sort(&v, TOP_RANK, false);
-    is_int(top_page_make(&p, &v, TOP_PARTS + RUN_WAIT, &err), 0, "a page");
+    is_int(top_page_make(&p, &v, TOP_PARTS + (int)RUN_WAIT, &err), 0, "a page");
     is_int(p.n, 8, "its lines");
     is_str(p.line[p.n_head - 1].text,
            "rank host      state        iter    it/s  comp  data  push  WAIT  "

@@ -11,7 +11,7 @@
 #include <stdlib.h>
 
 /* The other half is left for plan_search. */
-enum { N_SHARED = SUM_MAX_TREES / 2 };
+constexpr int N_SHARED = SUM_MAX_TREES / 2;
 
 struct ranked_host {
     double key;

@@ -43,7 +43,7 @@ hosts_get_rate(unsigned a, unsigned b)
 
     return a == b || !rate[0]
                ? FAST_RATE
-               : fmin(rate[a], rate[b]) * N_FLOATS * sizeof(float);
+               : fmin(rate[a], rate[b]) * (double)N_FLOATS * sizeof(float);
 }
 
 /* ---- io/gauge.h ---------------------------------------------------------- */
