@@ -251,6 +251,12 @@ shared() {
     [ -e "$EBSP_SHARED/$1" ] || skip "no $1 beside the source"
 }
 
+# shell_script FILE TEXT: writes a program that sh runs.
+shell_script() {
+    printf '#!/bin/sh\n%s\n' "$2" >"$1"
+    chmod +x "$1"
+}
+
 # jq 1.7 keeps numbers as they are written: it prints 0.0, and 0.10000000000000001
 # is not 0.1.  This filter makes doubles of them, as earlier versions do by themselves.
 as_doubles='if (1.0 | tojson) == "1" then . else walk(if type == "number" then . + 0 else . end) end'

@@ -15,23 +15,29 @@ teardown() { sshd_teardown; }
 export EBSP_TORCH_PYTHON=/usr/bin/python3
 
 # copy_source [FILE...]: the files of the package and these go into source/, because
-# pip builds where they are.
+# pip builds where they are.  If files are named, they must include packaging/compiler.
 copy_source() {
     mkdir source
     (cd "$EBSP_SRCDIR" && cp -r --parents --no-preserve=mode pyproject.toml \
         setup.py MANIFEST.in configure.ac LICENSE python include src/client \
-        packaging/compiler "$@" "$OLDPWD/source")
+        "${@:-packaging/compiler}" "$OLDPWD/source")
 }
 
-# installs WHAT PATTERN: into a virtual environment, where it then trains.  The
-# pattern is the reason why it has no command.
-installs() {
-    local module version
+# make_environment: makes the virtual environment env/, whose pip needs no index.
+make_environment() {
+    local module
     for module in venv pip setuptools wheel; do
         needs "$module"
     done
     unset PYTHONPATH EBSP_LIBRARY
     "$python" -m venv --system-site-packages --without-pip env
+}
+
+# installs WHAT PATTERN: into a virtual environment, where it then trains.  The
+# pattern is the reason why it has no command.
+installs() {
+    local version
+    make_environment
     run -0 env/bin/python -m pip install --no-build-isolation --no-index "$1"
     [[ $output == *"without the command"$2 ]]
     version=$("$EBSP" --version | awk 'NR == 1 { print $2 }')
@@ -58,6 +64,15 @@ installs() {
     git -C source -c user.name=test -c user.email=test@ebsp.example \
         commit -q -m all
     installs "git+file://$PWD/source" '*has failed*too old*'
+}
+
+# bats test_tags=plain
+@test "pip names the remedy if there is no compiler that is recent enough" {
+    copy_source
+    shell_script source/packaging/compiler 'exit 1'
+    make_environment
+    CC='' run -1 env/bin/python -m pip install --no-build-isolation --no-index ./source
+    [[ $output == *"ebsp needs GCC 16"*"packaging/compiler --download"* ]]
 }
 
 # bats test_tags=slow
@@ -87,13 +102,9 @@ installs() {
 
 # install_wheel: builds it, and installs it into the virtual environment env/.
 install_wheel() {
-    local module
-    for module in venv pip setuptools wheel; do
-        needs "$module"
-    done
-    unset MAKEFLAGS MFLAGS MAKELEVEL MAKEOVERRIDES PYTHONPATH EBSP_LIBRARY
+    make_environment
+    unset MAKEFLAGS MFLAGS MAKELEVEL MAKEOVERRIDES
     make -s -C "$EBSP_BUILDDIR" wheel BUNDLE_DIR="$PWD" PYTHON="$python"
-    "$python" -m venv --system-site-packages --without-pip env
     run -0 env/bin/python -m pip install --no-index ebsp-*-manylinux_*.whl
     [[ $output != *"without the command"* ]]
 }
