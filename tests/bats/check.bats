@@ -48,10 +48,7 @@ sshd_commands() {
 no_processes() { [ -z "$(leftovers)$(clients)$(sshd_commands)" ]; }
 
 # impostor SCRIPT: what the hosts run instead of ebsp.
-impostor() {
-    printf '#!/bin/sh\n%s\n' "$1" >impostor
-    chmod +x impostor
-}
+impostor() { shell_script impostor "$1"; }
 # As this one greets, whatever its protocol.
 greeting="echo '$("$EBSP" worker --join-from-stdin </dev/null 2>/dev/null | grep '^ebsp-worker')'"
 

@@ -10,31 +10,26 @@ setup() {
     mkdir bin packaging
     cp "$EBSP_SRCDIR/packaging/compiler" packaging
     export PATH=$PWD/bin:$PATH XDG_CACHE_HOME=$PWD/cache
-    program bin/gcc 'echo 12'
-    program bin/gcc-16 'exit 127'
-}
-
-program() {
-    printf '#!/bin/sh\n%s\n' "$2" >"$1"
-    chmod +x "$1"
+    shell_script bin/gcc 'echo 12'
+    shell_script bin/gcc-16 'exit 127'
 }
 
 @test "the first compiler that is recent enough is chosen" {
     run -1 packaging/compiler
     [ -z "$output" ]
-    program bin/gcc-16 'echo 16'
+    shell_script bin/gcc-16 'echo 16'
     [ "$(packaging/compiler)" = gcc-16 ]
-    program bin/gcc 'echo 17'
+    shell_script bin/gcc 'echo 17'
     [ "$(packaging/compiler --download)" = gcc ]
     [ ! -e cache ]
 }
 
 @test "a failed download leaves no compiler, and a complete one is found again" {
-    program packaging/conda-install 'exit 1'
+    shell_script packaging/conda-install 'exit 1'
     run -1 packaging/compiler --download
     run -1 packaging/compiler
-    program downloaded 'echo 16'
-    program packaging/conda-install \
+    shell_script downloaded 'echo 16'
+    shell_script packaging/conda-install \
         'install -D downloaded "$1/bin/$(uname -m)-conda-linux-gnu-gcc"'
     [ "$(packaging/compiler --download)" = "$PWD/cache/ebsp/gcc/gcc-16" ]
     [ "$(packaging/compiler)" = "$PWD/cache/ebsp/gcc/gcc-16" ]

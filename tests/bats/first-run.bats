@@ -15,12 +15,13 @@ setup() {
     cp "$EBSP_SRCDIR/packaging/lacking.py" tree/packaging
     export PATH=$PWD/bin:$PATH PYTHONPATH=$PWD/modules HERE=$PWD
     for name in bin/{apt-get,autoreconf,cc,dpkg-query} tree/{configure,packaging/compiler}; do
-        program "$name" true
+        shell_script "$name" true
     done
-    program bin/id 'echo 0'
-    program bin/python3 'exec /usr/bin/python3 "$@" --without-pip'
-    program bin/make 'echo "$*" >>"$HERE/made"'
-    program command 'echo "$PWD $(command -v python3) $*" >"$HERE/ran"; exit ${STATUS:-0}'
+    shell_script bin/id 'echo 0'
+    shell_script bin/python3 'exec /usr/bin/python3 "$@" --without-pip'
+    shell_script bin/make 'echo "$*" >>"$HERE/made"'
+    shell_script command \
+        'echo "$PWD $(command -v python3) $*" >"$HERE/ran"; exit ${STATUS:-0}'
     cat >modules/pip.py <<'END'
 import os, shutil, sys
 here, words = os.environ["HERE"], sys.argv[2:]
@@ -33,11 +34,6 @@ for word in words:
             print(name, file=open(f"{here}/installed", "a"))
 END
     echo 'import torch' >code/train.py
-}
-
-program() {
-    printf '#!/bin/sh\n%s\n' "$2" >"$1"
-    chmod +x "$1"
 }
 
 @test "run makes an environment, runs in this folder, and sets up nothing twice" {
@@ -79,10 +75,10 @@ program() {
 }
 
 @test "wheel takes the libraries of the system only if it must, and says so" {
-    program tree/packaging/manylinux true
+    shell_script tree/packaging/manylinux true
     tree/quickstart wheel
     [ ! -e made ]
-    program tree/packaging/manylinux false
+    shell_script tree/packaging/manylinux false
     run -0 tree/quickstart wheel
     [[ $output == *'not the portable wheel'* ]]
     grep ' wheel$' made

@@ -242,10 +242,7 @@ of_check_all=(check-together check-alone check-slow check-large check-generated 
     check-clang check-tsan check-valgrind check-fuzz lint-deep distcheck)
 
 # instead_of NAME SCRIPT: takes the place of tests/NAME.
-instead_of() {
-    printf '#!/bin/sh\n%s\n' "$2" >"tree/tests/$1"
-    chmod +x "tree/tests/$1"
-}
+instead_of() { shell_script "tree/tests/$1" "$2"; }
 
 @test "train builds, then trains with our arguments last" {
     fake_project

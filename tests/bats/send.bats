@@ -181,10 +181,7 @@ is_sent() {
 }
 
 # host_has NAME SCRIPT: a program of the host.
-host_has() {
-    printf '#!/bin/sh\n%s\n' "$2" >"$sshd_dir/bin/$1"
-    chmod +x "$sshd_dir/bin/$1"
-}
+host_has() { shell_script "$sshd_dir/bin/$1" "$2"; }
 
 @test "a host that cannot run this ebsp gets nothing, and the way out is named" {
     local needed
