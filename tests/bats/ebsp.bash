@@ -38,8 +38,9 @@ print_helpers() {
 
 ebsp_setup() {
     # bats records the stack before each command, which takes far longer than most
-    # commands.  Without the option T it does so only for the lines of the case.
+    # commands.  Here it does so only for the lines of the case.
     set +T
+    declare -ft "$BATS_TEST_NAME"
     trap 'bats_error_trap; trap - DEBUG; print_helpers' ERR
     cd "$BATS_TEST_TMPDIR" || return
     export HOME=$BATS_TEST_TMPDIR LC_ALL=C.UTF-8 TZ=UTC
