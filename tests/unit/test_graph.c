@@ -30,7 +30,7 @@ refused(const char *text, const char *want)
     struct graph *g = graph_of(text, &e);
 
     ok(!g && e.code == ERR_CONFIG, "refused");
-    is_str(e.text, want, want);
+    is_str(e.text, want, "the message");
     graph_free(g);
 }
 
