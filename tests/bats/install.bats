@@ -67,7 +67,7 @@ prefix() { cd "$root$(build print-prefix)" && pwd; }
     export EBSP=$prefix/bin/ebsp
     expect 0 policy new mine
     # shellcheck disable=SC2086 # several words
-    "${CC:-cc}" $flags -shared -fPIC -o mine.so mine.c
+    ${CC:-cc} $flags -shared -fPIC -o mine.so mine.c
     expect 0 policy show ./mine.so
 }
 
