@@ -658,7 +658,8 @@ int
 program_env_enter(struct program *p, const char *text, enum program_site site,
                   struct buf *notes, struct err *err)
 {
-    const char *bundle = getenv(BUNDLE), *name;
+    const char *sent = getenv(BUNDLE), *name;
+    char bundle[PATH_MAX]; /* a copy, since setenv may invalidate `sent` */
     struct program_host host;
     struct json_doc doc;
     json_t *v, *copy;
@@ -668,6 +669,7 @@ program_env_enter(struct program *p, const char *text, enum program_site site,
         return err_set(err, ERR_PROTO, "stdin: a job without a command");
     if (json_doc_parse(&doc, "stdin", text, strlen(text), err) != 0)
         return -1;
+    (void)str_printf(bundle, sizeof bundle, "%s", sent ? sent : "");
     host = (struct program_host){
         .dir = json_string_value(json_object_get(doc.root, "dir")),
         .python = json_string_value(json_object_get(doc.root, "python")),
@@ -690,7 +692,7 @@ program_env_enter(struct program *p, const char *text, enum program_site site,
             r = set_variable(
                 name, env_copy_move(copy, json_string_value(v), p->moved), err);
     }
-    if (r == 0 && bundle)
+    if (r == 0 && *bundle)
         r = offer_bundle(bundle, err);
     else if (r == 0 && host.gets_ebsp)
         r = offer_installed(err);
