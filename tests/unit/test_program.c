@@ -5,6 +5,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "core/job/job.h"
+#include "core/job/program.h"
 #include "core/store/store.h"
 #include "live/coordinator/program/model_text.h"
 #include "live/worker/agent/packet_in.h"
@@ -218,6 +219,35 @@ test_many_values(void)
        "the characters of names are no values");
 }
 
+/* Whether a tensor of so many floats and a scalar behind it are a model. */
+static bool
+fits_with_scalar(json_int_t floats)
+{
+    char name[] = "model";
+    struct json_doc doc = {
+        .name = name,
+        .root = json_pack(
+            "{s:{s:i, s:i, s:i, s:i}, s:[{s:s, s:[I]}, {s:s, s:[]}]}", "loop",
+            "batches", 1, "samples", 1, "epochs", 1, "groups", 0, "tensors",
+            "name", "w", "shape", floats, "name", "scalar", "shape")};
+    struct jcur root = jcur_root(&doc);
+    struct program_model m;
+    bool fits = program_model_read(&m, &root, NULL) == 0;
+
+    program_model_release(&m);
+    json_decref(doc.root);
+    return fits;
+}
+
+static void
+test_most_floats(void)
+{
+    const json_int_t most = FRAME_MAX_BULK / sizeof(float);
+
+    ok(fits_with_scalar(most - SEGMENT_ALIGN), "a model may fill a frame");
+    ok(!fits_with_scalar(most), "a scalar beyond a full frame is refused");
+}
+
 int
 main(void)
 {
@@ -227,5 +257,6 @@ main(void)
     test_store();
     test_small_socket();
     test_many_values();
+    test_most_floats();
     return done();
 }

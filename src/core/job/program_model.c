@@ -8,6 +8,7 @@
 
 #include <inttypes.h>
 #include <math.h>
+#include <stdckdint.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -112,15 +113,15 @@ read_shape(struct segment *s, const struct jcur *tensor, struct err *err)
         s->dim[d] = json_integer_value(json_array_get(shape.v, d));
         if (s->dim[d] < 1)
             return err_set(err, ERR_CONFIG, "tensor \"%s\" is empty", s->name);
-        if (s->offset >= MAX_FLOATS ||
-            (uint64_t)s->dim[d] > (MAX_FLOATS - s->offset) / s->count)
-            return err_set(err, ERR_CONFIG,
-                           "with tensor \"%s\" there are more than %" PRIu64
-                           " numbers to exchange: freeze a part of the model, "
-                           "or train adapters such as LoRA",
-                           s->name, MAX_FLOATS);
-        s->count *= (size_t)s->dim[d];
+        if (ckd_mul(&s->count, s->count, s->dim[d]))
+            s->count = SIZE_MAX;
     }
+    if (s->count > MAX_FLOATS - s->offset)
+        return err_set(err, ERR_CONFIG,
+                       "with tensor \"%s\" there are more than %" PRIu64
+                       " numbers to exchange: freeze a part of the model, "
+                       "or train adapters such as LoRA",
+                       s->name, MAX_FLOATS);
     return 0;
 }
 
