@@ -197,7 +197,7 @@ BATS_TESTS += tests/bats/results.bats
 BATS_TESTS += tests/bats/lead-files.bats tests/bats/reconnect.bats \
 	tests/bats/copies.bats tests/bats/rescue.bats
 EXTRA_DIST += tests/tools/nat.bash tests/tools/stand-in-ssh.bash \
-	tests/conda-sshd
+	tests/conda-program
 EXTRA_DIST += tests/tools/slurm.bash tests/tools/slurm.conf.in
 
 # policy

@@ -102,15 +102,15 @@ END
     grep -q 'recommends ccache$' ran
 }
 
-@test "PyTorch and clang 22 are installed on Debian, not on Ubuntu and its relatives" {
-    printf '%s\n' python3-torch mypy clang-tidy-22 >absent
+@test "clang 22 is installed on Debian, not on Ubuntu and its relatives" {
+    printf '%s\n' bats clang-tidy-22 >absent
     tree/quickstart deps check
-    grep -q 'recommends python3-torch mypy clang-tidy-22$' ran
+    grep -q 'recommends bats clang-tidy-22$' ran
     for system in ID=ubuntu 'ID=linuxmint ID_LIKE="ubuntu debian"'; do
         rm ran
         echo "$system" >os-release
         tree/quickstart deps check
-        grep -q 'recommends mypy$' ran
+        grep -q 'recommends bats$' ran
     done
 }
 

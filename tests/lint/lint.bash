@@ -64,15 +64,9 @@ skip() {
 
 have() { command -v "$1" >/dev/null; }
 
-# need_version RULE VERSION COMMAND...: skips the rule and ends the lint, unless the
-# linter has this version.  The sources are kept clean for that of Debian 12, and
-# each other one has opinions of its own.
-need_version() {
-    [[ $("${@:3}" --version) =~ [0-9]+(\.[0-9]+)+ && ${BASH_REMATCH[0]}. == "$2".* ]] &&
-        return
-    skip "$1" "${*: -1} is not version $2"
-    done_linting
-}
+# pinned NAME VERSION: prints the path of that release of a linter, which it may have to
+# download.  Each release has opinions of its own, so all systems use the same one.
+pinned() { "$lint_dir/../conda-program" "$1" "$1==$2"; }
 
 libraries=(jansson libuv libcrypto libssl libarchive zlib libxxhash libjpeg libpng
     libwebp libpcre2-8)

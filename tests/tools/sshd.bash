@@ -40,11 +40,12 @@ allow_late_sanitizer() {
 }
 
 # need_penalties: from here on an sshd bans an address for failed logins, as
-# OpenSSH 9.8 and later do by default.  It may have to be downloaded.
+# OpenSSH 9.8 and later do by default.  It comes from conda-forge.
 need_penalties() {
     # shellcheck disable=SC2154 # set by ebsp.bash
-    sshd_program=$(XDG_CACHE_HOME=$users_cache "$EBSP_SRCDIR/tests/conda-sshd") ||
-        skip "needs: OpenSSH 9.8, or conda-forge"
+    sshd_program=$(XDG_CACHE_HOME=$users_cache \
+        "$EBSP_SRCDIR/tests/conda-program" sshd 'openssh>=9.8') ||
+        skip "needs: conda-forge"
     sshd_has_penalties=1
     # The folder that the sshd of conda-forge wants to be locked up in.
     [ "$(id -u)" -ne 0 ] || mkdir -p /var/empty

@@ -124,7 +124,6 @@ policy_check(const struct policy_args *args, struct err *err)
     struct outcome *o;
     int r;
 
-    /* cppcheck-suppress invalidFunctionArg ; -1 is right for no file */
     o = mmap(NULL, sizeof *o, prot, flags, -1, 0);
     if (o == MAP_FAILED)
         return err_errno(err, "mmap");

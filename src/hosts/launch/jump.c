@@ -48,6 +48,7 @@ jump_exec_first(char **argv, struct err *err)
     snprintf(self, sizeof self, PROC "%d/exe", (int)coordinator);
     if (setenv(VARIABLE, program, 1) != 0)
         return err_errno(err, "environment");
+    /* cppcheck-suppress autoVariables ; only this call reads it */
     argv[0] = self;
     execvp(program, argv);
     return err_errno(err, "start \"%s\"", program);

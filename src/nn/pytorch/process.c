@@ -27,6 +27,7 @@ exec_python(const char *const *argv, const int fd[N_FDS])
     (void)setpgid(0, 0);
     for (size_t i = 0; i < N_FDS; i++)
         (void)fcntl(fd[i], F_SETFD, 0);
+    /* cppcheck-suppress leakNoVarFunctionCall ; this process ends */
     subprocess_exec(argv[0], argv, open("/dev/null", O_RDONLY | O_CLOEXEC),
                     STDERR_FILENO, -1);
     _exit(NO_PYTHON);

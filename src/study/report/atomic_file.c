@@ -64,6 +64,7 @@ atomic_file_open(struct atomic_file *d, const char *path, struct err *err)
     d->f = fdopen(fd, "w");
     if (!d->f) {
         err_errno(err, "%s", path);
+        /* cppcheck-suppress doubleFree ; a failed fdopen leaves it open */
         close(fd);
         atomic_file_drop(d);
         return -1;

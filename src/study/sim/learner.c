@@ -169,6 +169,7 @@ pull(struct learner *l, struct learner_worker *p, bool keep, struct err *err)
         return -1;
     p->pulled = params;
     p->copy = params ? NULL : copy_ref(p->order.copy);
+    /* cppcheck-suppress nullPointer ; without params there is a copy */
     p->state.params = params ? params->v : p->copy->v;
     return 0;
 }
