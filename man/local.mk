@@ -48,10 +48,6 @@ MAN_PODS += man/ebsp-policy-asp.7.pod man/ebsp-policy-backup.7.pod \
 MAN_PODS += man/ebsp-client.3.pod man/ebsp-python.7.pod man/ebsp-limits.7.pod \
 	man/ebsp-internals.7.pod man/ebsp-tools.7.pod
 
-# names that lead to other pages
-MAN_PODS += man/ebsp-dealt.7.pod man/ebsp-loops.7.pod man/ebsp-script.7.pod \
-	man/ebsp-step.7.pod man/ebsp-steps.7.pod man/ebsp-tutorial.7.pod
-
 # to learn from
 MAN_PODS += man/ebsp-glossary.7.pod man/ebsp-guide.7.pod \
 	man/ebsp-tutorial-policies.7.pod man/ebsp-troubleshooting.7.pod \

@@ -21,7 +21,7 @@ overview(void)
     }
     puts("\n\"ebsp help SUB\" or \"ebsp SUB --help\" lists the options of a "
          "subcommand.\nThe manual begins at \"man ebsp\" and "
-         "\"man ebsp-tutorial\".");
+         "\"man ebsp-guide\".");
 }
 
 /* Prints the output of `ebsp SUB [PART] --help`. */
