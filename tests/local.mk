@@ -616,12 +616,6 @@ check-programs: all
 	+tags=programs && $(CHECK_TAGGED)
 # These tests only read sources, so another PyTorch cannot change their results.
 NO_SOURCE_TESTS = not (test_structure.py or test_troubleshooting.py or test_generator.py)
-# The tests write no bytecode, so each process would compile the package again.
-check-debian-torch:
-	-/usr/bin/python3 -m compileall -q $(abs_top_srcdir)/python/ebsp
-	+export EBSP_TORCH_PYTHON=/usr/bin/python3 \
-		PYTEST_ADDOPTS='-m "not newest" -k "$(NO_SOURCE_TESTS)"' && \
-	tags=core && also=tests/pytest/run.sh && $(CHECK_TAGGED)
 check-python:
 	+also=tests/pytest/run.sh $(MAKE) check-together BATS_IN_ORDER="`cd $(srcdir) && \
 		grep -lE '^load python|use_python|python_in_path' $(BATS_IN_ORDER) | xargs`"
@@ -704,13 +698,13 @@ print-dist:
 print-prefix:
 	@echo '$(prefix)'
 .PHONY: check-unit check-quick check-together check-alone check-slow check-generated \
-	check-debian-torch check-python check-system check-live check-clang check-asan \
+	check-python check-system check-live check-clang check-asan \
 	check-large check-version check-sse41 check-asan-live check-asan-system check-asan-heavy \
 	check-tsan check-valgrind check-fuzz lint lint-deep print-dist print-prefix \
 	check-programs check-scripts check-older-torch
 
 CLEANFILES += check-unit.log check-quick.log check-together.log \
-	check-alone.log check-slow.log check-debian-torch.log check-valgrind.log \
+	check-alone.log check-slow.log check-valgrind.log \
 	check-valgrind-generated.log check-large.log check-version.log \
 	check-sse41.log check-scripts.log check-older-torch.log check-programs.log \
 	lint.log $(LINT_TESTS:.sh=.log) $(LINT_TESTS:.sh=.trs)

@@ -234,10 +234,9 @@ END
 
 # The targets that each command makes; each has one result.  Each installation of
 # PyTorch is one more, and so is the wheel.
-of_check=(lint all check-unit check-together check-debian-torch check-scripts
-    check-asan-live)
+of_check=(lint all check-unit check-together check-scripts check-asan-live)
 of_check_all=(check-together check-alone check-slow check-large check-generated check-programs
-    check-python check-version{,,,,,} check-older-torch{,,,,,,,}
+    check-python check-version{,,,,} check-older-torch{,,,}
     check-asan check-asan-system check-asan-heavy check-sse41
     check-clang check-tsan check-valgrind check-fuzz lint-deep distcheck)
 
@@ -256,14 +255,14 @@ instead_of() { shell_script "tree/tests/$1" "$2"; }
     echo ':test-result: PASS 2 - fine' >>check-unit.trs
     run tree/quickstart check
     [ "$status" -eq 0 ]
-    [ "${lines[-1]}" = "9 passed, 0 failed" ]
+    [ "${lines[-1]}" = "8 passed, 0 failed" ]
 }
 
 @test "check counts again, not on top, when it runs again" {
     fake_project
     tree/quickstart check
     run tree/quickstart check
-    [ "${lines[-1]}" = "8 passed, 0 failed" ]
+    [ "${lines[-1]}" = "7 passed, 0 failed" ]
 }
 
 # skip_in TARGET REASON: one more result of this target is a skip.
@@ -278,29 +277,29 @@ skip_in() {
     skip_in check-together 'needs: command -v chromium'
     run -1 tree/quickstart check
     [[ $output == *"tests/skips lacks the reason: x.bats 2 "*chromium* ]]
-    [ "${lines[-1]}" = "8 passed, 1 failed, 1 skipped" ]
+    [ "${lines[-1]}" = "7 passed, 1 failed, 1 skipped" ]
     printf 'ID=ubuntu\nID_LIKE=debian\n' >os-release
     run -0 tree/quickstart check
-    [ "${lines[-1]}" = "8 passed, 0 failed, 2 skipped" ]
+    [ "${lines[-1]}" = "7 passed, 0 failed, 2 skipped" ]
 }
 
 @test "check lists failed and skipped parts" {
     fake_project
     skip_in check-together 'needs: a GPU'
-    echo ':test-result: FAIL 2 - broken' >>check-debian-torch.trs
+    echo ':test-result: FAIL 2 - broken' >>check-scripts.trs
     run tree/quickstart check
     [ "$status" -eq 1 ]
     [[ $output == *"FAIL 2 - broken"*"the reason"* ]]
-    [ "${lines[-1]}" = "8 passed, 1 failed, 1 skipped" ]
+    [ "${lines[-1]}" = "7 passed, 1 failed, 1 skipped" ]
 }
 
 @test "a build that breaks is a failed check" {
     fake_project
-    rm check-debian-torch.trs
+    rm check-scripts.trs
     run tree/quickstart check
     [ "$status" -eq 1 ]
-    [[ $output == *"exit status 2"*"check-debian-torch.trs: No such file"* ]]
-    [ "${lines[-1]}" = "7 passed, 1 failed" ]
+    [[ $output == *"exit status 2"*"check-scripts.trs: No such file"* ]]
+    [ "${lines[-1]}" = "6 passed, 1 failed" ]
 }
 
 @test "PyTorch that cannot be installed is a failed check" {
@@ -308,7 +307,7 @@ skip_in() {
     instead_of newest-python 'echo "no index" >&2; exit 1'
     run -1 tree/quickstart check
     [[ $output == *"locked PyTorch"*"exit status 1"*"no index"* ]]
-    [ "${lines[-1]}" = "7 passed, 1 failed" ]
+    [ "${lines[-1]}" = "6 passed, 1 failed" ]
 }
 
 @test "an older PyTorch is skipped on a processor for which none is chosen" {
@@ -316,10 +315,10 @@ skip_in() {
     cp "$EBSP_SRCDIR/tests/conda-python" tree/tests
     tool uname '[ "$1" = -m ] && echo aarch64 || echo Linux'
     run -0 tree/quickstart check
-    [ "${lines[-1]}" = "7 passed, 0 failed, 1 skipped" ]
+    [ "${lines[-1]}" = "6 passed, 0 failed, 1 skipped" ]
     instead_of conda-python 'echo "pytorch: skipped: no channel answers" >&2; exit 77'
     run -1 tree/quickstart check
-    [ "${lines[-1]}" = "7 passed, 1 failed" ]
+    [ "${lines[-1]}" = "6 passed, 1 failed" ]
 }
 
 @test "the download of PyTorch ends with a check that fails early" {
@@ -379,7 +378,7 @@ skip_in() {
     rm distcheck.trs
     run tree/quickstart check-all
     [ "$status" -eq 1 ]
-    [ "${lines[-1]}" = "40 passed, 1 failed" ]
+    [ "${lines[-1]}" = "34 passed, 1 failed" ]
 }
 
 @test "lint comes first, and a failed lint or build ends the check" {
@@ -438,8 +437,8 @@ skip_in() {
     fake_project
     skip_in check-version 'needs: torch'
     run -1 tree/quickstart check-all pythons
-    [[ $output == *"3.9 with NumPy"*"3.14 with PyTorch"*"lacks the reason"* ]]
-    [ "${lines[-1]}" = "6 passed, 1 failed, 5 skipped" ]
+    [[ $output == *"3.10 with NumPy"*"3.14 with PyTorch"*"lacks the reason"* ]]
+    [ "${lines[-1]}" = "5 passed, 1 failed, 4 skipped" ]
 }
 
 @test "check ends with the 20 slowest tests: programs, and cases of BATS" {
@@ -469,10 +468,10 @@ END
     fake_project
     cp -r "$EBSP_SRCDIR/.ci" tree
     run -0 tree/.ci/run
-    [ "${lines[-1]}" = "8 passed, 0 failed" ]
+    [ "${lines[-1]}" = "7 passed, 0 failed" ]
     echo ':test-result: FAIL 2 - broken' >>check-unit.trs
     run -1 tree/.ci/run
-    [ "${lines[-1]}" = "8 passed, 1 failed" ]
+    [ "${lines[-1]}" = "7 passed, 1 failed" ]
 }
 
 # bats test_tags=extra
@@ -482,12 +481,12 @@ END
     instead_of distro 'echo "$1: fine"; echo "3 passed, 0 failed, 1 skipped"'
     run -0 tree/quickstart check-all
     [[ $output == *"trixie: fine"* ]]
-    [ "${lines[-1]}" = "62 passed, 0 failed, 7 skipped" ]
+    [ "${lines[-1]}" = "56 passed, 0 failed, 7 skipped" ]
     # one that cannot be tried
     local end='echo "0 passed, 0 failed, 1 skipped"; exit 77'
     instead_of distro "echo 'distro: skipped: no right to mount here (?)'; $end"
     run -0 tree/quickstart check-all
-    [ "${lines[-1]}" = "41 passed, 0 failed, 7 skipped" ]
+    [ "${lines[-1]}" = "35 passed, 0 failed, 7 skipped" ]
     instead_of distro "echo 'distro: skipped: no mirror answers'; $end"
     run -1 tree/quickstart check-all trixie
     [ "${lines[-1]}" = "0 passed, 1 failed" ]
@@ -498,13 +497,13 @@ END
     fake_project
     instead_of distro 'echo "7 passed, 2 failed"; exit 1'
     run -1 tree/quickstart check-all
-    [ "${lines[-1]}" = "90 passed, 14 failed" ]
+    [ "${lines[-1]}" = "84 passed, 14 failed" ]
     instead_of distro 'echo "no end"; kill -KILL $$'
     run -1 tree/quickstart check-all
-    [ "${lines[-1]}" = "41 passed, 7 failed" ]
+    [ "${lines[-1]}" = "35 passed, 7 failed" ]
     instead_of distro 'echo "7 passed, 0 failed"; exit 5'
     run -1 tree/quickstart check-all
-    [ "${lines[-1]}" = "90 passed, 7 failed" ]
+    [ "${lines[-1]}" = "84 passed, 7 failed" ]
 }
 
 @test "tagged names the files in which bats finds a case with these tags" {
