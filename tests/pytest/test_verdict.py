@@ -56,7 +56,7 @@ def test_unequal_rates_need_an_explanation(group, own, lead, scene, reports):
     if "lead's part" in scene:
         notes.expect_lead_part()
     for replica.rates, told in ([1.0], [1.0]), ([own], [lead]):
-        note = json.dumps([told, {}, None, None, None]).encode()
+        note = json.dumps([told, {}, None, None, [], None, None]).encode()
         notes.read(SimpleNamespace(notes={0: note}))
     assert replica.rates == [lead]
     assert list_reports(group) == reports
@@ -96,9 +96,8 @@ def check_drift(group, monkeypatch, fingerprint=1, machine="own", norm=1.0,
     replica = Mock(steps=[1], machine=own, fingerprint=lambda: 1,
                    measure_untrained=lambda: {"count": 1.0},
                    find_difference=lambda *_: "weight")
-    lead = iter([[fingerprint, machine + drift._UNTRAINED],
-                 {"best": 9.0, "count": norm}])
-    group.gather = lambda what, own: {0: next(lead), 1: own}
+    lead = [fingerprint, machine, False, {"best": 9.0, "count": norm}]
+    group.gather = lambda what, own: {0: lead, 1: own}
     monkeypatch.setattr(drift, "give_values_to_all",
                         Mock(side_effect=lambda *given: given[-1]({})))
     checks = drift.Drift(group, replica)

@@ -26,14 +26,7 @@ class Progress:
     surplus: int | None = None
 
     def save(self) -> dict[str, Any]:
-        """An older package fails on `data_vary` and `surplus`, so these are
-        left out while such a worker can still keep its data right."""
-        fields = dict(vars(self))
-        if not self.data_vary:
-            del fields["data_vary"]
-        if self.surplus is None or not (self.surplus or self.left_at):
-            del fields["surplus"]
-        return fields
+        return dict(vars(self))
 
     def is_peek(self, iteration: int) -> bool:
         return bool(self.peeks >> iteration & 1)

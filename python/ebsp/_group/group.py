@@ -70,7 +70,6 @@ class _Members(NamedTuple):
     ranks: frozenset[int]
     lead: int  # -1 for none
     ahead: int
-    mapping: frozenset[int]  # the ranks that have MEMBER_MAPS
 
 
 @lru_cache(maxsize=16)
@@ -85,8 +84,7 @@ def _read_members(table: bytes, stride: int) -> _Members:
          if m.flags & _abi.MEMBER_CALLED},
         frozenset(m.rank for m in members),
         next((m.rank for m in members if m.flags & _abi.MEMBER_LEADS), -1),
-        max((m.ahead for m in members), default=0),
-        frozenset(m.rank for m in members if m.flags & _abi.MEMBER_MAPS))
+        max((m.ahead for m in members), default=0))
 
 
 class Group:
@@ -119,9 +117,6 @@ class Group:
         self.has_transfers = True
         self.plans_windows = False
         self.wants_place = False  # see _membership/fast_forward.py
-        # Whether this member and all members have states in memory of their
-        # own. That needs ABI 1.12 in ebsp, its library and this package.
-        self.maps_states = self.all_map_states = False
         self.wants_state = False
         self.wants_checkpoint = False  # and nothing else needs the state
         self.wants_state_later = False  # at the start of an iteration
@@ -486,8 +481,6 @@ class Group:
             self.wants_place = bool(flags & _abi.RESULT_WANTS_PLACE)
             self.plans_windows = (bool(flags & _abi.RESULT_PLANS)
                                   and self.client.can_take_grants)
-            self.maps_states = self.rank in members.mapping
-            self.all_map_states = members.mapping == members.ranks
             self.lead, self.ahead = members.lead, members.ahead
             self.size, self.steps = len(members.ranks), max(r.steps, 1)
             self.n_changes += len(members.notes) < self.size

@@ -4,6 +4,7 @@ made of them."""
 from __future__ import annotations
 
 import math
+from typing import Sequence
 
 from .. import _abi
 from .._group.group import Group
@@ -14,10 +15,6 @@ _MOST_STEPS_UNCHECKED = 256
 # The difference from the lead that counts as rounding, as a share of a
 # tensor's norm: between equal machines, and between others.
 _ROUNDING, _FOREIGN_ROUNDING = 1e-3, 3e-2
-# These end the description of a machine; see Replica.measure_untrained and
-# Group.has_transfers. They are no items of their own, because a host with an
-# older package expects exactly two.
-_UNTRAINED, _TRANSFERS = " with untrained changes", " with transfers"
 _BLAME = ("the script changes it in a way that depends on the worker, such as "
           "its own samples, its rank or random numbers; add up a count with "
           '`ebsp.sum`, and join a summed loss with reduction="sum"')
@@ -57,16 +54,14 @@ class Drift:
         group, replica = self._group, self._replica
         transfers = group.is_remote or not replica.is_in_main_memory
         norms = replica.measure_untrained()
-        machine = (replica.machine + (_UNTRAINED if norms else "")
-                   + (_TRANSFERS if transfers else ""))
-        fingerprints, machines = zip(*group.gather(
-            "the next mini-batch", [replica.fingerprint(), machine]).values())
-        group.note_transfers(any(x.endswith(_TRANSFERS) for x in machines))
-        is_alike = len({x.replace(_TRANSFERS, "").replace(_UNTRAINED, "")
-                        .replace(COMPILED, "") for x in machines}) == 1
+        told = group.gather("the next mini-batch", [
+            replica.fingerprint(), replica.machine, transfers, norms])
+        fingerprints, machines, all_transfers, all_norms = zip(*told.values())
+        group.note_transfers(any(all_transfers))
+        is_alike = len({x.removesuffix(COMPILED) for x in machines}) == 1
         tolerance = _ROUNDING if is_alike else _FOREIGN_ROUNDING
-        if all(_UNTRAINED in x for x in machines):
-            self._compare_untrained(norms, tolerance)
+        if all(all_norms):
+            self._compare_untrained(norms, all_norms, tolerance)
         if len(set(fingerprints)) == 1 or not group.is_active:
             return
         names: list[str | None] = []
@@ -81,10 +76,10 @@ class Drift:
                 COMPILED in x for x in machines))
 
     def _compare_untrained(self, own: dict[str, float],
+                           norms: Sequence[dict[str, float]],
                            tolerance: float) -> None:
         """A tensor that only one member changes, such as the lead's best
         score, is not compared."""
-        norms = self._group.gather("the untrained tensors", own).values()
         for name, norm in own.items():
             if not all(math.isclose(norm, x.get(name, norm), rel_tol=tolerance)
                        for x in norms):

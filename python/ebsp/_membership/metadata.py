@@ -28,9 +28,8 @@ def read_progress(note: memoryview) -> Progress:
 
 
 def read_place(note: bytes) -> Any:
-    """See FastForward.write_place. The note of an older package has none."""
-    parts = _parse(note)
-    return parts[5] if len(parts) > 6 else None
+    """See FastForward.write_place."""
+    return _parse(note)[5]
 
 
 def read_metrics(result: Result) -> dict[int, Any]:
@@ -135,12 +134,11 @@ class Metadata:
 
     def _read_lead_note(self, note: Any) -> Any:
         """Takes the digests and kept numbers of a parsed note, and returns its
-        rates. The note of an older package has no digests."""
+        rates."""
         if not note:
             return None
-        rates, *_, numbers = note
-        if len(note) > 5:
-            self._group.digests.read(note[4])
+        rates, *_, digests, _place, numbers = note
+        self._group.digests.read(digests)
         if numbers:
             self._kept.read(numbers)
         return rates

@@ -54,10 +54,9 @@ def give(group: Group, replica: Replica, kind: int, what: str,
     may_ask_room = is_for_others or kind == _abi.COLLECT_END
     group.catch_up()
     while True:
-        note: list[_tree.Part] = []
         present, asks, began_ns = None, 0, monotonic_ns()
         if group.leads:
-            if is_for_others and group.maps_states:
+            if is_for_others:
                 flags |= _abi.COLLECT_OPTIONAL
             with collecting(group, "it collects its state"), _tolerating(
                     group, kind, flags):
@@ -67,11 +66,11 @@ def give(group: Group, replica: Replica, kind: int, what: str,
                 if may_ask_room and _needs_room(group, parts):
                     asks, may_ask_room = _abi.COLLECT_ASKS_ROOM, False
                 else:
-                    note = _write(group, replica, values, parts,
-                                  _may_fail(kind, flags))
+                    _write(group, replica, values, parts,
+                           _may_fail(kind, flags))
                     present = b"\1" * group.client.start.n_tensors
-        result = group.call(kind, what, note, flags=flags | asks,
-                            present=present, factor=1, weight=1,
+        result = group.call(kind, what, flags=flags | asks, present=present,
+                            factor=1, weight=1,
                             exchange_ns=monotonic_ns() - began_ns, **fields)
         if (result.flags & _abi.RESULT_STATE or not result.counts
                 or not result.flags & _abi.RESULT_WANTS_STATE):
@@ -81,7 +80,8 @@ def give(group: Group, replica: Replica, kind: int, what: str,
 def take(group: Group, replica: Replica, result: Result) -> tuple[Values, Any]:
     """The values and the tree of a result's state. Their arrays lie in its
     memory, and keep that alive."""
-    state = result.mapped or _copy_from_sum(group, result)
+    if not (state := result.mapped):
+        return {}, None
     return (_view(group, replica, state),
             _tree.unpack(state.note, borrows=True) if state.note else None)
 
@@ -99,11 +99,10 @@ def give_values_to_all(group: Group, replica: Replica, what: str,
 def give_rest_to_all(group: Group, replica: Replica, what: str) -> None:
     """All take the state of the lead's replica, but not its values. Large
     kept objects travel only if they differ."""
-    state = None
-    if not (group.all_map_states and group.is_active and group.size > 1):
-        state = group.from_lead(what, replica.save)
-    elif (state := _give_tree(group, replica, what,
-                              lambda: _save_if_small(replica))) == _COMPARE:
+    if not (group.is_active and group.size > 1):
+        return
+    state = _give_tree(group, replica, what, lambda: _save_if_small(replica))
+    if state == _COMPARE:
         own = replica.save()
         found = group.gather(what, list(map(digest_tree, own["keep"])))
         for i, digests in enumerate(zip(*found.values())):
@@ -119,7 +118,7 @@ def _give_tree(group: Group, replica: Replica, what: str,
                save: Callable[[], Any]) -> Any:
     result = give(group, replica, _abi.COLLECT_STATE, what, save,
                   _abi.COLLECT_TO_ALL, dict)
-    return take(group, replica, result)[1] if result.mapped else None
+    return take(group, replica, result)[1]
 
 
 def _save_if_small(replica: Replica) -> Any:
@@ -144,8 +143,7 @@ def _read(tree: Any) -> Iterator[memoryview]:
 def _cut_tensors(group: Group) -> list[slice]:
     firsts, layout = [0], group.client.layout
     for i, (part, _) in enumerate(layout):
-        if (group.all_map_states and i > 0
-                and part.stop - layout[firsts[-1]][0].start > _PIECE):
+        if i > 0 and part.stop - layout[firsts[-1]][0].start > _PIECE:
             firsts.append(i)
     return list(map(slice, firsts, [*firsts[1:], len(layout)]))
 
@@ -164,8 +162,7 @@ def _give_piece(group: Group, replica: Replica, what: str, piece: slice,
 
 def _needs_room(group: Group, note: list[_tree.Part]) -> bool:
     n_values: int = group.client.memory.n_floats
-    return group.maps_states and (
-        4 * n_values + sum(part.size for part in note) > _SMALL_BYTES)
+    return 4 * n_values + sum(part.size for part in note) > _SMALL_BYTES
 
 
 def _view(group: Group, replica: Replica, state: State) -> Values:
@@ -175,13 +172,8 @@ def _view(group: Group, replica: Replica, state: State) -> Values:
 
 
 def _write(group: Group, replica: Replica, values: Values,
-           note: list[_tree.Part], may_fail: bool) -> list[_tree.Part]:
-    """Returns what is left to be the note of the call."""
+           note: list[_tree.Part], may_fail: bool) -> None:
     client = group.client
-    if not group.maps_states:
-        for i, view in enumerate(replica.split(client.memory.push)):
-            view[...] = values[i]
-        return note
     state = client.make_state(
         {i: replica.get_precision(x) for i, x in values.items()},
         sum(part.size for part in note), may_fail * _abi.STATE_IF_ROOM)
@@ -191,7 +183,6 @@ def _write(group: Group, replica: Replica, values: Values,
     with _progress.show(client, _COPYING) as advance:
         for done in accumulate(_fill(group, replica, state, values, note)):
             advance(done, total)
-    return []
 
 
 def _fill(group: Group, replica: Replica, state: State, values: Values,
@@ -203,14 +194,6 @@ def _fill(group: Group, replica: Replica, state: State, values: Values,
     if note:
         first = ctypes.c_char.from_buffer(state.note)
         yield from _tree.write_each(note, ctypes.addressof(first))
-
-
-def _copy_from_sum(group: Group, result: Result) -> State:
-    vector = group.client.vector(result.sum)
-    return State(
-        {i: (_abi.PRECISION_FLOAT32, memoryview(bytearray(vector[part])))
-         for i, (part, _) in enumerate(group.client.layout)
-         if result.present[i]}, memoryview(bytearray(result.state)))
 
 
 def _may_fail(kind: int, flags: int) -> bool:

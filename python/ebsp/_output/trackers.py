@@ -23,8 +23,6 @@ def _may_open() -> bool:
         return not _claim.may_join() or (_process.leads()
                                          and not policy.is_guessed())
     process = sys.modules.get("ebsp._process", _process)
-    if not hasattr(process, "leads"):  # the script imports an older release
-        return True
     return bool(process.leads() or process.has_told_rank())
 
 
