@@ -11,7 +11,6 @@ from ebsp._data import bookmarks
 from ebsp._data.epochs import Epochs
 from ebsp._data.stream_feed import StreamFeed
 from ebsp._generators import Generators
-from ebsp._membership.fast_forward import Race
 from fakes import send
 
 LENGTH, PLACE = 40, 30
@@ -101,6 +100,25 @@ class InPlace:
     def __iter__(self):
         random.Random(42 + self.epoch).shuffle(self.shards)
         return ([shard, i] for shard in self.shards for i in range(8))
+
+
+class Drawn:
+    """Only its state leads to a later epoch: each draw moves its generator."""
+
+    def __init__(self):
+        self.rng, self.left = random.Random(0), []
+
+    def __iter__(self):
+        self.left = self.left or list(range(LENGTH))
+        while self.left:
+            yield [self.left.pop(self.rng.randrange(len(self.left)))]
+
+    def state_dict(self):
+        return {"rng": self.rng.getstate(), "left": list(self.left)}
+
+    def load_state_dict(self, state):
+        self.rng.setstate(state["rng"])
+        self.left = list(state["left"])
 
 
 class Counting:
@@ -302,6 +320,17 @@ def test_a_vain_repetition_leaves_the_stream_as_it_was():
     assert stream.state_dict() == {"count": 0}
 
 
+def test_a_bookmark_leads_into_an_epoch_that_no_repetition_finds():
+    lead, late = make_feed(Drawn()), make_feed(Drawn())
+    begin(lead, 0)
+    read(lead)
+    begin(lead, 1)
+    read(lead, PLACE - 1)
+    late.load(send(lead.save(PLACE)))
+    late.open(1, PLACE)
+    assert read(late) == read(lead)
+
+
 def test_a_resume_compares_more_than_the_first_mini_batch():
     late, _ = lead_to_epoch(InPlace, 1)
     assert late.compare_resumed(tell := mock.Mock())
@@ -373,12 +402,3 @@ def test_the_state_of_a_numbered_loader_gives_the_seeds():
     late.load({"lists": {}, "known": PLACE, "seeds": [seeds, {}]})
     late.open(0, PLACE)
     assert read(late) == rest
-
-
-@pytest.mark.parametrize("leap", [1, 7, 30])
-@pytest.mark.parametrize("speed, loses", [(5, True), (10, True), (11, False)])
-def test_only_a_reader_that_does_not_gain_gives_up(leap, speed, loses):
-    race = Race()
-    assert loses == any(
-        race.find_losing_rates(now, speed * now, 900 + now // leap * leap * 10)
-        for now in range(100))

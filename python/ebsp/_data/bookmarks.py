@@ -1,6 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Places in a stream to which `load_state_dict` may lead.
 
+That saves reading, and is the only way into a later epoch of a stream that
+keeps a generator or a position of its own.
+
 A stream's state may lack a part, such as a shuffle buffer. So a bookmark also
 has digests of the mini-batches that follow it, and is used only if the stream
 gives these again.

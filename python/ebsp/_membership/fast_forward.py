@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A worker catches up with a stream while the members train, and enters when
-it has come to their place.
+it has come to their place. If it read as a member, a stop or a stream that
+differs would cost the run that member's share of a step.
 
 The lead tells that place in the note of each step. When a worker asks, it adds
 what is needed to open the stream as the members have.
@@ -26,32 +27,6 @@ _ENTER = _abi.COLLECT_IF_SOON
 _SHORT_SECONDS = 0.25  # the members may wait for so much reading
 _FEW_STEPS = 8  # a shorter epoch would end before the questions are answered
 _READING_SECONDS = 2.0  # between two questions
-_JUDGED_SECONDS = 10.0  # of reading, in which the distance has to shrink
-_LEAST_GAIN = 0.02  # by this part of the mini-batches that were read
-_FIRST_PAUSE_SECONDS = 120.0  # after reading in vain
-
-
-class Race:
-    """Tells whether a reader gains on the members. They advance in leaps, so
-    it is judged only when they have just done so."""
-
-    def __init__(self) -> None:
-        self._position: int | None = None
-        self._start: tuple[float, int, int] | None = None
-
-    def find_losing_rates(self, now: float, n_read: int,
-                          position: int) -> tuple[float, float] | None:
-        """Those of the reader and of the members, if it does not gain."""
-        last, self._position = self._position, position
-        if last in (None, position):
-            return None
-        began, first_read, first = self._start = (self._start
-                                                  or (now, n_read, position))
-        if now - began < _JUDGED_SECONDS:
-            return None
-        own = (n_read - first_read) / (now - began)
-        others = (position - first) / (now - began)
-        return None if (1 - _LEAST_GAIN) * own > others else (own, others)
 
 
 class FastForward:
@@ -61,10 +36,8 @@ class FastForward:
         self._n_steps = 0  # in that iteration
         self._are_epochs_short = False
         self._opened = -1  # the iteration that this worker reads
-        self._race = Race()
         self._task = ExitStack()  # which the run shows while it reads
         self._show: Callable[[int, int], None] | None = None
-        self._pause, self._pause_end = _FIRST_PAUSE_SECONDS, 0.0
 
     def write_place(self, position: int) -> Any:
         """For the lead's note. None if a worker can enter right away."""
@@ -91,7 +64,7 @@ class FastForward:
                     self._feed.cursor.close()
                     return
                 question = self._follow(note, is_early)
-                if question != _ASK_POSITION or self._opened < 0:
+                if question != _ASK_POSITION:
                     self._task.close()
                     self._show = None
                 if is_early or self._feed.cursor.has_state:
@@ -113,12 +86,10 @@ class FastForward:
             epoch = epochs.run.count_epochs(iteration) if is_early else None
             if not self._feed.prepare(iteration, epoch):
                 return 0  # the script has yet to make the stream of this epoch
-            self._opened, self._race = iteration, Race()
-        elif time.monotonic() < self._pause_end:
-            time.sleep(_SHORT_SECONDS)
+            self._opened = iteration
         elif self._opened != iteration:
             return _ASK_OPENING
-        elif not self._gives_up(position) and self._read(position):
+        elif self._read(position):
             return _ENTER
         return _ASK_POSITION
 
@@ -137,20 +108,4 @@ class FastForward:
             time.sleep(_SHORT_SECONDS)
         elif time.monotonic() - began >= _SHORT_SECONDS:
             return False
-        self._race = Race()
         return cursor.n_read == position
-
-    def _gives_up(self, position: int) -> bool:
-        rates = self._race.find_losing_rates(
-            time.monotonic(), self._feed.cursor.n_read, position)
-        if not rates:
-            return False
-        if not self._pause_end:
-            self._group.warn(
-                "it cannot catch up with the stream: "
-                f"it reads {rates[0]:.3g} mini-batches in a second, and the "
-                f"others train on {rates[1]:.3g}; it rests, and tries again "
-                "now and then; raise num_workers")
-        self._opened, self._pause_end = -1, time.monotonic() + self._pause
-        self._pause *= 2
-        return True
