@@ -17,7 +17,9 @@ alone() {
     cd project || return
 }
 
-list_files() { (cd "$1" && find . | sed -E 's/v[0-9]{9,}/CLOCK/' | sort); }
+list_files() {
+    (cd "$1" && find . ! -path './ebsp-spare*' | sed -E 's/v[0-9]{9,}/CLOCK/' | sort)
+}
 
 has_one_set() {
     diff <(list_files ../alone) <(list_files .)
@@ -36,6 +38,7 @@ is_from_lead() {
     alone counter
     expect 0 run -r ../run -n 2 -- "${script[@]}"
     [[ $stderr != *@(starts again|same file)* ]]
+    [ ! -e ebsp-spare ]
     is_from_lead
 }
 
@@ -44,6 +47,7 @@ is_from_lead() {
     alone clock
     expect 0 run -r ../run -n 3 -- "${script[@]}"
     is_from_lead
+    [[ $(cat ebsp-spare/*/out/v*/args.txt) == @(12|21) ]]
 }
 
 # bats test_tags=extra
@@ -206,16 +210,18 @@ END
 }
 
 # bats test_tags=extra
-@test "behind a launcher the workers import at the same time" {
+@test "behind a launcher the workers import at the same time, and keep their own folders" {
     alone counter
     mkfifo ../met
     cat >train.py <<END
 import os, runpy
 me = os.environ["EBSP_" + "RANK"]
 assert not os.system("timeout 240 " + ("cat ../met" if me == "0" else "tee ../met"))
+import torch
+os.mkdir("own" + "x" * int(me))
 runpy.run_path("$programs/results.py")
 END
     expect 0 run -r ../run -n 2 --on-worker-loss abort -- \
         "$python" -m accelerate.commands.launch train.py counter accelerate
-    [ "$(echo out/*)" = out/v0 ]
+    [ "$(echo out/* own*)" = 'out/v0 own ownx' ]
 }

@@ -42,23 +42,21 @@ scratch_choose(struct err *err)
 }
 
 static void
-remove_if_unchanged(const char *entry)
+remove_link(const char *entry)
 {
     const char *path = strchr(entry, '/');
     unsigned long long mtime_ns;
     struct stat st;
     char head[64];
 
-    if (!path || lstat(path, &st) != 0)
+    if (!path || lstat(path, &st) != 0 || !S_ISLNK(st.st_mode))
         return;
     mtime_ns = (unsigned long long)st.st_mtim.tv_sec * NS_PER_S +
                (unsigned long long)st.st_mtim.tv_nsec;
     str_printf(head, sizeof head, "%llu %llu ", (unsigned long long)st.st_ino,
                mtime_ns);
-    if (strncmp(entry, head,
-                S_ISDIR(st.st_mode) ? strcspn(head, " ") + 1 : strlen(head)) ==
-        0)
-        (void)remove(path);
+    if (strncmp(entry, head, strlen(head)) == 0)
+        (void)unlink(path);
 }
 
 void
@@ -72,10 +70,10 @@ scratch_clear(void)
     if (!folder || lstat(folder, &st) != 0 || !S_ISDIR(st.st_mode) ||
         st.st_uid != geteuid())
         return;
-    str_printf(path, sizeof path, "%s/leftovers", folder);
+    str_printf(path, sizeof path, "%s/links", folder);
     if (fs_read_regular(path, &list, &(struct err)ERR_INIT) == 0)
         for (size_t i = 0; i < list.len; i += strlen(list.data + i) + 1)
-            remove_if_unchanged(list.data + i);
+            remove_link(list.data + i);
     buf_release(&list);
     (void)fs_remove(folder, &(struct err)ERR_INIT);
 }

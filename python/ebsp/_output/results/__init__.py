@@ -15,5 +15,5 @@ a copy that only this worker sees, and that ends with it.
     journal.py   what a process has made before its join
     found.py     the files as the run has found them, for a resumed script
     twins.py     folders that a counter or the clock has named otherwise
-    scratch.py   the worker's temporary folder, and what is removed with it
+    scratch.py   the worker's temporary folder, and the links that end with it
 """

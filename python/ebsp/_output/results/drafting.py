@@ -123,15 +123,11 @@ class Drafting:
             return
         self._switched = self._describe_rule()
         with view.plain(), self._unwatched():
-            strays = (os.path.join(scratch.START, x) for x in self._strays)
-            spare = [x for x in strays if self._is_apart and os.path.isdir(x)]
             if self.is_draft():
                 view.drafts.divert(view.is_result)
-                spare += start.list_spare()
             else:
                 view.drafts.settle()
-                start.keep_all()
-            scratch.set_leftovers(twins.link(view.drafts) + spare)
+            scratch.set_links(twins.link(view.drafts))
 
     def _publish(self, paths: list[str]) -> None:
         with view.plain(), self._unwatched():

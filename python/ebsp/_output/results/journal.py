@@ -1,8 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """What a process has made before its join, and which of that are results.
 
-Before the first step a folder of results has a few settings, logs and plots,
-which the script does not read. Anything else may be data, and has to stay.
+The results are hidden from later workers and from a resumed script, which then
+choose the same folder and do not refuse it. Before the first step such a
+folder has a few settings, logs and plots, which the script does not read.
+Anything else may be data, and stays visible.
 """
 from __future__ import annotations
 
@@ -82,18 +84,18 @@ class Journal:
                 return [x for x in paths if x in self.made]
         return []
 
-    def list_results(self, open_files: set[str],
-                     shared: set[str]) -> list[str]:
-        """`shared` has the results of the worker that has gone first. A folder
-        beside new data may be a part of these that is read later. A file that
-        the script has only looked for may say that any folder is prepared."""
+    def list_results(self, open_files: set[str]) -> list[str]:
+        """A folder beside new data may be a part of these, which the script
+        reads later. If it has looked for a file and then made it, that may be
+        a flag such as "data.done". The flag could stand for any folder, so
+        none counts as results then."""
         if self.has_backup:
             return []
         tops = [x for x in self.made
                 if dirname(x) not in self.made and os.path.lexists(x)]
         logs = self.list_logs(open_files)
         found = {x: self._list_if_results(x) if is_folder(x)
-                 else [x] * (x in logs or dirname(x) in shared) for x in tops}
+                 else [x] * (x in logs) for x in tops}
         if any(not (found[x] or is_folder(x) or x in self._read)
                and basename(x) in self._sought for x in tops):
             return []

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The worker's temporary folder. src/hosts/launch/scratch.c removes it and the
-leftovers when the command has ended, even by a signal."""
+worker's links when the command has ended, even by a signal."""
 from __future__ import annotations
 
 import contextlib
@@ -26,15 +26,14 @@ def _write(name: str, entries: Iterable[str]) -> None:
         new.replace(Path(FOLDER, name))
 
 
-def set_leftovers(paths: Iterable[str]) -> None:
-    """A file stays if it changes from now on, and a folder unless it is empty.
-    """
+def set_links(paths: Iterable[str]) -> None:
+    """Whatever takes the place of one of these links stays."""
     entries = []
-    for path in sorted(paths, reverse=True):
+    for path in paths:
         with contextlib.suppress(OSError):
             status = os.lstat(path)
             entries.append(f"{status.st_ino} {status.st_mtime_ns} {path}")
-    _write("leftovers", entries)
+    _write("links", entries)
 
 
 def tell_results(paths: Iterable[str]) -> None:

@@ -30,7 +30,6 @@ class Start(Rule):
         self._borrowed: set[str] = set()  # folders of other workers
         self._claims = Claims()
         self._has_waited = False
-        self._shared: set[str] = set()  # the results of worker 0
         self._is_second = False  # worker 0 has gone first in this folder
         self._repeats = _process.is_resumed()
 
@@ -44,8 +43,7 @@ class Start(Rule):
             results = scratch.ask_results()
             self._is_second = results is not None
             self._repeats |= self._is_second or _process.is_replacement()
-            self._shared = set(results or ())
-            for path in self._shared:
+            for path in results or ():
                 view.drafts.hide(path)
         self._has_waited = True
 
@@ -98,25 +96,14 @@ class Start(Rule):
     def _list_open(self) -> set[str]:
         return {path for _, path in view.drafts.list_open()}
 
-    def list_results(self) -> list[str]:
-        return self._journal.list_results(self._list_open(), self._shared)
+    def _list_results(self) -> list[str]:
+        return self._journal.list_results(self._list_open())
 
     def list_repeated(self) -> set[str]:
         """What this process has made although the lead has its own."""
         is_all = self._repeats and not self._journal.has_backup
         return self._borrowed.union(self._journal.made if is_all
-                                    else self.list_results())
-
-    def list_spare(self) -> list[str]:
-        """The results that can go with a worker that has never led. A file
-        that stays might refer to them, so all that it has made goes, or none.
-        """
-        results = self.list_results() if self._is_second else []
-        others = self._journal.made.keys() - results
-        return [] if any(map(os.path.lexists, others)) else results
-
-    def keep_all(self) -> None:
-        self._is_second = False
+                                    else self._list_results())
 
     def list_named(self) -> list[str]:
         """The folders, logs and texts whose names the script has chosen."""
@@ -132,8 +119,10 @@ class Start(Rule):
     def tell_results(self) -> None:
         with view.plain():
             view.drafts.flush()
+            results = self._list_results()
             if _process.leads():
-                scratch.tell_results(results := self.list_results())
+                scratch.tell_results(results)
+            if _process.leads() or self._is_second:
                 self._found.add(results)
 
 

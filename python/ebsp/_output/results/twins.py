@@ -4,6 +4,7 @@
 One that this process has made is the *twin* of one of the first lead if their
 paths differ only in numbers. It becomes a link to that for as long as the
 worker lives, so the script goes on in the lead's folder under its own name.
+A replay thus finds the true checkpoints, and a new lead the best model.
 """
 from __future__ import annotations
 
@@ -11,6 +12,7 @@ import contextlib
 import ctypes
 import os
 import re
+import shutil
 import sys
 from collections import Counter
 from typing import Iterable
@@ -20,6 +22,7 @@ from .drafts import Drafts, is_folder, walk
 from .scratch import START
 
 _MOST_NAMES = 200
+_SPARE = "ebsp-spare"  # the folder for the files that a link displaces
 _AT_FDCWD, _STATX_BTIME, _STATX_BYTES = -100, 0x800, 256
 _BIRTH = slice(80, 92)  # in struct statx
 
@@ -66,6 +69,14 @@ def is_chosen(name: str) -> bool:
     return os.path.basename(name) in typed
 
 
+def _move_aside(path: str) -> None:
+    """The names may be alike by chance, so the file is not removed."""
+    name = shorten(path).lstrip("/")
+    aside = os.path.join(START, _SPARE, str(os.getpid()), name)
+    os.makedirs(os.path.dirname(aside), exist_ok=True)
+    shutil.move(path, aside)
+
+
 def merge(drafts: Drafts, twin: str, target: str, made: set[str]) -> None:
     """What this process has `made` in the twin becomes drafts of the target.
     Any other file stays, and so does the twin then."""
@@ -74,7 +85,7 @@ def merge(drafts: Drafts, twin: str, target: str, made: set[str]) -> None:
         with contextlib.suppress(OSError):
             if path in made and os.path.realpath(path) != target:
                 drafts.prepare(path, copies=True)
-                os.rmdir(path) if is_folder(path) else os.remove(path)
+                os.rmdir(path) if is_folder(path) else _move_aside(path)
     drafts.add_alias(twin, target)
     if is_below(here, twin):
         os.chdir(drafts.find(drafts.resolve(here)))
