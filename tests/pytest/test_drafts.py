@@ -117,10 +117,14 @@ def test_a_draft_does_not_become_real_later(view):
         assert read_all() == before
 
 
-def test_shared_files_stay_real(view):
-    run("os.mkdir('.cache'); Path('.cache/x').touch(); Path('x.lock').touch()")
+@pytest.mark.parametrize("name, is_real", [
+    (".cache/x", True), ("d/cache/x", True), ("__pycache__/x", True),
+    ("labels.cache", True), ("x.lock", True), ("d/no_cache/x", False)])
+def test_only_caches_and_locks_stay_real(view, name, is_real):
+    run(f"(x := Path('{name}')).parent.mkdir(parents=True, exist_ok=True)\n"
+        "x.touch()")
     with view.plain():
-        assert {"./.cache/x", "./x.lock"} <= set(read_all())
+        assert os.path.exists(name) == is_real
 
 
 @pytest.mark.parametrize("module, function, is_real", [

@@ -13,7 +13,8 @@ from ..earlier import CACHES
 from .scratch import START
 
 _SYSTEM = re.compile(r"/(proc|sys|dev(?!/shm/.*/))/")
-_NAMES = re.compile(r"cache(s|_dir|__)?(/|$)|\.lock$")
+# The word has to stand alone, because "runs/no_cache" may hold results.
+_NAMES = re.compile(r"[/.]cache(s|_dir)?(/|$)|\.lock$")
 _VARIABLES = ("HF_HOME HF_HUB_CACHE HF_DATASETS_CACHE TORCH_HOME "
               "XDG_CACHE_HOME")
 # It is matched with "module:function" of each library on the stack.
