@@ -34,7 +34,7 @@ class Progress:
     def count_epochs(self, iteration: int) -> int:
         """The epochs before this iteration."""
         before = self.peeks & ((1 << iteration) - 1)
-        return iteration - bin(before).count("1")
+        return iteration - before.bit_count()
 
 
 class CountingLoader(Protocol):

@@ -10,13 +10,12 @@ from __future__ import annotations
 
 import sys
 import traceback
-from typing import Dict, Union
 
 from .. import _process
 from .._group.group import Group
 from .._patch import python
 
-Choices = Dict[str, Union[float, str]]  # by a name that a message can show
+Choices = dict[str, float | str]  # by a name that a message can show
 
 
 def _read_trial() -> Choices:

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import functools
 import sys
-from typing import Any, Callable, Iterable, Tuple
+from typing import Any, Callable, Iterable
 
 from .._patch.names import on_undo
 
-_Listener = Callable[[str, Tuple[Any, ...]], None]
+_Listener = Callable[[str, tuple[Any, ...]], None]
 
 _listeners: dict[str, list[_Listener]] = {}  # by event
 

@@ -13,11 +13,11 @@ import linecache
 import sys
 import traceback
 from types import CodeType, FrameType
-from typing import Iterator, Protocol, Tuple
+from typing import Iterator, Protocol
 
 from .._script import is_installed, is_users, list_nodes
 
-Extent = Tuple[CodeType, range]  # a function, and the lines of a loop in it
+Extent = tuple[CodeType, range]  # a function, and the lines of a loop in it
 
 
 class LoopOwner(Protocol):

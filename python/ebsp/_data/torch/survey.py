@@ -12,7 +12,7 @@ import copy
 import functools
 import math
 from collections import Counter, UserDict
-from typing import Any, Callable, Iterator, List, Sequence
+from typing import Any, Callable, Iterator, Sequence
 
 import torch
 
@@ -25,7 +25,7 @@ from .layout import (Layout, as_numbers, get_shape, is_same, list_items,
                      map_items, select, walk)
 from .sketch import call_in_fork
 
-Function = Callable[[List[Any]], Any]
+Function = Callable[[list[Any]], Any]
 
 PROBES = 16  # samples
 _MOST_LENGTHS = 8  # of one sample, which are halved in turn
