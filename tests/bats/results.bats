@@ -17,9 +17,7 @@ alone() {
     cd project || return
 }
 
-list_files() {
-    (cd "$1" && find . ! -path './ebsp-spare*' | sed -E 's/v[0-9]{9,}/CLOCK/' | sort)
-}
+list_files() { (cd "$1" && find . | sed -E 's/v[0-9]{9,}/CLOCK/' | sort); }
 
 has_one_set() {
     diff <(list_files ../alone) <(list_files .)
@@ -38,7 +36,7 @@ is_from_lead() {
     alone counter
     expect 0 run -r ../run -n 2 -- "${script[@]}"
     [[ $stderr != *@(starts again|same file)* ]]
-    [ ! -e ebsp-spare ]
+    [ ! -e ../run/ebsp-spare ]
     is_from_lead
 }
 
@@ -47,7 +45,7 @@ is_from_lead() {
     alone clock
     expect 0 run -r ../run -n 3 -- "${script[@]}"
     is_from_lead
-    [[ $(cat ebsp-spare/*/out/v*/args.txt) == @(12|21) ]]
+    [[ $(cat ../run/ebsp-spare/*/out/v*/args.txt) == @(12|21) ]]
 }
 
 # bats test_tags=extra

@@ -147,7 +147,7 @@ told() {
     touch run/{events.pack,stats.json} # of a long run, as in packed.bats
     expect 0 run -q -r lockstep -n 1 -p balance -- "$EBSP_BUILDDIR/tests/tools/shares"
     cp lockstep/seeds.json run
-    mkdir run/ebsp-found # of an unchanged program, as in own-resume.bats
+    mkdir run/ebsp-{found,spare} # of an unchanged program, as in own-resume.bats and results.bats
     diff <(cd run && printf '%s\n' * |
         sed 's/-[0-9]\{12\}$/-VERSION/; s/-[0-9a-f]\{16\}[.]/-CHECKSUM./' | uniq) \
         <(perl -ne 'print "$1\n" if /^=item F<(.*?)\/?>/' \

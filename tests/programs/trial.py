@@ -128,7 +128,7 @@ class Trial:
 
     def list_files(self) -> list[str]:
         return [VARYING.sub("*", str(x.relative_to(self.work)))
-                for x in self.work.rglob("*") if "ebsp-spare" not in x.parts]
+                for x in self.work.rglob("*")]
 
 
 def prepare(row: Row, folder: Path) -> Path:

@@ -17,18 +17,15 @@ from typing import Iterable
 
 from ..._digest import digest
 from .drafts import Drafts, is_folder, walk
-from .scratch import START
+from .scratch import START, find_run_directory
 from .twins import shorten
 
 
 def _find_folder() -> str | None:
     """Other arguments may well name a file of the run, so each command has a
     folder of its own."""
-    inode, _, run = os.getenv("EBSP_HOOK_RUN", "").partition(" ")
-    with contextlib.suppress(OSError):
-        if str(os.stat(run).st_ino) == inode:
-            return f"{run}/ebsp-found/{digest(sys.argv[1:]):x}"
-    return None
+    run = find_run_directory()
+    return run and f"{run}/ebsp-found/{digest(sys.argv[1:]):x}"
 
 
 def _find_inode(name: str) -> int | None:

@@ -19,7 +19,7 @@ from typing import Iterable
 
 from .caches import is_below
 from .drafts import Drafts, is_folder, walk
-from .scratch import START
+from .scratch import START, find_run_directory
 
 _MOST_NAMES = 200
 _SPARE = "ebsp-spare"  # the folder for the files that a link displaces
@@ -71,8 +71,8 @@ def is_chosen(name: str) -> bool:
 
 def _move_aside(path: str) -> None:
     """The names may be alike by chance, so the file is not removed."""
-    name = shorten(path).lstrip("/")
-    aside = os.path.join(START, _SPARE, str(os.getpid()), name)
+    aside = os.path.join(find_run_directory() or START, _SPARE,
+                         str(os.getpid()), shorten(path).lstrip("/"))
     os.makedirs(os.path.dirname(aside), exist_ok=True)
     shutil.move(path, aside)
 
