@@ -8,7 +8,6 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_accumulation/__init__.py \
 	python/ebsp/_accumulation/grants.py \
 	python/ebsp/_accumulation/metrics.py \
-	python/ebsp/_accumulation/split_mode.py \
 	python/ebsp/_accumulation/supply.py \
 	python/ebsp/_accumulation/window.py \
 	python/ebsp/_accumulation/windows.py \

@@ -29,8 +29,6 @@
 #   script_times 0+1 20+3       a step of worker 0 takes 1 ms for each sample, and
 #                               one of any later rank 20 ms and 3 ms for each
 #   script_lockstep_times ...   the same only for programs in lockstep
-#   script_windows 5 4          a trainer that times both ways finds whole and cut
-#                               mini-batches in this ratio
 #   script_calls 0.001          a call of a module takes so many seconds when the lead
 #                               decides whether to split it
 #   script_loading costly       a worker has no time to load what it skips, or with
@@ -131,8 +129,7 @@ release() {
 are_times() { [[ "$* " =~ ^([0-9.]+\+[0-9.]+\ )+$ ]]; }
 script_times() { are_times "$@" && export EBSP_TEST_TIMES=$*; }
 script_lockstep_times() { are_times "$@" && export EBSP_TEST_LOCKSTEP_TIMES=$*; }
-script_windows() { export EBSP_TEST_WINDOW_WHOLE=$1 EBSP_TEST_WINDOW_CUT=$2; }
 script_calls() { export EBSP_TEST_CALL_SECONDS=$1; }
 script_loading() { export EBSP_TEST_LOADING=$1; }
-real_times() { unset EBSP_TEST_{{,LOCKSTEP_}TIMES,WINDOW_{WHOLE,CUT},CALL_SECONDS,LOADING}; }
+real_times() { unset EBSP_TEST_{{,LOCKSTEP_}TIMES,CALL_SECONDS,LOADING}; }
 script_shares() { export EBSP_TEST_SHARES=$*; }

@@ -7,8 +7,6 @@ load hold
 
 # The workers get unequal shares, and the steps are too short to be worth a rest.
 script_lockstep_times 0+0.01 0+0.015
-# A trainer that tries to cut its mini-batches soon goes back to whole ones.
-script_windows 1 2
 # Calls are split within one machine, however busy that is.
 script_calls 0.001
 # A worker loads only what it needs, however fast that is.

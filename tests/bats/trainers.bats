@@ -16,8 +16,7 @@ equals_alone() {
 # bats test_tags=extra
 @test "the Hugging Face Trainer with LoRA, accumulation and padding" {
     equals_alone hugging_face
-    # The windows are short, so the lead times them for a trial of cutting.
-    jq_true -s 'any(.event == "push" and .leads and .trial)' run/events.jsonl
+    json_true run/summary.json '.verdict.steps.cut == 0'
 }
 
 # bats test_tags=extra
@@ -60,24 +59,18 @@ takes() {
 }
 
 # bats test_tags=slow
-@test "a trainer still chooses between whole and cut under --mini-batches split" {
-    equals_alone hugging_face 2 --mini-batches split
-    jq_true -s 'any(.event == "push" and .leads and .trial)' run/events.jsonl
-}
-
-# bats test_tags=slow
 @test "the trainers give the same with cut mini-batches" {
     takes hugging_face cut
     takes lightning cut
 }
 
 # bats test_tags=slow
-@test "the Trainer tries cutting only if that leaves the gradient as it is" {
-    equals_alone hugging_face_coupled
-    json_true run/summary.json '.verdict.steps.cut == 0'
-    rm -rf shared-*
-    equals_alone "hugging_face_coupled plain"
-    json_true run/summary.json '.verdict.steps.cut > 0'
+@test "a trainer that accumulates is tested for state, and cut for its collective calls" {
+    need_newest_python
+    passes 2 'comparisons.py carries' -p balance:leave_out=0
+    stdout_has 'result: not checked, because the script carries state'
+    passes 2 'comparisons.py calls' -p balance:leave_out=0
+    json_true run/summary.json '.verdict | .result == "same" and .steps.cut > 0'
 }
 
 # bats test_tags=extra

@@ -41,8 +41,6 @@ class _Run:
             os.environ, EBSP_LIBRARY=str(build / "libebsp.so.1"),
             EBSP_TEST_HOLD=str(self._hold), EBSP_TEST_STRICT="1",
             EBSP_TEST_STARTUP=str(_STARTUP),
-            EBSP_TEST_WINDOW_WHOLE="2",  # every other seed finds a cut faster
-            EBSP_TEST_WINDOW_CUT="1" if recipe.seed % 2 else "4",
             EBSP_TEST_LOCKSTEP_TIMES="0+0.01 0+0.02")
         if shares := self._fill("$shares"):
             self._environment["EBSP_TEST_SHARES"] = shares

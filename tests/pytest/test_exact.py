@@ -82,10 +82,9 @@ def logs(scores, y, gather):
 
 
 @pytest.mark.parametrize("loss, outcome", [
-    (plain, EXACT), (weighted, Outcome(is_corrected=True)),
+    (plain, EXACT), (weighted, EXACT),
     (contrastive, COUPLED), (logs, COUPLED),
-    (lambda *args: weighted(*args) + contrastive(*args),
-     COUPLED._replace(is_corrected=True)),
+    (lambda *args: weighted(*args) + contrastive(*args), COUPLED),
     (lambda x, y, gather: contrastive(gather(x), y, gather),
      Outcome(Cause.GATHERS)),
     (lambda x, y, _: x.square().sum(), Outcome(Cause.SUMMED_LOSS)),
@@ -273,7 +272,7 @@ def test_nothing_is_compiled_and_a_compiled_loss_is_not_corrected():
         assert find_outcome(torch.compile(
             loss, backend=lambda *args: backend())).cause is cause
     assert not backend.called
-    assert find_outcome(torch.compiler.disable(weighted)).is_corrected
+    assert find_outcome(torch.compiler.disable(weighted)) == EXACT
 
 
 class Meter:

@@ -48,7 +48,6 @@ def test_a_worker_with_a_limit_keeps_nothing_unseen():
     assert begin(grants, [5, 60]).cut.count == 1
     dummy = begin(grants, [50, 60]).cut
     assert (dummy.count, len(dummy.source)) == (0, 5)
-    assert grants.holds_only_short
 
 
 def test_a_limit_below_the_only_size_is_tried_again():
@@ -56,7 +55,6 @@ def test_a_limit_below_the_only_size_is_tried_again():
     *empty, tried = (begin(grants, [50, 50]) for _ in range(9))
     assert not any(empty) and tried.cut.count == 1
     assert grants.give_back(with_earlier=False) == []
-    assert not grants.holds_only_short
 
 
 def test_a_worker_takes_no_more_once_its_buckets_may_leave():

@@ -1,10 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Who computes which mini-batches of a window, and whether they are cut."""
-from types import SimpleNamespace
-
-import pytest
-
-from ebsp._accumulation.split_mode import SplitMode
 from ebsp._group.cuts import Cutter, Plan
 from ebsp._interface import Grouped
 from fakes import divide, draw_shares
@@ -65,65 +60,20 @@ def test_rows_are_cut_again_within_the_limits():
     assert list_own(again) == [[3, 4], [5, 6], [7]]
 
 
-def play(size, batch, cut_time, is_exact=True, insists=False,
-         are_full=(True,) * 40):
-    """Runs windows, of which a whole one takes the time 100. Yields for each
-    whether it was whole, and whether its call told of a trial."""
-    cutter, now = make_cutter(((0, 1, 0), (1, 1, 0))), [0]
-    group = SimpleNamespace(cutter=cutter, leads=True, size=2, client=(
-        SimpleNamespace(memory=SimpleNamespace(workers=2))))
-    way = SplitMode(group, size, lambda: now[0])
-    for k, is_full in enumerate(are_full):
-        cuts = cutter.cut_window(k * size, [batch] * size,
-                                 Plan(size, mode=way))
-        is_whole = cuts[0].is_whole
-        way.begin_window(is_whole, batch, is_full)
-        way.test(lambda: is_exact)
-        if insists:
-            way.insist_on_cutting()
-        now[0] += 100 if is_whole else cut_time
-        yield is_whole, way.is_on_trial()
-        way.hear([way.tell(), None], cutter.uncut)
+def test_after_a_collective_call_members_and_newcomers_cut():
+    shares, plan = ((0, 1, 0), (1, 1, 0)), Plan(2, may_start_cutting=True)
 
+    def is_whole(cutter, key, plan=plan):
+        return cutter.cut_window(key, make_batches(2), plan)[0].is_whole
 
-def choose(*args, **options):
-    return [is_whole for is_whole, _ in play(*args, **options)]
-
-
-@pytest.mark.parametrize("size, cut_time, options, n", [
-    (2, 80, {}, 26), (2, 99, {}, 26), (2, 250, {}, 13), (14, 80, {}, 0),
-    (2, 80, {"is_exact": False}, 1), (2, 80, {"insists": True}, 0),
-    (2, 80, {"are_full": [True, False] * 40}, 48),
-    (2, 80, {"are_full": [True] + [False] * 99}, 72)])
-def test_the_calls_tell_of_a_trial_until_the_way_stays(size, cut_time,
-                                                       options, n):
-    ways, told = zip(*play(size, 8, cut_time, **options))
-    assert all(told[:n]) and not any(told[n:])
-    assert len(set(ways[max(n, 1):])) == 1
-
-
-@pytest.mark.parametrize("cut_time, n_cut, stays_cut", [
-    (80, 31, True), (99, 17, False), (250, 4, False)])
-def test_the_faster_way_stays(cut_time, n_cut, stays_cut):
-    ways = choose(2, 8, cut_time)
-    assert (ways.count(False), not ways[-1]) == (n_cut, stays_cut)
-
-
-def test_scripted_times_replace_the_clock(monkeypatch):
-    expected = choose(2, 8, 80)
-    monkeypatch.setenv("EBSP_TEST_WINDOW_WHOLE", "10")
-    monkeypatch.setenv("EBSP_TEST_WINDOW_CUT", "8")
-    assert choose(2, 8, 250) == expected
-
-
-def test_cutting_is_not_tried_if_it_is_wrong_or_cannot_gain():
-    assert all(choose(2, 8, 50, is_exact=False))
-    assert all(choose(14, 8, 50))
-    assert all(choose(2, 3, 50))
-
-
-def test_a_collective_call_in_a_pass_ends_the_whole_mini_batches():
-    assert choose(14, 8, 250, insists=True) == [True] + [False] * 39
+    cutter, newcomer, resumed = (make_cutter(shares) for _ in range(3))
+    cutter.start_cutting(2)
+    newcomer.load(cutter.save(), 0, True)
+    resumed.load(cutter.save(), 0, False)
+    resumed.announce(0, shares)
+    for x in cutter, newcomer:
+        assert [is_whole(x, key) for key in (0, 2)] == [True, False]
+    assert not is_whole(resumed, 0) and is_whole(resumed, 2, Plan(2))
 
 
 def test_after_a_failed_test_no_member_or_newcomer_cuts_again():

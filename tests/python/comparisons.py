@@ -34,7 +34,8 @@ def train(model: nn.Module, data: Any, kind: Any = None, collate: Any = None,
     trainer.train()
 
 
-def train_on(loss: Callable[[Tensor, int], Tensor], n_steps: int) -> Tensor:
+def train_on(loss: Callable[[Tensor, int], Tensor], n_steps: int,
+             **options: Any) -> Tensor:
     """The loss also gets the step, and `compute_loss` knows nothing of it."""
     import transformers
 
@@ -46,7 +47,7 @@ def train_on(loss: Callable[[Tensor, int], Tensor], n_steps: int) -> Tensor:
     model = nn.Linear(4, 3)
     train(model, [{"x": x} for x in torch.randn(8 * n_steps, 4)],
           type("Own", (transformers.Trainer,),
-               {"training_step": training_step}))
+               {"training_step": training_step}), **options)
     return model.weight.detach()
 
 
@@ -57,6 +58,25 @@ def fixed_size() -> Tensor:
 def late() -> None:
     train_on(lambda x, step: (x - (step > 5) * x.mean(0)).square().mean(),
              int(sys.argv[2]))
+
+
+def carries() -> None:
+    hidden = torch.zeros(3)
+
+    def loss(x: Tensor, step: int) -> Tensor:
+        nonlocal hidden
+        before, hidden = hidden, hidden + x.detach().mean(0)
+        return (x + before).square().mean()
+
+    train_on(loss, 8, gradient_accumulation_steps=2)
+
+
+def calls() -> Tensor:
+    def loss(x: Tensor, step: int) -> Tensor:
+        ebsp.sum(len(x))
+        return x.square().mean()
+
+    return train_on(loss, 16, gradient_accumulation_steps=2)
 
 
 def make_llama(n_layers: int) -> Any:

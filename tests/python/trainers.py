@@ -184,32 +184,6 @@ def hugging_face_by_length(folder):
     return weights
 
 
-def hugging_face_coupled(folder):
-    """The loss has class weights, or is plain. The window is so short that the
-    lead considers cutting."""
-    import transformers
-
-    import ebsp.transformers
-
-    class Trainer(transformers.Trainer):
-        def compute_loss(self, model, inputs, **options):
-            return F.cross_entropy(
-                model(inputs["x"]), inputs["y"], None if "plain" in sys.argv
-                else torch.tensor([1.0, 3.0, 9.0]))
-
-    model = torch.nn.Sequential(torch.nn.Linear(4, 8), torch.nn.Tanh(),
-                                torch.nn.Linear(8, 3))
-    trainer = Trainer(model, transformers.TrainingArguments(
-        folder, per_device_train_batch_size=8, gradient_accumulation_steps=2,
-        num_train_epochs=2, learning_rate=0.01, adam_epsilon=1e-3,
-        remove_unused_columns=False, use_cpu=True, disable_tqdm=True),
-        train_dataset=[{"x": x, "y": i % 3}
-                       for i, x in enumerate(torch.randn(256, 4))])
-    ebsp.transformers.join(trainer)
-    trainer.train()
-    return list(model.parameters())
-
-
 def make_loader():
     samples = data(65)
     # A successor of the lead would shuffle with its own generator.

@@ -66,11 +66,6 @@ class Grants:
         self._began_ns = self._computing_ns = 0
         self.computed: list[OwnPiece] = []  # with the pass under way
 
-    @property
-    def holds_only_short(self) -> bool:
-        """Whether this worker's memory has a limit that some sizes meet."""
-        return self._answer.most_size < _ANY_SIZE and self._supply.has_varied
-
     def find_next(self) -> OwnPiece | None:
         """Ends the pass under way, and waits for the next one."""
         if not self._has_offered:

@@ -88,6 +88,7 @@ class Window:
         self.is_due = False  # the all-reduce
         self._n_taken = 0  # passes
         self._n_vain = 0  # all-reduces that had no mini-batch
+        self._asks_for_cut = False  # see note_call
         # After a loss: the mini-batch and row of the samples that no
         # all-reduce has counted.
         self._uncounted: set[tuple[int, int]] | None = None
@@ -242,6 +243,11 @@ class Window:
         self._extra_tokens[self.index] = (weight - 1) * self.tokens.get(
             self.index, 0)
 
+    def note_call(self) -> None:
+        """The script has made a collective call in a whole mini-batch. Such a
+        call can span the members only if the later ones are cut."""
+        self._asks_for_cut = self._plan.may_start_cutting
+
     def attempt(self, compute: Callable[..., Any], *args: Any) -> Any:
         """Runs a part of the pass under way. Returns None if the device has no
         room for the mini-batch, which then goes to another member."""
@@ -338,13 +344,13 @@ class Window:
 
     def is_on_trial(self) -> bool:
         """See all_reduce.Cargo."""
-        return bool(self._plan.mode and self._plan.mode.is_on_trial())
+        return False
 
     def write_metrics(self) -> Any:
         """See all_reduce.Cargo."""
         return {"logged": self._context.metrics.send(),
                 "tokens": self._ahead.own_tokens if self._ahead else [],
-                "way": self._plan.mode and self._plan.mode.tell(),
+                "asks for cut": self._asks_for_cut,
                 "computed": self._grants and [
                     (x.batch, self._extra_tokens.get(x.batch, 0))
                     for x in self._grants.computed]}
@@ -353,16 +359,15 @@ class Window:
         """See all_reduce.Cargo."""
         if not (self.is_due and self._is_void(self._find_missing(told))):
             self._context.metrics.receive(x["logged"] for x in told.values())
-        if self._plan.mode:
-            self._plan.mode.hear([x["way"] for x in told.values()],
-                                 result.first)
+        if any(x["asks for cut"] for x in told.values()):
+            self._group.cutter.start_cutting(result.first)
         if ahead := self._ahead:
             ahead.take_tokens({rank: x["tokens"] for rank, x in told.items()})
             self._ahead = None
         if not (self.is_due or self._grants):
             return 1.0
         self._grants = None
-        extra = self._take_computed({rank: x.get("computed")
+        extra = self._take_computed({rank: x["computed"]
                                      for rank, x in told.items()})
         if missing := self._find_missing(told):
             return self._reopen(missing, told, result.first)

@@ -49,8 +49,8 @@ class Windows:
 
     def note_call(self) -> None:
         """The script has made a collective call in such a pass."""
-        if self._plan.mode:
-            self._plan.mode.insist_on_cutting()
+        assert self.current
+        self.current.note_call()
 
     # ---- for trainers ----
 
@@ -102,11 +102,6 @@ class Windows:
             return None
         self.current, self._has_lacked_passes = window, False
         window.begin(self._accumulator, self._local.is_on, self._statistics)
-        if self._plan.mode:
-            if self._context.grants.holds_only_short:
-                self._plan.mode.forbid_cutting()
-            self._plan.mode.begin_window(window.is_whole, window.largest,
-                                         len(window) == self._plan.size)
         if window.ends_epoch:
             self._passes.ahead.exhaust()
         elif self._plan.count_tokens and (ahead := self._take_from_feed()):

@@ -14,8 +14,7 @@ import sys
 from collections import deque
 from dataclasses import dataclass, field, replace
 from functools import lru_cache
-from typing import (Any, Callable, Collection, NamedTuple, Protocol, Sequence,
-                    Tuple)
+from typing import Any, Callable, Collection, NamedTuple, Sequence, Tuple
 
 from .. import _abi
 
@@ -35,25 +34,6 @@ def round_up(n: int, unit: int) -> int:
     return -(-n // unit) * unit
 
 
-class Chooser(Protocol):
-    """Decides between cutting the mini-batches and assigning them whole."""
-
-    def begin_window(self, is_whole: bool, batch: int,
-                     is_full: bool) -> None: ...
-
-    def insist_on_cutting(self) -> None: ...
-    def forbid_cutting(self) -> None: ...
-
-    def is_on_trial(self) -> bool:
-        """Whether this member is comparing the times of the two ways."""
-
-    def tell(self) -> Any:
-        """What this member says in an all-reduce."""
-
-    def hear(self, told: list[Any], first: int) -> None:
-        """What all have said. No member has cut the mini-batch `first`."""
-
-
 class Grain(NamedTuple):
     """What a cut has to keep together."""
 
@@ -66,9 +46,9 @@ class Plan(NamedTuple):
 
     size: int  # of a window
     end: int = sys.maxsize  # the loop takes no more mini-batches
-    is_whole: bool = True  # until `mode` decides otherwise
+    is_whole: bool = True  # unless the Cutter starts or stops cutting
     may_cut: bool = True  # if no member can hold a whole one
-    mode: Chooser | None = None
+    may_start_cutting: bool = False  # see Cutter.start_cutting
     may_stop_cutting: bool = False  # see Cutter.stop_cutting
     needs_counts: bool = False  # the loop must know its passes in advance
     # With this, a window begins with the tokens of all its mini-batches known.
@@ -145,7 +125,7 @@ class Cutter:
         # Shares and sizes seldom change from one step to the next.
         self._count = lru_cache(maxsize=16)(self._count_anew)
         self._changes: list[tuple[int, Shares]] = []  # by their first key
-        self._ways: list[tuple[int, bool]] = []  # whole from this key on
+        self._cuts_from: int | None = None  # see start_cutting
         self._cuts_until: int | None = None  # see stop_cutting
         # Samples that were left behind, each with the first key that may
         # adopt it.
@@ -224,10 +204,11 @@ class Cutter:
         return max(self._least, size if kinds & _abi.RESULT_NO_CUTS
                    else 2 if kinds & _abi.RESULT_NO_SINGLES else 1)
 
-    def announce_way(self, first: int, is_whole: bool) -> None:
-        """Windows are whole or cut from the mini-batch `first` on."""
-        if not self._ways or self._ways[-1][1] != is_whole:
-            self._ways.append((first, is_whole))
+    def start_cutting(self, first: int) -> None:
+        """The script needs all members in its passes. From the mini-batch
+        `first` on, a plan that allows it gets cut ones."""
+        if self._cuts_from is None:
+            self._cuts_from = first
 
     def stop_cutting(self, first: int) -> None:
         """A cut changes the loss. From the mini-batch `first` on, a plan that
@@ -340,9 +321,8 @@ class Cutter:
     def _wants_whole(self, key: int, plan: Plan) -> bool:
         if plan.may_stop_cutting and self._cuts_until is not None:
             return self._cuts_until <= key
-        for first, is_whole in reversed(self._ways if plan.mode else ()):
-            if first <= key:
-                return is_whole
+        if plan.may_start_cutting and self._cuts_from is not None:
+            return key < self._cuts_from
         return plan.is_whole
 
     def _open_whole(self, cuts: list[Cut], size: int) -> list[Cut]:
@@ -442,7 +422,7 @@ class Cutter:
         """The state before the open mini-batches were cut."""
         return {"changes": self._changes, "orphans": list(self._unadopted()),
                 "steady": self._is_steady, "dropped": self.n_dropped,
-                "ways": self._ways, "roomy": sorted(self._roomy),
+                "cuts from": self._cuts_from, "roomy": sorted(self._roomy),
                 "cuts until": self._cuts_until, "barred": self._barred,
                 "avoided": self._avoided}
 
@@ -454,12 +434,10 @@ class Cutter:
         self._roomy = others | self._roomy & {self._rank}
         ranks, size = state.get("barred", ((), 0))
         self._barred = set(ranks if has_members else ()), size
-        ways = state.get("ways", [])
-        self._ways = (list(ways) if has_members
-                      else [(0, is_whole) for _, is_whole in ways[-1:]])
         self._avoided = [(first if has_members else 0, kinds)
                          for first, kinds in state.get("avoided", [(0, 0)])]
-        until = state.get("cuts until")
+        start, until = state.get("cuts from"), state.get("cuts until")
+        self._cuts_from = start if has_members else start and 0
         self._cuts_until = until if has_members else until and 0
         self._orphans = deque((first if has_members else 0, row)
                               for first, row in state["orphans"])

@@ -67,16 +67,15 @@ class CutTests(Listener):
 
     def on_trainer_pass(self, planner: Planner, window: Window,
                         task: Task) -> None:
-        cutter, mode = self._group.cutter, planner.mode
-        if mode:
-            mode.test(lambda: self._allows_cutting(window, task))
+        cutter = self._group.cutter
+        if planner.plan.is_whole and window.is_whole:
+            self._seek_carried_state(window, task)
         self._verdict.leave_to_trainer()
         self._verdict.note_step(window.ends_epoch or task.is_in_last_step)
         if planner.needs_cut:
             self._leave_untested(task.is_coupled)
             return
         may_stop = planner.plan.may_stop_cutting and window.may_become_whole()
-        cause = None
         if not cutter.has_stopped_cutting and self._take_turn(
                 window, task, may_stop):
             cause = self._find_cause(window, task)
@@ -86,8 +85,6 @@ class CutTests(Listener):
                 and cutter.can_hold(window.largest)):
             task.batch = self._make_whole(window, task)
             return
-        if cause and mode:
-            mode.forbid_cutting()
         self._note_pass()
         task.batch = self._choose_rows(window, task)
 
@@ -140,16 +137,16 @@ class CutTests(Listener):
                 self._doubt = cause
         return self._cause
 
-    def _allows_cutting(self, window: Window, own: Task) -> bool:
-        """Whether a cut is exact, and costs no round trip."""
-        own.begin()
-        if has_batch_norm(own.model):
-            return False
-        outcome = self._compare(window, own)
-        if (cause := outcome.cause) is Cause.CARRIED_STATE:
-            # Each worker has that state only from its own mini-batches.
-            self._group.doubt(cause.value, REMEDIES[cause].for_trainer)
-        return outcome.has_passed and not outcome.is_corrected
+    def _seek_carried_state(self, window: Window, own: Task) -> None:
+        """Whole mini-batches are right for any loss, but each worker has such
+        state only from its own ones. So the lead tests its first passes."""
+        group, cut = self._group, self._run.passes.current.cut
+        if (group.leads and group.size > 1 and cut and cut.count > 1
+                and self._n_made < EXAMINED_PASSES):
+            own.begin()
+            cause = self._compare(window, own).cause
+            if cause is Cause.CARRIED_STATE:
+                group.doubt(cause.value, REMEDIES[cause].for_trainer)
 
     def _count_fitting(self, n: int) -> int:
         """How many of so many samples this worker may compute at once."""

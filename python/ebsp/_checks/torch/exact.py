@@ -51,7 +51,6 @@ class Samples(NamedTuple):
 class Outcome(NamedTuple):
     cause: Cause | None = None
     is_blank: bool = False  # all gradients were 0
-    is_corrected: bool = False  # which costs a round trip; see divisors.py
     has_left_trace: bool = False
 
     @property
@@ -122,7 +121,7 @@ class CutTest:
             self._whole = whole = self._make(Kind.WHOLE)
             found = comparison.compare(
                 lambda kind: whole if kind is Kind.WHOLE else self._make(kind))
-        return Outcome(found.cause, not whole.norm, self._means.has_corrected)
+        return Outcome(found.cause, not whole.norm)
 
     def _repeats(self, answer: Callable[[Any], Any] = lambda x: x,
                  diverges: bool = False) -> bool:

@@ -12,7 +12,6 @@ from typing import Any, Callable, Iterator, Sequence
 from torch.nn import Module
 
 from ... import _abi, _claim, _process
-from ..._accumulation.split_mode import SplitMode
 from ..._accumulation.window import Window
 from ..._client import policy
 from ..._error import Error
@@ -47,8 +46,7 @@ class Record:
 
 
 def begins_whole(size: int, needs_cut: bool = False) -> bool:
-    """Whether windows of this size are assigned whole, and are cut only after
-    the run has tested that."""
+    """Whether the mini-batches of such windows are assigned whole."""
     return size > 1 and not needs_cut and _process.get_mini_batches() != "cut"
 
 
@@ -74,15 +72,14 @@ class Task:
 
 class Planner:
     """Has a trainer's mini-batches cut or assigned whole, as the option of the
-    run says, or else as _accumulation/split_mode.py finds best. Without an
-    accumulation they are cut, unless that changes the loss."""
+    run says. By default those of an accumulation stay whole, unless the script
+    makes collective calls in its passes. Without an accumulation they are cut,
+    unless that changes the loss."""
 
     def __init__(self, run: TorchRun) -> None:
         self._run = run
-        self._modes: dict[int, SplitMode] = {}  # by the size of a window
         self.plan = Plan(1)
         self.needs_cut = False
-        self.mode: SplitMode | None = None  # of that plan
 
     def iterate(self, size: int, end: int, skip: int = 0,
                 needs_cut: bool = False,
@@ -91,11 +88,9 @@ class Planner:
         """Begins an epoch; see Plan and Windows.iterate."""
         run, option = self._run, _process.get_mini_batches()
         is_whole, self.needs_cut = begins_whole(size, needs_cut), needs_cut
-        self.mode = mode = (
-            self._modes.setdefault(size, SplitMode(run.group, size))
-            if is_whole and option != "whole" else None)
         self.plan = Plan(
-            size, end, is_whole, mode=mode, count_tokens=count_tokens,
+            size, end, is_whole, count_tokens=count_tokens,
+            may_start_cutting=is_whole and option != "whole",
             may_stop_cutting=size == 1 and not needs_cut and option != "cut")
         assert run.windowing
         return run.windowing.iterate(self.plan, skip)

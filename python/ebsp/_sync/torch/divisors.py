@@ -46,7 +46,6 @@ class Rehearsal:
         self._losses: list[tuple[Divisor, Tensor]] = []  # of the next pass
         self._settled = self._losses  # see _scale
         self._wholes: dict[int, tuple[float, list[Divisor]]] = {}
-        self.has_corrected = False
 
     def observe(self, compute: Any, scores: Tensor, labels: Labels) -> Tensor:
         return self.note(compute(scores), labels)
@@ -83,7 +82,6 @@ class Rehearsal:
         _shift(results, [(value, float(value.detach()) * (factor - 1))
                          for value, factor in factors])
         for value, factor in factors:
-            self.has_corrected = True
             _scale(value, factor)
 
 

@@ -11,7 +11,7 @@
 #include <stdint.h>
 
 enum trial_owner {
-    TRIAL_OF_PROGRAM, /* EBSP_COLLECT_TRIAL: whole or cut mini-batches */
+    TRIAL_OF_PROGRAM, /* EBSP_COLLECT_TRIAL: it times its own steps */
     TRIAL_OF_LINKS,   /* routes/drift.h: their rates are in doubt */
     TRIAL_OF_POLICY,  /* EBSP_RELEASE_TRIAL: other shares */
     TRIAL_OF_HIDING,  /* hiding.h: an exchange in few parts */
