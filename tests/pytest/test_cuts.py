@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Who computes which samples of a mini-batch."""
-from ebsp import _abi
 from ebsp._group.cuts import Cutter, Grain, make_key
 from fakes import divide, draw_shares
 
@@ -161,17 +160,22 @@ def test_shares_change_only_between_two_periods():
     assert [cutter.cut(key, 8).count for key in range(5)] == [4, 4, 4, 4, 6]
 
 
-def test_shares_are_avoided_from_the_announced_mini_batch_and_after_a_resume():
-    def find_leasts(cutter):
-        """A stand-in has the smallest size."""
-        return [len(cutter.divide(key, shares, 8).own) for key in range(3)]
+def test_dividing_stops_at_the_announced_mini_batch_and_after_a_resume():
+    def find_leasts(state, has_members):
+        """A dummy batch has the smallest size."""
+        other = Cutter(1, 1, divide)
+        other.load(state, 0, has_members)
+        return [len(other.divide(key, shares, 8).own) for key in range(3)]
 
     shares, cutter = ((0, 1, 0), (1, 0, 0)), Cutter(1, 1, divide)
-    for key, kind in enumerate([0, _abi.RESULT_NO_SINGLES,
-                                _abi.RESULT_NO_CUTS]):
-        assert cutter.avoid(kind) == bool(kind)
-        cutter.announce(key, shares)
-    for has_members, leasts in (True, [1, 2, 8]), (False, [8, 8, 8]):
-        other = Cutter(1, 1, divide)
-        other.load(cutter.save(), 0, has_members)
-        assert find_leasts(other) == leasts
+    cutter.announce(0, shares)
+    stored = cutter.save()
+    assert cutter.stop_dividing()
+    cutter.announce(2, shares)
+    assert not cutter.stop_dividing()
+    assert find_leasts(cutter.save(), has_members=True) == [1, 1, 8]
+    assert find_leasts(cutter.save(), has_members=False) == [8, 8, 8]
+    no_singles = 8192  # as older checkpoints have it
+    for kinds, least in (0, 1), (no_singles, 8):
+        state = {**stored, "avoided": [(0, 0), (5, kinds)]}
+        assert find_leasts(state, has_members=False) == [least] * 3

@@ -101,14 +101,6 @@ def squeezed(ebsp):
     return train(ebsp, DataLoader(samples, BATCH, True), compute)
 
 
-def fixed(ebsp):
-    def compute(model, x):
-        return model(x[None], torch.zeros(1, BATCH, 2))[0].square().mean()
-
-    samples = [(x,) for x in torch.rand(4 * BATCH, 2)]
-    return train(ebsp, DataLoader(samples, BATCH, True), compute)
-
-
 def packed(ebsp):
     """The output is as long as the longest row, whatever the padding."""
     def compute(model, x, lengths):

@@ -49,12 +49,11 @@ class Slicer:
     # ---- the shares of this worker ----
 
     def needs_whole(self, cut: Cut) -> bool:
-        return len(cut.own) == cut.n_rows or self._slices(cut)
+        return len(cut.own) == cut.n_rows or self._slices()
 
-    def _slices(self, cut: Cut) -> bool:
+    def _slices(self) -> bool:
         collation = self._survey()
-        return (collation.slices and collation is not self._harmless
-                and not cut.avoided & _abi.RESULT_NO_SLICES)
+        return collation.slices and collation is not self._harmless
 
     def take_own(self, cut: Cut, batch: Any, is_whole: bool) -> Any:
         """`batch` has all samples of the cut, or else the own ones."""
@@ -97,7 +96,7 @@ class Slicer:
         """Loads them as a share is loaded. Where both ways give equal rows, a
         slice holds their augmentation still."""
         collation = self._survey()
-        if self._slices(cut) or collation.is_equal and collation.draws:
+        if self._slices() or collation.is_equal and collation.draws:
             return self.load_together(cut, rows)
         return self.load_apart(cut, rows)
 

@@ -16,8 +16,6 @@ from dataclasses import dataclass, field, replace
 from functools import lru_cache
 from typing import Any, Callable, Collection, NamedTuple, Sequence, Tuple
 
-from .. import _abi
-
 # For each member: its rank, its share relative to the others, and the most
 # rows that it can hold, or 0 for any number.
 Shares = Tuple[Tuple[int, int, int], ...]
@@ -73,7 +71,6 @@ class Cut:
     # The collated mini-batch, while further rows may be sliced from it.
     whole: Any = field(default=None, compare=False)
     is_padded: bool = False  # the own rows, to the length of other ones
-    avoided: int = 0  # see Cutter.avoid
 
     @property
     def n_rows(self) -> int:
@@ -140,8 +137,8 @@ class Cutter:
         self._roomy: set[int] = set()  # ranks that compute in main memory
         self._has_computed = False  # a part of the last settled mini-batch
         self.n_dropped = 0
-        self._to_avoid = 0  # see `avoid`
-        self._avoided: list[tuple[int, int]] = [(0, 0)]  # from this key on
+        self._must_stop_dividing = False
+        self._undivided_from: int | None = None
         self._sizes: dict[int, int] = {}  # of own parts, and their first keys
 
     @property
@@ -156,8 +153,8 @@ class Cutter:
     def announce(self, first: int, shares: Shares) -> None:
         """These shares hold from the mini-batch `first` on."""
         self._announced, shares = (first, shares), self._mask(shares)
-        if self._to_avoid & ~(old := self._avoided[-1][1]):
-            self._avoided.append((first, old | self._to_avoid))
+        if self._must_stop_dividing and self._undivided_from is None:
+            self._undivided_from = first
         if self._changes and shares == self._changes[-1][1]:
             return
         if self._is_steady and self._has_same_ranks(shares):
@@ -185,24 +182,23 @@ class Cutter:
         self._changes = [x for x in self._changes if x[0] < first]
         self._changes.append((first, shares))
 
-    def avoid(self, kinds: int) -> bool:
-        """The script fails on these kinds of shares (RESULT_NO_*). That counts
-        from the next announcement on. Returns whether any of them is new."""
-        self._to_avoid = kinds
-        return bool(kinds & ~self._avoided[-1][1])
+    def stop_dividing(self) -> bool:
+        """The script fails on a share. From the next announcement on, one
+        member gets all rows, and each dummy batch has as many. Returns whether
+        that is new."""
+        self._must_stop_dividing = True
+        return self._undivided_from is None
+
+    def has_stopped_dividing(self, key: int) -> bool:
+        return self._undivided_from is not None and self._undivided_from <= key
 
     def has_new_size(self, cut: Cut) -> bool:
         """Whether this worker has computed no earlier part of that size."""
         return self._sizes.get(len(cut.own), cut.key) == cut.key
 
-    def _find_avoided(self, key: int) -> int:
-        return [kinds for first, kinds in self._avoided if first <= key][-1]
-
     def _find_least(self, key: int, size: int) -> int:
         """The smallest share of a mini-batch."""
-        kinds = self._find_avoided(key)
-        return max(self._least, size if kinds & _abi.RESULT_NO_CUTS
-                   else 2 if kinds & _abi.RESULT_NO_SINGLES else 1)
+        return max(self._least, size if self.has_stopped_dividing(key) else 1)
 
     def start_cutting(self, first: int) -> None:
         """The script needs all members in its passes. From the mini-batch
@@ -277,7 +273,7 @@ class Cutter:
             first += count
         own = parts.get(self._rank, range(0))
         return Cut(key, shares, size, parts, own or range(min(least, size)),
-                   len(own), avoided=self._find_avoided(key))
+                   len(own))
 
     def _count_anew(self, shares: Shares, size: int,
                     least: int) -> Sequence[int]:
@@ -335,7 +331,6 @@ class Cutter:
             most = sum(x for rank, _, x in shares if rank == self._rank)
             most = max(most or size, self._find_least(key, size))
             cuts[0].own = range(min(most, cuts[0].size))
-            cuts[0].avoided = self._find_avoided(key)
         self._open.extend(cuts)
         return cuts
 
@@ -424,7 +419,7 @@ class Cutter:
                 "steady": self._is_steady, "dropped": self.n_dropped,
                 "cuts from": self._cuts_from, "roomy": sorted(self._roomy),
                 "cuts until": self._cuts_until, "barred": self._barred,
-                "avoided": self._avoided}
+                "undivided from": self._undivided_from}
 
     def load(self, state: dict[str, Any], uncut: int,
              has_members: bool) -> None:
@@ -434,8 +429,10 @@ class Cutter:
         self._roomy = others | self._roomy & {self._rank}
         ranks, size = state.get("barred", ((), 0))
         self._barred = set(ranks if has_members else ()), size
-        self._avoided = [(first if has_members else 0, kinds)
-                         for first, kinds in state.get("avoided", [(0, 0)])]
+        undivided = state.get("undivided from")
+        if any(kinds for _, kinds in state.get("avoided", ())):
+            undivided = 0  # an older checkpoint names kinds of shares
+        self._undivided_from = undivided if has_members else undivided and 0
         start, until = state.get("cuts from"), state.get("cuts until")
         self._cuts_from = start if has_members else start and 0
         self._cuts_until = until if has_members else until and 0
@@ -473,7 +470,7 @@ class Cutter:
         do not know each other's devices, so only one that is alone may know
         better."""
         adopted: list[tuple[int, Any]] = []
-        if not self._orphans or self._find_avoided(key) & _abi.RESULT_NO_CUTS:
+        if not self._orphans or self.has_stopped_dividing(key):
             return adopted
         is_roomy = len(shares) == 1 and shares[0][0] in self._roomy
 

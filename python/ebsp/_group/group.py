@@ -16,7 +16,6 @@ from .._error import Error, exit_now
 from .cuts import Cutter, Shares
 from .digests import Digests
 
-_AVOIDED = _abi.RESULT_NO_SINGLES | _abi.RESULT_NO_SLICES | _abi.RESULT_NO_CUTS
 _HAS_STATE = _abi.RESULT_STATE | _abi.RESULT_TAKES_LEAD
 
 
@@ -99,7 +98,7 @@ class Group:
         self._pending: tuple[int, Callable[[Result], None]] | None = None
         self._take_early: Callable[[int], bool] | None = None
         self._on_taking_lead: list[Callable[[], None]] = []
-        self._on_avoiding: Callable[[], None] = lambda: None
+        self._on_bad_share: Callable[[], None] = lambda: None
         self._on_abandoning: Callable[[int, bool], None] = lambda *_: None
         self._has_pushed = False  # in the last call
         self._warned: set[str] = set()
@@ -162,9 +161,9 @@ class Group:
     def call_on_taking_lead(self, callback: Callable[[], None]) -> None:
         self._on_taking_lead.append(callback)
 
-    def call_on_avoiding(self, callback: Callable[[], None]) -> None:
+    def call_on_bad_share(self, callback: Callable[[], None]) -> None:
         """It is called when another member has failed on its share."""
-        self._on_avoiding = callback
+        self._on_bad_share = callback
 
     def call_on_abandoning(self,
                            callback: Callable[[int, bool], None]) -> None:
@@ -308,10 +307,11 @@ class Group:
                 callback()
         if self.is_abandoned:
             self._on_abandoning(had_members, self._has_pushed)
-        has_failed = self.cutter.avoid(result.flags & _AVOIDED)
+        has_failed = (result.flags & _abi.RESULT_NO_CUTS
+                      and self.cutter.stop_dividing())
         if result.shares and kind != _abi.COLLECT_ENTER:
             if has_failed and result.counts:
-                self._on_avoiding()
+                self._on_bad_share()
             self.cutter.announce(result.first, result.shares)
         return result
 

@@ -1,15 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """A script that fails on a share of a shape that it never sees alone.
 
-The worker that fails tells the coordinator which kind of share to avoid. The
-coordinator repeats that in all results, so it outlives the workers.
+The worker that fails tells the coordinator, and from then on one worker
+computes each mini-batch. The coordinator repeats that in all results, so it
+outlives the workers.
 """
 from __future__ import annotations
 
 from .. import _abi, _process
 from .._client.whereabouts import name_error
 from .._error import exit_now, is_about_shapes
-from .._group.cuts import Cut
 from .._group.group import Group
 from .._group.passes import Passes
 from .._state.replica import Replica
@@ -18,39 +18,29 @@ from .._state.replica import Replica
 # out of its turn. Later that would cost more than it is worth.
 _EARLY_STEPS = 50
 
-# What the run does from then on, and what usually spares it the failure.
-_ANSWERS = {
-    _abi.RESULT_NO_SINGLES: ("no share has a single sample",
-                             "give squeeze() its axis"),
-    _abi.RESULT_NO_SLICES: ("each share is padded by itself",
-                            "take the length from the padded tensor, as with "
-                            "total_length="),
-    _abi.RESULT_NO_CUTS: ("one worker computes each mini-batch",
-                          "let that line take any number of samples, and "
-                          "reset any hidden state")}
-
 
 class Sizes:
     def __init__(self, group: Group, replica: Replica, passes: Passes) -> None:
         self._group, self._replica, self._passes = group, replica, passes
-        group.call_on_avoiding(self._follow)
+        group.call_on_bad_share(self._follow)
 
     def blame(self, error: BaseException) -> None:
-        """The process ends with this exception."""
+        """The process ends with this exception. A size that has worked before
+        is not to blame, but the padding of other shares' rows may be."""
         group, cut = self._group, self._passes.find_in_hand()
         if not (cut and group.is_active and len(cut.own) != cut.size
                 and is_about_shapes(error) and self._is_in_step()
-                and (kind := self._choose(cut))):
+                and (cut.is_padded or group.cutter.has_new_size(cut))
+                and not group.cutter.has_stopped_dividing(cut.key)):
             return
-        answer = _ANSWERS[kind]
         group.warn(
             f"{name_error(error)} may be because this worker had "
-            f"{len(cut.own)} of the {cut.size} samples; from now on "
-            f"{answer[0]}: {answer[1]}")
-        needed = {_abi.RESULT_NO_SINGLES: 2, _abi.RESULT_NO_CUTS: cut.size}
-        if not group.cutter.can_hold(needed.get(kind, 1)):
+            f"{len(cut.own)} of the {cut.size} samples; from now on one "
+            "worker computes each mini-batch: let that line take any share, "
+            "as squeeze() with an axis does")
+        if not group.cutter.can_hold(cut.size):
             return
-        group.client.report(_abi.REPORT_BAD_SHARE, samples=kind)
+        group.client.report(_abi.REPORT_BAD_SHARE, samples=_abi.RESULT_NO_CUTS)
         if self._is_early():
             group.client.report(_abi.REPORT_TOO_FAR)
 
@@ -58,15 +48,6 @@ class Sizes:
         passes = self._passes
         return not (self._replica.is_evaluating() or passes.ahead.is_exhausted
                     and not (passes.ahead.pending or passes.new))
-
-    def _choose(self, cut: Cut) -> int:
-        """The narrowest kind of share that this one belongs to, and that is
-        not avoided yet. A size that has worked before is not to blame."""
-        is_new = self._group.cutter.has_new_size(cut)
-        fits = {_abi.RESULT_NO_SINGLES: is_new and len(cut.own) == 1,
-                _abi.RESULT_NO_SLICES: cut.is_padded,
-                _abi.RESULT_NO_CUTS: is_new}
-        return next((x for x in fits if fits[x] and not cut.avoided & x), 0)
 
     def _is_early(self) -> bool:
         return (max(self._replica.steps) < _EARLY_STEPS
@@ -76,4 +57,4 @@ class Sizes:
         if self._is_early():
             self._group.client.report(_abi.REPORT_TOO_FAR)
             exit_now(1, "ebsp: a worker has failed on its share, so all "
-                     "start again with other shares")
+                     "start again with whole mini-batches")
