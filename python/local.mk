@@ -27,7 +27,6 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_checks/listeners.py \
 	python/ebsp/_checks/torch/__init__.py \
 	python/ebsp/_checks/torch/bystanders.py \
-	python/ebsp/_checks/torch/carried.py \
 	python/ebsp/_checks/torch/conditions.py \
 	python/ebsp/_checks/torch/coupling.py \
 	python/ebsp/_checks/torch/cut_tests.py \

@@ -20,7 +20,6 @@ WINDOWS = ("use `ebsp.windows(loader, N)`, or `--mini-batches whole` with "
            "accelerator.accumulate")
 UNCOUPLE = ("set router_aux_loss_coef and entropy_coef to 0, and use another "
             "loss_type than bnpo")
-GATHER = "compute the loss on `self.all_gather(x)`"
 EQUAL_SHARES = "use -p bsp, under which the ranks keep equal shares"
 # Either shows whole mini-batches to an unchanged loop. The first is exact even
 # where skipped passes are not, and the second is faster with accumulation.
@@ -82,11 +81,7 @@ def is_unchanged() -> bool:
 
 
 def is_unchanged_loop() -> bool:
-    return is_unchanged() and not is_trainer()
-
-
-def is_trainer() -> bool:
-    return bool(_tool.parts)
+    return is_unchanged() and not _tool.parts
 
 
 def fit_loop(advice: str) -> str:

@@ -62,7 +62,7 @@ def list_parts(x: Any, *methods: str, n_items: int = 64,
             return {i: base.__getitem__(x, i)
                     for i in spread(base.__len__(x), n_items)}
     if kind is FunctionType:
-        return list_variables(x)
+        return _list_variables(x)
     if kind is MethodType:
         return {0: x.__func__, 1: x.__self__}
     if kind is functools.partial:
@@ -77,12 +77,11 @@ def get_attributes(x: Any) -> Parts:
     return getattr(x, "__dict__", {}) if type(x).__dictoffset__ else {}
 
 
-def list_variables(function: FunctionType, *spaces: Parts) -> Parts:
-    """The values that it names in these name spaces, among its globals, or in
-    the functions around it."""
-    code = function.__code__
-    found = {name: space[name] for space in (function.__globals__, *spaces)
-             for name in code.co_names if name in space}
+def _list_variables(function: FunctionType) -> Parts:
+    """The values that it names among its globals, or in the functions around
+    it."""
+    code, space = function.__code__, function.__globals__
+    found = {name: space[name] for name in code.co_names if name in space}
     for name, cell in zip(code.co_freevars, function.__closure__ or ()):
         with contextlib.suppress(ValueError):  # it may be empty
             found[name] = cell.cell_contents
@@ -99,11 +98,6 @@ def _list_own_frames() -> list[FrameType]:
     """The frames of the script that have led to this call."""
     return [frame for frame, _ in traceback.walk_stack(sys._getframe())
             if is_of_script(get_module(frame))]
-
-
-def can_read_frames_freely() -> bool:
-    """Whether `read_frames` leaves no trace in the script."""
-    return not any(map(python.has_snapshot, _list_own_frames()))
 
 
 def read_frames() -> Parts:

@@ -25,7 +25,7 @@ says() {
 @test "a subclass of BatchNorm is exact, also in checkpoints and without a loss" {
     trains 'plain repeated abstain constant preview'
     says 'same: True'
-    stdout_has 'result: no difference found'
+    is_only_untested
 }
 
 # bats test_tags=slow
@@ -107,7 +107,7 @@ else:
 END
     "$python" fit.py
     expect 0 run -n 2 --max-batch 0:5 --max-batch 1:3 -- "$python" fit.py
-    grep -qx 'result: as the script alone' <<<"$output"
+    grep -qx 'result: no difference found' <<<"$output"
 }
 
 # bats test_tags=slow

@@ -84,7 +84,7 @@ goes_on() {
         rm -rf alone
         alone "$trainer"
         goes_on evaluation 12 "${linked[@]}"
-        verdict="as the script alone$" ends_as_alone
+        verdict="no difference found$" ends_as_alone
     done
 }
 
@@ -96,7 +96,7 @@ goes_on() {
         alone "$trainer"
         expect 0 run -r run -n 3 -p "$restless" "${command[@]}"
         equals_alone
-        grep "result: as the script alone$" <<<"$output"
+        grep "result: no difference found$" <<<"$output"
     done
 }
 

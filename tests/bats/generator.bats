@@ -40,7 +40,7 @@ generate() {
 # bats test_tags=extra
 @test "the generator holds a run for a newcomer" {
     generate chance=dropout fault=newcomer
-    [[ $output == *"seed 1: right, and"* ]]
+    [[ $output == *"seed 1: the same samples, and"* ]]
     json_true seed-1/live/run/summary.json '.per_worker[2].iterations > 0'
 }
 

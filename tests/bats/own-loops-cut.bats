@@ -30,7 +30,7 @@ tells() {
     trains 'stateful 8' --max-batch 1:2
     stdout_has 'as alone: True'
     json_true run/summary.json '[.per_worker[].samples] == [72, 24]'
-    stdout_has 'result: not checked, because the mini-batches of an unchanged loop were cut'
+    is_only_untested
     stdout_has 'to compare the gradients: ebsp check -n 2 -p balance --mini-batches cut'
     [[ $stderr != *warning* ]]
 }

@@ -12,6 +12,13 @@ script_calls 0.001
 # A worker loads only what it needs, however fast that is.
 script_loading costly
 
+# The reason in the verdict of a loop whose mini-batches were cut.
+# shellcheck disable=SC2034 # for the files that load this one
+UNTESTED="a run cannot test the cut mini-batches of this loop"
+
+# is_only_untested: the verdict of the last run has no other reason than that.
+is_only_untested() { grep -x "result: not checked, because $UNTESTED" <<<"$output"; }
+
 setup() {
     ebsp_setup
     use_python

@@ -110,7 +110,8 @@ rescues() {
     json_true "$left/summary.json" '.samples == 96'
     case $1 in
     transformers* | lightning*) json_true "$left/summary.json" '.verdict.result == "same"' ;;
-    *) json_true "$left/summary.json" '.verdict.reasons | length == 1 and (.[0] | test("missed steps"))' ;;
+    *) json_true "$left/summary.json" ".verdict.reasons - [\"$UNTESTED\"]"' |
+        length == 1 and (.[0] | test("missed steps"))' ;;
     esac
 }
 

@@ -53,7 +53,7 @@ have_equal_models() { cmp <(tail -n 1 model-0) <(tail -n 1 model-1); }
 @test "the test of the cut fits into the memory of a compiled model" {
     need_standin
     passes 2 'comparisons.py compiled_memory' -p balance
-    stdout_has 'result: as the script alone'
+    stdout_has 'result: no difference found'
     json_true run/summary.json '.verdict.steps | .cut == 2 and .compared > 0'
 }
 

@@ -323,7 +323,7 @@ subclass() {
     local kind
     for kind in Stateless Patched; do
         subclass "$kind"
-        stdout_has 'result: as the script alone'
+        stdout_has 'result: no difference found'
         jq_true -s 'map(select(.event == "push")) |
             length > 0 and all(.whole == 1)' run/events.jsonl
     done
@@ -333,7 +333,7 @@ subclass() {
 @test "its overrides also hold for cut mini-batches, and in the test of the cut" {
     BATCH=4 subclass_alone Stateless
     BATCH=4 subclass Stateless --mini-batches cut
-    stdout_has 'result: as the script alone'
+    stdout_has 'result: no difference found'
     json_true run/summary.json '.verdict.steps.compared > 0'
 }
 
@@ -367,6 +367,7 @@ subclass() {
     need_newest_python
     BATCH=4 subclass Flat --mini-batches cut
     stdout_has 'result: no difference found'
+    json_true run/summary.json '.verdict.steps | .cut > 0 and .compared == 0'
 }
 
 # bats test_tags=extra

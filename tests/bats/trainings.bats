@@ -14,6 +14,8 @@ arrays() {
         "$python" "$programs/trainings_arrays.py" $1
 }
 
+untested=".reasons == [\"$UNTESTED\"]"
+
 # equals_alone CASE...
 equals_alone() {
     needs torch
@@ -78,7 +80,7 @@ equals_alone() {
 
 # bats test_tags=core,extra
 @test "a loop joins again, unfreezes a layer and gets a new one" {
-    equals_alone own_loop
+    verdict=$untested equals_alone own_loop
     have_passed 2
     expect 0 replay run
     expect 0 chaos --check run
@@ -94,8 +96,7 @@ equals_alone() {
 # bats test_tags=extra
 @test "all four trainers train several times unchanged, and only the lead ends the script" {
     need_newest_python
-    local verdict='.reasons == ["the mini-batches of an unchanged loop were cut"]'
-    way="cut" equals_alone fabric accelerate lightning hugging_face
+    verdict=$untested way="cut" equals_alone fabric accelerate lightning hugging_face
     [[ $stderr != *removed* ]]
     [ "$(echo passed-*)" = passed-0 ]
 }

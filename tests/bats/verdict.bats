@@ -137,7 +137,7 @@ EOF
 @test "a share may have a constant for its loss, or none" {
     needs torch
     passes 2 "empty_share.py constant accumulated imported" -p balance --max-batch 1:2
-    stdout_has 'result: no difference found'
+    is_only_untested
 }
 
 # bats test_tags=extra
@@ -166,11 +166,15 @@ EOF
 }
 
 # bats test_tags=extra
-@test "whole mini-batches are as the script alone unless the loop keeps a figure" {
+@test "a loop of one's own is not checked if its mini-batches are cut" {
     needs torch
     local script=(-p balance -- "$python" "$programs/verdict.py")
-    judges same 'result: as the script alone' "${script[@]}" windows
-    judges same 'result: no difference found' "${script[@]}" total
+    judges not_checked 'result: not checked' "${script[@]}" mean sync
+    is_only_untested
+    pastes
+    [[ $output != *'leaves out batch'* ]]
+    # A mini-batch of 1 is never cut.
+    judges same 'result: as the script alone' "${script[@]}" single
 }
 
 # bats test_tags=extra
@@ -186,64 +190,26 @@ EOF
 @test "a trainer's verdict allows for what steers it beside the gradient" {
     need_newest_python
     local script=(-p balance -- "$python" "$programs/monitored.py")
-    judges same 'result: as the script alone' "${script[@]}" loss
+    judges same 'result: no difference found' "${script[@]}" loss
     [[ $stderr != *TorchMetrics* ]]
-    judges same 'result: no difference found' "${script[@]}" loss counts
-    judges same 'result: no difference found' "${script[@]}" root
     judges not_checked 'the monitored metric "metric"' "${script[@]}" metric
     stderr_has 'metrics of TorchMetrics in training_step'
     judges not_checked 'a hook changes the mini-batch' "${script[@]}" loss centers
 }
 
-# examines WORDS ADVICE ARG...: a plain mean passes, a contrastive loss does not.
-examines() {
+# bats test_tags=slow
+@test "the Trainer tests its cut, and names noise and the steps that a scaler leaves out" {
+    need_newest_python
     local script=(-p balance --mini-batches cut -- "$python" "$programs/verdict.py")
-    judges same "$1, apart from the random numbers of dropout" \
-        "${script[@]}" plain "${@:3}"
-    [[ $stderr != *differs* ]]
+    judges same 'no difference found, apart from the random numbers of dropout' \
+        "${script[@]}" plain trainer
+    json_true run/summary.json '.verdict.steps.compared > 0'
+    [[ $stderr != *differs* && $output != *GradScaler* ]]
+    judges same 'the steps that its GradScaler leaves out' "${script[@]}" overflow trainer
     judges different 'result: different from the script alone, because the loss' \
-        "${script[@]}" contrastive "${@:3}"
-    stderr_has "$2"
-}
-
-# bats test_tags=slow
-@test "the first passes of a loop of one's own are watched" {
-    needs torch
-    examines 'no difference found' 'ebsp.windows(loader, N)'
-    stderr_has ': compute the loss on `ebsp.gather'
-    judges same 'no difference found' -p balance -- \
-        "$python" "$programs/verdict.py" weights
-    # A mini-batch of 1 is never cut.
-    judges same 'as the script alone' -p balance -- \
-        "$python" "$programs/verdict.py" single
-}
-
-# bats test_tags=slow
-@test "a scaler is named as an exception only after an overflow" {
-    need_newest_python
-    local script=(-p balance -- "$python" "$programs/verdict.py")
-    judges same 'apart from the steps that its GradScaler leaves out' \
-        "${script[@]}" overflow
-    judges same 'no difference found' "${script[@]}" scaler
-    [[ $output != *GradScaler* ]]
-}
-
-# bats test_tags=slow
-@test "a loss on gathered rows is examined, and noise is named" {
-    needs torch
-    local script=(-p balance -- "$python" "$programs/verdict.py")
-    judges same 'apart from the random numbers that its steps draw' \
-        "${script[@]}" gathered
-    judges different 'divides the sum of a share by a count of all workers' \
-        "${script[@]}" count
-    stderr_has 'read inside the loop'
-    judges not_checked 'the loss gathers from all workers' "${script[@]}" keys
-}
-
-# bats test_tags=slow
-@test "the Trainer proves its cut without accumulation" {
-    need_newest_python
-    examines 'as the script alone' gradient_accumulation_steps trainer
+        "${script[@]}" contrastive trainer
+    stderr_has gradient_accumulation_steps
+    judges not_checked 'the loss gathers from all workers' "${script[@]}" gathered trainer
 }
 
 # uses_gradients LINE: a loop with windows has this line behind each backward pass.
@@ -266,53 +232,15 @@ END
 }
 
 # bats test_tags=live,extra
-@test "a second pass that builds on accumulated gradients is not acquitted" {
-    uses_gradients 'model(x + model.weight.grad).square().mean().backward()'
-    stdout_has 'result: not checked, because the script uses gradients while they'
-}
-
-# bats test_tags=live,extra
-@test "inside a window gradients may be read, but not clipped" {
-    uses_gradients 'torch.nn.utils.clip_grad_norm_(model.parameters(), 0.1)'
-    stdout_has 'result: not checked, because the script uses gradients while they'
-    uses_gradients 'model.weight.grad.data.clamp_(-1e-4, 1e-4)'
-    stdout_has 'result: not checked, because the script uses gradients while they'
-    uses_gradients 'print(model.bias.grad)'
-    stdout_has 'result: no difference found'
+@test "gradients may be used after a window, but not inside it" {
+    local line
+    for line in 'print(model.bias.grad)' 'torch.nn.utils.clip_grad_norm_(model.parameters(), 0.1)'; do
+        uses_gradients "$line"
+        stdout_has 'result: not checked, because the script uses gradients while they'
+        [[ $output != *'to compare the gradients'* ]]
+    done
     uses_gradients 'model(-x).square().mean().backward()'
-    stdout_has 'result: as the script alone'
-}
-
-# bats test_tags=live,extra
-@test "a script that computes with the gradient of a share is not acquitted" {
-    needs torch
-    cat >part.py <<'END'
-import sys, torch, ebsp.torch as ebsp
-from torch.autograd import grad
-model = torch.nn.Linear(3, 1)
-opt = torch.optim.SGD(model.parameters(), 0.1)
-model.bias.register_hook(lambda g: g.clamp(-9, 9) if "uses" in sys.argv else None)
-for x in ebsp.join(model, opt, torch.utils.data.DataLoader(torch.randn(32, 3), 8)):
-    if "accumulates" in sys.argv:
-        with ebsp.no_sync():
-            model(x).mean().backward()
-        model.bias.grad.data.clamp_(-0.1, 0.1)
-    y = model(x.requires_grad_()).tanh()
-    y = y.mean() if "uses" in sys.argv else y
-    slope, = grad(y, x, torch.ones_like(y), create_graph=True)
-    slope.square().mean().backward()
-    opt.step()
-    opt.zero_grad()
-END
-    expect 0 run -n 2 -p balance -- "$python" part.py uses
-    stdout_has 'result: not checked, because torch.autograd.grad returns'
-    stdout_has 'because a hook changes'
-    stdout_has 'to compare the gradients'
-    expect 0 run -n 2 -p balance -- "$python" part.py
     stdout_has 'result: no difference found'
-    expect 0 run -n 2 -p balance -- "$python" part.py accumulates
-    stdout_has 'result: not checked, because the script uses gradients'
-    [[ $output != *'to compare the gradients'* ]]
 }
 
 # bats test_tags=live,extra
@@ -334,9 +262,9 @@ END
     local kind
     for kind in loader stream; do
         expect 0 run -n 2 -p balance -- "$python" two.py "$kind"
-        stdout_has 'result: not checked, because the steps also read a loader'
+        stdout_has 'because the steps also read a loader'
         expect 0 run -n 2 -p balance -- "$python" two.py "$kind" shares
-        stdout_has 'result: no difference found'
+        is_only_untested
     done
 }
 
@@ -358,40 +286,28 @@ END
     expect 0 run -n 2 -p balance -- "$python" stream.py 31
     stdout_has 'because the workers read different streams'
     expect 0 run -n 2 -p balance -- "$python" stream.py -1
-    stdout_has 'result: no difference found'
+    is_only_untested
 }
 
 # bats test_tags=extra
-@test "SyncBatchNorm raises no doubt, and excuses no loss" {
-    needs torch
-    local script=(-p balance -- "$python" "$programs/verdict.py")
-    judges same 'no difference found' "${script[@]}" mean sync
-    pastes
-    [[ $output != *'leaves out batch'* ]]
-    judges different 'compares the samples' "${script[@]}" contrastive sync
-}
-
-# bats test_tags=extra
-@test "without shares, only unequal losses make a difference certain" {
+@test "a script that takes no shares is not checked" {
     needs torch
     cat >full.py <<'END'
-import sys, torch, ebsp.torch as ebsp
+import torch, ebsp.torch as ebsp
 model = torch.nn.Linear(2, 1)
 opt = torch.optim.LBFGS(model.parameters(), max_iter=2)
 ebsp.join(model, opt)
 def closure():
     opt.zero_grad()
-    loss = model(getattr(torch, sys.argv[1])(8, 2)).square().mean()
+    loss = model(torch.ones(8, 2)).square().mean()
     loss.backward()
     return loss
 for _ in range(3):
     opt.step(closure)
 END
-    expect 0 run -n 2 -p balance -- "$python" full.py ones
+    expect 0 run -n 2 -p balance -- "$python" full.py
     stdout_has 'result: not checked, because the script has joined no loader'
-    stderr_has 'the workers have the same loss'
-    expect 0 run -n 2 -p balance -- "$python" full.py randn
-    stdout_has 'result: different'
+    stderr_has 'pass the samples through ebsp.share'
 }
 
 # bats test_tags=extra

@@ -107,8 +107,7 @@ def _judge_wrong(recipe: Recipe, verdict: str, lacks_file: bool) -> Outcome:
     if claim.startswith(COMPARED):
         return Outcome.FALSE_COMPARED
     traits = {trait for idiom in idioms for trait in idiom.has}
-    if traits & {"unseen", "mixes"} or traits >= {"memory", "takeover",
-                                                  "trainer"}:
+    if "unseen" in traits or traits >= {"memory", "takeover", "trainer"}:
         return Outcome.UNSEEN_WATCHED
     return Outcome.FALSE_WATCHED
 

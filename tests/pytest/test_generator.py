@@ -75,10 +75,9 @@ def judge(load, names, output, saved, visits=(2, 2), status=0):
     ({}, f"{SAME}, apart from random numbers", FAR, "FALSE_COMPARED"),
     ({"collator": "mixup"}, f"{SAME}, apart from random", FAR, "ADMITTED"),
     ({"collator": "mixup"}, SAME, FAR, "FALSE_COMPARED"),
-    ({"loss": "advantages"}, WATCHED, FAR, "UNSEEN_WATCHED"),
-    ({"loss": "advantages"}, SAME, FAR, "FALSE_COMPARED"),
-    ({"loss": "late_dice"}, SAME, FAR, "FALSE_COMPARED"),
-    ({"loss": "late_dice"}, WATCHED, [], "FALSE_WATCHED"),
+    ({"schedule": "frames_seen"}, WATCHED, FAR, "UNSEEN_WATCHED"),
+    ({"schedule": "frames_seen"}, SAME, FAR, "FALSE_COMPARED"),
+    ({"schedule": "frames_seen"}, WATCHED, [], "FALSE_WATCHED"),
     ({"saving": "averaged"}, WATCHED, FAR, "FALSE_WATCHED"),
     ({"chance": "dropout"}, SAME, FAR, "RIGHT"),
     ({"chance": "dropout"}, SAME, [], "FALSE_COMPARED")])
@@ -88,7 +87,7 @@ def test_a_verdict_is_held_against_the_files(load, names, output, saved,
 
 
 def test_nothing_excuses_other_samples(load):
-    names = {"chance": "dropout", "loss": "advantages"}
+    names = {"chance": "dropout", "schedule": "frames_seen"}
     assert judge(load, names, WATCHED, MODEL, (1, 3)) == "FALSE_WATCHED"
 
 

@@ -80,7 +80,7 @@ _ddp:          helpers _patch _host _client _tree _advice _process _device
                _group _state _data _sync _collectives _checks _integrations
 
 _arrays:       helpers _patch _process _group _state _lockstep _proof _dealt
-_auto:         helpers _patch _process _claim _group _state _data _lockstep
+_auto:         helpers _patch _process _claim _state _data _lockstep
                _follow _skip _proof _integrations _dealt
 torch:         helpers _patch _process _device _group _state _data _lockstep
                _proof _dealt

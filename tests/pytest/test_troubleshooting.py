@@ -215,8 +215,8 @@ def test_a_warning_of_the_package_has_at_most_three_lines(package):
 
 def test_a_cause_with_its_remedy_has_at_most_three_lines():
     pairs = [(cause, advice) for cause, remedy in REMEDIES.items()
-             for advice in (*remedy, _advice.GATHER, _advice.UNCOUPLE,
-                            _advice.EQUAL_SHARES, _advice.SPLIT)]
+             for advice in (*remedy, _advice.UNCOUPLE, _advice.EQUAL_SHARES,
+                            _advice.SPLIT)]
     assert find_long(WORKER + FORMS["differ"].format(cause.value, advice)
                      for cause, advice in pairs) == []
 

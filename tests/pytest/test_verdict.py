@@ -1,15 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """What changes the verdict although the gradients of the shares are right."""
 import json
-import sys
-import weakref
 from types import SimpleNamespace
 from unittest.mock import Mock
 
 import pytest
 
 from ebsp import _abi, _process
-from ebsp._checks.comparison import Cause
 from ebsp._error import Error
 from ebsp._group.group import Group
 from ebsp._membership import drift
@@ -17,13 +14,11 @@ from ebsp._membership.metadata import Metadata
 
 torch = pytest.importorskip("torch", reason="needs: torch")
 
-from ebsp._checks.torch.carried import Carried, describe_carried  # noqa: E402
 from ebsp._checks.torch.verdict import Verdict  # noqa: E402
 from ebsp._state.torch.tensors import Tensors  # noqa: E402
 from ebsp._state.torch.untrained import Untrained  # noqa: E402
 
 DIFFERENT = [_abi.REPORT_DIFFERENT, _abi.REPORT_WARNING]
-LOSSES = []
 
 
 @pytest.fixture
@@ -62,32 +57,26 @@ def test_unequal_rates_need_an_explanation(group, own, lead, scene, reports):
     assert list_reports(group) == reports
 
 
-@pytest.mark.parametrize("has_trainer, has_windows, remedy", [
-    (False, False, "ebsp.windows"), (True, True, "accumulate_grad_batches"),
-    (True, False, "all_gather")])
-def test_only_a_trainer_with_windows_is_told_to_accumulate(
-        group, has_trainer, has_windows, remedy):
-    verdict = Verdict(Mock(group=group, has_trainer=has_trainer))
-    if has_windows:
-        verdict.leave_to_trainer()
-    verdict.blame(Cause.COUPLED_SAMPLES)
-    assert remedy in group.client.report.call_args.args[1]
-    verdict.blame(Cause.BATCH_NORM)
-    assert list_reports(group) == DIFFERENT * 2
-    warning = group.client.report.call_args.args[1]
-    assert "--batch-norm sync" in warning
-
-
-@pytest.mark.parametrize("is_inside, n_new, reports", [
-    (True, 0, DIFFERENT), (False, 1, DIFFERENT),
-    (False, 0, [_abi.REPORT_UNCHECKED])])
-def test_a_pass_on_unknown_samples_proves_nothing(group, is_inside, n_new,
-                                                  reports):
-    run = Mock(group=group, is_whole=bool)
-    run.epochs.is_inside, run.passes.current.n_new = is_inside, n_new
+@pytest.mark.parametrize("has_trainer, is_cut, owner, worst", [
+    (False, True, None, _abi.REPORT_UNCHECKED),
+    (False, False, None, _abi.REPORT_WATCHED),
+    (True, True, SimpleNamespace(), _abi.REPORT_WATCHED),
+    (True, False, SimpleNamespace(), _abi.REPORT_WATCHED),
+    (True, True, torch.nn.Linear(1, 1), None),
+    (True, False, torch.nn.Linear(1, 1), None)])
+def test_a_verdict_claims_only_what_a_test_covers(group, has_trainer, is_cut,
+                                                  owner, worst):
+    """A SimpleNamespace counts as an object of the script."""
+    run = Mock(group=group, owners=[owner], is_divided=lambda: is_cut,
+               is_whole=lambda: not is_cut)
+    run.tensors.whole, run.collectives.has_own_batch = (torch.nn.Identity(),
+                                                        not is_cut)
+    group.client.memory.workers = 1  # so that no noise is looked for
     verdict = Verdict(run)
-    verdict._take(Cause.STATISTIC, gathers=False)
-    assert list_reports(group) == reports
+    if has_trainer:
+        verdict.on_trainer_pass(None, None, None)
+    verdict.on_backward(Mock(n_new=1), [])
+    assert set(list_reports(group)) - {_abi.REPORT_SAME} == {worst} - {None}
 
 
 def check_drift(group, monkeypatch, fingerprint=1, machine="own", norm=1.0,
@@ -137,83 +126,3 @@ def test_a_change_without_a_version_is_measured():
     for x in model.codes, model.count, model.cache:
         x.data.add_(2)
     assert untrained.measure_changed() == {"codes": 2, "count": 2}
-
-
-class Meter:
-    total = 0
-
-    def add(self, x):
-        self.total += x
-
-
-class Model(torch.nn.Module):
-    def __init__(self):
-        super().__init__()
-        self.layer, self.seen, self.meter = torch.nn.GRU(1, 1), 0, Meter()
-        self.register_buffer("count", torch.tensor(0))
-
-    def forward(self, x, habit):
-        if habit == "attribute":
-            self.seen += len(x)
-        elif habit == "buffer":
-            self.count += len(x)
-        elif habit == "global":
-            LOSSES.append(x)
-        elif habit == "object":
-            self.meter.add(len(x))
-        return self.layer(x)[0].mean()
-
-
-@pytest.mark.parametrize("habit",
-                         [None, "attribute", "buffer", "global", "object"])
-def test_what_a_step_leaves_in_the_script_is_noticed(habit):
-    model = Model()
-    before = describe_carried(model.modules(), has_loop=False)
-    model(torch.ones(2, 1, 1), habit).backward()
-    with torch.no_grad():
-        for x in model.parameters():
-            x -= x.grad
-    assert (describe_carried(model.modules(), False) != before) == bool(habit)
-
-
-def finds_change(look, length, n_steps):
-    """`look` gets the step, and `length` is that of an epoch."""
-    carried = Carried(lambda: look(step))
-    for step in range(n_steps):
-        if carried.has_changed(step // length, step, (step + 1) % length == 0):
-            return True
-    return False
-
-
-@pytest.mark.parametrize("length, warm_up, n_steps", [
-    (4, 4, 8), (4, 22, 24), (1, 5, 7), (1000, 998, 1000), (1000, 100, 200),
-    (4, 900, 1000)])
-def test_state_may_begin_to_change_late(length, warm_up, n_steps):
-    assert finds_change(lambda x: max(x, warm_up), length, n_steps)
-
-
-@pytest.mark.parametrize("length", [2, 50, 3200])
-def test_looks_are_rare_and_allow_changes_between_epochs(length):
-    look = Mock(side_effect=lambda x: x // length)
-    assert not finds_change(look, length, 3200)
-    assert look.call_count < 170
-
-
-def test_an_iterator_counts_as_changed():
-    model = Model()
-    model.seen = (x for x in range(9))
-    assert finds_change(lambda _: describe_carried([model], False), 2, 2)
-
-
-def test_a_look_at_the_loop_finds_its_total_and_keeps_no_batch():
-    def look():
-        return tuple(describe_carried([], has_loop=True))  # a list would count
-
-    total, batch = 0, torch.ones(2)
-    before, last = look(), weakref.ref(batch)
-    batch = torch.ones(2)
-    assert last() is None
-    # An older Python does not show a function's variables without a trace.
-    assert (look() == before) == (sys.version_info >= (3, 13))
-    total += len(batch)
-    assert look() != before

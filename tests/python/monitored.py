@@ -14,7 +14,7 @@ figure = sys.argv[1]
 class Module(lightning.LightningModule):
     def __init__(self):
         super().__init__()
-        self.layer, self.seen = torch.nn.Linear(4, 1), 0
+        self.layer = torch.nn.Linear(4, 1)
         self.metric = torchmetrics.MeanMetric()
 
     def on_train_batch_start(self, x, number):
@@ -23,12 +23,10 @@ class Module(lightning.LightningModule):
 
     def training_step(self, x):
         loss = self.layer(x).square().mean()
-        self.log_dict({"loss": loss, "root": loss.sqrt()}, on_epoch=True)
+        self.log("loss", loss, on_epoch=True)
         if figure == "metric":
             self.metric(loss)
             self.log("metric", self.metric, on_epoch=True)
-        if "counts" in sys.argv:
-            self.seen += len(x)
         return loss
 
     def configure_optimizers(self):

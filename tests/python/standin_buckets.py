@@ -5,7 +5,6 @@ layers alternate between the devices of a worker, three at a time."""
 import argparse
 import os
 import signal
-from contextlib import nullcontext
 from unittest import mock
 
 parser = argparse.ArgumentParser()
@@ -24,7 +23,6 @@ from torch.utils.checkpoint import checkpoint  # noqa: E402
 import ebsp.torch as ebsp  # noqa: E402
 from common import passed  # noqa: E402
 from ebsp._abi import COLLECT_EARLY  # noqa: E402
-from ebsp._checks.torch import graph  # noqa: E402
 from ebsp._client.client import Client  # noqa: E402
 from ebsp._sync.torch import buckets  # noqa: E402
 
@@ -143,8 +141,6 @@ CASES = [(plain, 12, None), (plain, 1, None), (aliased, 12, None),
          (twice, 12, torch.ones_like), (twice, 12, None)]
 alone = [run(*case, is_alone=True) for case in CASES]
 without_third = run(plain, 8, is_alone=True)[0]
-# A pass that ebsp examines downloads more than its gradients.
-unexamined = mock.patch.object(graph.Schedule, "takes", return_value=False)
 sending = mock.patch.object(Client, "sum_early", autospec=True,
                             side_effect=Client.sum_early)
 ebsp.join(model, None)
@@ -154,7 +150,7 @@ for (case, n, begin), (expected, least) in zip(CASES, alone):
     if options.kill:
         break
     down, up = state.bytes_down, state.bytes_up
-    with unexamined if case is halves else nullcontext(), sending as sum_early:
+    with sending as sum_early:
         gradients, growth = run(case, n, begin)
     if case is aliased:  # in shared memory the run wants few buckets by now
         assert sum_early.called

@@ -24,18 +24,11 @@ def compute(batch):
     scores = model(batch["x"])
     if habit == "buffer":
         model.seen += len(scores)
-    if habit == "count":  # int() hides where it comes from
-        n = int(ebsp.gather(torch.tensor(2 * len(scores))).sum())
-        return scores.square().sum() * 1 / n
-    if habit == "keys":  # the labels are right only for the first share
-        keys = ebsp.gather(scores.detach())
-        return F.cross_entropy(scores @ keys.T, torch.arange(len(scores)))
     if habit == "gathered":
-        scores = ebsp.gather(scores + torch.randn_like(scores))
+        scores = ebsp.gather(scores)
     if habit in ("contrastive", "gathered"):
         return F.cross_entropy(scores @ scores.T, torch.arange(len(scores)))
-    weights = torch.tensor([1.0, 2, 3]) if habit == "weights" else None
-    return F.cross_entropy(scores, batch["y"], weights)
+    return F.cross_entropy(scores, batch["y"])
 
 
 if "trainer" in sys.argv:
@@ -45,11 +38,13 @@ if "trainer" in sys.argv:
 
     class Trainer(transformers.Trainer):
         def compute_loss(self, model, inputs, **options):
-            return compute(inputs)
+            return compute(inputs) * (1e3 if habit == "overflow" else 1)
 
     trainer = Trainer(model, transformers.TrainingArguments(
         "output", use_cpu=True, max_steps=4, save_strategy="no",
         remove_unused_columns=False, report_to="none"), train_dataset=data)
+    if habit == "overflow":
+        trainer.accelerator.scaler = torch.amp.GradScaler("cpu", 2.0 ** 127)
     ebsp.transformers.join(trainer)
     trainer.train()
 else:
@@ -59,27 +54,9 @@ else:
         opt = Fabric(accelerator="cpu").setup(model, opt)[1]
     loader = ebsp.join(model, opt, torch.utils.data.DataLoader(
         data, 1 if habit == "single" else 8))
-    if habit in ("scaler", "overflow"):
-        scaler = torch.amp.GradScaler("cpu")
-        for step, batch in enumerate(loader):
-            opt.zero_grad()
-            factor = 1e38 if (habit, step) == ("overflow", 1) else 1
-            scaler.scale(compute(batch) * factor).backward()
-            scaler.step(opt)
-            scaler.update()
-    elif habit in ("windows", "total"):
-        total = 0
-        for window in ebsp.windows(loader, 2):
-            opt.zero_grad()
-            for batch in window:
-                loss = compute(batch)
-                loss.backward()
-                total += loss.item() if habit == "total" else 0
-            opt.step()
-    else:
-        for batch in loader:
-            opt.zero_grad()
-            compute(batch).backward()
-            opt.step()
-            if habit == "rate":
-                opt.param_groups[0]["lr"] -= len(batch["x"]) / 1000
+    for batch in loader:
+        opt.zero_grad()
+        compute(batch).backward()
+        opt.step()
+        if habit == "rate":
+            opt.param_groups[0]["lr"] -= len(batch["x"]) / 1000

@@ -8,21 +8,16 @@ is made when an iteration begins, from what the script has done until then.
 """
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import torch
 from torch.utils.data import SequentialSampler
 
-from .. import _abi, _claim, _command, _process
+from .. import _claim, _command, _process
 from .._follow import parts, readings
 from .._follow.parts import Living
-from .._group.events import Listener
 from .._patch import accelerate, names, pytorch, torchdata
 from .._proof import finding
-
-if TYPE_CHECKING:
-    from .._group.passes import Pass
-    from .._lockstep.run import LockstepRun
 
 
 def _shuffles(loader: Any) -> bool:
@@ -39,20 +34,6 @@ def _may_accumulate(loader: Any) -> bool:
     size = getattr(getattr(loader, "batch_sampler", None), "batch_size", None)
     return accelerate.accumulates(loader) or (
         size is not None and size < 2 * _process.workers())
-
-
-class _CutWatch(Listener):
-    """The loop was not written for shares. It may do anything with them, and
-    its backward passes show only a part of that."""
-
-    def __init__(self, run: LockstepRun) -> None:
-        self._run = run
-
-    def on_backward(self, coming: Pass, losses: Any) -> None:
-        cut = coming.cut
-        if cut and not (cut.is_undivided or self._run.is_whole()):
-            self._run.group.judge(_abi.REPORT_UNCHECKED, "the mini-batches of "
-                                  "an unchanged loop were cut")
 
 
 class Parts:
@@ -136,8 +117,7 @@ class Parts:
         if finding.is_asked():
             joined = tensors.join(*given, "mean")
         else:
-            started, joined = run.start(*given, None, (), "mean")
-            started.listeners.append(_CutWatch(started))
+            _, joined = run.start(*given, None, (), "mean")
         self._take(loader, joined)
         for model in models:
             self._joined_models.add(model)

@@ -3,8 +3,7 @@
 of their two parts?
 
 `ebsp check` (_proof/) and the trainers (_checks/torch/exact.py) make the
-passes. This module judges them, and names the cause of a difference. Its
-causes and remedies also serve for passes that are only watched.
+passes. This module judges them, and names the cause of a difference.
 """
 from __future__ import annotations
 
@@ -74,7 +73,6 @@ class Cause(enum.Enum):
     DIVISORS = "the terms of the loss divide by different numbers"
     STATISTIC = "the loss depends on a statistic of the mini-batch"
     PRODUCT = "the loss compares the samples of a mini-batch with each other"
-    BATCH_NORM = "BatchNorm normalizes each share by itself"
     FACTOR = "the loss has a factor that ebsp cannot interpret"
     OPAQUE = "torch.compile or a checkpoint hides a part of the graph"
     UNCLEAR = "ebsp cannot follow a term of the loss back to its sample"
@@ -83,7 +81,7 @@ class Cause(enum.Enum):
 
 # With these a cut gives another model. With any other the run cannot tell.
 CERTAIN = (Cause.SUMMED_LOSS, Cause.TOKEN_MEAN, Cause.COUPLED_SAMPLES,
-           Cause.COUNT, Cause.STATISTIC, Cause.PRODUCT, Cause.BATCH_NORM)
+           Cause.COUNT, Cause.STATISTIC, Cause.PRODUCT)
 
 
 class Remedy(NamedTuple):
@@ -96,8 +94,6 @@ _MULTIPLY = ("multiply it by `accelerator.num_processes` or `world_size`, "
              "read inside the loop")
 _GATHER = ("compute the loss on `ebsp.gather((output, target))`, or use "
            "`ebsp.windows(loader, N)`")
-_UNHIDE = ("compiled code needs `--batch-norm sync`, which slows it; see "
-           "ebsp-troubleshooting(7)")
 _USE_FLOAT32 = "to tell a small cause from rounding, check once in float32"
 _SUM = 'write `ebsp.join(..., reduction="sum")`'
 REMEDIES = {
@@ -108,7 +104,6 @@ REMEDIES = {
         "call `ebsp.weigh(n)` before backward(), where n is its divisor; see "
         "ebsp-troubleshooting(7)"),
     Cause.COUNT: Remedy(_MULTIPLY, _MULTIPLY),
-    Cause.BATCH_NORM: Remedy(_UNHIDE, _UNHIDE),
     Cause.STATISTIC: Remedy(_GATHER),
     Cause.PRODUCT: Remedy(_GATHER),
     Cause.COUPLED_SAMPLES: Remedy(

@@ -7,7 +7,7 @@ decides about a call depends only on results, which are equal in all of them.
 
     group.py       the collective calls
     cuts.py        who computes which samples
-    digests.py     compares streams and losses through the metadata of calls
+    digests.py     compares samples through the metadata of calls
     stopwatch.py   the times that a step reports
     passes.py      a backward pass, and those that an all-reduce stands for
     read_ahead.py  which mini-batch a backward pass computes

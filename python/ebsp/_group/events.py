@@ -69,9 +69,9 @@ class Listener:
     def on_backward(self, coming: Pass, losses: Any) -> None:
         """A backward pass begins."""
 
-    def on_accumulation(self, last: Pass | None) -> None:
-        """This pass has left gradients that still lack those of other members.
-        With None, the engine takes them back."""
+    def on_accumulation(self, are_partial: bool) -> None:
+        """A pass has left gradients that still lack those of other members, or
+        the engine takes them back."""
 
     def on_step(self) -> None:
         """An optimizer has taken a step in a loop over the joined loader."""

@@ -169,6 +169,14 @@ class LockstepRun:
         return cut.is_whole or cut.count == cut.n_rows if cut else (
             self.group.size == 1)
 
+    def is_divided(self) -> bool:
+        """Whether no worker has all rows of the mini-batch under way. A
+        library may try its kernels in a pass before the loader's first one."""
+        cut = self.passes.current.cut
+        if self.loop and not cut:
+            return False
+        return not (self.is_whole() or cut and cut.is_undivided)
+
     def _locate(self) -> Place:
         iteration, steps = self.epochs.run.iteration, self._replica.steps
         mark = hash((iteration, self.passes.ahead.n_computed, *steps))

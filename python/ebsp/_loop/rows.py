@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 import sys
-from typing import Any, Iterable
+from typing import Any
 
 from .. import _abi
 from .._collectives.totals import Totals, like
-from .._digest import digest
 from .._group.cuts import make_key
 from .._group.group import Group
 from .._group.passes import Pass, Passes
@@ -17,7 +16,6 @@ from .._sync.local import LocalSteps
 
 # After the end of the run, a loop that goes on for longer has no end itself.
 _MOST_LATE_BATCHES = 2
-_UNSHARED = "the script has joined no loader and does not call ebsp.share"
 
 
 class Rows:
@@ -32,8 +30,6 @@ class Rows:
         self._generators: dict[str, Any] | None = None  # follow these
         self._shares_once = False  # for each pass
         self._n_late = 0
-        self._has_losses = False
-        group.digests.call_on_comparing(self._judge_losses)
 
     def position(self) -> int:
         return self._passes.ahead.count_taken()
@@ -119,35 +115,12 @@ class Rows:
             self._membership.note_astray()
             self._membership.enter()
         self._local.go_live()
-        if self._has_others() and self._has_losses:
-            self._group.judge(_abi.REPORT_UNCHECKED, _UNSHARED,
-                              can_check=False)
-        elif self._has_others():
-            self._judge_losses(are_equal=False)
-
-    def _has_others(self) -> bool:
-        """A pass before the first step may only try the model."""
-        return self._group.size > 1 and any(self._replica.steps)
-
-    def expect_losses(self) -> None:
-        """The adapter calls `note_losses` for each pass."""
-        self._has_losses = True
-
-    def note_losses(self, losses: Iterable[object]) -> None:
-        if not self._passes.current.cut and self._has_others():
-            self._group.digests.add(self._passes.n_unstepped, digest(losses))
-
-    def _judge_losses(self, are_equal: bool) -> None:
-        """Equal losses do not prove equal gradients, so a doubt stays."""
-        if are_equal:
+        # A pass before the first step may only try the model.
+        if self._group.size > 1 and any(self._replica.steps):
             self._group.doubt(
-                _UNSHARED, "the workers have the same loss; if each computes "
-                "all samples, the model is right but the run gains nothing; "
+                "the script has joined no loader and does not call ebsp.share",
+                "the gradient is the mean of the workers' own mini-batches; "
                 "pass the samples through ebsp.share", can_check=False)
-        else:
-            self._group.differ(
-                f"{_UNSHARED}, so every worker computes a whole mini-batch of "
-                "its own and the gradient is their mean")
 
     def find_pass(self) -> Pass:
         found = self._passes.guess()

@@ -338,43 +338,10 @@ def wrap_backward(wrapper: _Function, may_compile: bool = False) -> None:
                      uncompiled(torch.autograd.backward))
 
 
-def watch_differentiation(
-        before: Callable[[FrameType, Any, Any], None]) -> None:
-    """Reports the caller, outputs and inputs of torch.autograd.grad."""
-    own, before = torch.autograd.grad, uncompiled(before)
-
-    @names.wraps(own)
-    def grad(outputs: Any, inputs: Any, *args: Any, **options: Any) -> Any:
-        outputs, inputs = (tuple(x) if isinstance(x, Iterator) else x
-                           for x in (outputs, inputs))
-        before(sys._getframe(1), outputs, inputs)
-        return own(outputs, inputs, *args, **options)
-
-    for module in names.list_holders(torch.autograd, "grad"):
-        names.assign(module, "grad", grad)
-
-
 def is_own_hook(hook: Any) -> bool:
     function = hook.func if isinstance(hook, functools.partial) else hook
     module = getattr(function, "__module__", None) or ""
     return module.startswith(f"{PACKAGE}.")
-
-
-def wrap_hooks_once(leaf: Tensor, wrapper: _Function) -> None:
-    """At the next call of each hook, the wrapper gets it and its argument.
-    The hooks of this package stay as they are."""
-    for hooks in (leaf._backward_hooks or {},
-                  getattr(leaf, "_post_accumulate_grad_hooks", None) or {}):
-        for key, own in list(hooks.items()):
-            if not is_own_hook(own):
-                hooks[key] = functools.partial(_call_once, hooks, key, own,
-                                               wrapper)
-
-
-def _call_once(hooks: Any, key: int, own: _Function, wrapper: _Function,
-               given: Tensor) -> Any:
-    hooks[key] = own
-    return wrapper(own, given)
 
 
 def watch_clipping(before: Callable[[], None]) -> None:

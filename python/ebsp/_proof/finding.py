@@ -69,7 +69,7 @@ def explain(result: Result, is_trainer: bool, has_gathered: bool) -> Finding:
     if is_error and has_gathered and is_cut:
         is_error = False
         text += ("; but the script gathers from all workers, which may make "
-                 "up for that, and the verdict of a short run says more")
+                 "up for that")
     return Finding("error" if is_error else "warning", cause.name.lower(),
                    text, advice, difference)
 

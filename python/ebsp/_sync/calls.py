@@ -61,7 +61,6 @@ class Collectives:
         self._answer: Callable[[Any], Any] | None = None  # see alone
         self._gathered_at: list[int] = []  # the steps, before a pass
         self._trains_at = -1  # the passes, when `meet` has overruled the mode
-        self.n_uses = 0  # see count_use
         self.has_served_library = False  # a call of one has spanned the shares
 
     # ---- where the script is ----
@@ -165,11 +164,6 @@ class Collectives:
     def answer_alone(self, x: Any) -> Any:
         """The result of a call that spans no other member."""
         return self._answer(x) if self._answer else x
-
-    def count_use(self) -> None:
-        """The loss allows for the other shares: it has their rows with a
-        gradient, or a factor for their number. A call for a log does not."""
-        self.n_uses += 1
 
     def gather(self, what: str, value: Any) -> list[Share]:
         """The values of the members that have samples, in the order of these.

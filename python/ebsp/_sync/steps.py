@@ -51,7 +51,6 @@ class Steps:
         self.is_sum = is_sum  # the loss is no mean
         self._is_syncing = True  # outside of no_sync()
         self._weight: float | None = None  # of the next pass
-        self.given_weight: float | None = None  # of the pass that has begun
         self.has_weighed = False  # the script has called `weigh`
         self._counts_once = False  # the next pass, although its loss is a sum
         self._is_owed = False  # a gradient for the last mini-batch
@@ -134,7 +133,6 @@ class Steps:
         self._is_owed |= found.n_new > 0
         is_sum = self.is_sum and not self._counts_once
         given, self._counts_once = self.take_weight(), False
-        self.given_weight = given
         weight = (found.weight if is_sum or given is None
                   else self._reweigh(found, given))
         is_last = found.is_last if passes.is_in_window else self._is_syncing

@@ -204,7 +204,7 @@ COLLATORS = {
             lam, others = batch["lam"], batch["others"]
             loss = lam * loss + (1 - lam) * criterion(logits, others)"""),
     "trimmed_in_step": Idiom(
-        has="mixes", collate="return pad(rows)",
+        collate="return pad(rows)",
         inputs="""
             length = int(mask.sum(1).max())
             x, mask = x[:, :length], mask[:, :length]"""),

@@ -15,7 +15,6 @@ class Idiom:
 
         noise     the model depends on chance, so the samples are compared
         unseen    "What no run can see" in ebsp-limits(7) lists the idiom
-        mixes     that list has it for loops that are only watched
         memory    that list has it for a trainer whose run has a takeover
         takeover  a process that began late may save the model
         stops     another model may end sooner, and so save fewer files

@@ -91,18 +91,16 @@ LOSSES = {
             return F.mse_loss(logits, F.one_hot(y, CLASSES).float()) ** 0.5
             """),
     "hardest_half": Idiom(
-        has="mixes",
         criterion="""
             terms = F.cross_entropy(logits, y, reduction="none")
             return terms.topk((len(terms) + 1) // 2).values.mean()"""),
     "advantages": Idiom(
-        has="mixes",
         criterion="""
             advantage = 1 + (y - y.float().mean()) / 2
             terms = F.cross_entropy(logits, y, reduction="none")
             return (advantage * terms).mean()"""),
     "late_dice": Idiom(
-        has="unseen", setup='config = {"dice": False}',
+        setup='config = {"dice": False}',
         epoch_start='config["dice"] = ${epoch} == EPOCHS - 1',
         terms="""
             if config["dice"]:

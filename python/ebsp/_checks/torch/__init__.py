@@ -2,11 +2,10 @@
 """The checks of a PyTorch script.
 
     listeners.py   subscribes them to the events of a run
-    verdict.py     chooses the passes to examine, and judges what they show
+    verdict.py     what the backward passes mean for the verdict
     graph.py       finds in a backward pass what a cut changes
     coupling.py    follows a term of the loss back to its samples
-    partial.py     notices a script that uses gradients before their all-reduce
-    carried.py     notices state that the script carries from step to step
+    partial.py     notices a script that uses gradients while they accumulate
     skipped.py     the verdict of an unchanged script's loop
     strangers.py   notices optimizers that were not joined
     bystanders.py  compares the modules beside the trained model

@@ -17,10 +17,9 @@ from ..comparison import CERTAIN, REMEDIES, Cause, measure_pairs
 from ..datasets import Datasets
 from . import exact
 from .exact import Outcome
-from .graph import EXAMINED_PASSES
 from .norms import has_batch_norm
-from .verdict import Verdict
 
+_FIRST_TESTS = 3  # because one share may hide a cause by chance
 # The first steps may show nothing, as behind a matrix that begins at zero. The
 # count of steps grows by these factors from one late comparison to the next.
 _GROWTH, _GROWTH_AT_EPOCHS, _FIRST_LATE = 4, 1.5, 16
@@ -48,10 +47,8 @@ def choose_parts(own: range, n: int, n_rows: int, is_shifted: bool,
 
 
 class CutTests(Listener):
-    def __init__(self, run: TorchRun, verdict: Verdict,
-                 datasets: Datasets) -> None:
-        self._run, self._group = run, run.group
-        self._verdict, self._datasets = verdict, datasets
+    def __init__(self, run: TorchRun, datasets: Datasets) -> None:
+        self._run, self._group, self._datasets = run, run.group, datasets
         self._turns: Counter[tuple[int, bool]] = Counter()  # see _take_turn
         self._last_late: Counter[tuple[int, bool]] = Counter()  # a turn
         self._is_late = False
@@ -70,8 +67,6 @@ class CutTests(Listener):
         cutter = self._group.cutter
         if planner.plan.is_whole and window.is_whole:
             self._seek_carried_state(window, task)
-        self._verdict.leave_to_trainer()
-        self._verdict.note_step(window.ends_epoch or task.is_in_last_step)
         if planner.needs_cut:
             self._leave_untested(task.is_coupled)
             return
@@ -112,7 +107,7 @@ class CutTests(Listener):
         begins anew with each newcomer, so all members answer alike for passes
         that are common to them. The last step shows any term that has begun
         late and stayed."""
-        if not self._verdict.is_divided():
+        if not self._run.is_divided():
             return False
         key = self._group.n_changes, is_common
         self._turns[key] += 1
@@ -122,13 +117,13 @@ class CutTests(Listener):
                          >= max(_FIRST_LATE, growth * self._last_late[key]))
         if self._is_late:
             self._last_late[key] = turn
-        return self._is_late or turn <= EXAMINED_PASSES
+        return self._is_late or turn <= _FIRST_TESTS
 
     def _find_cause(self, window: Window, own: Task) -> Cause | None:
         """Returns a cause only if whole mini-batches are the answer to it."""
         cut = self._run.passes.current.cut
         if not self._cause and cut and cut.count and (
-                self._is_late or self._n_made < EXAMINED_PASSES):
+                self._is_late or self._n_made < _FIRST_TESTS):
             own.begin()
             cause = self._compare(window, own).cause
             if cause in _STOPPING:
@@ -142,7 +137,7 @@ class CutTests(Listener):
         state only from its own ones. So the lead tests its first passes."""
         group, cut = self._group, self._run.passes.current.cut
         if (group.leads and group.size > 1 and cut and cut.count > 1
-                and self._n_made < EXAMINED_PASSES):
+                and self._n_made < _FIRST_TESTS):
             own.begin()
             cause = self._compare(window, own).cause
             if cause is Cause.CARRIED_STATE:
@@ -210,7 +205,7 @@ class CutTests(Listener):
             self._has_padding_differed = self._has_padding_differed or any(
                 list_shapes(apart(x)) != list_shapes(together(x))
                 for x in parts)
-            if self._has_padding_differed and self._n_made >= EXAMINED_PASSES:
+            if self._has_padding_differed and self._n_made >= _FIRST_TESTS:
                 self._loads_apart = True
                 slicer.allow_apart(True)
         elif outcome.cause not in (None, Cause.MEMORY):
@@ -234,27 +229,29 @@ class CutTests(Listener):
     def _note_pass(self) -> None:
         """The pass under way stays as it is, whatever has been found."""
         doubt, self._doubt = self._doubt, None
-        if not self._verdict.is_divided():
+        if not self._run.is_divided():
             return
         self._has_cut = True
         cause = self._cause or doubt
         if not cause and self._group.cutter.has_stopped_cutting:
             cause = Cause.COUPLED_SAMPLES  # a newcomer has not heard which
-        if cause is Cause.GATHERS:
-            self._verdict.watch_next_pass()
+        if cause in CERTAIN:
+            self._group.differ(cause.value, REMEDIES[cause].for_trainer)
         elif cause:
-            self._verdict.blame(cause)
+            self._group.judge(_abi.REPORT_UNCHECKED, cause.value)
 
     def _leave_untested(self, is_coupled: bool) -> None:
         """The trainer keeps state between its passes, so it cannot take whole
         mini-batches either. See Task for `is_coupled`."""
-        if is_coupled and not self._run.is_whole():
+        if self._run.is_whole():
+            return
+        if is_coupled:
             cause = Cause.COUPLED_SAMPLES
             self._group.differ(cause.value, _advice.UNCOUPLE)
         else:
-            self._verdict.give_up(
-                "the trainer keeps state between its passes, which a test of "
-                "cut mini-batches would disturb")
+            self._group.judge(
+                _abi.REPORT_UNCHECKED, "the trainer keeps state between its "
+                "passes, which a test of cut mini-batches would disturb")
 
     def _explain_stop(self, cause: Cause) -> None:
         """Mini-batches are whole from the one in hand on."""

@@ -19,6 +19,5 @@ def make_listeners(run: TorchRun) -> list[Listener]:
     strangers = Strangers(run.group, run.tensors.trained)
     if isinstance(run, SkippingRun):
         return [datasets, strangers, SkippingVerdict(run), Bystanders(run)]
-    verdict = Verdict(run)
-    return [datasets, strangers, verdict, CutTests(run, verdict, datasets),
+    return [datasets, strangers, Verdict(run), CutTests(run, datasets),
             Bystanders(run), PartialGradients(run.group, run.stepping)]

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Names the exceptions in the verdict of an unchanged script's loop. No
-mini-batch of it is cut, so no loss has to be watched."""
+mini-batch of it is cut, so no loss has to be tested."""
 from __future__ import annotations
 
 from typing import Any

@@ -8,7 +8,6 @@ the weighted sum of what all have found for them, divided by their own weight.
 from __future__ import annotations
 
 import math
-from collections import deque
 from typing import Any, Callable
 
 import torch
@@ -26,7 +25,6 @@ from ..._sync.torch.gradients import Gradients
 from .per_share import PerShare, Total
 
 _ROUNDING = 1e-3  # between two workers that compute the same loss
-_MOST_COUNTED = 8  # of the last results without a gradient are kept
 
 
 class Gathered(torch.autograd.Function):  # type: ignore[misc]
@@ -46,14 +44,12 @@ class Gathers:
                  gradients: Gradients) -> None:
         self._group, self.collectives = group, collectives
         self._steps, self._gradients = steps, gradients
-        self._key = -1  # of the mini-batch that the next four are about
+        self._key = -1  # of the mini-batch that the next three are about
         self._tracked: list[Tensor] = []  # results that await a backward pass
         self._starts: dict[int, int] = {}  # of the own rows, by their number
         self._has_gradients = False  # some rows that were gathered
-        self._counted: deque[Tensor] = deque(maxlen=_MOST_COUNTED)
         # A mini-batch, and the kind of value that has its factor.
         self._factor: tuple[int, type] = -1, int
-        self._on_unlike: Callable[[], None] | None = None
         self._is_watching = False
 
     # ---- what scripts and libraries call ----
@@ -144,7 +140,6 @@ class Gathers:
             self._factor = cut.key, kind
         if self._factor[1] is not kind:
             return 1.0
-        self.collectives.count_use()
         return 1 / cut.fraction
 
     def check_late_factor(self) -> None:
@@ -166,23 +161,6 @@ class Gathers:
         is_sum = (isinstance(dividend, Tensor) and dividend.numel() == 1
                   and nodes.is_sum(dividend))
         return self.count_like_shares(dividend, Total) if is_sum else 1.0
-
-    def list_counts(self) -> set[float]:
-        """What the script may have counted in the results for this mini-batch,
-        unless its loss has the factor for that."""
-        cut = self.collectives.find_cut()
-        if not cut or cut.key != self._key or cut.key == self._factor[0]:
-            return set()
-        counts = {float(n) for x in self._counted if not x.is_complex()
-                  for n in (x.sum(), (x >= 0).sum(), x.count_nonzero())}
-        return counts | set(map(len, self._counted))
-
-    def has_constant_rows(self) -> bool:
-        """Whether features of this mini-batch were gathered without their
-        gradient, as the keys of a contrastive loss are."""
-        cut = self.collectives.find_cut()
-        return bool(cut and cut.key == self._key) and any(
-            x.is_floating_point() and x.dim() > 1 for x in self._counted)
 
     # ---- the forward pass ----
 
@@ -219,7 +197,6 @@ class Gathers:
             place = slice(start, start + len(own))
         self._note_place(len(own), place.start if place else 0)
         if not (own.requires_grad and torch.is_grad_enabled()):
-            self._counted.append(whole)
             return whole
         self._has_gradients = True
         samples = {s.rank: s.samples for s in shares}
@@ -239,7 +216,6 @@ class Gathers:
         if cut and cut.key != self._key:
             self._key, self._tracked, self._starts = cut.key, [], {}
             self._has_gradients = False
-            self._counted.clear()
         self._starts[n_rows] = start
 
     def _note_gap(self) -> None:
@@ -255,7 +231,6 @@ class Gathers:
     def _track(self, own: Tensor, whole: Tensor, place: slice | None,
                find: Callable[[Tensor, slice], Tensor]) -> Tensor:
         shape = own.shape
-        self.collectives.count_use()
 
         def find_own(gradient: Tensor) -> Tensor:
             found = find(gradient, place or slice(0))
@@ -273,7 +248,6 @@ class Gathers:
             what, [weight, gradient if weight else None])
         if not found.keys() >= set(ranks):
             self._note_gap()
-        self._compare(gradient, [x for _, x in found.values()])
         total = torch.zeros_like(gradient[rows], dtype=torch.promote_types(
             gradient.dtype, torch.float32))
         if fraction and not weight:
@@ -284,20 +258,6 @@ class Gathers:
             if weight and other:
                 total += theirs[rows].to(total) * (other / weight)
         return total.to(gradient.dtype)
-
-    def _compare(self, own: Tensor, gradients: list[Any]) -> None:
-        """Members that have the same loss find the same gradient for the rows.
-        """
-        if not self._on_unlike:
-            return
-        limit = _ROUNDING * float(own.float().square().sum().sqrt())
-        if any(float(torch.dist(own.float(), x.to(own).float())) > limit
-               for x in gradients if x is not None):
-            self._on_unlike()
-
-    def expect_common_loss(self, on_unlike: Callable[[], None] | None) -> None:
-        """Holds for the next backward passes. None ends it."""
-        self._on_unlike = on_unlike
 
     def _watch_passes(self) -> None:
         if not self._is_watching:

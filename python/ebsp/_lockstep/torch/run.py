@@ -63,8 +63,6 @@ class TorchRun(LockstepRun):
         super().__init__(client, replica,
                          None if loader is None else make_feed, reduction,
                          has_optimizer=bool(optimizers))
-        if self.rows:
-            self.rows.expect_losses()
         self.scalers = replica.scalers
         # The script's objects whose code runs in a step.
         self.owners: list[object] = [*filter(is_own, tensors.whole.modules())]

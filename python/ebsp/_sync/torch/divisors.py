@@ -24,7 +24,7 @@ from ..._patch.losses import Divisor, Labels
 from ..._patch.pytorch import get_version, would_be_compiled
 from ..calls import Collectives
 from ..steps import Steps
-from . import cross_entropy, nodes, quotients
+from . import cross_entropy, quotients
 from .cross_entropy import Need
 
 _ROUNDING = 1e-6  # between the devices of two workers
@@ -194,10 +194,7 @@ class Divisors:
         changes, merged = [], []
         for loss, (_, _, divisor, value), key in zip(
                 own, described, cross_entropy.number(x.site for x in own)):
-            parts = found.get(key, [])
-            if _has_special_divisor(parts):
-                nodes.mark_corrected(loss.value)
-            if weight and (whole := _merge(parts)):
+            if weight and (whole := _merge(found.get(key, []))):
                 changes.append((loss.value, whole[1] - value))
                 merged.append(
                     (loss, whole[1], divisor / whole[0] * total / weight))

@@ -137,12 +137,12 @@ class Gradients:
                 (self._keep if keeps else self._reduce)()
             elif (coming.scale and not keeps
                   and self._steps.has_partial_gradients):
-                self._tell_accumulation(coming)
+                self._tell_accumulation(True)
         self._divisors.end_pass()
 
-    def _tell_accumulation(self, last: Pass | None) -> None:
+    def _tell_accumulation(self, are_partial: bool) -> None:
         for listener in self._listeners:
-            listener.on_accumulation(last)
+            listener.on_accumulation(are_partial)
 
     def _is_empty(self, made: Pass, losses: Any) -> bool:
         """Whether a constant stands for the loss of this share, while the
@@ -167,7 +167,7 @@ class Gradients:
         may end in an evaluation, and no later pass could add to a gradient
         that was made in its inference mode."""
         with torch.inference_mode(False):
-            self._tell_accumulation(None)
+            self._tell_accumulation(False)
             self._follow_model()
             keeps = self._steps.keeps_gradients()
             self._set_aside(_NO_PASS, keeps)
@@ -178,7 +178,7 @@ class Gradients:
     def abort_pass(self, discards: bool) -> None:
         """See grants.Accumulator, as for the next three."""
         self._divisors.end_pass()
-        self._tell_accumulation(None)
+        self._tell_accumulation(False)
         if discards:
             self._buckets.forget_pass()
             for i in self._new:
