@@ -29,8 +29,8 @@ from .verdict import Verdict
 
 def _wait_for_device() -> None:
     """Launches return at once, so only this makes the time that of a pass."""
-    for backend in torch.cuda, getattr(torch, "xpu", None):
-        if backend and backend.is_initialized():
+    for backend in torch.cuda, torch.xpu:
+        if backend.is_initialized():
             backend.current_stream().synchronize()
 
 

@@ -39,7 +39,7 @@ from .._sync.steps import Batches, Steps
 from .ending import Ending
 from .evaluation import Evaluation
 
-ReadWindows = Callable[[int], "Iterator[Any] | None"]
+ReadWindows = Callable[[int], Iterator[Any] | None]
 
 
 class LockstepRun:

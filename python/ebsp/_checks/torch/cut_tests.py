@@ -90,9 +90,7 @@ class CutTests(Listener):
             own and own.name, group.cutter.uncut]).values())
         if any(told):
             group.cutter.stop_cutting(max(uncut))
-            self._explain_stop(next(
-                (x for x in _STOPPING if x.name in told),
-                Cause.COUPLED_SAMPLES))  # an older package names no cause
+            self._explain_stop(next(x for x in _STOPPING if x.name in told))
 
     def _make_whole(self, window: Window, own: Task) -> Any:
         """A dummy batch takes as many rows as in later steps, because the loss

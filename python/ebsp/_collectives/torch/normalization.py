@@ -16,7 +16,7 @@ from ..._patch import batch_norm
 
 # Gets the gradients of weight and bias in this share, or None if it has no
 # loss. Returns their sums over all shares, in the scale of this one.
-AddUp = Callable[["Tensor | None"], "Tensor | None"]
+AddUp = Callable[[Tensor | None], Tensor | None]
 
 
 class Moments(NamedTuple):

@@ -15,10 +15,11 @@ from __future__ import annotations
 from collections import deque
 from operator import attrgetter
 from time import monotonic
-from typing import Any, Callable, Container, Mapping, NamedTuple
+from typing import Container, Mapping, NamedTuple
 
 import torch
 from torch import Tensor
+from torch.utils.hooks import RemovableHandle
 
 from ... import _abi
 from ..._client.client import Part
@@ -71,7 +72,7 @@ class Buckets:
         self._size = _FIRST_FLOATS  # of a bucket in the next pass
         self._fitting_size = _FIRST_FLOATS  # for the time that passes take
         self._wants_few = True  # until the run says otherwise
-        self._hooks: dict[int, Callable[[], None]] = {}  # what removes each
+        self._hooks: dict[int, RemovableHandle] = {}
         self._has_repeats = False  # a pass adds to a gradient more than once
         self._declared = {i: (TYPES[x.precision],) * 2
                           for i, x in enumerate(tensors.entries)
@@ -152,7 +153,7 @@ class Buckets:
 
     def remove_hooks(self) -> None:
         while self._hooks:
-            self._hooks.popitem()[1]()
+            self._hooks.popitem()[1].remove()
 
     def is_worthwhile(self) -> bool:
         """Without transfers buckets hide nothing, because the processors that
@@ -160,25 +161,12 @@ class Buckets:
         return (self._size < self._n_trained and self._client.can_sum_early
                 and (self._group.has_transfers or not self._wants_few))
 
-    def _hook(self, i: int, parameter: Any) -> Callable[[], None]:
-        def on_gradient(*_: object) -> None:
+    def _hook(self, i: int, parameter: Tensor) -> RemovableHandle:
+        def on_gradient(_: Tensor) -> None:
             if self._is_on:
                 self._add(i)
 
-        if hasattr(parameter, "register_post_accumulate_grad_hook"):
-            node = None
-            handle = parameter.register_post_accumulate_grad_hook(on_gradient)
-        else:
-            with torch.enable_grad():
-                view = parameter.expand_as(parameter)
-            node = view.grad_fn.next_functions[0][0]
-            handle = node.register_hook(on_gradient)
-
-        # The node lives only while something refers to it.
-        def remove(node: object = node) -> None:
-            handle.remove()
-
-        return remove
+        return parameter.register_post_accumulate_grad_hook(on_gradient)
 
     def _add(self, i: int) -> None:
         """Autograd also calls the hook after a node that has given this
