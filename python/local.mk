@@ -28,10 +28,8 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_checks/torch/__init__.py \
 	python/ebsp/_checks/torch/bystanders.py \
 	python/ebsp/_checks/torch/conditions.py \
-	python/ebsp/_checks/torch/coupling.py \
 	python/ebsp/_checks/torch/cut_tests.py \
 	python/ebsp/_checks/torch/exact.py \
-	python/ebsp/_checks/torch/graph.py \
 	python/ebsp/_checks/torch/listeners.py \
 	python/ebsp/_checks/torch/noise.py \
 	python/ebsp/_checks/torch/norms.py \

@@ -87,22 +87,6 @@ is_as_expected() {
 }
 
 # bats test_tags=slow
-@test "the loss is examined, and one that needs equal shares keeps them" {
-    prepare
-    local command=(-- "$python" "$programs/ranks.py")
-    expect 0 run --ddp -n 2 -p "$restless" "${command[@]}" labels
-    stdout_has 'shares: unequal'
-    stdout_has "result: no difference found from torchrun's model"
-    expect 0 run --ddp -n 2 -p "$restless" "${command[@]}" coupled
-    stdout_has 'shares: equal'
-    stdout_has 'result: as under torchrun'
-    stderr_has 'all ranks keep equal shares: the loss compares the samples'
-    expect 0 run --ddp -n 2 -p balance --max-batch 1:3 "${command[@]}" coupled
-    stdout_has "result: different from torchrun's model, because the loss comp"
-    stderr_has "the result differs from torchrun's model"
-}
-
-# bats test_tags=slow
 @test "a rank without memory gets a limit, which holds from the first step" {
     prepare
     run_torchrun subclass

@@ -178,11 +178,11 @@ EOF
 }
 
 # bats test_tags=extra
-@test "--ddp only watches, and names the command that compares" {
+@test "--ddp is not checked, and names the command that compares" {
     needs torch
     expect 0 run --ddp -n 2 -p balance --max-batch 1:3 -- \
         "$python" "$programs/ranks.py" labels
-    stdout_has 'result: no difference found'
+    stdout_has 'result: not checked, because a run cannot test whether unequal shares'
     pastes
 }
 

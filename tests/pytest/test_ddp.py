@@ -90,7 +90,7 @@ def test_a_pass_before_the_first_mini_batch_of_an_epoch_computes_none():
 def test_padding_that_varies_is_named_with_the_counts_that_have_it(lengths,
                                                                    warns):
     group = Group()
-    verdict = Verdict(group, None, [])
+    verdict = Verdict(group, [])
     for length in lengths:
         verdict.note_padding(length)
     assert any("total_flos" in x for x in group.warnings) == warns

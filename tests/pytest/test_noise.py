@@ -15,7 +15,7 @@ def find_sources(draw=int, layer=torch.nn.ReLU, processes=0, epochs=(0, 0)):
     noise = Noise(TorchGenerators())
     for epoch in epochs:
         draw()
-        noise.look([torch.nn.Sequential(layer())],
+        noise.look(torch.nn.Sequential(layer()),
                    SimpleNamespace(num_workers=processes), epoch)
     return noise.sources
 

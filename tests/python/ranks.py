@@ -22,12 +22,9 @@ data = [(torch.randn(4), i % 3) for i in range(192)]
 model = torch.nn.parallel.DistributedDataParallel(Model(4, 3),
                                                   find_unused_parameters=True)
 opt = torch.optim.SGD(model.parameters(), 0.1)
-sizes = set()
 for x, y in DataLoader(data, 8, sampler=DistributedSampler(data)):
     loss = model(x, y)
     opt.zero_grad()
     loss.backward()
     opt.step()
-    sizes.add(len(x))
-print("shares:", "equal" if sizes == {8} else "unequal")
 open("saved", "w").close()

@@ -18,7 +18,7 @@ from .._proof import finding
 from . import loaders
 
 
-def _end_training(losses: Any) -> None:
+def _end_training() -> None:
     if not _claim.is_open():
         return
     if finding.is_for_ddp():

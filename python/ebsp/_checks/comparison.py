@@ -68,20 +68,10 @@ class Cause(enum.Enum):
     GATHERS = "the loss gathers from all workers"
     LOADING = "the loader gives a sample another way each time"
     MEMORY = "a worker has too little memory to test cut mini-batches"
-    # Only a pass that is watched shows the following ones.
-    COUNT = "the loss divides the sum of a share by a count of all workers"
-    DIVISORS = "the terms of the loss divide by different numbers"
-    STATISTIC = "the loss depends on a statistic of the mini-batch"
-    PRODUCT = "the loss compares the samples of a mini-batch with each other"
-    FACTOR = "the loss has a factor that ebsp cannot interpret"
-    OPAQUE = "torch.compile or a checkpoint hides a part of the graph"
-    UNCLEAR = "ebsp cannot follow a term of the loss back to its sample"
-    UNKNOWN = "an operation that ebsp does not know reduces over the samples"
 
 
 # With these a cut gives another model. With any other the run cannot tell.
-CERTAIN = (Cause.SUMMED_LOSS, Cause.TOKEN_MEAN, Cause.COUPLED_SAMPLES,
-           Cause.COUNT, Cause.STATISTIC, Cause.PRODUCT)
+CERTAIN = Cause.SUMMED_LOSS, Cause.TOKEN_MEAN, Cause.COUPLED_SAMPLES
 
 
 class Remedy(NamedTuple):
@@ -90,10 +80,6 @@ class Remedy(NamedTuple):
 
 
 _RESET = "reset a hidden state for each mini-batch"
-_MULTIPLY = ("multiply it by `accelerator.num_processes` or `world_size`, "
-             "read inside the loop")
-_GATHER = ("compute the loss on `ebsp.gather((output, target))`, or use "
-           "`ebsp.windows(loader, N)`")
 _USE_FLOAT32 = "to tell a small cause from rounding, check once in float32"
 _SUM = 'write `ebsp.join(..., reduction="sum")`'
 REMEDIES = {
@@ -103,9 +89,6 @@ REMEDIES = {
     Cause.TOKEN_MEAN: Remedy(
         "call `ebsp.weigh(n)` before backward(), where n is its divisor; see "
         "ebsp-troubleshooting(7)"),
-    Cause.COUNT: Remedy(_MULTIPLY, _MULTIPLY),
-    Cause.STATISTIC: Remedy(_GATHER),
-    Cause.PRODUCT: Remedy(_GATHER),
     Cause.COUPLED_SAMPLES: Remedy(
         "use `ebsp.windows(loader, N)` or -p bsp; with accelerate, "
         "`--mini-batches whole`"),

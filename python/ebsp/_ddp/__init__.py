@@ -5,7 +5,7 @@
     store.py     serves the store of the process groups
     gathers.py   gathers of rows, when the shares are unequal
     rank.py      weighs backward passes, and reports steps
-    verdict.py   whether unequal shares give the gradient of torchrun
+    verdict.py   what unequal shares mean for the verdict
     divisors.py  cross entropies with class weights or ignored labels
     batch_norm.py  normalizes over all ranks, on request
     reading.py   the mini-batches of a loader, cut anew

@@ -22,7 +22,6 @@ from .._patch import losses
 from .._patch.losses import Labels
 from .._sync.torch import cross_entropy
 from .._sync.torch.cross_entropy import Need
-from .._sync.torch.nodes import mark_corrected
 from .reading import Batch
 
 
@@ -42,11 +41,10 @@ class Divisors:
 
     def observe(self, compute: Any, scores: Tensor, labels: Labels,
                 has_cut: bool) -> Tensor:
-        """Equal shares need no correction, but later ones will get it."""
-        mean: Tensor = (self._note(compute, scores, labels)
-                        if has_cut and self._need.wants(labels)
-                        else compute(scores))
-        mark_corrected(mean, labels.is_special)
+        """Equal shares need no correction."""
+        if has_cut and self._need.wants(labels):
+            return self._note(compute, scores, labels)
+        mean: Tensor = compute(scores)
         return mean
 
     def _note(self, compute: Any, scores: Tensor, labels: Labels) -> Tensor:

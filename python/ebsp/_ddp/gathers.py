@@ -26,7 +26,6 @@ class Gathers:
 
     def pad(self, gather: Callable[[Tensor], Tensor], x: Tensor) -> Tensor:
         """Takes the place of accelerate's gather of one tensor."""
-        self._rank.verdict.note_gather()
         self._is_inside = True
         try:
             if not (self._rank.has_cut and x.dim()):

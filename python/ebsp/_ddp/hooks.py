@@ -90,16 +90,13 @@ def _train(trainer: Any, method: Any, model: Any, inputs: Any,
     by the count and for a plain mean. The Trainer logs the mean of the ranks'
     losses, so these are weighed like the gradients."""
     assert _rank
-    counts = n_tokens is not None and transformers.counts_all_ranks(trainer)
-    if counts:
-        _rank.verdict.note_tokens()
     batch = _rank.find_in_hand()
     if batch and batch.is_cut:
         _rank.verdict.note_padding(
             transformers.measure_padding(trainer, inputs))
     if not batch or batch.weight == 1:
         return method(model, inputs, n_tokens)
-    if counts:
+    if n_tokens is not None and transformers.counts_all_ranks(trainer):
         n_tokens = n_tokens * batch.weight
     return method(model, inputs, n_tokens) * batch.weight
 
@@ -163,7 +160,6 @@ def _join() -> Rank:
     rank = Rank(_models)
     if _process.get_batch_norm() == "sync":
         BatchNorm(rank).watch()
-    ddp.watch_backward(rank.examine)
     gathers = Gathers(rank)
     transformers.wrap_windows(_read_window)
     losses.watch_means(_observe)
@@ -180,7 +176,7 @@ def _may_join_later() -> bool:
         for field in ("attr", "id"))
 
 
-def _count_early_pass(losses: Any) -> None:
+def _count_early_pass() -> None:
     """A script without DDP would otherwise fail only after its training."""
     global _n_early_passes
     _n_early_passes += not _rank

@@ -48,7 +48,7 @@ class Rank:
                                self.group.call(_abi.COLLECT_ENTER, "").shares)
         self.is_uneven = False  # with Join a rank may run out of samples
         self.divisors = Divisors(self.group, self._begin_pass)
-        self.verdict = Verdict(self.group, self.divider, models)
+        self.verdict = Verdict(self.group, models)
         # The loop has got an unequal share. This decides about calls, so it
         # must not depend on how far the loader of this rank has prefetched.
         self.has_cut = False
@@ -125,14 +125,6 @@ class Rank:
     def begin_forward(self, is_syncing: bool, lengths: set[int]) -> None:
         self._is_syncing, self._lengths = is_syncing, lengths
         self._is_in_pass = False  # also if an exception has ended the last one
-        self.verdict.begin_forward()
-
-    def examine(self, losses: Any) -> None:
-        """Comes before a backward pass. The inputs of the model confirm which
-        mini-batch that is about."""
-        batch = None if self._is_in_pass else self.find_in_hand()
-        if batch and len(batch.rows) in self._lengths:
-            self.verdict.examine(losses, batch)
 
     def _begin_pass(self) -> None:
         """DDP waits for the other ranks in a callback that it queues later."""
@@ -147,9 +139,10 @@ class Rank:
         if live:
             self._reading = live[-1]
         new = self._reading.compute(self._lengths) if self._reading else []
-        if self._reading and new:
+        if new:
             self._last = new[-1]
-            self.verdict.note_pass(self._reading, self._last)
+            if self._last.is_cut:
+                self.verdict.note_cut()
         self.divisors.settle(self._last)
         if len(new) > 1 or sum(not x.ahead.is_exhausted for x in live) > 1:
             self._is_regular = False

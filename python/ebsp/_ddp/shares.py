@@ -16,8 +16,8 @@ from .reading import Batch, Divide
 LEAST = 2  # samples of a share: BatchNorm needs that many
 
 _ASSUMPTION = ("--ddp gives the ranks unequal shares of each step's samples, "
-               "and assumes that the loss is a mean over samples: if it is "
-               "not, use -p bsp")
+               "and assumes that the loss is a mean over samples: run `ebsp "
+               "check` once, and use -p bsp if it is not")
 _UNSEEN = ("the loop has begun its loader before the model was wrapped in DDP "
            "and in training mode")
 
@@ -86,11 +86,6 @@ class Divider:
             self._group.warn("the script may have failed because its share "
                              "differs from the batch size that it has set: "
                              f"{_advice.EQUAL_SHARES}")
-
-    def prefer_equal(self, why: str) -> None:
-        """Limits come first, because the run could not go on without them."""
-        if not self._has_limits:
-            self.obstacle = self.obstacle or why
 
     def keep_equal(self, why: str) -> None:
         self.trained = None

@@ -133,14 +133,13 @@ def replace_loaders(replace: Callable[[Any], Any]) -> None:
     wrap(dataloader.DataLoader, "__iter__", iterate)
 
 
-def watch_backward(listener: Callable[[Any], None]) -> None:
-    """The listener gets the losses before each backward pass."""
-    def backward(own: _Function, tensors: Any, *args: Any,
-                 **options: Any) -> Any:
-        listen(tensors)
-        return own(tensors, *args, **options)
+def watch_backward(listener: Callable[[], None]) -> None:
+    """The listener is called before each backward pass."""
+    def backward(own: _Function, *args: Any, **options: Any) -> Any:
+        listen()
+        return own(*args, **options)
 
-    listen = untraced(lambda x: listener(x))  # which cannot take a method
+    listen = untraced(listener)
     wrap(torch.autograd, "backward", backward)
 
 

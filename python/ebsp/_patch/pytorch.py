@@ -364,12 +364,6 @@ def get_reduction(node: Any) -> str | None:
     return {1: "mean", 2: "sum"}.get(getattr(node, "_saved_reduction", 0))
 
 
-def is_sink(node: Any) -> bool:
-    """Whether it is the node that DDP may put behind the outputs of a model,
-    and that passes their gradients on."""
-    return type(node).__name__.endswith("DDPSinkBackward")
-
-
 # ---- optimizers ----
 
 def _is_of_pytorch(opt: Any) -> bool:

@@ -3,8 +3,6 @@
 
     listeners.py   subscribes them to the events of a run
     verdict.py     what the backward passes mean for the verdict
-    graph.py       finds in a backward pass what a cut changes
-    coupling.py    follows a term of the loss back to its samples
     partial.py     notices a script that uses gradients while they accumulate
     skipped.py     the verdict of an unchanged script's loop
     strangers.py   notices optimizers that were not joined

@@ -4,7 +4,7 @@ the samples are divided. They are as with another seed, so they draw no
 warning, but the verdict names them."""
 from __future__ import annotations
 
-from typing import Any, Iterable
+from typing import Any
 
 from torch.nn import Module
 
@@ -28,14 +28,13 @@ class Noise:
         """Only the first backward passes are examined."""
         return self._n_looks < _LOOKS
 
-    def look(self, models: Iterable[Module], loader: Any,
-             epoch: object) -> None:
+    def look(self, model: Module, loader: Any, epoch: object) -> None:
         """Comes with a backward pass. Without dropout, a change of the
         generators within an epoch shows other noise. What other processes draw
         cannot be seen from here."""
         self._n_looks += 1
         self.sources = []
-        if any(map(pytorch.has_dropout, models)):
+        if pytorch.has_dropout(model):
             self.sources.append("the random numbers of dropout")
         elif self._has_drawn(epoch):
             self.sources.append(OF_STEPS)

@@ -61,7 +61,7 @@ class Verdict(Listener):
             window = run.windowing and run.windowing.current
             name_norms(self._group, self._model,
                        bool(window and window.composes_statistics))
-        self._noise.look([self._model], run.loader, run.epochs.current)
+        self._noise.look(self._model, run.loader, run.epochs.current)
         for source in self._noise.sources:
             self._group.judge(_abi.REPORT_SAME, source)
 

@@ -4,35 +4,27 @@ from __future__ import annotations
 
 import re
 from functools import lru_cache
-from typing import Any, Callable, Container, Iterable, Sequence
+from typing import Any, Iterable, Sequence
 
 from torch import Tensor
 from torch.nn import Parameter
 
-from ..._error import Error
 from ..._patch import pytorch
 
 Node = Any
-Gradients = Sequence[Any]  # tensors, or None where there is no gradient
 
 # These are nodes by their names without "Backward".
 _LINEAR = {"Add", "Sub", "Rsub", "Neg", "Clone", "ToCopy", "View", "Alias",
            "UnsafeView", "ReshapeAlias", "Squeeze", "Unsqueeze", "Stack",
            "Cat", "Select", "Slice", "CopySlices", "T", "Transpose", "Permute",
-           "Unbind", "Index", "Where", "MaskedFill", "NanToNum", "Sum",
-           "Mean", "ViewAsReal"}
+           "Unbind", "Index", "Where", "MaskedFill", "NanToNum", "ViewAsReal"}
 _LAYER = re.compile("Addmm|Mm|Mv|Bmm|Convolution|Linear|.*Rnn.*"
                     "|.*(Layer|Batch|Group|Rms)Norm")
 _JOINS, _INDEXES = {"Add", "Cat"}, {"Index", "IndexSelect"}
-_LOOKUPS = {"Embedding", "EmbeddingBag"}
-OPAQUE = {"CompiledFunction", "CheckpointFunction"}
+# These take data, or hide the layers that do.
+_SOURCES = {"Embedding", "EmbeddingBag", "CompiledFunction",
+            "CheckpointFunction"}
 _GATHERED = "Gathered"  # see _collectives/torch/gathers.py
-SPANNING_NORM = "SpanningBatchNorm"  # see _collectives/torch/normalization.py
-CORRECTED = "ebsp corrects the divisor"  # a key in the metadata of a node
-
-# Hooks that have yet to run. Unless something else refers to them and their
-# nodes, the garbage collector of an old PyTorch removes all hooks of these.
-_pending: set[object] = set()
 
 
 @lru_cache(maxsize=None)
@@ -68,10 +60,6 @@ def list_leaves(losses: Iterable[Tensor]) -> list[Tensor]:
             if get_name(node) == "AccumulateGrad"]
 
 
-def has_gathered_rows(order: list[Node]) -> bool:
-    return any(get_name(node) == _GATHERED for node in order)
-
-
 def _is_input(node: Node) -> bool:
     """Data may ask for a gradient, as they do under PEFT's checkpoints."""
     leaf = getattr(node, "variable", None)
@@ -85,7 +73,7 @@ def has_input_gradient(tensors: Sequence[Tensor]) -> bool:
     return any(map(_is_input, sort(x.grad_fn for x in views)))
 
 
-def find_activations(order: list[Node]) -> set[Node]:
+def _find_activations(order: list[Node]) -> set[Node]:
     """The nodes that depend on the samples of the share, and not only on
     parameters and on the gathered rows of all shares."""
     found: set[Node] = set()
@@ -103,15 +91,11 @@ def find_activations(order: list[Node]) -> set[Node]:
             maybe.add(node)
         # The first input of a layer is data. Only Addmm has its bias there.
         has_data = _LAYER.fullmatch(name) and inputs[name == "Addmm"] in maybe
-        if name != _GATHERED and (has_data or name in _LOOKUPS | OPAQUE
+        if name != _GATHERED and (has_data or name in _SOURCES
                                   or not found.isdisjoint(inputs)
                                   or _is_input(node)):
             found.add(node)
     return found
-
-
-def is_known_layer(node: Node) -> bool:
-    return bool(_LAYER.fullmatch(get_name(node))) or get_name(node) in _LOOKUPS
 
 
 def is_constant(loss: Tensor) -> bool:
@@ -120,52 +104,15 @@ def is_constant(loss: Tensor) -> bool:
     return all(x.numel() == 1 and not isinstance(x, Parameter) for x in leaves)
 
 
-def is_linear(node: Node, variables: Container[Node]) -> bool:
-    """Whether it is linear in those of its inputs that are `variables`."""
-    name = get_name(node)
-    if name in ("Mul", "Dot"):
-        return sum(x in variables for x in list_inputs(node)) < 2
-    if name == "Div":
-        return not any(x in variables for x in list_inputs(node)[1:])
-    return name in _LINEAR
-
-
-def call_after(node: Node,
-               look: Callable[[Node, Gradients, Gradients], None],
-               give_up: Callable[[], None]) -> None:
-    """When the pass has run the node, `look` gets it and the gradients of its
-    inputs and outputs. If it fails, as on a nested tensor, the pass goes on.
-    The hook removes itself, because it refers to its node."""
-    def hook(inputs: Gradients, outputs: Gradients) -> None:
-        handle.remove()
-        _pending.discard(hook)
-        try:
-            look(node, inputs, outputs)
-        except Error:
-            raise
-        except Exception:
-            give_up()
-
-    handle = node.register_hook(hook)
-    _pending.add(hook)
-
-
-def forget_hooks() -> None:
-    """Earlier passes may have left out some nodes."""
-    _pending.clear()
-
-
-def mark_corrected(loss: Tensor, is_so: Callable[[], bool] = lambda: True
-                   ) -> None:
-    """This loss gets the divisor of the whole mini-batch, so its own is no
-    fault. Only a pass that is watched asks `is_so`."""
-    if loss.grad_fn:
-        node: Node = loss.grad_fn
-        node.metadata[CORRECTED] = is_so
-
-
 def has_own_samples(x: Tensor) -> bool:
-    return x.grad_fn in find_activations(sort([x.grad_fn]))
+    return x.grad_fn in _find_activations(sort([x.grad_fn]))
+
+
+def _passes_sums_on(node: Node) -> bool:
+    """A product does so if at most one factor has a gradient."""
+    if get_name(node) in ("Mul", "Dot"):
+        return sum(x is not None for x in list_inputs(node)) < 2
+    return get_name(node) in _LINEAR
 
 
 def is_sum(x: Tensor) -> bool:
@@ -177,11 +124,8 @@ def is_sum(x: Tensor) -> bool:
         if node in seen or "sum" in (name.lower(),
                                      pytorch.get_reduction(node)):
             continue
-        if node is None or name in ("Div", "Mean"):
-            return False
-        inputs = [x for x in list_inputs(node) if x is not None]
-        if not is_linear(node, inputs):
+        if node is None or not _passes_sums_on(node):
             return False
         seen.add(node)
-        stack += inputs
+        stack += [x for x in list_inputs(node) if x is not None]
     return True
