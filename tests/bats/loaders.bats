@@ -114,12 +114,12 @@ fails_on_share() {
     stderr_has "at collators.py:"
     stderr_has "may be because this worker had"
     stderr_has "from now on one worker computes each mini-batch"
-    stderr_has "failed on its share, so all start again: the run goes back by"
     json_true run/summary.json '.workers_lost == 0'
 }
 
 @test "a script that fails on one sample gets whole mini-batches, and the model is right" {
     fails_on_share squeezed
+    stderr_has "failed on its share, so all start again: the run goes back by"
 }
 
 # bats test_tags=extra

@@ -14,7 +14,7 @@ arrays() {
         "$python" "$programs/trainings_arrays.py" $1
 }
 
-untested=".reasons == [\"$UNTESTED\"]"
+only_cut=".reasons == [\"$UNTESTED\"]"
 
 # equals_alone CASE...
 equals_alone() {
@@ -80,7 +80,7 @@ equals_alone() {
 
 # bats test_tags=core,extra
 @test "a loop joins again, unfreezes a layer and gets a new one" {
-    verdict=$untested equals_alone own_loop
+    verdict=$only_cut equals_alone own_loop
     have_passed 2
     expect 0 replay run
     expect 0 chaos --check run
@@ -96,7 +96,7 @@ equals_alone() {
 # bats test_tags=extra
 @test "all four trainers train several times unchanged, and only the lead ends the script" {
     need_newest_python
-    verdict=$untested way="cut" equals_alone fabric accelerate lightning hugging_face
+    verdict=$only_cut way="cut" equals_alone fabric accelerate lightning hugging_face
     [[ $stderr != *removed* ]]
     [ "$(echo passed-*)" = passed-0 ]
 }

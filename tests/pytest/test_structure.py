@@ -77,7 +77,7 @@ _integrations: helpers _patch _objects _tree _process _claim _group _state
 _dealt:        helpers _patch _client _advice _process _device _state _data
                _follow _output
 _ddp:          helpers _patch _host _client _tree _advice _process _device
-               _group _state _data _sync _collectives _checks _integrations
+               _group _state _sync _collectives _checks _integrations
 
 _arrays:       helpers _patch _process _group _state _lockstep _proof _dealt
 _auto:         helpers _patch _process _claim _state _data _lockstep

@@ -134,8 +134,8 @@ class CutTests(Listener):
         """Whole mini-batches are right for any loss, but each worker has such
         state only from its own ones. So the lead tests its first passes."""
         group, cut = self._group, self._run.passes.current.cut
-        if (group.leads and group.size > 1 and cut and cut.count > 1
-                and self._n_made < _FIRST_TESTS):
+        if (group.leads and group.size > 1 and self._n_made < _FIRST_TESTS
+                and cut and cut.count >= _LEAST_SAMPLES):
             own.begin()
             cause = self._compare(window, own).cause
             if cause is Cause.CARRIED_STATE:
