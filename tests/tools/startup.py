@@ -3,7 +3,8 @@
 EBSP_TEST_STARTUP names before anything else.
 
 A tiny training spends most of its time on things that it does not need.
-The garbage collector walks over all that the imports make, again and again.
+The garbage collector and ebsp's searches of the heap walk over all that the
+imports make, again and again.
 Optimizers and ebsp import PyTorch's compiler, only to tell it to keep out,
 and Lightning and accelerate only to ask whether a model is compiled.
 PyTorch reads its own source to find out where each operator is defined, and
@@ -46,6 +47,14 @@ def _load_dependent(execute: Function, module: Any) -> None:
     import_module(module.__name__)
 
 
+def _hide_objects() -> None:
+    """No object of a training exists yet. ebsp searches a frozen heap, too,
+    but it is told only of what the script freezes."""
+    gc.freeze()
+    count, n_hidden = gc.get_freeze_count, gc.get_freeze_count()
+    gc.get_freeze_count = lambda: max(count() - n_hidden, 0)
+
+
 def _load_torch(execute: Function, module: Any) -> None:
     import ctypes
     for part in _DEFERRED:
@@ -61,6 +70,7 @@ def _load_torch(execute: Function, module: Any) -> None:
     # This runs when Python has ended, before the destructors of C++.
     libc = ctypes.CDLL(None)
     libc.on_exit(libc._exit, None)
+    _hide_objects()
 
 
 def _until_compiler(plain: Function, original: Function) -> Function:
