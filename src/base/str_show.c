@@ -4,19 +4,7 @@
 #include "base/text.h"
 
 #include <string.h>
-
-/* The code point of the n bytes at p, which are UTF-8. */
-static uint32_t
-code_point(const char *p, size_t n)
-{
-    uint32_t c = (unsigned char)p[0];
-
-    if (n > 1)
-        c &= 0x7fu >> n;
-    for (size_t i = 1; i < n; i++)
-        c = c << 6 | ((unsigned char)p[i] & 0x3f);
-    return c;
-}
+#include <unistr.h>
 
 /* Hidden: control characters, separators of lines and paragraphs, characters
  * that embed, override or isolate a writing direction, byte-order marks,
@@ -44,9 +32,12 @@ str_escape(char *to, size_t cap, const char *text, size_t n)
     size_t len = 0;
 
     while (text < end) {
-        size_t size = text_character(text, end);
+        ucs4_t code;
+        const int got =
+            u8_mbtoucr(&code, (const uint8_t *)text, (size_t)(end - text));
+        size_t size = got > 0 ? (size_t)got : 1;
 
-        if (size > 0 && is_shown(code_point(text, size))) {
+        if (got > 0 && is_shown(code)) {
             if (len + size >= cap)
                 break;
             memcpy(to + len, text, size);
@@ -54,7 +45,6 @@ str_escape(char *to, size_t cap, const char *text, size_t n)
             text += size;
             continue;
         }
-        size = size ? size : 1;
         if (len + 4 * size >= cap)
             break;
         for (; size > 0; size--) {

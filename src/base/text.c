@@ -6,14 +6,9 @@
 #include "base/fs.h"
 
 #include <string.h>
+#include <unistr.h>
 
 #define DOS_END 0x1a /* Ctrl-Z, which `copy a+b c` of Windows appends */
-
-static bool
-is_continuation(char c)
-{
-    return ((unsigned char)c & 0xc0) == 0x80;
-}
 
 void
 text_position(const char *text, size_t at, int *line, int *column)
@@ -23,7 +18,7 @@ text_position(const char *text, size_t at, int *line, int *column)
         if (text[i] == '\n') {
             ++*line;
             *column = 1;
-        } else if (!is_continuation(text[i])) {
+        } else if ((text[i] & 0xc0) != 0x80) {
             ++*column;
         }
     }
@@ -52,22 +47,10 @@ unit_at(const char *p, bool big)
 void
 text_put(struct buf *to, uint32_t c)
 {
-    if (c < 0x80) {
-        buf_u8(to, (uint8_t)c);
-        return;
-    }
-    if (c < 0x800) {
-        buf_u8(to, (uint8_t)(0xc0 | c >> 6));
-    } else {
-        if (c < 0x10000) {
-            buf_u8(to, (uint8_t)(0xe0 | c >> 12));
-        } else {
-            buf_u8(to, (uint8_t)(0xf0 | c >> 18));
-            buf_u8(to, (uint8_t)(0x80 | (c >> 12 & 0x3f)));
-        }
-        buf_u8(to, (uint8_t)(0x80 | (c >> 6 & 0x3f)));
-    }
-    buf_u8(to, (uint8_t)(0x80 | (c & 0x3f)));
+    uint8_t bytes[4];
+    const int n = u8_uctomb(bytes, c, sizeof bytes);
+
+    buf_add(to, bytes, n > 0 ? (size_t)n : 0);
 }
 
 /* Converts UTF-16.  False if it is invalid; `to` has the text before that. */
@@ -210,39 +193,39 @@ text_read(const char *path, struct buf *to, struct err *err)
 size_t
 text_character(const char *p, const char *end)
 {
-    unsigned char c = (unsigned char)*p;
-    unsigned char next = end - p > 1 ? (unsigned char)p[1] : 0;
-    size_t n = c < 0x80 ? 1 : c < 0xe0 ? 2 : c < 0xf0 ? 3 : 4;
+    ucs4_t c;
+    const int n = u8_mbtoucr(&c, (const uint8_t *)p, (size_t)(end - p));
 
-    if (n == 1)
-        return 1;
-    if (c < 0xc2 || c > 0xf4 || (size_t)(end - p) < n)
-        return 0;
-    if ((c == 0xe0 && next < 0xa0) || (c == 0xed && next > 0x9f) ||
-        (c == 0xf0 && next < 0x90) || (c == 0xf4 && next > 0x8f))
-        return 0;
-    for (size_t i = 1; i < n; i++)
-        if (!is_continuation(p[i]))
-            return 0;
-    return n;
+    return n > 0 ? (size_t)n : 0;
+}
+
+size_t
+text_count_valid(const char *p, size_t n)
+{
+    const char *bad = (const char *)u8_check((const uint8_t *)p, n);
+
+    return bad ? (size_t)(bad - p) : n;
+}
+
+bool
+text_is_incomplete(const char *p, size_t n)
+{
+    ucs4_t c;
+
+    return u8_mbtoucr(&c, (const uint8_t *)p, n) == -2;
 }
 
 int
 text_check_utf8(const char *text, size_t n, const char *name, struct err *err)
 {
-    const char *p = text, *end = text + n;
+    const size_t at = text_count_valid(text, n);
     int line, column;
-    size_t len;
 
-    for (; p < end; p += len) {
-        len = text_character(p, end);
-        if (len > 0)
-            continue;
-        text_position(text, (size_t)(p - text), &line, &column);
-        return err_set(err, ERR_CONFIG,
-                       "%s:%d:%d: the byte 0x%02x is not UTF-8: save the file "
-                       "as UTF-8",
-                       name, line, column, (unsigned char)*p);
-    }
-    return 0;
+    if (at == n)
+        return 0;
+    text_position(text, at, &line, &column);
+    return err_set(err, ERR_CONFIG,
+                   "%s:%d:%d: the byte 0x%02x is not UTF-8: save the file as "
+                   "UTF-8",
+                   name, line, column, (unsigned char)text[at]);
 }

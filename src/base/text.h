@@ -41,6 +41,10 @@ int text_check_utf8(const char *text, size_t n, const char *name,
 /* The length of the character at p in bytes, p < end; 0: not UTF-8 (RFC
  * 3629). */
 size_t text_character(const char *p, const char *end);
+/* The number of bytes at the start of the text that are whole characters. */
+size_t text_count_valid(const char *p, size_t n);
+/* Are these n > 0 bytes a character without its last bytes? */
+bool text_is_incomplete(const char *p, size_t n);
 
 /* Line and column of text[at], from 1, in characters. */
 void text_position(const char *text, size_t at, int *line, int *column);

@@ -3,6 +3,7 @@
  * the same when the text arrives byte by byte. */
 #include "base/buf.h"
 #include "base/err.h"
+#include "base/text.h"
 #include "data/text/tokenizer.h"
 
 #include <stdlib.h>
@@ -41,7 +42,7 @@ try_text(const struct tokenizer *t, const char *text, size_t n)
     for (uint32_t token = 0; token <= tokenizer_get_count(t); token++)
         tokenizer_decode(t, token, &rest, &again);
     tokenizer_decode_end(&rest, &again);
-    expect(again.bad || utf8_count_valid(again.data, again.len) == again.len);
+    expect(again.bad || text_count_valid(again.data, again.len) == again.len);
     buf_release(&whole);
     buf_release(&pieces);
     buf_release(&again);

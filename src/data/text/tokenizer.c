@@ -419,10 +419,10 @@ token_losses_describe(const struct token_losses *lost, struct buf *to)
 static int
 take_characters(const char *text, size_t *n, bool is_last, struct err *err)
 {
-    size_t valid = utf8_count_valid(text, *n);
+    size_t valid = text_count_valid(text, *n);
 
     if (valid < *n &&
-        (is_last || !utf8_is_incomplete(text + valid, *n - valid)))
+        (is_last || !text_is_incomplete(text + valid, *n - valid)))
         return err_set(err, ERR_CONFIG, "the text is not UTF-8: byte 0x%02x",
                        (uint8_t)text[valid]);
     *n = valid;
@@ -467,7 +467,7 @@ encode_piece(const struct tokenizer *t, struct token_stream *stream,
 {
     *used = 0;
     if (take_characters(text, &n, is_last, err) != 0) {
-        *used = utf8_count_valid(text, n);
+        *used = text_count_valid(text, n);
         return -1;
     }
     if (n > 0 && !stream->has_begun)

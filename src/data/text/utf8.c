@@ -4,35 +4,8 @@
 #include "base/buf.h"
 #include "base/text.h"
 
-#include <string.h>
 #include <unictype.h>
-
-size_t
-utf8_count_valid(const char *text, size_t n)
-{
-    size_t at = 0, length = 1;
-
-    while (at < n && length > 0) {
-        length =
-            (uint8_t)text[at] < 0x80 ? 1 : text_character(text + at, text + n);
-        at += length;
-    }
-    return at;
-}
-
-bool
-utf8_is_incomplete(const char *text, size_t n)
-{
-    /* Every first byte allows one of these as the second. */
-    char low[] = "\x80\x80\x80\x80", high[] = "\xbf\xbf\xbf\xbf";
-
-    if (n >= 4)
-        return false;
-    memcpy(low, text, n);
-    memcpy(high, text, n);
-    return text_character(low, low + 4) > n ||
-           text_character(high, high + 4) > n;
-}
+#include <unistr.h>
 
 bool
 utf8_is_of_word(uint32_t c)
@@ -46,19 +19,13 @@ utf8_is_of_word(uint32_t c)
 size_t
 utf8_count_characters(const char *text, size_t n)
 {
-    size_t count = 0;
-
-    for (size_t at = 0; at < n; at += utf8_get_length(text[at]))
-        count++;
-    return count;
+    return u8_mbsnlen((const uint8_t *)text, n);
 }
 
 bool
 utf8_is_space(uint32_t c)
 {
-    return (c >= '\t' && c <= '\r') || c == ' ' || c == 0x85 || c == 0xa0 ||
-           c == 0x1680 || (c >= 0x2000 && c <= 0x200a) || c == 0x2028 ||
-           c == 0x2029 || c == 0x202f || c == 0x205f || c == 0x3000;
+    return uc_is_property_white_space(c);
 }
 
 size_t
@@ -92,9 +59,9 @@ mend_byte(char byte, struct utf8_rest *rest, struct buf *to)
 
     rest->byte[n - 1] = byte;
     rest->n = 0;
-    if (utf8_is_incomplete(rest->byte, n)) {
+    if (text_is_incomplete(rest->byte, n)) {
         rest->n = n;
-    } else if (utf8_count_valid(rest->byte, n) == n) {
+    } else if (text_count_valid(rest->byte, n) == n) {
         buf_add(to, rest->byte, n);
     } else {
         text_put(to, UTF8_REPLACEMENT);

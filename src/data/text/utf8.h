@@ -43,10 +43,6 @@ utf8_step_back(const char *text, size_t at)
     return at;
 }
 
-/* The number of bytes at the start of the text that are whole characters. */
-size_t utf8_count_valid(const char *text, size_t n);
-/* Are these n > 0 bytes a character without its last bytes? */
-bool utf8_is_incomplete(const char *text, size_t n);
 /* Does the character match \w as Unicode defines that (UTS #18)? */
 bool utf8_is_of_word(uint32_t c);
 size_t utf8_count_characters(const char *text, size_t n);

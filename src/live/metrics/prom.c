@@ -4,10 +4,12 @@
 #include "base/buf.h"
 #include "base/mem.h"
 #include "base/str.h"
+#include "base/text.h"
 #include "live/metrics/run_stats.h"
 
 #include <inttypes.h>
 #include <math.h>
+#include <string.h>
 
 #ifdef HAVE_CONFIG_H
 #    include "config.h"
@@ -22,35 +24,16 @@ head(struct buf *to, const char *name, const char *type, const char *help)
              type);
 }
 
-/* Returns the number of bytes of the UTF-8 character at the start of s; 0:
- * invalid, also overlong forms and surrogates. */
-static size_t
-utf8_length(const char *s)
-{
-    const unsigned char *c = (const unsigned char *)s;
-    size_t n = c[0] < 0x80                  ? 1
-               : c[0] < 0xc2 || c[0] > 0xf4 ? 0
-               : c[0] < 0xe0                ? 2
-               : c[0] < 0xf0                ? 3
-                                            : 4;
-
-    for (size_t i = 1; i < n; i++)
-        if ((c[i] & 0xc0) != 0x80) /* also the final zero */
-            return 0;
-    if ((c[0] == 0xe0 && c[1] < 0xa0) || (c[0] == 0xed && c[1] > 0x9f) ||
-        (c[0] == 0xf0 && c[1] < 0x90) || (c[0] == 0xf4 && c[1] > 0x8f))
-        return 0;
-    return n;
-}
-
 /* Appends a label.  Escapes characters that are special in the format, and
  * replaces bytes that are no UTF-8 by U+FFFD. */
 static void
 put_label(struct buf *to, const char *name, const char *value)
 {
+    const char *end = value + strlen(value);
+
     buf_addf(to, "%s=\"", name);
-    for (const char *c = value; *c;) {
-        size_t n = utf8_length(c);
+    for (const char *c = value; c < end;) {
+        size_t n = text_character(c, end);
 
         if (n == 0)
             buf_adds(to, "\xef\xbf\xbd");

@@ -122,7 +122,7 @@ end_byte_fallback(struct decoder_flow *f)
     const struct token_text bytes = view(&f->held);
 
     f->held.len = 0;
-    if (utf8_count_valid(bytes.text, bytes.n) == bytes.n) {
+    if (text_count_valid(bytes.text, bytes.n) == bytes.n) {
         if (bytes.n > 0)
             decoder_give(f, bytes);
         return;

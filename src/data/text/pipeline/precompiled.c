@@ -5,6 +5,7 @@
  * leaves point to, each ended by a zero byte. */
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "data/text/pipeline/steps.h"
 #include "data/text/utf8.h"
 
@@ -153,7 +154,7 @@ parse(struct rules *r, const char *base64)
     r->n_units = n_trie / 4;
     r->replacements = (const char *)r->byte + 4 + n_trie;
     r->n_replacing = n - 4 - n_trie;
-    return utf8_count_valid(r->replacements, r->n_replacing) == r->n_replacing;
+    return text_count_valid(r->replacements, r->n_replacing) == r->n_replacing;
 }
 
 int
