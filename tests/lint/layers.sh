@@ -59,7 +59,7 @@ doors='
 jansson[.]h                      src/base/json[.]h
 (oneapi/dnnl/)?dnnl[a-z_]*[.]h   src/nn/cpu/dnn[_.]
 uv(/.*)?[.]h                     src/net/io/
-openssl/.*                       src/(net/io/|data/fetch/sha256[.]c)
+openssl/.*                       src/(net/io/|data/(fetch/sha256|text/pipeline/precompiled)[.]c)
 curl/.*                          src/data/fetch/libcurl[.]h
 (archive|archive_entry)[.]h      src/data/sets/
 zlib[.]h                         src/(data/sets/|core/rundir/events_block[.]c)

@@ -9,6 +9,7 @@
 #include "data/text/pipeline/steps.h"
 #include "data/text/utf8.h"
 
+#include <openssl/evp.h>
 #include <string.h>
 #include <unigbrk.h>
 
@@ -119,34 +120,14 @@ take(struct flow *f, struct piece p, size_t *used)
     return flow_give_out(f, p.is_last);
 }
 
-/* Returns the number of bytes, which is 0 for a text that is not base64. */
-static size_t
-decode_base64(const char *text, uint8_t *to)
-{
-    static const char digits[] =
-        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    uint32_t bits = 0, n_bits = 0;
-    size_t n = 0;
-
-    for (; *text && *text != '='; text++) {
-        const char *digit = strchr(digits, *text);
-
-        if (!digit)
-            return 0;
-        bits = (bits & 0xff) << 6 | (uint32_t)(digit - digits);
-        n_bits += 6;
-        if (n_bits >= 8) {
-            n_bits -= 8;
-            to[n++] = (uint8_t)(bits >> n_bits);
-        }
-    }
-    return n;
-}
-
+/* OpenSSL decodes the padding of base64 as zero bytes, which are empty
+ * replacements. */
 static bool
 parse(struct rules *r, const char *base64)
 {
-    const size_t n = decode_base64(base64, r->byte);
+    const int got = EVP_DecodeBlock(r->byte, (const unsigned char *)base64,
+                                    (int)strlen(base64));
+    const size_t n = got > 0 ? (size_t)got : 0;
     const size_t n_trie = n > 4 ? get_word(r->byte) : 0;
 
     if (n_trie == 0 || n_trie > n - 4)
