@@ -134,6 +134,7 @@ PKG_CHECK_MODULES([MHD], [libmicrohttpd >= 0.9.71], [], [EBSP_NEED([libmicrohttp
 PKG_CHECK_MODULES([CURL], [libcurl >= 7.74], [], [EBSP_NEED([libcurl], [libcurl4-openssl-dev])])
 PKG_CHECK_MODULES([NCURSES], [ncurses >= 6], [], [EBSP_NEED([ncurses], [libncurses-dev])])
 PKG_CHECK_MODULES([PCRE2], [libpcre2-8 >= 10.34], [], [EBSP_NEED([PCRE2], [libpcre2-dev])])
+PKG_CHECK_MODULES([UCHARDET], [uchardet >= 0.0.7], [], [EBSP_NEED([uchardet], [libuchardet-dev])])
 # libunistring has no file for pkg-config.
 AC_CHECK_LIB([unistring], [uc_composition], [UNISTRING_LIBS=-lunistring], [EBSP_NEED([libunistring], [libunistring-dev])])
 AC_SUBST([UNISTRING_LIBS])

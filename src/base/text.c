@@ -4,11 +4,14 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/fs.h"
+#include "base/mem.h"
 
+#include <errno.h>
 #include <string.h>
 #include <unistr.h>
 
 #define DOS_END 0x1a /* Ctrl-Z, which `copy a+b c` of Windows appends */
+#define SAMPLE  4096 /* bytes that show whether a text is UTF-16 */
 
 void
 text_position(const char *text, size_t at, int *line, int *column)
@@ -34,75 +37,91 @@ fail_at(const struct buf *b, size_t at, const char *name, const char *what,
     return err_set(err, ERR_CONFIG, "%s:%d:%d: %s", name, line, column, what);
 }
 
-/* ---- UTF-16 -------------------------------------------------------------- */
-
-static uint32_t
-unit_at(const char *p, bool big)
-{
-    unsigned char a = (unsigned char)p[0], b = (unsigned char)p[1];
-
-    return big ? (uint32_t)a << 8 | b : (uint32_t)b << 8 | a;
-}
-
-void
-text_put(struct buf *to, uint32_t c)
-{
-    uint8_t bytes[4];
-    const int n = u8_uctomb(bytes, c, sizeof bytes);
-
-    buf_add(to, bytes, n > 0 ? (size_t)n : 0);
-}
-
-/* Converts UTF-16.  False if it is invalid; `to` has the text before that. */
-bool
-text_put_utf16(struct buf *to, const char *p, size_t n, bool big)
-{
-    for (size_t i = 0; i + 1 < n; i += 2) {
-        uint32_t c = unit_at(p + i, big), low;
-
-        if (c >= 0xd800 && c < 0xe000) { /* one character of two units */
-            low = i + 3 < n ? unit_at(p + i + 2, big) : 0;
-            if (c >= 0xdc00 || low < 0xdc00 || low >= 0xe000)
-                return false;
-            c = 0x10000 + ((c - 0xd800) << 10) + (low - 0xdc00);
-            i += 2;
-        }
-        text_put(to, c);
-    }
-    return n % 2 == 0;
-}
+/* ---- encodings ----------------------------------------------------------- */
 
 /* Text with mostly ASCII characters has a zero in every other byte, always on
  * the same side.  No other text has that. */
-bool
-text_is_utf16(const char *p, size_t n, bool *big)
+static bool
+is_utf16(const char *p, size_t n_units, bool is_big)
 {
     size_t n_ascii = 0;
 
-    if (n < 2 || n % 2 != 0)
-        return false;
-    *big = p[0] == '\0';
-    for (size_t i = 0; i < n; i += 2) {
-        uint32_t c = unit_at(p + i, *big);
+    for (size_t i = 0; i < n_units; i++, p += 2) {
+        const uint8_t high = (uint8_t)p[!is_big], low = (uint8_t)p[is_big];
 
-        if ((c & 0xff) == 0 || (c < 0x20 && !strchr("\t\n\v\f\r", (int)c)))
+        if (!low || (!high && low < ' ' && !strchr("\t\n\v\f\r", low)))
             return false;
-        n_ascii += c < 0x80;
+        n_ascii += !high && low < 0x80;
     }
-    return n_ascii >= n / 2 - n / 8;
+    return n_units > 0 && n_ascii >= n_units - n_units / 4;
 }
 
-/* Converts the text after `skip` bytes to UTF-8. */
+struct text_form
+text_find_form(const char *p, size_t n)
+{
+    static const struct {
+        char mark[5];
+        struct text_form form;
+    } marked[] = {{"\xef\xbb\xbf", {"UTF-8", 8, 3}},
+                  {"\xff\xfe\0\0", {"UTF-32LE", 32, 4}},
+                  {"\0\0\xfe\xff", {"UTF-32BE", 32, 4}},
+                  {"\xff\xfe", {"UTF-16LE", 16, 2}},
+                  {"\xfe\xff", {"UTF-16BE", 16, 2}}};
+
+    for (size_t i = 0; i < ARRAY_LEN(marked); i++)
+        if (n >= marked[i].form.n_mark &&
+            !memcmp(p, marked[i].mark, marked[i].form.n_mark))
+            return marked[i].form;
+    if (n > 0 && is_utf16(p, (n < SAMPLE ? n : SAMPLE) / 2, !*p))
+        return (struct text_form){*p ? "UTF-16LE" : "UTF-16BE", 16, 0};
+    return (struct text_form){NULL, 8, 0};
+}
+
+iconv_t
+text_open_converter(const char *encoding)
+{
+    iconv_t converter = iconv_open("UTF-8", encoding);
+
+    return (intptr_t)converter == -1 ? NULL : converter;
+}
+
+int
+text_convert(iconv_t converter, const char **p, size_t *n, struct buf *to)
+{
+    char *from = NULL;
+    int why;
+
+    if (p)
+        memcpy(&from, p, sizeof from); /* iconv only reads, but lacks const */
+    do {
+        char block[1 << 15], *end = block;
+        size_t room = sizeof block;
+
+        why = iconv(converter, &from, n, &end, &room) == (size_t)-1 ? errno : 0;
+        buf_add(to, block, (size_t)(end - block));
+    } while (why == E2BIG);
+    if (p)
+        *p = from;
+    return why;
+}
+
+/* Converts a text of UTF-16 to UTF-8. */
 static int
-recode(struct buf *text, size_t skip, bool big, const char *name,
+recode(struct buf *text, struct text_form form, const char *name,
        struct err *err)
 {
     struct buf to = BUF_INIT(2 * text->max); /* 2 bytes become 3 at most */
-    bool good = text_put_utf16(&to, text->data + skip, text->len - skip, big);
-    int r = buf_ok(&to, err);
+    iconv_t converter = text_open_converter(form.encoding);
+    const char *p = text->data + form.n_mark;
+    size_t n = text->len - form.n_mark;
+    int why, r;
 
-    buf_add(&to, "", 0);
-    if (r == 0 && !good)
+    if (!converter)
+        return err_errno(err, "%s: iconv from %s", name, form.encoding);
+    why = text_convert(converter, &p, &n, &to);
+    (void)iconv_close(converter);
+    r = buf_ok(&to, err);
+    if (r == 0 && why != 0)
         r = fail_at(&to, to.len, name, "broken UTF-16: save it as UTF-8", err);
     if (r != 0) {
         buf_release(&to);
@@ -114,35 +133,23 @@ recode(struct buf *text, size_t skip, bool big, const char *name,
     return 0;
 }
 
-/* ---- all ----------------------------------------------------------------- */
-
-static void
-drop_front(struct buf *text, size_t n)
-{
-    text->len -= n;
-    memmove(text->data, text->data + n, text->len + 1);
-}
-
 static int
-decode_marked(struct buf *text, const char *name, struct err *err)
+decode_form(struct buf *text, const char *name, struct err *err)
 {
-    const char *p = text->data;
-    size_t n = text->len;
-    bool big;
+    const struct text_form form = text_find_form(text->data, text->len);
 
-    if (n >= 3 && !memcmp(p, "\xef\xbb\xbf", 3)) {
-        drop_front(text, 3);
-        return 0;
-    }
-    if (n >= 4 &&
-        (!memcmp(p, "\xff\xfe\0\0", 4) || !memcmp(p, "\0\0\xfe\xff", 4)))
+    if (form.bits == 32)
         return err_set(err, ERR_CONFIG, "%s: UTF-32: save it as UTF-8", name);
-    if (n >= 2 && (!memcmp(p, "\xff\xfe", 2) || !memcmp(p, "\xfe\xff", 2)))
-        return recode(text, 2, p[0] == '\xfe', name, err);
-    if (memchr(p, '\0', n) && text_is_utf16(p, n, &big))
-        return recode(text, 0, big, name, err);
+    if (form.bits == 16)
+        return recode(text, form, name, err);
+    if (form.n_mark > 0) {
+        text->len -= form.n_mark;
+        memmove(text->data, text->data + form.n_mark, text->len + 1);
+    }
     return 0;
 }
+
+/* ---- whole texts --------------------------------------------------------- */
 
 /* "\r\n" and "\r" become "\n". */
 static void
@@ -168,7 +175,7 @@ text_decode(struct buf *text, const char *name, struct err *err)
     const char *zero;
 
     buf_add(text, "", 0); /* there is text, if only an empty one */
-    if (buf_ok(text, err) != 0 || decode_marked(text, name, err) != 0)
+    if (buf_ok(text, err) != 0 || decode_form(text, name, err) != 0)
         return -1;
     mend_line_ends(text);
     if (text->len > 0 && text->data[text->len - 1] == DOS_END)
@@ -188,6 +195,17 @@ text_read(const char *path, struct buf *to, struct err *err)
     if (fs_read(path, to, err) != 0)
         return -1;
     return text_decode(to, path, err);
+}
+
+/* ---- UTF-8 --------------------------------------------------------------- */
+
+void
+text_put(struct buf *to, uint32_t c)
+{
+    uint8_t bytes[4];
+    const int n = u8_uctomb(bytes, c, sizeof bytes);
+
+    buf_add(to, bytes, n > 0 ? (size_t)n : 0);
 }
 
 size_t

@@ -11,6 +11,7 @@
 #ifndef EBSP_BASE_TEXT_H
 #define EBSP_BASE_TEXT_H
 
+#include <iconv.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -26,13 +27,23 @@ int text_decode(struct buf *text, const char *name, struct err *err);
 
 /* ---- for readers that have only a part of a text ---- */
 
+/* What the first bytes of a text prove: by a byte-order mark, or by the zeros
+ * of UTF-16. */
+struct text_form {
+    const char *encoding; /* as iconv names it; NULL: they prove nothing */
+    int bits;             /* of a code unit: 8, 16 or 32 */
+    size_t n_mark;        /* bytes before the text */
+};
+struct text_form text_find_form(const char *p, size_t n);
+
+/* A converter to UTF-8, for iconv_close; NULL: iconv lacks the encoding. */
+iconv_t text_open_converter(const char *encoding);
+/* Appends *n bytes at *p as UTF-8, and moves both on.  With NULL for both it
+ * appends what the converter holds back.  Returns 0, or the errno of iconv. */
+int text_convert(iconv_t converter, const char **p, size_t *n, struct buf *to);
+
 /* Appends one character. */
 void text_put(struct buf *to, uint32_t c);
-/* Appends UTF-16 as UTF-8; false where n bytes are none: `to` has what was well
- * before. */
-bool text_put_utf16(struct buf *to, const char *p, size_t n, bool big);
-/* Is it UTF-16 without a mark?  Nothing else that is text looks like that. */
-bool text_is_utf16(const char *p, size_t n, bool *big);
 
 /* ERR_CONFIG with NAME:LINE:COLUMN of the first byte that is not UTF-8. */
 int text_check_utf8(const char *text, size_t n, const char *name,

@@ -141,10 +141,11 @@ held_job() {
 }
 
 # table_in DIR: a table that the job j.json names as t.csv.
+# The labels are in Windows-1252, for which iconv needs a file of the system.
 table_in() {
     mkdir -p "$1"
     perl -e 'print "a,b,c,d,e,f,g,h,y\n";
-        for $i (1 .. 90) { print join(",", map { $i * $_ % 17 / 7 } 1 .. 8), ",k", $i % 3, "\n" }' \
+        for $i (1 .. 90) { print join(",", map { $i * $_ % 17 / 7 } 1 .. 8), ",\xe4", $i % 3, "\n" }' \
         >"$1/t.csv"
 }
 is_sent() { compgen -G '.cache/ebsp/joined/ebsp/data/*' >/dev/null; }

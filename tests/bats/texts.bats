@@ -41,6 +41,10 @@ ISO-2022-JP 今日は晴れです。
 cp1251 Лодка плывёт в полдень.
 CP850 Grüße für die Tür
 END
+    printf 'Id: 今天天气很好 (the weather in the park is fine today)\n%.0s' {1..20} | iconv -f UTF-8 -t GBK >mixed.txt
+    refused mixed.txt 'it may be GB18030'
+    iconv -f GBK -t ISO-2022-CN mixed.txt >escaped.txt
+    refused escaped.txt 'name its encoding' --set data.type=text
     refused other.txt 'other.txt:1: bytes that are no character' --set data.encoding=UTF-8
     refused other.txt 'expected an encoding that' --set data.encoding=GBK//IGNORE
 }
@@ -100,11 +104,18 @@ END
     stderr_has 'read as Windows-1252'
     expect 0 data show old.txt --set data.encoding=latin-1
     [[ $output != *note* ]]
+    # uchardet takes this for another Latin code page.
+    printf 'België ligt niet naast Italië.\n%.0s' {1..20} >plain.txt
+    iconv -f UTF-8 -t CP1252 plain.txt >old.txt
+    same old.txt
 }
 
 @test "a table and its model keep the encoding that a key names" {
     { echo 大小,种类; printf '1,猫\n9,狗\n%.0s' {1..20}; } >utf8.csv
     iconv -f UTF-8 -t GBK utf8.csv >gbk.csv
+    sed 's/猫/今天天气很好/' utf8.csv | iconv -f UTF-8 -t GBK >other.csv
+    expect 0 data show other.csv
+    stdout_has 'its encoding may be GB18030'
     expect 0 train table --data gbk.csv --set data.encoding=GBK -r run -q -n 1 --epochs 1
     expect 0 predict run gbk.csv
     [[ $output == *猫* || $output == *狗* ]]

@@ -48,7 +48,7 @@ apply/predict    base nn sets image table text job
 apply/export     base nn sets image table text job predict/model_signature.h
 live/coordinator base wire io invite nn codec sets policy job step sum ledger checkpoint rundir speed store ebsp launch/proc.h
 live/paramserver base wire io nn codec job store sum ebsp
-live/worker      base wire io nn codec sets job step sum speed checkpoint/program_state.h checkpoint/rescue.h client/packet.h launch/activity.h launch/guard.h launch/proc.h launch/route.h launch/send/bundle.h launch/session/session.h paramserver/param_server.h
+live/worker      base wire io nn codec sets table/charset.h job step sum speed checkpoint/program_state.h checkpoint/rescue.h client/packet.h launch/activity.h launch/guard.h launch/proc.h launch/route.h launch/send/bundle.h launch/session/session.h paramserver/param_server.h
 live/metrics     base io job rundir
 live/run         base wire io invite nn sets policy job ledger/init_from.h ledger/teacher_source.h checkpoint rundir store coordinator launch sim metrics cluster check
 cmd              base wire io invite join nn codec image table text sets policy job ledger checkpoint rundir speed store coordinator worker launch sim experiment chaos report metrics cluster check run fetch predict export ebsp plugins
@@ -69,6 +69,7 @@ webp/.*                          src/data/image/webp[.]c
 (xxhash|xxh_x86dispatch)[.]h     src/net/wire/
 uni(case|ctype|norm|str)[.]h     src/(base/(compose|str_show|text)|data/text/(pipeline/(normalizers|pattern|split)|utf8))[.]c
 pcre2[.]h                        src/data/text/pipeline/pattern[.]c
+uchardet[.]h                     src/data/table/charset[.]c
 dlfcn[.]h                        src/(core/policy/|data/fetch/libcurl[.]c)
 microhttpd[.]h                   src/live/metrics/http[.]c
 n?curses[.]h                     src/cmd/top/screen[.]c

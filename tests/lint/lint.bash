@@ -69,7 +69,7 @@ have() { command -v "$1" >/dev/null; }
 pinned() { "$lint_dir/../conda-program" "$1" "$1==$2"; }
 
 libraries=(jansson libuv libcrypto libssl libarchive zlib libxxhash libjpeg libpng
-    libwebp libpcre2-8)
+    libwebp libpcre2-8 uchardet)
 
 # The flags that every source file needs, for tools that look at it alone.
 lint_cflags() {

@@ -84,6 +84,11 @@ dialects(void)
           "a|\xc3\xa4/1|2/", "UTF-16");
     reads("a,b\n\xc4hre,2\nx,\x80\n", "a|b/\xc3\x84hre|2/x|\xe2\x82\xac/",
           "Windows-1252");
+    reads("a,b\nEspa\xf1"
+          "a,\x81\x9d\n",
+          "a|b/Espa\xc3\xb1"
+          "a|\xc2\x81\xc2\x9d/",
+          "bytes that Windows-1252 leaves unassigned");
     reads("\xc3\xa4,b\n\xe4,2\n",
           "t:2: a byte that is not UTF-8, among characters that are: save the "
           "file as UTF-8",
@@ -436,6 +441,30 @@ long_tables(void)
     buf_release(&b);
 }
 
+/* The only byte above 127 is in the last piece of a table. */
+static void
+late_character(const char *bytes, const char *what)
+{
+    struct buf b = BUF_INIT((size_t)1 << 20);
+    const struct table_cell *row;
+    struct memory m;
+    struct sheet *s;
+    uint32_t line;
+    int n_found = 0;
+
+    for (int i = 0; i < 60000; i++)
+        buf_addf(&b, "%d,x\n", i);
+    buf_addf(&b, "1,%s\n", bytes);
+    m = (struct memory){b.data, b.len};
+    s = sheet_open("t", (struct sheet_source){.read = read_memory, .ctx = &m},
+                   NULL, NULL);
+    while (s && sheet_next(s, &row, &line, NULL) == 1)
+        n_found += row[1].n == strlen("€") && !memcmp(row[1].s, "€", row[1].n);
+    is_int(n_found, 1, what);
+    sheet_close(s);
+    buf_release(&b);
+}
+
 /* Gives a line at a time, and nothing behind the last one, which is NULL. */
 static int
 read_line(void *ctx, void *to, size_t n, size_t *got, struct err *err)
@@ -501,6 +530,8 @@ main(void)
     absent_values();
     word_sets();
     long_tables();
+    late_character("€", "one late euro sign in UTF-8");
+    late_character("\x80", "one late euro sign in Windows-1252");
     live_tables();
     rng_init(&r, tap_seed(1));
     for (int i = 0; good && i < 300; i++)

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Text in the encodings that spreadsheets save, made UTF-8 piece by piece:
  * UTF-8 and UTF-16, each with a byte-order mark or without.  What is neither
- * has the encoding that the user names, or else is taken for Windows-1252. */
+ * has the encoding that the user names, or else is taken for Windows-1252.
+ * Then uchardet says whether it rather has another one. */
 #ifndef EBSP_DATA_TABLE_CHARSET_H
 #define EBSP_DATA_TABLE_CHARSET_H
 
@@ -20,8 +21,7 @@ struct jcur;
 enum charset_kind {
     CHARSET_UNKNOWN, /* nothing was read */
     CHARSET_UTF8,
-    CHARSET_UTF16_LE,
-    CHARSET_UTF16_BE,
+    CHARSET_UTF16,
     CHARSET_WINDOWS,
     CHARSET_NAMED
 };
@@ -30,9 +30,11 @@ enum charset_kind {
 struct charset {
     const char *name; /* of an encoding that iconv knows, or NULL; borrowed */
     enum charset_kind is;
-    bool has_wide; /* a character that is not ASCII was there */
-    bool has_converter;
-    iconv_t converter; /* from the named encoding */
+    bool has_wide;     /* a character that is not ASCII was there */
+    iconv_t converter; /* or NULL */
+    bool is_judged;    /* uchardet has seen enough of the text */
+    bool is_misread;   /* the text seems to have another encoding */
+    char other[CHARSET_NAME_CHARS]; /* that encoding; "" if it is not known */
 };
 
 void charset_release(struct charset *c);
@@ -40,6 +42,14 @@ void charset_release(struct charset *c);
 /* Reads the key "encoding" of a job's data; *name stays if it is absent. */
 int charset_read_key(const struct jcur *data, const char **name,
                      struct err *err);
+
+/* iconv loads each encoding from a file, which a confined thread cannot open
+ * (os/confine.h).  This keeps those loaded that a job's data may need. */
+struct charset_modules {
+    iconv_t converter[4];
+};
+void charset_modules_load(struct charset_modules *m, const struct jcur *data);
+void charset_modules_release(struct charset_modules *m);
 
 /* Appends n bytes as UTF-8 to `to`.  *used: how many were taken; the others, an
  * incomplete character, come first in the next piece.  NULL, or what is wrong
@@ -53,8 +63,5 @@ bool charset_is_binary(const struct charset *c, const char *head, size_t n);
 /* True if n bytes look like a text in no encoding at all.  In doubt they are a
  * text.  This is slow, and meant for bytes that could not be decoded. */
 bool charset_fits_none(const char *p, size_t n);
-/* True if n bytes, which `c` has just decoded by a guess, seem to be in another
- * encoding: they look like no language that is written in Windows-1252. */
-bool charset_is_misread(const struct charset *c, const char *p, size_t n);
 
 #endif

@@ -287,10 +287,10 @@ sheet_get_dialect(const struct sheet *s)
     return &s->dialect;
 }
 
-enum charset_kind
+const struct charset *
 sheet_get_charset(const struct sheet *s)
 {
-    return s->feed.charset.is;
+    return &s->feed.charset;
 }
 
 const char *

@@ -36,7 +36,7 @@ struct sheet *sheet_open(const char *name, struct sheet_source source,
 void sheet_close(struct sheet *s);
 
 const struct dialect *sheet_get_dialect(const struct sheet *s);
-enum charset_kind sheet_get_charset(const struct sheet *s);
+const struct charset *sheet_get_charset(const struct sheet *s);
 /* Returns the name of a column, which is unique and never empty: "column 3" if
  * the table gives none, "x (2)" for the second x. */
 const char *sheet_get_name(const struct sheet *s, size_t column);

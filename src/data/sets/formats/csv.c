@@ -168,11 +168,10 @@ describe(const struct sheet *s, json_t *to, struct err *err)
 {
     static const char *const charsets[] = {[CHARSET_UNKNOWN] = "UTF-8",
                                            [CHARSET_UTF8] = "UTF-8",
-                                           [CHARSET_UTF16_LE] = "UTF-16",
-                                           [CHARSET_UTF16_BE] = "UTF-16",
+                                           [CHARSET_UTF16] = "UTF-16",
                                            [CHARSET_WINDOWS] = "Windows-1252"};
     const struct dialect *d = sheet_get_dialect(s);
-    const enum charset_kind charset = sheet_get_charset(s);
+    const enum charset_kind charset = sheet_get_charset(s)->is;
     const char separator[] = {d->separator, '\0'};
     const char *name = *separator == '\t'               ? "tab"
                        : *separator == SEPARATOR_BLANKS ? "space"
@@ -198,6 +197,7 @@ look(struct csv *c, struct dataset *d, const struct jcur *data,
     const char *source = d->source;
     struct row_code *code = &c->code;
     struct columns_report report = {note, json_array(), &c->warnings};
+    const struct charset *charset;
     struct reading r;
     int result;
 
@@ -224,8 +224,11 @@ look(struct csv *c, struct dataset *d, const struct jcur *data,
     result = columns_find(code, r.sheet, source, data, &report, err);
     if (result == 0)
         result = describe(r.sheet, d->found, err);
-    if (sheet_get_charset(r.sheet) == CHARSET_WINDOWS)
+    charset = sheet_get_charset(r.sheet);
+    if (charset->is == CHARSET_WINDOWS)
         buf_adds(note, "; it is " CHARSET_NOTE);
+    if (*charset->other)
+        buf_addf(note, "; its encoding may be %s", charset->other);
     csv_stop_reading(&r);
     return result;
 }

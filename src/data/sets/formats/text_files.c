@@ -168,14 +168,14 @@ decode_piece(struct reader *r, struct err *err)
     if (why)
         return err_set(err, ERR_CONFIG, "%s:%zu: %s", r->file->path, r->line,
                        why);
-    if (r->options->rules >= DATA_RULES_FOURTH &&
-        charset_is_misread(&r->charset, r->raw.data, used))
+    if (r->options->rules >= DATA_RULES_FOURTH && r->charset.is_misread)
         return err_set(
             err, ERR_CONFIG,
             "%s: it is no UTF-8, and does not look like Windows-1252: "
             "name its encoding by " CHARSET_ADVICE
-            ", such as GBK, CP932 (Shift-JIS) or CP1251",
-            r->file->path);
+            ", such as GBK, CP932 (Shift-JIS) or CP1251%s%s",
+            r->file->path, *r->charset.other ? "; it may be " : "",
+            r->charset.other);
     drop_first(&r->raw, used);
     return buf_ok(&r->text, err) == 0
                ? 0

@@ -8,6 +8,7 @@
 #include "base/os/confine.h"
 #include "core/job/job.h"
 #include "core/job/models/models.h"
+#include "data/table/charset.h"
 #include "net/io/loop.h"
 #include "net/wire/join.h"
 
@@ -26,9 +27,12 @@ read_confined(void *arg)
 {
     struct reading *r = arg;
     struct jcur root = jcur_root(&r->job.doc), at = jcur_key(&root, "data");
+    struct charset_modules modules;
 
+    charset_modules_load(&modules, &at);
     if (confine_thread(r->folder, r->cache, r->err) == 0)
         r->data = dataset_open(&at, r->folder, r->folder, r->job.seed, r->err);
+    charset_modules_release(&modules);
 }
 
 struct dataset *
