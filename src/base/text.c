@@ -202,10 +202,11 @@ text_read(const char *path, struct buf *to, struct err *err)
 void
 text_put(struct buf *to, uint32_t c)
 {
-    uint8_t bytes[4];
-    const int n = u8_uctomb(bytes, c, sizeof bytes);
+    const int n = 1 + (c >= 0x80) + (c >= 0x800) + (c >= 0x10000);
+    uint8_t *bytes = buf_grow(to, (size_t)n);
 
-    buf_add(to, bytes, n > 0 ? (size_t)n : 0);
+    if (bytes)
+        (void)u8_uctomb(bytes, c, n);
 }
 
 size_t

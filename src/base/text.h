@@ -42,7 +42,7 @@ iconv_t text_open_converter(const char *encoding);
  * appends what the converter holds back.  Returns 0, or the errno of iconv. */
 int text_convert(iconv_t converter, const char **p, size_t *n, struct buf *to);
 
-/* Appends one character. */
+/* Appends one character, which is at most U+10FFFF and no surrogate. */
 void text_put(struct buf *to, uint32_t c);
 
 /* ERR_CONFIG with NAME:LINE:COLUMN of the first byte that is not UTF-8. */
