@@ -13,7 +13,7 @@ SPLIT_SOURCES = \
 	plugins/common/split.c plugins/common/split.h
 
 BALANCE_SOURCES = \
-	plugins/balance/balance.h plugins/balance/legacy.c \
+	plugins/balance/balance.h \
 	plugins/balance/lockstep.c plugins/balance/lockstep.h \
 	plugins/balance/machines.c plugins/balance/machines.h \
 	plugins/common/exposure.h \
@@ -89,7 +89,6 @@ plugins_elasticbsp_so_LDADD =
 
 policy_PROGRAMS += plugins/local.so
 plugins_local_so_SOURCES = plugins/local/local.c plugins/act.h plugins/steps.h \
-	plugins/versions.h \
 	plugins/local/handover.c plugins/local/handover.h \
 	plugins/local/subset.c plugins/local/subset.h \
 	plugins/common/peers.c plugins/common/peers.h

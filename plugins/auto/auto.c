@@ -18,15 +18,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define AUTO_VERSION "1.11"
-
-/* For each version of auto, the one of balance whose rounds it has. */
-static const enum balance_version balance_of[] = {
-    BALANCE_RESTS_LATE,    BALANCE_RESTS_LATE,   BALANCE_EAGER,
-    BALANCE_CORRECTS_LATE, BALANCE_RECALLS_LATE, BALANCE_ROBUST,
-    BALANCE_PROBES,        BALANCE_KNOWS_TRIALS, BALANCE_KNOWS_TRIALS,
-    BALANCE_KNOWS_PLANS,   BALANCE_COUNTS_TIME,  BALANCE_KNOWS_SKIPS};
-
 #define YOUNG_ROUNDS   5   /* after a worker has joined */
 #define MUCH_FASTER    1.5 /* such a plan needs no patience */
 #define FIRST_PATIENCE 3   /* rounds */
@@ -67,8 +58,6 @@ static const struct ebsp_option options[] = {
         .words = "4|8|16|32",
         .type = EBSP_OPTION_WORD,
     },
-    VERSION_OPTION(AUTO_VERSION,
-                   "1.0|1.1|1.2|1.3|1.4|1.5|1.6|1.7|1.8|1.9|1.10|1.11"),
 };
 
 static void
@@ -104,13 +93,7 @@ auto_create(const struct ebsp_host *host)
         auto_destroy(c);
         return NULL;
     }
-    c->version = version_get_minor(host);
-    c->b.version = balance_of[c->version];
-    c->b.may_overlap = c->problem.may_overlap =
-        c->version >= AUTO_OVERLAPS && (host->can & EBSP_CAN_OVERLAP);
-    c->problem.is_quiet_alone = c->version >= AUTO_OVERLAPS;
-    c->problem.least_exchange_ns =
-        c->version >= AUTO_STAYS ? PLAN_LEAST_EXCHANGE_NS : 0;
+    c->b.may_overlap = c->problem.may_overlap = host->can & EBSP_CAN_OVERLAP;
     c->problem.exposure = (struct exposure){1, EXPOSURE_MOST_HIDDEN, 0};
     c->plan = plan_exact(&c->problem);
     c->batches = 1;
@@ -187,7 +170,7 @@ take_plan(struct chooser *c, struct plan plan)
     uint32_t k = plan_count_links(&c->problem, &plan);
 
     /* In lockstep the times that decide about rests contain the exchanges. */
-    if (c->version >= AUTO_STAYS && c->problem.is_lockstep && c->problem.n > 1)
+    if (c->problem.is_lockstep && c->problem.n > 1)
         lockstep_forget_times(&c->b);
     c->plan = plan;
     c->n_wanted = c->n_calm = 0;
@@ -220,8 +203,7 @@ needs_fewest_bits(const struct chooser *c, const struct plan_machine *m)
 
     if (c->awaits_routes && is_exact(&c->plan))
         return false;
-    return p->is_lockstep &&
-           (c->version < AUTO_KEEPS_BITS || saved_ns > c->plan.step_ns);
+    return p->is_lockstep && saved_ns > c->plan.step_ns;
 }
 
 /* Sets up the next round. */
@@ -325,7 +307,7 @@ is_change_due(struct chooser *c, const struct plan *now,
 static void
 prolong_stay(struct chooser *c, int64_t now_ns)
 {
-    if (c->version < AUTO_STAYS || c->n_young > 0)
+    if (c->n_young > 0)
         return;
     if (now_ns - c->changed_ns >= LONG_STAY * c->stay_ns)
         c->stay_ns = FIRST_STAY_NS;
@@ -341,7 +323,7 @@ choose_interim(const struct chooser *c, const struct plan *best)
 {
     struct plan_problem p = c->problem;
 
-    if (c->version >= AUTO_AWAITS_SETTLING && best->steps == 1) {
+    if (best->steps == 1) {
         p.most_steps = 1;
         p.fewest_bits = best->bits;
     }
@@ -496,7 +478,7 @@ static const struct ebsp_policy policy = {
     .needs = EBSP_CAN_LOCAL_STEPS | EBSP_CAN_BITS,
     .offers = EBSP_OFFERS_SHARES,
     .name = "auto",
-    .version = AUTO_VERSION,
+    .version = "1.11",
     .summary = "balance, with the bits, local steps and machines that the "
                "links allow",
     .options = options,

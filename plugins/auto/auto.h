@@ -34,20 +34,8 @@ struct settled {
     uint64_t last; /* machines.n_timed, when it was last looked at */
 };
 
-/* N of the version 1.N.  The others differ only in their rounds. */
-enum auto_version {
-    /* Lockstep overlaps, and does not count the exchange as computing. */
-    AUTO_OVERLAPS = 1,
-    /* A plan has a least time to stay, and short exchanges are not avoided. */
-    AUTO_STAYS = 2,
-    AUTO_KEEPS_BITS = 6,        /* see needs_fewest_bits */
-    AUTO_AWAITS_SETTLING = 8,   /* no plan changes while routes are unsettled */
-    AUTO_DOUBTS_SHORT_SUMS = 10 /* see get_transfer */
-};
-
 struct chooser {
     struct balance b;
-    enum auto_version version;
     struct measured *measured;   /* by number */
     struct plan_problem problem; /* of the workers that are present */
     struct plan plan;            /* in force */

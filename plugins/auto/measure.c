@@ -65,18 +65,10 @@ measure_exchange(struct chooser *c, const struct ebsp_event *e)
     m->n_sharing = c->n_sharing > 0 ? c->n_sharing : 1;
     ns = fmax(ns / 10, ns - plan_get_overhead(&link, c->problem.values,
                                               c->plan.bits, m->n_sharing));
-    if (e->bytes < BURST_BYTES && c->version >= AUTO_OVERLAPS)
+    if (e->bytes < BURST_BYTES)
         ns = fmax(ns, (double)e->bytes * m->byte_ns);
     m->stretch[m->n_exchanges++ % LINK_MEMORY] =
         ns / (double)e->bytes / get_expected_byte_ns(c, m);
-}
-
-static int64_t
-get_busy(const struct chooser *c, const struct ebsp_event *e)
-{
-    if (c->version < AUTO_OVERLAPS)
-        return e->interval_ns - (e->total > 0 ? 0 : e->transfer_ns);
-    return balance_get_busy(e);
 }
 
 static void
@@ -93,9 +85,9 @@ measure_share(struct chooser *c, const struct ebsp_event *e)
         return;
     if (planned_is_told(e))
         cost_observe_each(computing,
-                          planned_find_pass(&c->b, e, get_busy(c, e)));
+                          planned_find_pass(&c->b, e, balance_get_busy(e)));
     else
-        cost_observe(computing, work.share, get_busy(c, e) / work.times);
+        cost_observe(computing, work.share, balance_get_busy(e) / work.times);
     if (e->flags & EBSP_SHARE_WHOLE)
         c->batches = 1; /* its time is that of a whole window */
     else if (!c->has_had_local_steps)
@@ -106,8 +98,7 @@ void
 measure_push(struct chooser *c, const struct ebsp_event *e)
 {
     struct measured *m = &c->measured[e->worker];
-    bool is_quiet =
-        c->problem.is_quiet_alone && e->total > 0 && c->b.n_present == 1;
+    bool is_quiet = e->total > 0 && c->b.n_present == 1;
 
     /* A first order also brings the whole model, and may have been left behind
      * by its round. */
@@ -115,13 +106,12 @@ measure_push(struct chooser *c, const struct ebsp_event *e)
         !machines_are_told(e))
         measure_exchange(c, e);
     m->has_pushed = true;
-    c->is_unsettled =
-        c->version >= AUTO_AWAITS_SETTLING && (e->flags & EBSP_SHARE_UNSETTLED);
+    c->is_unsettled = e->flags & EBSP_SHARE_UNSETTLED;
     if (e->total > 0)
         measure_share(c, e);
     else if (e->samples >= e->steps)
         cost_observe(&m->computing, e->samples / e->steps,
-                     get_busy(c, e) / (int64_t)e->steps);
+                     balance_get_busy(e) / (int64_t)e->steps);
 }
 
 static double
@@ -278,8 +268,7 @@ count_round(struct chooser *c)
 bool
 measure_knows_exchange(const struct chooser *c)
 {
-    if (c->version < AUTO_AWAITS_SETTLING ||
-        !(c->b.lockstep.machines.kind.cable_ns > 0))
+    if (!(c->b.lockstep.machines.kind.cable_ns > 0))
         return true;
     return !c->is_unsettled &&
            (c->settled.n >= LEAST_ROUNDS || machines_dwarf_round(&c->b));
@@ -298,12 +287,9 @@ get_transfer(const struct chooser *c, double doubt_ns)
     const struct exchange_kind *kind = &c->b.lockstep.machines.kind;
     struct settled sorted = c->settled;
     uint64_t n = sorted.n < MACHINES_MEMORY ? sorted.n : MACHINES_MEMORY;
-    double median_ns;
+    double median_ns = median_find(sorted.transfer_ns, n);
 
-    if (c->version < AUTO_AWAITS_SETTLING)
-        return machines_get_usual(&c->b.lockstep.machines, ROUND_TRANSFER);
-    median_ns = median_find(sorted.transfer_ns, n);
-    if (c->version >= AUTO_DOUBTS_SHORT_SUMS && kind->steps > 1 && n > 0)
+    if (kind->steps > 1 && n > 0)
         return fmax(median_ns, fmin(sorted.transfer_ns[n - 1],
                                     kind->cable_ns + kind->detour_ns));
     return fmax(sorted.transfer_ns[0], median_ns - doubt_ns);

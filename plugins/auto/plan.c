@@ -18,6 +18,10 @@
  * whole round late can be worse than none. */
 #define MOST_OVERLAP 0.5
 
+/* A shorter exchange cannot be told from the delays of a busy machine, so it
+ * stays exact. */
+#define LEAST_EXCHANGE_NS 5e5
+
 /* Each width with its bytes for a number, scales included, and the steps that
  * it needs with error feedback. */
 static const struct width {
@@ -139,7 +143,7 @@ time_links(const struct plan_problem *p, struct plan *plan, uint32_t k)
         plan->exchange_ns =
             fmax(plan->exchange_ns,
                  plan_get_exchange(p, &p->machine[i].link, plan->bits, k));
-    if (p->is_lockstep && p->is_quiet_alone && plan->n == 1)
+    if (p->is_lockstep && plan->n == 1) /* it sends no numbers */
         plan->exchange_ns = 2 * p->machine[0].link.latency_ns;
 }
 
@@ -366,7 +370,7 @@ plan_choose(struct plan_problem *p)
     uint32_t fewest = p->has_routes ? sort_hosts(p) : sort_machines(p);
 
     if (exact.exchange_ns - exact.hidden_ns <=
-        fmax(p->gain * exact.step_ns, p->least_exchange_ns))
+        fmax(p->gain * exact.step_ns, LEAST_EXCHANGE_NS))
         return exact;
     fewest += fewest == 0;
     fastest = search(p, fewest, 0);

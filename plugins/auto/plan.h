@@ -17,8 +17,6 @@
 
 #define PLAN_EXACT_BITS  32
 #define PLAN_FEWEST_BITS 4
-/* A shorter exchange cannot be told from the delays of a busy machine. */
-#define PLAN_LEAST_EXCHANGE_NS 5e5
 
 /* A byte takes own_ns, or k times shared_ns if that is longer, when k machines
  * use the coordinator's link.  All are 0 for a machine without a link. */
@@ -54,11 +52,9 @@ struct plan_problem {
     /* True: all machines wait for the slowest link.  Else a smaller share can
      * make up for a slow link. */
     bool is_lockstep;
-    bool may_overlap;    /* in lockstep, steps may go on during an exchange */
-    bool is_quiet_alone; /* in lockstep, an only machine sends no numbers */
+    bool may_overlap; /* in lockstep, steps may go on during an exchange */
     uint32_t fewest_bits, most_steps;
     double gain; /* exactness is kept where it costs less than this share */
-    double least_exchange_ns; /* or where an exchange takes less than this */
 
     /* True: in lockstep the routes count, and not the links. */
     bool has_routes;

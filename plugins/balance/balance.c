@@ -8,8 +8,6 @@
 
 #include <stdlib.h>
 
-#define BALANCE_VERSION "1.12"
-
 static void
 balance_destroy(void *self)
 {
@@ -27,7 +25,6 @@ configure(struct balance *b, const struct ebsp_host *host)
     b->bits = (uint32_t)strtoul(host->option_text(host->ctx, "bits"), NULL, 10);
     b->overlap = (uint32_t)host->option_number(host->ctx, "overlap");
     b->may_overlap = b->overlap > 0;
-    b->version = version_get_minor(host);
     if (b->bits != 0 && !(host->can & EBSP_CAN_BITS))
         return "bits does not go with --ddp, where PyTorch carries the "
                "gradients";
@@ -88,15 +85,13 @@ static const struct ebsp_option options[] = {
         .words = "0|4|8|16|32",
         .type = EBSP_OPTION_WORD,
     },
-    VERSION_OPTION(BALANCE_VERSION,
-                   "1.0|1.1|1.2|1.3|1.4|1.5|1.6|1.7|1.8|1.9|1.10|1.11|1.12"),
 };
 
 static const struct ebsp_policy balance = {
     EBSP_POLICY_HEAD,
     .offers = EBSP_OFFERS_SHARES,
     .name = "balance",
-    .version = BALANCE_VERSION,
+    .version = "1.12",
     .summary = "rounds whose mini-batches let all workers finish together",
     .options = options,
     .n_options = sizeof options / sizeof options[0],

@@ -14,23 +14,6 @@
 
 #include <ebsp/policy.h>
 
-/* N of the version 1.N, named after what that version has added.  From
- * BALANCE_RESTS_LATE on, these concern only programs in lockstep. */
-enum balance_version {
-    BALANCE_SPLITS_WHOLE = 1, /* see common/split.h */
-    BALANCE_TRIES_AGAIN,      /* a recovering worker is tried again at once */
-    BALANCE_RESTS_LATE,       /* only much wasted time leads to a rest */
-    BALANCE_EAGER,            /* sizes.c and rest.c replace legacy.c */
-    BALANCE_CORRECTS_LATE,    /* small errors are mended after many splits */
-    BALANCE_RECALLS_LATE,     /* a few slow steps call no worker back */
-    BALANCE_ROBUST,           /* outliers upset nothing; short windows count */
-    BALANCE_PROBES,           /* see probe.c */
-    BALANCE_KNOWS_TRIALS,     /* EBSP_SHARE_TRIAL and EBSP_RELEASE_TRIAL */
-    BALANCE_KNOWS_PLANS,      /* EBSP_RELEASE_PLANS */
-    BALANCE_COUNTS_TIME,      /* see machines_dwarf_round */
-    BALANCE_KNOWS_SKIPS       /* see may_have_skipped in lockstep.c */
-};
-
 enum state {
     ABSENT,
     WAITING, /* for the next round */
@@ -54,7 +37,6 @@ struct worker {
 
 struct balance {
     const struct ebsp_host *host;
-    enum balance_version version;
     uint32_t most;        /* most samples for one worker; 0: no limit */
     uint32_t smallest;    /* fewest samples for a worker that takes part */
     int leaves_out;       /* leave out a worker whose fixed time is too long */

@@ -50,7 +50,7 @@ describe_work(const struct balance *b, const struct ebsp_event *e)
 
         work.share = is_usual(b, e) ? (uint64_t)fmax(1, ceil(count)) : 0;
         work.times = b->steps;
-    } else if (e->samples == 0 && b->version >= BALANCE_EAGER &&
+    } else if (e->samples == 0 &&
                e->total < (uint64_t)m->least * b->n_present) {
         work.share = m->least < e->total ? m->least : e->total;
     }
@@ -103,7 +103,6 @@ change_kind(struct balance *b)
     for (uint32_t i = 0; i < b->n_workers; i++)
         b->workers[i].lockstep.alone = (struct cost){0};
     l->n_of_kind = l->n_splits = 0;
-    l->has_had_window = 1;
 }
 
 /* The first steps of a new size are untimed because they may compile code.  If
@@ -131,24 +130,20 @@ is_plausible(struct balance *b, const struct worker *w, uint64_t share,
 /* A script that skips passes computes no dummy batch.  An untimed push without
  * samples may thus be short because its worker has computed nothing. */
 static int
-may_have_skipped(const struct balance *b, const struct ebsp_event *e)
+may_have_skipped(const struct ebsp_event *e)
 {
-    return b->version >= BALANCE_KNOWS_SKIPS && e->samples == 0 &&
-           (e->flags & EBSP_SHARE_WHOLE);
+    return e->samples == 0 && (e->flags & EBSP_SHARE_WHOLE);
 }
 
 /* Each whole mini-batch is a pass of its own, so a fixed time that only two
  * windows show is more likely noise. */
 static void
-observe(const struct balance *b, const struct ebsp_event *e, struct cost *c,
-        uint64_t share, int64_t ns)
+observe(const struct ebsp_event *e, struct cost *c, uint64_t share, int64_t ns)
 {
     if (e->flags & EBSP_SHARE_WHOLE)
         cost_observe(c, share, ns);
-    else if (b->version >= BALANCE_ROBUST)
-        cost_observe_robustly(c, share, ns);
     else
-        cost_observe_eagerly(c, share, ns);
+        cost_observe_robustly(c, share, ns);
 }
 
 /* The only member exchanges nothing, so its times are kept apart. */
@@ -172,7 +167,7 @@ time_push(struct balance *b, const struct ebsp_event *e)
     }
     if (is_untimed && w->cost.n == 0)
         b->lockstep.first_ns = fmax(b->lockstep.first_ns, (double)busy_ns);
-    if (is_untimed && (planned_is_told(e) || may_have_skipped(b, e) ||
+    if (is_untimed && (planned_is_told(e) || may_have_skipped(e) ||
                        !is_plausible(b, w, work.share, (double)ns)))
         return;
     if (busy_ns > 0)
@@ -182,8 +177,8 @@ time_push(struct balance *b, const struct ebsp_event *e)
     if (planned_is_told(e)) {
         planned_observe(b, e, ns, busy_ns);
     } else {
-        observe(b, e, &w->cost, work.share, ns);
-        observe(b, e, &m->busy, work.share, busy_ns);
+        observe(e, &w->cost, work.share, ns);
+        observe(e, &m->busy, work.share, busy_ns);
     }
     m->last_ns = (double)ns;
     m->last_share = work.share;
@@ -212,17 +207,13 @@ lockstep_observe(struct balance *b, const struct ebsp_event *e)
     machines_observe(b, e);
     if (work.share > 0 || b->total == 0)
         b->total = e->total;
-    if (b->version >= BALANCE_EAGER) {
-        if ((window > 0) != (b->lockstep.window > 0))
-            change_kind(b);
-        time_push(b, e);
-    } else {
-        legacy_time_push(b, e);
-    }
+    if ((window > 0) != (b->lockstep.window > 0))
+        change_kind(b);
+    time_push(b, e);
     if (is_usual(b, e)) {
         b->lockstep.window = window;
         b->lockstep.is_planned = planned_is_told(e);
-    } else if (b->version >= BALANCE_ROBUST && b->steps == 1) {
+    } else if (b->steps == 1) {
         note_short_window(&b->lockstep, window);
     }
     if (window > 0)
@@ -283,8 +274,6 @@ lockstep_is_frozen(const struct balance *b)
 int
 lockstep_puts_off_rests(const struct balance *b)
 {
-    if (b->version < BALANCE_KNOWS_TRIALS)
-        return legacy_puts_off_rests(b);
     return lockstep_is_frozen(b) ||
            (b->lockstep.has_other_trial && !machines_dwarf_round(b));
 }
@@ -326,8 +315,7 @@ lockstep_collect(struct balance *b, uint64_t n_timed, struct split_goal *goal)
         p->most = lockstep_get_limit(b, &b->workers[p->worker], n);
         if (p->order == 0) /* equal shares that add up to the total */
             p->order = (uint32_t)((goal->total + n - 1 - i) / n);
-        if (b->version >= BALANCE_ROBUST &&
-            p->order > (goal->total + n - 1) / n)
+        if (p->order > (goal->total + n - 1) / n)
             p->cost.error = fmin(p->cost.error, MOST_ERROR);
     }
     return n;
@@ -339,9 +327,7 @@ lockstep_choose(struct balance *b)
     b->lockstep.n_rounds++;
     b->lockstep.n_of_kind++;
     b->lockstep.is_probing = 0;
-    if (b->version < BALANCE_EAGER)
-        legacy_choose(b);
-    else if (!rest_choose(b) && !b->lockstep.is_planned && !probe_choose(b) &&
-             !lockstep_is_frozen(b))
+    if (!rest_choose(b) && !b->lockstep.is_planned && !probe_choose(b) &&
+        !lockstep_is_frozen(b))
         sizes_choose(b);
 }

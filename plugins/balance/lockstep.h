@@ -14,7 +14,7 @@
  * rest.c      chooses the workers that rest
  * machines.c  knows what the exchange costs, also with fewer machines
  * probe.c     changes the shares for a moment, to learn how the times follow
- * legacy.c    has the rules of earlier versions, so that their runs replay */
+ */
 #ifndef EBSP_BALANCE_LOCKSTEP_H
 #define EBSP_BALANCE_LOCKSTEP_H
 
@@ -58,10 +58,6 @@ struct member {
     int64_t pause_ns; /* the shortest rest that pays for trying it again */
     int is_needless;  /* private to rest.c */
     int is_recalled;  /* it rests, but is wanted back with its old share */
-
-    /* Only legacy.c uses these. */
-    uint32_t n_useless; /* rounds in a row that it has only prolonged */
-    double wasted_ns;   /* by which it has prolonged these */
 };
 
 /* The time that rounds in a row have wasted against some other choice. */
@@ -131,10 +127,6 @@ struct lockstep {
     /* probe.c */
     double first_ns; /* the longest step before a worker was timed */
     struct probe probe;
-
-    /* legacy.c */
-    uint64_t n_whole_rounds; /* that have had a window */
-    int has_had_window;
 };
 
 /* ---- lockstep.c ---------------------------------------------------------- */
@@ -192,10 +184,5 @@ void rest_recall(struct balance *b);
 
 /* Returns true if it has set the shares, or needs them to stay. */
 int probe_choose(struct balance *b);
-
-void legacy_time_push(struct balance *b, const struct ebsp_event *e);
-void legacy_choose(struct balance *b);
-/* Replaces lockstep_puts_off_rests up to version 1.8. */
-int legacy_puts_off_rests(const struct balance *b);
 
 #endif

@@ -105,9 +105,8 @@ machines_get_usual(const struct machines *m, enum round_time what)
 static int
 dwarfs(const struct balance *b, double exchange_ns, double busy_ns)
 {
-    return b->version >= BALANCE_COUNTS_TIME &&
-           fmin(exchange_ns, b->lockstep.machines.kind.cable_ns) >
-               fmax(NOISY_NS, FAR_LONGER * b->n_present * busy_ns);
+    return fmin(exchange_ns, b->lockstep.machines.kind.cable_ns) >
+           fmax(NOISY_NS, FAR_LONGER * b->n_present * busy_ns);
 }
 
 /* The interval of a push lacks the time for which its worker was held, so only

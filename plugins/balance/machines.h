@@ -43,7 +43,7 @@ struct machines {
 static inline int
 machines_are_told(const struct ebsp_event *e)
 {
-    return EBSP_HAS(e, struct ebsp_event, exact_bytes) && e->machine > 0;
+    return e->machine > 0;
 }
 
 /* The round trip, as far as the push has shown it. */

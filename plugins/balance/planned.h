@@ -32,8 +32,7 @@ struct planned {
 static inline int
 planned_is_told(const struct ebsp_event *e)
 {
-    return EBSP_HAS(e, struct ebsp_event, work) &&
-           (e->flags & EBSP_SHARE_WHOLE) && (e->flags & EBSP_SHARE_PLANNED);
+    return (e->flags & EBSP_SHARE_WHOLE) && (e->flags & EBSP_SHARE_PLANNED);
 }
 
 /* The worker's time for a usual mini-batch, as a planned push shows it. */

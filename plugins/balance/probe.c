@@ -174,8 +174,7 @@ probe_choose(struct balance *b)
     uint32_t n;
 
     /* Shares must not freeze in the middle of a probe. */
-    if (b->version < BALANCE_PROBES || l->freeze > 0 || l->window > 0 ||
-        !rest_is_possible(b))
+    if (l->freeze > 0 || l->window > 0 || !rest_is_possible(b))
         return 0;
     n = lockstep_collect(b, COST_FEW, &goal);
     if (n < 2)

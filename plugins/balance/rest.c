@@ -360,7 +360,6 @@ is_due(struct balance *b, const struct choice *c, double together_ns)
     struct lockstep *l = &b->lockstep;
     int is_open = c->may_try && !is_faster(c->most_ns, together_ns);
     int is_worth_trying =
-        b->version >= BALANCE_ROBUST &&
         count_round(b, &l->possible, c, together_ns, c->may_try);
 
     return count_round(b, &l->by_workers, c, together_ns, is_open) ||
@@ -521,8 +520,6 @@ has_lost_time(struct balance *b, double usual_ns)
     struct lockstep *l = &b->lockstep;
     double saved_ns = l->together_ns - usual_ns;
 
-    if (b->version < BALANCE_RECALLS_LATE)
-        return saved_ns < 0;
     l->saved_ns = fmin(l->saved_ns + (double)l->times * saved_ns, NOISY_NS);
     return l->saved_ns <= -STEADY_NS;
 }

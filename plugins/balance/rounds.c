@@ -69,7 +69,6 @@ apply_mean(struct balance *b)
         w->state = WAITING;
     }
     b->n_samples = b->n_pushed = 0;
-    b->lockstep.n_whole_rounds += b->lockstep.window > 0;
     return act_commit(b->host, 1.0);
 }
 
@@ -82,17 +81,15 @@ release(struct balance *b, uint32_t i, enum state state)
     int is_cheap = state == TRYING && w->is_barred;
     uint32_t steps = is_cheap ? 1 : b->steps;
     int is_local = steps > 1 || w->is_ahead;
-    int is_trial = b->version >= BALANCE_KNOWS_TRIALS && b->lockstep.is_probing;
     /* Shares that are to freeze must be the policy's own. */
-    int plans = b->version >= BALANCE_KNOWS_PLANS && !is_local &&
-                b->lockstep.freeze == 0;
+    int plans = !is_local && b->lockstep.freeze == 0;
     struct ebsp_action a = {
         .struct_size = sizeof a,
         .kind = EBSP_ACTION_RELEASE,
         .worker = i,
         .flags = (w->lockstep.rests ? EBSP_RELEASE_REST : 0) |
                  (b->lockstep.recalls ? EBSP_RELEASE_RECALL : 0) |
-                 (is_trial ? EBSP_RELEASE_TRIAL : 0) |
+                 (b->lockstep.is_probing ? EBSP_RELEASE_TRIAL : 0) |
                  (plans ? EBSP_RELEASE_PLANS : 0) |
                  (is_local ? EBSP_RELEASE_SCALED : 0),
         .steps = steps,
@@ -205,8 +202,7 @@ observe(struct balance *b, const struct ebsp_event *e)
     uint64_t samples = e->samples / e->steps; /* of one step */
     int64_t ns = balance_get_time(b, e) / (int64_t)e->steps;
 
-    w->is_recovering = b->version >= BALANCE_TRIES_AGAIN &&
-                       w->state == TRYING && is_much_faster(w, samples, ns);
+    w->is_recovering = w->state == TRYING && is_much_faster(w, samples, ns);
     cost_observe(&w->cost, samples, ns);
     if (w->order == 0 && samples > b->batch)
         b->batch = samples;
@@ -217,7 +213,7 @@ take_push(struct balance *b, const struct ebsp_event *e)
 {
     struct worker *w = &b->workers[e->worker];
 
-    if (EBSP_HAS(e, struct ebsp_event, flags) && e->total > 0)
+    if (e->total > 0)
         lockstep_observe(b, e);
     else
         observe(b, e);
@@ -239,9 +235,7 @@ take_worker(struct balance *b, uint32_t i)
     struct worker *w = &b->workers[i];
     /* One that comes back from a rest has to show its speed on few samples,
      * unless it was called back. */
-    uint32_t least = b->version >= BALANCE_EAGER ? lockstep_get_least(b, w)
-                                                 : w->lockstep.least;
-    uint32_t order = w->lockstep.rests ? least : 0;
+    uint32_t order = w->lockstep.rests ? lockstep_get_least(b, w) : 0;
 
     if (!w->lockstep.is_recalled)
         *w = (struct worker){.order = lockstep_is_frozen(b) ? w->order : order};
@@ -270,7 +264,7 @@ forget(struct balance *b, uint32_t i)
     b->n_present--;
     b->lockstep.plans.round = (struct cost){0};
     /* Those that rest may be of use now. */
-    if (b->version >= BALANCE_EAGER && !w->lockstep.rests)
+    if (!w->lockstep.rests)
         rest_recall(b);
 }
 
@@ -316,9 +310,7 @@ balance_bounds(void *self, struct ebsp_bounds *bounds)
     bounds->flags =
         EBSP_BOUND_STALENESS | (b->may_overlap ? EBSP_BOUND_OVERLAP : 0);
     bounds->max_staleness = 0;
-    if (b->leaves_out && b->version >= BALANCE_COUNTS_TIME &&
-        b->lockstep.freeze == 0 &&
-        EBSP_HAS(bounds, struct ebsp_bounds, most_steps)) {
+    if (b->leaves_out && b->lockstep.freeze == 0) {
         bounds->flags |= EBSP_BOUND_RESTS;
         bounds->fewest_bits = b->bits;
         bounds->most_steps = b->steps;

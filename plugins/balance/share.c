@@ -51,8 +51,7 @@ share_choose(struct balance *b)
         .least = !b->leaves_out,
         .most = b->most,
         .smallest = b->smallest < b->batch ? b->smallest : (uint32_t)b->batch,
-        .gain = b->gain,
-        .is_version_1_0 = b->version < BALANCE_SPLITS_WHOLE};
+        .gain = b->gain};
     uint32_t n = 0;
 
     for (uint32_t i = 0; i < b->n_workers; i++) {

@@ -171,7 +171,7 @@ has_earned_new_split(struct balance *b, double before_ns, double after_ns)
 
     if (l->n_splits >= FEW_SPLITS &&
         before_ns <= (1 + FURTHER_GAIN * b->gain) * after_ns) {
-        if (b->version < BALANCE_CORRECTS_LATE || l->new_size_ns >= COMPILE_NS)
+        if (l->new_size_ns >= COMPILE_NS)
             return 0;
         price_ns += FURTHER_STEPS * after_ns * (double)l->times;
     }

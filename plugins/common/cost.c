@@ -12,11 +12,6 @@
  * `start`. */
 #define SURPRISE 3
 
-/* In so many first iterations cost_observe_eagerly trusts a single one, up to
- * this standard error. */
-#define YOUNG        12
-#define SINGLE_ERROR 0.02
-
 static const struct cost_point *
 get_recent(const struct cost *c, uint64_t back)
 {
@@ -99,22 +94,21 @@ get_size(const struct cost *c)
     uint64_t n = c->n_same < c->n_alike ? c->n_same : c->n_alike;
     struct level l = get_level(c, 0, n, 0);
     double samples = get_recent(c, 0)->samples;
-    double error = fmax(get_error(c, &l), n < COST_FEW ? SINGLE_ERROR : 0);
 
-    return (struct cost_point){samples, l.median * samples, error};
+    return (struct cost_point){samples, l.median * samples, get_error(c, &l)};
 }
 
 /* Estimates `start` from the line through the times of the last two sizes, if
- * they differ from what the current estimate predicts.  It is at most `most`.
- */
+ * they differ from what the current estimate predicts. */
 static void
-learn_start(struct cost *c, double most)
+learn_start(struct cost *c)
 {
     const struct cost_point *a = &c->before;
     struct cost_point b = get_size(c);
     double expected = (c->start + b.samples) / (c->start + a->samples);
     double error = LEAST_CHANGE / 5 + SURPRISE * hypot(a->error, b.error);
     double each = (b.ns - a->ns) / (b.samples - a->samples);
+    double most = START_MOST * b.samples;
     double start = each > 0 ? b.ns / each - b.samples : most;
 
     if (fabs(b.samples / a->samples - 1) < 2 * error)
@@ -149,22 +143,7 @@ cost_observe(struct cost *c, uint64_t samples, int64_t ns)
 {
     add_point(c, samples, ns, COST_FEW);
     if (c->n_same == COST_FEW && c->before.samples > 0)
-        learn_start(c, START_MOST * (double)samples);
-    if (has_changed(c))
-        c->n_alike = COST_FEW;
-}
-
-void
-cost_observe_eagerly(struct cost *c, uint64_t samples, int64_t ns)
-{
-    int is_young = c->n < YOUNG;
-
-    add_point(c, samples, ns, is_young ? 1 : COST_FEW);
-    if (c->before.samples > 0 &&
-        (c->n_same == COST_FEW || (is_young && c->n_same < COST_FEW))) {
-        learn_start(c, START_MOST * fmax((double)samples, c->before.samples));
-        c->has_start &= !is_young; /* the next estimate replaces this one */
-    }
+        learn_start(c);
     if (has_changed(c))
         c->n_alike = COST_FEW;
 }

@@ -39,10 +39,8 @@ struct cost {
 };
 
 void cost_observe(struct cost *c, uint64_t samples, int64_t ns);
-/* Like cost_observe, but the first iterations give `start` as soon as two sizes
- * have been timed once. */
-void cost_observe_eagerly(struct cost *c, uint64_t samples, int64_t ns);
-/* Like cost_observe_eagerly, but `start` is the estimate of start.h. */
+/* Like cost_observe, but `start` is the estimate of start.h, for which one
+ * iteration of each size is enough. */
 void cost_observe_robustly(struct cost *c, uint64_t samples, int64_t ns);
 /* For times in proportion to the size: one sample has taken ns. */
 void cost_observe_each(struct cost *c, double ns);

@@ -13,7 +13,6 @@ peers_init(struct peers *p, const struct ebsp_host *host)
                             (uint32_t)host->option_number(host->ctx, "steps"),
                         .peer = calloc(host->max_workers, sizeof *p->peer),
                         .edge = calloc(host->max_workers, sizeof *p->edge)};
-    p->is_version_1_0 = version_is(host, "1.0");
     return p->peer && p->edge;
 }
 
@@ -53,9 +52,8 @@ static uint32_t
 find_giver(const struct peers *p, uint32_t newcomer)
 {
     uint32_t n = p->host->max_workers, giver = EBSP_NO_WORKER;
-    uint32_t skip = p->n_present > 1 && !p->is_version_1_0
-                        ? p->peer[newcomer].n_tries % (p->n_present - 1)
-                        : 0;
+    uint32_t skip =
+        p->n_present > 1 ? p->peer[newcomer].n_tries % (p->n_present - 1) : 0;
 
     for (uint32_t i = (newcomer + 1) % n; i != newcomer; i = (i + 1) % n) {
         if (p->peer[i].is_present && skip-- == 0)

@@ -5,18 +5,17 @@
 #ifndef EBSP_PLUGINS_PEERS_H
 #define EBSP_PLUGINS_PEERS_H
 
-#include "versions.h"
+#include <ebsp/policy.h>
 
 #define PEERS_NEEDS (EBSP_CAN_LOCAL_STEPS | EBSP_CAN_STAY | EBSP_CAN_PEERS)
 
-/* The entries of the table of options that peers_init reads. */
+/* The entry of the table of options that peers_init reads. */
 #define PEERS_OPTION_STEPS                                                     \
     {                                                                          \
         .name = "steps", .fallback = "1",                                      \
         .help = "local steps between two mixes", .type = EBSP_OPTION_INTEGER,  \
         .minimum = 1, .maximum = 4096,                                         \
     }
-#define PEERS_OPTION_VERSION VERSION_OPTION("1.1", "1.0|1.1")
 
 struct peer {
     bool is_present;
@@ -32,7 +31,6 @@ struct peers {
     struct ebsp_edge *edge; /* room for a snapshot */
     uint32_t n_present;
     bool is_started;
-    bool is_version_1_0; /* a newcomer always asks the next worker */
 };
 
 /* Returns false if memory runs out. Call peers_release in either case. */

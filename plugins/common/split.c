@@ -57,7 +57,6 @@ join_equals(struct part *parts, uint32_t n, double samples, double gain)
 
 struct limits {
     double least, most;
-    int is_whole; /* parts of a sample do not count */
     double smallest;
 };
 
@@ -67,14 +66,12 @@ get_most(const struct part *p, const struct limits *l)
     return p->most ? fmin(p->most, l->most) : l->most;
 }
 
-/* Samples that a worker computes within ns. */
+/* Whole samples that a worker computes within ns. */
 static double
 get_samples(const struct part *p, double ns, const struct limits *l)
 {
-    double x = (ns - p->cost.fixed) / p->cost.each;
+    double x = floor((ns - p->cost.fixed) / p->cost.each);
 
-    if (l->is_whole)
-        x = floor(x);
     if (x < l->smallest)
         return l->least;
     return x < l->least ? l->least : fmin(x, get_most(p, l));
@@ -153,21 +150,6 @@ fill_up(struct part *parts, uint32_t n, double smallest)
         }
 }
 
-/* Rounding the sums keeps the total, and each part within a sample. */
-static void
-round_parts(struct part *parts, uint32_t n, double total,
-            const struct limits *l)
-{
-    double ns = find_time(parts, n, total, l).high, sum = 0;
-
-    for (uint32_t i = 0; i < n; i++) {
-        long long given = llround(sum);
-
-        sum += get_samples(&parts[i], ns, l);
-        parts[i].samples = (uint32_t)(llround(sum) - given);
-    }
-}
-
 /* The first sizes are chosen before the fixed times are known, and would stay
  * wrong by up to `gain`.  So sizes that differ from the job's already are
  * corrected for less, as far as the times are certain. */
@@ -201,11 +183,9 @@ get_limits(const struct split_goal *goal, uint32_t n)
 {
     double total = (double)goal->total;
     struct limits l = {.least = goal->least,
-                       .most = goal->most ? goal->most : total,
-                       .is_whole = !goal->is_version_1_0};
+                       .most = goal->most ? goal->most : total};
 
-    if (l.is_whole)
-        l.smallest = fmin(goal->smallest, fmin(l.most, floor(total / n)));
+    l.smallest = fmin(goal->smallest, fmin(l.most, floor(total / n)));
     if (l.least > 0)
         l.least = fmax(l.least, l.smallest);
     return l;
@@ -216,18 +196,14 @@ split(struct part *parts, uint32_t n, const struct split_goal *goal)
 {
     double total = (double)goal->total, before = 0, after = 0;
     struct limits l = get_limits(goal, n);
-    double gain = goal->gain;
+    double gain;
     uint64_t sum = 0;
     int stays = 1;
 
     join_equals(parts, n, total / n, goal->gain);
-    if (goal->is_version_1_0) {
-        round_parts(parts, n, total, &l);
-    } else {
-        find_parts(parts, n, total, &l);
-        fill_up(parts, n, l.smallest);
-        gain = goal->is_steady ? gain : get_least_gain(parts, n, gain);
-    }
+    find_parts(parts, n, total, &l);
+    fill_up(parts, n, l.smallest);
+    gain = goal->is_steady ? goal->gain : get_least_gain(parts, n, goal->gain);
     for (uint32_t i = 0; i < n; i++) {
         const struct part *p = &parts[i];
         uint32_t old = get_ordered(p, goal);

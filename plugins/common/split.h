@@ -4,13 +4,6 @@
 #define EBSP_COMMON_SPLIT_H
 
 #include "common/cost.h"
-#include "versions.h"
-
-/* Version 1.0 of the plugins rounds real parts, never corrects them for less
- * than `gain`, and ignores `most` while it measures.  Its runs replay by this
- * option. */
-#define SPLIT_VERSION        "1.1"
-#define SPLIT_VERSION_OPTION VERSION_OPTION(SPLIT_VERSION, "1.0|1.1")
 
 struct part {
     struct cost_line cost;
@@ -24,7 +17,6 @@ struct part {
 };
 
 struct split_goal {
-    int is_version_1_0;
     int is_steady;        /* never change sizes for less than `gain` */
     uint32_t batch;       /* the job's mini-batch */
     uint64_t total;       /* the sum of all parts */
@@ -44,7 +36,7 @@ double split(struct part *parts, uint32_t n, const struct split_goal *goal);
 static inline uint32_t
 split_first_order(const struct split_goal *goal)
 {
-    return goal->most < goal->batch && !goal->is_version_1_0 ? goal->most : 0;
+    return goal->most < goal->batch ? goal->most : 0;
 }
 
 #endif

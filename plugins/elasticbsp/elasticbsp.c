@@ -65,7 +65,6 @@ take_options(struct elastic *e, const struct ebsp_host *host)
         e->max_gap = e->lookahead;
     e->balances = get_option(host, "balance") > 0;
     e->most = get_option(host, "max");
-    e->is_version_1_0 = is_option(host, "version", "1.0");
     e->max_superstep_ns =
         (int64_t)(host->option_number(host->ctx, "max_superstep") * 1e6);
     e->predictor = is_option(host, "predictor", "ewma")     ? PREDICT_EWMA
@@ -234,13 +233,12 @@ static const struct ebsp_option options[] = {
         .minimum = 0,
         .maximum = 1 << 20,
     },
-    SPLIT_VERSION_OPTION,
 };
 
 static const struct ebsp_policy elasticbsp = {
     EBSP_POLICY_HEAD,
     .name = "elasticbsp",
-    .version = SPLIT_VERSION,
+    .version = "1.1",
     .summary = "supersteps that end where all workers are predicted to meet",
     .options = options,
     .n_options = sizeof options / sizeof options[0],

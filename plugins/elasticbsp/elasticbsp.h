@@ -67,7 +67,6 @@ struct elastic {
     int64_t max_superstep_ns; /* 0: any length */
     int balances;             /* chooses the sizes of mini-batches */
     uint32_t most;            /* samples for one worker; 0: any number */
-    int is_version_1_0;       /* plans every superstep; see split.h */
 
     enum phase phase;
     int is_started;

@@ -37,8 +37,7 @@ sizes_choose(struct elastic *e)
     struct split_goal goal = {.batch = (uint32_t)e->batch,
                               .least = 1,
                               .most = e->most,
-                              .gain = LEAST_GAIN,
-                              .is_version_1_0 = e->is_version_1_0};
+                              .gain = LEAST_GAIN};
     uint32_t n = 0;
 
     for (uint32_t w = 0; w < e->n_workers; w++) {

@@ -41,8 +41,8 @@ static int32_t
 begin(struct elastic *e, int64_t now_ns)
 {
     /* accumulate and local are chosen for their long supersteps */
-    int is_round = e->balances && sizes_choose(e) &&
-                   e->between == BETWEEN_ASYNC && !e->is_version_1_0;
+    int is_round =
+        e->balances && sizes_choose(e) && e->between == BETWEEN_ASYNC;
 
     e->phase = IDLE;
     for (uint32_t w = 0; w < e->n_workers; w++) {

@@ -307,7 +307,6 @@ static const struct ebsp_option options[] = {
         .type = EBSP_OPTION_NUMBER,
         .maximum = 1,
     },
-    PEERS_OPTION_VERSION,
 };
 
 static const struct ebsp_policy gossip = {

@@ -12,7 +12,6 @@
 #include "handover.h"
 #include "steps.h"
 #include "subset.h"
-#include "versions.h"
 
 #include <stdlib.h>
 
@@ -44,7 +43,6 @@ struct local {
     double share, quorum, cycle, plateau, from, threshold;
     uint32_t overlap;
     bool is_equal, is_fresh;
-    bool weighs_rest; /* see get_rate */
 
     struct handover *handover; /* NULL: via the server */
     struct subset *subset;     /* not NULL: it gets all events */
@@ -147,7 +145,6 @@ read_options(struct local *s, const struct ebsp_host *host)
     s->overlap = (uint32_t)host->option_number(host->ctx, "overlap");
     s->is_equal = host->option_text(host->ctx, "weight")[0] == 'e';
     s->is_fresh = host->option_text(host->ctx, "state")[0] == 'f';
-    s->weighs_rest = s->quorum < 1 && !version_is(host, "1.0");
     if (s->limit_ns > 0 && (s->cycle < 1 || s->plateau > 0 ||
                             host->option_number(host->ctx, "epochs") > 0))
         return "limit does not go with epochs, cycle or plateau";
@@ -325,7 +322,7 @@ get_rate(const struct local *s, double progress)
 {
     bool is_rest = s->has_run_out && 1 - progress <= 2 * s->stride;
 
-    return s->weighs_rest && is_rest && s->n_pushed < s->n_usual
+    return s->quorum < 1 && is_rest && s->n_pushed < s->n_usual
                ? (double)s->n_pushed / s->n_usual
                : 1;
 }
@@ -598,7 +595,6 @@ static const struct ebsp_option options[] = {
         .words = "server|worker",
         .type = EBSP_OPTION_WORD,
     },
-    VERSION_OPTION("1.1", "1.0|1.1"),
 };
 
 static const struct ebsp_policy local = {

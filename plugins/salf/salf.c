@@ -4,7 +4,6 @@
  * the gradient of the last ones.  An event takes O(1), the end of a round
  * O(workers). */
 #include "round.h"
-#include "versions.h"
 
 #include <math.h>
 #include <stdlib.h>
@@ -23,7 +22,6 @@ struct salf {
     uint32_t n_pushes;
     double measured_ns[MEASURED_ROUNDS];
     uint32_t n_measured;
-    bool is_version_1_0; /* the first round alone chooses, without a margin */
 };
 
 static void
@@ -49,7 +47,6 @@ salf_create(const struct ebsp_host *host)
         s->divide = divide == 'c'   ? BY_COVERED
                     : divide == 'a' ? BY_ALL
                                     : BY_EXPECTED;
-        s->is_version_1_0 = version_is(host, "1.0");
         s->round.host = host;
         s->round.state = calloc(host->max_workers, 1);
         s->time_ns = calloc(host->max_workers, sizeof *s->time_ns);
@@ -76,15 +73,12 @@ choose_deadline(struct salf *s)
     double ns;
 
     qsort(s->time_ns, s->n_pushes, sizeof *s->time_ns, by_time);
-    ns = s->time_ns[n - 1];
-    if (!s->is_version_1_0) {
-        s->measured_ns[s->n_measured++] = ns;
-        if (s->n_measured < MEASURED_ROUNDS)
-            return;
-        s->n_measured = 0; /* a result of 0 is measured again */
-        qsort(s->measured_ns, MEASURED_ROUNDS, sizeof *s->measured_ns, by_time);
-        ns = MARGIN * s->measured_ns[MEASURED_ROUNDS / 2];
-    }
+    s->measured_ns[s->n_measured++] = s->time_ns[n - 1];
+    if (s->n_measured < MEASURED_ROUNDS)
+        return;
+    s->n_measured = 0; /* a result of 0 is measured again */
+    qsort(s->measured_ns, MEASURED_ROUNDS, sizeof *s->measured_ns, by_time);
+    ns = MARGIN * s->measured_ns[MEASURED_ROUNDS / 2];
     s->deadline_ns = (int64_t)fmin(ns, MAX_DEADLINE_NS);
 }
 
@@ -182,7 +176,6 @@ static const struct ebsp_option options[] = {
         .words = "covered|all|expected",
         .type = EBSP_OPTION_WORD,
     },
-    VERSION_OPTION("1.1", "1.0|1.1"),
 };
 
 static const struct ebsp_policy salf = {

@@ -68,8 +68,8 @@ static const struct argp argp = {
     .doc = "Execute a run again in one process: send the same events at the "
            "same times to the same policy, and compare its actions, and the "
            "parameters bit by bit."
-           "\vExit status 1 when they differ, 7 when the policy could not take "
-           "part.  See ebsp-replay(1).",
+           "\vExit status 1 when they differ, 7 when the policy could not be "
+           "loaded.  See ebsp-replay(1).",
 };
 
 /* ---- progress ---- */
@@ -189,8 +189,9 @@ print_text(const struct replay_result *r, const struct job *j)
 
     str_escape(why, sizeof why, r->why_alone, strlen(r->why_alone));
     if (*why)
-        printf("no policy took part: %s\n", why);
-    else
+        printf("no policy took part%s: %s\n",
+               r->actions > 0 ? " in some sessions" : "", why);
+    if (!*why || r->actions > 0)
         printf("%" PRIu64 " actions of the policy, all as recorded\n",
                r->actions);
     if (r->decisions > 0)

@@ -83,8 +83,6 @@ use_quick_kernels
     events_of commit 'map(.pushes) == [3, 1] and (.[1].weight / .[0].weight - 1 | fabs) < 1e-9'
     live "$policy,via=worker"
     events_of add 'map(.weight) == [1, 1, 1, 1 / 3]'
-    live "$policy,via=worker,version=1.0"
-    events_of add 'map(.weight) == [1, 1, 1, 1]'
     # Worker 0 does most of its shard alone: only the end of that counts less.
     live local:steps=1,quorum=0.75,weight=equal --set assignment.type=iid --pace 5 --slow 0:20
     events_of commit 'map(select(.pushes == 1).weight) | first == 1 and last == 1 / 3'
@@ -184,7 +182,6 @@ use_quick_kernels
     rest=$(printf ',10%.0s' {1..200})
     speeds="all:steps(70,2,10,10,50$rest);0:30"
     [ "$(virtual params_hash salf)" = "$(speeds='all:10;0:30' virtual params_hash salf)" ]
-    close bsp salf:version=1.0
     speeds='all:10;0:10.5' close bsp salf
     live salf
     events_of release 'any(has("limit"))'

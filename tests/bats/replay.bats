@@ -212,11 +212,17 @@ EOF
     [ "$(grep -c '"event":"wake"' run/events.jsonl)" -ge 12 ]
     EBSP_POLICY_PATH=old driven
     alone 7 'no policy "lazy"'
-    # another version may do otherwise: only when asked for
+    # The same version has to act the same, and another one is not asked.
+    lazy new/lazy.so -DWAIT_NS=1000000000
+    EBSP_POLICY_PATH=new expect 1 replay run
+    stderr_has 'the policy now does nothing more'
     lazy new/lazy.so '-DVERSION="1.1"' -DWAIT_NS=1000000000
-    EBSP_POLICY_PATH=new alone 7 'version 1.1, recorded is 1.0'
+    EBSP_POLICY_PATH=new alone 0 'the run had its version 1.0 and this is 1.1'
     EBSP_POLICY_PATH=new expect 1 replay run -p lazy
     stderr_has 'the policy now does nothing more'
+    # It may have lost an option, too.
+    sed -i 's/"spec":"lazy"/"spec":"lazy:gone=1"/' run/events.jsonl
+    EBSP_POLICY_PATH=new alone 0 'was not asked'
 }
 
 @test "a plugin that is a file takes part only when it is named" {

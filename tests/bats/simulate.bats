@@ -163,15 +163,15 @@ costs() {
 }
 
 @test "balance soon takes back a worker that has recovered" {
-    expect 0 simulate -n 2 -p bsp,balance,balance:version=1.1 --batch 64 --json -q \
+    expect 0 simulate -n 2 -p bsp,balance --batch 64 --json -q \
         --iterations 3000 --speeds 'all:100;0:periodic(100,30,1000000,0.03)'
-    json_true <(echo "$output") 'map(.seconds) | .[1] < .[0] and (.[2] | round) == 356'
+    json_true <(echo "$output") 'map(.seconds) | .[1] < .[0]'
 }
 
 @test "balance tries a worker that stays slow no more often for that" {
-    expect 0 simulate -n 2 -p balance,balance:version=1.1 --batch 64 \
-        --speeds 'all:100;0:3000' --json -q
-    json_true <(echo "$output") 'map(del(.policy)) | .[0] == .[1]'
+    expect 0 simulate -n 2 -p balance --batch 64 --speeds 'all:100;0:3000' --json -q
+    # Its pause doubles from 8 rounds on.
+    json_true <(echo "$output") '.[0] | .updates == 1000 and .dropped_pushes == 6'
 }
 
 @test "balance:min leaves slow workers out, or waits for so many samples" {

@@ -223,8 +223,6 @@ scripts_compute_during_the_exchange(void)
            2 * how.overlap <= how.steps,
        "an overlap lasts about as long as the exchange: %u of %u steps",
        how.overlap, how.steps);
-    is_int(run("auto:version=1.0", s).w[0].how.overlap, 0,
-           "version 1.0 has none");
     begin(&s, "auto");
     play(&s, 50);
     s.rate = 100000 * MBIT;
@@ -256,8 +254,6 @@ a_far_worker_leaves_with_exact_numbers(void)
     struct policy_host_release how = run("auto:most_steps=1", s).w[1].how;
 
     ok(how.rest && how.bits == 0, "fewer bits would not shorten its latency");
-    is_int(run("auto:most_steps=1,version=1.5", s).w[1].how.bits, 4,
-           "version 1.5 takes them anyway");
     s.rate = MBIT;
     is_int(run("auto:most_steps=1", s).w[1].how.bits, 4,
            "and a low rate still needs them");
@@ -381,9 +377,8 @@ a_very_short_exchange_stays_exact(void)
                       .sample_ns = {1e4, 1e4, 1e4, 1e4},
                       .is_lockstep = true};
 
-    ok(run("auto:leave_out=0", s).w[0].how.steps == 1 &&
-           run("auto:leave_out=0,version=1.1", s).w[0].how.steps > 1,
-       "an exchange of 0.2 ms draws no local steps, unlike in version 1.1");
+    ok(run("auto:leave_out=0", s).w[0].how.steps == 1,
+       "an exchange of 0.2 ms draws no local steps");
 }
 
 /* In lockstep a worker that rests leaves the policy. */

@@ -141,9 +141,6 @@ test_givers(void)
     is_str(replace(0, 0), "0<1 R0k ", "and so all others in turn");
     play("0.");
     is_str(replace(0, 0), "0<1 R0k ", "after a push the next one again");
-    begin("gossip:version=1.0", 3);
-    is_str(replace(0, 0), "0<1 R0k ", "version 1.0 asks the next worker");
-    is_str(replace(0, 0), "0<1 R0k ", "and never another one");
 }
 
 /* Base of three leaves one position alone in each step.  Workers 1 and 3 come

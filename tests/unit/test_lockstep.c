@@ -54,8 +54,6 @@ shares_settle_at_once(void)
     r = run("balance", s, 100);
     ok(get_speed(&r, 256) > 2.65 && r.n_rests == 0,
        "100 steps at speeds that add up to 2.8 gain %.2f", get_speed(&r, 256));
-    is_int(run("balance:version=1.3", s, 5).seat[0].share, 32,
-           "version 1.3 waits for three");
 }
 
 static void
@@ -104,13 +102,13 @@ a_new_size_has_to_pay(void)
 /* Returns the first worker's share after five changes of speed.  The last one
  * makes the shares cost a tenth. */
 static uint64_t
-follow_five_changes(const char *spec, double compiling)
+follow_five_changes(double compiling)
 {
     static const double each[] = {3, 6, 12, 0.5, 0.68};
     struct world s = {.device = {{.each = 1}, {.each = 1}},
                       .compiling = compiling};
 
-    begin(&s, spec);
+    begin(&s, "balance:leave_out=0");
     for (size_t i = 0; i < sizeof each / sizeof *each; i++) {
         s.device[1].each = each[i];
         play(&s, 1000);
@@ -122,12 +120,9 @@ follow_five_changes(const char *spec, double compiling)
 static void
 late_corrections(void)
 {
-    is_int(follow_five_changes("balance:leave_out=0", 0), 52,
+    is_int(follow_five_changes(0), 52,
            "a steady loss is corrected after many splits, too");
-    ok(follow_five_changes("balance:leave_out=0", 1500) < 45,
-       "but not if sizes are compiled");
-    ok(follow_five_changes("balance:leave_out=0,version=1.4", 0) < 45,
-       "nor by version 1.4");
+    ok(follow_five_changes(1500) < 45, "but not if sizes are compiled");
 }
 
 /* The first worker is twice as fast, and for a while its steps vary by two
@@ -152,14 +147,14 @@ get_unsteady_share(const char *spec)
 
 /* Returns the least speed of many runs of 100 steps, as in get_speed. */
 static double
-get_worst_speed(const char *spec, const struct world *world, double step_ms)
+get_worst_speed(const struct world *world, double step_ms)
 {
     double worst = INFINITY;
 
     for (uint64_t seed = 0; seed < 50; seed++) {
         struct world s = *world;
 
-        begin(&s, spec);
+        begin(&s, "balance");
         rng_init(&s.rng, seed);
         play(&s, 100);
         end(&s);
@@ -173,19 +168,13 @@ unsteady_times(void)
 {
     const struct world s = {
         .device = {{.each = 2}, {.each = 4}}, .compiling = 90, .noise = 0.1};
-    double worst = get_worst_speed("balance", &s, 256);
+    double worst = get_worst_speed(&s, 256);
 
     ok(get_unsteady_share("balance") > 70 && get_unsteady_share("auto") > 70,
        "a few unsteady steps do not bring equal shares back");
-    ok(get_unsteady_share("balance:version=1.6") == 64 &&
-           get_unsteady_share("auto:version=1.4") == 64,
-       "as they do in earlier versions");
     ok(worst > 0.9 * 1.5,
        "the slow first step of a size is no fixed cost: the gain is %.2f of "
        "1.5",
-       worst);
-    worst = get_worst_speed("balance:version=1.6", &s, 256);
-    ok(worst < 0.9 * 1.5, "version 1.6 may take it for one, and gain %.2f",
        worst);
 }
 
@@ -221,31 +210,22 @@ whole_mini_batches(void)
     ok(s.n_rests == 1 && s.lead == 0, "a lead that is about as fast stays");
 }
 
-/* Returns the steps in which two equal workers have unequal shares, if most
- * windows end early. */
-static uint32_t
-count_early_shifts(const char *spec)
-{
-    struct world s = {
-        .device = {{.each = 50}, {.each = 50}}, .total = 16, .window = 4};
-    uint32_t n = 0;
-
-    begin(&s, spec);
-    for (int i = 0; i < 60; i++) {
-        s.ends_early = i > 4 && i % 3 > 0;
-        play(&s, 1);
-        n += s.seat[0].share != 2;
-    }
-    end(&s);
-    return n;
-}
-
 static void
 windows_end_early(void)
 {
-    is_int(count_early_shifts("balance"), 0,
+    struct world s = {
+        .device = {{.each = 50}, {.each = 50}}, .total = 16, .window = 4};
+    uint32_t n_unequal = 0;
+
+    begin(&s, "balance");
+    for (int i = 0; i < 60; i++) {
+        s.ends_early = i > 4 && i % 3 > 0;
+        play(&s, 1);
+        n_unequal += s.seat[0].share != 2;
+    }
+    end(&s);
+    is_int(n_unequal, 0,
            "a worker that has only skipped passes does not seem fast");
-    ok(count_early_shifts("balance:version=1.11") > 0, "as it did in 1.11");
 }
 
 static void
@@ -304,7 +284,6 @@ short_windows_count(void)
     ok(play_epochs("balance", 1) > 0.95 && play_epochs("auto", 1) > 0.95,
        "a worker rests that loses more in short windows than it saves");
     ok(play_epochs("balance", 6) > 1.15, "but not in longer epochs");
-    ok(play_epochs("balance:version=1.6", 1) < 0.85, "nor in version 1.6");
 }
 
 /* ---- rests --------------------------------------------------------------- */
@@ -376,12 +355,10 @@ a_certain_saving_puts_off_no_trial(void)
         .device = {{.each = 2.3, .copying = 80}, {.each = 6.2, .copying = 250}},
         .sum = 50,
         .noise = 0.05};
-    double worst = get_worst_speed("balance", &s, 128 * 2.3);
+    double worst = get_worst_speed(&s, 128 * 2.3);
 
     ok(worst > 0.85,
        "noise does not put off a rest: the speed is %.2f of that alone", worst);
-    worst = get_worst_speed("balance:version=1.6", &s, 128 * 2.3);
-    ok(worst < 0.8, "in version 1.6 it may, and the speed is %.2f", worst);
 }
 
 static void
@@ -436,9 +413,6 @@ a_probe_finds_a_fixed_time(void)
     goes_on_alone(s, 600, "one of two equal cards is faster alone");
     is_int(run("auto", s, 600).n_rests, 1, "also under auto");
     is_int(run("balance:steps=2", s, 600).n_rests, 1, "and with local steps");
-    ok(run("balance:version=1.7", s, 600).n_rests == 0 &&
-           run("auto:version=1.5", s, 600).n_rests == 0,
-       "which earlier versions do not find out");
     is_int(count_lone_ends(card, 0.4), 20,
            "under much noise either of them goes on alone");
     is_int(count_lone_ends(
@@ -465,8 +439,6 @@ probes_cost_little(void)
     ok(r.seat[0].share == 30 && r.seat[2].share == 30 && r.n_rests == 0,
        "after which useful workers have their shares again");
     is_int(r.n_on_trial, 10, "their releases tell of a trial");
-    is_int(run("balance:version=1.8", s, 4000).n_on_trial, 0,
-           "those of version 1.8 do not");
     ok(!is_probed("balance:leave_out=0", s) &&
            !is_probed("balance:freeze=900", s),
        "leave_out=0 and freeze prevent them");
@@ -552,10 +524,7 @@ a_rest_outlasts_slow_steps(void)
     ok(is_recalled("balance", 0, 700), "but not for a loss of 0.3 s");
     ok(!is_recalled("balance", 3000, 2000), "saved time makes up for a loss");
     ok(is_recalled("balance", 3000, 4000), "until it is used up");
-    ok(is_recalled("balance:version=1.5", 0, 20),
-       "version 1.5 calls the other worker back at once");
-    ok(!is_recalled("auto", 0, 20) && is_recalled("auto:version=1.3", 0, 20),
-       "and so does auto before version 1.4");
+    ok(!is_recalled("auto", 0, 20), "auto has the same patience");
 }
 
 static void
@@ -593,14 +562,11 @@ count_steps_to_rest(const char *spec, uint32_t n_trial, uint32_t n_whole)
 }
 
 static void
-rests_wait_for_the_program(const char *spec, const char *older)
+rests_wait_for_the_program(const char *spec)
 {
     is_int(count_steps_to_rest(spec, 60, 30), 61,
            "a rest waits just as long as the program's trial takes");
     ok(count_steps_to_rest(spec, 0, 100) < 8, "and not without a trial");
-    is_int(count_steps_to_rest(older, 60, 100), 12,
-           "older versions wait for 12 whole windows");
-    is_int(count_steps_to_rest(older, 60, 9), 9 + 20, "and for 20 cut ones");
 }
 
 int
@@ -628,7 +594,7 @@ main(void)
     a_trial_may_fail();
     a_rest_outlasts_slow_steps();
     only_the_useless_rest();
-    rests_wait_for_the_program("balance", "balance:version=1.8");
-    rests_wait_for_the_program("auto", "auto:version=1.6");
+    rests_wait_for_the_program("balance");
+    rests_wait_for_the_program("auto");
     return done();
 }

@@ -70,12 +70,11 @@ count_hopeless_steps(const char *spec, const char *machines)
 }
 
 static void
-test_hopeless_link(const char *spec, const char *older)
+test_hopeless_link(const char *spec)
 {
     is_int(count_hopeless_steps(spec, "12"), 3,
            "one long exchange is enough to let a worker rest");
     is_int(count_hopeless_steps(spec, "1234"), 3, "or one of four machines");
-    ok(count_hopeless_steps(older, "12") > 10, "but not for %s", older);
 }
 
 static void
@@ -245,8 +244,6 @@ test_settling(void)
        "but not before auto has weighed that against fewer bits");
     ok(slow_down("auto:leave_out=0", 20, 9000).n_inexact > 0,
        "if it must stay, auto gives up exactness");
-    ok(slow_down("auto:version=1.7", 20, 310).n_inexact > 0,
-       "version 1.7 does not wait");
 
     s = make_world("12");
     s.cable[2] = 10000;
@@ -265,13 +262,13 @@ test_settling(void)
 
 /* An exact step loses 3 to 8 % of its time. */
 static uint32_t
-count_inexact_near_limit(const char *spec)
+count_inexact_near_limit(void)
 {
     struct world s = make_world("12");
 
     s.noise = 0;
     s.cable[2] = 800;
-    begin(&s, spec);
+    begin(&s, "auto");
     for (int i = 0; i < 100; i++) {
         s.real_cable[2] = i % 5 ? 830 : 760;
         play(&s, 1);
@@ -283,14 +280,14 @@ count_inexact_near_limit(const char *spec)
 /* The sums have always taken 40 times their forecast, which then catches up.
  * Returns whether that changes the plan. */
 static bool
-counts_delay_twice(const char *spec)
+counts_delay_twice(void)
 {
     struct world s = make_world("12");
 
     s.hidden = 0;
     s.real_cable[2] = 40;
     s.cable[2] = 1;
-    begin(&s, spec);
+    begin(&s, "auto");
     play(&s, 4);
     s.cable[2] = s.real_cable[2];
     play(&s, 9);
@@ -301,23 +298,22 @@ counts_delay_twice(const char *spec)
 static void
 test_small_losses(void)
 {
-    ok(count_inexact_near_limit("auto") == 0 &&
-           count_inexact_near_limit("auto:version=1.7") > 0,
-       "times that scatter around the limit cost no bits since version 1.8");
-    ok(!counts_delay_twice("auto") && !counts_delay_twice("auto:version=1.7"),
+    ok(count_inexact_near_limit() == 0,
+       "times that scatter around the limit cost no bits");
+    ok(!counts_delay_twice(),
        "a delay that a new forecast explains counts once");
 }
 
 /* Once the steps are local, only one sum in `period` takes its full time. */
 static bool
-leaves_local_steps(const char *spec, int period)
+leaves_local_steps(int period)
 {
     struct world s = make_world("12");
     bool has_left = false;
 
     s.hidden = 0;
     s.cable[2] = 1000;
-    begin(&s, spec);
+    begin(&s, LOCAL_AUTO);
     play(&s, 20);
     for (int i = 0; i < 60; i++) {
         s.real_cable[2] = i % period ? 1 : s.cable[2];
@@ -331,10 +327,8 @@ leaves_local_steps(const char *spec, int period)
 static void
 test_short_sums(void)
 {
-    ok(!leaves_local_steps(LOCAL_AUTO, 4) &&
-           leaves_local_steps(LOCAL_AUTO ",version=1.9", 4),
-       "some short sums end no local steps since version 1.10");
-    ok(leaves_local_steps(LOCAL_AUTO, 60), "a link that has recovered does");
+    ok(!leaves_local_steps(4), "some short sums end no local steps");
+    ok(leaves_local_steps(60), "a link that has recovered does");
 }
 
 int
@@ -351,8 +345,8 @@ main(void)
         test_no_rest(spec, "1212");
         test_far_coordinator(i ? "auto" : "balance");
     }
-    test_hopeless_link("balance", "balance:version=1.10");
-    test_hopeless_link(EXACT_AUTO, EXACT_AUTO ",version=1.9");
+    test_hopeless_link("balance");
+    test_hopeless_link(EXACT_AUTO);
     test_limits();
     test_scripted_times();
     test_wrong_forecast();

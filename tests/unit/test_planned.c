@@ -14,7 +14,7 @@ pair(double first_ms, double second_ms, uint32_t window)
 }
 
 static void
-plans_replace_counts(const char *spec, const char *old, const char *frozen)
+plans_replace_counts(const char *spec, const char *frozen)
 {
     struct world s = pair(100, 300, 16), r = run(spec, s, 0);
 
@@ -23,8 +23,6 @@ plans_replace_counts(const char *spec, const char *old, const char *frozen)
     r = run(spec, s, 100);
     ok(r.n_planned == 100 && r.n_sized == 0 && r.n_rests == 0,
        "all are planned, and no release has a count");
-    r = run(old, s, 20);
-    ok(r.n_planned == 0 && r.seat[0].how.batch == 12, "%s gives counts", old);
     r = run(frozen, s, 20);
     ok(r.n_planned == 0 && r.seat[0].share == 8, "%s keeps them equal", frozen);
     s.tells = false;
@@ -162,8 +160,8 @@ main(void)
 {
     static const char *const specs[] = {"balance", "auto"};
 
-    plans_replace_counts("balance", "balance:version=1.9", "balance:freeze=1");
-    plans_replace_counts("auto", "auto:version=1.8", "auto:freeze=1");
+    plans_replace_counts("balance", "balance:freeze=1");
+    plans_replace_counts("auto", "auto:freeze=1");
     for (size_t i = 0; i < sizeof specs / sizeof specs[0]; i++) {
         chance_causes_no_rest(specs[i], 2, 2);
         chance_causes_no_rest(specs[i], 4, 4);

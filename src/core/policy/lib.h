@@ -16,6 +16,10 @@ struct policy_lib {
     void *dl;
     char *path;
     char *spec; /* canonical: name:option=value,... as given */
+    /* The value of "version=" in the spec, if the plugin has no such option; or
+     * NULL.  It has no effect, and `spec` lacks it.  Stored runs have chosen
+     * the rules of an earlier version by it. */
+    char *ignored_version;
     struct ebsp_policy p;
     struct ebsp_option *options; /* a copy of p.n_options options */
     char **texts;                /* value of each option, as text */

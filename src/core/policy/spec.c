@@ -93,30 +93,41 @@ plain_value(const struct ebsp_option *option, const char *text, double number)
                : mem_printf("%.17g", number);
 }
 
-/* Finds the index of the option; -1 with the nearest name and a list of all. */
+/* Returns the index of the option, or n_options if there is none. */
+static size_t
+find_option(const struct policy_lib *lib, const char *name)
+{
+    size_t i = 0;
+
+    while (i < lib->p.n_options && strcmp(lib->options[i].name, name) != 0)
+        i++;
+    return i;
+}
+
+/* Refuses an unknown option, with the nearest name and a list of all. */
 static int
-find_option(const struct policy_lib *lib, const char *name, size_t *at,
-            struct err *err)
+refuse_name(const struct policy_lib *lib, const char *name, struct err *err)
 {
     size_t n = (size_t)lib->p.n_options;
     const char **names = mem_alloc(n + 1, sizeof *names);
     char known[HINT_CAP];
-    int r = -1;
 
     if (!names)
         return err_nomem(err);
-    for (size_t i = 0; i < n && r != 0; i++) {
+    for (size_t i = 0; i < n; i++)
         names[i] = lib->options[i].name;
-        if (!strcmp(names[i], name)) {
-            *at = i;
-            r = 0;
-        }
-    }
-    if (r != 0)
-        err_set(err, ERR_USAGE, "no option \"%.100s\"%s", name,
-                n > 0 ? hint(known, name, "options", names) : ", it has none");
+    err_set(err, ERR_USAGE, "no option \"%.100s\"%s", name,
+            n > 0 ? hint(known, name, "options", names) : ", it has none");
     mem_free(names);
-    return r;
+    return -1;
+}
+
+static int
+ignore_version(struct policy_lib *lib, const char *version, struct err *err)
+{
+    mem_free(lib->ignored_version);
+    lib->ignored_version = mem_strdup(version);
+    return lib->ignored_version ? 0 : err_nomem(err);
 }
 
 /* Refuses "ssp:3", a value without an option, and suggests the first option
@@ -157,13 +168,15 @@ static int
 apply_pair(struct policy_lib *lib, char *pair, bool is_first, struct err *err)
 {
     char *eq = strchr(pair, '=');
-    size_t i = 0;
+    size_t i;
 
     if (!eq || eq == pair)
         return refuse_pair(lib, pair, is_first, err);
     *eq = '\0';
-    if (find_option(lib, pair, &i, err) != 0)
-        return -1;
+    i = find_option(lib, pair);
+    if (i == lib->p.n_options)
+        return strcmp(pair, "version") == 0 ? ignore_version(lib, eq + 1, err)
+                                            : refuse_name(lib, pair, err);
     if (lib->texts[i])
         return err_set(err, ERR_USAGE, "option \"%s\" is given twice", pair);
     if (spec_parse_value(&lib->options[i], eq + 1, &lib->numbers[i], err) != 0)
@@ -252,7 +265,8 @@ spec_release(struct policy_lib *lib)
     mem_free(lib->texts);
     mem_free(lib->numbers);
     mem_free(lib->spec);
+    mem_free(lib->ignored_version);
     lib->texts = NULL;
     lib->numbers = NULL;
-    lib->spec = NULL;
+    lib->spec = lib->ignored_version = NULL;
 }

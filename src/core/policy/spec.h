@@ -22,9 +22,9 @@ bool spec_is_path(const char *spec);
 int spec_parse_value(const struct ebsp_option *option, const char *text,
                      double *number, struct err *err);
 
-/* Fills lib->texts, numbers and spec from "option=value,..." (NULL: fallbacks
- * only).  Needs lib->p and lib->options.  ERR_USAGE names the option, and
- * suggests the nearest one. */
+/* Fills lib->texts, numbers, spec and ignored_version from "option=value,..."
+ * (NULL: fallbacks only).  Needs lib->p and lib->options.  ERR_USAGE names the
+ * option, and suggests the nearest one. */
 int spec_apply(struct policy_lib *lib, const char *options, struct err *err);
 void spec_release(struct policy_lib *lib);
 

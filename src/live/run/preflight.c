@@ -72,6 +72,11 @@ preflight_check(struct train *t, struct err *err)
     if (job_open_policy(&t->job, &t->policy, err) != 0 ||
         watchdog_start(&limits, err) != 0)
         return -1;
+    if (t->policy.ignored_version)
+        preflight_note(t,
+                       "ebsp: warning: the option \"version\" is ignored: "
+                       "policy \"%s\" always acts as its version %s",
+                       t->policy.p.name, t->policy.p.version);
     if (policy_fit_rehearse(&t->job, &t->policy, t->servers > 0, &traits,
                             err) != 0 ||
         program_expect_local_steps(&t->job, traits.has_local_steps, err) != 0)

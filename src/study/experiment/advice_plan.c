@@ -86,11 +86,9 @@ advice_make_plan(struct advice *a, const struct job *j, const struct profile *p,
         .values = (double)job_get_segments(j)->n_params,
         .is_lockstep = job_is_program(j),
         .may_overlap = true,
-        .is_quiet_alone = true,
         .fewest_bits = PLAN_FEWEST_BITS,
         .most_steps = MOST_STEPS,
-        .gain = GAIN,
-        .least_exchange_ns = PLAN_LEAST_EXCHANGE_NS};
+        .gain = GAIN};
     uint64_t codec_bytes;
 
     if (!problem.machine)

@@ -95,21 +95,25 @@ is_same_policy(const struct policy_lib *recorded, const char *spec,
     return same;
 }
 
-/* A plugin with the option "version" can act as its earlier versions did. */
+/* Fills *why if the run was made by other rules than its plugin has today.  The
+ * plugin is opened by its name alone, because its options may have changed,
+ * too. */
 static bool
-reopen_as(struct policy_lib *lib, const char *version)
+has_changed(const char *spec, const char *version, struct err *why)
 {
-    char *spec = mem_printf("%s%cversion=%s", lib->spec,
-                            strchr(lib->spec, ':') ? ',' : ':', version);
-    struct policy_lib earlier;
-    bool is_open = spec && policy_lib_open(&earlier, spec, NULL) == 0;
+    char *name = mem_printf("%.*s", (int)strcspn(spec, ":"), spec);
+    struct policy_lib lib = {0};
+    bool is_changed = name && policy_lib_open(&lib, name, NULL) == 0 &&
+                      strcmp(lib.p.version, version) != 0;
 
-    if (is_open) {
-        policy_lib_close(lib);
-        *lib = earlier;
-    }
-    mem_free(spec);
-    return is_open;
+    if (is_changed)
+        err_set(why, ERR_POLICY,
+                "\"%s\" was not asked, because the run had its version %.60s "
+                "and this is %.60s; the actions were followed as recorded",
+                name, version, lib.p.version);
+    policy_lib_close(&lib);
+    mem_free(name);
+    return is_changed;
 }
 
 /* Opens the plugin that takes part; fills *why if none does. */
@@ -118,6 +122,7 @@ open_policy(struct replay *p, struct err *why, struct err *err)
 {
     const char *spec = p->e.policy.spec, *of_job = p->job->policy;
     const char *version = p->e.policy.plugin_version;
+    struct err refusal = ERR_INIT;
     struct jcur at;
     bool is_open;
 
@@ -127,8 +132,8 @@ open_policy(struct replay *p, struct err *why, struct err *err)
         err_set(why, ERR_POLICY, "as asked for");
         return 0;
     }
-    p->result->misses_policy = true;
     if (policy_lib_is_path(spec) || policy_lib_is_path(of_job)) {
+        p->result->misses_policy = true;
         err_set(
             why, ERR_POLICY,
             "a plugin that is a file (\"%.200s\") is loaded only when asked "
@@ -136,7 +141,7 @@ open_policy(struct replay *p, struct err *why, struct err *err)
             policy_lib_is_path(spec) ? spec : of_job);
         return 0;
     }
-    is_open = policy_lib_open(&p->lib, spec, why) == 0;
+    is_open = policy_lib_open(&p->lib, spec, &refusal) == 0;
     if (!is_same_policy(is_open ? &p->lib : NULL, spec, of_job)) {
         at = jcur_key(&p->e.at, "spec");
         return jcur_fail(&at, err,
@@ -144,18 +149,12 @@ open_policy(struct replay *p, struct err *why, struct err *err)
                          "job.json has \"%.100s\"",
                          spec, of_job);
     }
-    if (!is_open)
-        return 0;
-    if (strcmp(p->lib.p.version, version) != 0 &&
-        !reopen_as(&p->lib, version)) {
-        err_set(why, ERR_POLICY,
-                "plugin \"%s\" has version %.60s, recorded is %.60s (use it "
-                "anyway: --policy)",
-                p->lib.p.name, p->lib.p.version, version);
-        policy_lib_close(&p->lib);
-        return 0;
+    if (p->lib.ignored_version)
+        version = p->lib.ignored_version;
+    if (!has_changed(spec, version, why) && !is_open) {
+        p->result->misses_policy = true;
+        *why = refusal;
     }
-    p->result->misses_policy = false;
     return 0;
 }
 
@@ -171,6 +170,7 @@ on_policy(struct replay *p, struct err *err)
         .seed = p->job->seed,
         .is_lockstep = p->job->program.is_lockstep,
         .tasks = p->job->models ? &p->job->models->tasks : NULL};
+    bool missed_policy = p->result->misses_policy;
     struct err why = ERR_INIT;
 
     if (p->has_policy)
@@ -196,10 +196,13 @@ on_policy(struct replay *p, struct err *err)
     p->now_ns = p->e.policy.clock_ns;
     if (open_policy(p, &why, err) != 0)
         return -1;
-    str_printf(p->result->why_alone, sizeof p->result->why_alone, "%s",
-               why.text);
-    if (why.code != ERR_OK)
+    if (why.code != ERR_OK) {
+        /* The first plugin that is missing says more than any later reason. */
+        if (!missed_policy)
+            str_printf(p->result->why_alone, sizeof p->result->why_alone, "%s",
+                       why.text);
         return 0;
+    }
     p->host = policy_host_new(&hc, err);
     if (p->host && policy_host_has_peers(p->host) != p->has_peers)
         return err_set(

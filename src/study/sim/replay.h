@@ -4,9 +4,9 @@
  * The policy plugin takes part: it gets the recorded events at the recorded
  * times, through the same host as in the coordinator.  Each of its actions is
  * carried out and compared with the recorded one; the first difference ends the
- * replay.  Without the plugin the recorded actions are carried out.  A
- * recording is an untrusted file: errors of the host that it causes are
- * ERR_CONFIG, with file:line.
+ * replay.  If the plugin is missing or has changed since, the recorded actions
+ * are carried out.  A recording is an untrusted file: errors of the host that
+ * it causes are ERR_CONFIG, with file:line.
  *
  * Of a run of programs only the policy and the planner of windows are repeated.
  */
@@ -45,8 +45,8 @@ struct replay_result {
     /* Build and processor of a session that another one has computed, so that
      * its bits may differ (tuning_describe_build); "": none. */
     char other_build[200];
-    uint64_t actions;    /* of the policy, all as recorded; 0: followed */
-    char why_alone[512]; /* why no policy took part; "" if one did */
+    uint64_t actions;    /* that the policy has repeated as recorded */
+    char why_alone[512]; /* why a session had no policy; "" if all had one */
     bool misses_policy;  /* a policy was to take part, but is missing */
     uint64_t decisions;  /* of the planner of windows, all as recorded */
     bool misses_planner; /* the recorded one had another version */
