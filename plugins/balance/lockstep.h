@@ -13,8 +13,7 @@
  * planned.c   times the windows whose shares the coordinator chooses
  * rest.c      chooses the workers that rest
  * machines.c  knows what the exchange costs, also with fewer machines
- * probe.c     changes the shares for a moment, to learn how the times follow
- */
+ * probe.c     changes the shares briefly, to learn how the times follow */
 #ifndef EBSP_BALANCE_LOCKSTEP_H
 #define EBSP_BALANCE_LOCKSTEP_H
 

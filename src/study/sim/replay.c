@@ -197,7 +197,7 @@ on_policy(struct replay *p, struct err *err)
     if (open_policy(p, &why, err) != 0)
         return -1;
     if (why.code != ERR_OK) {
-        /* The first plugin that is missing says more than any later reason. */
+        /* A missing plugin fails the replay, so its reason stays. */
         if (!missed_policy)
             str_printf(p->result->why_alone, sizeof p->result->why_alone, "%s",
                        why.text);

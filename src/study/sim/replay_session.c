@@ -199,7 +199,7 @@ free_job(struct job *job)
     mem_free(job);
 }
 
-/* Older streams do not record the build. */
+/* A stream that does not record its build comes from an earlier one. */
 static void
 compare_build(struct replay *p)
 {
@@ -207,9 +207,9 @@ compare_build(struct replay *p)
     struct buf now = BUF_INIT(512);
 
     tuning_describe_build(&now);
-    if (*then && !now.bad && strcmp(then, now.data) != 0)
+    if (!now.bad && strcmp(then, now.data) != 0)
         str_printf(p->result->other_build, sizeof p->result->other_build, "%s",
-                   then);
+                   *then ? then : "an earlier ebsp");
     buf_release(&now);
 }
 
