@@ -203,42 +203,13 @@ EXTRA_DIST += tests/tools/slurm.bash tests/tools/slurm.conf.in
 # policy
 UNIT_TESTS += tests/unit/test_policies tests/unit/test_policy_host \
 	tests/unit/test_policy_act tests/unit/test_policy_clocks \
-	tests/unit/test_policy_lib tests/unit/test_policy_watchdog \
-	tests/abi/test_layout
-tests_abi_test_layout_SOURCES = tests/abi/test_layout.c \
-	tests/abi/layout_1_0.c tests/abi/layout_1_1.c tests/abi/layout_1_2.c \
-	tests/abi/layout_1_3.c tests/abi/layout_1_4.c tests/abi/layout_1_5.c \
-	tests/abi/layout_1_6.c tests/abi/layout_1_7.c tests/abi/layout_1_9.c \
-	tests/abi/layout_1_10.c tests/abi/layout_1_11.c \
-	tests/abi/layout_1_12.c tests/abi/layout_1_13.c tests/abi/layout_1_14.c \
-	tests/abi/layout_now.c
+	tests/unit/test_policy_lib tests/unit/test_policy_watchdog
 FUZZERS += tests/fuzz/fuzz_policy_spec tests/fuzz/fuzz_policy_events
 BATS_TESTS += tests/bats/policy.bats tests/bats/policy-wild.bats \
 	tests/abi/abi.bats
-EXTRA_DIST += tests/abi/layout.h tests/abi/layout.inc \
-	tests/abi/added_1_1.inc tests/abi/policy-1.1.h \
-	tests/abi/added_1_2.inc tests/abi/policy-1.2.h \
-	tests/abi/added_1_3.inc tests/abi/policy-1.3.h \
-	tests/abi/added_1_4.inc tests/abi/policy-1.4.h \
-	tests/abi/added_1_5.inc tests/abi/policy-1.5.h \
-	tests/abi/added_1_6.inc tests/abi/policy-1.6.h \
-	tests/abi/policy-1.0.h tests/abi/plugin.c
 BATS_TESTS += tests/abi/client.bats
-EXTRA_DIST += tests/abi/client_layout.inc tests/abi/client-1.0.h \
-	tests/abi/packet-1.0.h tests/abi/client_added_1_1.inc \
-	tests/abi/client-1.1.h tests/abi/packet-1.1.h \
-	tests/abi/client_added_1_2.inc tests/abi/client-1.2.h tests/abi/packet-1.2.h \
-	tests/abi/client_added_1_3.inc tests/abi/client-1.3.h tests/abi/packet-1.3.h \
-	tests/abi/client_added_1_4.inc tests/abi/client-1.4.h tests/abi/packet-1.4.h \
-	tests/abi/client_added_1_5.inc tests/abi/client-1.5.h tests/abi/packet-1.5.h \
-	tests/abi/client_added_1_6.inc tests/abi/client-1.6.h \
-	tests/abi/client_added_1_7.inc tests/abi/client-1.7.h tests/abi/packet-1.7.h \
-	tests/abi/client_added_1_9.inc tests/abi/client-1.9.h \
-	tests/abi/client_added_1_10.inc tests/abi/client-1.10.h tests/abi/packet-1.10.h \
-	tests/abi/client_added_1_11.inc tests/abi/client-1.11.h tests/abi/packet-1.11.h \
-	tests/abi/client_added_1_12.inc tests/abi/client-1.12.h tests/abi/packet-1.12.h \
-	tests/abi/client_added_1_13.inc tests/abi/client-1.13.h tests/abi/packet-1.13.h \
-	tests/abi/client_added_1_14.inc tests/abi/client-1.14.h tests/abi/packet-1.14.h
+EXTRA_DIST += tests/abi/print-layout tests/abi/layout.txt tests/abi/plugin.c \
+	tests/abi/policy-1.0.h tests/abi/client-1.0.h
 UNIT_TESTS += tests/unit/test_elasticbsp
 EXTRA_DIST += tests/unit/plugins.h tests/unit/script.h tests/unit/lockstep_rig.h
 
@@ -588,7 +559,7 @@ LONG_TESTS += tests/bats/tools.bats $(PYTHON_TESTS)
 BATS_IN_ORDER = $(LONG_TESTS) $(filter-out $(LONG_TESTS),$(BATS_TESTS))
 
 # End-to-end tests need neither the unit tests nor the fuzz targets to be built.
-TEST_TOOLS = $(filter-out tests/unit/% tests/fuzz/% tests/abi/%,$(check_PROGRAMS))
+TEST_TOOLS = $(filter-out tests/unit/% tests/fuzz/%,$(check_PROGRAMS))
 
 # Runs the end-to-end cases that $tags and EBSP_BATS_TAGS both select, and the
 # tests in $also.

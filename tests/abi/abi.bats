@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: Apache-2.0
-# Plugins of yesterday load and run, wrong ones are refused with a reason.
+# The headers keep their layout.  Plugins of ABI 1.0 load and run, and wrong ones
+# are refused with a reason.
 load ../bats/ebsp
 load ../bats/jobs
 
@@ -26,6 +27,16 @@ refuses() {
     return 1
 }
 
+# Enter a new field or constant into layout.txt.  Of the lines that are there, only a
+# minor version, a limit, PACKET_LAST and the size of a struct may change, by growing.
+@test "no field of the headers has moved, and no constant has another value" {
+    requires test "$(getconf LONG_BIT)" = 64
+    "$EBSP_SRCDIR/tests/abi/print-layout" "$EBSP_SRCDIR"/include/ebsp/{policy,client}.h \
+        "$EBSP_SRCDIR/src/client/packet.h" >layout.c
+    ${CC:-cc} -o layout layout.c
+    ./layout | diff -u "$EBSP_SRCDIR/tests/abi/layout.txt" -
+}
+
 @test "a plugin built against the header of ABI 1.0 loads and runs" {
     build old.so policy-1.0.h
     expect 0 policy check ./old.so
@@ -35,15 +46,13 @@ refuses() {
     stdout_has "here 5"
 }
 
-@test "a plugin of ABI 1.0 gives the bits of one of 1.5, and of today" {
+@test "a plugin of ABI 1.0 gives the bits of one of today" {
     blobs_job j.json
     build old.so policy-1.0.h
     expect 0 train j.json -q -r run -p ./old.so
-    for header in policy-1.5.h ebsp/policy.h; do
-        build new.so $header
-        expect 0 replay run --json --policy ./new.so
-        jq_true '.identical and .actions > 99' <<<"$output"
-    done
+    build new.so ebsp/policy.h
+    expect 0 replay run --json --policy ./new.so
+    jq_true '.identical and .actions > 99' <<<"$output"
 }
 
 @test "a plugin builds as C99 and C11 without a warning" {

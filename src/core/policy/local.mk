@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 libebsp_a_SOURCES += \
-	src/core/policy/abi.c src/core/policy/abi.h \
+	src/core/policy/abi.h \
 	src/core/policy/act.c \
 	src/core/policy/act_exchange.c \
 	src/core/policy/act_mix.c src/core/policy/act_shared.c \
