@@ -28,7 +28,7 @@ extern "C" {
 #endif
 
 #define EBSP_CLIENT_ABI_MAJOR 1
-#define EBSP_CLIENT_ABI_MINOR 15
+#define EBSP_CLIENT_ABI_MINOR 16
 
 /* Results.  After a negative one ebsp_client_error has the reason. */
 enum {
@@ -141,7 +141,7 @@ struct ebsp_memory {
     uint64_t n_floats;
     uint64_t seed; /* of the run, for the order of mini-batches */
     /* Since 1.12.  The memory of `push` once more, for EBSP_COLLECT_NARROW.
-     * NULL if no tensor has 16 bits, or if the run is older. */
+     * NULL if no tensor has 16 bits. */
     void *narrow;
     const uint64_t *narrow_offset; /* [n_tensors + 1], in bytes */
     /* Since 1.13, with EBSP_START_WHOLE_STEPS.  The program gets no earlier
@@ -277,6 +277,9 @@ int32_t ebsp_add_up(struct ebsp_run *run, struct ebsp_total *total,
 
 /* Why this thread's last call has failed. */
 const char *ebsp_client_error(void);
+
+/* Since 1.16.  EBSP_CLIENT_ABI_MINOR of the library that is loaded. */
+uint32_t ebsp_client_abi_minor(void);
 
 /* ---- lockstep (ABI 1.1) -------------------------------------------------- */
 

@@ -7,6 +7,7 @@ from ctypes import (CDLL, POINTER, Structure, c_char, c_char_p, c_double,
 from ._error import PACKAGE, Error
 
 SONAME = "libebsp.so.1"
+CLIENT_ABI_MINOR = 16
 
 OK, ALONE, AGAIN, END, FAILED, LOST = 0, 1, 2, 3, -1, -2
 TENSOR_TRAINED, TENSOR_LEVEL = 0, 1
@@ -206,12 +207,17 @@ def load_library() -> CDLL:
     """Loads $EBSP_LIBRARY, else the package's library, else the system's."""
     own = os.path.join(os.path.dirname(__file__), SONAME)
     of_run = PACKAGE != "ebsp" and os.environ.get("EBSP_HOOK_LIBRARY")
+    path = (os.environ.get("EBSP_LIBRARY") or of_run
+            or (own if os.path.exists(own) else SONAME))
     try:
-        lib = CDLL(os.environ.get("EBSP_LIBRARY") or of_run
-                   or (own if os.path.exists(own) else SONAME))
+        lib = CDLL(path)
     except OSError as reason:
         raise Error(f"{reason}; install the package with pip, or name "
                     f"{SONAME} in EBSP_LIBRARY") from None
+    if not (hasattr(lib, "ebsp_client_abi_minor")
+            and lib.ebsp_client_abi_minor() >= CLIENT_ABI_MINOR):
+        raise Error(f"{path} is older than the Python package ebsp: install "
+                    "both from the same release")
     run = c_void_p
     lib.ebsp_open.argtypes = [POINTER(run), POINTER(Start), POINTER(Memory)]
     lib.ebsp_close.argtypes, lib.ebsp_close.restype = [run], None
@@ -221,34 +227,19 @@ def load_library() -> CDLL:
     lib.ebsp_evaluates.argtypes = [run]
     lib.ebsp_tell.argtypes = [run, POINTER(Number), c_uint64]
     lib.ebsp_client_error.restype = c_char_p
-    if hasattr(lib, "ebsp_collect"):  # ABI 1.1
-        lib.ebsp_collect.argtypes = [run, POINTER(Collective)]
-        lib.ebsp_result.argtypes = [run, POINTER(Result), c_int64]
-        lib.ebsp_report.argtypes = [run, c_uint32, c_char_p, c_uint64]
-        lib.ebsp_cut.argtypes = [POINTER(Member), c_uint32, c_uint32, c_uint32,
-                                 c_uint64, POINTER(c_uint64)]
-        lib.ebsp_cut.restype = c_uint64
-    if hasattr(lib, "ebsp_add_up"):  # ABI 1.2
-        lib.ebsp_add_up.argtypes = [run, POINTER(Total), c_int64]
-    if hasattr(lib, "ebsp_sum_early"):  # ABI 1.4
-        lib.ebsp_sum_early.argtypes = [run, POINTER(Parts)]
-        lib.ebsp_early_result.argtypes = [run, POINTER(Parts), c_int64]
-    if hasattr(lib, "ebsp_take_grant"):  # ABI 1.11
-        lib.ebsp_tell_passes.argtypes = [run, POINTER(Passes)]
-        lib.ebsp_take_grant.argtypes = [run, POINTER(Grant), c_int64]
-    if hasattr(lib, "ebsp_make_state"):  # ABI 1.12
-        lib.ebsp_make_state.argtypes = [run, POINTER(State)]
-        lib.ebsp_take_state.argtypes = [run, POINTER(State)]
-        lib.ebsp_free_state.argtypes = [POINTER(State)]
-        lib.ebsp_free_state.restype = None
+    lib.ebsp_collect.argtypes = [run, POINTER(Collective)]
+    lib.ebsp_result.argtypes = [run, POINTER(Result), c_int64]
+    lib.ebsp_report.argtypes = [run, c_uint32, c_char_p, c_uint64]
+    lib.ebsp_cut.argtypes = [POINTER(Member), c_uint32, c_uint32, c_uint32,
+                             c_uint64, POINTER(c_uint64)]
+    lib.ebsp_cut.restype = c_uint64
+    lib.ebsp_add_up.argtypes = [run, POINTER(Total), c_int64]
+    lib.ebsp_sum_early.argtypes = [run, POINTER(Parts)]
+    lib.ebsp_early_result.argtypes = [run, POINTER(Parts), c_int64]
+    lib.ebsp_tell_passes.argtypes = [run, POINTER(Passes)]
+    lib.ebsp_take_grant.argtypes = [run, POINTER(Grant), c_int64]
+    lib.ebsp_make_state.argtypes = [run, POINTER(State)]
+    lib.ebsp_take_state.argtypes = [run, POINTER(State)]
+    lib.ebsp_free_state.argtypes = [POINTER(State)]
+    lib.ebsp_free_state.restype = None
     return lib
-
-
-def shield_helper(script: int) -> None:
-    """See ebsp_shield_helper_of. An older library obeys only the parent, so
-    the script could not end the child of a fork server."""
-    lib = load_library()
-    if hasattr(lib, "ebsp_shield_helper_of"):  # ABI 1.12
-        lib.ebsp_shield_helper_of(script)
-    elif hasattr(lib, "ebsp_shield_helper") and script == os.getppid():
-        lib.ebsp_shield_helper()

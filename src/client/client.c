@@ -19,6 +19,12 @@ ebsp_client_error(void)
     return reason;
 }
 
+uint32_t
+ebsp_client_abi_minor(void)
+{
+    return EBSP_CLIENT_ABI_MINOR;
+}
+
 int32_t
 client_fail(const char *fmt, ...)
 {

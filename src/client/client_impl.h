@@ -40,7 +40,6 @@ struct ebsp_run {
     struct packet_open start;
     uint64_t *offset; /* [start.n_tensors] */
     uint64_t n_floats;
-    uint64_t last_type; /* of packets that the agent knows */
 
     bool awaits_order;
     atomic_bool has_joined, is_over; /* the first, the last order has come */

@@ -62,8 +62,6 @@ ebsp_sum_early(struct ebsp_run *run, const struct ebsp_parts *parts)
           parts->weight >= 0 && parts->weight <= FLT_MAX))
         return client_fail("struct ebsp_parts: factor and weight are numbers "
                            "from 0");
-    if (run->last_type < PACKET_PARTS)
-        return EBSP_OK; /* the call sends all */
     client_shed_memory(run, NULL);
     do {
         uint64_t left = parts->n_parts - first;
@@ -141,8 +139,7 @@ ebsp_early_result(struct ebsp_run *run, struct ebsp_parts *parts,
     if (check(run, parts))
         return EBSP_FAILED;
     client_begin_waiting(run);
-    if (run->last_type >= PACKET_ASK_PARTS && !run->has_asked &&
-        (r = client_send(run, &ask, NULL, 0)) != EBSP_OK)
+    if (!run->has_asked && (r = client_send(run, &ask, NULL, 0)) != EBSP_OK)
         return r;
     run->has_asked = true;
     r = await_parts(run, timeout_ms);

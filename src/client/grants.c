@@ -78,8 +78,6 @@ ebsp_tell_passes(struct ebsp_run *run, const struct ebsp_passes *passes)
 
     if (client_check_lockstep(run) || check_passes(passes))
         return EBSP_FAILED;
-    if (run->last_type < PACKET_GRANT)
-        return EBSP_OK; /* an older agent loses all offers */
     p = &run->window.told;
     if (!run->window.is_open || p->window != passes->window ||
         p->batches != passes->batches) {

@@ -163,8 +163,6 @@ ebsp_report(struct ebsp_run *run, uint32_t kind, const char *text,
 
     if (client_check(run))
         return EBSP_FAILED;
-    if (!run->start.lockstep && run->last_type == 0)
-        return EBSP_OK; /* an agent before 1.2 would take it for an error */
     (void)snprintf(p.text, sizeof p.text, "%s", text ? text : "");
     return client_send(run, &p.head, NULL, 0);
 }

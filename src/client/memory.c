@@ -52,7 +52,7 @@ client_map_memory(struct ebsp_run *run, const int *fds)
         if (map(run, &run->region[i], fds[i],
                 i == PACKET_FD_PUSH ? PROT_READ | PROT_WRITE : PROT_READ))
             return EBSP_FAILED;
-    if (!run->start.lockstep || run->last_type < PACKET_SUMS ||
+    if (!run->start.lockstep ||
         count_narrow(run) == run->n_floats * sizeof(float))
         return EBSP_OK;
     return map(run, &run->narrow, fds[PACKET_FD_PUSH], PROT_READ | PROT_WRITE);

@@ -163,8 +163,10 @@ receive_memory(struct ebsp_run *run, struct ebsp_memory *to)
     run->deal_fd = fds[PACKET_FD_DEALS];
     if (r == EBSP_OK) {
         (void)packet_read(&p, sizeof p, run->packet, n);
-        run->last_type = p.last_type;
-        r = client_map_memory(run, fds);
+        r = p.last_type >= PACKET_LAST
+                ? client_map_memory(run, fds)
+                : client_fail("the ebsp on this host is older than its "
+                              "libebsp: install both from the same release");
     }
     for (int i = 0; i < PACKET_FD_DEALS; i++)
         if (fds[i] >= 0)

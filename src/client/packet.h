@@ -2,7 +2,8 @@
 /* Packets between the client library and its agent, the "ebsp worker" on the
  * same machine.  The two are installed apart, so these layouts are as stable as
  * ebsp/client.h: a later minor version appends fields and types, and the reader
- * ignores what it does not know.
+ * ignores what it does not know.  The library refuses an agent that lacks one
+ * of its types.
  *
  *   program                          agent
  *   OPEN, a TENSOR each  ---------->
@@ -47,9 +48,7 @@
 #define PACKET_MAX_MEMBERS 1024
 /* Longer notes come as a descriptor of sealed memory, not as an array. */
 #define PACKET_MAX_INLINE ((size_t)16 << 10)
-/* A socket of Linux takes messages of 208 KiB by default.  Before 1.12 these
- * limits were 72 KiB and 8192, and only further tensors need the further bytes.
- */
+/* A socket of Linux takes messages of 208 KiB by default. */
 #define PACKET_MAX_BYTES   ((size_t)192 << 10)
 #define PACKET_MAX_TENSORS 131072
 #define PACKET_MAX_DIMS    8
@@ -108,8 +107,8 @@ struct packet_open {
     uint64_t batch;
     uint64_t code;
     double sketch[PACKET_SKETCH_SIZE];
-    uint64_t flags;          /* since 1.12 */
-    uint64_t constant_types; /* since 1.14, as is the next */
+    uint64_t flags;
+    uint64_t constant_types;
     double constant_sketch[2];
 };
 
@@ -118,7 +117,7 @@ struct packet_tensor {
     char name[256];
     int64_t dim[PACKET_MAX_DIMS];
     uint32_t n_dims, kind, group, reserved;
-    uint32_t precision, reserved2; /* since 1.10 */
+    uint32_t precision, reserved2;
 };
 
 /* The descriptors of MEMORY. */
@@ -137,7 +136,7 @@ struct packet_memory {
     struct packet_head head;
     uint32_t rank, workers;
     uint64_t n_floats, seed;
-    uint64_t last_type; /* of packets that the agent knows; 0 before 1.2 */
+    uint64_t last_type; /* of packets that the agent knows */
     uint64_t first_step;
 };
 
@@ -212,10 +211,10 @@ struct packet_collect {
     double factor, weight, loss;
     int64_t data_ns, away_ns;
     uint64_t n_note;
-    /* Since 1.3.  The time from the call before this one until the program
+    /* The time from the call before this one until the program
      * asked for its result. */
     int64_t ahead_ns;
-    int64_t exchange_ns; /* since 1.5 */
+    int64_t exchange_ns;
 };
 
 struct packet_member {
@@ -231,10 +230,10 @@ struct packet_result {
     uint32_t region, reserved; /* PACKET_FD_* of the sum */
     uint64_t from, n_notes;
     int64_t transfer_ns;
-    uint32_t steps, reserved2;   /* since 1.2 */
-    uint32_t overlap, reserved3; /* since 1.3 */
-    uint64_t offset;             /* since 1.4: bytes into the region */
-    uint64_t has_state; /* since 1.12: its descriptor is that of a state */
+    uint32_t steps, reserved2;
+    uint32_t overlap, reserved3;
+    uint64_t offset;    /* bytes into the region */
+    uint64_t has_state; /* its descriptor is that of a state */
 };
 
 /* As in struct ebsp_state.  Then the precision of each tensor.  The memory of a
@@ -255,7 +254,7 @@ struct packet_parts {
     struct packet_head head;
     uint32_t region, reserved; /* PACKET_FD_* of the sum */
     double factor, weight;
-    uint32_t flags, reserved2; /* since 1.12 */
+    uint32_t flags, reserved2;
 };
 
 /* The program has put off the signal `number`.  The agent sends it again,

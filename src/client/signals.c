@@ -107,8 +107,7 @@ catch_all(pid_t master, int fd)
 void
 client_catch_signals(const struct ebsp_run *run)
 {
-    if (run->last_type >= PACKET_SIGNAL)
-        catch_all(run->agent, run->fd);
+    catch_all(run->agent, run->fd);
 }
 
 void

@@ -84,8 +84,6 @@ ebsp_make_state(struct ebsp_run *run, struct ebsp_state *state)
 
     if (check_call(run, state))
         return EBSP_FAILED;
-    if (run->last_type < PACKET_STATE)
-        return client_fail("this ebsp is too old for ebsp_make_state");
     if (!state->precision)
         return client_fail("a state needs the precision of each tensor");
     p.flags = state->flags;

@@ -17,9 +17,6 @@ send_addends(struct ebsp_run *run, const struct ebsp_total *t)
 
     if (run->start.lockstep || !run->has_joined || run->awaits_order)
         return client_fail("ebsp_add_up comes after ebsp_wait");
-    if (run->last_type < PACKET_TOTAL)
-        return client_fail("the program ebsp on this host is too old to add "
-                           "up numbers of the workers");
     run->adds_since_ns = client_now_ns();
     return client_send(run, &p.head, t->value, t->n * sizeof *t->value);
 }

@@ -8,7 +8,6 @@ setup() {
     ebsp_setup
     # Headers in these folders hide those of the source.
     mkdir ebsp client
-    frozen=$EBSP_SRCDIR/tests/abi
 }
 
 # compile ARG...: examples/linear.c
@@ -35,7 +34,7 @@ trains() {
 }
 
 @test "a program built against the header of ABI 1.0 trains" {
-    cp "$frozen/client-1.0.h" ebsp/client.h
+    cp "$EBSP_SRCDIR/tests/abi/client-1.0.h" ebsp/client.h
     with_this_library
     trains
 }
@@ -56,6 +55,14 @@ trains() {
         >ebsp/client.h
     with_own_library
     trains
+}
+
+@test "a library refuses an ebsp that lacks one of its packets" {
+    sed 's/PACKET_LAST = .*/PACKET_LAST/' "$EBSP_SRCDIR/src/client/packet.h" >client/packet.h
+    with_own_library
+    run_ebsp run -n 1 --max-restarts 0 -- ./linear
+    [ "$status" -ne 0 ]
+    stderr_has 'older than its libebsp: install both from the same release'
 }
 
 @test "a library of another major version is refused" {

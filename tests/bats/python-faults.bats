@@ -62,6 +62,8 @@ fails_with() {
     fails_with 'ValueError: the loop is broken' "$programs/arrays.py" --fail
     EBSP_LIBRARY=absent fails_with 'libebsp.so.1 in EBSP_LIBRARY' \
         "$programs/arrays.py"
+    EBSP_LIBRARY=libm.so.6 fails_with 'libm.so.6 is older than the Python package' \
+        "$programs/arrays.py"
 }
 
 @test "a loop that changes the model and never steps fails after one epoch" {

@@ -6,7 +6,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-static struct ebsp_run run = {.start.lockstep = 1, .last_type = PACKET_LAST};
+static struct ebsp_run run = {.start.lockstep = 1};
 static struct ebsp_grant got = {.struct_size = sizeof got};
 static struct ebsp_pass pass[PACKET_MAX_PASSES + 1];
 static int agent_fd;

@@ -42,12 +42,18 @@ test_versions(void)
     ok(packet_in_model(&m, &open, sizeof open, &e) == 0 && m.n_missing == 2,
        "a later minor version joins");
     model_in_clear(&m);
+    open.p.minor = 3;
+    open.p.lockstep = 1;
+    ok(packet_in_model(&m, &open, sizeof open, &e) != 0 &&
+           strstr(e.text, "too old for lockstep"),
+       "one that would read stale sums does not");
+    e = (struct err)ERR_INIT;
     open.p.major = 2;
     (void)packet_in_model(&m, &open, sizeof open, &e);
     is_str(e.text,
            "its libebsp has ABI 2, but this ebsp has ABI 1: install both from "
            "the same release",
-           "another major one does not");
+           "nor does another major one");
     (void)packet_read(&now, sizeof now, &old, old.head.size);
     ok(now.steps == 3 && now.version == 0, "what an older one lacks is zero");
     is_int(packet_get_type(&open, sizeof open - 1), 0, "a cut packet is none");

@@ -58,9 +58,6 @@ class Client:
         self.n_answers = 0  # that the run has given
         # It stays true if a handler of a signal ends the script meanwhile.
         self.is_waiting = False
-        self.can_sum_early = hasattr(self._lib, "ebsp_sum_early")
-        self.can_take_grants = hasattr(self._lib, "ebsp_take_grant")
-        self.can_map_states = hasattr(self._lib, "ebsp_make_state")
         self.open(entries, **start)
 
     def open(self, entries: Sequence[Entry], flags: int = 0,
@@ -161,9 +158,9 @@ class Client:
         return self._view_state(made)
 
     def take_state(self) -> State | None:
-        """Returns that of the last result, if it has memory of its own."""
+        """Returns that of the last result, if that has one."""
         taken = _abi.State(sizeof(_abi.State))
-        if not self.can_map_states or _abi.END == self._check(
+        if _abi.END == self._check(
                 self._lib.ebsp_take_state(self._run, taken)):
             return None
         return self._view_state(taken)
@@ -183,8 +180,6 @@ class Client:
 
     def sum_early(self, parts: Iterable[Part], factor: float, weight: float,
                   flags: int = 0) -> None:
-        if not self.can_sum_early:
-            return
         listed = [_abi.Part(tensor, 0, count) for tensor, count in parts]
         array = (_abi.Part * len(listed))(*listed)
         self._check(self._lib.ebsp_sum_early(self._run, _abi.Parts(
@@ -196,7 +191,7 @@ class Client:
         """Returns the address of a vector and the parts that are new in it, or
         None if no more will come before the result."""
         got = _abi.Parts(sizeof(_abi.Parts))
-        if not self.can_sum_early or _abi.END == self._check(
+        if _abi.END == self._check(
                 self._lib.ebsp_early_result(self._run, got, timeout_ms)):
             return None
         if got.sum:

@@ -271,11 +271,10 @@ class Group:
         self.catch_up()
         steps, mark, iteration = self._locate()
         self._has_pushed = kind < _abi.COLLECT_STATE and "present" in fields
-        fields["flags"] = fields.get("flags", 0) | self._get_lead_flags(kind)
+        fields["flags"] = (fields.get("flags", 0) | _abi.COLLECT_MAPS
+                           | self._get_lead_flags(kind))
         if self.spares_late and "weight" not in fields:
             fields["flags"] |= _abi.COLLECT_GOES_ON
-        if self.client.can_map_states:
-            fields["flags"] |= _abi.COLLECT_MAPS
         if kind == _abi.COLLECT_END and self.has_missed_lead_part:
             fields["flags"] |= _abi.COLLECT_UNSAVED
         parts = (_abi.Bytes * len(note))(
@@ -479,8 +478,7 @@ class Group:
             self.wants_state_later = bool(
                 flags & _abi.RESULT_WANTS_STATE_LATER)
             self.wants_place = bool(flags & _abi.RESULT_WANTS_PLACE)
-            self.plans_windows = (bool(flags & _abi.RESULT_PLANS)
-                                  and self.client.can_take_grants)
+            self.plans_windows = bool(flags & _abi.RESULT_PLANS)
             self.lead, self.ahead = members.lead, members.ahead
             self.size, self.steps = len(members.ranks), max(r.steps, 1)
             self.n_changes += len(members.notes) < self.size

@@ -42,7 +42,7 @@ def count_ahead(loader: Any) -> int:
 
 def _start_process(own: Callable[[int], None] | None, number: int) -> None:
     if (script := multiprocessing.parent_process()) and script.pid:
-        _abi.shield_helper(script.pid)
+        _abi.load_library().ebsp_shield_helper_of(script.pid)
         pytorch.follow_process(script)
     if own:
         own(number)

@@ -158,7 +158,7 @@ class Buckets:
     def is_worthwhile(self) -> bool:
         """Without transfers buckets hide nothing, because the processors that
         compute the pass also copy and add them."""
-        return (self._size < self._n_trained and self._client.can_sum_early
+        return (self._size < self._n_trained
                 and (self._group.has_transfers or not self._wants_few))
 
     def _hook(self, i: int, parameter: Tensor) -> RemovableHandle:
@@ -326,7 +326,7 @@ class Buckets:
         memory.finish()
         self._gates.clear()
         self._free = set(targets)
-        return self._flags | _abi.COLLECT_EARLY * self._client.can_sum_early
+        return self._flags | _abi.COLLECT_EARLY
 
     def _await_buckets(self) -> None:
         """Reads the sums that arrive meanwhile. It never waits for one,

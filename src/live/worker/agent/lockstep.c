@@ -24,9 +24,6 @@
 #include <string.h>
 #include <unistd.h>
 
-/* The first version of the client ABI that reads `offset` in a RESULT. */
-#define MINOR_WITH_OFFSET 4
-
 struct note {
     struct shm shm;                    /* has a long note */
     char bytes[PACKET_MAX_INLINE + 4]; /* and this a short one */
@@ -122,26 +119,6 @@ answer_out(struct lockstep *l)
     end_call(l);
 }
 
-/* An older library would read the stale sum in the first vector.  The worker
- * ends then, because a new connection would not help. */
-static int
-locate_second(const struct lockstep *l, struct packet_result *p,
-              struct err *err)
-{
-    uint32_t minor = l->agent->model.minor;
-
-    p->flags |= EBSP_RESULT_FLEETING;
-    p->offset = msg_get_second_vector(get_tensors(l)->n_floats) * sizeof(float);
-    if (minor >= MINOR_WITH_OFFSET)
-        return 0;
-    err_set(err, ERR_CONFIG,
-            "the program's libebsp has ABI %d.%u, and cannot read a sum that "
-            "was made again: install it from the same release as ebsp",
-            EBSP_CLIENT_ABI_MAJOR, minor);
-    uplink_fail(&l->agent->w->up, err);
-    return -1;
-}
-
 /* Returns the place for the notes of a result, or NULL. */
 static char *
 place_notes(struct lockstep *l, uint64_t n_bytes, struct err *err)
@@ -201,8 +178,11 @@ pass_result(struct lockstep *l, struct msg_result *m,
     if ((m->flags & (EBSP_RESULT_STATE | EBSP_RESULT_TAKES_LEAD)) &&
         (state_fd = add_state(l, m, &p, err)) < 0)
         return -1;
-    if (sum->is_second && locate_second(l, &p, err) != 0)
-        return -1;
+    if (sum->is_second) {
+        p.flags |= EBSP_RESULT_FLEETING;
+        p.offset =
+            msg_get_second_vector(get_tensors(l)->n_floats) * sizeof(float);
+    }
     buf_clear(arrays);
     for (uint32_t i = 0; i < m->n_members; i++) {
         struct msg_member x = msg_get_member(&m->members);

@@ -90,6 +90,10 @@ add_inputs(struct model_in *m, const struct packet_open *p, struct err *err)
     return 0;
 }
 
+/* A library before this version ignores `offset` in a RESULT, and would read a
+ * stale sum. */
+#define MINOR_WITH_OFFSET 4
+
 static int
 read_open(struct model_in *m, const void *bytes, size_t n, struct err *err)
 {
@@ -103,6 +107,10 @@ read_open(struct model_in *m, const void *bytes, size_t n, struct err *err)
             "its libebsp has ABI %" PRIu32
             ", but this ebsp has ABI %d: install both from the same release",
             p.major, EBSP_CLIENT_ABI_MAJOR);
+    if (p.lockstep && p.minor < MINOR_WITH_OFFSET)
+        return err_set(err, ERR_CONFIG,
+                       "its libebsp is too old for lockstep: install it from "
+                       "the same release as ebsp");
     if (p.optimizer > PROGRAM_ADAMW)
         return err_set(err, ERR_CONFIG, "this ebsp has no optimizer %" PRIu32,
                        p.optimizer);
@@ -127,7 +135,6 @@ read_open(struct model_in *m, const void *bytes, size_t n, struct err *err)
     m->is_lockstep = p.lockstep != 0;
     m->follows_sums = p.flags & EBSP_START_MOVING_SUMS;
     m->rescues = p.flags & EBSP_START_RESCUES;
-    m->minor = p.minor;
     m->precision = m->v ? mem_alloc(p.n_tensors, sizeof *m->precision) : NULL;
     if (!m->precision) {
         model_in_clear(m);

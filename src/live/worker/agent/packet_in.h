@@ -16,7 +16,6 @@ struct model_in {
     bool is_lockstep;
     bool follows_sums; /* EBSP_START_MOVING_SUMS */
     bool rescues;      /* EBSP_START_RESCUES */
-    uint32_t minor;    /* of the ABI of the program's libebsp */
     json_t *v;
     uint32_t n_missing; /* tensors */
     /* For each tensor, the codec that keeps all bits of its gradients:
