@@ -1,84 +1,80 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: Apache-2.0
-# What earlier versions stored opens whole: tests/stored/make wrote it, once for
-# each format version.
-# shellcheck disable=SC2016 # variables of jq
+# What earlier releases have stored opens whole.  tests/stored/make has written the
+# archives version-N, and each of the others has runs with one special feature.
+# shellcheck disable=SC2016,SC2154 # variables of jq, and of the loaded files
 load ebsp
-
-setup_file() {
-    command -v xz >/dev/null || return 0
-    export stored=$BATS_FILE_TMPDIR/1
-    mkdir "$stored"
-    tar -C "$stored" -xf "$BATS_TEST_DIRNAME/../stored/version-1.tar.xz"
-}
 
 setup() {
     ebsp_setup
     requires command -v xz
     requires command -v jq
-    cp -r "$stored"/* .
+}
+
+# unpack ARCHIVE...: into the current folder.
+unpack() {
+    local name
+    for name; do tar -xf "$BATS_TEST_DIRNAME/../stored/$name.tar.xz"; done
+}
+
+# Unpacks version-N into the folder N.  All have the same data/.
+unpack_versions() {
+    local n
+    for n in 1 2; do
+        mkdir $n
+        (cd $n && unpack version-$n)
+    done
+    mv 1/data .
 }
 
 # recorded RUN: how many actions of the policy events.jsonl holds.
 recorded() {
-    grep -cE '"event":"(add|commit|drop|release|idle)"' "$1/events.jsonl"
+    grep -cE '"event":"(add|commit|drop|release|idle|mix)"' "$1/events.jsonl"
 }
 
-# The bits of the parameters are those of the build and processor of then:
-# another one ends with status 1 when only they differ, or, in a run that was
-# killed and has no last parameters, the losses of its pushes.
+# is_followed RUN: its replay succeeds without the policy, and says so.
+is_followed() {
+    expect 0 replay "$1" --json --data-dir data
+    jq_true --argjson n "$(grep -c '"event":"commit"' "$1/events.jsonl")" \
+        '.actions == 0 and .updates == $n and (.alone | test("was not asked"))' <<<"$output"
+}
+
+# If this fails after a change of a policy, raise the version of that policy, and add
+# its runs to those that are followed.
 @test "runs of every policy replay with every action as recorded" {
     local run
-    for run in runs/*; do
-        run_ebsp replay "$run" --json --data-dir data
-        [ "$status" -eq 0 ] ||
-            [[ $status -eq 1 && $stderr == *"(other data, processor, "* ]] ||
-            { echo "$run: $status $stderr" && return 1; }
-        jq_true --argjson n "$(recorded "$run")" \
-            '.alone == null and .actions == $n' <<<"$output" ||
-            { echo "$run: of $(recorded "$run") actions: $output" && return 1; }
+    unpack_versions
+    for run in ?/runs/* 2/loops/*/; do
+        echo "$run"
+        if [[ $run == @(1/runs/elasticbsp|1/runs/stopped|2/runs/version) ]]; then
+            is_followed "$run"
+            continue
+        fi
+        expect 0 replay "$run" --json --data-dir data
+        jq_true --argjson n "$(recorded "$run")" '.alone == null and .actions == $n' <<<"$output"
     done
 }
 
-@test "runs of version 1.0 of the balancing plugins replay, too" {
+@test "a run whose policy has changed since is followed as recorded" {
     local run
-    tar -xf "$BATS_TEST_DIRNAME/../stored/balance-1.0.tar.xz"
-    for run in balance-1.0/*; do
-        run_ebsp replay "$run" --json
-        jq_true -n --argjson n "$(recorded "$run")" \
-            'input | .alone == null and .actions == $n' <<<"$output"
-        run_ebsp replay "$run" --policy "$(json "$run/job.json" .policy)"
-        [ "$status" -ne 0 ]
+    unpack balance-1.0 balance-1.3 gossip-1.0 salf-1.0
+    for run in balance-1.?/* gossip-1.0 salf-1.0; do
+        echo "$run"
+        is_followed "$run"
+        expect 1 replay "$run" --policy "$(json "$run/job.json" .policy)"
+        expect 0 report "$run" --csv csv
     done
+    expect 0 replay salf-1.0
+    stdout_has '"salf" was not asked, because the run had its version 1.0 and this is'
 }
 
-@test "runs in whole mini-batches of balance 1.3 and auto 1.1 replay, too" {
-    local policy
-    tar -xf "$BATS_TEST_DIRNAME/../stored/balance-1.3.tar.xz"
-    for policy in balance auto; do
-        expect 0 replay "balance-1.3/$policy" --json
-        jq_true --argjson n "$(recorded "balance-1.3/$policy")" \
-            '.alone == null and .actions == $n' <<<"$output"
-        expect 1 replay "balance-1.3/$policy" --policy "$policy:version=1.8"
-    done
-}
-
-@test "a run of version 1.0 of gossip keeps its rate and its givers in a replay" {
-    tar -xf "$BATS_TEST_DIRNAME/../stored/gossip-1.0.tar.xz"
-    run_ebsp replay gossip-1.0 --json
-    [ "$status" -eq 0 ] || stderr_has "(other data, processor, "
-    jq_true -n 'input | .alone == null' <<<"$output"
-    run_ebsp replay gossip-1.0 --policy gossip
-    stderr_has edges
-}
-
-@test "a run of version 1.0 of salf replays, too" {
-    tar -xf "$BATS_TEST_DIRNAME/../stored/salf-1.0.tar.xz"
-    run_ebsp replay salf-1.0 --json
-    jq_true -n --argjson n "$(recorded salf-1.0)" \
-        'input | .alone == null and .actions == $n' <<<"$output"
-    run_ebsp replay salf-1.0 --policy salf
-    [ "$status" -ne 0 ]
+@test "a run that names a version of its policy goes on with the rules of today" {
+    unpack version-2
+    expect 0 train --resume runs/version --epochs 3
+    stderr_has 'warning: the option "version" is ignored'
+    expect 0 replay runs/version
+    stdout_has 'no policy took part in some sessions: "balance" was not asked'
+    stdout_has 'actions of the policy, all as recorded'
 }
 
 # Two epochs of backup:shared=0.3 under global_batch, whose rates have cancelled
@@ -91,7 +87,7 @@ recorded() {
         if $e.event == "add" then {sum: (.sum + $e.weight)}
         elif $e.event == "commit" then {sum: 0, pushes: $e.pushes, product: (.sum * $e.lr)}
         else {sum} end; select(.pushes == 2).product * 1e6 | round)] | unique | length'
-    tar -xf "$BATS_TEST_DIRNAME/../stored/cancelled-weights.tar.xz"
+    unpack cancelled-weights
     expect 0 train cancelled-weights/job.json -r new
     jq_true -s "$rates == 1" <new/events.jsonl
     for epochs in 4 6; do
@@ -112,7 +108,7 @@ recorded() {
     use_python
     requires "$python" -c 'import importlib.util as u; assert u.find_spec("torch")'
     python_in_path
-    tar -xf "$BATS_TEST_DIRNAME/../stored/paths.tar.xz"
+    unpack paths
     for run in balance elasticbsp; do
         EPOCHS=2 expect 0 run --resume "$run" --chdir "$PWD"
         [[ $stderr != *differ* ]]
@@ -120,8 +116,31 @@ recorded() {
     done
 }
 
+# ends_as_alone LOOP: two workers resume it, and train the weights of the script alone.
+ends_as_alone() {
+    use_python
+    requires "$python" -c 'import importlib.util as u; assert u.find_spec("torch")'
+    python_in_path
+    unpack version-2
+    cd loops || return
+    EBSP_TEST_CALL_SECONDS=0.001 EBSP_TEST_LOCKSTEP_TIMES='0+0.01 0+0.015' \
+        expect 0 run --resume "$1" --chdir "$PWD"
+    json_true "$1/summary.json" '.resumed and .updates == 16 and .verdict.result != "different"'
+    paste "$1.alone" "$1.weights" | awk 'NF != 2 || !(($1 - $2) ^ 2 < 1e-10) { exit 1 }'
+}
+
+@test "an unchanged loop whose calls were split resumes within its epoch" {
+    ends_as_alone split
+    stdout_has "split calls had about"
+}
+
+# bats test_tags=extra
+@test "an unchanged loop that accumulates resumes within its epoch" {
+    ends_as_alone accumulated
+}
+
 @test "events that were packed in the first format are read, also behind later ones" {
-    tar -xf "$BATS_TEST_DIRNAME/../stored/pack-1.tar.xz"
+    unpack pack-1
     ebsp trace --events pack-1/run | cmp - pack-1/events
     EBSP_TEST_PACK=2000 expect 0 train --resume pack-1/run --epochs 12 --pace 2
     ebsp trace --events pack-1/run >all
@@ -131,7 +150,8 @@ recorded() {
 
 @test "runs are resumed, whichever way they ended" {
     local run before epochs
-    for run in runs/*; do
+    unpack_versions
+    for run in ?/runs/*; do
         # The runs that came to their end have at most two epochs.
         [[ $run == */@(stopped|killed) ]] && epochs=20 || epochs=3
         before=$(basename "$(find "$run" -name 'checkpoint-*' | sort | tail -1)")
@@ -145,7 +165,8 @@ recorded() {
 
 @test "models and checkpoints are read, and score as they did" {
     local run
-    for run in runs/*; do
+    unpack_versions
+    for run in ?/runs/*; do
         expect 0 inspect "$run"
         expect 0 eval "$run" --json --data-dir data
         [ -e "$run/summary.json" ] || continue
@@ -157,32 +178,35 @@ recorded() {
 # bats test_tags=extra
 @test "runs are reported, traced and looked at" {
     requires command -v gnuplot
-    expect 0 report runs/* -o page.html
-    expect 0 report runs/* --csv csv
     local run
-    for run in runs/*; do
+    unpack_versions
+    expect 0 report ./?/runs/* 2/loops/*/ -o page.html
+    expect 0 report ./?/runs/* 2/loops/*/ --csv csv
+    for run in ?/runs/*; do
         expect 0 trace "$run" -o trace.json
         json_true trace.json '.traceEvents | length > 20'
         expect 0 top --once "$run"
-        expect 0 advise runs/bsp/job.json --trace "$run" --data-dir data
+        expect 0 advise 1/runs/bsp/job.json --trace "$run" --data-dir data
     done
 }
 
 @test "benchmarks are reported and continue where they were" {
-    local kind
-    for kind in virtual live; do
-        expect 0 report "bench/$kind" -o page.html
+    local bench
+    unpack_versions
+    for bench in ?/bench/*; do
+        expect 0 report "$bench" -o page.html
         jq '{name, input, layers, data, batch, epochs, workers, optimizer}' \
-            runs/bsp/job.json >job.json
-        cp -r "bench/$kind/cells" before
-        if [ $kind = virtual ]; then set -- --virtual --seeds 2; else set -- --seeds 1; fi
-        expect 0 bench job.json -p bsp,asp "$@" -o "bench/$kind"
-        diff -r before "bench/$kind/cells"
+            1/runs/bsp/job.json >job.json
+        cp -r "$bench/cells" before
+        if [[ $bench == */virtual ]]; then set -- --virtual --seeds 2; else set -- --seeds 1; fi
+        expect 0 bench job.json -p bsp,asp "$@" -o "$bench"
+        diff -r before "$bench/cells"
         rm -r before
     done
 }
 
 @test "a data set that was pushed to a host is found in its cache" {
+    unpack version-1
     export XDG_CACHE_HOME=$PWD/cache
     local set=(cache/ebsp/data/*)
     touch -d @1 "${set[0]}"
@@ -202,6 +226,7 @@ END
 
 # The measurement is of one processor and build: its name is today's.
 @test "measured algorithms of convolutions are found in the cache" {
+    unpack version-1
     export XDG_CACHE_HOME=$PWD/now
     jq 'del(.ways, .data_dir)' runs/convolutions/job.json >job.json
     expect 0 train job.json --dry-run -v --tune full
