@@ -213,7 +213,7 @@ EOF
     EBSP_POLICY_PATH=old driven
     alone 7 'no policy "lazy"'
     # The same version has to act the same, and another one is not asked.
-    lazy new/lazy.so -DWAIT_NS=1000000000
+    lazy new/lazy.so '-DVERSION="1.0"' -DWAIT_NS=1000000000
     EBSP_POLICY_PATH=new expect 1 replay run
     stderr_has 'the policy now does nothing more'
     lazy new/lazy.so '-DVERSION="1.1"' -DWAIT_NS=1000000000

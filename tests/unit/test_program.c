@@ -75,6 +75,7 @@ test_precision(void)
         {"and a packet of ABI 1.9", 0, 1, true, CODEC_NONE}};
     struct packet_open open = {.head = {PACKET_OPEN, sizeof open},
                                .major = 1,
+                               .minor = EBSP_CLIENT_ABI_MINOR,
                                .n_tensors = ARRAY_LEN(row),
                                .lockstep = 1};
     struct model_in m = {0};
