@@ -355,6 +355,7 @@ nobase_dist_hook_DATA = \
 	python/ebsp/_sync/torch/updates.py \
 	python/ebsp/_tree.py \
 	python/ebsp/_turns.py \
+	python/ebsp/_versions.py \
 	python/ebsp/lightning.py \
 	python/ebsp/selftest/__init__.py \
 	python/ebsp/selftest/__main__.py \

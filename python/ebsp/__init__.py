@@ -9,7 +9,10 @@
 
 ebsp.torch does the same for PyTorch. The manual is ebsp-python(7).
 """
-from __future__ import annotations
+from . import _versions
+
+if _versions.name_upgrade():  # before an older Python fails at an import
+    raise SystemExit(_versions.name_upgrade())
 
 import os
 from typing import (TYPE_CHECKING, Any, Iterable, Mapping, Protocol, Sized,
@@ -46,26 +49,26 @@ class Batches(Sized, Iterable[Any], Protocol):
 
 
 @overload
-def join(model: Arrays, samples: int, batch: int, epochs: int | None = None,
-         *, keep: Iterable[object] = ..., reduction: str = ...,
-         unit: int = ...) -> Batches:
+def join(model: "Arrays", samples: int, batch: int,
+         epochs: int | None = None, *, keep: Iterable[object] = ...,
+         reduction: str = ..., unit: int = ...) -> Batches:
     ...
 
 
 @overload
-def join(model: Arrays, samples: Iterable[_Batch], *,
+def join(model: "Arrays", samples: Iterable[_Batch], *,
          epochs: int | None = None, keep: Iterable[object] = ...,
          reduction: str = ..., unit: int = ...) -> Iterable[_Batch]:
     ...
 
 
 @overload
-def join(model: Arrays, *, keep: Iterable[object] = ...,
+def join(model: "Arrays", *, keep: Iterable[object] = ...,
          reduction: str = ..., unit: int = ...) -> None:
     ...
 
 
-def join(model: Arrays, samples: int | Iterable[Any] | None = None,
+def join(model: "Arrays", samples: int | Iterable[Any] | None = None,
          batch: int | None = None, epochs: int | None = None, *,
          keep: Iterable[object] = (), reduction: str = "mean",
          unit: int = 1) -> Iterable[Any] | None:
@@ -110,7 +113,7 @@ def join(model: Arrays, samples: int | Iterable[Any] | None = None,
     return batches
 
 
-def combine(gradients: Arrays) -> None:
+def combine(gradients: "Arrays") -> None:
     """Replaces the gradients of this worker's share by those of the whole
     mini-batch, in place.
 
@@ -132,7 +135,7 @@ def combine(gradients: Arrays) -> None:
     _arrays.combine(gradients)
 
 
-def load(model: Arrays, run: str | os.PathLike[str]) -> None:
+def load(model: "Arrays", run: str | os.PathLike[str]) -> None:
     """Fills the arrays, in place, with the values that a run has stored.
 
     `run` is a run directory, whose newest checkpoint is used, or a checkpoint,

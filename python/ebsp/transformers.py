@@ -12,10 +12,10 @@ from __future__ import annotations
 from typing import Any
 
 from . import _process
-from ._integrations.hugging_face import adapter
 from .torch import (Error, Lost, epoch, evaluates, gather, load, mean, no_sync,
                     over, position, rank, share, step, steps, sum, tell, weigh,
                     workers)
+from ._integrations.hugging_face import adapter  # after the test of versions
 
 __all__ = ["Error", "Lost", "epoch", "evaluates", "gather", "join", "load",
            "mean", "no_sync", "over", "position", "rank", "share", "step",

@@ -134,11 +134,43 @@ install_wheel() {
 # The check of the gain depends on speeds, and is left out.
 # bats test_tags=live,slow
 @test "the self-test runs from the wheel, whose command need not be in PATH" {
-    needs torch
+    local newest
+    newest=$(newest_python) ||
+        skip "needs: the newest PyTorch, which tests/newest-python installs"
     install_wheel
+    "$newest" -c 'import site; print(site.getsitepackages()[0])' \
+        >"$(echo env/lib/*/site-packages)/pytorch.pth"
     PATH=/usr/bin:/bin CUDA_VISIBLE_DEVICES='' TMPDIR=$PWD \
         env/bin/python -m ebsp.selftest cut whole resume kill | tee report
     grep -qx '4 ok' report
+}
+
+@test "a PyTorch that is too old ends a training with one sentence, and spares a tool" {
+    local option upgrade='ebsp needs PyTorch 2.6 or later, but .* has 2.5.1+cpu: run .pip install'
+    cat >torch.py <<'END'
+import types
+__version__ = "2.5.1+cpu"
+autograd, distributed = types.SimpleNamespace(), types.SimpleNamespace()
+def manual_seed(seed): pass
+END
+    export PYTHONPATH=$PWD:$PYTHONPATH
+    # A failed run also quotes its log, behind a bar.
+    says_once() { [ "$(grep -c "^[^|]*$upgrade" <<<"$stderr")" -eq 1 ] && [[ $stderr != *Traceback* ]]; }
+
+    for option in --on-worker-loss=replace --ddp; do
+        expect 1 run -n 1 -p balance "$option" -- "$python" -c 'import torch; open("began", "w")'
+        says_once
+        [ ! -e began ]
+    done
+    # shellcheck disable=SC2016 # sh expands it
+    expect 1 run -n 1 -p balance -- sh -c '"$0" -c "import torch; print(7 * 11)" &&
+        "$0" -c "import torch; torch.autograd.backward(1)"' "$python"
+    stdout_has 77
+    says_once
+    run -1 --separate-stderr "$python" -c 'import ebsp.transformers'
+    says_once
+    PATH=${python%/*}:$PATH expect 3 train lenet5-digits -n 1 --device cpu
+    says_once
 }
 
 @test "a package without a library takes the system's" {

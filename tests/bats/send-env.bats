@@ -39,6 +39,15 @@ has_card() {
     echo "$3" >"$home/card"
 }
 
+# bats test_tags=extra
+@test "a PyTorch that is too old is not installed" {
+    wheel index torch 2.5.1
+    pip_in venv install torch
+    on_host 3 true
+    stderr_has 'ebsp needs PyTorch 2.6 or later, but '
+    [ ! -e "$home/.cache/ebsp/env" ]
+}
+
 @test "a host gets the user's versions, and later only what has changed" {
     wheel index alpha 1.0 && wheel index alpha 2.0 && wheel index beta 1.0
     wheel private secret 3.0

@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """Workers whose devices, types and gradient scalers differ."""
+import importlib
 from types import SimpleNamespace
 from unittest import mock
 
 import pytest
 
 from ebsp import Error
-from ebsp._engine.main import has_bfloat16
 from ebsp._error import is_out_of_memory
 from ebsp._membership import membership
 from ebsp._state.replica import COMPILED
@@ -119,16 +119,6 @@ def test_a_fingerprint_in_pieces_is_the_sum_that_checkpoints_have():
     assert fingerprint(torch.tensor(True)) == 1
 
 
-@pytest.mark.parametrize("major", [7, 8])
-def test_an_emulation_of_bfloat16_counts_in_no_release(major):
-    for ask in (lambda: True, lambda including_emulation=True: (
-            including_emulation or major >= 8)):
-        gpus = SimpleNamespace(is_bf16_supported=ask,
-                               get_device_capability=lambda: (major, 5))
-        release = SimpleNamespace(cuda=gpus, version=SimpleNamespace(hip=None))
-        assert has_bfloat16(release) == (major >= 8)
-
-
 def make_pass(scalers, parameter, scale):
     """With a scale the loss comes from a scaler."""
     with mock.patch.object(pytorch, "watch_scaling") as watch:
@@ -205,11 +195,8 @@ def test_a_lack_of_memory_is_known_in_the_words_of_each_library():
     assert is_out_of_memory(error)
 
 
-@pytest.mark.newest
 def test_a_machine_tells_when_it_has_run_compiled_code():
-    utils = pytest.importorskip("torch._dynamo.utils",
-                                reason="needs: the newest PyTorch")
-    utils.counters.clear()
+    importlib.import_module("torch._dynamo.utils").counters.clear()
     replica = Replica(Tensors(nn.Linear(1, 1), []), None, [], None, ())
     compiled = torch.compile(lambda x: x.sin(), backend="eager")
     assert not replica.machine.endswith(COMPILED)

@@ -58,7 +58,7 @@ def test_join_checks_pytorch_before_it_connects(monkeypatch, lockstep):
     monkeypatch.setenv("EBSP_LOCKSTEP", lockstep)
     monkeypatch.delattr(torch.nn.modules.batchnorm, "_NormBase")
     with pytest.raises(Error, match=r"needs torch\.\S+\._NormBase, which "
-                       "PyTorch [12].* tested with PyTorch 1.13 to"):
+                       "PyTorch 2.* tested with PyTorch 2.6 to"):
         join(model, None, [])
 
 
@@ -165,7 +165,7 @@ def test_the_compiler_drops_no_wrapper():
     """It looks for the innermost function below those that it has made."""
     torch = need("torch")
     uncompiled = importlib.import_module("ebsp._patch.pytorch").uncompiled
-    disable = getattr(getattr(torch, "compiler", None), "disable", uncompiled)
+    disable = torch.compiler.disable
     library = SimpleNamespace(list=disable(lambda: ["library"]))
     names.wrap(library, "list", lambda own: [*own(), "ebsp"])
     own = uncompiled(library.list)
@@ -173,10 +173,9 @@ def test_the_compiler_drops_no_wrapper():
     assert disable(of_script)() == ["library", "ebsp", "script"]
 
 
-@pytest.mark.newest
 def test_the_compiler_is_noticed_and_kept_out():
     torch = need("torch")
-    is_compiling = importlib.import_module("ebsp._patch.losses").is_compiling
+    is_compiling = torch.compiler.is_compiling
     uncompiled = importlib.import_module("ebsp._patch.pytorch").uncompiled
     inside = torch.compile(lambda x: x + int(is_compiling()), backend="eager")
     kept_out = uncompiled(lambda x: x + int(is_compiling()))
@@ -184,7 +183,6 @@ def test_the_compiler_is_noticed_and_kept_out():
     assert (inside(torch.zeros(())), outside(torch.zeros(()))) == (1, 0)
 
 
-@pytest.mark.newest
 def test_no_tensor_that_the_compiler_traces_reaches_a_run():
     torch = need("torch")
     norms = importlib.import_module("ebsp._patch.batch_norm")

@@ -1,15 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
 """What ebsp does when a release of a library changes a name or an argument.
 The tests alter the classes of the installed libraries."""
+import ast
 import importlib
 import operator
+import socket
+import subprocess
 import sys
 from pathlib import Path
 from types import SimpleNamespace
 from unittest.mock import Mock
 
 import pytest
-from test_structure import MODULES, has_patches
+from test_structure import MODULES, PACKAGE, has_patches
 
 from ebsp import Error
 from ebsp._lockstep.evaluation import Evaluation
@@ -29,7 +32,7 @@ def ours(library):
 @pytest.fixture(autouse=True)
 def forget_checks(monkeypatch):
     monkeypatch.setattr(names, "lacking", {})
-    monkeypatch.setattr(names, "_versions", {})
+    monkeypatch.setattr(names, "_checked", {})
 
 
 @pytest.fixture
@@ -196,3 +199,34 @@ def test_a_subclass_that_passes_all_on_hides_no_change():
     names.check("torch", [names.present(Derived(), "step(model, inputs)")])
     with pytest.raises(Error, match="has moved"):
         names.check("torch", [names.present(Derived(), "step(inputs, model)")])
+
+
+def start_old_python(code, *words, **options):
+    return subprocess.run(
+        [sys.executable, "-Bc", "import runpy, sys; sys.version_info = 3, 9; "
+         f"site = 'ebsp/_site'; {code}", *words], cwd=PACKAGE.parent,
+        capture_output=True, text=True, **options)
+
+
+@pytest.mark.parametrize("code", [
+    "import ebsp", "runpy.run_path(f'{site}/ebsp_env.py', None, '__main__')"])
+def test_a_python_that_is_too_old_gets_one_sentence(code):
+    ended = start_old_python(code, "giver", "1", stdin=subprocess.DEVNULL)
+    assert ended.returncode == 1 and ended.stderr.count("\n") == 1
+    assert ended.stderr.startswith("ebsp needs Python 3.10 or later")
+
+
+def test_the_engine_sends_that_sentence_to_its_worker():
+    ours, theirs = socket.socketpair()
+    with ours, theirs:
+        start_old_python(
+            "runpy.run_path(f'{site}/ebsp_engine.py', None, '__main__')",
+            str(theirs.fileno()), pass_fds=[theirs.fileno()], timeout=60)
+        assert b"ebsp needs Python 3.10" in ours.recv(999, socket.MSG_DONTWAIT)
+
+
+def test_the_files_that_say_it_have_no_syntax_of_a_later_python():
+    for pattern in "_site/*", "__init__", "_versions", "_engine/channel":
+        for file in PACKAGE.glob(f"{pattern}.py"):
+            assert "__future__" not in file.read_text()
+            ast.parse(file.read_text(), feature_version=(3, 7))

@@ -18,6 +18,7 @@ HELPERS = """
 _error:
 _nested:
 _digest:
+_versions:
 _abi:          _error
 _locations:    _nested
 _script:       _digest _error _locations
@@ -89,8 +90,8 @@ transformers:  _process _integrations torch
 __init__:      helpers _process _arrays
 _site:
 
-_engine:       _device
-_environment:  _host
+_engine:       helpers _device
+_environment:  helpers _host
 selftest:
 """
 ENGINE = {"_accumulation", "_client", "_collectives", "_data", "_device",
@@ -150,7 +151,7 @@ def is_self(node):
 
 def list_private_names(module):
     """Those of other objects: in attributes, imports, keywords and strings."""
-    own = {"_ebsp_of_run", *GUARDS} | {
+    own = {"_ebsp_of_run", "_versions", *GUARDS} | {
         ast.unparse(node).removeprefix("self.") for node in ast.walk(module)
         if isinstance(getattr(node, "ctx", None), ast.Store)}
     for node in ast.walk(module):
@@ -280,7 +281,7 @@ def test_a_module_that_a_string_names_exists():
              for x in re.findall(r"^(?:ebsp|_ebsp_of_run)?\.?(_\w+[.\w]*\w)$",
                                  str(node.value))}
     assert "_auto.plain" in named
-    assert named - paths <= {"__main__", "_ebsp_of_run"}
+    assert named - paths <= {"__main__", "__version__", "_ebsp_of_run"}
 
 
 def test_the_engine_imports_no_guard():

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The packets and the memory that src/nn/pytorch/process.h describes."""
-from __future__ import annotations
+"""The packets and the memory that src/nn/pytorch/process.h describes.
 
+Python 3.6 must be able to send a packet, to say that it is too old.
+"""
 import enum
 import mmap
 import os
@@ -33,12 +34,17 @@ class Channel:
         words = text.encode(errors="replace")
         self._socket.send(_PACKET.pack(*packet) + words)
 
+    def refuse(self, remedy: str) -> None:
+        """The user has to change something, so no restart would help."""
+        self.send(Packet(Kind.FAILED, detail=True), remedy)
+
     def receive(self, flags: int = 0) -> Packet:
-        if not (data := self._socket.recv(_PACKET.size, flags)):
+        data = self._socket.recv(_PACKET.size, flags)
+        if not data:
             raise ConnectionError
         return Packet(*_PACKET.unpack(data))
 
-    def poll(self) -> Packet | None:
+    def poll(self) -> "Packet | None":
         try:
             return self.receive(socket.MSG_DONTWAIT)
         except BlockingIOError:

@@ -9,6 +9,7 @@ import textwrap
 import traceback
 from typing import TYPE_CHECKING, Any
 
+from .._versions import name_upgrade
 from .channel import Channel, Kind, Packet, Region
 from .description import Description, read_description
 
@@ -34,18 +35,9 @@ def _import_pytorch() -> Any:
             "it with \"python3 -m pip install torch\", activate an "
             "environment that has it, or for another host name one by python="
         ) from None
+    if upgrade := name_upgrade(torch.__version__):
+        raise _Unfit(upgrade)
     return torch
-
-
-def has_bfloat16(pytorch: Any) -> bool:
-    """Whether the current GPU computes in that type. By default PyTorch also
-    counts a slow emulation."""
-    cuda = pytorch.cuda
-    try:
-        return bool(cuda.is_bf16_supported(including_emulation=False))
-    except TypeError:  # NVIDIA's cards have it from compute capability 8.0 on
-        return bool(pytorch.version.hip
-                    or cuda.get_device_capability()[0] >= 8)
 
 
 def _open_device(description: Description) -> torch.device:
@@ -67,7 +59,8 @@ def _open_device(description: Description) -> torch.device:
     device: torch.device = probe.device
     if device.type == "cuda":
         pytorch.cuda.set_device(device)
-        if description.has_bfloat16 and not has_bfloat16(pytorch):
+        if description.has_bfloat16 and not pytorch.cuda.is_bf16_supported(
+                including_emulation=False):
             raise _Unfit("it has no bfloat16: leave out --bfloat16")
     return device
 
@@ -93,7 +86,7 @@ def main(socket: int, *regions: int) -> None:
         try:
             _serve(channel, [Region(x) for x in regions])
         except _Unfit as reason:
-            channel.send(Packet(Kind.FAILED, detail=True), str(reason))
+            channel.refuse(str(reason))
         except ConnectionError:
             raise
         except Exception as error:

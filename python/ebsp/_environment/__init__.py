@@ -2,7 +2,8 @@
 """--send-env: gives a host the packages of the user's environment.
 
 The giver runs in the user's Python, and the taker in any Python of the host
-since 3.8. Both need only the standard library.
+since 3.8, because that only has to find or download the user's version. Both
+need only the standard library.
 
     giver.py       describes the environment, and sends what no index has
     packages.py    what is installed in a folder, and its files

@@ -20,6 +20,7 @@ import tempfile
 from pathlib import Path
 from typing import IO, Any
 
+from .. import _versions
 from .packages import (OTHER_PYTHON, Package, list_build, list_packages,
                        name_build, name_requirement)
 from .wheels import Wheel
@@ -122,6 +123,9 @@ def _answer(packages: dict[str, Package], request: dict[str, Any],
 def main(limit: str) -> None:
     """Sends at most `limit` bytes of packages."""
     packages, room = list_packages(sys.path), int(limit)
+    torch = packages.get("torch")
+    if upgrade := _versions.name_upgrade(torch.version if torch else None):
+        sys.exit(upgrade)
     # If the taker or ssh has ended, that one says why.
     with contextlib.suppress(BrokenPipeError):
         _write_line(describe(packages))

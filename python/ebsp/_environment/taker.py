@@ -21,6 +21,7 @@ import zipfile
 from pathlib import Path
 from typing import Any, Iterable, Iterator
 
+from .. import _versions
 from . import builds, pythons, user
 from .installers import Installer, Result
 from .packages import (OTHER_PYTHON, TORCHES, Package, is_library, list_build,
@@ -152,8 +153,10 @@ class _Environment:
         version = self._wish["python"]
         user.begin(f"making an environment with Python {version}")
         shutil.rmtree(self._folder, ignore_errors=True)
-        self._create(pythons.find(version)
-                     or self._download_python(version) or sys.executable)
+        python = pythons.find(version) or self._download_python(version)
+        if not python and (upgrade := _versions.name_upgrade()):
+            user.fail(upgrade)
+        self._create(python or sys.executable)
         self._state = {"base": self._base, "packages": {}, "absent": {}}
         if self._version != version:
             user.warn(f"it has no Python {version}, and uv cannot download "
@@ -351,7 +354,8 @@ class _Environment:
                 and x != self._state["packages"].get(name)]
 
     def _is_begun(self) -> bool:
-        return bool(self._version) and self._state.get("base") == self._base
+        return (self._state.get("base") == self._base and _versions.parse(
+            self._version) >= _versions.parse(_versions.PYTHON))
 
     def is_complete(self) -> bool:
         return (self._is_begun() and "by_hand" in self._state

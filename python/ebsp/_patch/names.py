@@ -12,12 +12,13 @@ import sys
 from types import CodeType, FunctionType, ModuleType
 from typing import Any, Callable, Iterable, Iterator, NamedTuple
 
+from .. import _versions
 from .._error import Error
 from . import signatures
 
 # The name of each library and its tested versions, by its module. The newest
 # version comes last.
-TESTED = {"torch": ("PyTorch", "1.13 to 2.16"),
+TESTED = {"torch": ("PyTorch", f"{_versions.PYTORCH} to 2.16"),
           "transformers": ("transformers", "4.57 and 5.27"),
           "lightning": ("Lightning", "2.6"),
           "accelerate": ("accelerate", "1.16")}
@@ -54,7 +55,7 @@ class Names(NamedTuple):
 
 # `check` enters what this process has to do without, and why.
 lacking: dict[Convenience, str] = {}
-_versions: dict[str, str] = {}  # of the libraries that it has checked
+_checked: dict[str, str] = {}  # the versions of the libraries
 
 
 def _has_path(owner: Any, path: str) -> bool:
@@ -123,7 +124,7 @@ def check(library: str, table: Iterable[Names],
     name, tested = TESTED[library]
     top = package.__name__.partition(".")[0] if package else library
     version = str(getattr(sys.modules.get(top), "__version__", "(unknown)"))
-    _versions[library] = version
+    _checked[library] = version
     faults: dict[Convenience | None, list[str]] = {}
     for row in table:
         for fault in _list_faults(row):
@@ -140,18 +141,14 @@ def has(convenience: Convenience) -> bool:
     return convenience not in lacking
 
 
-def _parse_release(version: str) -> list[int]:
-    return [int(x) for x in re.findall(r"\d+", version)[:2]]
-
-
 def describe_untested() -> str:
     """Names the checked libraries that are newer than their tested release, in
     words that can follow "apart from" in the verdict. No signature shows that
     a function computes something else. The text is empty if there are none."""
     newer = []
-    for library, version in sorted(_versions.items()):
+    for library, version in sorted(_checked.items()):
         name, tested = TESTED[library]
-        if _parse_release(version) > _parse_release(tested.split()[-1]):
+        if _versions.parse(version) > _versions.parse(tested.split()[-1]):
             newer.append(f"{name} {version}")
     return f"any changes in the untested {' and '.join(newer)}" * bool(newer)
 

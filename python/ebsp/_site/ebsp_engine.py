@@ -4,10 +4,10 @@
 `ebsp train --device` starts this with these descriptors. The package around it
 is loaded under another name, as in sitecustomize.py.
 """
-import importlib
 import os
 import signal
 import sys
+from importlib import import_module
 from types import ModuleType
 
 if __name__ == "__main__":
@@ -16,5 +16,10 @@ if __name__ == "__main__":
         signal.signal(getattr(signal, name), signal.SIG_IGN)
     package = sys.modules["_ebsp_of_run"] = ModuleType("_ebsp_of_run")
     package.__path__ = [os.path.dirname(os.path.dirname(__file__))]
-    importlib.import_module("_ebsp_of_run._engine.main").main(
-        *map(int, sys.argv[1:]))
+    socket, *regions = map(int, sys.argv[1:])
+    upgrade = import_module("_ebsp_of_run._versions").name_upgrade()
+    if upgrade:
+        channel = import_module("_ebsp_of_run._engine.channel").Channel(socket)
+        channel.refuse(upgrade)
+    else:
+        import_module("_ebsp_of_run._engine.main").main(socket, *regions)

@@ -2,7 +2,8 @@
 """usage: python3 -I ebsp_guess.py COMMAND...
 
 `ebsp run` without -p calls this before it starts the command. The exit status
-tells whether that will probably join by itself.
+tells whether that will probably join by itself. For a shell script this is the
+python3 of PATH, which may be older than the Python that the script activates.
 """
 import importlib
 import os

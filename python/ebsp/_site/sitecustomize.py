@@ -4,18 +4,17 @@
 `ebsp run` puts this folder first in PYTHONPATH, and EBSP_HOOK says for what.
 The package around it is loaded under another name, because the user may have
 installed another release of ebsp, or none. Every Python process of the command
-runs this file, so it loads nothing more until a library is imported.
+runs this file, so it loads nothing more until a library is imported. That
+includes tools of the system, so it must run in Python 3.6.
 """
-from __future__ import annotations
-
 import importlib
 import os
 import sys
 from importlib.machinery import ModuleSpec, PathFinder
+from types import ModuleType
 
 TYPE_CHECKING = False  # importing typing would take milliseconds
 if TYPE_CHECKING:
-    from types import ModuleType
     from typing import Any, Callable
 
 _HERE = os.path.dirname(os.path.abspath(__file__))
@@ -57,12 +56,12 @@ _GENERATORS = {"random": "seed", "numpy.random": "seed",
 
 
 class _Finder:
-    def __init__(self, awaited: dict[str, str],
-                 patch: Callable[[ModuleType, str], None]) -> None:
+    def __init__(self, awaited: "dict[str, str]",
+                 patch: "Callable[[ModuleType, str], None]") -> None:
         self._awaited, self._patch = awaited, patch
 
-    def find_spec(self, name: str, path: Any = None,
-                  target: Any = None) -> ModuleSpec | None:
+    def find_spec(self, name: str, path: "Any" = None,
+                  target: "Any" = None) -> "ModuleSpec | None":
         if name == _PACKAGE:  # a loader's process may unpickle parts of it
             package = ModuleSpec(name, None, is_package=True)
             package.submodule_search_locations = [os.path.dirname(_HERE)]
@@ -77,7 +76,7 @@ class _Finder:
             self._patch_after(spec.loader)
         return spec
 
-    def _patch_after(self, loader: Any) -> None:
+    def _patch_after(self, loader: "Any") -> None:
         """One loader may serve many modules, as that of a zip file does."""
         execute = loader.exec_module
 
@@ -90,8 +89,41 @@ class _Finder:
         loader.exec_module = execute_and_patch
 
 
+def _load(part: str) -> ModuleType:
+    return importlib.import_module(f"{_PACKAGE}.{part}")
+
+
+def _name_upgrade() -> str:
+    version = getattr(sys.modules.get("torch"), "__version__", None)
+    return str(_load("_versions").name_upgrade(version))
+
+
+def _is_command() -> bool:
+    """Whether the run has started this process, and not a shell or a script.
+    """
+    try:
+        with open(f"/proc/{os.getppid()}/environ", "rb") as variables:
+            return b"EBSP_WORKER=" not in variables.read()
+    except OSError:
+        return False
+
+
+def _refuse(torch: ModuleType) -> None:
+    """Ends the run's command at once. A process that it starts may be a tool
+    in an environment of its own, and so ends only if it begins to train."""
+    def end(*args: object, **options: object) -> None:
+        raise SystemExit(_name_upgrade())
+
+    if _is_command():
+        end()
+    torch.autograd.backward = torch.distributed.init_process_group = end
+
+
 def _install(module: ModuleType, part: str) -> None:
-    importlib.import_module(f"{_PACKAGE}.{part}").install(module)
+    if not _name_upgrade():
+        _load(part).install(module)
+    elif module.__name__ == "torch":
+        _refuse(module)
 
 
 def _watch_files(module: ModuleType, part: str) -> None:
@@ -143,7 +175,7 @@ def _explain_failure(pid: int) -> None:
     if not error and sys.argv[:1] == ["-m"] and "-m" in words:
         error = ImportError(name=words[words.index("-m") + 1])
     if error and os.getpid() == pid:
-        importlib.import_module(f"{_PACKAGE}._host.failures").tell_lack(error)
+        _load("_host.failures").tell_lack(error)
 
 
 def _watch_host() -> None:
@@ -152,12 +184,11 @@ def _watch_host() -> None:
     atexit.register(_explain_failure, os.getpid())
     sys.meta_path.insert(0, _Finder({"huggingface_hub": "_host.failures"},
                                     _install))
-    if unset := os.getenv("EBSP_UNSET"):
-        importlib.import_module(f"{_PACKAGE}._host.variables").watch(
-            set(unset.split()))
+    if os.getenv("EBSP_UNSET") and not _name_upgrade():
+        _load("_host.variables").watch(set(os.environ["EBSP_UNSET"].split()))
     if "EBSP_COPY" in os.environ and os.path.isdir(f"{sys.prefix}/editable"):
-        importlib.import_module(f"{_PACKAGE}._host.editables").prefer_copies(
-            os.getenv("EBSP_COPY_OF", ""), os.environ["EBSP_COPY"])
+        _load("_host.editables").prefer_copies(os.getenv("EBSP_COPY_OF", ""),
+                                               os.environ["EBSP_COPY"])
 
 
 def _run_hidden_module() -> None:
@@ -171,13 +202,15 @@ def _run_hidden_module() -> None:
         spec.loader.exec_module(module)
 
 
-if {"EBSP_HOOK", "EBSP_SCRIPT_SEED", "EBSP_HOOK_SEEDED"} <= set(os.environ):
+# Before Python 3.8 this file runs without sys.argv, and _host does not parse.
+if sys.version_info >= (3, 8) and set(os.environ) >= {
+        "EBSP_HOOK", "EBSP_SCRIPT_SEED", "EBSP_HOOK_SEEDED"}:
     _share_seeds(os.environ["EBSP_SCRIPT_SEED"],
                  os.environ["EBSP_HOOK_SEEDED"])
 sys.meta_path.insert(0, _Finder(_HOOKS.get(os.getenv("EBSP_HOOK", ""), {}),
                                 _install))
 if os.getenv("EBSP_HOOK") == "auto":
     sys.meta_path.insert(0, _Finder(_FILES, _watch_files))
-if os.getenv("EBSP_ON_HOST") == "1":
+if sys.version_info >= (3, 8) and os.getenv("EBSP_ON_HOST") == "1":
     _watch_host()
 _run_hidden_module()

@@ -14,6 +14,12 @@ import os
 from typing import Any, Iterable, Sequence, TypeVar, cast
 
 import torch
+
+from .. import _versions
+
+if _upgrade := _versions.name_upgrade(torch.__version__):
+    raise SystemExit(_upgrade)  # before an older PyTorch fails at an import
+
 from torch.nn import Module
 from torch.optim import Optimizer
 
