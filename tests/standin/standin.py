@@ -72,7 +72,7 @@ def _get_setting(name: str, default: str, index: int) -> str:
     return entries[_visible[index] % len(entries)]
 
 
-_torch: Any = torch  # whose types are checked against version 1.13
+_torch: Any = torch  # for the names that have no annotations
 
 
 class _Event(_torch.Event):  # type: ignore[misc]
@@ -106,7 +106,7 @@ def _describe(index: int) -> SimpleNamespace:
     return SimpleNamespace(
         name=f"stand-in {number}", major=_get_major(index), minor=6,
         uuid=uuid.uuid5(uuid.NAMESPACE_OID, str(number)),
-        total_memory=int(cards[index].memory))
+        total_memory=int(cards[index].memory), is_integrated=0)
 
 
 def _get_used(device: Any = None) -> int:

@@ -27,8 +27,7 @@ class Refusals:
         _claim.before_join.add(self._unhook)
 
     def note_optimizer(self, optimizer: Any) -> None:
-        """PyTorch 1.13 has no hooks for steps."""
-        if _claim.is_open() and hasattr(optimizer, "register_step_pre_hook"):
+        if _claim.is_open():
             self._hooks.append(optimizer.register_step_pre_hook(
                 pytorch.uncompiled(lambda opt, *_: self._note_step(opt))))
 

@@ -58,8 +58,8 @@ def _name(card: Any, entry: str) -> str:
 
 
 def _identify(card: Any, entry: str) -> int:
-    """Old versions of PyTorch know no UUID. The parts of a partitioned card
-    may all have the same, and so may cheap cards of one make."""
+    """PyTorch may know no UUID of an Intel card. The parts of a partitioned
+    card may all have the same, and so may cheap cards of one make."""
     if entry.startswith("MIG-") or not hasattr(card, "uuid"):
         return digest([_read_boot(), platform.node(), entry])
     return digest([_read_boot(), card.uuid, *(

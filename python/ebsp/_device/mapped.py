@@ -4,13 +4,13 @@ vector, so that a small GPU has its memory for its share."""
 from __future__ import annotations
 
 from functools import lru_cache
-from typing import Callable, Mapping, NamedTuple, Protocol
+from typing import Mapping, NamedTuple, Protocol
 
 import torch
 from torch import Tensor
 
 from .._error import Error
-from .._patch.pytorch import CHECKED, copy_all
+from .._patch.pytorch import copy_all
 from .vector import Vector, Vectors
 
 # Marks the rows that a sparse gradient lacks, which an optimizer treats
@@ -106,8 +106,8 @@ class Mapped:
             ((x != 0) | ~x.signbit()).view(len(x), -1).any(1)
             for x in view.chunk(len(view) // _count_rows(view) + 1)
         ]).nonzero().t()
-        build: Callable[..., Tensor] = torch.sparse_coo_tensor
-        return build(rows, view[rows[0]], view.shape, **CHECKED).to(like)
+        return torch.sparse_coo_tensor(rows, view[rows[0]], view.shape,
+                                       check_invariants=True).to(like)
 
     def add(self, address: int, i: int, tensor: Tensor) -> None:
         """Adds a tensor of the vector to `tensor`, a few rows at a time."""

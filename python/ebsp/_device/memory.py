@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import platform
 from functools import lru_cache
 from typing import Any, Iterable
 
@@ -129,7 +128,7 @@ def is_main_memory(device: torch.device) -> bool:
     """The GPUs of Jetson and DGX Spark have no memory of their own."""
     cuda: Any = torch.cuda
     return device.type == "cpu" or device.type == "cuda" and bool(
-        getattr(cuda.get_device_properties(device), "is_integrated", False))
+        cuda.get_device_properties(device).is_integrated)
 
 
 def find_generators(device: torch.device) -> list[torch.Generator]:
@@ -142,7 +141,7 @@ def find_generators(device: torch.device) -> list[torch.Generator]:
 
 def describe_machine(device: torch.device) -> str:
     """Machines with the same description round alike."""
-    gpus, cpu = find_gpus(device), getattr(torch.backends, "cpu", None)
+    gpus = find_gpus(device)
     name = (gpus.get_device_name(device) if gpus
-            else cpu.get_cpu_capability() if cpu else platform.node())
+            else torch.backends.cpu.get_cpu_capability())
     return f"{torch.__version__} {device.type} {name}"

@@ -2,7 +2,6 @@
 """The layers and the loss of a job, as the native engine computes them."""
 from __future__ import annotations
 
-import math
 from typing import Any, NamedTuple, Protocol
 
 import torch
@@ -35,7 +34,7 @@ def _mix(x: Tensor) -> Tensor:
 class Network:
     def __init__(self, description: Description) -> None:
         self._description = description
-        names: dict[str, Any] = {"math": math, "torch": torch, "F": functional}
+        names: dict[str, Any] = {"torch": torch, "F": functional}
         exec(compile(description.code, "<the job's layers>", "exec"), names)
         self._forward = names["forward"]
         self._keys: Tensor | None = None  # None: it evaluates

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import time
-from typing import Any, Sequence
+from typing import Sequence
 
 import torch
 from torch import Tensor
@@ -14,8 +14,6 @@ from .channel import Channel, Kind, Packet, Region
 from .description import Description
 from .network import Batch, Network
 from .tensors import Tensors
-
-_torch: Any = torch
 
 
 class Server:
@@ -94,7 +92,7 @@ class Server:
         return self._places[call.position].take()
 
     def _forward(self, batch: Batch, trains: bool) -> Tensor:
-        with (_torch.autocast(self._device.type, torch.bfloat16)
+        with (torch.autocast(self._device.type, torch.bfloat16)
               if self._description.has_bfloat16
               else contextlib.nullcontext()):
             return self._network.forward(self._tensors, batch, trains).float()

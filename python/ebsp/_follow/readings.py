@@ -91,7 +91,7 @@ class Reading:
         self.has_numbers = (
             loops.is_of_pytorch(iterator) and loader.batch_sampler is not None
             and not isinstance(loader.dataset, IterableDataset)
-            and getattr(loader, "in_order", True))
+            and loader.in_order)
         self.n_taken = 0  # by the script
         self.n_used = 0  # backward passes that have followed a new one
         self.size = 0  # of the last one taken, if its samples have numbers

@@ -10,11 +10,9 @@ import torch.nn.functional as functional
 from torch import Tensor
 
 from . import names
-from .losses import is_compiling, is_functional, keep_scriptable
-from .names import Names, optional, present, wrap
+from .losses import keep_scriptable
+from .names import Names, present, wrap
 from .pytorch import uncompiled
-
-_is_transforming = getattr(torch._C, "_are_functorch_transforms_active", bool)
 
 
 class Call(NamedTuple):
@@ -31,18 +29,19 @@ class Call(NamedTuple):
 
 def list_names() -> list[Names]:
     return [present(torch, "batch_norm batch_norm_update_stats "
-                    "native_batch_norm ops.aten.native_batch_norm_backward"),
-            optional("_C _are_functorch_transforms_active")]
+                    "native_batch_norm ops.aten.native_batch_norm_backward "
+                    "_C._are_functorch_transforms_active")]
 
 
 def differentiate(*args: Any) -> Any:
     """The backward pass of native_batch_norm."""
-    return getattr(torch, "ops").aten.native_batch_norm_backward(*args)
+    return torch.ops.aten.native_batch_norm_backward(*args)
 
 
 def _is_traced(x: Any) -> bool:
-    return (is_compiling() or _is_transforming() or torch.jit.is_tracing()
-            or not isinstance(x, Tensor) or x.is_meta or is_functional(x)
+    return (torch.compiler.is_compiling() or torch.jit.is_tracing()
+            or torch._C._are_functorch_transforms_active()
+            or not isinstance(x, Tensor) or x.is_meta
             or type(x).__torch_dispatch__ is not Tensor.__torch_dispatch__)
 
 

@@ -11,10 +11,12 @@ from torch.nn.parallel import DistributedDataParallel, distributed
 from torch.utils.data import dataloader
 
 from . import names
-from .losses import is_compiling
 from .names import Names, later, optional, present, wrap
 
 _Function = Callable[..., Any]
+
+# In torch.distributed a function hides the module of the same name.
+_RENDEZVOUS = sys.modules.get("torch.distributed.rendezvous")
 
 
 def list_names() -> list[Names]:
@@ -28,7 +30,9 @@ def list_names() -> list[Names]:
               "require_backward_grad_sync require_forward_param_sync"),
         present(torch.autograd,
                 "Variable._execution_engine.queue_callback(callback)"),
-        optional("_disable_dynamo _create_c10d_store _gpu_gather")]
+        present(torch, "_disable_dynamo"),
+        present(_RENDEZVOUS, "TCPStore _create_c10d_store"),
+        optional("_gpu_gather")]
 
 
 def check() -> None:
@@ -47,22 +51,17 @@ def open_store(make: _Function, *args: Any, **options: Any) -> Any:
 
 
 def do_without_libuv() -> None:
-    # In torch.distributed a function hides the module of the same name.
-    module = sys.modules.get("torch.distributed.rendezvous")
-    if hasattr(module, "TCPStore"):
-        wrap(module, "TCPStore", open_store)
+    wrap(_RENDEZVOUS, "TCPStore", open_store)
 
 
 def wrap_stores(wrapper: _Function) -> None:
-    module = sys.modules.get("torch.distributed.rendezvous")
-    if hasattr(module, "_create_c10d_store"):
-        wrap(module, "_create_c10d_store", wrapper)
+    wrap(_RENDEZVOUS, "_create_c10d_store", wrapper)
 
 
 def watch_gathers(listener: Callable[[Any, Any], None]) -> None:
     """The listener gets the own tensor and the group of each gather."""
     def gather(own: _Function, *args: Any, **options: Any) -> Any:
-        if not is_compiling():
+        if not torch.compiler.is_compiling():
             tensor = args[1] if len(args) > 1 else options.get(
                 "tensor", options.get("input_tensor"))
             listener(tensor,
@@ -167,5 +166,4 @@ def call_after_pass(callback: Callable[[], None]) -> None:
 def untraced(function: _Function) -> Any:
     """Keeps torch.compile out of a function, and unlike compiler.disable does
     not import the compiler into every process that imports PyTorch."""
-    disable = getattr(torch, "_disable_dynamo", None)
-    return disable(function) if disable else function
+    return torch._disable_dynamo(function)

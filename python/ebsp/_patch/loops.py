@@ -9,6 +9,7 @@ import sys
 from typing import Any, Callable, ContextManager, Iterator, Protocol
 
 import torch
+from torch.compiler import is_compiling
 from torch.utils.data import dataloader
 
 from . import losses, names
@@ -17,7 +18,6 @@ from .pytorch import get_members, is_in_compiler, is_own_hook, uncompiled
 
 _Function = Callable[..., Any]
 
-_torch: Any = torch  # for the names that differ between releases
 _LOSSES = ("cross_entropy_loss nll_loss_nd binary_cross_entropy mse_loss "
            "l1_loss smooth_l1_loss huber_loss").split()
 _SAVED = "_raw_saved_"  # the prefix of a node's attributes for its activations
@@ -97,7 +97,7 @@ def wrap_calls(observer: Observer, with_losses: bool = True) -> None:
     def patch(own: _Function, is_method: bool) -> Any:
         @names.wraps(own)
         def call(*args: Any, **options: Any) -> Any:
-            if losses.is_compiling() or observer.is_inside or is_tried():
+            if is_compiling() or observer.is_inside or is_tried():
                 return own(*args, **options)
             if kept := enter(args[0] if is_method else own, (args, options)):
                 return kept[0]
@@ -140,23 +140,16 @@ def is_compiled(module: Any) -> bool:
 
 def save_autocast() -> Callable[[], ContextManager[object]]:
     """The result restores the present settings in a context."""
-    def read(device: str) -> tuple[bool, Any]:
-        if hasattr(torch, "get_autocast_dtype"):  # from 2.4 on
-            return (_torch.is_autocast_enabled(device),
-                    _torch.get_autocast_dtype(device))
-        if device == "cuda":
-            return _torch.is_autocast_enabled(), torch.get_autocast_gpu_dtype()
-        return torch.is_autocast_cpu_enabled(), torch.get_autocast_cpu_dtype()
-
     @contextlib.contextmanager
     def restoring() -> Iterator[None]:
         with contextlib.ExitStack() as stack:
             for device, (is_on, dtype) in saved.items():
-                if is_on or read(device)[0]:
-                    stack.enter_context(_torch.autocast(device, dtype, is_on))
+                if is_on or torch.is_autocast_enabled(device):
+                    stack.enter_context(torch.autocast(device, dtype, is_on))
             yield
 
-    saved = {device: read(device) for device in ("cpu", "cuda")}
+    saved = {x: (torch.is_autocast_enabled(x), torch.get_autocast_dtype(x))
+             for x in ("cpu", "cuda")}
     return restoring
 
 

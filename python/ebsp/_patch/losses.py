@@ -53,20 +53,12 @@ Observer = Callable[[Callable[[Tensor], Tensor], Tensor, Labels], Tensor]
 Follower = Callable[[Tensor, Labels], Tensor]
 
 _MEAN = 1  # the number of that reduction
-# It is public from PyTorch 2.3 on.
-is_compiling = getattr(getattr(torch, "compiler", None), "is_compiling",
-                       getattr(torch._utils, "is_compiling", bool))
-_is_wrapped = getattr(getattr(torch._C, "_functorch", None),
-                      "is_functorch_wrapped_tensor", None)
-# The compiler of PyTorch 2.0 and 2.1 traces with such tensors. They have no
-# memory, and no class of their own.
-is_functional = getattr(torch, "_is_functional_tensor", lambda x: False)
 
 
 def list_names() -> list[Names]:
-    return [present(torch, "_C._nn.cross_entropy_loss _C._nn.nll_loss_nd"),
-            optional("_register_builtin _functorch _utils "
-                     "_is_functional_tensor")]
+    return [present(torch, "_C._nn.cross_entropy_loss _C._nn.nll_loss_nd "
+                    "_C._functorch.is_functorch_wrapped_tensor"),
+            optional("_register_builtin")]
 
 
 def keep_scriptable(module: Any, name: str) -> None:
@@ -78,8 +70,8 @@ def keep_scriptable(module: Any, name: str) -> None:
 
 def _is_plain(x: Any) -> bool:
     """Not a tensor that is being traced, or transformed as by vmap."""
-    return type(x) is Tensor and not (
-        is_functional(x) or _is_wrapped and _is_wrapped(x))
+    return (type(x) is Tensor
+            and not torch._C._functorch.is_functorch_wrapped_tensor(x))
 
 
 def watch_means(observe: Observer,
@@ -88,7 +80,7 @@ def watch_means(observe: Observer,
     with another reduction passes through `follow`."""
     def compute(own: Callable[..., Tensor], *args: Any,
                 **options: Any) -> Any:
-        if (is_compiling() or len(args) < 5
+        if (torch.compiler.is_compiling() or len(args) < 5
                 or not (_is_plain(args[0]) and _is_plain(args[1]))
                 or args[1].is_floating_point()):
             return own(*args, **options)

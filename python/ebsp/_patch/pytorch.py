@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import functools
-import importlib
 import inspect
 import numbers
 import operator
@@ -19,8 +18,9 @@ from typing import Any, Callable, Hashable, Iterator
 import torch
 import torch.nn.functional as functional
 from torch import Tensor, nn
+from torch.amp import GradScaler
 from torch.nn import Module
-from torch.optim import Optimizer, lr_scheduler
+from torch.optim import Optimizer
 
 from .._error import PACKAGE
 from . import names
@@ -29,14 +29,7 @@ from .names import Names, later, optional, present, wrap
 _Function = Callable[..., Any]
 
 _torch: Any = torch  # for the names that have no annotations
-_VERSION = tuple(map(int, torch.__version__.split(".")[:2]))
 _OPTIMIZERS = sys.modules[Optimizer.__module__]  # has the hooks of all of them
-_HAS_STEP_HOOKS = hasattr(Optimizer, "register_step_post_hook")  # from 2.0 on
-# In the first versions of PyTorch 2, torch.compile switches these hooks off.
-_KEEPS_STEP_HOOKS = _VERSION >= (2, 5)
-_HAS_WIDE_NORMS = _VERSION >= (2, 4)
-# The options for a sparse tensor whose indices come from a file or a peer.
-CHECKED = {"check_invariants": True} if _VERSION >= (2, 0) else {}
 _COMPILER = "torch._dynamo.convert_frame"
 _PIECE = 1 << 18  # numbers that are converted at a time
 _NARROW = torch.float16, torch.bfloat16, torch.float32
@@ -46,7 +39,7 @@ _DRAWS = {torch: ("rand", "randn", "randint", "rand_like", "randn_like",
 
 
 def list_names() -> list[Names]:
-    table = [
+    return [
         present(torch, "autograd.backward(tensors, grad_tensors, ...) "
                 "save(obj, f, ...) serialization _foreach_mul_ "
                 "utils.data._utils.pin_memory.pin_memory(data) "
@@ -57,29 +50,24 @@ def list_names() -> list[Names]:
         later(torch.utils.data.dataloader._BaseDataLoaderIter,
               "_index_sampler"),
         present(Tensor, "_version _base _backward_hooks _indices _values "
-                "_make_subclass _make_wrapper_subclass"),
+                "_make_subclass _make_wrapper_subclass "
+                "_post_accumulate_grad_hooks"),
         present(torch, "_C._DisableTorchDispatch _C.DisableTorchFunction"),
         optional("_empty_affine_quantized "
                  "_empty_per_channel_affine_quantized"),
         present(Module(), "_parameters _buffers _modules _forward_pre_hooks "
                 "_non_persistent_buffers_set"),
-        present(_get_scaler(), "scale(...) step(self, optimizer, ...)"),
-        present(torch, "_foreach_norm"),
-        optional("_foreach_copy_ _orig_mod _iterator "
-                 "_saved_reduction _C _storage_Use_Count _cdata "
-                 "_post_accumulate_grad_hooks _is_multithreading_enabled"),
+        present(GradScaler, "scale(...) step(self, optimizer, ...)"),
+        present(torch, "_foreach_copy_ _foreach_norm"),
+        present(_OPTIMIZERS, "_global_optimizer_pre_hooks "
+                "_global_optimizer_post_hooks"),
+        later(Optimizer, "_optimizer_step_pre_hooks "
+              "_optimizer_step_post_hooks"),
+        optional("_orig_mod _iterator _saved_reduction _storage_Use_Count "
+                 "_cdata"),
         # These tell schedulers and gradient scalers about an optimizer.
-        optional("_with_counter _wrapped_by_lr_sched _step_count _opt_called "
+        optional("_wrapped_by_lr_sched _opt_called "
                  "_step_supports_amp_scaling")]
-    if not hasattr(lr_scheduler, "LRScheduler"):  # before 2.0
-        table.append(present(lr_scheduler, "_LRScheduler"))
-    if _HAS_STEP_HOOKS:
-        table += [
-            present(_OPTIMIZERS, "_global_optimizer_pre_hooks "
-                    "_global_optimizer_post_hooks"),
-            later(Optimizer, "_optimizer_step_pre_hooks "
-                  "_optimizer_step_post_hooks")]
-    return table
 
 
 def check() -> None:
@@ -88,16 +76,15 @@ def check() -> None:
 
 def has_backward_threads() -> bool:
     """Whether a backward pass that this thread begins runs in a thread for
-    each device. PyTorch 1 offers no choice."""
-    ask = getattr(torch._C, "_is_multithreading_enabled", None)
-    return not ask or bool(ask())
+    each device."""
+    return bool(torch.autograd.is_multithreading_enabled())
 
 
 def keep_backward_in_thread() -> None:
     """Hooks and collectives then come one at a time, in the same order as on
     one device. The GPUs still compute side by side."""
-    choose = getattr(torch.autograd, "set_multithreading_enabled", None)
-    if choose and has_backward_threads():
+    choose = torch.autograd.set_multithreading_enabled
+    if has_backward_threads():
         choose(False)
         names.on_undo(functools.partial(choose, True))
 
@@ -105,11 +92,7 @@ def keep_backward_in_thread() -> None:
 def uncompiled(function: _Function) -> Any:
     """Keeps torch.compile out of a function. This imports the compiler, and
     that may import transformers, so it must not come within `import torch`."""
-    if not hasattr(torch, "compile"):
-        return function
-    compiler: Any = (getattr(torch, "compiler", None)  # from 2.1 on
-                     or importlib.import_module("torch._dynamo"))
-    return names.hide_inner(compiler.disable(function))
+    return names.hide_inner(torch.compiler.disable(function))
 
 
 # ---- tensors, modules and loaders ----
@@ -119,12 +102,13 @@ get_version: Callable[[Tensor], int] = operator.attrgetter("_version")
 
 
 def get_default_device() -> torch.device:
+    """That of PyTorch 2.6 overlooks `with torch.device(...)`."""
     return torch.empty(0).device
 
 
 def on_device(device: torch.device | None) -> Any:
-    """Makes it the default device in this context, from PyTorch 2 on."""
-    is_other = hasattr(device, "__enter__") and device != get_default_device()
+    """Makes it the default device in this context."""
+    is_other = device is not None and device != get_default_device()
     return device if is_other else contextlib.nullcontext()
 
 
@@ -144,14 +128,8 @@ def get_entries(sparse: Tensor) -> tuple[Tensor, Tensor]:
 
 @contextlib.contextmanager
 def _bypassing_subclasses() -> Iterator[None]:
-    guard = _torch._C._DisableTorchDispatch()  # which holds while it lives
-    try:
-        with _torch._C.DisableTorchFunction(), (
-                guard if hasattr(guard, "__enter__")
-                else contextlib.nullcontext()):
-            yield
-    finally:
-        del guard
+    with _torch._C._DisableTorchDispatch(), _torch._C.DisableTorchFunction():
+        yield
 
 
 def has_memory(tensor: Any) -> bool:
@@ -188,15 +166,12 @@ def make_quantized(shape: list[int], scheme: tuple[Any, ...],
 
 
 def copy_all(targets: list[Tensor], sources: list[Tensor]) -> None:
-    """PyTorch 2 copies a list of tensors at once."""
-    if copy_list := targets and getattr(torch, "_foreach_copy_", None):
-        try:
-            copy_list(targets, sources)
-            return
-        except Exception:  # a subclass may lack it; any other error recurs
-            pass
-    for target, source in zip(targets, sources):
-        target.copy_(source)
+    try:
+        if targets:
+            torch._foreach_copy_(targets, sources)
+    except Exception:  # a subclass may lack it; any other error recurs
+        for target, source in zip(targets, sources):
+            target.copy_(source)
 
 
 def cut(x: Tensor, most: int) -> Iterator[Tensor]:
@@ -222,10 +197,10 @@ def measure_all(tensors: list[Tensor]) -> Tensor:
     device of the first. It takes a few kernels, and does not wait for them."""
     measure: Any = torch._foreach_norm
     # A sum of 16 bits would hide small changes.
-    wide = {"dtype": torch.float32} if _HAS_WIDE_NORMS and all(
+    wide = {"dtype": torch.float32} if all(
         x.dtype in _NARROW for x in tensors) else {}
     with torch.no_grad():
-        if (wide and all(x.device.type == "cpu" for x in tensors)
+        if (wide and all(x.is_cpu for x in tensors)
                 and any(x.element_size() == 2 for x in tensors)):
             return torch.tensor(list(map(_measure_in_pieces, tensors)),
                                 dtype=torch.float32, device="cpu")
@@ -236,12 +211,12 @@ def measure_all(tensors: list[Tensor]) -> Tensor:
 
 
 def owns_memory(tensor: Tensor) -> bool:
-    """Tells whether it is certain that no other tensor has its storage."""
+    """Tells whether it is certain that no other tensor has its storage.
+    PyTorch 2.6 for the processor cannot count the users of one."""
     count = getattr(torch._C, "_storage_Use_Count", None)
     if not count:
         return False
-    newer: Any = tensor
-    storage = newer.untyped_storage()  # which counts as a user, too
+    storage = tensor.untyped_storage()  # which counts as a user, too
     return bool(count(storage._cdata) == 2)
 
 
@@ -460,7 +435,7 @@ def watch_steps(opt: Any, before_update: Callable[[], None],
     """PyTorch's hooks serve for its own optimizers. Others may lack them, or
     run them twice because their step calls that of their parent."""
     before_update, after_step = map(uncompiled, (before_update, after_step))
-    if _KEEPS_STEP_HOOKS and not wrap_closure and _is_of_pytorch(opt):
+    if not wrap_closure and _is_of_pytorch(opt):
         _hook_steps(opt, before_update, after_step)
         return
 
@@ -495,10 +470,6 @@ def watch_new_optimizers(on_new: Callable[[Optimizer], None]) -> None:
     names.watch(Optimizer, "__init__", lambda opt, _: on_new(opt))
 
 
-def _get_scaler() -> Any:
-    return vars(torch.amp).get("GradScaler") or torch.cuda.amp.GradScaler
-
-
 def watch_scaling(on_scaled: Callable[[Any, Any], None],
                   may_compile: bool = False) -> None:
     """Reports each GradScaler that is on, with the losses that it returns."""
@@ -508,7 +479,7 @@ def watch_scaling(on_scaled: Callable[[Any, Any], None],
         if scaler.is_enabled():
             on_scaled(scaler, outputs)
 
-    names.watch(_get_scaler(), "scale", after)
+    names.watch(GradScaler, "scale", after)
 
 
 def wrap_scaled_steps(wrapper: Callable[[Any, _Function], Any]) -> None:
@@ -518,13 +489,12 @@ def wrap_scaled_steps(wrapper: Callable[[Any, _Function], Any]) -> None:
         return wrapper(optimizer,
                        lambda: own(scaler, optimizer, *args, **options))
 
-    wrap(_get_scaler(), "step", step)
+    wrap(GradScaler, "step", step)
 
 
 def replace_step(opt: Any, step: _Function) -> None:
     function = uncompiled(step)
-    # Schedulers of PyTorch 1 and 2 warn about a step() without their marks.
-    vars(function).update(_with_counter=True, _wrapped_by_lr_sched=True)
+    function._wrapped_by_lr_sched = True  # or a scheduler would warn
     opt.step = MethodType(function, opt)
 
 
@@ -556,16 +526,9 @@ def _call_hooks(opt: Optimizer, holder: object, name: str) -> None:
 
 # ---- schedulers ----
 
-def get_scheduler_class() -> Any:
-    is_public = hasattr(lr_scheduler, "LRScheduler")
-    return getattr(lr_scheduler,
-                   "LRScheduler" if is_public else "_LRScheduler")
-
-
 def allow_early_step(opt: Any) -> None:
     """A worker that comes late steps its scheduler before its optimizer, which
-    PyTorch 1 and 2 would warn about."""
-    opt._step_count = getattr(opt, "_step_count", 0) or 1
+    PyTorch would warn about."""
     opt._opt_called = True
 
 
@@ -617,7 +580,7 @@ def replacing_backward(wrapper: _Function) -> Any:
 @contextlib.contextmanager
 def without_gradient(leaf: Tensor) -> Iterator[None]:
     """Sets aside its gradient, and the hooks that may step with a new one."""
-    hooks = getattr(leaf, "_post_accumulate_grad_hooks", None) or {}
+    hooks = leaf._post_accumulate_grad_hooks or {}
     gradient, leaf.grad, saved = leaf.grad, None, dict(hooks)
     hooks.clear()
     try:
@@ -627,15 +590,11 @@ def without_gradient(leaf: Tensor) -> Iterator[None]:
         hooks.update(saved)
 
 
-def can_do_without_compiler() -> bool:
-    return hasattr(getattr(torch, "compiler", None), "set_stance")
-
-
 def without_compiler() -> Any:
-    """From PyTorch 2.6 on, compiled functions run as they are written in this
-    context. Otherwise each new size would be compiled."""
-    if can_do_without_compiler() and "torch._dynamo" in sys.modules:
-        return _torch.compiler.set_stance("force_eager")
+    """Compiled functions run as they are written in this context. Otherwise
+    each new size would be compiled."""
+    if "torch._dynamo" in sys.modules:
+        return torch.compiler.set_stance("force_eager")
     return contextlib.nullcontext()
 
 
@@ -682,7 +641,7 @@ def would_be_compiled() -> bool:
 
 def is_in_compiler() -> bool:
     """Whether the compiler itself makes this call, to try it on tensors
-    without memory. In older releases `is_compiling` does not tell that."""
+    without memory. In PyTorch 2.6 `is_compiling` does not tell that."""
     frame: FrameType | None = sys._getframe()
     while frame and frame.f_globals.get("__name__") != _COMPILER:
         frame = frame.f_back
@@ -727,8 +686,7 @@ def holding_noise(whole: Module, on_noise: Callable[[Hashable, Tensor], None]
             for name in dir(functional):
                 if "dropout" in name:
                     wrap(functional, name, keep)
-                elif name == "scaled_dot_product_attention":
-                    wrap(functional, name, attend)
+            wrap(functional, "scaled_dot_product_attention", attend)
             for module in whole.modules():
                 for name in find_dropout_rates(module):
                     names.assign(module, name, 0.0)

@@ -162,9 +162,6 @@ class Test:
                 loops.has_backward_hooks,
                 [*module.modules(), *module.parameters()])):
             raise Failure("a hook watches its gradients")
-        if not pytorch.can_do_without_compiler() and any(
-                map(loops.is_compiled, module.modules())):
-            raise Failure("compiled code is tested only from PyTorch 2.6 on")
         return guesses
 
     @contextlib.contextmanager
@@ -183,10 +180,7 @@ class Test:
     def normalize(self, call: batch_norm.Call) -> Tensor:
         """Takes the place of BatchNorm."""
         self.has_norm = True
-        # Before PyTorch 2.6 a test meets no compiled module, but functions
-        # that are kept from the compiler look like compiled ones.
-        if (not self._may_hide_norm and pytorch.can_do_without_compiler()
-                and pytorch.would_be_compiled()):
+        if not self._may_hide_norm and pytorch.would_be_compiled():
             raise Failure("compiled code hides its BatchNorm, unless the run "
                           "has --batch-norm sync or local")
         if self._coming is None:

@@ -22,8 +22,6 @@ from .._script import LIBRARIES, is_of_script
 # The classes written in C from which one may derive.
 _BASES: tuple[Any, ...] = SimpleNamespace, dict, list, tuple, object
 _NEUTRAL = {*_BASES, *Namespace.__mro__, abc.ABC, Generic}
-_STANDARD = getattr(sys, "stdlib_module_names",
-                    ("abc", "argparse", "builtins", "collections", "typing"))
 
 
 def get_name(kind: type) -> list[str]:
@@ -57,7 +55,7 @@ def _belongs_to(kind: type, owners: Iterable[type]) -> bool:
     """Whether it is of an owner's package, or that owner's module has imported
     it. What Python and PyTorch define has more state than its attributes."""
     package = _get_package(kind)
-    return package not in (*LIBRARIES, *_STANDARD) and any(
+    return package not in (*LIBRARIES, *sys.stdlib_module_names) and any(
         _get_package(base) == package or kind is get_attributes(
             sys.modules.get(base.__module__)).get(kind.__name__)
         for owner in owners for base in owner.__mro__)

@@ -30,15 +30,14 @@ _FIRST_SCALE, _SCALE = 2.0 ** 40, 2.0 ** 10
 _PATIENCE_S = 600
 # A script that calls ebsp.rank() would keep its lead, however slow that is.
 _RANK = int(os.environ.get("EBSP_RANK", 0))
-_AMP: Any = torch.amp
 
 
 def _describe_machine() -> dict[str, Any]:
     found = {"torch": torch.__version__, "device": "cpu", "gpus": [],
              "bfloat16": True}
     for device in "xpu", "cuda":
-        backend: Any = getattr(torch, device, None)
-        if backend and backend.is_available():
+        backend = getattr(torch, device)
+        if backend.is_available():
             cards = map(backend.get_device_properties,
                         range(backend.device_count()))
             found.update(device=device, bfloat16=backend.is_bf16_supported(),
@@ -90,7 +89,9 @@ class _Training:
             self._spread_model()
         self._opt = torch.optim.SGD(self._model.parameters(), 0.1,
                                     momentum=0.9)
-        self._scaler = self._make_scaler()
+        self._scaler = torch.amp.GradScaler(
+            self._device, _FIRST_SCALE, backoff_factor=_SCALE / _FIRST_SCALE,
+            enabled=self._is_scaled)
         self._seen: dict[str, Any] = {"largest": 0, "ends": [], "times": []}
 
     def _make_model(self) -> Any:
@@ -109,13 +110,6 @@ class _Training:
         later[0].register_forward_pre_hook(lambda _, x: x[0].to(second))
         later[-1].register_forward_hook(lambda _, x, y: y.to(self._device))
 
-    def _make_scaler(self) -> Any:
-        options = {"init_scale": _FIRST_SCALE, "enabled": self._is_scaled,
-                   "backoff_factor": _SCALE / _FIRST_SCALE}
-        if hasattr(_AMP, "GradScaler"):  # from PyTorch 2.3 on
-            return _AMP.GradScaler(self._device, **options)
-        return torch.cuda.amp.GradScaler(**options)
-
     def _read_clock(self) -> float:
         if self._backend:
             self._backend.synchronize()
@@ -130,7 +124,7 @@ class _Training:
         self._seen["largest"] = max(self._seen["largest"], len(rows))
         rows = rows[:, None] + torch.arange(self._scene.length)
         rows = (rows.flatten() % _ROWS).to(self._device, non_blocking=True)
-        with (_AMP.autocast(self._device, torch.float16) if self._is_scaled
+        with (torch.autocast(self._device, torch.float16) if self._is_scaled
               else contextlib.nullcontext()):
             output = self._model(self._x[rows])
         loss = (output.float() - self._y[rows]).square().mean()

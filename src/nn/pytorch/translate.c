@@ -17,13 +17,7 @@ const char pytorch_functions[] =
     "    \"\"\"Causal attention; x has queries, keys and values side by side.\"\"\"\n"
     "    q, k, v = (part.unflatten(2, (heads, -1)).transpose(1, 2)\n"
     "               for part in x.chunk(3, 2))\n"
-    "    if hasattr(F, \"scaled_dot_product_attention\"):  # from PyTorch 2 on\n"
-    "        q = q * (scale * math.sqrt(q.shape[3]))  # it divides by that root\n"
-    "        y = F.scaled_dot_product_attention(q, k, v, is_causal=True)\n"
-    "    else:\n"
-    "        scores = q @ k.transpose(2, 3) * scale\n"
-    "        future = torch.ones_like(scores[0, 0]).triu(1).bool()\n"
-    "        y = scores.masked_fill(future, -math.inf).softmax(3) @ v\n"
+    "    y = F.scaled_dot_product_attention(q, k, v, is_causal=True, scale=scale)\n"
     "    return y.transpose(1, 2).flatten(2)\n";
 /* clang-format on */
 

@@ -15,7 +15,7 @@ enum pytorch_use {
 
 /* Appends the body of a method, without a newline at its end.  It reads the
  * samples in `x0` and the tensors in `t`, by their names, and returns what the
- * loss reads.  It needs `math`, `torch`, `F` and pytorch_functions. */
+ * loss reads.  It needs `torch`, `F` and pytorch_functions. */
 int pytorch_translate(struct buf *to, const struct graph *g,
                       enum pytorch_use use, struct err *err);
 extern const char pytorch_functions[];

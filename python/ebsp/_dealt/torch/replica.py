@@ -33,7 +33,7 @@ class Replica:
         self._trained = self._memory.outgoing[:len(table.trained)]
         self._buffers = self._memory.outgoing[len(table.trained):]
         self._absent = client.done.absent = (c_uint8 * len(table.entries))()
-        # PyTorch 2 copies a list at once; a fused kernel serves one type.
+        # The fused kernel that copies a list serves one type.
         types = {x.dtype for x in table.trained + table.get_buffers()}
         self._copy_list = (pytorch.copy_all
                            if len(types) == 1 and torch.float64 not in types

@@ -10,7 +10,7 @@ from torch.utils.data import DataLoader, IterableDataset
 
 from ... import _nested
 from ..._error import warn
-from ..._patch import python, pytorch
+from ..._patch import python
 from ..worker import Worker
 from .replica import Replica
 
@@ -24,8 +24,7 @@ _LOSSES = (nn.CrossEntropyLoss, nn.NLLLoss)
 def find_objects() -> list[Any]:
     """The tensors, optimizers, schedulers and losses of the process. The
     script does not pass all of them, so this searches all objects."""
-    kinds = (Tensor, Optimizer, pytorch.get_scheduler_class(),
-             lr_scheduler.ReduceLROnPlateau, *_LOSSES)
+    kinds = (Tensor, Optimizer, lr_scheduler.LRScheduler, *_LOSSES)
     return python.find_objects(lambda kind: issubclass(kind, kinds))
 
 

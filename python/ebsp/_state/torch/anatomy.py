@@ -13,13 +13,10 @@ from torch import Tensor
 from torch.nn import Parameter
 
 from ..._patch import pytorch
-from ..._patch.pytorch import CHECKED
 from ..._tree import damaged
 from .. import classes
 from ..forms import FORMS, Form, of_type
 
-_torch: Any = torch  # for what PyTorch 1 lacks
-_JAGGED = getattr(torch, "jagged", None)
 _BY_ROWS = torch.sparse_csr, torch.sparse_bsr
 _BY_COLUMNS = torch.sparse_csc, torch.sparse_bsc
 _CONSTANTS = torch.dtype, torch.layout, torch.memory_format, torch.qscheme
@@ -66,20 +63,19 @@ def _split_compressed(x: Any) -> list[Any]:
 
 
 def _build_compressed(layout: Any, *fields: Any) -> Any:
-    return _torch.sparse_compressed_tensor(*fields, layout=layout,
-                                           device=fields[0].device, **CHECKED)
+    return torch.sparse_compressed_tensor(
+        *fields, layout=layout, device=fields[0].device, check_invariants=True)
 
 
 def _build_coordinates(indices: Tensor, values: Tensor, shape: list[int],
                        is_coalesced: bool) -> Any:
-    x = _torch.sparse_coo_tensor(indices, values, shape, device=values.device,
-                                 **CHECKED)
+    x = torch.sparse_coo_tensor(indices, values, shape, device=values.device,
+                                check_invariants=True)
     return x.coalesce() if is_coalesced else x
 
 
 def _view_storage(x: Any) -> Tensor:
-    storage = (x.untyped_storage() if hasattr(x, "untyped_storage")
-               else x.storage().untyped())
+    storage = x.untyped_storage()
     return torch.empty(0, dtype=torch.uint8, device=x.device).set_(storage)
 
 
@@ -114,12 +110,8 @@ def _build_jagged(values: Tensor, offsets: Tensor, lengths: Tensor | None,
     if not all(0 <= first <= first + n <= values.shape[ragged - 1]
                for first, n in zip(offsets.tolist(), sizes.tolist())):
         raise damaged("a nested tensor has rows outside of its values")
-    if build := getattr(_torch.nested, "nested_tensor_from_jagged", None):
-        return build(values, offsets, lengths, ragged)
-    rows = [values.narrow(ragged - 1, first, n).transpose(0, ragged - 1)
-            for first, n in zip(offsets.tolist(), sizes.tolist())]
-    joined = _torch.nested.nested_tensor(rows, layout=_JAGGED)  # before 2.4
-    return joined if ragged == 1 else joined.transpose(1, ragged)
+    return torch.nested.nested_tensor_from_jagged(values, offsets, lengths,
+                                                  ragged)
 
 
 def _find_constant(name: str) -> Any:
@@ -145,10 +137,10 @@ _LAYOUTS = {
                        _split_compressed, _build_compressed),
     "quantized": Form(_where(lambda x: x.is_quantized), _split_quantized,
                       _build_quantized),
-    "jagged": Form(_where(lambda x: x.layout == _JAGGED), _split_jagged,
-                   _build_jagged),
+    "jagged": Form(_where(lambda x: x.layout == torch.jagged),
+                   _split_jagged, _build_jagged),
     "nested": Form(_where(lambda x: x.is_nested), lambda x: list(x.unbind()),
-                   lambda *rows: _torch.nested.nested_tensor(list(rows))),
+                   lambda *rows: torch.nested.nested_tensor(list(rows))),
 }
 FORMS.update(
     _LAYOUTS, size=Form(of_type(torch.Size), list, lambda *x: torch.Size(x)),

@@ -7,6 +7,7 @@ from typing import Any, Iterable, Iterator, NamedTuple, NoReturn, Sequence
 
 import torch
 from torch import Tensor, nn
+from torch.nn.parameter import is_lazy
 from torch.optim import Optimizer
 
 from ... import _abi
@@ -60,12 +61,6 @@ def fingerprint(tensor: Tensor) -> int:
     return int(total)
 
 
-def _is_lazy(tensor: Tensor) -> bool:
-    """isinstance() of PyTorch 1 takes any subclass for a lazy parameter."""
-    return issubclass(type(tensor), (nn.parameter.UninitializedParameter,
-                                     nn.parameter.UninitializedBuffer))
-
-
 def _can_copy(wrapper: Tensor) -> bool:
     """Whether it gives and takes floats. That may change its codes and draw
     random numbers, so a duplicate is tried."""
@@ -82,7 +77,7 @@ def _can_copy(wrapper: Tensor) -> bool:
 
 def can_travel(tensor: Tensor) -> bool:
     """Whether its numbers come back from a vector of floats."""
-    return (not _is_lazy(tensor)
+    return (not is_lazy(tensor)
             and tensor.layout == torch.strided and tensor.numel() > 0
             and not (tensor.is_complex() or tensor.is_quantized
                      or tensor.is_meta or tensor.is_nested
@@ -130,7 +125,7 @@ class Table:
             if tensor not in self._names:
                 self._names[tensor] = self._name_outsider(tensor)
         for tensor, name in self._names.items():
-            if _is_lazy(tensor):
+            if is_lazy(tensor):
                 self._refuse(tensor, "has no shape yet: call the model once "
                              "before the training")
             if tensor.numel() > 0:
@@ -194,7 +189,7 @@ class Table:
 
     def _add_buffers(self) -> None:
         for name, tensor, module, key in list_buffers(self.whole):
-            if _is_lazy(tensor):
+            if is_lazy(tensor):
                 raise Error(f'buffer "{name}" has no shape yet: '
                             "call the model once before the training")
             if (tensor.is_floating_point() and can_travel(tensor)
