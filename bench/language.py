@@ -131,7 +131,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(prog="bench/language.py",
                                      description=__doc__)
     parser.add_argument("--python", default=PYTHON,
-                        help="the Python that has PyTorch 2 and transformers; "
+                        help="the Python that has PyTorch and transformers; "
                         "default %(default)s")
     parser.add_argument("--sizes", nargs="+", choices=SIZES,
                         default=[*SIZES])

@@ -7,8 +7,6 @@
 Processes of one thread train three copies of a module in turn, with the same
 loop: joined to ebsp, under DDP over gloo, and apart, without communication.
 One process apart is the script alone. The PyTorch is that of bench/step.py.
-Debian's needs OpenBLAS for a fair comparison: the reference BLAS is so slow
-that it hides all communication.
 
 A ratio is the median over the rounds of that round's ratio. Turns are short,
 because the speed of a virtual machine changes within seconds.
@@ -33,7 +31,7 @@ from pathlib import Path
 from statistics import median
 from typing import Any
 
-from script import PYTHON, has_torch
+from script import NO_TORCH, PYTHON, has_torch
 
 HERE = Path(__file__).resolve().parent
 NETS = ("cnn", "resnet18", "mlp")
@@ -110,7 +108,7 @@ def compare(o: argparse.Namespace) -> list[dict[str, Any]]:
         print(f"{net:10} {workers:7} {ours:9.1f} {apart:9.1f} {ddp:9.1f} "
               f"{of_apart:8.3f} {of_ddp:6.2f}".replace("nan", "  -"),
               flush=True)
-    print("PyTorch {torch}, {blas}".format(**rows[0]))
+    print("PyTorch", rows[0]["torch"])
     return rows
 
 
@@ -120,7 +118,7 @@ def main() -> None:
     if has_torch():
         result.update(rounds=o.rounds, seconds=o.seconds, rows=compare(o))
     else:
-        result["skipped"] = f"{PYTHON} has no PyTorch"
+        result["skipped"] = NO_TORCH
         print("skipped:", result["skipped"])
     if o.json:
         o.json.write_text(json.dumps(result, indent=2) + "\n")

@@ -57,8 +57,7 @@ Contenders:
 
 The whole loop is timed, with its evaluations and without start-up; of changing
 and kills only a part. Each round runs every contender once. It needs the
-PyTorch that tests/newest-python installs, and takes Debian's where that will
-do. EBSP_TORCH_PYTHON names one Python for all scenes.
+PyTorch that tests/newest-python installs, or that of EBSP_TORCH_PYTHON.
 
 bench/race_links.py has the scenes of slow links.
 
@@ -90,7 +89,7 @@ from typing import Any, Callable, Iterable
 from race_heat import Figures, Programs, run_heat
 from race_job import Failure
 from race_scenes import CONTENDERS, SCENES, Scene
-from script import DEBIAN_PYTHON, find_python, has_torch, positive
+from script import NO_TORCH, PYTHON, positive
 
 Result = dict[str, Any]  # of a scene
 MEDIANS = ["rate", "seconds", "pause", "peak_mb", "launcher_mb", "estimate",
@@ -138,14 +137,6 @@ def read_options() -> argparse.Namespace:
     if o.update and not (o.json and o.json.exists()):
         p.error("--update: expected --json with a file of results")
     return o
-
-
-def find_programs(ebsp: Path) -> Programs:
-    newest = find_python()
-    takes_debian = (not os.environ.get("EBSP_TORCH_PYTHON")
-                    and has_torch(DEBIAN_PYTHON))
-    return Programs(ebsp.resolve(), newest,
-                    DEBIAN_PYTHON if takes_debian else newest)
 
 
 def adapt(scene: Scene, o: argparse.Namespace) -> Scene:
@@ -233,7 +224,7 @@ def main() -> None:
     o = read_options()
     # An exit ends the runs, of which some may be stopped.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("race.py: terminated"))
-    programs = find_programs(o.ebsp)
+    programs = Programs(o.ebsp.resolve(), PYTHON)
     old = json.loads(o.json.read_text()) if o.update else {}
     results = {scene["scene"]: scene for scene in old.get("scenes", [])}
 
@@ -242,11 +233,10 @@ def main() -> None:
             o.json.write_text(json.dumps({"benchmark": "race", **fields},
                                          indent=2) + "\n")
 
-    if not programs.newest:
-        why = "tests/newest-python has not installed PyTorch"
-        print("skipped:", why)
+    if not programs.python:
+        print("skipped:", NO_TORCH)
         if not o.update:
-            save(skipped=why)
+            save(skipped=NO_TORCH)
         return
     groups: dict[str, dict[str, Scene]] = {}
     for name in o.scenes:

@@ -18,7 +18,7 @@ from typing import Any, Callable, NamedTuple
 
 from own import HERE, TUNED
 from race_job import Job, descendants, samples_until
-from race_scenes import CONTENDERS, LENGTHS, TRAINER, Scene, make_plan
+from race_scenes import CONTENDERS, LENGTHS, Scene, make_plan
 from race_turns import Turns, alternating
 
 WARM_UP_SECONDS, WARM_UP_STEPS = 2, 3  # before a part of a loop is timed
@@ -36,8 +36,7 @@ Figures = dict[str, Any]
 
 class Programs(NamedTuple):
     ebsp: Path
-    newest: str  # the Python with the newest PyTorch
-    quick: str   # one whose PyTorch starts sooner, if there is one
+    python: str
 
     @property
     def standin(self) -> Path:
@@ -71,8 +70,7 @@ class Run:
         scene, launcher = self.scene, self.contender.launcher
         script = self.contender.find_script(scene)
         assert script
-        python = (programs.newest if scene.needs_newest or script == TRAINER
-                  else programs.quick)
+        python = programs.python
         command = [python, str(HERE / "pytorch" / script)]
         if launcher == "alone":
             return command
@@ -94,7 +92,7 @@ class Run:
         path, cards = [HERE.parent / "python"], ""
         if self.scene.net.startswith("cards"):
             subprocess.run([HERE.parent / "tests/standin/build.sh",
-                            programs.newest, programs.standin], check=True)
+                            programs.python, programs.standin], check=True)
             path, cards = [*path, programs.standin], "0,1"
         return {**os.environ, **TUNED, "TMPDIR": str(folder),
                 "OMP_NUM_THREADS": "1", "CUDA_VISIBLE_DEVICES": cards,

@@ -24,7 +24,7 @@ auto runs the whole race at each rate, from the call of ebsp.join on. The
 others learn the same on any link, so their time is their steps to the loss,
 from one run at full speed, times their measured seconds per step at the rate.
 Plain DDP computes what the machine alone does, and counts with its steps.
-Evaluations are not timed. It needs PyTorch 2.4 or later, like race.py.
+Evaluations are not timed. It needs the PyTorch of race.py.
 
   --quick             auto and fp16 at 1000 Mbit/s, for 60 steps
   --text FILE         default: input.txt of the data set tiny-shakespeare
@@ -38,10 +38,10 @@ Evaluations are not timed. It needs PyTorch 2.4 or later, like race.py.
   bench/race_links.py --scenes NAME,...|all [options] [-- OPTION OF EBSP...]
 
 This form times exact steps on several networks instead, and counts the bytes
-on each cable; see "Exact steps over real links" in bench/README.md. It needs
-PyTorch 2.6 or later. The scenes with DDP are four, pairs, bfloat16, laptop,
-tunnel, poor-kept and poor. Those without are near, far, crowd-8 and crowd-32.
-Besides --ebsp and --json it takes:
+on each cable; see "Exact steps over real links" in bench/README.md. The scenes
+with DDP are four, pairs, bfloat16, laptop, tunnel, poor-kept and poor. Those
+without are near, far, crowd-8 and crowd-32. Besides --ebsp and --json it
+takes:
 
   --contenders NAME,...   default ebsp,ddp
   --repeats N         runs of each contender; default 3, with --quick 1

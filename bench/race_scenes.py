@@ -37,7 +37,6 @@ class Scene(NamedTuple):
     takes_turns: bool = False  # only for a heat whose loops have an end
     policy: str = "balance"
     options: str = ""          # further ones of `ebsp run`
-    needs_newest: bool = False  # else Debian's PyTorch will do
     has_kills: bool = False
     is_pinned: bool = False    # each worker to a processor
     has_busy_loop: bool = False  # on the processor of the last worker
@@ -71,12 +70,11 @@ _WHOLE = Scene("tiny", [[1, 0.4]], 4, 16, script=LOOP, window=7, epochs=5,
                evaluated=56, sample_seconds=0.015, heat="whole",
                options="--no-protect-files")
 _WHOLE_MORE = _WHOLE._replace(contenders="alone,ebsp", heat="whole-more")
-_CARDS = Scene("", [[1, 1 / 2.7]], 0, 100, "alone,apart,ebsp",
-               needs_newest=True)
-_EQUAL = Scene("", [[1, 1]], 128, 30, "ddp,ebsp", needs_newest=True)
+_CARDS = Scene("", [[1, 1 / 2.7]], 0, 100, "alone,apart,ebsp")
+_EQUAL = Scene("", [[1, 1]], 128, 30, "ddp,ebsp")
 _TEXTS = Scene("texts", [[1, 1, 1, 1]], 1, 25, "ddp,rebalance,grouped,ebsp",
                LENGTHS, window=16, pass_seconds=0.03, token_seconds=0.0003,
-               sigma=0.8, needs_newest=True)
+               sigma=0.8)
 _RANDOM = Scene("unforeseeable", [[1, 1, 1, 1]], 1, 25, "ddp,ebsp", WINDOWS,
                 window=16, pass_seconds=0.1, sigma=0.8, shuffles=False,
                 heat="random")
@@ -86,7 +84,7 @@ SCENES = {
     "changing": _FOUR._replace(speeds=[*_FOUR.speeds, [1, 0.4, 0.4, 0.4]],
                                epochs=ENDLESS, seconds=20),
     "kills": _FOUR._replace(contenders="alone,by-hand,ebsp", epochs=ENDLESS,
-                            seconds=30, needs_newest=True, has_kills=True),
+                            seconds=30, has_kills=True),
     "trainer-1": _TRAINER,
     "trainer-4": _TRAINER._replace(batch=4),
     "whole-skipped": _WHOLE,
@@ -103,10 +101,10 @@ SCENES = {
                                   sample_seconds=0.3 / 16),
     "half": Scene("cnn", [[1, 0.5]], 128, 100, "alone,ddp,by-hand,apart,ebsp",
                   evaluated=2, heat="half", takes_turns=True,
-                  needs_newest=True, is_pinned=True, has_busy_loop=True),
+                  is_pinned=True, has_busy_loop=True),
     "lora": Scene("lora", [[1, 0.5]], 1, 12, script=WINDOWS, window=6,
                   evaluated=2, heat="lora", takes_turns=True,
-                  needs_newest=True, is_pinned=True, has_busy_loop=True),
+                  is_pinned=True, has_busy_loop=True),
     "cost": _EQUAL._replace(net="small-tensors", batch=8, steps=300,
                             contenders="ebsp", script=COST,
                             policy="balance:leave_out=0"),
@@ -127,7 +125,7 @@ SCENES = {
                         f"alone,{_TEXTS.contenders}", LENGTHS, window=8,
                         pass_seconds=0.1, token_seconds=0.005,
                         heat="texts-lora", takes_turns=True,
-                        needs_newest=True, is_pinned=True),
+                        is_pinned=True),
 }
 
 

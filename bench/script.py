@@ -24,15 +24,14 @@ def find_python() -> str:
         text=True, stdout=subprocess.PIPE).stdout.strip()
 
 
-DEBIAN_PYTHON = "/usr/bin/python3"
-PYTHON = find_python() or DEBIAN_PYTHON
+PYTHON = find_python()
+NO_TORCH = (f"{PYTHON} has no PyTorch" if PYTHON
+            else "tests/newest-python has not installed PyTorch")
 OPPONENT = os.environ.get("EBSP_TORCH_BENCH", os.path.join(HERE, "pytorch"))
-# PyTorch is fastest when freed tensors stay in the process, on huge pages, and
-# with Debian's OpenBLAS for OpenMP.
+# PyTorch is fastest when freed tensors stay in the process, on huge pages.
 TUNED = {"MALLOC_MMAP_THRESHOLD_": "4000000000",
          "MALLOC_TRIM_THRESHOLD_": "8000000000",
-         "GLIBC_TUNABLES": "glibc.malloc.hugetlb=1",
-         "LD_LIBRARY_PATH": "/usr/lib/x86_64-linux-gnu/openblas-openmp"}
+         "GLIBC_TUNABLES": "glibc.malloc.hugetlb=1"}
 
 
 def positive(kind: Callable[[str], float]) -> Callable[[str], float]:
@@ -49,9 +48,9 @@ def positive(kind: Callable[[str], float]) -> Callable[[str], float]:
     return read
 
 
-def has_torch(python: str = PYTHON) -> bool:
+def has_torch() -> bool:
     probe = "import importlib.util as u; assert u.find_spec('torch')"
-    return subprocess.run(["env", python, "-c", probe],
+    return subprocess.run(["env", PYTHON, "-c", probe],
                           capture_output=True).returncode == 0
 
 
@@ -61,7 +60,7 @@ def usable_opponent(p: argparse.ArgumentParser, folder: str,
     if folder and not os.path.exists(os.path.join(folder, program)):
         p.error(f"--opponent: no {program} in {folder}")
     if folder and not has_torch():
-        print(f"{PYTHON} has no PyTorch, so only ebsp is measured",
+        print(f"{NO_TORCH}, so only ebsp is measured",
               file=sys.stderr)
         return ""
     return folder

@@ -7,13 +7,13 @@
 Both run in turn (A B A B ...), pinned to the same processors, and the medians
 over the rounds are compared.  The ratio is that against PyTorch's faster mode.
 The opponent is bench/pytorch/step.py, run by the Python that EBSP_TORCH_PYTHON
-names, or else by that of tests/newest-python, or else by /usr/bin/python3.  If
-that has no PyTorch, only ebsp is measured.
+names, or else by that of tests/newest-python.  Without PyTorch only ebsp is
+measured.
 
   --quick            2 rounds of lenet and mlp, one thread, no compiling
   --nets A,B,...     of lenet alexs alexl mlp resnet20 resnet56 resnet18-224
                      resnet50-224; default all but resnet56
-  --modes A,B        of PyTorch: eager, compiled; default both, if it has them
+  --modes A,B        of PyTorch: eager, compiled; default both
   --threads 1,2      numbers of threads
   --rounds N         default 3
   --seconds S        of each measurement, at least; default 1
@@ -144,8 +144,7 @@ def main():
         if o.opponent:
             opponent = start_opponent(o, threads)
             torch = opponent.read()
-            # torch.compile came with PyTorch 2.
-            modes = ["eager"] if torch.startswith("PyTorch 1.") else o.modes
+            modes = o.modes
         for net in o.nets:
             rows.append(compare(o, net, threads, opponent, modes))
             print_row(rows[-1])

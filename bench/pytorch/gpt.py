@@ -2,7 +2,7 @@
 """A small GPT-2 in PyTorch, as a reference for speed and loss.
 
 It times a step with AdamW on random tokens, or trains on the bytes of a text
-and prints the loss on the text's last tenth.  It needs PyTorch 2.4 or later.
+and prints the loss on the text's last tenth.
 """
 from __future__ import annotations
 
@@ -89,8 +89,7 @@ class GPT(nn.Module):
 class Trainer:
     def __init__(self, size: Size, is_compiled: bool) -> None:
         self.size, self.model = size, GPT(size)
-        self.forward = (getattr(torch, "compile")(self.model) if is_compiled
-                        else self.model)
+        self.forward = torch.compile(self.model) if is_compiled else self.model
         self.params = list(self.model.parameters())
         groups: list[dict[str, Any]] = [
             {"params": [p for p in self.params if p.dim() == 2]},
@@ -181,8 +180,6 @@ def main() -> None:
                    "input that names one with the milliseconds of its step")
     p.add_argument("--seed", type=int, default=1)
     args = p.parse_args()
-    if not hasattr(F, "scaled_dot_product_attention"):
-        p.error(f"needs PyTorch 2.4 or later, got {torch.__version__}")
     torch.set_num_threads(args.threads)
     torch.manual_seed(args.seed)
 

@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import os
-import re
-import sys
 import tempfile
 from argparse import Namespace
 from pathlib import Path
@@ -17,14 +15,8 @@ from torch.multiprocessing import spawn
 Work = Callable[[Namespace], None]
 
 
-def find_blas() -> str:
-    found = re.search(r"[^/\s]+/lib(open)?blas\S*",
-                      Path("/proc/self/maps").read_text())
-    return found[0] if found else "its own BLAS"
-
-
 def describe_torch() -> str:
-    return f"PyTorch {torch.__version__}, {find_blas()}"
+    return f"PyTorch {torch.__version__}"
 
 
 def slowest(seconds: float) -> float:
@@ -34,19 +26,12 @@ def slowest(seconds: float) -> float:
     return float(value)
 
 
-def leave_group() -> None:
-    """Ends this process when all have finished."""
-    sys.stdout.flush()
-    dist.barrier()
-    os._exit(0)  # in PyTorch 1.13 the destructor of a group can deadlock
-
-
 def run_member(rank: int, address: str, work: Work, args: Namespace) -> None:
     torch.set_num_threads(1)
     dist.init_process_group("gloo", address, rank=rank,
                             world_size=args.processes)
     work(args)
-    leave_group()
+    dist.destroy_process_group()
 
 
 def run_group(work: Work, args: Namespace) -> None:

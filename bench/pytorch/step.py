@@ -44,7 +44,7 @@ class Trainer:
         self.loss = nn.CrossEntropyLoss()
         if compiled:
             # Shapes of earlier networks would make those of this one dynamic.
-            getattr(torch, "compiler").reset()
+            torch.compiler.reset()
             self.model = getattr(torch, "compile")(self.model)
         self.measure(TRIAL_SECONDS)
 

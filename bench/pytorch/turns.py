@@ -15,7 +15,7 @@ from torch.utils.data import DataLoader, TensorDataset
 
 import ebsp.torch as ebsp
 from nets import NETS
-from processes import find_blas, leave_group, slowest
+from processes import slowest
 
 BATCH, SAMPLES = 64, 16384
 
@@ -67,9 +67,8 @@ def main(net: str, rounds: int, seconds: float) -> None:
         rates[kind].append(workers * BATCH / step[kind])
     if ebsp.rank() == 0:
         Path("rates.json").write_text(json.dumps({
-            "torch": torch.__version__, "blas": find_blas(), "batch": BATCH,
-            "rates": rates}))
-    leave_group()
+            "torch": torch.__version__, "batch": BATCH, "rates": rates}))
+    dist.destroy_process_group()
 
 
 if __name__ == "__main__":

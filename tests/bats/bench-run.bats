@@ -159,7 +159,7 @@ instead_of_torch() {
 #!/bin/sh
 [ "\$1" != -c ] || exit 0
 echo "\$1" >'$PWD/asked'
-echo 'PyTorch $1, its own BLAS'
+echo 'PyTorch $1'
 while read -r net mode; do
     echo "\$net \$mode" >>'$PWD/asked'
     if [ "\$mode" = eager ]; then echo 50; else echo 80; fi
@@ -179,10 +179,6 @@ END
     "${step[@]}"
     [ "$(grep -c 'mlp compiled' asked)" -eq 2 ]
     "$bench/tables" . | grep -Fx '| mlp (128) | 1 | 100.0 | 50.0 | 80.0 | 1.25 |'
-
-    instead_of_torch 1.13.0
-    "${step[@]}"
-    "$bench/tables" . | grep -Fx '| mlp (128) | 1 | 100.0 | 50.0 | - | 2.00 |'
 }
 
 @test "the opponent is the tree's, unless EBSP_TORCH_BENCH names another" {
