@@ -35,7 +35,7 @@ is_as_expected() {
     [[ $output$stderr == *"shares: $1"*'same: True'* ]]
 }
 
-# bats test_tags=core,extra
+# bats test_tags=extra
 @test "unequal shares give the parameters of torchrun, also after a kill" {
     prepare
     run_torchrun

@@ -225,7 +225,7 @@ trains_each_sample() {
     [ "$(cut -d' ' -f2- trained-* | tr ' ' '\n' | sort | uniq -c | grep -c ' 3 ')" -eq 32 ]
 }
 
-# bats test_tags=core,extra
+# bats test_tags=extra
 @test "PyTorch: an unseeded script with dropout and augmentation may shuffle its data" {
     needs torch
     trains_each_sample own_loop

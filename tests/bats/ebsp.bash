@@ -211,7 +211,7 @@ newest_python() {
 
 # use_python [PYTHON]: from here on $python is this interpreter, started so that it
 # can load the libebsp.so of this build.  The default is EBSP_TORCH_PYTHON, else
-# the one with the newest PyTorch, else Debian's.
+# the one with the newest PyTorch, else the system's.
 # shellcheck disable=SC2120 # other files pass one
 use_python() {
     local runtime real=${1:-$(newest_python --default)}

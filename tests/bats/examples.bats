@@ -178,8 +178,7 @@ tutorial_runs() {
 
 # bats test_tags=extra
 @test "the commands of ebsp-guide(7) run, and train what the script trains alone" {
-    # Debian's PyTorch starts four times as fast as the newest.
-    EBSP_TORCH_PYTHON=/usr/bin/python3 script_to_run
+    script_to_run
     requires python3 -c 'import importlib.util as u; assert u.find_spec("torch")'
     cp examples/unchanged.py train.py
     tutorial_runs "$guide" 7

@@ -12,7 +12,7 @@ runs() {
     passes 2 "loaders.py $1" -p "$EBSP_BUILDDIR/tests/tools/restless.so"
 }
 
-# bats test_tags=core,slow
+# bats test_tags=slow
 @test "a loader that keeps its processes through all epochs" {
     runs endless
 }

@@ -39,7 +39,7 @@ counts() {
     stdout_has "360 were drawn, $1 applied and $2 dropped"
 }
 
-# bats test_tags=sanitized,core,extra
+# bats test_tags=sanitized,extra
 @test "the others take over a lost worker's samples, and it comes back equal" {
     order die 1 6
     order await 0 12
@@ -118,7 +118,7 @@ counts() {
     equals_alone
 }
 
-# bats test_tags=core,extra
+# bats test_tags=extra
 @test "a run that is stopped and resumed with more workers equals the script" {
     needs torch
     order pause 0 7

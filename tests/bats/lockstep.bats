@@ -12,7 +12,6 @@ equals_alone() {
         "${@:3}"
 }
 
-# bats test_tags=core
 @test "two optimizers, accumulation, clipping, schedules and an average" {
     equals_alone 3 optimizers
 }
@@ -26,12 +25,12 @@ equals_alone() {
     equals_alone 4 gan
 }
 
-# bats test_tags=core,extra
+# bats test_tags=extra
 @test "a mean over tokens; sparse, frozen, unused and checkpointed layers" {
     equals_alone 2 tokens
 }
 
-# bats test_tags=core,extra
+# bats test_tags=extra
 @test "gradients keep the graph that create_graph has given them" {
     equals_alone 2 curved
 }
@@ -61,7 +60,7 @@ EOF
     equals_alone 2 unloaded
 }
 
-# bats test_tags=core,slow
+# bats test_tags=slow
 @test "generated data, and a script without an optimizer" {
     equals_alone 2 stream
 }

@@ -35,7 +35,7 @@ gives_back() {
     done
 }
 
-# bats test_tags=core,extra
+# bats test_tags=extra
 @test "a free worker takes over from one that stalls, before any speed is known" {
     real_times
     plans "own_loop stall"

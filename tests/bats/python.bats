@@ -25,7 +25,6 @@ needs_gpu() {
     passes 2 'equal.py Adam --loader prefetching --staged' -p bsp
 }
 
-# bats test_tags=core
 @test "AdamW: two workers equal one process, and names stay plain" {
     needs torch
     passes 2 'equal.py AdamW --loader persistent --schedule after' -p bsp
@@ -44,19 +43,19 @@ needs_gpu() {
     passes 1 'equal.py SGD --own --schedule per-step' -p bsp
 }
 
-# bats test_tags=core,slow
+# bats test_tags=slow
 @test "habits that mean something else in a run get a warning" {
     needs torch
     passes 2 habits.py
 }
 
-# bats test_tags=core,slow
+# bats test_tags=slow
 @test "odd tensors, endless samplers and wrapped loaders are taken or named" {
     needs torch
     "$python" "$programs/odd.py"
 }
 
-# bats test_tags=core,extra
+# bats test_tags=extra
 @test "weights and the evaluating worker's rate count; a resume finds its place" {
     needs torch
     passes 2 'resumed.py 2' -p bsp
@@ -127,7 +126,7 @@ rules_hold() {
     [ "$(<status)" -eq 0 ]
 }
 
-# bats test_tags=core,extra
+# bats test_tags=extra
 @test "iterable data end apart, BatchNorm is averaged, dropout differs" {
     needs torch
     passes 2 stream.py -p bsp

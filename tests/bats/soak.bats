@@ -10,9 +10,6 @@ real_times
 load ../tools/netns
 load ../tools/sshd
 
-# Every fault starts programs, and Debian's PyTorch starts fastest.
-export EBSP_TORCH_PYTHON=${EBSP_TORCH_PYTHON:-/usr/bin/python3}
-
 teardown() { sshd_teardown; }
 
 # make_disk: a small file system that only the process $disk has mounted.

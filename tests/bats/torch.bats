@@ -1,14 +1,14 @@
 #!/usr/bin/env bats
 # SPDX-License-Identifier: Apache-2.0
-# What ebsp computes and writes, held against PyTorch where it is installed
-# (Debian: python3-torch).  What needs no PyTorch is in
+# What ebsp computes and writes, held against PyTorch.  What needs no PyTorch is in
 # tests/unit/test_reference.c.
+# shellcheck disable=SC2154 # use_python sets $python
 load ebsp
 
 setup() {
     ebsp_setup
     torch=$EBSP_SRCDIR/tests/torch
-    python=/usr/bin/python3
+    use_python
     requires "$python" -c 'import importlib.util as u; assert u.find_spec("torch")'
     # No compiled Python beside the sources, and one of two cores each.
     export PYTHONDONTWRITEBYTECODE=1 OMP_NUM_THREADS=1 PYTHONPATH=$EBSP_SRCDIR/python

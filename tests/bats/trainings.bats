@@ -78,7 +78,7 @@ equals_alone() {
     run ! grep -e --resume log
 }
 
-# bats test_tags=core,extra
+# bats test_tags=extra
 @test "a loop joins again, unfreezes a layer and gets a new one" {
     verdict=$only_cut equals_alone own_loop
     have_passed 2

@@ -219,7 +219,7 @@ END
 # bats test_tags=slow
 @test "the commands of ebsp-guide(7) for a machine with ssh run" {
     local command
-    use_python /usr/bin/python3 # as on the other machine
+    use_python
     requires "$python" -c 'import torch'
     make_nat 1
     rm "$sshd_dir/bin/ebsp"
@@ -228,6 +228,7 @@ END
         "$sshd_dir/ssh_config" >bin/ssh
     chmod +x bin/ssh
     ln -s "$python" bin/python3
+    ln -s "$python" "$sshd_dir/bin/python3"
     ln -s "$EBSP" bin
     mkdir project
     cp "$EBSP_SRCDIR/examples/unchanged.py" project/train.py

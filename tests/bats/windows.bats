@@ -98,7 +98,7 @@ all_applied() {
 
 # ---- PyTorch ----
 
-# bats test_tags=core,extra
+# bats test_tags=extra
 @test "PyTorch: a lost worker changes nothing, and its replacement is equal" {
     needs torch
     echo 1 >do-die-0

@@ -51,6 +51,6 @@ class Tap:
 
 def pytest_configure(config):
     config.addinivalue_line(
-        "markers", "newest: needs a library that only tests/newest-python has")
+        "markers", "newest: alters the methods of the locked trainers")
     if config.pluginmanager.is_blocked("terminal"):
         config.pluginmanager.register(Tap())

@@ -117,7 +117,6 @@ def test_several_copies_get_one_warning(start):
     assert len({call.args for call in group.warn.call_args_list}) == 1
 
 
-@pytest.mark.newest
 @pytest.mark.parametrize("is_dealt", [False, True])
 @pytest.mark.parametrize("is_imported_late", [False, True])
 def test_a_restart_keeps_a_file_of_safetensors(start, monkeypatch, is_dealt,

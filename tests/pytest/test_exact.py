@@ -227,8 +227,7 @@ def test_checkpoints_work_and_gradients_stay(is_reentrant):
     model.inner = nn.Sequential(nn.Linear(3, 3), nn.Dropout())
     model.bias.grad = earlier = torch.ones(3)
     steps = mock.Mock(return_value=None)
-    if hasattr(model.bias, "register_post_accumulate_grad_hook"):
-        model.bias.register_post_accumulate_grad_hook(steps)
+    model.bias.register_post_accumulate_grad_hook(steps)
     for loss, outcome in (plain, EXACT), (contrastive, COUPLED):
         assert find_outcome(lambda x, *args: loss(outside * checkpoint(
             model.inner, x, use_reentrant=is_reentrant), *args),
@@ -263,10 +262,7 @@ def test_state_that_cannot_be_restored_is_noticed():
                         model=model).has_left_trace
 
 
-@pytest.mark.newest
 def test_nothing_is_compiled_and_a_compiled_loss_is_not_corrected():
-    if torch.__version__ < "2.6":
-        pytest.skip("needs: PyTorch 2.6")
     backend = mock.Mock()
     for loss, cause in (plain, None), (weighted, Cause.TOKEN_MEAN):
         assert find_outcome(torch.compile(

@@ -32,8 +32,7 @@ def join_prepared():
     return accelerate.rewrap(loader, join(accelerate.unwrap(loader)), None)
 
 
-@pytest.fixture(params=[join_plain, join_stream,
-                        pytest.param(join_prepared, marks=pytest.mark.newest)])
+@pytest.fixture(params=[join_plain, join_stream, join_prepared])
 def joined(request):
     return request.param()
 

@@ -86,7 +86,6 @@ def test_a_file_of_tensorboard_begins_with_the_lead(tmp_path: Path) -> None:
     kind().add_event.assert_called_once_with(2)
 
 
-@pytest.mark.newest
 def test_a_new_lead_opens_a_tracker_that_the_script_has_derived() -> None:
     module = pytest.importorskip("transformers.trainer_callback",
                                  reason="needs: transformers")

@@ -50,10 +50,7 @@ def test_an_integrated_gpu_takes_main_memory(is_integrated):
     assert told[_abi.REPORT_OWN_MEMORY] // 10 ** 12 == 8 * is_integrated
 
 
-@pytest.mark.newest
 def test_measuring_gradients_of_16_bits_leaves_no_copy_in_the_heap():
-    if torch.__version__ < "2.4":
-        pytest.skip("needs: PyTorch 2.4")
     gradients = [torch.full((300_000,), -2, dtype=torch.bfloat16)
                  for _ in range(100)]
     before = _count_private_bytes()

@@ -8,8 +8,7 @@ torch = pytest.importorskip("torch", reason="needs: torch")
 
 from ebsp._device.pinned import Ring  # noqa: E402
 
-TYPES = [x for x in ("float64", "float32", "bfloat16", "float8_e4m3fn")
-         if hasattr(torch, x)]
+TYPES = "float64", "float32", "bfloat16", "float8_e4m3fn"
 SHAPES = (), (3,), (5, 7), (2, 101), (1,), (3, 2, 33), (17,)
 
 

@@ -53,19 +53,17 @@ TENSORS = {
     "conj": lambda x: (x * 1j).cdouble().conj(),
     "neg": lambda x: (x * 1j).conj().imag,
     "transposed": lambda x: x.t(), "meta": lambda x: x.to("meta"),
-    "empty": lambda x: x[:0], "bool": lambda x: x > 0}
+    "empty": lambda x: x[:0], "bool": lambda x: x > 0,
+    "jagged": lambda x: torch.nested.nested_tensor([x, x[:1]],
+                                                   layout=torch.jagged),
+    "float8": lambda x: x.to(torch.float8_e4m3fn),
+    "uint4": lambda x: x.view(torch.uint4),
+    "bits": lambda x: x.view(torch.bits8).t()}
 if hasattr(torch, "quantize_per_tensor"):
     TENSORS.update(
         quantized=lambda x: torch.quantize_per_tensor(x, 0.1, 3, torch.qint8),
         nibbles=lambda x: torch.quantize_per_tensor(x, 0.5, 3, torch.quint4x2),
         channels=quantize_rows)
-if hasattr(torch, "uint4"):
-    TENSORS.update(
-        jagged=lambda x: torch.nested.nested_tensor([x, x[:1]],
-                                                    layout=torch.jagged),
-        float8=lambda x: x.to(torch.float8_e4m3fn),
-        uint4=lambda x: x.view(torch.uint4),
-        bits=lambda x: x.view(torch.bits8).t())
 
 
 def draw(kind):

@@ -86,18 +86,12 @@ class Nested(torch.optim.SGD):
 def test_a_step_is_counted_after_the_hooks_of_the_script():
     opt, other = (torch.optim.SGD(nn.Linear(1, 1).parameters(), 1)
                   for _ in range(2))
-    calls, alone = [], []
-    # PyTorch 1 has no hooks, and in 2.0 and 2.1 torch.compile ends them all.
-    if has_hooks := hasattr(opt, "register_step_post_hook"):
-        other.register_step_post_hook(lambda *_: alone.append("script"))
-    other.step()
-    expected = [*alone, "ebsp"]
+    calls = []
     pytorch.watch_steps(opt, lambda: None, lambda: calls.append("ebsp"), None)
-    if has_hooks:
-        opt.register_step_post_hook(lambda *_: calls.append("script"))
+    opt.register_step_post_hook(lambda *_: calls.append("script"))
     for stepped in opt, other, opt:
         stepped.step()
-    assert calls == 2 * expected
+    assert calls == 2 * ["script", "ebsp"]
 
 
 @pytest.mark.parametrize("kind", [torch.optim.SGD, Nested])

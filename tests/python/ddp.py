@@ -115,8 +115,8 @@ if rank == 0:
     if "same" in features:
         difference = (values - torch.load(features["same"])).abs().max()
         print("same:", bool(difference < 1e-5), float(difference))
-# A thread of gloo may still hold the callback of `halve`, and PyTorch 1.13
-# aborts if the thread drops it while Python exits. So the script frees the
+# A thread of gloo may still hold the callback of `halve`, and PyTorch can
+# abort if the thread drops it while Python exits. So the script frees the
 # model and then the group, which waits for its threads.
 group = dist.group.WORLD
 model = None

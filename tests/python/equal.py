@@ -90,8 +90,7 @@ def train(model, loader, join):
         per_step = optim.lr_scheduler.OneCycleLR(opt, 0.05,
                                                  EPOCHS * len(loader))
     if join:
-        compiled = getattr(torch, "compile", lambda module, backend: module)
-        loader = ebsp.join(compiled(model, backend="eager"),
+        loader = ebsp.join(torch.compile(model, backend="eager"),
                            None if options.own else opt, loader, EPOCHS,
                            per_step)
     if options.schedule == "after":

@@ -250,9 +250,7 @@ def scaled(ebsp):
 def stopped(ebsp):
     """A compiled model, a new optimizer in mid-run, and an evaluation in all
     workers that ends the training."""
-    model = network()
-    if hasattr(torch, "compile"):
-        model = torch.compile(model, backend="aot_eager")
+    model = torch.compile(network(), backend="aot_eager")
     opt = torch.optim.SGD(model.parameters(), 0.05)
     loader = ebsp.join(model, opt, DataLoader(data(), 16, True))
     test, losses = data().tensors, []

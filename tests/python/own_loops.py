@@ -72,13 +72,6 @@ def train(loader, n=4, loss=F.cross_entropy, norm=nn.Identity,
     return model.parameters()
 
 
-def make_scaler(*args, **options):
-    """Before PyTorch 2.3 there is none for the processor, so it is off."""
-    if hasattr(torch.amp, "GradScaler"):
-        return torch.amp.GradScaler("cpu", *args, **options)
-    return torch.cuda.amp.GradScaler(*args, **options)
-
-
 def coupled_loss(scores, y):
     return F.cross_entropy(scores - scores.mean(0), y)
 
@@ -249,7 +242,7 @@ def scaled():
     """It has a gradient scaler and an activation checkpoint."""
     from torch.utils.checkpoint import checkpoint
     model, opt = make()
-    scaler, *_unused = (make_scaler(scale, growth_interval=2)
+    scaler, *_unused = (torch.amp.GradScaler("cpu", scale, growth_interval=2)
                         for scale in (1024, 2, 4, 8))
     for i, (x, y) in enumerate(load()):
         scores = checkpoint(model, x.requires_grad_(), use_reentrant=True)
@@ -312,7 +305,7 @@ def counted(size=2, n=4):
     model, opt = make()
     mean, loader, seen = copy.deepcopy(model), load(size), 0
     schedule = torch.optim.lr_scheduler.OneCycleLR(opt, 0.2, 21)
-    scaler = make_scaler(growth_interval=6)
+    scaler = torch.amp.GradScaler("cpu", growth_interval=6)
     while seen < 20 * n:
         for x, y in loader:
             scaler.scale(F.cross_entropy(model(x), y) / n).backward()

@@ -140,16 +140,14 @@ def the_epoch_goes_on_after_a_break(loader):
 
 def a_step_calls_closure_and_hooks(loader):
     calls = []
-    has_hooks = hasattr(opt, "register_step_post_hook")
-    if has_hooks:
-        every = sys.modules["torch.optim.optimizer"]
-        every.register_optimizer_step_pre_hook(lambda *args: calls.append(0))
-        every.register_optimizer_step_post_hook(lambda *args: calls.append(1))
-        opt.register_step_post_hook(lambda *args: calls.append(args))
+    every = sys.modules["torch.optim.optimizer"]
+    every.register_optimizer_step_pre_hook(lambda *args: calls.append(0))
+    every.register_optimizer_step_post_hook(lambda *args: calls.append(1))
+    opt.register_step_post_hook(lambda *args: calls.append(args))
     for _ in loader:
         assert opt.step(backward) == "loss"
         opt.zero_grad(set_to_none=True)
-    assert len(calls) == 3 * 7 * has_hooks
+    assert len(calls) == 3 * 7
 
 
 def mistakes_are_named(loader):
@@ -189,16 +187,12 @@ def a_push_stands_for_all_since_the_last(loader):
 
 
 def a_skipped_step_loses_only_its_gradient(loader):
-    if hasattr(torch.amp, "GradScaler"):
-        scaler = torch.amp.GradScaler("cpu", init_scale=4.0)
-    else:  # that of PyTorch 1 needs a GPU
-        scaler = torch.cuda.amp.GradScaler(enabled=False)
+    scaler = torch.amp.GradScaler("cpu", init_scale=4.0)
     before = model.full.item()
     for batch in loader:
         loss = model.full * (torch.inf if batch == 3 else 1)
         scaler.scale(loss).backward()
-        if scaler.is_enabled() or batch != 3:
-            scaler.step(opt)
+        scaler.step(opt)
         scaler.update()
         opt.zero_grad(set_to_none=True)
     assert model.full == before - 6 * RATE
