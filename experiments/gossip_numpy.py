@@ -28,7 +28,8 @@ class Samples:
     def __init__(self, folder: Path, part: str) -> None:
         pixels = read_bytes(folder / f"{part}-images-idx3-ubyte")
         labels = read_bytes(folder / f"{part}-labels-idx1-ubyte")
-        self.x = pixels[16:].reshape(-1, 784).astype(np.float32) / 255
+        self.x = pixels[16:].reshape(-1, 784).astype(np.float32)
+        self.x /= 255
         self.y = labels[8:]
 
 

@@ -35,7 +35,7 @@ def features(angle: Any, speed: Any, action: Any) -> Array:
 
 
 def true_model(mass: float) -> Array:
-    return SECONDS * np.array([15, -0.1, 3 / mass])
+    return np.multiply(SECONDS, [15, -0.1, 3 / mass])
 
 
 def wrap(angle: Any) -> Any:

@@ -93,7 +93,7 @@ def train(seed: int, rounds: int, reuse: int,
     for step in ebsp.join({"logits": logits}, range(rounds * reuse), epochs=1):
         if step % reuse == 0:
             drawn = draw_round(rng, logits, right, kept)
-            wasted += np.count_nonzero(~drawn.advantage.any(1))
+            wasted += int(np.count_nonzero(~drawn.advantage.any(1)))
         logits[drawn.prompts] += RATE * drawn.gradient(logits)
         ebsp.step()
     expected = (softmax(logits) * right).sum(-1).prod(-1).mean()

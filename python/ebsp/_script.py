@@ -196,7 +196,8 @@ def is_length(node: ast.AST | None) -> bool:
 def _list_uses(file: str, use: Use) -> dict[int, str]:
     """Their texts, by line."""
     nodes = (find_divisor(x) if use.divides else x for x in list_nodes(file))
-    return {x.lineno: text for x in nodes if x and is_length(x)
+    return {x.lineno: text for x in nodes
+            if isinstance(x, ast.Call) and is_length(x)
             if (text := ast.unparse(x)).endswith(use.endings)}
 
 

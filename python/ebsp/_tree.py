@@ -287,7 +287,7 @@ def copy(tree: Any) -> Any:
     """
     if isinstance(tree, dict):
         return type(tree)({key: copy(x) for key, x in tree.items()})
-    if isinstance(tree, (list, *_SEQUENCES.values())):
+    if isinstance(tree, (list, tuple, set, deque)):
         return type(tree)(map(copy, tree))
     kind = find_array_kind(tree)
     return kind.copy(tree) if kind else tree

@@ -33,7 +33,8 @@ def _list_divisors(file: str, first: int) -> list[ast.expr]:
     for x in nodes:
         if isinstance(x, ast.FunctionDef):
             ends += x.lineno, (x.end_lineno or 0) + 1
-        elif getattr(x, "attr", getattr(x, "id", "")) in _EVALUATIONS:
+        elif (isinstance(x, ast.Attribute) and x.attr in _EVALUATIONS
+              or isinstance(x, ast.Name) and x.id in _EVALUATIONS):
             ends.append(x.lineno)
     lines = range(first, min(x for x in ends if x > first))
     return [x for x in map(find_divisor, nodes) if x and x.lineno in lines]

@@ -43,11 +43,10 @@ class Network:
         """Returns the outputs. In training, the running statistics among the
         tensors become those of the mini-batch."""
         self._keys = batch.keys if trains else None
-        if self._description.reads_tokens:
-            outputs: Tensor = self._forward(self, tensors, batch.x.long())
-            return outputs
-        outputs = self._forward(self, tensors, batch.x)
-        return outputs.flatten(1)
+        reads_tokens = self._description.reads_tokens
+        outputs: Tensor = self._forward(
+            self, tensors, batch.x.long() if reads_tokens else batch.x)
+        return outputs if reads_tokens else outputs.flatten(1)
 
     def find_losses(self, outputs: Tensor, answers: Tensor) -> Tensor:
         """Returns one for each sample."""

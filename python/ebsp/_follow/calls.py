@@ -154,8 +154,9 @@ class Calls:
             return None
         is_model, tensors = _has_weights(callee), find_tensors(inputs)
         has_gradient = torch.is_grad_enabled()
-        place = (find_site(), id(callee) if is_model else type(callee),
-                 getattr(callee, "training", None), has_gradient)
+        place: tuple[Any, ...] = (
+            find_site(), id(callee) if is_model else type(callee),
+            getattr(callee, "training", None), has_gradient)
         is_known, owner = place in self._of_passes, self._owner
         if owner.is_evaluating():
             owner.note_evaluation()

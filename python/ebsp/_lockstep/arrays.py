@@ -41,7 +41,8 @@ _STAMPED = 16  # numbers of each array
 def view_numbers(data: memoryview, precision: int) -> NDArray[Any]:
     """NumPy lacks bfloat16, so such numbers are converted."""
     if precision == _abi.PRECISION_BFLOAT16:
-        return (np.frombuffer(data, "<u2").astype("<u4") << 16).view("<f4")
+        bits: NDArray[Any] = np.frombuffer(data, "<u2").astype("<u4") << 16
+        return bits.view("<f4")
     return np.frombuffer(
         data, "<f2" if precision == _abi.PRECISION_FLOAT16 else "<f4")
 

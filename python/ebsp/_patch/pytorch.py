@@ -664,9 +664,9 @@ def holding_noise(whole: Module, on_noise: Callable[[Hashable, Tensor], None]
     def draw(own: _Function, *args: Any, **options: Any) -> Tensor:
         noise: Tensor = own(*args, **options)
         caller = sys._getframe(2)
-        bounds = [x for x in (*args, *options.values())
-                  if isinstance(x, numbers.Real)
-                  and own.__name__ not in ("rand", "randn")]
+        bounds: list[Any] = [x for x in (*args, *options.values())
+                             if isinstance(x, numbers.Real)
+                             and own.__name__ not in ("rand", "randn")]
         on_noise((caller.f_code, caller.f_lineno, own.__name__, *bounds),
                  noise)
         return noise

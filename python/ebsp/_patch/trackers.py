@@ -86,7 +86,7 @@ def _guard_loggers(module: Any, leads: _Leads) -> None:
         elif name == "log_hyperparams":
             _put_off(self, name, args, options)
 
-    def derive(kind: Any, **options: Any) -> None:
+    def derive(kind: Any, /, **options: Any) -> None:
         super(module.Logger, kind).__init_subclass__(**options)
         for name in "log_hyperparams", "log_metrics":
             _wrap(kind, name, functools.partial(log, name))

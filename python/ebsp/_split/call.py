@@ -295,7 +295,7 @@ class Call:
         with torch.enable_grad(), self._repeating(range(self.task.n_rows)):
             inputs = [x.view_as(x) for x in self._inputs]
             outputs = self._compute(inputs).tensors
-        ends = [x for x, asks in zip(inputs, self._asks) if asks]
+        ends: list[Any] = [x for x, asks in zip(inputs, self._asks) if asks]
         pairs = [x for x in zip(outputs, gradients) if x[1] is not None]
         with contextlib.ExitStack() as stack, self.owner.computing(None):
             for x in ends:  # earlier calls may have used the same parameters

@@ -38,7 +38,8 @@ def find(module: str, name: str) -> Any:
         kind = kinds.pop()
         if kind.__qualname__ == name and kind.__module__ == module:
             return kind
-        kinds += [x for x in type.__subclasses__(kind) if x.__base__ is kind]
+        heirs: list[type] = type.__subclasses__(kind)
+        kinds += [x for x in heirs if x.__base__ is kind]
     raise Error(f"the state of the run has an object of {module}.{name}: "
                 "import or define that class before ebsp.join")
 

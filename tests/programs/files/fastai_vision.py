@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """After fastai's vision tutorial, but without pretrained weights."""
-from fastai.vision import all as fastai  # type: ignore[import]
+from fastai.vision import all as fastai
 
 fastai.set_seed(0)
 loaders = fastai.ImageDataLoaders.from_folder(

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """After Keras's "Simple MNIST convnet", with random data and no dropout."""
-import keras  # type: ignore[import]
+import keras
 import numpy as np
 
 keras.utils.set_random_seed(0)

@@ -34,7 +34,7 @@ class Gathered(torch.autograd.Function):  # type: ignore[misc]
         return whole.view_as(whole)
 
     @staticmethod
-    @once_differentiable  # type: ignore[misc]
+    @once_differentiable  # type: ignore[untyped-decorator]
     def backward(context: Any, gradient: Tensor) -> Any:
         return context.find_own(gradient), None, None
 

@@ -91,7 +91,6 @@ class NormCalls:
                 return None
         notes = [note for note in told if note.numbers is not None]
         shares = [Moments(note.first, note.numbers) for note in notes] or [own]
-        y: Tensor
         if normalization.are_copies(shares):
             y, _ = normalization.normalize(call, [shares[0]],
                                            lambda own: own, lambda: None)

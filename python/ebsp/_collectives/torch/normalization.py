@@ -82,7 +82,7 @@ def _merge(a: Moments, b: Moments) -> Moments:
 
 
 def normalize(call: batch_norm.Call, shares: list[Moments], add_up: AddUp,
-              on_inexact: Callable[[], None]) -> Any:
+              on_inexact: Callable[[], None]) -> tuple[Tensor, Tensor]:
     """Returns the output, and a handle: a backward pass from that only answers
     the other members."""
     n, rows = reduce(_merge, shares)
@@ -94,9 +94,10 @@ def normalize(call: batch_norm.Call, shares: list[Moments], add_up: AddUp,
         if running is not None and n > 1:
             running.data.lerp_(new if new.dtype == running.dtype
                                else new.to(running), call.momentum)
-    return SpanningBatchNorm.apply(
+    output, handle = SpanningBatchNorm.apply(
         call.x, *_get_affine(call, mean), (n, mean, variance, call.eps),
         add_up, on_inexact)
+    return output, handle
 
 
 def _scale(x: Tensor, weight: Tensor, bias: Tensor, statistics: Any) -> Tensor:

@@ -81,7 +81,8 @@ def _begin(loader: Any) -> Iterator[Any]:
     """An iterator draws its seed on the default device, which refuses the
     generator of another one."""
     with pytorch.on_device(loader.generator and loader.generator.device):
-        return iter(loader)
+        batches: Iterator[Any] = iter(loader)
+    return batches
 
 
 def _wait_at(gate: Gate, batches: Iterator[Any]) -> Iterator[Any]:

@@ -27,8 +27,8 @@ def _parse(function: Any) -> ast.AST | None:
     code = getattr(inspect.unwrap(function), "__code__", None)
     return code and next((
         x for x in list_nodes(code.co_filename)
-        if isinstance(x, ast.FunctionDef)
-        and [*x.decorator_list, x][0].lineno == code.co_firstlineno), None)
+        if isinstance(x, ast.FunctionDef) and code.co_firstlineno == min(
+            [x.lineno, *(y.lineno for y in x.decorator_list)])), None)
 
 
 def _name_attribute(node: ast.AST | None) -> str:

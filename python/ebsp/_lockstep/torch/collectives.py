@@ -139,6 +139,10 @@ def replace_in_accelerate(gathers: Gathers, run: LockstepRun) -> None:
         with gathers.collectives.alone():
             return run.is_any(lambda: bool(own(accelerator)))
 
+    def reduce_unscaled(tensor: Any, reduction: str = "mean",
+                        scale: float = 1) -> Any:
+        return reduce(tensor, reduction)
+
     methods: list[_Function] = [gather, gather_for_metrics, reduce,
                                 pad_across_processes]
     for x in methods:
@@ -146,8 +150,7 @@ def replace_in_accelerate(gathers: Gathers, run: LockstepRun) -> None:
     _replace_everywhere(gathers, accelerate.utils, {
         "gather": gather, "gather_object": gather_object,
         "pad_across_processes": pad_across_processes,
-        "reduce": lambda tensor, reduction="mean", scale=1: reduce(
-            tensor, reduction)})
+        "reduce": reduce_unscaled})
     wrap(kind, "check_trigger", check_trigger)
     _watch_log(run, kind, "log")
     _replace_rank(gathers, kind, "process_index")

@@ -203,7 +203,8 @@ def join(loader: Any, sources: Sources | None, feed: Feed | None, loop: Loop,
 
     def begin() -> Iterator[Any]:
         if not (loop := get_loop()) or loop.is_closed:
-            return iter(loader)
+            batches: Iterator[Any] = iter(loader)
+            return batches
         if get_sources and (alive := get_sources()):
             alive.choose().begin()
         return loop.iterate(loader)
