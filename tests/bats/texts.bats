@@ -113,15 +113,53 @@ END
 @test "a table and its model keep the encoding that a key names" {
     { echo 大小,种类; printf '1,猫\n9,狗\n%.0s' {1..20}; } >utf8.csv
     iconv -f UTF-8 -t GBK utf8.csv >gbk.csv
-    sed 's/猫/今天天气很好/' utf8.csv | iconv -f UTF-8 -t GBK >other.csv
-    expect 0 data show other.csv
-    stdout_has 'its encoding may be GB18030'
     expect 0 train table --data gbk.csv --set data.encoding=GBK -r run -q -n 1 --epochs 1
     expect 0 predict run gbk.csv
     [[ $output == *猫* || $output == *狗* ]]
     expect 0 predict run utf8.csv
     iconv -f UTF-8 -t ISO-2022-CN utf8.csv >other.csv
     expect 0 eval run --all --data other.csv --set data.encoding=ISO-2022-CN
+}
+
+# table_of ENCODING WORD WORD: a table with these two classes.
+table_of() { { echo size,kind && printf "1,$2\\n9,$3\\n%.0s" {1..20}; } | iconv -f UTF-8 -t "$1"; }
+
+@test "the encoding of a table in another script is guessed, with a warning" {
+    local name first second
+    while read -r name first second; do
+        table_of "$name" "$first" "$second" | gzip >t.csv.gz
+        expect 0 data show t.csv.gz
+        stdout_has "$first"
+        stdout_has 'which is a guess (--set data.encoding=NAME names another)'
+    done <<'END'
+CP1251 Кошка Собака
+CP1253 γάτα σκύλος
+CP932 ねこです いぬです
+GBK 今天天气很好 我们去公园
+END
+    expect 0 data show t.csv.gz --set data.encoding=GBK
+    [[ $output != *guess* ]]
+    expect 0 data show t.csv.gz --set data.rules=5
+    stdout_has 'read as Windows-1252'
+    table_of UTF-8 今天天气很好 我们去公园 >utf8.csv
+    expect 0 data show utf8.csv --set data.test_path=t.csv.gz
+    stdout_has 'read as GB18030'
+    { gzip -dc t.csv.gz && yes 1,cat | head -n 1000 && printf '1,\xff\n'; } >broken.csv
+    expect 3 data show broken.csv
+    stderr_has 'read as GB18030, which is a guess'
+    stderr_has 'broken.csv:1042: bytes that are no character'
+}
+
+@test "a run keeps the guess at an encoding, and a stored job gets none" {
+    table_of CP1251 Кошка Собака >t.csv
+    expect 0 train table --data t.csv -r run -q -n 1 --epochs 1
+    stderr_has 'read as WINDOWS-1251, which is a guess'
+    jq -e '.data.encoding == "WINDOWS-1251"' run/job.json
+    expect 0 predict run t.csv
+    [[ $output == *Кошка* || $output == *Собака* ]]
+    jq 'del(.data.encoding, .data.rules)' run/job.json >stored.json
+    expect 0 data show stored.json
+    stdout_has 'read as Windows-1252'
 }
 
 @test "JSON has a document in a field of each record" {

@@ -10,6 +10,7 @@
 #include "core/job/fit.h"
 #include "core/job/models/models.h"
 #include "data/sets/archive.h"
+#include "data/sets/formats/csv_encoding.h"
 #include "data/sets/kind.h"
 #include "data/sets/rules.h"
 #include "data/sets/windows.h"
@@ -148,6 +149,16 @@ change_to_arrays(struct json_doc *doc, json_t *data, struct err *err)
                         json_doc_origin(doc, "data.path"), err);
 }
 
+static int
+guess_encoding(struct json_doc *doc, const char *job_dir, struct err *err)
+{
+    char *dir = fs_home(choose_dir(doc, job_dir));
+    int r = dir ? csv_encoding_guess(doc, dir, job_dir, err) : err_nomem(err);
+
+    mem_free(dir);
+    return r;
+}
+
 int
 fit_new_data(struct json_doc *doc, const char *job_dir, struct err *err)
 {
@@ -171,6 +182,8 @@ fit_new_data(struct json_doc *doc, const char *job_dir, struct err *err)
         (json_object_set(data, "x", json_object_get(data, "path")) != 0 ||
          json_object_del(data, "path") != 0))
         r = err_nomem(err);
+    if (r == 0)
+        r = guess_encoding(doc, job_dir, err);
     return r == 0 ? data_rules_set_newest(data, err) : -1;
 }
 

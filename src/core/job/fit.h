@@ -9,7 +9,8 @@
 struct tokenizer;
 
 /* Completes the data of a job that is new, not one that a run has stored: they
- * get the newest rules, and the type "npy" if --data names arrays. */
+ * get the newest rules, the type "npy" if --data names arrays, and the guess at
+ * a table's encoding. */
 int fit_new_data(struct json_doc *doc, const char *job_dir, struct err *err);
 
 /* Where the text of a new job names its tokenizer by a path, the job gets the

@@ -13,6 +13,7 @@
 #include "core/job/job.h"
 #include "data/sets/archive.h"
 #include "data/sets/catalogue.h"
+#include "data/sets/formats/csv_encoding.h"
 #include "data/sets/formats/npy_samples.h"
 #include "data/sets/formats/raw.h"
 #include "data/sets/formats/text_guess.h"
@@ -198,6 +199,8 @@ open_data_as(struct named_data *d, const char *type, const char *key,
     for (size_t i = 0; r == 0 && i < set->n; i++)
         r = json_doc_set(&doc, set->v[i].path, set->v[i].value,
                          set->v[i].origin, err);
+    if (r == 0)
+        r = csv_encoding_guess(&doc, NULL, "", err);
     if (r == 0)
         r = data_rules_set_newest(json_object_get(doc.root, "data"), err);
     if (r == 0)

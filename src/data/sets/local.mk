@@ -29,6 +29,7 @@ libebsp_a_SOURCES += \
 	src/data/sets/formats/csv_warning.c src/data/sets/formats/csv_warning.h \
 	src/data/sets/formats/columns.c src/data/sets/formats/columns.h \
 	src/data/sets/formats/csv.c \
+	src/data/sets/formats/csv_encoding.c src/data/sets/formats/csv_encoding.h \
 	src/data/sets/formats/csv_fill.c \
 	src/data/sets/formats/csv_impl.h \
 	src/data/sets/formats/csv_survey.c \

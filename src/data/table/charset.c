@@ -128,8 +128,8 @@ charset_modules_release(struct charset_modules *m)
 
 /* ---- what uchardet says ---- */
 
-/* Writes "" if the bytes fit no encoding.  uchardet also answers "UTF-8" for
- * some bytes that are not, and no caller has valid UTF-8. */
+/* Writes "" if the bytes fit no encoding.  uchardet also answers UTF-8 or
+ * UTF-16 for some bytes that are not, and no caller has Unicode. */
 static void
 detect(const char *p, size_t n, char name[CHARSET_NAME_CHARS])
 {
@@ -140,7 +140,7 @@ detect(const char *p, size_t n, char name[CHARSET_NAME_CHARS])
     uchardet_data_end(detector);
     answer = uchardet_get_charset(detector);
     (void)str_printf(name, CHARSET_NAME_CHARS, "%s",
-                     strcmp(answer, "UTF-8") != 0 ? answer : "");
+                     strncmp(answer, "UTF", 3) != 0 ? answer : "");
     uchardet_delete(detector);
 }
 

@@ -2,7 +2,8 @@
 /* Text in the encodings that spreadsheets save, made UTF-8 piece by piece:
  * UTF-8 and UTF-16, each with a byte-order mark or without.  What is neither
  * has the encoding that the user names, or else is taken for Windows-1252.
- * Then uchardet says whether it rather has another one. */
+ * Then uchardet says whether it rather has another one, and the caller decides
+ * what follows from that. */
 #ifndef EBSP_DATA_TABLE_CHARSET_H
 #define EBSP_DATA_TABLE_CHARSET_H
 

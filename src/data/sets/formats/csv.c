@@ -10,6 +10,7 @@
 #include "base/str.h"
 #include "data/sets/archive.h"
 #include "data/sets/formats/columns.h"
+#include "data/sets/formats/csv_encoding.h"
 #include "data/sets/formats/csv_impl.h"
 #include "data/sets/test_share.h"
 #include "data/table/separator.h"
@@ -21,6 +22,9 @@
  * keys, so that cached samples are not used. */
 #define MAKER    "csv 1"
 #define MIN_KEPT (4 << 20) /* bytes; smaller ones are read in no time */
+
+#define GUESS_NOTE                                                             \
+    "read as %s, which is a guess (" CHARSET_ADVICE " names another)"
 
 /* ---- keys ---------------------------------------------------------------- */
 
@@ -197,7 +201,6 @@ look(struct csv *c, struct dataset *d, const struct jcur *data,
     const char *source = d->source;
     struct row_code *code = &c->code;
     struct columns_report report = {note, json_array(), &c->warnings};
-    const struct charset *charset;
     struct reading r;
     int result;
 
@@ -224,11 +227,8 @@ look(struct csv *c, struct dataset *d, const struct jcur *data,
     result = columns_find(code, r.sheet, source, data, &report, err);
     if (result == 0)
         result = describe(r.sheet, d->found, err);
-    charset = sheet_get_charset(r.sheet);
-    if (charset->is == CHARSET_WINDOWS)
+    if (sheet_get_charset(r.sheet)->is == CHARSET_WINDOWS)
         buf_adds(note, "; it is " CHARSET_NOTE);
-    if (*charset->other)
-        buf_addf(note, "; its encoding may be %s", charset->other);
     csv_stop_reading(&r);
     return result;
 }
@@ -348,7 +348,7 @@ make(struct csv *c, struct dataset *d, const struct data_request *r,
 }
 
 static int
-csv_open(struct dataset *d, const struct data_request *r, struct err *err)
+open_table(struct dataset *d, const struct data_request *r, struct err *err)
 {
     struct csv c = {.limit = {r->limit[0], r->limit[1]}};
     struct buf note = BUF_INIT((size_t)1 << 20);
@@ -369,6 +369,24 @@ csv_open(struct dataset *d, const struct data_request *r, struct err *err)
     words_release(&c.groups);
     buf_release(&note);
     return result;
+}
+
+/* A wrong guess may be the cause of any error in the table.  The cache does not
+ * keep the warning, because it also serves jobs that name that encoding. */
+static int
+csv_open(struct dataset *d, const struct data_request *r, struct err *err)
+{
+    const char *guess = csv_encoding_find_guess(r->data);
+    struct csv_warnings warnings = {0};
+
+    if (open_table(d, r, err) != 0)
+        return guess && err->code == ERR_CONFIG
+                   ? err_wrap(err, GUESS_NOTE, guess)
+                   : -1;
+    warnings.list = json_object_get(d->found, "warnings");
+    if (guess)
+        csv_warn(&warnings, WARNING_GUESS, "no UTF-8: " GUESS_NOTE, guess);
+    return 0;
 }
 
 const struct data_kind data_csv = {"csv", csv_check, csv_open};
