@@ -150,11 +150,18 @@ END
     stderr_has 'broken.csv:1042: bytes that are no character'
 }
 
+# uchardet takes the repeated "ÇÃ" for a Korean character.
+@test "a Western table with few words stays Windows-1252" {
+    table_of CP1252 CRIAÇÃO no >t.csv
+    expect 0 data show t.csv
+    stdout_has CRIAÇÃO
+}
+
 @test "a run keeps the guess at an encoding, and a stored job gets none" {
     table_of CP1251 Кошка Собака >t.csv
     expect 0 train table --data t.csv -r run -q -n 1 --epochs 1
     stderr_has 'read as WINDOWS-1251, which is a guess'
-    jq -e '.data.encoding == "WINDOWS-1251"' run/job.json
+    json_true run/job.json '.data.encoding == "WINDOWS-1251"'
     expect 0 predict run t.csv
     [[ $output == *Кошка* || $output == *Собака* ]]
     jq 'del(.data.encoding, .data.rules)' run/job.json >stored.json

@@ -10,8 +10,22 @@
 
 #include <string.h>
 
-#define HEAD   ((size_t)1 << 20) /* bytes that are looked at */
-#define ORIGIN "guessed"
+#define HEAD     ((size_t)1 << 20) /* bytes that are looked at */
+#define ORIGIN   "guessed"
+#define MIN_WORD 4 /* bytes above 127 in a row */
+
+/* A Western word has hardly ever four letters with accents in a row.  It may
+ * have two, as "CRIAÇÃO" does, which uchardet takes for a Korean or Chinese
+ * character if many rows repeat them. */
+static bool
+has_other_script(const char *p, size_t n)
+{
+    size_t n_high = 0;
+
+    for (size_t i = 0; i < n && n_high < MIN_WORD; i++)
+        n_high = p[i] & 0x80 ? n_high + 1 : 0;
+    return n_high == MIN_WORD;
+}
 
 /* Decodes the beginning of a table as if nobody had named its encoding. */
 static int
@@ -23,11 +37,13 @@ judge(const struct data_request *r, const char *name, struct charset *c,
     char *head = mem_alloc(HEAD, 1);
     struct buf text = BUF_INIT(4 * HEAD);
     const int result = head ? 0 : err_nomem(err);
-    size_t n, used;
+    size_t n = 0, used;
 
     *c = (struct charset){.is = CHARSET_UNKNOWN};
     if (in && head && input_read_some(in, head, HEAD, &n, NULL) == 0)
         (void)charset_decode(c, head, n, n < HEAD, &used, &text);
+    if (*c->other && !has_other_script(head, n))
+        *c->other = '\0';
     charset_release(c);
     buf_release(&text);
     mem_free(head);
